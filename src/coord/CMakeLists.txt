@@ -1,6 +1,7 @@
 chronik_schemas(coord/record records FILES schema/record.rec)
 chronik_schemas(coord/consumer_record consumer_records FILES schema/consumer.rec)
 chronik_schemas(coord/streams_record streams_records FILES schema/streams.rec)
+chronik_schemas(coord/share_state_record share_state_records FILES schema/share_state.rec)
 chronik_schemas(coord/transaction transactions FILES schema/transaction.rec)
 chronik_schemas(coord/question questions FILES schema/question.api)
 
@@ -50,6 +51,9 @@ chronik_layer(coord
     groups/streams/tasks.c
     groups/streams/topology.c
     groups/txn_offsets.c
+    share_state/batches.c
+    share_state/persister.c
+    share_state/share_coordinator.c
     transactions/transactions.c
     transactions/txn_answer.c
     transactions/txn_calls.c
@@ -58,8 +62,10 @@ chronik_layer(coord
     ${records}
     ${consumer_records}
     ${streams_records}
+    ${share_state_records}
     ${transactions}
     ${questions}
   USES chronik_replica)
+include(share/sources.cmake OPTIONAL)
 # Its test has a controller of its own, so it links nothing else of the layer.
 set_source_files_properties(producer_ids.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

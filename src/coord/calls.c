@@ -17,7 +17,8 @@ enum {
 };
 
 static const struct wire_api *const QUESTIONS[] = { &coord_txn_ask, &coord_txn_end,
-                                                    &coord_partition_ends };
+                                                    &coord_partition_ends, &coord_share_persist,
+                                                    &coord_share_notify };
 
 static void call_finish(struct coord_call *call, const void *answer)
 {
@@ -30,14 +31,17 @@ static void end_calls(struct coord_calls *calls, int32_t node,
                       bool (*is_over)(const struct coord_call *call, uint64_t now_ns))
 {
     uint64_t now_ns = loop_now_ns(calls->loop);
-    struct list *it = calls->calls.next;
-    while (it != &calls->calls) {
-        struct coord_call *call = container_of(it, struct coord_call, link);
-        it = it->next;
+    struct list over, *it;
+    list_init(&over);
+    map_each (found, &calls->calls) {
+        struct coord_call *call = container_of(found, struct coord_call, by_number);
         if ((node < 0 || call->node == node) && is_over(call, now_ns)) {
-            call_finish(call, NULL);
-            it = calls->calls.next;
+            list_remove(&call->link);
+            list_push_back(&over, &call->link);
         }
+    }
+    while ((it = list_first(&over)) != NULL) {
+        call_finish(container_of(it, struct coord_call, link), NULL);
     }
 }
 
@@ -62,7 +66,7 @@ static void calls_look(struct timer *timer)
 {
     struct coord_calls *calls = container_of(timer, struct coord_calls, patience);
     end_calls(calls, -1, is_late_call);
-    if (!list_empty(&calls->calls)) {
+    if (calls->calls.n > 0) {
         timer_set_in(timer, LOOK_MS * NS_PER_MS);
     }
 }
@@ -81,6 +85,7 @@ static void call_send(struct coord_calls *calls, struct coord_call *call)
 void coord_call(struct coord_calls *calls, struct coord_call *call, int32_t node,
                 const struct wire_api *api, const void *question)
 {
+    call->calls = calls;
     call->api = api;
     call->node = node;
     call->number = ++calls->last_number;
@@ -91,12 +96,13 @@ void coord_call(struct coord_calls *calls, struct coord_call *call, int32_t node
     store_be32(head, call->number);
     head[4] = (uint8_t)api->key;
     wire_encode(api->request, 0, true, question, &call->question);
-    list_push_back(&calls->calls, &call->link);
+    map_insert(&calls->calls, &call->by_number, hash_u64(0, call->number));
+    list_push_back(node == calls->node_id ? &calls->to_self : &calls->others, &call->link);
     if (!timer_is_set(&calls->patience)) {
         timer_set_in(&calls->patience, LOOK_MS * NS_PER_MS);
     }
     if (node == calls->node_id) {
-        loop_defer(calls->loop, LOOP_ADVANCE, &calls->to_self);
+        loop_defer(calls->loop, LOOP_ADVANCE, &calls->ask_self);
     } else {
         call_send(calls, call);
     }
@@ -106,19 +112,21 @@ void coord_call_cancel(struct coord_call *call)
 {
     if (!list_empty(&call->link)) {
         list_remove(&call->link);
+        map_remove(&call->calls->calls, &call->by_number);
         chain_release(&call->question);
     }
 }
 
+static bool call_number_is(const struct map_node *node, const void *number)
+{
+    return container_of(node, struct coord_call, by_number)->number == *(const uint32_t *)number;
+}
+
 static struct coord_call *call_of(const struct coord_calls *calls, int32_t node, uint32_t number)
 {
-    list_each (it, &calls->calls) {
-        struct coord_call *call = container_of(it, struct coord_call, link);
-        if (call->number == number && call->node == node) {
-            return call;
-        }
-    }
-    return NULL;
+    struct map_node *found = map_find(&calls->calls, hash_u64(0, number), call_number_is, &number);
+    struct coord_call *call = found ? container_of(found, struct coord_call, by_number) : NULL;
+    return call != NULL && call->node == node ? call : NULL;
 }
 
 int coord_calls_answered(struct coord_calls *calls, int32_t node, struct bytes frame)
@@ -141,7 +149,7 @@ int coord_calls_answered(struct coord_calls *calls, int32_t node, struct bytes f
 
 void coord_calls_opened(struct coord_calls *calls, int32_t node)
 {
-    list_each (it, &calls->calls) {
+    list_each (it, &calls->others) {
         struct coord_call *call = container_of(it, struct coord_call, link);
         if (call->node == node) {
             call_send(calls, call);
@@ -219,21 +227,19 @@ void coord_answer(struct coord_asked *asked, const void *answer)
 
 static void ask_self(struct loop_task *task)
 {
-    struct coord_calls *calls = container_of(task, struct coord_calls, to_self);
-    struct list *it = calls->calls.next;
-    while (it != &calls->calls) {
+    struct coord_calls *calls = container_of(task, struct coord_calls, ask_self);
+    struct buf frame = { 0 };
+    struct list *it;
+    while ((it = list_pop_front(&calls->to_self)) != NULL) {
         struct coord_call *call = container_of(it, struct coord_call, link);
-        it = it->next;
-        if (call->node == calls->node_id && !call->sent) {
-            struct buf frame = { 0 };
-            chain_copy(&call->question, buf_reserve(&frame, call->question.len));
-            frame.len = call->question.len;
-            call->sent = true;
-            check(coord_calls_asked(calls, calls->node_id, 0, buf_bytes(&frame)) == 0);
-            buf_release(&frame);
-            it = calls->calls.next; /* others may have ended meanwhile */
-        }
+        list_push_back(&calls->others, it);
+        buf_clear(&frame);
+        chain_copy(&call->question, buf_reserve(&frame, call->question.len));
+        frame.len = call->question.len;
+        call->sent = true;
+        check(coord_calls_asked(calls, calls->node_id, 0, buf_bytes(&frame)) == 0);
     }
+    buf_release(&frame);
 }
 
 /* ---- life -------------------------------------------------------------------------------------*/
@@ -241,15 +247,20 @@ static void ask_self(struct loop_task *task)
 void coord_calls_init(struct coord_calls *calls, struct loop *loop)
 {
     *calls = (struct coord_calls){ .loop = loop, .node_id = -1 };
-    list_init(&calls->calls);
+    map_init(&calls->calls);
+    list_init(&calls->to_self);
+    list_init(&calls->others);
     timer_init(&calls->patience, loop, calls_look);
-    loop_task_init(&calls->to_self, ask_self);
+    loop_task_init(&calls->ask_self, ask_self);
 }
 
 void coord_calls_stop(struct coord_calls *calls)
 {
-    end_calls(calls, -1, is_any);
+    while (calls->calls.n > 0) {
+        end_calls(calls, -1, is_any);
+    }
+    map_release(&calls->calls);
     calls->transport = NULL; /* markers may complete after the links have closed */
     timer_cancel(&calls->patience);
-    loop_task_cancel(&calls->to_self);
+    loop_task_cancel(&calls->ask_self);
 }

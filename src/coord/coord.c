@@ -3,7 +3,10 @@
  * The shards of a topic are made with its replicas on this node and stay until the topic goes; each
  * of them follows its own partition. */
 #include "shard.h"
+#include "share_state/share_coordinator.h"
 
+#include <chronik/coord/group_page.h>
+#include <chronik/coord/question.h>
 #include <chronik/coord/transactions.h>
 #include <inttypes.h>
 
@@ -182,7 +185,7 @@ static const struct coord_machine *machine_named(struct text name)
     return NULL;
 }
 
-/* Compacted from the start, in the writer's codec, never led by a replica that may lack
+/* Exempt from retention, in the writer's codec, never led by a replica that may lack
  * something. */
 bool coord_creation(const struct coord *coord, struct text name, struct arena *arena,
                     struct meta_create_topics_request_topic *ret_topic)
@@ -192,18 +195,24 @@ bool coord_creation(const struct coord *coord, struct text name, struct arena *a
         return false;
     }
     struct config_layers layers = layers_of(coord);
-    struct meta_create_topics_request_config configs[] = {
-        { .name = text_of("cleanup.policy"), .value = text_of("compact") },
-        { .name = text_of("compression.type"), .value = text_of("producer") },
-        { .name = text_of("segment.bytes"),
-          .value =
-              arena_printf(arena, "%" PRId64, config_number(&layers, machine->segment_bytes)) },
-        { .name = text_of("unclean.leader.election.enable"), .value = text_of("false") },
-        { .name = text_of("min.insync.replicas") },
+    struct meta_create_topics_request_config configs[7] = {
+        { text_of("cleanup.policy"), text_of(machine->is_pruned ? "delete" : "compact") },
+        { text_of("compression.type"), text_of("producer") },
+        { text_of("segment.bytes"),
+          arena_printf(arena, "%" PRId64, config_number(&layers, machine->segment_bytes)) },
+        { text_of("unclean.leader.election.enable"), text_of("false") },
     };
+    int32_t n = 4;
     if (machine->min_isr != 0) {
-        configs[countof(configs) - 1].value =
+        configs[n].name = text_of("min.insync.replicas");
+        configs[n++].value =
             arena_printf(arena, "%" PRId64, config_number(&layers, machine->min_isr));
+    }
+    if (machine->is_pruned) {
+        configs[n].name = text_of("retention.bytes");
+        configs[n++].value = text_of("-1");
+        configs[n].name = text_of("retention.ms");
+        configs[n++].value = text_of("-1");
     }
     *ret_topic = (struct meta_create_topics_request_topic){
         .name = text_of(machine->topic),
@@ -211,7 +220,7 @@ bool coord_creation(const struct coord *coord, struct text name, struct arena *a
         .replication = (int16_t)config_number(&layers, machine->replication),
         .internal = true,
         .configs = arena_dup(arena, configs, sizeof configs),
-        .n_configs = (int32_t)countof(configs) - (machine->min_isr == 0),
+        .n_configs = n,
     };
     return true;
 }
@@ -331,6 +340,17 @@ void coord_topic_deleted(struct coord *coord, const struct image_topic *deleted)
 
 /* ---- life -------------------------------------------------------------------------------------*/
 
+static void coord_asked(void *arg, struct coord_asked *asked)
+{
+    if (asked->api == &coord_share_persist || asked->api == &coord_share_notify) {
+        share_persister_answer(arg, asked);
+    } else if (asked->api == &coord_partition_ends) {
+        group_page_answer(arg, asked);
+    } else {
+        txn_answer(arg, asked);
+    }
+}
+
 void coord_init(struct coord *coord, struct loop *loop, struct diag *diag,
                 struct replicas *replicas, const struct image_configs *file, uint64_t memory_bytes)
 {
@@ -341,6 +361,7 @@ void coord_init(struct coord *coord, struct loop *loop, struct diag *diag,
     coord_calls_init(&coord->calls, loop);
     coord->calls.asked = coord_asked;
     coord->calls.arg = coord;
+    share_persister_init(&coord->persister, coord);
     list_init(&coord->pieces);
     timer_init(&coord->load, loop, shards_load);
     for (int kind = 0; kind < COORD_KINDS; kind++) {
@@ -376,6 +397,7 @@ void coord_stop(struct coord *coord)
         coord_drop(&coord->topics[kind]);
     }
     timer_cancel(&coord->load);
+    share_persister_stop(&coord->persister);
     coord_calls_stop(&coord->calls);
     lag_times_release(&coord->lag_times);
 }
@@ -404,8 +426,7 @@ void coord_metrics(struct coord *coord, struct metrics *metrics)
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         metrics_gauge(metrics, "chronikd_coordinator_partitions",
                       "Partitions of internal topics that this node coordinates.",
-                      kind == COORD_GROUPS ? "kind=\"groups\"" : "kind=\"transactions\"",
-                      read_shards, &coord->topics[kind]);
+                      coord_machines[kind].label, read_shards, &coord->topics[kind]);
     }
     metrics_counter(metrics, "chronikd_coordinator_loads_total",
                     "Coordinators that were loaded from their logs.", "", &coord->loads_total);

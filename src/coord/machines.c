@@ -1,11 +1,14 @@
 /* The table of what runs on internal topics. */
 #include <chronik/coord/coord.h>
 
+#include "share_state/share_coordinator.h"
+
 #include <chronik/coord/groups.h>
 #include <chronik/coord/transactions.h>
 
 const struct coord_machine coord_machines[COORD_KINDS] = {
     [COORD_GROUPS] = {
+        .label = "kind=\"groups\"",
         .topic = "__consumer_offsets",
         .partitions = SETTING_OFFSETS_TOPIC_NUM_PARTITIONS,
         .replication = SETTING_OFFSETS_TOPIC_REPLICATION_FACTOR,
@@ -20,6 +23,7 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
         .hash = groups_hash,
     },
     [COORD_TRANSACTIONS] = {
+        .label = "kind=\"transactions\"",
         .topic = "__transaction_state",
         .partitions = SETTING_TRANSACTION_STATE_LOG_NUM_PARTITIONS,
         .replication = SETTING_TRANSACTION_STATE_LOG_REPLICATION_FACTOR,
@@ -32,5 +36,20 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
         .loaded = transactions_loaded,
         .topic_deleted = transactions_topic_deleted,
         .hash = transactions_hash,
+    },
+    [COORD_SHARE] = {
+        .label = "kind=\"share\"",
+        .topic = SHARE_STATE_TOPIC,
+        .is_pruned = true,
+        .partitions = SETTING_SHARE_COORDINATOR_STATE_TOPIC_NUM_PARTITIONS,
+        .replication = SETTING_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR,
+        .segment_bytes = SETTING_SHARE_COORDINATOR_STATE_TOPIC_SEGMENT_BYTES,
+        .min_isr = SETTING_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR,
+        .state_new = share_coordinator_new,
+        .state_free = share_coordinator_free,
+        .apply = share_coordinator_apply,
+        .loaded = share_coordinator_loaded,
+        .topic_deleted = share_coordinator_topic_deleted,
+        .hash = share_coordinator_hash,
     },
 };

@@ -199,6 +199,13 @@ enum produce_outcome shard_end_txn(struct coord_shard *shard, const struct txn_m
     return outcome;
 }
 
+static bool shard_prune(struct coord_log *log, int64_t offset)
+{
+    const struct coord_shard *shard = container_of(log, struct coord_shard, log);
+    return shard_check(shard) == KAFKA_NONE &&
+           partition_delete_records(shard->watch.partition, offset) == 0;
+}
+
 static bool admits(struct coord_log *log, int64_t producer_id, int16_t epoch,
                    struct txn_permit *permit)
 {
@@ -220,6 +227,7 @@ static const struct image *image(struct coord_log *log)
 static const struct coord_log_ops SHARD_LOG = {
     .append = shard_append,
     .wait = wait_for_commit,
+    .prune = shard_prune,
     .config = config,
     .image = image,
     .admits = admits,
@@ -501,7 +509,8 @@ struct coord_shard *shard_new(struct coord_topic *topic, struct partition *parti
                                      .ops = &SHARD_LOG,
                                      .trusted_clock = coord->replicas->trusted_clock,
                                      .calls = &coord->calls,
-                                     .producer_ids = &coord->producer_ids };
+                                     .producer_ids = &coord->producer_ids,
+                                     .persister = &coord->persister };
     shard->watch.changed = shard_partition_changed;
     list_init(&shard->waits);
     list_init(&shard->piece);

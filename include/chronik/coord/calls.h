@@ -1,5 +1,5 @@
-/* Calls between nodes: a partition leader calls a transaction coordinator, and coordinators call
- * partition leaders (src/coord/schema/question.api).
+/* Calls between nodes: partition leaders call coordinators, and coordinators call partition
+ * leaders and each other (src/coord/schema/question.api).
  *
  * A call gets one response or none: the link broke, there was no link, or the call timed out.
  * Retries are left to the caller, which may have to pick another node by then. A node calls itself
@@ -11,6 +11,7 @@
 #define CHRONIK_COORD_CALLS_H
 
 #include <chronik/base/arena.h>
+#include <chronik/base/map.h>
 #include <chronik/io/timer.h>
 #include <chronik/wire/schema.h>
 
@@ -19,6 +20,8 @@ struct coord_calls;
 /* An outgoing call; embedded by the caller. */
 struct coord_call {
     struct list link;
+    struct map_node by_number;
+    struct coord_calls *calls;
     const struct wire_api *api;
     int32_t node;
     uint32_t number;
@@ -56,10 +59,11 @@ struct coord_calls {
     /* Answers with coord_answer(), now or later. */
     void (*asked)(void *arg, struct coord_asked *asked);
     void *arg;
-    struct list calls; /* struct coord_call, oldest first */
+    struct map calls;            /* struct coord_call, by number, oldest first */
+    struct list to_self, others; /* the same: unsent ones to this node, and all others */
     uint32_t last_number;
     struct timer patience;
-    struct loop_task to_self;
+    struct loop_task ask_self;
 };
 
 void coord_calls_init(struct coord_calls *calls, struct loop *loop);

@@ -15,17 +15,20 @@
 #include <chronik/coord/lag_times.h>
 #include <chronik/coord/log.h>
 #include <chronik/coord/producer_ids.h>
+#include <chronik/coord/share_state.h>
 #include <chronik/io/timer.h>
 #include <chronik/meta/meta.h>
 #include <chronik/replica/replicas.h>
 
 struct coord_shard;
 
-enum coord_kind { COORD_GROUPS, COORD_TRANSACTIONS, COORD_KINDS };
+enum coord_kind { COORD_GROUPS, COORD_TRANSACTIONS, COORD_SHARE, COORD_KINDS };
 
 /* What runs on the partitions of an internal topic. */
 struct coord_machine {
+    const char *label; /* in metrics */
     const char *topic;
+    bool is_pruned; /* by the machine itself, and not compacted */
     enum broker_setting partitions, replication, segment_bytes; /* where they are set */
     bool compresses;             /* with offsets.topic.compression.codec */
     enum broker_setting min_isr; /* of the topic; 0: that of all topics */
@@ -69,6 +72,8 @@ struct coord {
     struct lag_times lag_times;
     struct producer_ids producer_ids;
     struct coord_calls calls;
+    struct share_persister persister;
+    struct share_manager *shares; /* the share partitions that this node leads */
     struct coord_topic topics[COORD_KINDS];
     size_t n_partitions; /* private: of the cluster when machines were last told; 0: unknown */
     struct list pieces;  /* private: of logs, read for shards that load */

@@ -81,6 +81,7 @@ struct coord_work {
 
 struct coord_calls;
 struct producer_ids;
+struct share_persister;
 
 struct coord_log {
     struct loop *loop;
@@ -92,11 +93,13 @@ struct coord_log {
     int32_t epoch;                       /* of the log's leader, since the state was loaded */
     struct coord_calls *calls;           /* to other nodes */
     struct producer_ids *producer_ids;
+    struct share_persister *persister;
 };
 
 struct coord_log_ops {
     enum kafka_error (*append)(struct coord_log *log, const struct coord_batch *batch);
     bool (*wait)(struct coord_log *log, struct coord_wait *wait);
+    bool (*prune)(struct coord_log *log, int64_t offset);
     struct config_layers (*config)(struct coord_log *log);
     const struct image *(*image)(struct coord_log *log);
     bool (*admits)(struct coord_log *log, int64_t producer_id, int16_t epoch,
@@ -122,6 +125,12 @@ static inline bool coord_wait(struct coord_log *log, struct coord_wait *wait)
 static inline void coord_wait_cancel(struct coord_wait *wait)
 {
     list_remove(&wait->link);
+}
+
+/* Deletes the records below a committed offset. Returns false if that has failed. */
+static inline bool coord_prune(struct coord_log *log, int64_t offset)
+{
+    return log->ops->prune(log, offset);
 }
 
 /* Counts and logs a refusal for lack of memory. Returns COORDINATOR_NOT_AVAILABLE, which clients

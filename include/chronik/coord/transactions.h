@@ -142,7 +142,7 @@ void coord_ask_txn(struct coord *coord, struct txn_ask *ask);
 enum produce_outcome coord_end_txn(struct coord *coord, struct partition *p,
                                    const struct txn_marker *marker, struct produce *produce);
 
-/* Handles a call from another node; the `asked` of struct coord_calls. */
-void coord_asked(void *arg, struct coord_asked *asked);
+/* Answers a call about a transaction (chronik/coord/calls.h). */
+void txn_answer(struct coord *coord, struct coord_asked *asked);
 
 #endif

@@ -207,6 +207,7 @@ struct topic_config {
     bool keep_codec;  /* compression.type=producer */
     enum codec codec; /* the one that compression.type names otherwise */
     bool unclean_leader_election;
+    bool dlq_enabled; /* share groups may use it as their dead-letter queue */
 };
 
 /* Fills every field, from the layers or the defaults. */
@@ -244,6 +245,24 @@ bool config_group_is_set(const struct config_layers *layers, enum group_setting 
 /* The range that the broker allows for a numeric group config. */
 void config_group_bounds(const struct config_def *def, const struct config_layers *layers,
                          int64_t *ret_min, int64_t *ret_max);
+
+enum share_reset { SHARE_RESET_LATEST, SHARE_RESET_EARLIEST, SHARE_RESET_BY_DURATION };
+
+/* The settings of a group that its share partitions act on. */
+struct share_config {
+    int32_t lock_duration_ms, delivery_count_limit, max_record_locks;
+    enum share_reset reset;
+    int64_t reset_duration_ms; /* of SHARE_RESET_BY_DURATION */
+    bool read_committed, renew_enabled;
+    bool dlq_copies_record;
+    struct text dlq_topic; /* empty: none. Its memory belongs to the layers. */
+};
+
+/* Fills every field, from the layers or the defaults. */
+void share_config_resolve(const struct config_layers *layers, struct share_config *ret_config);
+
+/* Parses a value of share.auto.offset.reset into `reset` and `reset_duration_ms`. */
+bool share_reset_parse(struct text value, struct share_config *config);
 
 /* ---- DescribeConfigs --------------------------------------------------------------------------*/
 

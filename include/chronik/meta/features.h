@@ -58,6 +58,13 @@ enum { LEVEL_OF_GROUPS = 5 };
 #define GROUP_FEATURE   "group.version"
 #define STREAMS_FEATURE "streams.version"
 
+/* From this level on there are share groups (KIP-932). */
+enum { LEVEL_OF_SHARE = 6 };
+
+/* Kafka's feature for them, and its levels: the second adds dead-letter queues (KIP-1191). */
+#define SHARE_FEATURE "share.version"
+enum { SHARE_VERSION_GROUPS = 1, SHARE_VERSION_DLQ = 2 };
+
 /* What the level adds, for the operator; NULL: a level of a newer release. */
 const char *meta_level_adds(int16_t level);
 

@@ -300,7 +300,7 @@ bool group_page_write(struct group_page *page, uint64_t limit_ns)
                 coord_state_at(coord, (enum coord_kind)page->kind, page->next++, &error);
             if (state != NULL && page->kind == COORD_GROUPS) {
                 group_page_add_groups(page, state);
-            } else if (state != NULL) {
+            } else if (state != NULL && page->kind == COORD_TRANSACTIONS) {
                 transactions_count(state, &page->txns);
             }
             if (loop_clock_ns(coord->loop) - begun_ns >= limit_ns) {

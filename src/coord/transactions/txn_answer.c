@@ -2,7 +2,6 @@
  * writes markers when the coordinator tells it to. */
 #include "coord/shard.h"
 
-#include <chronik/coord/group_page.h>
 #include <chronik/coord/question.h> /* generated from src/coord/schema/question.api */
 #include <chronik/coord/transactions.h>
 
@@ -183,13 +182,11 @@ static void answer_txn_end(struct coord *coord, struct coord_asked *asked)
     }
 }
 
-void coord_asked(void *arg, struct coord_asked *asked)
+void txn_answer(struct coord *coord, struct coord_asked *asked)
 {
     if (asked->api == &coord_txn_ask) {
-        answer_txn_ask(arg, asked);
-    } else if (asked->api == &coord_partition_ends) {
-        group_page_answer(arg, asked);
+        answer_txn_ask(coord, asked);
     } else {
-        answer_txn_end(arg, asked);
+        answer_txn_end(coord, asked);
     }
 }

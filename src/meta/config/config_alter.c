@@ -9,6 +9,8 @@
  * removable. A message never repeats a secret. */
 #include <chronik/meta/config.h>
 
+#include <chronik/wire/topic_name.h>
+
 struct alter {
     const struct config_target *target;
     struct arena *arena;
@@ -149,17 +151,49 @@ static enum kafka_error check_compaction_lags(struct alter *a, const struct conf
     return KAFKA_NONE;
 }
 
+/* The values of a group that have a syntax of their own. */
+static enum kafka_error check_group_text(struct alter *a, const struct config_def *def,
+                                         struct text value, const struct config_layers *layers)
+{
+    struct share_config config;
+    const char *fault = NULL;
+    if (def == config_group_setting(GROUP_SETTING_SHARE_AUTO_OFFSET_RESET) &&
+        !share_reset_parse(value, &config)) {
+        fault = "allowed is latest, earliest, or by_duration:PnDTnHnMn.nS, as in by_duration:PT1H";
+    } else if (def == config_group_setting(GROUP_SETTING_ERRORS_DEADLETTERQUEUE_TOPIC_NAME) &&
+               value.len > 0) {
+        struct text prefix = config_text(layers, SETTING_ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX);
+        if (!text_equal(text_head(value, prefix.len), prefix)) {
+            return REFUSE(a, KAFKA_INVALID_CONFIG,
+                          "%s must begin with \"%.*s\", the broker's "
+                          "errors.deadletterqueue.topic.name.prefix.",
+                          def->name, TEXT_ARG(prefix));
+        }
+        fault = text_starts_with(value, "__")     ? "it must not begin with \"__\""
+                : topic_name_fault(value) != NULL ? "it is not a valid topic name"
+                                                  : NULL;
+    }
+    return fault == NULL ? KAFKA_NONE
+                         : REFUSE(a, KAFKA_INVALID_CONFIG, "Invalid value %.*s of %s: %s.",
+                                  TEXT_ARG(text_head(value, SHOWN_MAX)), def->name, fault);
+}
+
 /* New values lie within the broker's bounds, and a session outlasts the heartbeat interval. */
 static enum kafka_error check_group_bounds(struct alter *a, const struct config_layers *layers)
 {
     static const enum group_setting PAIRS[][2] = {
         { GROUP_SETTING_CONSUMER_SESSION_TIMEOUT_MS, GROUP_SETTING_CONSUMER_HEARTBEAT_INTERVAL_MS },
+        { GROUP_SETTING_SHARE_SESSION_TIMEOUT_MS, GROUP_SETTING_SHARE_HEARTBEAT_INTERVAL_MS },
         { GROUP_SETTING_STREAMS_SESSION_TIMEOUT_MS, GROUP_SETTING_STREAMS_HEARTBEAT_INTERVAL_MS },
     };
     for (size_t i = 0; i < a->changes.n; i++) {
         const struct config_change *change = &a->changes.items[i];
         const struct config_def *def = config_find(CONFIG_GROUP, change->name);
         int64_t n, min, max;
+        if (change->value.data != NULL &&
+            check_group_text(a, def, change->value, layers) != KAFKA_NONE) {
+            return KAFKA_INVALID_CONFIG;
+        }
         if (change->value.data == NULL || !text_to_i64(change->value, &n)) {
             continue;
         }

@@ -202,9 +202,8 @@ double config_double(const struct config_layers *layers, enum broker_setting set
     return double_of(config_broker_setting(setting), layers);
 }
 
-struct text config_text(const struct config_layers *layers, enum broker_setting setting)
+static struct text origin_text(const struct config_def *def, const struct config_layers *layers)
 {
-    const struct config_def *def = config_broker_setting(setting);
     struct trace t;
     struct buf value = { 0 };
     size_t at;
@@ -212,6 +211,11 @@ struct text config_text(const struct config_layers *layers, enum broker_setting 
     bool found = effective(def, layers, &t, &at, &value);
     buf_release(&value);
     return found ? t.origins[at].value : TEXT_NULL;
+}
+
+struct text config_text(const struct config_layers *layers, enum broker_setting setting)
+{
+    return origin_text(config_broker_setting(setting), layers);
 }
 
 /* ---- a group's settings -----------------------------------------------------------------------*/
@@ -239,6 +243,22 @@ void config_group_bounds(const struct config_def *def, const struct config_layer
                    : INT64_MAX;
 }
 
+void share_config_resolve(const struct config_layers *layers, struct share_config *ret_config)
+{
+#define ROW(key) config_group_setting(GROUP_SETTING_##key), layers
+    *ret_config = (struct share_config){
+        .lock_duration_ms = (int32_t)number_of(ROW(SHARE_RECORD_LOCK_DURATION_MS)),
+        .delivery_count_limit = (int32_t)number_of(ROW(SHARE_DELIVERY_COUNT_LIMIT)),
+        .max_record_locks = (int32_t)number_of(ROW(SHARE_PARTITION_MAX_RECORD_LOCKS)),
+        .read_committed = text_is(origin_text(ROW(SHARE_ISOLATION_LEVEL)), "read_committed"),
+        .renew_enabled = bool_of(ROW(SHARE_RENEW_ACKNOWLEDGE_ENABLE)),
+        .dlq_copies_record = bool_of(ROW(ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE)),
+        .dlq_topic = origin_text(ROW(ERRORS_DEADLETTERQUEUE_TOPIC_NAME)),
+    };
+    share_reset_parse(origin_text(ROW(SHARE_AUTO_OFFSET_RESET)), ret_config);
+#undef ROW
+}
+
 /* ---- a topic's settings -----------------------------------------------------------------------*/
 
 /* Where the plain ones go. */
@@ -257,6 +277,7 @@ struct field {
     }
 static const struct field FIELDS[] = {
     FIELD(DELETE_RETENTION_MS, log.delete_retention_ms, I64),
+    FIELD(ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, dlq_enabled, BOOL),
     FIELD(FILE_DELETE_DELAY_MS, log.file_delete_delay_ms, I64),
     FIELD(INDEX_INTERVAL_BYTES, log.index_interval_bytes, U64),
     FIELD(MAX_COMPACTION_LAG_MS, log.max_compaction_lag_ms, I64),

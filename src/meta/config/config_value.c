@@ -5,6 +5,7 @@
 #include <chronik/base/map.h>
 #include <chronik/meta/config.h>
 
+#include <ctype.h>
 #include <math.h>
 #include <strings.h>
 
@@ -301,4 +302,53 @@ bool config_parse(const struct config_def *def, struct text value, struct buf *o
         ok = ok && word_allowed(def, config_value_since(out, keep));
     }
     return ok || config_value_refuse(def, keep, out);
+}
+
+/* ---- share.auto.offset.reset ------------------------------------------------------------------*/
+
+/* A duration of ISO 8601 as Java reads it, "PnDTnHnMn.nS" in any case, but never a negative one. */
+static bool parse_iso_duration(struct text text, int64_t *ret_ms)
+{
+    enum { DIGITS_MAX = 10 }; /* so many days fit into the result */
+    static const char UNITS[] = "PDTHMS";
+    static const int64_t UNIT_MS[] = { 0, 86400000, 0, 3600000, 60000, 1000 };
+    const char *next = UNITS; /* the first unit that may still follow */
+    int64_t ms = 0;
+    for (size_t at = 0; at < text.len; at++) {
+        size_t first = at;
+        int64_t n = 0, fraction_ms = 0;
+        for (; at < text.len && at - first < DIGITS_MAX && isdigit((uint8_t)text.data[at]); at++) {
+            n = n * 10 + (text.data[at] - '0');
+        }
+        bool has_number = at > first, has_fraction = at < text.len && text.data[at] == '.';
+        for (int scale = 100; has_fraction && ++at < text.len && isdigit((uint8_t)text.data[at]);
+             scale /= 10) {
+            fraction_ms += (int64_t)scale * (text.data[at] - '0');
+        }
+        const char *unit =
+            at < text.len ? memchr(next, toupper((uint8_t)text.data[at]), strlen(next)) : NULL;
+        if (unit == NULL || has_number != (UNIT_MS[unit - UNITS] > 0) ||
+            (has_fraction && *unit != 'S') || (next == UNITS && *unit != 'P') ||
+            (unit > UNITS + 2 && next <= UNITS + 2)) {
+            return false;
+        }
+        ms += n * UNIT_MS[unit - UNITS] + fraction_ms;
+        next = unit + 1;
+    }
+    if (next == UNITS || UNIT_MS[next - 1 - UNITS] == 0) {
+        return false;
+    }
+    *ret_ms = ms;
+    return true;
+}
+
+bool share_reset_parse(struct text value, struct share_config *config)
+{
+    struct text rest = value, word = text_cut(&rest, ':');
+    if (text_is(word, "by_duration") && parse_iso_duration(rest, &config->reset_duration_ms)) {
+        config->reset = SHARE_RESET_BY_DURATION;
+        return true;
+    }
+    config->reset = text_is(value, "earliest") ? SHARE_RESET_EARLIEST : SHARE_RESET_LATEST;
+    return text_is(value, "earliest") || text_is(value, "latest");
 }

@@ -1,0 +1,92 @@
+/* Merging the batches of a share partition's state. Merging is commutative and idempotent, so a
+ * write that is repeated or arrives late changes nothing. */
+#include "share_coordinator.h"
+
+struct batch_list {
+    struct state_batch *at;
+    size_t n;
+};
+
+static int state_batch_order(const void *a, const void *b)
+{
+    const struct state_batch *x = a, *y = b;
+    return (x->first > y->first) - (x->first < y->first);
+}
+
+static bool state_batch_beats(const struct state_batch *a, const struct state_batch *b)
+{
+    return a->count != b->count ? a->count > b->count : a->state > b->state;
+}
+
+static void batch_list_push(struct batch_list *list, const struct state_batch *like, int64_t first,
+                            int64_t last)
+{
+    struct state_batch *previous = list->n > 0 ? &list->at[list->n - 1] : NULL;
+    if (previous != NULL && previous->last + 1 == first && previous->state == like->state &&
+        previous->count == like->count) {
+        previous->last = last;
+    } else {
+        list->at[list->n++] = (struct state_batch){ first, last, like->state, like->count };
+    }
+}
+
+/* Sweeps over two sorted, disjoint lists. `out` has room for twice their batches. */
+static void batch_list_merge(struct batch_list a, struct batch_list b, int64_t from,
+                             struct batch_list *out)
+{
+    static const struct state_batch NONE = { .first = INT64_MAX, .last = INT64_MAX };
+    out->n = 0;
+    for (size_t i = 0, k = 0; i < a.n || k < b.n;) {
+        const struct state_batch *x = i < a.n ? &a.at[i] : &NONE, *y = k < b.n ? &b.at[k] : &NONE;
+        if (x->last < from || y->last < from) {
+            i += x->last < from;
+            k += y->last < from;
+            continue;
+        }
+        from = max_i64(from, min_i64(x->first, y->first));
+        bool in_x = x->first <= from, in_y = y->first <= from;
+        int64_t last = min_i64(in_x ? x->last : x->first - 1, in_y ? y->last : y->first - 1);
+        batch_list_push(out, !in_y || (in_x && state_batch_beats(x, y)) ? x : y, from, last);
+        from = last + 1;
+    }
+}
+
+struct state_batch *state_batches_merge(const struct share_state *old,
+                                        const struct share_state *changes, int64_t start,
+                                        struct arena *arena, size_t *ret_n)
+{
+    size_t n = 0, room = 2 * (old->n_batches + changes->n_batches);
+    struct state_batch *sorted = arena_alloc_array(arena, changes->n_batches, sizeof *sorted);
+    bool is_sorted = true;
+    for (size_t i = 0; i < changes->n_batches; i++) {
+        const struct state_batch *batch = &changes->batches[i];
+        if (batch->first >= 0 && batch->first <= batch->last && batch->last < INT64_MAX) {
+            is_sorted = is_sorted && (n == 0 || sorted[n - 1].first <= batch->first);
+            sorted[n++] = *batch;
+        }
+    }
+    if (!is_sorted) {
+        qsort(sorted, n, sizeof *sorted, state_batch_order);
+    }
+
+    /* One sweep for each run of disjoint changes, between two buffers in turn. */
+    struct batch_list merged = { (struct state_batch *)old->batches, old->n_batches };
+    struct state_batch *buffers[2] = { NULL, NULL };
+    size_t at = 0, side = 0;
+    do {
+        struct batch_list run = { sorted + at, 0 };
+        while (at < n && (run.n == 0 || sorted[at].first > sorted[at - 1].last)) {
+            run.n++;
+            at++;
+        }
+        if (buffers[side] == NULL) {
+            buffers[side] = arena_alloc_array(arena, room, sizeof *sorted);
+        }
+        struct batch_list out = { buffers[side], 0 };
+        batch_list_merge(merged, run, max_i64(start, 0), &out);
+        merged = out;
+        side = !side;
+    } while (at < n);
+    *ret_n = merged.n;
+    return merged.at;
+}
