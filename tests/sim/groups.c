@@ -20,6 +20,14 @@ struct judge *subscribers_judge(const struct subscribers *group)
     return group->history->judge;
 }
 
+void subscribers_disturb(struct subscribers *group)
+{
+    group->is_writable = false;
+    for (unsigned i = 0; i < group->habits.n_members; i++) {
+        group->members[i].consumer.n_calm_beats = 0;
+    }
+}
+
 /* ---- keys -------------------------------------------------------------------------------------*/
 
 bool member_has_keys(const struct member *m)
@@ -69,6 +77,11 @@ void member_release_keys(struct member *m)
 
 /* ---- coming and going -------------------------------------------------------------------------*/
 
+static const char *member_protocol(const struct member *m)
+{
+    return m->is_classic ? "classic" : m->group->habits.streams ? "streams" : "consumer";
+}
+
 static void appear(struct member *m)
 {
     struct subscribers *group = m->group;
@@ -87,7 +100,7 @@ static void appear(struct member *m)
                         : group->habits.protocols == ONLY_CLASSIC;
     (m->is_classic ? classic_appear : consumer_member_appear)(m);
     detail("member %u of %s appears as process %" PRId64 ", %s", m->number, group->id, name,
-           m->is_classic ? "classic" : "of the consumer protocol");
+           member_protocol(m));
 }
 
 static void return_later(struct member *m)
@@ -98,6 +111,8 @@ static void return_later(struct member *m)
 void member_go_away(struct member *m, const char *how)
 {
     note("member %u of %s %s", m->number, m->group->id, how);
+    subscribers_disturb(m->group);
+    m->group->has_ghost = true;
     member_release_keys(m);
     for (unsigned i = 0; i < m->client.n_nodes; i++) {
         client_drop(&m->client, i);
@@ -122,6 +137,7 @@ static void fall_asleep(struct member *m)
     int32_t session_ms = m->is_classic ? habits->session_ms : habits->consumer_session_ms;
     uint64_t ns = ((uint64_t)session_ms + between(0, 1000)) * NS_PER_MS;
     note("member %u of %s falls asleep", m->number, m->group->id);
+    subscribers_disturb(m->group);
     m->wake_ns = world->now_ns + ns;
     timer_set_in(&m->next, ns);
 }
@@ -189,6 +205,7 @@ bool member_is_fine(struct member *m, const char *what, int16_t error)
     if (error == KAFKA_NONE) {
         return true;
     }
+    subscribers_disturb(m->group);
     detail("member %u of %s %s: %s", m->number, m->group->id, what,
            kafka_error_name((enum kafka_error)error));
     if (error == KAFKA_REQUEST_TIMED_OUT || /* also what we call no answer */
@@ -262,6 +279,7 @@ static void member_step(struct timer *timer)
         found_group(m);
     } else if (m->fated) {
         member_release_keys(m);
+        subscribers_disturb(m->group);
         m->phase = LEAVING;
         (m->is_classic ? classic_leave : consumer_member_leave)(m);
     } else {
@@ -361,8 +379,7 @@ void subscribers_explain(const struct subscribers *group)
     for (unsigned i = 0; i < group->habits.n_members; i++) {
         const struct member *m = &group->members[i];
         note("%s member %u of %s %s%s, generation %" PRId32 ", coordinator n%" PRId32 "%s",
-             m->is_classic ? "classic" : "consumer", i, group->id, PHASE_NAMES[m->phase],
-             m->busy ? " and waits" : "", m->generation, m->coordinator + 1,
-             m->settled ? ", has settled" : "");
+             member_protocol(m), i, group->id, PHASE_NAMES[m->phase], m->busy ? " and waits" : "",
+             m->generation, m->coordinator + 1, m->settled ? ", has settled" : "");
     }
 }

@@ -1,6 +1,7 @@
 /* Groups of consumers in a life: members that join, share out the keys, commit how far they have
  * read, leave, vanish, and sleep through what the others do. They speak the classic protocol or the
- * consumer protocol (KIP-848); where both occur, the group is converted in both directions. */
+ * consumer protocol (KIP-848); where both occur, the group is converted in both directions. Or
+ * all speak the streams protocol (KIP-1071). */
 #ifndef CHRONIK_TESTS_SIM_GROUPS_H
 #define CHRONIK_TESTS_SIM_GROUPS_H
 
@@ -13,12 +14,13 @@ enum group_protocols { ONLY_CLASSIC, ONLY_CONSUMER, BOTH_PROTOCOLS };
 
 struct group_habits {
     enum group_protocols protocols;
+    bool streams; /* with ONLY_CONSUMER: the group is a streams group */
     unsigned n_members;
     unsigned statics;  /* percent of members that keep their place when they come back */
     bool twin;         /* a member uses the instance id of another one */
     bool resubscribes; /* members of the consumer protocol change their topics and assignors */
     int32_t session_ms, rebalance_ms;
-    int32_t consumer_session_ms; /* group.consumer.session.timeout.ms */
+    int32_t consumer_session_ms; /* group.consumer.session.timeout.ms, and that of streams */
     uint64_t pause_ns;           /* between a member's requests, about */
     uint64_t fate_ns;            /* between what happens to a member, about */
 };

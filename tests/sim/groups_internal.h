@@ -1,5 +1,5 @@
 /* What the files of simulated groups share: groups.c (the life of a member), groups_classic.c and
- * groups_consumer.c (the two protocols), groups_offsets.c. */
+ * groups_consumer.c (the protocols), groups_streams.c, groups_offsets.c. */
 #ifndef CHRONIK_TESTS_SIM_GROUPS_INTERNAL_H
 #define CHRONIK_TESTS_SIM_GROUPS_INTERNAL_H
 
@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "coord/groups/streams/tasks.h"
 #include "world.h"
 
 enum member_phase { JOINING, SYNCING, ASKING, WORKING, LEAVING, AWAY };
@@ -32,6 +33,7 @@ struct partition_list {
     struct listed_partition {
         struct uuid topic_id;
         int32_t partition;
+        enum task_role role; /* TASK_ACTIVE outside streams groups */
     } * at;
     size_t n, cap;
 };
@@ -47,8 +49,23 @@ struct consumer_state {
     bool send_all, send_owned, send_subscription; /* in its next heartbeat */
     bool beating;                                 /* a heartbeat is under way, */
     bool acknowledging;                           /* which owns all that was told */
+    bool leaves_for_good;
+    unsigned n_calm_beats; /* answered since the group was last disturbed */
     int32_t interval_ms;
     struct timer beat;
+};
+
+enum { JOIN_EPOCH = 0, LEAVE_EPOCH = -1, STATIC_LEAVE_EPOCH = -2 };
+
+/* The optional parts of a heartbeat. */
+enum { SAYS_TIMEOUT = 1, SAYS_SUBSCRIPTION = 2, SAYS_OWNED = 4, SAYS_ALL = 7 };
+
+/* What the replies of consumer and streams groups have in common. */
+struct heartbeat_reply {
+    int16_t error;
+    int32_t epoch, interval_ms;
+    bool has_assignment;
+    struct partition_list assignment; /* owned */
 };
 
 /* A key that a member has given up, and the last epoch in which it had it; 0: none. */
@@ -109,11 +126,16 @@ struct subscribers {
     struct loose_commit *loose;
     size_t n_loose, cap_loose;
     bool settling;
+    bool is_writable; /* a commit has succeeded since the group was last disturbed */
+    bool has_ghost;   /* the coordinator may keep a member that has gone, until its session ends */
 };
 
 /* ---- groups.c ---------------------------------------------------------------------------------*/
 
 struct judge *subscribers_judge(const struct subscribers *group);
+
+/* Something has happened after which keys may be without an owner for a while. */
+void subscribers_disturb(struct subscribers *group);
 
 static inline struct text member_instance(const struct member *m)
 {
@@ -160,6 +182,13 @@ void consumer_member_subscribe(struct member *m);
 
 /* Returns true if the coordinator knows all that the member has to say. */
 bool consumer_member_is_quiet(const struct member *m);
+
+void partitions_add(struct partition_list *list, struct listed_partition partition);
+
+/* A StreamsGroupHeartbeat with these `parts`, in the arena; and its reply. */
+const void *streams_member_request(const struct member *m, int32_t epoch, unsigned parts,
+                                   struct arena *arena);
+void streams_member_read(const struct member *m, const void *response, struct heartbeat_reply *to);
 
 /* ---- groups_offsets.c -------------------------------------------------------------------------*/
 

@@ -150,6 +150,7 @@ static void committed(void *arg, const void *response)
         }
     }
     m->settled = group->settling;
+    group->is_writable = true;
     if (!group->founded) {
         group->founded = true;
         memset(m->mine, 0, group->n_keys * sizeof *m->mine);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "coord/groups/consumer/consumer.h"
+#include "coord/groups/streams/streams.h"
 #include "world.h"
 
 /* Returns how many partitions the member has or gives up. */
@@ -80,12 +81,61 @@ static void watch_consumer_group(const struct consumer_group *group)
     }
 }
 
+/* Returns true if the two may not have the task together: it is active in both, or they share a
+ * state directory. */
+static bool watch_task_conflicts(const struct streams_member *member, const struct task *task,
+                                 const struct streams_member *other)
+{
+    const struct task *held = tasks_find(&other->position.revoking, task);
+    held = held != NULL ? held : tasks_find(&other->position.assigned, task);
+    return held != NULL && ((task->role == TASK_ACTIVE && held->role == TASK_ACTIVE) ||
+                            text_equal(member->process_id, other->process_id));
+}
+
+/* Returns how many tasks the member has or gives up. */
+static size_t watch_streams_member(const struct streams_member *member)
+{
+    const struct streams_group *group = member->group;
+    const struct tasks *sets[] = { &member->position.assigned, &member->position.revoking };
+    if (member->position.epoch > group->target_epoch) {
+        world_fail("group %.*s: a member has epoch %" PRId32 ", its target %" PRId32,
+                   TEXT_ARG(group->base->id), member->position.epoch, group->target_epoch);
+    }
+    map_each (node, &group->members) {
+        const struct streams_member *other = container_of(node, struct streams_member, node);
+        for (size_t s = 0; other != member && s < countof(sets); s++) {
+            for (size_t i = 0; i < sets[s]->n; i++) {
+                if (watch_task_conflicts(member, &sets[s]->at[i], other)) {
+                    world_fail("group %.*s: two members hold task %u_%" PRId32,
+                               TEXT_ARG(group->base->id), sets[s]->at[i].subtopology,
+                               sets[s]->at[i].partition);
+                }
+            }
+        }
+    }
+    return sets[0]->n + sets[1]->n;
+}
+
+static void watch_streams_group(const struct streams_group *group)
+{
+    size_t n_held = 0;
+    map_each (node, &group->members) {
+        n_held += watch_streams_member(container_of(node, struct streams_member, node));
+    }
+    if (group->holders.n != n_held) {
+        world_fail("group %.*s: members hold %zu tasks, the map of holders has %zu",
+                   TEXT_ARG(group->base->id), n_held, group->holders.n);
+    }
+}
+
 void watch_groups(const struct groups *groups)
 {
     map_each (node, &groups->map) {
         const struct group *group = container_of(node, struct group, node);
         if (group->kind == &CONSUMER_GROUP) {
             watch_consumer_group(group->consumer);
+        } else if (group->kind == &STREAMS_GROUP) {
+            watch_streams_group(group->streams);
         }
     }
 }
