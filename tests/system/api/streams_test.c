@@ -400,7 +400,7 @@ static void standbys_and_endpoints_are_told_and_outlive_a_restart(void **state)
     client_open(&a.client, *state);
     beat(&a);
     assert_int_equal(a.out->member_epoch, epoch);
-    assert_int_equal(a.out->n_active_tasks, -1);
+    assert_int_equal(N_TASKS(&a, active), 2);
     assert_int_equal(a.out->n_partitions_by_user_endpoint, 1);
     const struct streams_group_heartbeat_response_endpoint_partitions *of_b =
         a.out->partitions_by_user_endpoint;

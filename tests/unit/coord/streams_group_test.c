@@ -205,6 +205,22 @@ static void parked_heartbeats_carry_a_rebalance_and_wait_for_its_commit(void **s
     bed_close(&bed);
 }
 
+/* A reply may have been lost that took back tasks which the member has not adopted yet. */
+static void a_member_that_lists_its_tasks_is_told_those_that_are_assigned(void **state)
+{
+    struct bed bed;
+    (void)state;
+    open_group(&bed, 2, NULL);
+    struct member *a = member_new(&bed, 0, NULL), *b = member_new(&bed, 1, NULL);
+    settle((struct member *[]){ a, b }, 2);
+    assert_error(beat(a), KAFKA_NONE);
+    assert_true(a->out.n_active_tasks > 0);
+    a->in.n_active_tasks = a->in.n_standby_tasks = a->in.n_warmup_tasks = -1;
+    assert_error(beat(a), KAFKA_NONE);
+    assert_int_equal(a->out.n_active_tasks, -1);
+    bed_close(&bed);
+}
+
 static bool has_one_member(void *bed)
 {
     return group_of(bed)->members.n == 1;
@@ -393,6 +409,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(members_that_join_at_once_get_one_target),
         cmocka_unit_test(parked_heartbeats_carry_a_rebalance_and_wait_for_its_commit),
+        cmocka_unit_test(a_member_that_lists_its_tasks_is_told_those_that_are_assigned),
         cmocka_unit_test(a_member_that_keeps_its_tasks_too_long_is_fenced),
         cmocka_unit_test(silent_members_expire_and_then_their_group),
         cmocka_unit_test(a_static_member_comes_back_to_its_tasks),

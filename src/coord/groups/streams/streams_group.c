@@ -119,6 +119,10 @@ static void streams_fence(struct streams_member *member, struct timer *timer, co
 {
     struct groups *groups = member->group->groups;
     uint32_t suppressed;
+    if (loop_is_spent(groups->log->loop)) { /* thousands of sessions may end at once */
+        timer_set_in(timer, NS_PER_MS);
+        return;
+    }
     if (diag_allow(&groups->silent, loop_now_ns(groups->log->loop), NS_PER_S, &suppressed)) {
         diag_info(groups->log->diag, DIAG_COORD,
                   "a member that %s is removed from its group group=%.*s member=%.*s "

@@ -498,8 +498,9 @@ static void streams_advance(struct streams_member *member, struct streams_heartb
     }
     limit_ms = (int32_t)min_i64(limit_ms, group->settings.common.session_ms / 2);
     if (!heartbeat_park(&heartbeat->base, &member->parking, limit_ms)) {
-        bool may_have_missed = heartbeat->owned != NULL && !member->has_confirmed;
-        streams_reply(member, heartbeat, epoch == 0 || has_new_tasks || may_have_missed);
+        /* A client lists its tasks after a lost reply, too. Even if the list is right, the client
+         * may be about to adopt tasks that the lost reply has taken back. */
+        streams_reply(member, heartbeat, has_new_tasks || heartbeat->owned != NULL);
         heartbeat_finish(&heartbeat->base, group->groups, KAFKA_NONE);
     }
 }
