@@ -84,7 +84,6 @@ static void target_end(struct consumer_group *group)
     }
     account_refund(&group->base->joined, target->reserved);
     group->target = NULL;
-    group->target_is_partial = false;
     if (target->phase == TARGET_ASSIGNING) {
         target->group = NULL;
     } else {
@@ -443,6 +442,7 @@ static void target_write(struct target *target)
         return;
     }
     if (error == KAFKA_NONE) {
+        group->target_is_partial = false;
         group->assign.last_ns = loop_now_ns(log->loop);
         log->work->rebalances++;
     }
