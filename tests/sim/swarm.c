@@ -63,7 +63,8 @@ static void draw_protocols(struct life_plan *plan)
                        : maybe(50) && plan->old_level == LEVEL_MAX ? ONLY_CONSUMER
                                                                    : BOTH_PROTOCOLS;
         h->consumer_session_ms = plan->consumer_session_ms;
-        h->resubscribes = maybe(40);
+        h->streams = h->protocols == ONLY_CONSUMER && maybe(40);
+        h->resubscribes = !h->streams && maybe(40);
         if (h->protocols != ONLY_CLASSIC && maybe(50)) {
             h->fate_ns /= 4;
         }
@@ -396,10 +397,14 @@ static void apply_coordinators(const struct life_plan *plan, struct node *node)
     node_set(node, "transaction.state.log.num.partitions=%u", plan->coordinators);
     node_set(node, "group.initial.rebalance.delay.ms=%d", plan->first_delay_ms);
     node_set(node, "group.min.session.timeout.ms=1");
-    node_set(node, "group.consumer.min.session.timeout.ms=1");
-    node_set(node, "group.consumer.session.timeout.ms=%d", plan->consumer_session_ms);
-    node_set(node, "group.consumer.min.heartbeat.interval.ms=1");
-    node_set(node, "group.consumer.heartbeat.interval.ms=%d", plan->consumer_session_ms / 4);
+    for (int i = 0; i < 2; i++) {
+        const char *type = i == 0 ? "consumer" : "streams";
+        node_set(node, "group.%s.min.session.timeout.ms=1", type);
+        node_set(node, "group.%s.session.timeout.ms=%d", type, plan->consumer_session_ms);
+        node_set(node, "group.%s.min.heartbeat.interval.ms=1", type);
+        node_set(node, "group.%s.heartbeat.interval.ms=%d", type, plan->consumer_session_ms / 4);
+    }
+    node_set(node, "group.streams.num.standby.replicas=%d", plan->consumer_session_ms % 3);
 }
 
 void plan_apply(const struct life_plan *plan, struct life *life)
