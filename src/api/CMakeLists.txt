@@ -61,14 +61,20 @@ chronik_layer(api
     handlers/69_consumer_group_describe.c
     handlers/74_list_config_resources.c
     handlers/75_describe_topic_partitions.c
+    handlers/76_share_group_heartbeat.c
+    handlers/77_share_group_describe.c
     handlers/88_streams_group_heartbeat.c
     handlers/89_streams_group_describe.c
+    handlers/90_describe_share_group_offsets.c
+    handlers/91_alter_share_group_offsets.c
+    handlers/92_delete_share_group_offsets.c
     handlers/94_unregister_controller.c
     handlers/32120_describe_connections.c
     handlers/32121_describe_health.c
     handlers/acls.c
     handlers/alter.c
     handlers/group_heartbeat.c
+    handlers/share_groups.c
     handlers/loggers.c
     handlers/sasl.c
     handlers/sasl_bearer.c

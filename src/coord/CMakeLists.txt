@@ -1,5 +1,6 @@
 chronik_schemas(coord/record records FILES schema/record.rec)
 chronik_schemas(coord/consumer_record consumer_records FILES schema/consumer.rec)
+chronik_schemas(coord/share_record share_records FILES schema/share.rec)
 chronik_schemas(coord/streams_record streams_records FILES schema/streams.rec)
 chronik_schemas(coord/share_state_record share_state_records FILES schema/share_state.rec)
 chronik_schemas(coord/transaction transactions FILES schema/transaction.rec)
@@ -31,14 +32,22 @@ chronik_layer(coord
     groups/consumer/reconcile.c
     groups/consumer/regex.c
     groups/consumer/target.c
-    groups/consumer/name_set.c
     groups/describe.c
     groups/expire.c
     groups/group_page.c
     groups/groups.c
     groups/heartbeat.c
     groups/lag_times.c
+    groups/name_set.c
     groups/offsets.c
+    groups/share/assign_simple.c
+    groups/share/share_fanout.c
+    groups/share/share_group.c
+    groups/share/share_heartbeat.c
+    groups/share/share_records.c
+    groups/share/share_sync.c
+    groups/share/share_target.c
+    groups/share/share_topics.c
     groups/streams/sticky.c
     groups/streams/streams_describe.c
     groups/streams/streams_group.c
@@ -61,6 +70,7 @@ chronik_layer(coord
     transactions/txn_markers.c
     ${records}
     ${consumer_records}
+    ${share_records}
     ${streams_records}
     ${share_state_records}
     ${transactions}

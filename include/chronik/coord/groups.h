@@ -1,5 +1,5 @@
 /* The groups of one partition of __consumer_offsets, their committed offsets, and the classic
- * protocol. Consumer and streams groups have headers of their own.
+ * protocol. Consumer, share and streams groups have headers of their own.
  *
  * Only the log survives a change of coordinator. For a classic group that is its last stable
  * generation: a rebalance under way is lost, and live members heartbeat within their session
@@ -23,7 +23,7 @@ enum {
     GROUP_CLIENT_ID_MAX = 1000, /* bytes that are kept of a client id */
 };
 
-enum group_type { GROUP_CLASSIC, GROUP_CONSUMER, GROUP_STREAMS, GROUP_TYPE_COUNT };
+enum group_type { GROUP_CLASSIC, GROUP_CONSUMER, GROUP_STREAMS, GROUP_SHARE, GROUP_TYPE_COUNT };
 extern const char *const GROUP_TYPE_NAMES[GROUP_TYPE_COUNT]; /* as in ListGroups */
 enum { GROUP_STATE_COUNT = 7 };
 
@@ -150,7 +150,8 @@ bool groups_exists(const struct groups *groups, struct text group_id);
 bool groups_describe(const struct groups *groups, struct text group_id, struct arena *arena,
                      struct describe_groups_response_group *ret_group);
 
-/* Deletes a group without members, and its offsets. GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP. */
+/* Deletes a group without members, and its offsets. GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP. A share
+ * group is deleted with share_admin_start(), which deletes its states first. */
 enum kafka_error groups_delete(struct groups *groups, struct text group_id);
 
 #endif

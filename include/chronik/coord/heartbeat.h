@@ -1,4 +1,4 @@
-/* A heartbeat of a consumer or streams group on its way through the coordinator.
+/* A heartbeat of a consumer, share or streams group on its way through the coordinator.
  *
  * Members learn of changes only from replies to their heartbeats. So a heartbeat whose reply would
  * carry no news is parked: it is answered as soon as something changes for its member, or shortly

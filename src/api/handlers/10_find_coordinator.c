@@ -3,8 +3,8 @@
  *
  * It is the leader of the key's partition of an internal topic. The topic is created with the first
  * request; the answer waits for that. Where the partition has no leader the answer is
- * COORDINATOR_NOT_AVAILABLE, which clients try again. There are no share groups, and no
- * transactions while nodes may be of a release without them: UNSUPPORTED_VERSION, with a message
+ * COORDINATOR_NOT_AVAILABLE, which clients try again. There are no transactions and no share groups
+ * while nodes may be of a release without them: UNSUPPORTED_VERSION, with a message
  * that clients show instead of trying for a minute. A type that does not exist in the request's
  * version, or a share key that is not group:topic id:partition, is an INVALID_REQUEST.
  *
@@ -21,13 +21,22 @@ struct find_state {
     struct request *request;
 };
 
+/* The group's id may have colons, too. */
 static bool is_share_key(struct text key)
 {
-    struct text group = text_cut(&key, ':'), topic = text_cut(&key, ':');
+    const char *colon = key.len > 0 ? memrchr(key.data, ':', key.len) : NULL;
+    size_t len = colon != NULL ? (size_t)(colon - key.data) : 0;
     struct uuid id;
     int64_t partition;
-    return group.len > 0 && uuid_parse(topic, &id) && text_to_i64(key, &partition) &&
-           partition >= 0 && partition <= INT32_MAX;
+    return len > 1 + UUID_TEXT_LEN && colon[-1 - UUID_TEXT_LEN] == ':' &&
+           uuid_parse(text_part(colon - UUID_TEXT_LEN, UUID_TEXT_LEN), &id) &&
+           text_to_i64(text_part(colon + 1, key.len - len - 1), &partition) && partition >= 0 &&
+           partition <= INT32_MAX;
+}
+
+static bool find_has_share_groups(const struct request *request)
+{
+    return image_level(meta_image(request->api->meta)) >= LEVEL_OF_SHARE;
 }
 
 /* Where the key's coordinator listens. */
@@ -75,8 +84,10 @@ static enum kafka_error coordinator_look_up(const struct request *request, struc
                    ? coordinator_find(request, COORD_TRANSACTIONS, key, ret_node, ret_endpoint)
                    : KAFKA_UNSUPPORTED_VERSION;
     case SHARE:
-        return request->header.api_version >= 6 && is_share_key(key) ? KAFKA_UNSUPPORTED_VERSION
-                                                                     : KAFKA_INVALID_REQUEST;
+        return request->header.api_version < 6 || !is_share_key(key) ? KAFKA_INVALID_REQUEST
+               : find_has_share_groups(request)
+                   ? coordinator_find(request, COORD_SHARE, key, ret_node, ret_endpoint)
+                   : KAFKA_UNSUPPORTED_VERSION;
     default:
         return KAFKA_INVALID_REQUEST;
     }
@@ -86,8 +97,9 @@ static const char *find_error_text(const struct request *request, enum kafka_err
 {
     const struct find_coordinator_request *in = request->body;
     return error != KAFKA_UNSUPPORTED_VERSION ? kafka_error_text(error)
-           : in->key_type == SHARE            ? "share groups are not supported"
-                                              : "transactions are there from " LEVEL_FEATURE
+           : in->key_type == SHARE            ? "share groups are there from " LEVEL_FEATURE
+                                     " 6 on: raise it first (chronikctl upgrade)"
+                                   : "transactions are there from " LEVEL_FEATURE
                                      " 4 on: raise it first (chronikctl upgrade)";
 }
 
@@ -147,9 +159,14 @@ void handle_find_coordinator(struct request *request)
 
     state->request = request;
     state->want.done = topic_is_there;
-    enum coord_kind kind = in->key_type == TRANSACTION ? COORD_TRANSACTIONS : COORD_GROUPS;
-    bool has_topic = in->key_type == GROUP ||
-                     (in->key_type == TRANSACTION && api_has_transactions(request->api));
+    enum coord_kind kind = in->key_type == TRANSACTION ? COORD_TRANSACTIONS
+                           : in->key_type == SHARE     ? COORD_SHARE
+                                                       : COORD_GROUPS;
+    bool has_topic =
+        in->key_type == GROUP ||
+        (in->key_type == TRANSACTION && api_has_transactions(request->api)) ||
+        (in->key_type == SHARE && request->header.api_version >= 6 &&
+         find_has_share_groups(request) && permits_cluster(request, ACL_CLUSTER_ACTION));
     if (!has_topic || coord_topic_want(request->api->coord, kind, &state->want)) {
         coordinator_answer(request);
     }

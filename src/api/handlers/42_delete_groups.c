@@ -1,5 +1,5 @@
-/* DeleteGroups (key 42): deletes groups that have no members, and their offsets. Each is answered
- * when its deletion is committed.
+/* DeleteGroups (key 42): deletes groups that have no members, and their offsets or the states of
+ * their share partitions. Each is answered when its deletion is committed.
  *
  * Version notes: a message beside each error from 3 on. */
 #include "handlers.h"
@@ -40,6 +40,11 @@ static void delete_groups_done(struct coord_wait *wait, enum kafka_error error)
     delete_groups_answer(deletion->all);
 }
 
+static void delete_groups_share_done(struct share_admin *admin, enum kafka_error error)
+{
+    delete_groups_done(&((struct deletion *)admin->arg)->wait, error);
+}
+
 static void delete_one(struct deletions *all, struct text id,
                        struct delete_groups_response_result *reply)
 {
@@ -52,6 +57,14 @@ static void delete_one(struct deletions *all, struct text id,
     deletion->wait.done = delete_groups_done;
     list_init(&deletion->wait.link);
     reply->group_id = id;
+    if (groups != NULL && share_group_exists(groups, id)) {
+        struct share_admin *admin =
+            api_share_admin(request, SHARE_DELETE_GROUP, id, 0, delete_groups_share_done);
+        admin->arg = deletion;
+        all->n_waiting++;
+        share_admin_start(groups, admin);
+        return;
+    }
     if (groups != NULL) {
         error = groups_delete(groups, id);
     }

@@ -1,5 +1,5 @@
-/* What the handlers of consumer and streams groups share: the switches of their protocols, and the
- * link between a request and a heartbeat that the coordinator may park. */
+/* What the handlers of consumer, share and streams groups have in common: the switches of their
+ * protocols, and the link between a request and a heartbeat that the coordinator may park. */
 #include "handlers.h"
 
 #include <chronik/meta/features.h>
@@ -7,18 +7,29 @@
 enum kafka_error api_check_group_type(struct request *request, enum group_type type,
                                       struct text *ret_message)
 {
-    const char *feature = type == GROUP_CONSUMER ? GROUP_FEATURE : STREAMS_FEATURE;
+    static const struct {
+        const char *feature;
+        int16_t level;
+    } TYPES[GROUP_TYPE_COUNT] = {
+        [GROUP_CONSUMER] = { GROUP_FEATURE, LEVEL_OF_GROUPS },
+        [GROUP_STREAMS] = { STREAMS_FEATURE, LEVEL_OF_GROUPS },
+        [GROUP_SHARE] = { SHARE_FEATURE, LEVEL_OF_SHARE },
+    };
+    const char *feature = TYPES[type].feature;
     const char *name = GROUP_TYPE_NAMES[type];
     const struct image *image = meta_image(request->api->meta);
     struct config_layers config = api_config(request->api);
     if (image_feature(image, text_of(feature)) == 0) {
-        *ret_message = arena_printf(
-            &request->arena, "The %s group protocol is off, as %s is 0: raise it (%s).", name,
-            feature,
-            image_level(image) < LEVEL_OF_GROUPS ? "chronikctl upgrade" : "kafka-features upgrade");
+        *ret_message =
+            arena_printf(&request->arena,
+                         "The %s group protocol is off, as %s is 0: raise it (%s).", name, feature,
+                         image_level(image) < TYPES[type].level ? "chronikctl upgrade"
+                                                                : "kafka-features upgrade");
         return KAFKA_UNSUPPORTED_VERSION;
     }
-    if (!config_list_has(config_text(&config, SETTING_GROUP_COORDINATOR_REBALANCE_PROTOCOLS),
+    /* As in Apache Kafka, that list has no say about share groups. */
+    if (type != GROUP_SHARE &&
+        !config_list_has(config_text(&config, SETTING_GROUP_COORDINATOR_REBALANCE_PROTOCOLS),
                          name)) {
         *ret_message = arena_printf(
             &request->arena,

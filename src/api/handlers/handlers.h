@@ -8,6 +8,7 @@
 #include <chronik/coord/coord.h>
 #include <chronik/coord/groups.h>
 #include <chronik/coord/heartbeat.h>
+#include <chronik/coord/share_group.h>
 #include <chronik/coord/transactions.h>
 #include <chronik/wire/api.h>
 
@@ -72,10 +73,15 @@ void handle_get_telemetry_subscriptions(struct request *request);
 void handle_push_telemetry(struct request *request);
 void handle_list_config_resources(struct request *request);
 void handle_describe_topic_partitions(struct request *request);
+void handle_share_group_heartbeat(struct request *request);
+void handle_share_group_describe(struct request *request);
 void handle_add_raft_voter(struct request *request);
 void handle_remove_raft_voter(struct request *request);
 void handle_streams_group_heartbeat(struct request *request);
 void handle_streams_group_describe(struct request *request);
+void handle_describe_share_group_offsets(struct request *request);
+void handle_alter_share_group_offsets(struct request *request);
+void handle_delete_share_group_offsets(struct request *request);
 void handle_unregister_controller(struct request *request);
 void handle_describe_connections(struct request *request);
 void handle_describe_health(struct request *request);
@@ -96,8 +102,8 @@ void api_throttle(struct request *request, int32_t throttle_ms);
 struct groups *api_groups(struct request *request, struct text group, enum acl_operation operation,
                           enum kafka_error *ret_error);
 
-/* KAFKA_NONE if the cluster offers consumer, or streams, groups. Else UNSUPPORTED_VERSION, and a
- * message that says how to turn them on. */
+/* KAFKA_NONE if the cluster offers groups of that type. Else UNSUPPORTED_VERSION, and a message
+ * that says how to turn them on. */
 enum kafka_error api_check_group_type(struct request *request, enum group_type type,
                                       struct text *ret_message);
 
@@ -110,6 +116,23 @@ void api_heartbeat_init(struct request *request, struct group_heartbeat *heartbe
  * was parked, and a coordinator that may have been replaced must not fence a member. */
 enum kafka_error api_heartbeat_result(struct group_heartbeat *heartbeat, struct text group_id,
                                       enum kafka_error error);
+
+/* Like api_groups(), for a request about a share group. Some errors come with a message. */
+struct groups *api_share_groups(struct request *request, struct text group,
+                                enum acl_operation operation, enum kafka_error *ret_error,
+                                struct text *ret_message);
+
+/* Authorizes the operation, and looks up the topic's id; that is zero after an error. */
+enum kafka_error api_share_topic(struct request *request, struct text name,
+                                 enum acl_operation operation, struct uuid *id);
+
+/* A change of a share group with room for so many offsets. Its `arg` is the request. */
+struct share_admin *
+api_share_admin(struct request *request, enum share_admin_op op, struct text group,
+                size_t n_offsets, void (*done)(struct share_admin *admin, enum kafka_error error));
+
+/* The message if there is one, else the error's own text; null without an error. */
+struct text api_share_message(struct text message, enum kafka_error error);
 
 /* As api_groups(), for the transactions of an id. */
 struct transactions *api_transactions(struct request *request, struct text id,

@@ -322,11 +322,17 @@ static void group_page_put_counts(const struct group_page *page, struct buf *out
     static const char *const BY_STATE[GROUP_TYPE_COUNT] = {
         [GROUP_CONSUMER] = OF_COORDINATOR "consumer_group_count",
         [GROUP_STREAMS] = OF_COORDINATOR "streams_group_count",
+        [GROUP_SHARE] = OF_COORDINATOR "share_group_count",
     };
     static const char *const STATES[GROUP_STATE_COUNT] = {
         [GROUP_EMPTY] = "state=\"Empty\"",         [GROUP_STABLE] = "state=\"Stable\"",
         [GROUP_ASSIGNING] = "state=\"Assigning\"", [GROUP_RECONCILING] = "state=\"Reconciling\"",
         [GROUP_NOT_READY] = "state=\"NotReady\"",
+    };
+    static const enum group_state LAST_STATE[GROUP_TYPE_COUNT] = {
+        [GROUP_CONSUMER] = GROUP_RECONCILING,
+        [GROUP_STREAMS] = GROUP_NOT_READY,
+        [GROUP_SHARE] = GROUP_STABLE,
     };
     metrics_write_head(out, BY_TYPE, "gauge", "Groups that this node coordinates, by protocol.");
     for (unsigned type = 0; type < GROUP_TYPE_COUNT; type++) {
@@ -341,7 +347,7 @@ static void group_page_put_counts(const struct group_page *page, struct buf *out
     for (unsigned type = GROUP_CONSUMER; type < GROUP_TYPE_COUNT; type++) {
         metrics_write_head(out, BY_STATE[type], "gauge", "Groups of this protocol, by state.");
         for (unsigned state = 0; state < GROUP_STATE_COUNT; state++) {
-            if (STATES[state] != NULL && (state != GROUP_NOT_READY || type == GROUP_STREAMS)) {
+            if (STATES[state] != NULL && state <= LAST_STATE[type]) {
                 metrics_write_value(out, BY_STATE[type], STATES[state],
                                     (double)page->n_groups[type][state]);
             }

@@ -4,6 +4,7 @@
  * group does by itself. From there on the same function applies what this coordinator appends. */
 #include "classic/classic.h"
 #include "consumer/consumer.h"
+#include "share/share_group.h"
 #include "streams/streams.h"
 
 const struct state GROUP_STATES[] = {
@@ -27,6 +28,7 @@ const char *const GROUP_TYPE_NAMES[GROUP_TYPE_COUNT] = {
     [GROUP_CLASSIC] = "classic",
     [GROUP_CONSUMER] = "consumer",
     [GROUP_STREAMS] = "streams",
+    [GROUP_SHARE] = "share",
 };
 
 struct text text_keep(struct text t)
@@ -126,6 +128,11 @@ bool group_drop_if_gone(struct group *group)
     return gone;
 }
 
+bool group_may_change_kind(const struct group *group)
+{
+    return group->kind->n_members(group) == 0 && group->kind != &SHARE_GROUP;
+}
+
 bool group_is_of_consumers(const struct group *group)
 {
     return group->kind != &CLASSIC_GROUP ||
@@ -191,6 +198,14 @@ void groups_apply(void *state, const struct coord_record *record)
     case 8:
     case 16:
         consumer_apply(groups, record);
+        break;
+    case 10:
+    case 11:
+    case 12:
+    case 13:
+    case 14:
+    case 15:
+        share_apply(groups, record);
         break;
     case 17:
     case 19:

@@ -1,10 +1,11 @@
-/* Settings, parked heartbeats and the assignment timer of consumer and streams groups.
+/* Settings, parked heartbeats and the assignment timer of consumer, share and streams groups.
  *
  * A parked heartbeat resumes through LOOP_NEXT, so a target that concerns a thousand members is
  * delivered over several turns of the loop. */
 #include "heartbeat.h"
 
 #include <chronik/meta/image.h>
+#include <inttypes.h>
 
 enum {
     HEARTBEATS_PER_S = 5000, /* of a node, at the default interval */
@@ -182,6 +183,29 @@ void group_heartbeat_cancel(struct group_heartbeat *heartbeat)
         parking->n_cancelled += parking->n_cancelled < CANCELLED_MAX;
         parking_evict(parking, KAFKA_NOT_COORDINATOR);
     }
+}
+
+/* ---- sessions ---------------------------------------------------------------------------------*/
+
+/* Thousands of sessions may end at once, some time after a coordinator has moved. */
+bool group_member_expires(const struct group *group, struct text member_id, struct timer *timer,
+                          const char *why)
+{
+    enum { EXPIRY_UNITS = 40, EXPIRY_RETRY_MS = 1000 };
+    struct groups *groups = group->groups;
+    uint32_t suppressed;
+    if (loop_is_spent(groups->log->loop)) {
+        timer_set_in(timer, NS_PER_MS);
+        return false;
+    }
+    loop_spend(groups->log->loop, EXPIRY_UNITS);
+    if (diag_allow(&groups->silent, loop_now_ns(groups->log->loop), NS_PER_S, &suppressed)) {
+        diag_info(groups->log->diag, DIAG_COORD,
+                  "removing a member from its group: %s group=%.*s member=%.*s others=%" PRIu32,
+                  why, TEXT_ARG(group->id), TEXT_ARG(member_id), suppressed);
+    }
+    timer_set_in(timer, ms_to_ns(EXPIRY_RETRY_MS));
+    return true;
 }
 
 /* ---- when to assign ---------------------------------------------------------------------------*/

@@ -1,5 +1,5 @@
-/* What consumer and streams groups share: their settings, parked heartbeats, and the timer that
- * turns a burst of changes into one target assignment. */
+/* What consumer, share and streams groups have in common: their settings, parked heartbeats, and
+ * the timer that turns a burst of changes into one target assignment. */
 #ifndef CHRONIK_SRC_COORD_GROUPS_HEARTBEAT_H
 #define CHRONIK_SRC_COORD_GROUPS_HEARTBEAT_H
 
@@ -72,6 +72,13 @@ bool heartbeat_park(struct group_heartbeat *heartbeat, struct parking *parking, 
 /* Calls `done` when all records appended so far are committed. */
 void heartbeat_finish(struct group_heartbeat *heartbeat, struct groups *groups,
                       enum kafka_error error);
+
+/* ---- sessions ---------------------------------------------------------------------------------*/
+
+/* For a member's timer that has fired. Returns true if the member is to be removed now, and logs
+ * `why`. The timer is set again, since the turn may be spent, or the removal may fail. */
+bool group_member_expires(const struct group *group, struct text member_id, struct timer *timer,
+                          const char *why);
 
 /* ---- when to assign ---------------------------------------------------------------------------*/
 

@@ -60,6 +60,7 @@ struct group {
         struct classic_group *classic;
         struct consumer_group *consumer;
         struct streams_group *streams;
+        struct share_group *share;
     };
 
     struct map topics; /* struct offset_topic, by name */
@@ -136,6 +137,10 @@ bool group_drop_if_gone(struct group *group);
 
 /* The names of states, and how classic groups move between them. */
 extern const struct state GROUP_STATES[];
+
+/* Returns true if a member of another kind may take the group over: it is empty, and has no state
+ * outside of this log. */
+bool group_may_change_kind(const struct group *group);
 
 /* Returns true if the group's members subscribe to topics. */
 bool group_is_of_consumers(const struct group *group);

@@ -398,7 +398,7 @@ enum kafka_error groups_delete_offsets(struct groups *groups, struct text group_
     if (group_id.len == 0) {
         return KAFKA_INVALID_GROUP_ID;
     }
-    if (group == NULL) {
+    if (group == NULL || group->kind->type == GROUP_SHARE) {
         return KAFKA_GROUP_ID_NOT_FOUND;
     }
     if (group->kind->state(group) != GROUP_EMPTY && !group_is_of_consumers(group)) {

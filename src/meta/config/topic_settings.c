@@ -21,5 +21,7 @@ const struct image_configs *image_topic_configs(const struct image_topic *topic)
     };
     static const struct image_configs kept = { everything, countof(everything) };
     static const struct image_configs internal = { of_coordinators, countof(of_coordinators) };
-    return !topic->adopted ? &topic->configs : topic->internal ? &internal : &kept;
+    /* Compaction would lose the updates in the topic of share groups. */
+    bool is_compacted = topic->internal && strcmp(topic->name, "__share_group_state") != 0;
+    return !topic->adopted ? &topic->configs : is_compacted ? &internal : &kept;
 }
