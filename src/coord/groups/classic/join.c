@@ -243,7 +243,7 @@ static enum kafka_error join_take_over(const struct group *group,
                                        const struct join_group_request *in)
 {
     struct coord_batch batch = { 0 };
-    if (group->kind->n_members(group) > 0) {
+    if (!group_may_change_kind(group)) {
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     }
     if (in->member_id.len > 0) {

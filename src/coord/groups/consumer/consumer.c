@@ -2,10 +2,7 @@
  * row of the kind. */
 #include "consumer.h"
 
-#include <inttypes.h>
 #include <strings.h>
-
-enum { EXPIRY_UNITS = 40 };
 
 const struct consumer_member_value NO_METADATA = { .rebalance_timeout_ms = -1 };
 
@@ -232,24 +229,12 @@ static void holding_remove(struct consumer_member *member, struct assignment *se
 
 /* ---- timers -----------------------------------------------------------------------------------*/
 
-/* Thousands of sessions may end at once, some time after a coordinator has moved. */
 static void consumer_member_expire(struct consumer_member *member, struct timer *timer,
                                    const char *what)
 {
-    struct groups *groups = member->group->groups;
-    uint32_t suppressed;
-    if (loop_is_spent(groups->log->loop)) {
-        timer_set_in(timer, NS_PER_MS);
-        return;
+    if (group_member_expires(member->group->base, member->id, timer, what)) {
+        consumer_remove(member);
     }
-    loop_spend(groups->log->loop, EXPIRY_UNITS);
-    if (diag_allow(&groups->silent, loop_now_ns(groups->log->loop), NS_PER_S, &suppressed)) {
-        diag_info(groups->log->diag, DIAG_COORD,
-                  "removing a member from its group: %s group=%.*s member=%.*s others=%" PRIu32,
-                  what, TEXT_ARG(member->group->base->id), TEXT_ARG(member->id), suppressed);
-    }
-    timer_set_in(timer, ms_to_ns(CONSUMER_RETRY_MS)); /* in case the append fails */
-    consumer_remove(member);
 }
 
 static void consumer_session_expired(struct timer *timer)
@@ -336,7 +321,8 @@ void consumer_member_set_metadata(struct consumer_member *member,
                                   const struct consumer_member_value *value)
 {
     struct consumer_group *group = member->group;
-    struct name_set *names = name_set_get(group, value->topic_names, (size_t)value->n_topic_names);
+    struct name_set *names =
+        name_set_get(&group->subscriptions, value->topic_names, (size_t)value->n_topic_names);
     struct consumer_regex *regex =
         value->topic_regex.len > 0 ? consumer_regex_make(group, value->topic_regex) : NULL;
     if (regex != NULL) {
@@ -444,8 +430,7 @@ static void consumer_init(struct group *base)
     map_init(&group->members);
     map_init(&group->instances);
     map_init(&group->regexes);
-    map_init(&group->sets);
-    map_init(&group->names);
+    name_sets_init(&group->subscriptions, base);
     map_init(&group->holdings);
     consumer_target_init(group);
     consumer_regex_init(group);
@@ -460,12 +445,11 @@ static void consumer_free(struct group *base)
         consumer_member_free(container_of(node, struct consumer_member, node));
     }
     consumer_regex_release(group);
-    check(group->sets.n + group->holdings.n + group->metadata_bytes == 0);
+    check(group->holdings.n + group->metadata_bytes == 0);
     map_release(&group->members);
     map_release(&group->instances);
     map_release(&group->regexes);
-    map_release(&group->sets);
-    map_release(&group->names);
+    name_sets_release(&group->subscriptions);
     map_release(&group->holdings);
     account_refund(&base->kept, mem_cost(sizeof *group));
     free(group);
@@ -528,6 +512,11 @@ static bool consumer_is_unused(const struct group *base)
 static const char *consumer_protocol_type(const struct group *base)
 {
     return GROUP_TYPE_NAMES[base->kind->type];
+}
+
+static bool consumer_subscribes(const struct group *base, struct text topic)
+{
+    return name_sets_have(&base->consumer->subscriptions, topic);
 }
 
 /* The last member's departure writes a target: an empty group keeps its offsets from then on. */

@@ -15,6 +15,7 @@
 
 #include "coord/groups/assign/assignor.h"
 #include "coord/groups/heartbeat.h"
+#include "coord/groups/name_set.h"
 #include "reconcile.h"
 
 #include <chronik/coord/consumer.h>
@@ -46,12 +47,11 @@ struct consumer_group {
     struct map members;   /* struct consumer_member, by id */
     struct map instances; /* the static ones, by instance id */
     struct map regexes;   /* struct consumer_regex, by source */
-    struct map sets;      /* struct name_set, by content */
-    struct map names;     /* of the topics in those sets (name_set.c) */
     struct map holdings;  /* struct topic_holding, by topic id */
-    size_t n_classic;     /* members that speak the classic protocol */
+    struct name_sets subscriptions;
+    size_t n_classic; /* members that speak the classic protocol */
     size_t n_votes[N_ASSIGNORS];
-    size_t metadata_bytes; /* of members and subscriptions, without assignments */
+    size_t metadata_bytes; /* of members and patterns, without assignments */
 
     /* Not in the log. */
     struct group_settings settings;
@@ -63,14 +63,6 @@ struct consumer_group {
     struct timer resolve;
     struct loop_task resolve_step;
     struct resolution *resolution; /* of one pattern; NULL: none is under way */
-};
-
-/* Topic names, sorted and distinct. Immutable, and shared by the members of a group. */
-struct name_set {
-    struct map_node node;
-    struct consumer_group *group;
-    size_t refs, n;
-    struct text names[];
 };
 
 /* A pattern that members subscribe to, or that the log has a record of. */
@@ -204,25 +196,6 @@ void consumer_put_regex(struct coord_batch *batch, struct text group_id, struct 
 void consumer_put_member_tombstones(struct coord_batch *batch,
                                     const struct consumer_member *member);
 void consumer_put_tombstones(const struct group *base, struct coord_batch *batch);
-
-/* ---- name_set.c ------------------------------------------------------------------------------*/
-
-/* The group's set of these names, which are sorted and distinct; NULL: it has none. */
-struct name_set *name_set_find(const struct consumer_group *group, const struct text *names,
-                               size_t n);
-
-/* A reference to the set of these names, which are in any order. */
-struct name_set *name_set_get(struct consumer_group *group, const struct text *names, size_t n);
-struct name_set *name_set_ref(struct name_set *set); /* may be NULL */
-void name_set_unref(struct name_set *set);           /* may be NULL */
-
-bool name_set_has(const struct name_set *set, struct text name); /* NULL is empty */
-
-/* The most memory that one name adds to a set. */
-size_t topic_name_cost(struct text name);
-
-/* Returns true if some set of the group has the name. */
-bool consumer_subscribes(const struct group *base, struct text name);
 
 /* ---- regex.c ----------------------------------------------------------------------------------*/
 

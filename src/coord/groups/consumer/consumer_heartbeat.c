@@ -239,7 +239,7 @@ static enum kafka_error consumer_find_joiner(struct groups *groups,
 {
     const struct consumer_group_heartbeat_request *in = heartbeat->request;
     struct group *base = groups_find(groups, in->group_id);
-    if (base != NULL && base->kind != &CONSUMER_GROUP && base->kind->n_members(base) > 0) {
+    if (base != NULL && base->kind != &CONSUMER_GROUP && !group_may_change_kind(base)) {
         struct text reason = TEXT_NULL;
         if (base->kind->type != GROUP_CLASSIC) {
             return consumer_not_found(groups, heartbeat);

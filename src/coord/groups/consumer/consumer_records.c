@@ -164,8 +164,9 @@ static void consumer_apply_regex(const struct consumer_record *r)
     struct consumer_regex *regex = consumer_regex_make(r->group, r->name);
     struct name_set *before = regex->topics;
     regex->record = r->hash;
-    regex->topics =
-        r->hash != 0 ? name_set_get(r->group, r->regex.topics, (size_t)r->regex.n_topics) : NULL;
+    regex->topics = r->hash != 0 ? name_set_get(&r->group->subscriptions, r->regex.topics,
+                                                (size_t)r->regex.n_topics)
+                                 : NULL;
     name_set_unref(before);
     consumer_regex_drop_if_unused(r->group, regex);
 }

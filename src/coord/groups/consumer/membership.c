@@ -53,8 +53,9 @@ static struct member_diff membership_diff(const struct consumer_group *group,
     const struct consumer_member_value *new = &change->metadata;
     const struct name_set *names =
         old != NULL && old->topic_names == new->topic_names ? before->names
-        : group != NULL ? name_set_find(group, new->topic_names, (size_t) new->n_topic_names)
-                        : NULL;
+        : group != NULL
+            ? name_set_find(&group->subscriptions, new->topic_names, (size_t) new->n_topic_names)
+            : NULL;
     struct member_diff diff = {
         .is_known = before != NULL && text_equal(before->id, change->member_id),
         .names_are_new = names == NULL,
@@ -125,7 +126,8 @@ static enum kafka_error membership_admit(struct groups *groups, struct consumer_
         return KAFKA_GROUP_MAX_SIZE_REACHED;
     }
     if (wanted > held &&
-        ((group != NULL ? group->metadata_bytes : 0) + wanted - held > GROUP_BYTES_MAX ||
+        ((group != NULL ? group->metadata_bytes + group->subscriptions.bytes : 0) + wanted - held >
+             GROUP_BYTES_MAX ||
          !account_admits(&groups->log->accounts->of[ACCOUNT_MEMBERS], wanted - held,
                          base != NULL))) {
         return coord_refuse(groups->log, ACCOUNT_MEMBERS, &refusal);

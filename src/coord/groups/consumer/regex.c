@@ -140,7 +140,8 @@ static enum kafka_error resolution_write(struct consumer_group *group)
         .timestamp = loop_wall_ms(log->loop),
     };
     loop_spend(log->loop, r->n / 2);
-    if (r->regex->topics != NULL && r->regex->topics == name_set_find(group, r->names, r->n)) {
+    if (r->regex->topics != NULL &&
+        r->regex->topics == name_set_find(&group->subscriptions, r->names, r->n)) {
         return KAFKA_NONE;
     }
     consumer_put_epoch(&batch, group->base->id, group->epoch + 1, group->metadata_hash);

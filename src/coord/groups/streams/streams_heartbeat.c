@@ -521,7 +521,8 @@ static enum kafka_error streams_check_group(struct groups *groups,
                       in->member_epoch > 0 ? "Streams group" : "Group", TEXT_ARG(in->group_id));
     }
     if (base != NULL && base->kind != &STREAMS_GROUP &&
-        (in->member_epoch != 0 || base->kind->state(base) != GROUP_EMPTY)) {
+        (in->member_epoch != 0 || base->kind->state(base) != GROUP_EMPTY ||
+         !group_may_change_kind(base))) {
         return REFUSE(heartbeat, KAFKA_GROUP_ID_NOT_FOUND, "Group %.*s is not a streams group.",
                       TEXT_ARG(in->group_id));
     }
