@@ -158,9 +158,11 @@ static double read_session_partitions(const void *arg)
     return (double)((const struct session_cache *)arg)->n_entries;
 }
 
-/* The counterparts of the metrics of Apache Kafka's queues and caches. */
-static void kafka_queue_metrics(struct api *api, struct metrics *metrics)
+void api_metrics(struct api *api, struct metrics *metrics)
 {
+    metrics_collector(metrics, collect_requests, api);
+
+    /* Under the names of Apache Kafka's metrics for queues and caches. */
     static const char WAITING[] = "kafka_server_delayedoperationpurgatory_purgatorysize";
     metrics_gauge(metrics, WAITING, "Requests that wait for replicas, or for records.",
                   "delayedoperation=\"Produce\"", read_produces, api);
@@ -175,12 +177,7 @@ static void kafka_queue_metrics(struct api *api, struct metrics *metrics)
     metrics_counter(metrics,
                     "kafka_server_fetchsessioncache_incrementalfetchsessionevictions_total",
                     "Fetch sessions that made room for others.", "", &api->sessions.evicted_total);
-}
 
-void api_metrics(struct api *api, struct metrics *metrics)
-{
-    metrics_collector(metrics, collect_requests, api);
-    kafka_queue_metrics(api, metrics);
     metrics_histogram(metrics, "chronikd_turn_seconds",
                       "Duration of event loop turns, during which all clients wait.", "",
                       &api->watch.turns);

@@ -76,8 +76,20 @@ static struct arena_block *new_block(size_t len)
     return block;
 }
 
-static void *alloc_block(struct arena *arena, size_t len)
+void *arena_alloc_slow(struct arena *arena, size_t len)
 {
+    if (len == 0) {
+        return arena_alloc(arena, 1); /* even zero bytes get a distinct address */
+    }
+    if (len > SIZE_MAX / 2) {
+        return NULL;
+    }
+    len = round_up(len, 8);
+    if (arena->budget != 0 && len > arena->budget - arena->used) {
+        return NULL;
+    }
+    arena->used += len;
+
     bool grows = arena->blocks != NULL && arena->blocks->next != NULL;
     size_t size = grows ? arena->blocks->len * 2 : BLOCK_MIN;
     size = size > BLOCK_MAX ? BLOCK_MAX : size;
@@ -94,22 +106,6 @@ static void *alloc_block(struct arena *arena, size_t len)
     use_block(arena, block);
     arena->at += len;
     return block->data;
-}
-
-void *arena_alloc_slow(struct arena *arena, size_t len)
-{
-    if (len == 0) {
-        return arena_alloc(arena, 1); /* even zero bytes get a distinct address */
-    }
-    if (len > SIZE_MAX / 2) {
-        return NULL;
-    }
-    len = round_up(len, 8);
-    if (arena->budget != 0 && len > arena->budget - arena->used) {
-        return NULL;
-    }
-    arena->used += len;
-    return alloc_block(arena, len);
 }
 
 void *arena_zalloc(struct arena *arena, size_t len)

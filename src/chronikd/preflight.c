@@ -22,24 +22,6 @@ static bool preflight_is_free(struct process_log *log, const char *host, uint16_
     return net_wait_free(host, port, WAIT_MS);
 }
 
-static void wait_for_ports(struct options *options, struct process_log *log)
-{
-    const struct options_listener *nodes = options->nodes;
-    bool all_free = true;
-    for (unsigned i = 0; all_free && i < options->n_listeners; i++) {
-        all_free = preflight_is_free(log, options->listeners[i].host, options->listeners[i].port);
-    }
-    bool alone = options->n_voters < 2 && options->n_seeds == 0 && !options->follows;
-    /* Otherwise the broker can start without that port. */
-    if (all_free && !alone && !options->nodes_default) {
-        all_free = preflight_is_free(log, options->secret != NULL ? nodes->host : "localhost",
-                                     nodes->port);
-    }
-    if (all_free && options->admin_host != NULL && !options->admin_default) {
-        preflight_is_free(log, options->admin_host, options->admin_port);
-    }
-}
-
 /* ---- directories ------------------------------------------------------------------------------*/
 
 static bool may_write(struct process_log *log, const char *dir)
@@ -67,25 +49,6 @@ static bool may_write(struct process_log *log, const char *dir)
     return false;
 }
 
-/* A terminating broker holds its lock until its last write has returned, longer than its ports. If
- * the lock stays taken, the recovery reports that. */
-static void wait_for_lock(const char *data_dir, struct process_log *log)
-{
-    enum { WAIT_MS = 10000 };
-    struct file *lock;
-    char *path = mem_sprintf("%s/" FILE_LOCK, data_dir);
-    int error = file_lock(path, 0, &lock);
-    if (error == -EWOULDBLOCK) {
-        diag_warn(&log->diag, DIAG_STORE,
-                  "another broker uses the directory; waiting up to ten seconds lock=%s", path);
-        error = file_lock(path, WAIT_MS, &lock);
-    }
-    if (error == 0) {
-        file_close(lock);
-    }
-    free(path);
-}
-
 int preflight(struct options *options, struct process_log *log)
 {
     /* The layer that knows whether the metadata is new creates its directory. */
@@ -96,7 +59,37 @@ int preflight(struct options *options, struct process_log *log)
     if (!ok) {
         return EXIT_STORAGE;
     }
-    wait_for_ports(options, log);
-    wait_for_lock(options->data_dir, log);
+
+    const struct options_listener *nodes = options->nodes;
+    bool all_free = true;
+    for (unsigned i = 0; all_free && i < options->n_listeners; i++) {
+        all_free = preflight_is_free(log, options->listeners[i].host, options->listeners[i].port);
+    }
+    bool alone = options->n_voters < 2 && options->n_seeds == 0 && !options->follows;
+    /* Otherwise the broker can start without that port. */
+    if (all_free && !alone && !options->nodes_default) {
+        all_free = preflight_is_free(log, options->secret != NULL ? nodes->host : "localhost",
+                                     nodes->port);
+    }
+    if (all_free && options->admin_host != NULL && !options->admin_default) {
+        preflight_is_free(log, options->admin_host, options->admin_port);
+    }
+
+    /* A terminating broker holds its lock until its last write has returned, longer than its ports.
+     * If the lock stays taken, the recovery reports that. */
+    enum { WAIT_MS = 10000 };
+    struct file *lock;
+    char *path = mem_sprintf("%s/" FILE_LOCK, options->data_dir);
+    int error = file_lock(path, 0, &lock);
+    if (error == -EWOULDBLOCK) {
+        diag_warn(&log->diag, DIAG_STORE,
+                  "another broker uses the directory; waiting up to ten seconds lock=%s", path);
+        error = file_lock(path, WAIT_MS, &lock);
+    }
+    if (error == 0) {
+        file_close(lock);
+    }
+    free(path);
+
     return 0;
 }

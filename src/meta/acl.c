@@ -137,16 +137,6 @@ static struct acl_resource *acl_add_resource(struct acl *acl, struct acl_resourc
     return resource;
 }
 
-static void acl_drop_resource(struct acl *acl, struct acl_resource *resource)
-{
-    if (resource->pattern == ACL_PREFIXED) {
-        count_length(&acl->lengths[resource->type], resource->name.len, false);
-    }
-    map_remove(&acl->resources, &resource->node);
-    free((char *)(uintptr_t)resource->name.data);
-    free(resource);
-}
-
 /* ---- principals -------------------------------------------------------------------------------*/
 
 /* "User:app" in two parts, so that a client's name need not be concatenated with the type. */
@@ -192,13 +182,6 @@ static struct acl_principal *acl_add_principal(struct acl *acl, struct text name
         map_insert(&acl->principals, &principal->node, acl_principal_hash(&key));
     }
     return principal;
-}
-
-static void acl_drop_principal(struct acl *acl, struct acl_principal *principal)
-{
-    map_remove(&acl->principals, &principal->node);
-    free((char *)(uintptr_t)principal->name.data);
-    free(principal);
 }
 
 /* ---- grants -----------------------------------------------------------------------------------*/
@@ -257,10 +240,17 @@ static void drop_grant(struct acl *acl, struct acl_grant *grant)
     map_remove(&acl->grants, &grant->node);
     free(grant);
     if (list_empty(&resource->grants)) {
-        acl_drop_resource(acl, resource);
+        if (resource->pattern == ACL_PREFIXED) {
+            count_length(&acl->lengths[resource->type], resource->name.len, false);
+        }
+        map_remove(&acl->resources, &resource->node);
+        free((char *)(uintptr_t)resource->name.data);
+        free(resource);
     }
     if (list_empty(&principal->grants)) {
-        acl_drop_principal(acl, principal);
+        map_remove(&acl->principals, &principal->node);
+        free((char *)(uintptr_t)principal->name.data);
+        free(principal);
     }
 }
 

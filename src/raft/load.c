@@ -172,15 +172,6 @@ bool raft_store_is_forbidden(const char *path)
     return forbidden;
 }
 
-/* Rewrites the two slots one after the other, so that one is intact at any time. */
-static int rewrite_vote(const char *path, const struct raft_vote_head *head)
-{
-    uint8_t block[RAFT_BLOCK] = { 0 };
-    raft_vote_put(head, block);
-    int error = raft_load_rewrite(path, block, RAFT_BLOCK, 0);
-    return error ? error : raft_load_rewrite(path, block, RAFT_BLOCK, RAFT_BLOCK);
-}
-
 /* ---- reading ----------------------------------------------------------------------------------*/
 
 /* Reads a file; its contents are kept until raft_load_forget(). */
@@ -254,7 +245,12 @@ static bool load_vote(struct raft_load *load, const char *path)
                     (unsigned long long)newest->identity.node_id);
     }
     if (errors[0] != 0 || errors[1] != 0 || slots[0].sequence != slots[1].sequence) {
-        int error = rewrite_vote(path, newest);
+        /* Rewrites the two slots one after the other, so that one is intact at any time. */
+        uint8_t block[RAFT_BLOCK] = { 0 };
+        raft_vote_put(newest, block);
+        int error = raft_load_rewrite(path, block, RAFT_BLOCK, 0);
+        error = error ? error : raft_load_rewrite(path, block, RAFT_BLOCK, RAFT_BLOCK);
+
         load->state.repaired += errors[0] != 0 || errors[1] != 0;
         return error == 0 || io_failed(load, path, error);
     }
@@ -300,22 +296,6 @@ static bool raft_load_snapshot(struct raft_load *load, const char *path)
 }
 
 /* ---- segments ---------------------------------------------------------------------------------*/
-
-static void add_items(struct raft_load *load, const struct raft_group_head *group,
-                      struct bytes body)
-{
-    uint64_t *first = &load->state.disk.first;
-    struct raft_item item;
-    if (group->first_index < *first) {
-        *first = group->first_index;
-    }
-    load->n_items = (size_t)min_u64(load->n_items, group->first_index - *first);
-    while (raft_entry_get(&body, &item)) {
-        load->items =
-            mem_grow(load->items, &load->items_cap, load->n_items + 1, sizeof *load->items);
-        load->items[load->n_items++] = item;
-    }
-}
 
 /* Finds the group with that sequence number: at `at`, or, if that copy is damaged and its length
  * cannot be trusted, the second copy further on. */
@@ -401,7 +381,20 @@ static bool read_groups(struct raft_load *load, struct raft_segment *segment, st
                 return false;
             }
         }
-        add_items(load, &g.head, g.body);
+
+        struct bytes body = g.body;
+        uint64_t *first = &load->state.disk.first;
+        struct raft_item item;
+        if (g.head.first_index < *first) {
+            *first = g.head.first_index;
+        }
+        load->n_items = (size_t)min_u64(load->n_items, g.head.first_index - *first);
+        while (raft_entry_get(&body, &item)) {
+            load->items =
+                mem_grow(load->items, &load->items_cap, load->n_items + 1, sizeof *load->items);
+            load->items[load->n_items++] = item;
+        }
+
         load->last_group = g;
         load->last_path = segment->path;
         segment->last_index = load->state.disk.first + load->n_items - 1;
@@ -437,16 +430,6 @@ static bool read_segment_head(struct raft_load *load, struct raft_segment *segme
     return true;
 }
 
-/* Returns true if a segment need not continue the previous one: it is the first that is left, or
- * restarts the log, or the snapshot covers everything below it (old segments are removed one by
- * one). */
-static bool begins_log(const struct raft_load *load, const struct raft_segment_head *head)
-{
-    bool covered =
-        head->first_sequence > load->next_sequence && head->first_index <= load->snapshot.index + 1;
-    return load->n_segments == 1 || head->restart || covered;
-}
-
 static bool load_segment(struct raft_load *load, const char *path)
 {
     load->segments =
@@ -464,7 +447,13 @@ static bool load_segment(struct raft_load *load, const char *path)
     if (content.len != head->capacity) {
         return raft_load_damaged(load, path, "the segment's length has changed");
     }
-    if (begins_log(load, head)) {
+
+    /* A segment need not continue the previous one if it is the first that is left, or
+     * restarts the log, or the snapshot covers everything below it (old segments are removed one by
+     * one). */
+    bool covered =
+        head->first_sequence > load->next_sequence && head->first_index <= load->snapshot.index + 1;
+    if (load->n_segments == 1 || head->restart || covered) {
         load->n_items = 0;
         load->state.disk.first = head->first_index;
     } else if (head->first_sequence != load->next_sequence) {

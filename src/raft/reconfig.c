@@ -52,14 +52,6 @@ static unsigned fitness(const struct reconfig_server *s)
     return s->lost ? 0 : s->absent ? 1 : s->unwanted ? 2 : 3;
 }
 
-/* The criteria for a vote packed into one number, the most important in the highest bits. */
-static unsigned merit(const struct reconfig_server *s, unsigned neighbours)
-{
-    unsigned place = reconfig_is_voter(s) ? 2 + s->leads : s->member;
-    return fitness(s) << 16 | (unsigned)s->preferred << 12 | (RAFT_MEMBERS_MAX - neighbours) << 4 |
-           place;
-}
-
 static void choose_one(const struct reconfig_server *servers, size_t n, bool only_voters,
                        struct choice *choice)
 {
@@ -71,7 +63,14 @@ static void choose_one(const struct reconfig_server *servers, size_t n, bool onl
         if (!may || is_chosen(choice, i)) {
             continue;
         }
-        unsigned m = merit(s, count_in_rack(servers, choice, s));
+
+        /* The criteria for a vote packed into one number, the most important in the highest
+         * bits. */
+        unsigned neighbours = count_in_rack(servers, choice, s);
+        unsigned place = reconfig_is_voter(s) ? 2 + s->leads : s->member;
+        unsigned m = fitness(s) << 16 | (unsigned)s->preferred << 12 |
+                     (RAFT_MEMBERS_MAX - neighbours) << 4 | place;
+
         if (best == n || m > best_merit || (m == best_merit && s->id < servers[best].id)) {
             best = i;
             best_merit = m;
@@ -80,16 +79,6 @@ static void choose_one(const struct reconfig_server *servers, size_t n, bool onl
     if (best < n) {
         choice->servers[choice->n++] = best;
     }
-}
-
-/* A single voter must be the current one, since there is no way back from two voters to one. */
-static struct choice choose(const struct reconfig_server *servers, size_t n, unsigned wanted)
-{
-    struct choice choice = { .n = 0 };
-    for (unsigned i = 0; i < wanted; i++) {
-        choose_one(servers, n, wanted == 1, &choice);
-    }
-    return choice;
 }
 
 /* ---- steps ------------------------------------------------------------------------------------*/
@@ -155,7 +144,13 @@ struct reconfig_step reconfig_next(const struct reconfig_server *servers, size_t
         return REST;
     }
     wanted = (unsigned)min_u64(max_u64(wanted, voters > 1 ? 2 : 1), RAFT_MEMBERS_MAX);
-    struct choice choice = choose(servers, n, wanted);
+
+    /* A single voter must be the current one, since there is no way back from two voters to one. */
+    struct choice choice = { .n = 0 };
+    for (unsigned i = 0; i < wanted; i++) {
+        choose_one(servers, n, wanted == 1, &choice);
+    }
+
     size_t removable = find_removable(servers, n, &choice, false);
     if (removable == n && voters > wanted) {
         removable = find_removable(servers, n, &choice, true);

@@ -76,30 +76,24 @@ static bool knows_all(struct partition *p, const struct image_partition *state)
     return n == p->isr.n_followers;
 }
 
-static void isr_rebuild(struct partition *p, const struct image_partition *state, bool forget)
-{
-    struct isr *isr = &p->isr;
-    struct follower *followers = mem_zalloc_array(state->n_replicas, sizeof *followers);
-    unsigned n = 0;
-    for (unsigned i = 0; i < state->n_replicas; i++) {
-        int32_t broker = state->replicas[i];
-        if (broker == p->replicas->node_id) {
-            continue;
-        }
-        const struct follower *known = forget ? NULL : isr_find(p, broker);
-        followers[n++] = known ? *known : follower_init(p, broker);
-    }
-    free(isr->followers);
-    isr->followers = followers;
-    isr->n_followers = n;
-}
-
 void isr_follow(struct partition *p, const struct image_partition *state, bool new_epoch)
 {
     struct isr *isr = &p->isr;
     bool moved_on = state->epoch != isr->proposed_epoch;
     if (new_epoch || !knows_all(p, state)) {
-        isr_rebuild(p, state, new_epoch);
+        struct follower *followers = mem_zalloc_array(state->n_replicas, sizeof *followers);
+        unsigned n = 0;
+        for (unsigned i = 0; i < state->n_replicas; i++) {
+            int32_t broker = state->replicas[i];
+            if (broker == p->replicas->node_id) {
+                continue;
+            }
+            const struct follower *known = new_epoch ? NULL : isr_find(p, broker);
+            followers[n++] = known ? *known : follower_init(p, broker);
+        }
+        free(isr->followers);
+        isr->followers = followers;
+        isr->n_followers = n;
     }
     if (new_epoch || moved_on) {
         isr->proposing = isr->unknown = false;
@@ -331,21 +325,6 @@ void isr_send_proposals(struct replicas *r)
 
 /* ---- progress ---------------------------------------------------------------------------------*/
 
-static void isr_note_progress(struct partition *p, struct follower *f)
-{
-    uint64_t now = loop_now_ns(p->replicas->loop);
-    int64_t end = log_end(p->log);
-    if (f->durable_end >= end) {
-        f->caught_up_ns = now;
-    } else if (f->durable_end >= f->mark_end) {
-        f->caught_up_ns = max_u64(f->caught_up_ns, f->mark_ns);
-    }
-    if (f->durable_end >= f->mark_end || f->mark_end == INT64_MAX) {
-        f->mark_end = end;
-        f->mark_ns = now;
-    }
-}
-
 void isr_follower_starts(struct partition *p, int32_t broker, int64_t broker_epoch, int64_t end)
 {
     struct follower *f = isr_find(p, broker);
@@ -372,7 +351,19 @@ void isr_progress(struct partition *p, int32_t broker, int64_t broker_epoch,
     f->log_start = ends->log_start;
     f->end = ends->end;
     f->durable_end = ends->durable_end;
-    isr_note_progress(p, f);
+
+    uint64_t now = loop_now_ns(p->replicas->loop);
+    int64_t end = log_end(p->log);
+    if (f->durable_end >= end) {
+        f->caught_up_ns = now;
+    } else if (f->durable_end >= f->mark_end) {
+        f->caught_up_ns = max_u64(f->caught_up_ns, f->mark_ns);
+    }
+    if (f->durable_end >= f->mark_end || f->mark_end == INT64_MAX) {
+        f->mark_end = end;
+        f->mark_ns = now;
+    }
+
     if (may_join(p, f)) {
         queue_proposal(p);
     }

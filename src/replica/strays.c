@@ -32,16 +32,6 @@ static void stray_discarded(struct discard *discard, int error)
     stray_forget(container_of(discard, struct stray, discard));
 }
 
-/* Returns how many replicas have all committed records, by the metadata; 0 after an unclean
- * election. */
-static unsigned stray_copies(const struct stray *stray)
-{
-    const struct image_partition *p =
-        image_partition(meta_image(stray->replicas->meta), &stray->topic_id, stray->index);
-    bool known = p != NULL && p->leader >= 0 && p->recovery == IMAGE_RECOVERED;
-    return known ? p->n_isr : 0;
-}
-
 static void stray_wait(struct stray *stray)
 {
     struct strays *strays = &stray->replicas->strays;
@@ -68,7 +58,13 @@ static bool stray_discard(struct stray *stray, struct log *log)
     struct text topic = log_topic(log);
     char *which = mem_sprintf("topic=%.*s partition=%" PRId32 " end=%" PRId64, TEXT_ARG(topic),
                               stray->index, log_end(log));
-    discard->n_in_sync = stray_copies(stray);
+
+    /* After an unclean election no replica is known to have all committed records. */
+    const struct image_partition *p =
+        image_partition(meta_image(stray->replicas->meta), &stray->topic_id, stray->index);
+    bool known = p != NULL && p->leader >= 0 && p->recovery == IMAGE_RECOVERED;
+    discard->n_in_sync = known ? p->n_isr : 0;
+
     int error = log_discard(log, discard);
     if (error == 0 || error == -EINPROGRESS) {
         diag_info(stray->replicas->diag, DIAG_REPLICA, "removing a log from this node: %s%s%s %s",

@@ -249,25 +249,6 @@ static void parse_default(struct reader *r, struct field *field)
     }
 }
 
-/* Untagged fields keep their order; tagged ones follow, by tag. */
-static void add_field(struct reader *r, struct shape *shape, struct field *field)
-{
-    struct field **at = &shape->fields;
-    for (; *at != NULL; at = &(*at)->next) {
-        struct field *other = *at;
-        if (text_equal(other->name, field->name)) {
-            FAIL(r, "field '%.*s' is already defined at line %d", TEXT_ARG(field->name),
-                 other->line);
-        }
-    }
-    at = &shape->fields;
-    while (*at != NULL && (field->tag < 0 ? (*at)->tag < 0 : (*at)->tag <= field->tag)) {
-        at = &(*at)->next;
-    }
-    field->next = *at;
-    *at = field;
-}
-
 static void parse_field(struct reader *r, unsigned level)
 {
     if (level > r->depth) {
@@ -298,7 +279,22 @@ static void parse_field(struct reader *r, unsigned level)
     if (r->trailing.data != NULL) {
         field->doc = r->trailing;
     }
-    add_field(r, shape, field);
+
+    /* Untagged fields keep their order; tagged ones follow, by tag. */
+    struct field **at = &shape->fields;
+    for (; *at != NULL; at = &(*at)->next) {
+        struct field *other = *at;
+        if (text_equal(other->name, field->name)) {
+            FAIL(r, "field '%.*s' is already defined at line %d", TEXT_ARG(field->name),
+                 other->line);
+        }
+    }
+    at = &shape->fields;
+    while (*at != NULL && (field->tag < 0 ? (*at)->tag < 0 : (*at)->tag <= field->tag)) {
+        at = &(*at)->next;
+    }
+    field->next = *at;
+    *at = field;
 }
 
 /* ---- the lines at the left edge ---------------------------------------------------------------*/
@@ -410,14 +406,6 @@ static void split_words(struct reader *r, struct text line)
     }
 }
 
-/* Collects a comment line for what follows. */
-static void add_doc(struct reader *r)
-{
-    r->doc = r->doc.data == NULL ? r->trailing
-                                 : arena_printf(&r->schema->arena, "%.*s %.*s", TEXT_ARG(r->doc),
-                                                TEXT_ARG(r->trailing));
-}
-
 static void parse_line(struct reader *r, struct text line)
 {
     size_t indent = 0;
@@ -427,7 +415,10 @@ static void parse_line(struct reader *r, struct text line)
     split_words(r, line);
     if (r->n_words == 0) {
         if (r->trailing.data != NULL) {
-            add_doc(r);
+            /* Collects a comment line for what follows. */
+            r->doc = r->doc.data == NULL ? r->trailing
+                                         : arena_printf(&r->schema->arena, "%.*s %.*s",
+                                                        TEXT_ARG(r->doc), TEXT_ARG(r->trailing));
         }
         return;
     }

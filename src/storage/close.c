@@ -39,11 +39,13 @@ struct last_step {
     int error;
 };
 
-/* Writes Kafka's clean shutdown file, with a stop id that ties it to the checkpoint. Every broker
- * that starts on this directory removes the file, so the next start can tell whether another one
- * ran. */
-static int write_mark(const struct last_step *step)
+static void close_run(struct job *job)
 {
+    struct last_step *step = container_of(job, struct last_step, job);
+
+    /* Writes Kafka's clean shutdown file, with a stop id that ties it to the checkpoint. Every
+     * broker that starts on this directory removes the file, so the next start can tell whether
+     * another one ran. */
     struct buf content = { 0 };
     char id[UUID_TEXT_LEN + 1];
     clean_shutdown_encode(step->broker_epoch, &content);
@@ -52,13 +54,7 @@ static int write_mark(const struct last_step *step)
     buf_printf(&content, ",\"stopId\":\"%s\"}", uuid_format(&step->stop_id, id));
     int error = file_replace(step->mark_path, buf_bytes(&content));
     buf_release(&content);
-    return error;
-}
 
-static void close_run(struct job *job)
-{
-    struct last_step *step = container_of(job, struct last_step, job);
-    int error = write_mark(step);
     error = error == 0 ? file_rename(step->journal_dir, step->gone_dir) : error;
     error = error == 0 ? dir_sync(step->store->path) : error;
     step->error = error == 0 ? dir_remove_all(step->gone_dir) : error;
@@ -75,18 +71,6 @@ static void close_done(struct job *job)
     free(step);
     store_job_end(store);
     close_finish(store, error);
-}
-
-static void start_last_step(struct store *store)
-{
-    struct last_step *step = mem_zalloc(sizeof *step);
-    step->store = store;
-    step->journal_dir = store_file_path(store, JOURNAL_DIR);
-    step->gone_dir = store_file_path(store, JOURNAL_GONE_DIR);
-    step->mark_path = store_file_path(store, FILE_CLEAN_SHUTDOWN);
-    step->stop_id = store->closing.stop_id;
-    step->broker_epoch = store->broker_epoch;
-    store_job_start(store, &step->job, close_run, close_done);
 }
 
 /* ---- step by step -----------------------------------------------------------------------------*/
@@ -117,7 +101,14 @@ void close_work(struct store *store)
     } else if (!store->closing.clean) {
         checkpoint_start(store);
     } else if (stop_journal(store)) {
-        start_last_step(store);
+        struct last_step *step = mem_zalloc(sizeof *step);
+        step->store = store;
+        step->journal_dir = store_file_path(store, JOURNAL_DIR);
+        step->gone_dir = store_file_path(store, JOURNAL_GONE_DIR);
+        step->mark_path = store_file_path(store, FILE_CLEAN_SHUTDOWN);
+        step->stop_id = store->closing.stop_id;
+        step->broker_epoch = store->broker_epoch;
+        store_job_start(store, &step->job, close_run, close_done);
     }
 }
 

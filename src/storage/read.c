@@ -125,36 +125,33 @@ static struct bytes piece_of(const struct tail *tail, const struct tail_range *r
     return bytes_of(entry_data(entry) + from, to - from);
 }
 
-/* Adds the range to the chain: long pieces by reference, consecutive short ones as one copy. */
-static void read_emit(const struct tail *tail, const struct tail_range *range, struct chain *out)
+static void read_tail(struct log *log, struct log_read *read, int64_t below)
 {
-    size_t copy_below = range->bytes < COPY_READ ? SIZE_MAX : COPY_PIECE;
-    for (uint64_t i = range->from; i < range->to;) {
-        struct bytes piece = piece_of(tail, range, i);
+    struct tail_range range;
+    tail_range_select(&log->tail, read, below, &range);
+
+    /* Adds the range to the chain: long pieces by reference, consecutive short ones as one copy. */
+    size_t copy_below = range.bytes < COPY_READ ? SIZE_MAX : COPY_PIECE;
+    for (uint64_t i = range.from; i < range.to;) {
+        struct bytes piece = piece_of(&log->tail, &range, i);
         if (piece.len >= copy_below) {
-            chain_add(out, tail_entry(tail, i)->slab->blob, piece);
+            chain_add(&read->batches, tail_entry(&log->tail, i)->slab->blob, piece);
             i++;
             continue;
         }
         size_t len = 0;
         uint64_t to = i;
-        while (to < range->to && piece_of(tail, range, to).len < copy_below) {
-            len += piece_of(tail, range, to++).len;
+        while (to < range.to && piece_of(&log->tail, &range, to).len < copy_below) {
+            len += piece_of(&log->tail, &range, to++).len;
         }
-        uint8_t *at = chain_reserve(out, len);
+        uint8_t *at = chain_reserve(&read->batches, len);
         for (; i < to; i++) {
-            piece = piece_of(tail, range, i);
+            piece = piece_of(&log->tail, &range, i);
             memcpy(at, piece.data, piece.len);
             at += piece.len;
         }
     }
-}
 
-static void read_tail(struct log *log, struct log_read *read, int64_t below)
-{
-    struct tail_range range;
-    tail_range_select(&log->tail, read, below, &range);
-    read_emit(&log->tail, &range, &read->batches);
     read->next = range.next;
     log->store->stats.tail_reads++;
     log->store->stats.tail_read_bytes += range.bytes;

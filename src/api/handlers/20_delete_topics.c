@@ -137,16 +137,6 @@ static struct target delete_topics_find_target(struct request *request,
     return target;
 }
 
-static const uint8_t *delete_topics_find_repeats(struct request *request,
-                                                 const struct target *targets, size_t n)
-{
-    struct text *keys = request_alloc(request, n, sizeof *keys);
-    for (size_t i = 0; i < n; i++) {
-        keys[i] = targets[i].key;
-    }
-    return api_repeats(request, keys, n);
-}
-
 /* ---- the request ------------------------------------------------------------------------------*/
 
 static enum kafka_error delete_topics_check_request(struct request *request, size_t n,
@@ -165,13 +155,6 @@ static enum kafka_error delete_topics_check_request(struct request *request, siz
     return KAFKA_NONE;
 }
 
-static void fill_identity(struct request *request, const struct delete_topics_request_topic *from,
-                          const struct target *target, struct delete_topics_response_topic *to)
-{
-    to->name = target->topic ? request_text(request, target->topic->name) : from->name;
-    to->topic_id = target->topic ? target->topic->id : from->topic_id;
-}
-
 static void delete_topics_collect(struct delete_state *state)
 {
     struct request *request = state->request;
@@ -185,7 +168,13 @@ static void delete_topics_collect(struct delete_state *state)
     for (size_t i = 0; i < n; i++) {
         targets[i] = delete_topics_find_target(request, &topics[i], i);
     }
-    const uint8_t *repeats = delete_topics_find_repeats(request, targets, n);
+
+    struct text *keys = request_alloc(request, n, sizeof *keys);
+    for (size_t i = 0; i < n; i++) {
+        keys[i] = targets[i].key;
+    }
+    const uint8_t *repeats = api_repeats(request, keys, n);
+
     out->topics = request_items(request, n, delete_topics_response_topic);
     state->ask.topics = request_items(request, n, meta_delete_topics_request_topic);
     state->to = request_alloc(request, n, sizeof *state->to);
@@ -194,7 +183,11 @@ static void delete_topics_collect(struct delete_state *state)
             continue;
         }
         struct delete_topics_response_topic *to = &out->topics[out->n_topics++];
-        fill_identity(request, &topics[i], &targets[i], to);
+
+        const struct image_topic *topic = targets[i].topic;
+        to->name = topic ? request_text(request, topic->name) : topics[i].name;
+        to->topic_id = topic ? topic->id : topics[i].topic_id;
+
         if (refused != KAFKA_NONE) {
             delete_topics_refuse(to, refused, message);
         } else if (targets[i].refused != KAFKA_NONE) {

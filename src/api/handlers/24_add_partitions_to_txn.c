@@ -105,20 +105,17 @@ static void others_were_not_tried(RESULT *result)
     }
 }
 
-static size_t count_added(const ADDING *in)
-{
-    size_t n = 0;
-    for (int32_t t = 0; t < in->n_topics; t++) {
-        n += (size_t)in->topics[t].n_partitions;
-    }
-    return n;
-}
-
 static void add_one(struct add_state *state, const ADDING *in, RESULT *result)
 {
     struct request *request = state->request;
     struct adding *adding = request_alloc(request, 1, sizeof *adding);
-    size_t most = count_added(in), n = 0;
+
+    size_t most = 0;
+    for (int32_t t = 0; t < in->n_topics; t++) {
+        most += (size_t)in->topics[t].n_partitions;
+    }
+    size_t n = 0;
+
     struct txn_place *places = request_alloc(request, most, sizeof *places);
     bool ok = add_collect(request, in, result, places, &n);
     enum kafka_error error = KAFKA_NONE;

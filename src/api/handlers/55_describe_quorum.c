@@ -105,27 +105,6 @@ static void fill_nodes(struct request *request, const struct meta_quorum *quorum
     }
 }
 
-static void quorum_answer(struct request *request, const struct meta_quorum *quorum,
-                          const struct meta_quorum_voter *observers, int32_t n_observers)
-{
-    struct describe_quorum_response *out = request->reply;
-    out->topics = request_items(request, 1, describe_quorum_response_topic);
-    out->n_topics = 1;
-    out->topics->topic_name = text_of(METADATA_TOPIC);
-    out->topics->partitions = request_items(request, 1, describe_quorum_response_partition);
-    out->topics->n_partitions = 1;
-    struct describe_quorum_response_partition *partition = out->topics->partitions;
-    partition->leader_id = quorum->leader;
-    partition->leader_epoch = (int32_t)quorum->term;
-    partition->high_watermark = quorum->committed + 1;
-    partition->current_voters = fill_replicas(request, quorum->voters, quorum->n_voters);
-    partition->n_current_voters = (int32_t)quorum->n_voters;
-    partition->observers = fill_replicas(request, observers, (size_t)n_observers);
-    partition->n_observers = n_observers;
-    fill_nodes(request, quorum);
-    request_reply(request);
-}
-
 static void quorum_described(void *arg, enum kafka_error error, const void *response)
 {
     struct request *request = arg;
@@ -155,7 +134,23 @@ static void quorum_described(void *arg, enum kafka_error error, const void *resp
             .id = o->id, .end = o->end, .heard_ms = o->heard_ms, .caught_up_ms = o->caught_up_ms
         };
     }
-    quorum_answer(request, &quorum, observers, n_observers);
+
+    struct describe_quorum_response *out = request->reply;
+    out->topics = request_items(request, 1, describe_quorum_response_topic);
+    out->n_topics = 1;
+    out->topics->topic_name = text_of(METADATA_TOPIC);
+    out->topics->partitions = request_items(request, 1, describe_quorum_response_partition);
+    out->topics->n_partitions = 1;
+    struct describe_quorum_response_partition *partition = out->topics->partitions;
+    partition->leader_id = quorum.leader;
+    partition->leader_epoch = (int32_t)quorum.term;
+    partition->high_watermark = quorum.committed + 1;
+    partition->current_voters = fill_replicas(request, quorum.voters, quorum.n_voters);
+    partition->n_current_voters = (int32_t)quorum.n_voters;
+    partition->observers = fill_replicas(request, observers, (size_t)n_observers);
+    partition->n_observers = n_observers;
+    fill_nodes(request, &quorum);
+    request_reply(request);
 }
 
 void handle_describe_quorum(struct request *request)

@@ -257,16 +257,6 @@ static void plain_start_next(struct logins *logins)
     }
 }
 
-static uint8_t plain_address(const struct logins *logins, const struct request *request)
-{
-    uint8_t mac[CRYPTO_HASH_MAX];
-    char text[NET_ADDRESS_TEXT];
-    struct text address = text_of(request->peer != NULL ? net_format_ip(request->peer, text) : "");
-    crypto_mac(CRYPTO_HASH_256, bytes_of(logins->key, sizeof logins->key),
-               bytes_of(address.data, address.len), mac);
-    return mac[0];
-}
-
 static void plain_compare(struct plain *plain)
 {
     struct attempt *attempt = plain->attempt;
@@ -278,7 +268,15 @@ static void plain_compare(struct plain *plain)
     if (crypto_equal(logins->good[plain->seal[0]], plain->seal, sizeof plain->seal)) {
         sasl_accept(attempt, LOGIN_BY_METADATA, 0);
     } else {
-        plain->address = plain_address(logins, attempt->request);
+        const struct request *request = attempt->request;
+        uint8_t mac[CRYPTO_HASH_MAX];
+        char text[NET_ADDRESS_TEXT];
+        struct text address =
+            text_of(request->peer != NULL ? net_format_ip(request->peer, text) : "");
+        crypto_mac(CRYPTO_HASH_256, bytes_of(logins->key, sizeof logins->key),
+                   bytes_of(address.data, address.len), mac);
+        plain->address = mac[0];
+
         list_push_back(&logins->waiting, &plain->link);
         plain_start_next(logins);
     }

@@ -108,9 +108,17 @@ static void token_created(void *arg, enum kafka_error error, const void *respons
     request_reply(request);
 }
 
-static enum kafka_error token_check_new(struct request *request, struct text owner)
+void handle_create_delegation_token(struct request *request)
 {
     const struct create_delegation_token_request *in = request->body;
+    struct create_delegation_token_response *out = request->reply;
+    const struct tokens *tokens = &request->api->tokens;
+    struct text own = request->principal.name;
+    struct text owner = in->owner_principal_name.len > 0 ? in->owner_principal_name : own;
+    out->principal_type = out->token_requester_principal_type = text_of(USER);
+    out->principal_name = owner;
+    out->token_requester_principal_name = own;
+
     enum kafka_error error = tokens_refusal(request);
     if (error == KAFKA_NONE && !text_equal(owner, request->principal.name)) {
         error = authorize(request, ACL_USER, tokens_resource(request, owner), ACL_CREATE_TOKENS);
@@ -122,20 +130,8 @@ static enum kafka_error token_check_new(struct request *request, struct text own
     for (int32_t i = 0; i < in->n_renewers; i++) {
         is_user = is_user && text_is(in->renewers[i].principal_type, USER);
     }
-    return error == KAFKA_NONE && !is_user ? KAFKA_INVALID_PRINCIPAL_TYPE : error;
-}
+    out->error = (int16_t)(error == KAFKA_NONE && !is_user ? KAFKA_INVALID_PRINCIPAL_TYPE : error);
 
-void handle_create_delegation_token(struct request *request)
-{
-    const struct create_delegation_token_request *in = request->body;
-    struct create_delegation_token_response *out = request->reply;
-    const struct tokens *tokens = &request->api->tokens;
-    struct text own = request->principal.name;
-    struct text owner = in->owner_principal_name.len > 0 ? in->owner_principal_name : own;
-    out->principal_type = out->token_requester_principal_type = text_of(USER);
-    out->principal_name = owner;
-    out->token_requester_principal_name = own;
-    out->error = (int16_t)token_check_new(request, owner);
     if (out->error != KAFKA_NONE) {
         request_reply(request);
         return;

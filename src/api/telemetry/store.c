@@ -199,20 +199,16 @@ static char *telemetry_labels(struct arena *arena, const struct otlp_point *poin
     return (char *)out.data;
 }
 
-static char *telemetry_series_name(struct arena *arena, const struct otlp_point *point)
-{
-    static const char END[] = ".total";
-    size_t len = point->name.len, end_len = sizeof END - 1;
-    bool has_end = len > end_len && memcmp(point->name.data + len - end_len, END, end_len) == 0;
-    return mem_sprintf("%s%s", telemetry_sanitize(arena, point->name).data,
-                       point->kind != OTLP_GAUGE && !has_end ? "_total" : "");
-}
-
 /* Returns false if there is no room for the point. */
 static bool telemetry_store_point(struct telemetry *t, const struct telemetry_push *push,
                                   struct telemetry_client *client, const struct otlp_point *point)
 {
-    char *name = telemetry_series_name(push->arena, point);
+    static const char END[] = ".total";
+    size_t len = point->name.len, end_len = sizeof END - 1;
+    bool has_end = len > end_len && memcmp(point->name.data + len - end_len, END, end_len) == 0;
+    char *name = mem_sprintf("%s%s", telemetry_sanitize(push->arena, point->name).data,
+                             point->kind != OTLP_GAUGE && !has_end ? "_total" : "");
+
     char *labels = telemetry_labels(push->arena, point);
     struct telemetry_series *series = telemetry_find_series(client, name, labels);
     /* On /metrics/clients each series repeats the labels of its client. */

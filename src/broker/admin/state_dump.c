@@ -34,21 +34,6 @@ static void state_dump_line(struct broker *broker, const char *fmt, ...)
 
 /* ---- the node ---------------------------------------------------------------------------------*/
 
-static void state_dump_broker(struct broker *broker)
-{
-    uint64_t up_ns = loop_now_ns(broker->loop) - broker->started_ns;
-    const char *self_fenced = broker->fencing.no_controller ? "no controller is heard"
-                              : broker->fencing.disk_hangs  ? "the disk hangs"
-                                                            : "no";
-    state_dump_line(broker,
-                    "state: %s node=%" PRId32 " broker_epoch=%" PRId64 " up=%" PRIu64
-                    " s self_fenced=%s "
-                    "caught_up=%s version=%s",
-                    STATE_NAMES[broker->state], broker->node_id,
-                    broker->meta != NULL ? meta_broker_epoch(broker->meta) : -1, up_ns / NS_PER_S,
-                    self_fenced, broker->replicas.catch_up.done ? "yes" : "no", version_of_build);
-}
-
 static void state_dump_raft(struct broker *broker)
 {
     struct meta_quorum q;
@@ -70,35 +55,6 @@ static void state_dump_raft(struct broker *broker)
                         : linked              ? "open"
                                               : "closed",
                         q.voters[i].end);
-    }
-}
-
-static void state_dump_resources(struct broker *broker)
-{
-    const struct server_counters *server = server_counters(broker->server);
-    const struct server_limits *limits = server_limits(broker->server);
-    struct process_usage usage;
-    process_usage(&usage);
-    state_dump_line(broker,
-                    "state of connections: open=%" PRIu64 " most=%u requests_bytes=%" PRIu64
-                    " most_bytes=%" PRIu64 " files=%" PRIu64,
-                    server->connections_open, limits->connections_max, server->memory_bytes,
-                    limits->memory_bytes, usage.open_files);
-    if (broker->store_open) {
-        struct store_memory store;
-        struct store_space space;
-        store_memory(broker->store, &store);
-        state_dump_line(broker,
-                        "state of memory: tail_bytes=%" PRIu64 " most_bytes=%" PRIu64
-                        " unwritten_bytes=%" PRIu64 " journal_file_bytes=%" PRIu64
-                        " resident_bytes=%" PRIu64,
-                        store.tail, store.tail_max, store.unwritten, store.journal, usage.resident);
-        store_space(broker->store, &space);
-        state_dump_line(broker,
-                        "state of the disk: full=%s free_bytes=%" PRIu64 " total_bytes=%" PRIu64
-                        " data=%s",
-                        disk_is_full(&broker->replicas) ? "yes" : "no", space.available,
-                        space.total, store_path(broker->store));
     }
 }
 
@@ -174,8 +130,45 @@ static void state_dump_partitions(struct broker *broker)
 
 void state_dump(struct broker *broker)
 {
-    state_dump_broker(broker);
+    uint64_t up_ns = loop_now_ns(broker->loop) - broker->started_ns;
+    const char *self_fenced = broker->fencing.no_controller ? "no controller is heard"
+                              : broker->fencing.disk_hangs  ? "the disk hangs"
+                                                            : "no";
+    state_dump_line(broker,
+                    "state: %s node=%" PRId32 " broker_epoch=%" PRId64 " up=%" PRIu64
+                    " s self_fenced=%s "
+                    "caught_up=%s version=%s",
+                    STATE_NAMES[broker->state], broker->node_id,
+                    broker->meta != NULL ? meta_broker_epoch(broker->meta) : -1, up_ns / NS_PER_S,
+                    self_fenced, broker->replicas.catch_up.done ? "yes" : "no", version_of_build);
+
     state_dump_raft(broker);
-    state_dump_resources(broker);
+
+    const struct server_counters *server = server_counters(broker->server);
+    const struct server_limits *limits = server_limits(broker->server);
+    struct process_usage usage;
+    process_usage(&usage);
+    state_dump_line(broker,
+                    "state of connections: open=%" PRIu64 " most=%u requests_bytes=%" PRIu64
+                    " most_bytes=%" PRIu64 " files=%" PRIu64,
+                    server->connections_open, limits->connections_max, server->memory_bytes,
+                    limits->memory_bytes, usage.open_files);
+    if (broker->store_open) {
+        struct store_memory store;
+        struct store_space space;
+        store_memory(broker->store, &store);
+        state_dump_line(broker,
+                        "state of memory: tail_bytes=%" PRIu64 " most_bytes=%" PRIu64
+                        " unwritten_bytes=%" PRIu64 " journal_file_bytes=%" PRIu64
+                        " resident_bytes=%" PRIu64,
+                        store.tail, store.tail_max, store.unwritten, store.journal, usage.resident);
+        store_space(broker->store, &space);
+        state_dump_line(broker,
+                        "state of the disk: full=%s free_bytes=%" PRIu64 " total_bytes=%" PRIu64
+                        " data=%s",
+                        disk_is_full(&broker->replicas) ? "yes" : "no", space.available,
+                        space.total, store_path(broker->store));
+    }
+
     state_dump_partitions(broker);
 }

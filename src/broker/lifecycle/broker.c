@@ -100,8 +100,21 @@ static void log_damaged_partition(struct log *log, void *arg)
     }
 }
 
-static void log_recovery(struct broker *broker)
+static void broker_store_opened(void *arg, int error, const char *message)
 {
+    struct broker *broker = arg;
+    if (error != 0) {
+        diag_error(broker->diag, DIAG_STORE, "cannot open the log directory: %s", message);
+        broker->store_failed = broker->store_closed = true;
+        broker_fail(broker, EXIT_STORAGE);
+        return;
+    }
+    if (broker->state != BROKER_RECOVERING) {
+        return;
+    }
+    broker->store_open = true;
+    store_metrics(broker->store, &broker->metrics);
+
     struct damage_list damaged = { .diag = broker->diag };
     const struct store_recovery *r = store_recovery(broker->store);
     diag_info(broker->diag, DIAG_STORE,
@@ -121,23 +134,7 @@ static void log_recovery(struct broker *broker)
                    "(docs/operate/troubleshooting.md) partitions=%u",
                    damaged.n);
     }
-}
 
-static void broker_store_opened(void *arg, int error, const char *message)
-{
-    struct broker *broker = arg;
-    if (error != 0) {
-        diag_error(broker->diag, DIAG_STORE, "cannot open the log directory: %s", message);
-        broker->store_failed = broker->store_closed = true;
-        broker_fail(broker, EXIT_STORAGE);
-        return;
-    }
-    if (broker->state != BROKER_RECOVERING) {
-        return;
-    }
-    broker->store_open = true;
-    store_metrics(broker->store, &broker->metrics);
-    log_recovery(broker);
     if (!identity_fits(broker)) {
         broker_fail(broker, EXIT_CONFIG);
         return;

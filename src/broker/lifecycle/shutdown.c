@@ -51,20 +51,16 @@ static void broker_store_closed(void *arg, int error)
     shutdown_cluster(broker);
 }
 
-/* Returns the broker epoch that a clean shutdown records: the current one or, before the
- * registration, the previous one if that ended cleanly. */
-static int64_t closing_epoch(const struct broker *broker)
-{
-    const struct store_recovery *recovery = store_recovery(broker->store);
-    int64_t epoch = broker->meta != NULL ? meta_broker_epoch(broker->meta) : -1;
-    return epoch >= 0 ? epoch : recovery->clean ? recovery->broker_epoch : -1;
-}
-
 static void server_stopped(void *arg)
 {
     struct broker *broker = arg;
     if (broker->store_open) {
-        store_close(broker->store, closing_epoch(broker), broker_store_closed, broker);
+        /* A clean shutdown records a broker epoch: the current one or, before the
+         * registration, the previous one if that ended cleanly. */
+        const struct store_recovery *recovery = store_recovery(broker->store);
+        int64_t epoch = broker->meta != NULL ? meta_broker_epoch(broker->meta) : -1;
+        epoch = epoch < 0 && recovery->clean ? recovery->broker_epoch : epoch;
+        store_close(broker->store, epoch, broker_store_closed, broker);
     } else {
         shutdown_cluster(broker); /* recovery is not awaited: the next start repeats it */
     }

@@ -242,10 +242,26 @@ static int take_apart(struct options *o, int argc, char **argv)
 
 /* ---- all together -----------------------------------------------------------------------------*/
 
-/* The command line is parsed first, since it names the file, but has the highest precedence: its
- * settings are moved behind those of all other sources. */
-static void give_weaker(struct options *o, char *const *env)
+static int read_all(struct options *o, const struct options_source *source)
 {
+    int error = take_apart(o, source->argc, source->argv);
+    if (error != 0 || o->action == OPTIONS_HELP || o->action == OPTIONS_VERSION ||
+        o->action == OPTIONS_DUMP || o->action == OPTIONS_DISK) {
+        return error;
+    }
+    if (o->dump.topic != NULL || o->dump.records || o->dump.json) {
+        return usage(o, "goes with --dump-log only",
+                     o->dump.topic     ? "--partition"
+                     : o->dump.records ? "--records"
+                                       : "--json");
+    }
+    if (o->recover_cluster != NULL && o->action != OPTIONS_RECOVER) {
+        return usage(o, "goes with --recover-voters only", "--cluster-id");
+    }
+
+    /* The command line is parsed first, since it names the file, but has the highest precedence:
+     * its settings are moved behind those of all other sources. */
+    char *const *env = source->env;
     struct options_given *flags = o->given;
     size_t n_flags = o->n_given;
     o->given = NULL;
@@ -264,25 +280,7 @@ static void give_weaker(struct options *o, char *const *env)
         o->n_given += n_flags;
     }
     free(flags);
-}
 
-static int read_all(struct options *o, const struct options_source *source)
-{
-    int error = take_apart(o, source->argc, source->argv);
-    if (error != 0 || o->action == OPTIONS_HELP || o->action == OPTIONS_VERSION ||
-        o->action == OPTIONS_DUMP || o->action == OPTIONS_DISK) {
-        return error;
-    }
-    if (o->dump.topic != NULL || o->dump.records || o->dump.json) {
-        return usage(o, "goes with --dump-log only",
-                     o->dump.topic     ? "--partition"
-                     : o->dump.records ? "--records"
-                                       : "--json");
-    }
-    if (o->recover_cluster != NULL && o->action != OPTIONS_RECOVER) {
-        return usage(o, "goes with --recover-voters only", "--cluster-id");
-    }
-    give_weaker(o, source->env);
     options_validate(o, source->env);
     options_note_unused(o);
     options_derive(o, source);

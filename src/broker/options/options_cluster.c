@@ -126,14 +126,6 @@ static bool has_voted(const struct options *o)
     return !o->follows && file_exists(o->raft_dir);
 }
 
-static bool is_observers(const struct options *o)
-{
-    char *path = mem_sprintf("%s/%s", o->data_dir, VOTERS_FILE);
-    bool there = file_exists(path) || raft_store_is_forbidden(o->raft_dir);
-    free(path);
-    return there;
-}
-
 /* Returns true if a seed is this node itself, as in Apache Kafka's sample files. The node's port
  * for nodes may come from a listener, or be the default if other listeners replace those of the
  * file. A second node on the machine that means the first one shows that by --join, or by that
@@ -316,7 +308,11 @@ void options_check_cluster(struct options *o, const struct options_source *sourc
     }
 
     struct text list = options_get(o, SETTING_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS);
-    o->follows = is_observers(o);
+
+    char *path = mem_sprintf("%s/%s", o->data_dir, VOTERS_FILE);
+    o->follows = file_exists(path) || raft_store_is_forbidden(o->raft_dir);
+    free(path);
+
     while (list.len > 0) {
         add_seed(o, source, text_trim(text_cut(&list, ',')));
     }

@@ -157,24 +157,6 @@ static bool name_taken(const struct options *o, const struct endpoint *e)
     return false;
 }
 
-/* Moves the first listener for other nodes out of the list, and drops further ones. */
-static void part_nodes(struct options *o)
-{
-    unsigned kept = 0;
-    for (unsigned i = 0; i < o->n_listeners; i++) {
-        struct options_listener *l = &o->listeners[i];
-        if (!options_is_for_nodes(o, text_of(l->name))) {
-            o->listeners[kept++] = *l;
-        } else if (o->nodes == NULL) {
-            o->nodes = mem_dup(l, sizeof *l);
-        } else {
-            free(l->name);
-            free(l->host);
-        }
-    }
-    o->n_listeners = kept;
-}
-
 static void take_listener(struct options *o, const struct endpoint *e)
 {
     if (name_taken(o, e)) {
@@ -272,10 +254,10 @@ static void take_default(struct options *o, struct endpoint *e)
     }
 }
 
-/* Adds the protocol to the address of --listen, and to the default listener under
- * chronik.secure. */
-static void name_listener(struct options *o)
+static void read_listeners(struct options *o)
 {
+    /* Adds the protocol to the address of --listen, and to the default listener under
+     * chronik.secure. */
     struct text value = options_get(o, SETTING_LISTENERS);
     const char *protocol = options_is_secure(o) ? "SASL_SSL" : "PLAINTEXT";
     bool is_nameless = text_starts_with(value, NAMELESS) &&
@@ -286,11 +268,7 @@ static void name_listener(struct options *o)
         config_set_put(&o->settings, text_of("listeners"), text_of(named));
         free(named);
     }
-}
 
-static void read_listeners(struct options *o)
-{
-    name_listener(o);
     struct text rest = options_get(o, SETTING_LISTENERS);
     bool given = options_is_set(o, SETTING_LISTENERS);
     struct endpoint e;
@@ -301,7 +279,22 @@ static void read_listeners(struct options *o)
             take_default(o, &e);
         }
     }
-    part_nodes(o);
+
+    /* Moves the first listener for other nodes out of the list, and drops further ones. */
+    unsigned kept = 0;
+    for (unsigned i = 0; i < o->n_listeners; i++) {
+        struct options_listener *l = &o->listeners[i];
+        if (!options_is_for_nodes(o, text_of(l->name))) {
+            o->listeners[kept++] = *l;
+        } else if (o->nodes == NULL) {
+            o->nodes = mem_dup(l, sizeof *l);
+        } else {
+            free(l->name);
+            free(l->host);
+        }
+    }
+    o->n_listeners = kept;
+
     if (o->n_listeners == 0) {
         options_refuse(
             o, "listeners",
@@ -413,9 +406,18 @@ static void check_voters(struct options *o)
     }
 }
 
-/* Without a listener for nodes, this node's voter entry gives the address, or else port 9093. */
-static void derive_nodes(struct options *o)
+void options_derive_endpoints(struct options *o, const char *hostname)
 {
+    struct text rest = options_get(o, SETTING_CONTROLLER_QUORUM_VOTERS);
+    while (rest.data != NULL && rest.len > 0) {
+        add_voter(o, text_trim(text_cut(&rest, ',')));
+    }
+    check_voters(o);
+
+    read_listeners(o);
+
+    /* Without a listener for nodes, this node's voter entry gives the address, or else port
+     * 9093. */
     enum { NODES_PORT = 9093 };
     const struct options_voter *own = options_find_voter(o->voters, o->n_voters, o->node_id);
     if (o->nodes == NULL) {
@@ -430,18 +432,7 @@ static void derive_nodes(struct options *o)
         o->nodes->advertised_host = mem_strdup(own->host);
         o->nodes->advertised_port = own->port;
     }
-}
 
-void options_derive_endpoints(struct options *o, const char *hostname)
-{
-    struct text rest = options_get(o, SETTING_CONTROLLER_QUORUM_VOTERS);
-    while (rest.data != NULL && rest.len > 0) {
-        add_voter(o, text_trim(text_cut(&rest, ',')));
-    }
-    check_voters(o);
-
-    read_listeners(o);
-    derive_nodes(o);
     read_advertised(o, hostname);
 
     /* By default other nodes use the bound address, or else the host that clients use. */

@@ -11,29 +11,6 @@
 
 enum { FILE_BYTES_MAX = 4 << 20 };
 
-/* Collects every entry, and returns their number. */
-static unsigned give_entries(struct options *o, struct text content)
-{
-    struct properties properties = { .rest = content };
-    struct arena arena;
-    struct text key, value;
-    unsigned n = 0;
-    arena_init(&arena, 0);
-    for (; properties_next(&properties, &arena, &key, &value); n++) {
-        char where[300];
-        snprintf(where, sizeof where, "%s:%u", o->file, properties.line);
-        if ((key.len > 0 && memchr(key.data, '\0', key.len) != NULL) ||
-            (value.len > 0 && memchr(value.data, '\0', value.len) != NULL)) {
-            options_log(o, DIAG_ERROR, "%s: there are zero bytes: the file is damaged, or no text",
-                        where);
-            continue;
-        }
-        options_give(o, where, key, value, true);
-    }
-    arena_release(&arena);
-    return n;
-}
-
 /* Returns true if the name looks like a misspelt setting, not like a line of another file
  * format. */
 static bool is_nearly_known(struct text name)
@@ -109,7 +86,25 @@ void options_read_file(struct options *o)
     }
     encoding_to_utf8(&content);
     struct text text = text_part(content.len > 0 ? (char *)content.data : "", content.len);
-    unsigned n = give_entries(o, text);
+
+    struct properties properties = { .rest = text };
+    struct arena arena;
+    struct text key, value;
+    unsigned n = 0;
+    arena_init(&arena, 0);
+    for (; properties_next(&properties, &arena, &key, &value); n++) {
+        char where[300];
+        snprintf(where, sizeof where, "%s:%u", o->file, properties.line);
+        if ((key.len > 0 && memchr(key.data, '\0', key.len) != NULL) ||
+            (value.len > 0 && memchr(value.data, '\0', value.len) != NULL)) {
+            options_log(o, DIAG_ERROR, "%s: there are zero bytes: the file is damaged, or no text",
+                        where);
+            continue;
+        }
+        options_give(o, where, key, value, true);
+    }
+    arena_release(&arena);
+
     if (n == 0) {
         options_log(o, DIAG_WARN, "%s: the file sets nothing: everything has its default", o->file);
     } else if (has_another_form(text) || !sets_something(o, first)) {

@@ -4,25 +4,6 @@
 
 #include <chronik/base/properties.h>
 
-/* Per-listener settings are not in the table of settings. */
-static void print_listeners(const struct options *o, struct buf *out)
-{
-    for (size_t i = 0; i < o->settings.n; i++) {
-        const char *name = o->settings.items[i].name;
-        const struct config_def *def = config_of_listener(text_of(name));
-        const char *written = config_set_get(&o->written, text_of(name));
-        if (def == NULL) {
-            continue;
-        }
-        buf_printf(out, "# %s\n", options_origin(o, name));
-        if (def->type == CONFIG_PASSWORD) {
-            buf_printf(out, "# %s is set (hidden)\n", name);
-        } else {
-            properties_put(out, name, text_of(written ? written : o->settings.items[i].value));
-        }
-    }
-}
-
 void options_print(const struct options *o, struct buf *out)
 {
     size_t n;
@@ -43,7 +24,22 @@ void options_print(const struct options *o, struct buf *out)
             properties_put(out, table[i].name, value);
         }
     }
-    print_listeners(o, out);
+
+    /* Per-listener settings are not in the table of settings. */
+    for (size_t i = 0; i < o->settings.n; i++) {
+        const char *name = o->settings.items[i].name;
+        const struct config_def *def = config_of_listener(text_of(name));
+        const char *written = config_set_get(&o->written, text_of(name));
+        if (def == NULL) {
+            continue;
+        }
+        buf_printf(out, "# %s\n", options_origin(o, name));
+        if (def->type == CONFIG_PASSWORD) {
+            buf_printf(out, "# %s is set (hidden)\n", name);
+        } else {
+            properties_put(out, name, text_of(written ? written : o->settings.items[i].value));
+        }
+    }
 }
 
 void options_hide_passwords(int argc, char **argv)

@@ -221,10 +221,25 @@ static bool is_of_nodes(const struct options *o, const char *name)
     return false;
 }
 
-/* Stores the value with its ${…} references expanded. */
-static void set_value(struct options *o, char *const *env, const struct options_given *g,
-                      const char *name)
+static void option_validate(struct options *o, char *const *env, const struct options_given *g,
+                            const char *name)
 {
+    if (strcmp(name, g->name) != 0) {
+        options_log(o, DIAG_WARN, "%s: %s is taken for %s: write it like that", g->where, g->name,
+                    name);
+    }
+
+    const char *before = config_set_get(&o->origins, text_of(name));
+    size_t len = o->file != NULL ? strlen(o->file) : 0;
+    if (len > 0 && before != NULL && strncmp(before, o->file, len) == 0 &&
+        strncmp(g->where, o->file, len) == 0) {
+        options_log(o, DIAG_WARN, "%s: %s is set at %s already: this line wins", g->where, name,
+                    before);
+    }
+
+    config_set_put(&o->origins, text_of(name), text_of(g->where));
+
+    /* Stores the value with its ${…} references expanded. */
     const struct config_def *def = option_row(name);
     bool counts = def != NULL ? def->unused == NULL && !is_of_nodes(o, name) : is_read(name);
     struct buf resolved = { 0 };
@@ -249,26 +264,6 @@ static void set_value(struct options *o, char *const *env, const struct options_
         config_set_put(&o->foreign, text_of(name), text_trim(value));
     }
     buf_release(&resolved);
-}
-
-static void option_validate(struct options *o, char *const *env, const struct options_given *g,
-                            const char *name)
-{
-    if (strcmp(name, g->name) != 0) {
-        options_log(o, DIAG_WARN, "%s: %s is taken for %s: write it like that", g->where, g->name,
-                    name);
-    }
-
-    const char *before = config_set_get(&o->origins, text_of(name));
-    size_t len = o->file != NULL ? strlen(o->file) : 0;
-    if (len > 0 && before != NULL && strncmp(before, o->file, len) == 0 &&
-        strncmp(g->where, o->file, len) == 0) {
-        options_log(o, DIAG_WARN, "%s: %s is set at %s already: this line wins", g->where, name,
-                    before);
-    }
-
-    config_set_put(&o->origins, text_of(name), text_of(g->where));
-    set_value(o, env, g, name);
 }
 
 void options_validate(struct options *o, char *const *env)

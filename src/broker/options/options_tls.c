@@ -37,13 +37,6 @@ static const char *name_for(const struct options *o, const struct options_listen
     return setting;
 }
 
-static struct text value_of(const struct options *o, const char *name)
-{
-    const char *value = config_set_get(&o->settings, text_of(name));
-    const struct config_def *def = config_find(CONFIG_BROKER, text_of(name));
-    return text_of(value != NULL ? value : def != NULL ? def->value : NULL);
-}
-
 /* SASL clients need no certificate, so on SASL_SSL the general ssl.client.auth is ignored, as in
  * Apache Kafka. */
 static void waive_certificates(struct options *o, const struct options_listener *l,
@@ -62,22 +55,6 @@ static void waive_certificates(struct options *o, const struct options_listener 
     *value = text_of("none");
 }
 
-/* SASL clients get their principal from the login, so the mapping rules are ignored too. */
-static void waive_names(struct options *o, const struct options_listener *l, const char *name,
-                        struct text *value)
-{
-    if (l->security == IMAGE_SASL_SSL) {
-        if (listener_of(name).data != NULL) {
-            options_complain(
-                o, DIAG_WARN, name,
-                "clients of listener %s log in, and have the names of their users: the "
-                "rules change nothing",
-                l->name);
-        }
-        *value = TEXT_NULL;
-    }
-}
-
 static void read_tls(struct options *o, struct options_listener *l)
 {
     const char *names[TLS_SETTINGS];
@@ -85,10 +62,25 @@ static void read_tls(struct options *o, struct options_listener *l)
     struct tls_problem problem;
     for (unsigned i = 0; i < TLS_SETTINGS; i++) {
         names[i] = name_for(o, l, tls_setting_name(i));
-        values[i] = value_of(o, names[i]);
+
+        const char *value = config_set_get(&o->settings, text_of(names[i]));
+        const struct config_def *def = config_find(CONFIG_BROKER, text_of(names[i]));
+        values[i] = text_of(value != NULL ? value : def != NULL ? def->value : NULL);
     }
     waive_certificates(o, l, names[TLS_CLIENT_AUTH], &values[TLS_CLIENT_AUTH]);
-    waive_names(o, l, names[TLS_PRINCIPAL_RULES], &values[TLS_PRINCIPAL_RULES]);
+
+    /* SASL clients get their principal from the login, so the mapping rules are ignored too. */
+    if (l->security == IMAGE_SASL_SSL) {
+        const char *name = names[TLS_PRINCIPAL_RULES];
+        if (listener_of(name).data != NULL) {
+            options_complain(
+                o, DIAG_WARN, name,
+                "clients of listener %s log in, and have the names of their users: the "
+                "rules change nothing",
+                l->name);
+        }
+        values[TLS_PRINCIPAL_RULES] = TEXT_NULL;
+    }
     l->tls = tls_server(values, &problem);
     if (l->tls == NULL) {
         options_refuse(o, names[problem.setting], "%s", problem.text);
@@ -114,21 +106,6 @@ static void read_tls(struct options *o, struct options_listener *l)
 }
 
 /* ---- settings that would have no effect -------------------------------------------------------*/
-
-/* Ignoring this class could admit clients that the operator means to keep out. */
-static void refuse_engine_factory(struct options *o)
-{
-    static const char NAME[] = "ssl.engine.factory.class";
-    for (size_t i = 0; i < o->foreign.n; i++) {
-        const char *name = o->foreign.items[i].name;
-        size_t len = strlen(name), n = sizeof NAME - 1;
-        if (len >= n && strcmp(name + len - n, NAME) == 0 && o->foreign.items[i].value[0] != '\0') {
-            options_refuse(
-                o, name,
-                "classes cannot be loaded: remove the line, and set ssl.keystore.location");
-        }
-    }
-}
 
 static const struct options_listener *find_secure(const struct options *o, struct text name)
 {
@@ -165,7 +142,18 @@ static void note_idle(struct options *o)
 
 void options_derive_tls(struct options *o)
 {
-    refuse_engine_factory(o);
+    /* Ignoring an engine factory could admit clients that the operator means to keep out. */
+    static const char NAME[] = "ssl.engine.factory.class";
+    for (size_t i = 0; i < o->foreign.n; i++) {
+        const char *name = o->foreign.items[i].name;
+        size_t len = strlen(name), n = sizeof NAME - 1;
+        if (len >= n && strcmp(name + len - n, NAME) == 0 && o->foreign.items[i].value[0] != '\0') {
+            options_refuse(
+                o, name,
+                "classes cannot be loaded: remove the line, and set ssl.keystore.location");
+        }
+    }
+
     note_idle(o);
     for (unsigned i = 0; i < o->n_listeners; i++) {
         if (options_encrypts(o->listeners[i].security)) {

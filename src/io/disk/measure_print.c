@@ -16,8 +16,21 @@ static void print_waits(struct buf *out, const char *what, const struct disk_lat
                waits->p99 / 1000.0, waits->max / 1000.0);
 }
 
-static void print_faults(struct buf *out, const struct disk_speed *speed)
+void disk_speed_print(const struct disk_speed *speed, struct buf *out)
 {
+    uint64_t mb = speed->large_bytes / 1000000, shared_mb = speed->large_bytes_shared / 1000000;
+    buf_printf(out, "  %-27s %8s %8s %8s\n", "durable writes of 4 KiB", "median", "99 %",
+               "longest");
+    print_waits(out, "one after the other", &speed->alone);
+    print_waits(out, "beside large ones", &speed->beside);
+    buf_printf(
+        out,
+        "\n  large writes: %" PRIu64 " MB/s, beside small ones %" PRIu64 " MB/s\n"
+        "\nTo expect of a broker here: a record is acknowledged %.1f ms after it has arrived, "
+        "%.1f ms under\nfull load; up to %" PRIu64 " MB/s of large batches, about half as "
+        "much of small ones.\n",
+        mb, shared_mb, speed->alone.median / 1000.0 + 0.05, speed->beside.median / 1000.0, mb);
+
     if (speed->alone.median < MEMORY_US) {
         buf_printf(out, "\nWARNING: small writes return before a disk can have kept them. This is "
                         "memory, or a disk that\nonly says so: what is acknowledged may be lost "
@@ -42,21 +55,4 @@ static void print_faults(struct buf *out, const struct disk_speed *speed)
         buf_printf(out, "\nNote: this file system takes no direct writes, so each costs more. ext4 "
                         "and XFS take them.\n");
     }
-}
-
-void disk_speed_print(const struct disk_speed *speed, struct buf *out)
-{
-    uint64_t mb = speed->large_bytes / 1000000, shared_mb = speed->large_bytes_shared / 1000000;
-    buf_printf(out, "  %-27s %8s %8s %8s\n", "durable writes of 4 KiB", "median", "99 %",
-               "longest");
-    print_waits(out, "one after the other", &speed->alone);
-    print_waits(out, "beside large ones", &speed->beside);
-    buf_printf(
-        out,
-        "\n  large writes: %" PRIu64 " MB/s, beside small ones %" PRIu64 " MB/s\n"
-        "\nTo expect of a broker here: a record is acknowledged %.1f ms after it has arrived, "
-        "%.1f ms under\nfull load; up to %" PRIu64 " MB/s of large batches, about half as "
-        "much of small ones.\n",
-        mb, shared_mb, speed->alone.median / 1000.0 + 0.05, speed->beside.median / 1000.0, mb);
-    print_faults(out, speed);
 }

@@ -252,8 +252,11 @@ void ring_submit(struct ring *ring)
 
 /* ---- setup and teardown -----------------------------------------------------------------------*/
 
-static int set_up(struct io_uring *uring)
+int ring_open(struct loop *loop)
 {
+    const uint32_t needed = UINT32_C(1) << DISK_READ | UINT32_C(1) << DISK_WRITE;
+    struct ring *ring = mem_zalloc(sizeof *ring);
+
     static const unsigned FLAGS[] = {
         IORING_SETUP_SUBMIT_ALL | IORING_SETUP_COOP_TASKRUN | IORING_SETUP_SINGLE_ISSUER,
         IORING_SETUP_SUBMIT_ALL | IORING_SETUP_COOP_TASKRUN,
@@ -262,51 +265,36 @@ static int set_up(struct io_uring *uring)
     int err = -EINVAL;
     for (unsigned i = 0; i < countof(FLAGS) && err == -EINVAL; i++) {
         struct io_uring_params params = { .flags = FLAGS[i] };
-        err = io_uring_queue_init_params(RING_ENTRIES, uring, &params);
+        err = io_uring_queue_init_params(RING_ENTRIES, &ring->uring, &params);
     }
-    return err;
-}
 
-static uint32_t probe_kinds(struct io_uring *uring)
-{
-    uint32_t kinds = 0;
-    struct io_uring_probe *probe = io_uring_get_probe_ring(uring);
+    if (err != 0) {
+        free(ring);
+        return err;
+    }
+
+    struct io_uring_probe *probe = io_uring_get_probe_ring(&ring->uring);
     for (unsigned kind = 0; probe != NULL && kind < DISK_KINDS; kind++) {
         if (io_uring_opcode_supported(probe, KINDS[kind].opcode)) {
-            kinds |= UINT32_C(1) << kind;
+            ring->kinds |= UINT32_C(1) << kind;
         }
     }
     io_uring_free_probe(probe);
-    return kinds;
-}
 
-/* The cap on other requests leaves some workers free for durable writes. */
-static void set_caps(struct ring *ring)
-{
+    if ((ring->kinds & needed) != needed) {
+        io_uring_queue_exit(&ring->uring);
+        free(ring);
+        return -ENOSYS;
+    }
+
+    /* The cap on other requests leaves some workers free for durable writes. */
     unsigned workers = RING_WORKERS;
     if (io_uring_register_iowq_max_workers(&ring->uring, (unsigned[]){ workers, 0 }) != 0) {
         workers = (unsigned)min_u64(workers, CPU_WORKERS * (uint64_t)sysconf(_SC_NPROCESSORS_ONLN));
     }
     ring->caps[LANE_DISK] = workers / 4 * 3;
     ring->caps[LANE_DURABLE] = DURABLE_MAX;
-}
 
-int ring_open(struct loop *loop)
-{
-    const uint32_t needed = UINT32_C(1) << DISK_READ | UINT32_C(1) << DISK_WRITE;
-    struct ring *ring = mem_zalloc(sizeof *ring);
-    int err = set_up(&ring->uring);
-    if (err != 0) {
-        free(ring);
-        return err;
-    }
-    ring->kinds = probe_kinds(&ring->uring);
-    if ((ring->kinds & needed) != needed) {
-        io_uring_queue_exit(&ring->uring);
-        free(ring);
-        return -ENOSYS;
-    }
-    set_caps(ring);
     for (unsigned lane = 0; lane < LANES; lane++) {
         list_init(&ring->waiting[lane]);
     }

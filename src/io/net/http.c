@@ -129,41 +129,12 @@ static void http_shut_oldest(struct http_server *server, bool only_replies,
     }
 }
 
-static void http_shut_expired(struct http_server *server)
-{
-    uint64_t now = loop_now_ns(server->loop);
-    list_each (it, &server->connections) {
-        struct http_connection *c = container_of(it, struct http_connection, link);
-        uint64_t limit_s = c->state == HTTP_REQUEST ? REQUEST_S : READ_S;
-        if (c->state != HTTP_ANSWERING && now - c->since_ns > limit_s * NS_PER_S) {
-            http_shut(c);
-        }
-    }
-}
-
 /* ---- replies ----------------------------------------------------------------------------------*/
 
 static const struct http_reply EMPTY_REPLY = {
     .status = MHD_HTTP_OK,
     .content_type = "text/plain; charset=utf-8",
 };
-
-static enum MHD_Result http_queue(struct MHD_Connection *connection, const struct http_reply *reply)
-{
-    struct MHD_Response *response =
-        MHD_create_response_from_buffer(reply->body.len, reply->body.data, MHD_RESPMEM_MUST_FREE);
-    check(response != NULL);
-    MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, reply->content_type);
-    if (reply->status == MHD_HTTP_METHOD_NOT_ALLOWED) {
-        MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, "GET, HEAD");
-    }
-    for (const char *const *h = reply->headers; h != NULL && *h != NULL; h += 2) {
-        MHD_add_response_header(response, h[0], h[1]);
-    }
-    enum MHD_Result result = MHD_queue_response(connection, reply->status, response);
-    MHD_destroy_response(response);
-    return result;
-}
 
 void http_respond(struct http_request *request, struct http_reply *reply)
 {
@@ -177,7 +148,20 @@ void http_respond(struct http_request *request, struct http_reply *reply)
     if (c->server->reply_bytes > REPLIES_MAX) {
         http_shut_oldest(c->server, true, c);
     }
-    http_queue(exchange->connection, reply);
+
+    struct MHD_Response *response =
+        MHD_create_response_from_buffer(reply->body.len, reply->body.data, MHD_RESPMEM_MUST_FREE);
+    check(response != NULL);
+    MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, reply->content_type);
+    if (reply->status == MHD_HTTP_METHOD_NOT_ALLOWED) {
+        MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, "GET, HEAD");
+    }
+    for (const char *const *h = reply->headers; h != NULL && *h != NULL; h += 2) {
+        MHD_add_response_header(response, h[0], h[1]);
+    }
+    MHD_queue_response(exchange->connection, reply->status, response);
+    MHD_destroy_response(response);
+
     if (exchange->is_suspended) {
         MHD_resume_connection(exchange->connection);
         timer_set_in(&exchange->server->timeout, 0);
@@ -276,7 +260,16 @@ static void http_run(struct http_server *server)
     if (server->closing) {
         return;
     }
-    http_shut_expired(server);
+
+    uint64_t now = loop_now_ns(server->loop);
+    list_each (it, &server->connections) {
+        struct http_connection *c = container_of(it, struct http_connection, link);
+        uint64_t limit_s = c->state == HTTP_REQUEST ? REQUEST_S : READ_S;
+        if (c->state != HTTP_ANSWERING && now - c->since_ns > limit_s * NS_PER_S) {
+            http_shut(c);
+        }
+    }
+
     MHD_run(server->daemon);
     if (server->closing) {
         return;

@@ -134,20 +134,17 @@ static uint16_t port_of(int fd)
     return address_of((struct sockaddr *)&address).port;
 }
 
-static void set_port(struct sockaddr *address, uint16_t port)
-{
-    if (address->sa_family == AF_INET) {
-        ((struct sockaddr_in *)address)->sin_port = htons(port);
-    } else {
-        ((struct sockaddr_in6 *)address)->sin6_port = htons(port);
-    }
-}
-
 static int add_socket(struct listener *listener, struct sockaddr *address, socklen_t len,
                       bool dual_stack)
 {
     struct listening *socket = &listener->sockets[listener->n];
-    set_port(address, listener->port);
+
+    if (address->sa_family == AF_INET) {
+        ((struct sockaddr_in *)address)->sin_port = htons(listener->port);
+    } else {
+        ((struct sockaddr_in6 *)address)->sin6_port = htons(listener->port);
+    }
+
     int err = open_socket(address, len, dual_stack, &socket->fd);
     if (err == 0) {
         socket->listener = listener;

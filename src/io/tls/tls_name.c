@@ -37,18 +37,6 @@ static bool name_is_text(const ASN1_STRING *value)
            type == V_ASN1_IA5STRING || type == V_ASN1_T61STRING || type == V_ASN1_BMPSTRING;
 }
 
-/* Appends the value's DER in hex: "#0c0161". */
-static void name_put_bytes(const ASN1_STRING *value, struct buf *out)
-{
-    unsigned char *der = NULL;
-    int len = i2d_ASN1_PRINTABLE(value, &der);
-    buf_put_u8(out, '#');
-    for (int i = 0; i < len; i++) {
-        buf_printf(out, "%02x", der[i]);
-    }
-    OPENSSL_free(der);
-}
-
 static bool name_is_space(char c)
 {
     return c == ' ' || c == '\r';
@@ -100,7 +88,16 @@ static bool name_put_part(const X509_NAME_ENTRY *part, struct buf *out)
     if (word != NULL && name_is_text(value)) {
         return name_put_text(value, out);
     }
-    name_put_bytes(value, out);
+
+    /* Appends the value's DER in hex: "#0c0161". */
+    unsigned char *der = NULL;
+    int len = i2d_ASN1_PRINTABLE(value, &der);
+    buf_put_u8(out, '#');
+    for (int i = 0; i < len; i++) {
+        buf_printf(out, "%02x", der[i]);
+    }
+    OPENSSL_free(der);
+
     return true;
 }
 

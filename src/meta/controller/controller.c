@@ -325,17 +325,6 @@ bool controller_broker_is_gone(const struct controller *c, const struct image_br
             !uuid_equal(&node->incarnation, &broker->incarnation));
 }
 
-/* Voters of older releases do not report their applied index. */
-static void controller_note_applied(const struct controller *c, const struct controller_node *node,
-                                    struct elector *e)
-{
-    if (node != NULL && node->id == c->node_id) {
-        elector_applied(e, node->id, image_index(c->image));
-    } else if (node != NULL && (!node->votes || node->level >= LEVEL_OF_VOTERS)) {
-        elector_applied(e, node->id, node->applied);
-    }
-}
-
 void controller_elector(const struct controller *c, struct decision *d, struct elector *ret_e)
 {
     struct config_layers layers = controller_layers(c);
@@ -355,7 +344,12 @@ void controller_elector(const struct controller *c, struct decision *d, struct e
             elector_rest(ret_e, b->id);
         }
         if (d->level >= LEVEL_OF_MOVES) { /* below this level no duty would finish a waiting move */
-            controller_note_applied(c, node, ret_e);
+            /* Voters of older releases do not report their applied index. */
+            if (node != NULL && node->id == c->node_id) {
+                elector_applied(ret_e, node->id, image_index(c->image));
+            } else if (node != NULL && (!node->votes || node->level >= LEVEL_OF_VOTERS)) {
+                elector_applied(ret_e, node->id, node->applied);
+            }
         }
     }
 }

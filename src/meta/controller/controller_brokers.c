@@ -12,23 +12,6 @@
 
 /* ---- forming the cluster ----------------------------------------------------------------------*/
 
-static void note_registration(struct controller *c, int32_t node, struct text cluster_id)
-{
-    struct controller_registrant *registrant = NULL;
-    for (size_t i = 0; i < c->n_registrants; i++) {
-        if (c->registrants[i].node == node) {
-            registrant = &c->registrants[i];
-        }
-    }
-    if (registrant == NULL) {
-        c->registrants = mem_grow(c->registrants, &c->registrants_cap, c->n_registrants + 1,
-                                  sizeof *c->registrants);
-        registrant = &c->registrants[c->n_registrants++];
-        registrant->node = node;
-    }
-    snprintf(registrant->cluster_id, sizeof registrant->cluster_id, "%.*s", TEXT_ARG(cluster_id));
-}
-
 /* Returns the cluster id in the directories: "" if none has one, NULL if two differ. */
 static const char *cluster_id_of_directories(const struct controller *c)
 {
@@ -77,7 +60,22 @@ static bool decide_form_cluster(struct controller *c,
                                 const struct meta_register_broker_request *request,
                                 struct decision *d, struct meta_register_broker_response *r)
 {
-    note_registration(c, d->id.node, request->cluster_id);
+    int32_t node = d->id.node;
+    struct controller_registrant *registrant = NULL;
+    for (size_t i = 0; i < c->n_registrants; i++) {
+        if (c->registrants[i].node == node) {
+            registrant = &c->registrants[i];
+        }
+    }
+    if (registrant == NULL) {
+        c->registrants = mem_grow(c->registrants, &c->registrants_cap, c->n_registrants + 1,
+                                  sizeof *c->registrants);
+        registrant = &c->registrants[c->n_registrants++];
+        registrant->node = node;
+    }
+    snprintf(registrant->cluster_id, sizeof registrant->cluster_id, "%.*s",
+             TEXT_ARG(request->cluster_id));
+
     const char *found = cluster_id_of_directories(c);
     if (found == NULL) {
         REFUSE_ITEM(d, r, KAFKA_INCONSISTENT_CLUSTER_ID,

@@ -9,31 +9,6 @@
 
 /* The number of partitions with a replica on the broker, and of those for which it has the last
  * complete copy. */
-struct holdings {
-    size_t n, n_alone;
-    const struct image_topic *alone; /* the topic of one of the latter */
-};
-
-static struct holdings holdings_of(const struct controller *c, int32_t broker)
-{
-    const struct image *image = c->image;
-    struct holdings h = { 0 };
-    for (size_t t = 0; t < image_topic_count(image); t++) {
-        const struct image_topic *topic = image_topic_at(image, t);
-        for (int32_t i = 0; i < topic->n_partitions; i++) {
-            const struct image_partition *p = &topic->partitions[i];
-            if (!image_has(p->replicas, p->n_replicas, broker)) {
-                continue;
-            }
-            h.n++;
-            if (controller_is_last_copy(c, p, broker)) {
-                h.n_alone++;
-                h.alone = topic;
-            }
-        }
-    }
-    return h;
-}
 
 static bool may_lose_vote(const struct controller *c, struct decision *d,
                           const struct image_broker *b, bool is_alive,
@@ -64,22 +39,39 @@ static bool may_remove(const struct controller *c, struct decision *d, const str
 {
     int id = (int)b->id;
     bool is_alive = !b->fenced || !controller_broker_is_gone(c, b);
-    struct holdings h = holdings_of(c, b->id);
+
+    size_t n_replicas = 0, n_only_copies = 0;
+    const struct image_topic *example = NULL;
+    for (size_t t = 0; t < image_topic_count(c->image); t++) {
+        const struct image_topic *topic = image_topic_at(c->image, t);
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            const struct image_partition *p = &topic->partitions[i];
+            if (!image_has(p->replicas, p->n_replicas, b->id)) {
+                continue;
+            }
+            n_replicas++;
+            if (controller_is_last_copy(c, p, b->id)) {
+                n_only_copies++;
+                example = topic;
+            }
+        }
+    }
+
     if (controller_is_voter(c, b->id) && !may_lose_vote(c, d, b, is_alive, r)) {
         return false;
     }
-    if (is_alive && h.n > 0) {
+    if (is_alive && n_replicas > 0) {
         REFUSE_ITEM(d, r, KAFKA_INVALID_REQUEST,
                     "broker %d has replicas of %zu partitions: drain it first, with its setting "
                     "chronik.duty=draining",
-                    id, h.n);
+                    id, n_replicas);
         return false;
     }
-    if (h.n_alone > 0) {
+    if (n_only_copies > 0) {
         REFUSE_ITEM(d, r, KAFKA_INVALID_REQUEST,
                     "broker %d has the only copy of %zu partitions (%s, ...): start it again, or "
                     "delete these topics",
-                    id, h.n_alone, h.alone->name);
+                    id, n_only_copies, example->name);
         return false;
     }
     return true;

@@ -358,22 +358,6 @@ static const struct record_row {
     [28] = { &meta_clear_elr_record, apply_clear_elr, false },
 };
 
-static int apply_body(struct replay *r, const struct record_row *row, uint32_t version,
-                      struct bytes body)
-{
-    const struct wire_struct *s = row->schema->request;
-    struct arena arena;
-    if (version > (uint32_t)row->schema->max_version) {
-        return -ENOTSUP;
-    }
-    arena_init(&arena, 0);
-    void *message = arena_zalloc(&arena, s->size);
-    struct wire_error error = wire_decode(s, (int16_t)version, true, body, &arena, message, NULL);
-    int result = error.result == WIRE_OK ? row->apply(r, message) : -EBADMSG;
-    arena_release(&arena);
-    return result;
-}
-
 static int apply_record(void *arg, struct bytes value)
 {
     struct replay *r = arg;
@@ -396,7 +380,19 @@ static int apply_record(void *arg, struct bytes value)
         buf_put(&r->waiting, value.data, value.len);
         return 0;
     }
-    return apply_body(r, row, version, bytes_of(at, (size_t)(end - at)));
+
+    struct bytes body = bytes_of(at, (size_t)(end - at));
+    const struct wire_struct *s = row->schema->request;
+    struct arena arena;
+    if (version > (uint32_t)row->schema->max_version) {
+        return -ENOTSUP;
+    }
+    arena_init(&arena, 0);
+    void *message = arena_zalloc(&arena, s->size);
+    struct wire_error error = wire_decode(s, (int16_t)version, true, body, &arena, message, NULL);
+    int result = error.result == WIRE_OK ? row->apply(r, message) : -EBADMSG;
+    arena_release(&arena);
+    return result;
 }
 
 static int apply_waiting(struct replay *r)

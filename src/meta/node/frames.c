@@ -206,23 +206,6 @@ static int receive_request(struct meta *meta, struct meta_peer *peer, struct byt
     return 0;
 }
 
-/* The response is a copy in the request's arena. */
-static int meta_frame_take_answer(struct meta_request *request, int16_t version,
-                                  const uint8_t *waits, struct bytes body)
-{
-    const struct wire_struct *s = meta_request_schema(request->kind)->response;
-    void *response = message_decode(s, version, body, &request->arena);
-    bool *flags = arena_zalloc_array(&request->arena, request->n_items, sizeof *flags);
-    if (response == NULL) {
-        return -EBADMSG;
-    }
-    for (size_t i = 0; i < request->n_items; i++) {
-        flags[i] = waits[i] != 0;
-    }
-    meta_request_answer(request, response, flags);
-    return 0;
-}
-
 static int receive_answer(struct meta *meta, int32_t peer, struct bytes frame)
 {
     if (frame.len < ANSWER_HEAD) {
@@ -244,8 +227,20 @@ static int receive_answer(struct meta *meta, int32_t peer, struct bytes frame)
         return -EBADMSG;
     }
     size_t at = ANSWER_HEAD + n;
-    return meta_frame_take_answer(request, version, frame.data + ANSWER_HEAD,
-                                  bytes_part(frame, at, frame.len - at));
+
+    /* The response is a copy in the request's arena. */
+    struct bytes body = bytes_part(frame, at, frame.len - at);
+    const struct wire_struct *s = meta_request_schema(request->kind)->response;
+    void *response = message_decode(s, version, body, &request->arena);
+    bool *flags = arena_zalloc_array(&request->arena, request->n_items, sizeof *flags);
+    if (response == NULL) {
+        return -EBADMSG;
+    }
+    for (size_t i = 0; i < request->n_items; i++) {
+        flags[i] = frame.data[ANSWER_HEAD + i] != 0;
+    }
+    meta_request_answer(request, response, flags);
+    return 0;
 }
 
 static int receive_unsupported(struct meta *meta, int32_t peer, struct bytes frame)

@@ -80,34 +80,23 @@ void meta_peers_work(struct meta *meta)
     }
 }
 
-/* Returns the Raft directory id that the node registered with; zero if no registration is known. */
-static struct uuid known_directory(const struct meta *meta, int32_t node)
-{
-    const struct image_broker *broker = image_broker(meta->image, node);
-    const struct meta_peer *peer = meta_peer(meta, node);
-    return broker != NULL && broker->epoch >= 0 ? broker->raft_directory
-           : peer != NULL                       ? peer->raft_directory
-                                                : UUID_ZERO;
-}
-
-static bool has_log_directory(const struct meta *meta, int32_t node, const struct uuid *directory)
-{
-    const struct image_broker *broker = image_broker(meta->image, node);
-    const struct meta_peer *peer = meta_peer(meta, node);
-    return broker != NULL && broker->epoch >= 0
-               ? image_directory(broker, directory) != NULL
-               : peer != NULL && uuid_equal(&peer->log_directory, directory);
-}
-
 enum meta_peer_status meta_check_peer(const struct meta *meta, int32_t node,
                                       const struct uuid *raft_directory)
 {
-    struct uuid known = known_directory(meta, node);
+    /* `known` is the Raft directory that the node registered with, or zero. */
+    const struct image_broker *broker = image_broker(meta->image, node);
     const struct meta_peer *peer = meta_peer(meta, node);
+    bool registered = broker != NULL && broker->epoch >= 0;
+    struct uuid known = registered     ? broker->raft_directory
+                        : peer != NULL ? peer->raft_directory
+                                       : UUID_ZERO;
+
     if (image_is_removed(meta->image, node)) {
         return META_REMOVED;
     }
-    if (has_log_directory(meta, node, raft_directory)) {
+
+    if (registered ? image_directory(broker, raft_directory) != NULL
+                   : peer != NULL && uuid_equal(&peer->log_directory, raft_directory)) {
         return META_KNOWN; /* it no longer votes, or votes with a later replica */
     }
     bool is_let_in = image_reserved_for(meta->image, raft_directory) == node;

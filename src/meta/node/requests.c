@@ -27,9 +27,19 @@ void meta_requests_init(struct meta *meta)
 
 /* ---- creating and ending ----------------------------------------------------------------------*/
 
-/* Makes a deep copy by encoding and decoding. */
-static void copy_message(struct meta_request *request, const void *message)
+struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *message,
+                              uint64_t deadline_ns, meta_done *done, void *arg)
 {
+    struct meta_request *request = mem_zalloc(sizeof *request);
+    request->meta = meta;
+    request->kind = kind;
+    request->done = done;
+    request->arg = arg;
+    request->asked = -1;
+    request->deadline_ns = deadline_ns;
+    arena_init(&request->arena, 0);
+
+    /* Makes a deep copy by encoding and decoding. */
     const struct wire_api *api = meta_request_schema(request->kind);
     const struct wire_struct *s = api->request;
     struct meta_register_broker_request registration;
@@ -46,20 +56,7 @@ static void copy_message(struct meta_request *request, const void *message)
     struct wire_error error =
         wire_decode(s, api->max_version, true, encoded, &request->arena, request->message, NULL);
     check(error.result == WIRE_OK);
-}
 
-struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *message,
-                              uint64_t deadline_ns, meta_done *done, void *arg)
-{
-    struct meta_request *request = mem_zalloc(sizeof *request);
-    request->meta = meta;
-    request->kind = kind;
-    request->done = done;
-    request->arg = arg;
-    request->asked = -1;
-    request->deadline_ns = deadline_ns;
-    arena_init(&request->arena, 0);
-    copy_message(request, message);
     size_t n = request->n_items = meta_request_items(kind, message);
     request->waits = arena_zalloc_array(&request->arena, n, sizeof *request->waits);
     request->seen = arena_zalloc_array(&request->arena, n, sizeof *request->seen);
@@ -236,17 +233,6 @@ static bool is_complete(const struct meta_request *request)
     return request->response != NULL || request->unsupported;
 }
 
-/* The registration completes when it is applied here. From then on this node's image is as new as
- * the cluster's was at that moment, and changes are reported. */
-static void complete_registration(struct meta *meta, struct meta_register_broker_response *r)
-{
-    if (r->error == KAFKA_NONE) {
-        r->cluster_id = text_of(image_cluster_id(meta->image));
-        meta->caught_up = true;
-        image_listen(meta->image, &meta->events->changes, meta->arg);
-    }
-}
-
 /* The controller may respond to a duplicate registration that is not applied here yet. */
 static bool is_applied_here(const struct meta *meta, const struct meta_request *request)
 {
@@ -264,7 +250,14 @@ static void complete(struct meta *meta, struct meta_request *request)
         }
     }
     if (request->kind == META_REGISTER_BROKER && error == KAFKA_NONE) {
-        complete_registration(meta, request->response);
+        /* The registration completes when it is applied here. From then on this node's image is as
+         * new as the cluster's was at that moment, and changes are reported. */
+        struct meta_register_broker_response *r = request->response;
+        if (r->error == KAFKA_NONE) {
+            r->cluster_id = text_of(image_cluster_id(meta->image));
+            meta->caught_up = true;
+            image_listen(meta->image, &meta->events->changes, meta->arg);
+        }
     }
     /* Unlinked first: the callback may make requests, cancel them, or close the metadata. */
     meta_controller_forget(meta, request);

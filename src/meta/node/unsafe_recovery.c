@@ -74,8 +74,18 @@ static const struct raft_store_events UNSAFE_RECOVERY_EVENTS = {
 
 /* ---- reading the replica ----------------------------------------------------------------------*/
 
-static int note_members(struct unsafe_recovery *s, const struct raft_disk_state *disk)
+static int note_state(struct unsafe_recovery *s)
 {
+    const struct raft_disk_state *disk = &raft_store_state(s->store)->disk;
+    s->promised = disk->term;
+    if (disk->n_items > 0) {
+        s->index = disk->first + disk->n_items - 1;
+        s->term = disk->items[disk->n_items - 1].term;
+    } else if (disk->snapshot != NULL) {
+        s->index = disk->snapshot->index;
+        s->term = disk->snapshot->term;
+    }
+
     struct raft_member members[RAFT_MEMBERS_MAX];
     s->n_members = raft_disk_members(disk, members);
     for (size_t i = 0; i < s->n_members; i++) {
@@ -97,20 +107,6 @@ static int note_members(struct unsafe_recovery *s, const struct raft_disk_state 
                                                "the metadata is stale: use another node"));
     }
     return 0;
-}
-
-static int note_state(struct unsafe_recovery *s)
-{
-    const struct raft_disk_state *disk = &raft_store_state(s->store)->disk;
-    s->promised = disk->term;
-    if (disk->n_items > 0) {
-        s->index = disk->first + disk->n_items - 1;
-        s->term = disk->items[disk->n_items - 1].term;
-    } else if (disk->snapshot != NULL) {
-        s->index = disk->snapshot->index;
-        s->term = disk->snapshot->term;
-    }
-    return note_members(s, disk);
 }
 
 int unsafe_recovery_open(struct unsafe_recovery *s, const char *raft_dir, int32_t node_id)
@@ -214,21 +210,6 @@ static void end_registration(const struct image *image, struct broker_entry *ent
     }
 }
 
-static void skip_unknown_history(struct image *image)
-{
-    int64_t next_id = image->next_producer_id;
-    image->next_producer_id =
-        max_i64(next_id, min_i64(next_id, PRODUCER_ID_MAX) + PRODUCER_IDS_UNUSED);
-    for (size_t t = 0; t < image->n_topics; t++) {
-        for (int32_t i = 0; i < image->topics[t]->n_partitions; i++) {
-            forget_leader(image, &image->topics[t]->partitions[i]);
-        }
-    }
-    for (size_t i = 0; i < image->n_brokers; i++) {
-        end_registration(image, image->brokers[i]);
-    }
-}
-
 int unsafe_recovery_force(struct unsafe_recovery *s, uint64_t *ret_term)
 {
     enum { VOTE = 1, STATE };
@@ -242,7 +223,19 @@ int unsafe_recovery_force(struct unsafe_recovery *s, uint64_t *ret_term)
         return s->error;
     }
     image_apply(image, index, bytes_of(NULL, 0), unsafe_recovery_applied, NULL);
-    skip_unknown_history(image);
+
+    int64_t next_id = image->next_producer_id;
+    image->next_producer_id =
+        max_i64(next_id, min_i64(next_id, PRODUCER_ID_MAX) + PRODUCER_IDS_UNUSED);
+    for (size_t t = 0; t < image->n_topics; t++) {
+        for (int32_t i = 0; i < image->topics[t]->n_partitions; i++) {
+            forget_leader(image, &image->topics[t]->partitions[i]);
+        }
+    }
+    for (size_t i = 0; i < image->n_brokers; i++) {
+        end_registration(image, image->brokers[i]);
+    }
+
     image_encode(image, &state);
     image_free(image);
     s->self.role = RAFT_MEMBER_VOTER;

@@ -119,22 +119,6 @@ static bool waits_for_a_vote(const struct meta *meta, const struct voter_plan *k
            !controller_find_node(&meta->controller, peer->id)->gone;
 }
 
-static void gather_servers(const struct meta *meta, struct voter_plan *k)
-{
-    *k = (struct voter_plan){ 0 };
-    k->n_members = raft_node_members(meta->replica.node, k->members);
-    k->servers = mem_zalloc_array(k->n_members + meta->peers.n, sizeof *k->servers);
-    for (size_t i = 0; i < k->n_members; i++) {
-        voter_plan_add_member(meta, k, i);
-    }
-    for (size_t i = 0; i < meta->peers.n; i++) {
-        if (waits_for_a_vote(meta, k, meta->peers.items[i])) {
-            k->servers[k->n] = (struct reconfig_server){ .id = meta->peers.items[i]->raft_id };
-            describe_node(meta, meta->peers.items[i]->id, &k->servers[k->n++]);
-        }
-    }
-}
-
 /* A node that has not reported yet counts as a possible voter. With several voters,
  * chronik.voters=1 is ignored: removals would end at two voters, which tolerate no failure. */
 static unsigned voters_wanted(const struct meta *meta, const struct voter_plan *k)
@@ -152,22 +136,19 @@ static unsigned voters_wanted(const struct meta *meta, const struct voter_plan *
 
 /* ---- making the change ------------------------------------------------------------------------*/
 
-/* The address must differ from that of the node's earlier replicas. It also tells the other voters
- * where the node is when all of them start at once. */
-static char *member_address(const struct meta *meta, uint64_t id)
-{
-    const struct image_broker *b = image_broker(meta->image, node_of_raft_id(id));
-    const char *form = strchr(b->node_host, ':') != NULL ? "%" PRId32 ".%08" PRIx32 "@[%s]:%u"
-                                                         : "%" PRId32 ".%08" PRIx32 "@%s:%u";
-    return mem_sprintf(form, b->id, replica_of_raft_id(id), b->node_host, b->node_port);
-}
-
 static int change_members(struct meta *meta, struct voter_plan *k, const struct reconfig_step *step)
 {
     size_t at = step->server, n = k->n_members; /* members come first among the servers */
     char *address = NULL;
     if (step->action == RECONFIG_ADD) {
-        address = member_address(meta, k->servers[at].id);
+        /* The address must differ from that of the node's earlier replicas. It also tells the other
+         * voters where the node is when all of them start at once. */
+        uint64_t id = k->servers[at].id;
+        const struct image_broker *b = image_broker(meta->image, node_of_raft_id(id));
+        const char *form = strchr(b->node_host, ':') != NULL ? "%" PRId32 ".%08" PRIx32 "@[%s]:%u"
+                                                             : "%" PRId32 ".%08" PRIx32 "@%s:%u";
+        address = mem_sprintf(form, b->id, replica_of_raft_id(id), b->node_host, b->node_port);
+
         k->members[n++] = (struct raft_member){ k->servers[at].id, address, RAFT_MEMBER_STANDBY };
     } else if (step->action == RECONFIG_PROMOTE) {
         k->members[at].role = RAFT_MEMBER_VOTER;
@@ -199,8 +180,19 @@ static void log_reconfig_step(const struct meta *meta, const struct reconfig_ser
 /* Returns false if there is nothing to do at the moment. */
 static bool take_step(struct meta *meta)
 {
-    struct voter_plan k;
-    gather_servers(meta, &k);
+    struct voter_plan k = { 0 };
+    k.n_members = raft_node_members(meta->replica.node, k.members);
+    k.servers = mem_zalloc_array(k.n_members + meta->peers.n, sizeof *k.servers);
+    for (size_t i = 0; i < k.n_members; i++) {
+        voter_plan_add_member(meta, &k, i);
+    }
+    for (size_t i = 0; i < meta->peers.n; i++) {
+        if (waits_for_a_vote(meta, &k, meta->peers.items[i])) {
+            k.servers[k.n] = (struct reconfig_server){ .id = meta->peers.items[i]->raft_id };
+            describe_node(meta, meta->peers.items[i]->id, &k.servers[k.n++]);
+        }
+    }
+
     struct reconfig_step step = { RECONFIG_NONE, 0 };
     if (!k.waits) {
         step = reconfig_next(k.servers, k.n, voters_wanted(meta, &k));

@@ -36,16 +36,6 @@ static void feed_begin(struct feed *feed, const struct uuid *topic_id,
     feed_mark_dirty(entry);
 }
 
-static void feed_forget(struct feed *feed, const struct fetch_request_forgotten_topic *topic)
-{
-    for (int32_t i = 0; i < topic->n_partitions; i++) {
-        struct feed_entry *entry = feed_find(feed, &topic->topic_id, topic->partitions[i]);
-        if (entry != NULL) {
-            feed_remove(entry);
-        }
-    }
-}
-
 static int receive_fetch(struct feed *feed, struct bytes body)
 {
     struct fetch_request in;
@@ -61,7 +51,13 @@ static int receive_fetch(struct feed *feed, struct bytes body)
     feed->frame_bytes = min_u64(FEED_FRAME_BYTES, (uint64_t)max_i64(in.max_bytes, 1));
     feed->announce_ns = min_u64(FEED_ANNOUNCE_MS, (uint64_t)max_i64(in.max_wait_ms, 0)) * NS_PER_MS;
     for (int32_t t = 0; t < in.n_forgotten_topics; t++) {
-        feed_forget(feed, &in.forgotten_topics[t]);
+        const struct fetch_request_forgotten_topic *topic = &in.forgotten_topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            struct feed_entry *entry = feed_find(feed, &topic->topic_id, topic->partitions[i]);
+            if (entry != NULL) {
+                feed_remove(entry);
+            }
+        }
     }
     for (int32_t t = 0; t < in.n_topics; t++) {
         for (int32_t i = 0; i < in.topics[t].n_partitions; i++) {

@@ -12,15 +12,6 @@
 #include <errno.h>
 #include <inttypes.h>
 
-/* Not while the replica is in sync or eligible: an empty log must never be elected. */
-static bool may_refetch(const struct partition *p)
-{
-    const struct image_partition *state = partition_metadata(p);
-    int32_t self = p->replicas->node_id;
-    return state != NULL && !log_is_truncating(p->log) &&
-           !image_has(state->isr, state->n_isr, self) && !image_has(state->elr, state->n_elr, self);
-}
-
 /* Also called if the store takes no more changes; the log is still there then. */
 static void log_discarded(struct discard *discard, int error)
 {
@@ -32,7 +23,12 @@ bool partition_refetch(struct partition *p, enum discard_reason reason, const ch
 {
     struct discard *discard = &p->following.discard;
     int64_t end = log_end(p->log);
-    if (!may_refetch(p)) {
+
+    /* Not while the replica is in sync or eligible: an empty log must never be elected. */
+    const struct image_partition *state = partition_metadata(p);
+    int32_t self = p->replicas->node_id;
+    if (state == NULL || log_is_truncating(p->log) || image_has(state->isr, state->n_isr, self) ||
+        image_has(state->elr, state->n_elr, self)) {
         return false;
     }
     *discard = (struct discard){ .reason = reason, .done = log_discarded };

@@ -101,21 +101,6 @@ static int take_plain_proof(struct peer_link *link, struct bytes frame)
 
 /* ---- the dialler ------------------------------------------------------------------------------*/
 
-/* The acceptor has proven its identity. If we accept that node, we send our proof. */
-static int send_plain_proof(struct peer_link *link, const char *secret)
-{
-    uint8_t proof[CRYPTO_SHA256];
-    enum peer_refusal why = handshake_check_acceptor(link);
-    if (why != PEER_ACCEPTED) {
-        return link_refuse(link, why);
-    }
-    handshake_prove(link, true, secret, proof);
-    const struct peer_proof_request request = { .proof = bytes_of(proof, sizeof proof) };
-    handshake_send(link, server_peer_proof.request, &request);
-    link_move(link, LINK_PROVING);
-    return 0;
-}
-
 static int verify_plain_acceptor(struct peer_link *link, const struct peer_hello_response *answer)
 {
     memcpy(link->session, answer->nonce.data, PEER_NONCE);
@@ -128,7 +113,18 @@ static int verify_plain_acceptor(struct peer_link *link, const struct peer_hello
         peers_log_refusal(link->peers, link, true, handshake_refusal_text(PEER_WRONG_SECRET));
         return -ECONNREFUSED;
     }
-    return send_plain_proof(link, secret);
+
+    /* The acceptor has proven its identity. If we accept that node, we send our proof. */
+    uint8_t proof[CRYPTO_SHA256];
+    enum peer_refusal why = handshake_check_acceptor(link);
+    if (why != PEER_ACCEPTED) {
+        return link_refuse(link, why);
+    }
+    handshake_prove(link, true, secret, proof);
+    const struct peer_proof_request request = { .proof = bytes_of(proof, sizeof proof) };
+    handshake_send(link, server_peer_proof.request, &request);
+    link_move(link, LINK_PROVING);
+    return 0;
 }
 
 static int take_plain_answer(struct peer_link *link, struct bytes frame)

@@ -209,20 +209,6 @@ static void cleaner_finish(struct cleaner *cleaner)
     next_log(cleaner);
 }
 
-static void cleaner_failed(struct cleaner *cleaner)
-{
-    struct cleaning *run = cleaner->run;
-    if (run->reading) {
-        log_set_damage(cleaner->log, mem_sprintf("segment %020lld cannot be compacted: %s",
-                                                 (long long)run->files[run->at].base,
-                                                 run->error == -EBADMSG ? "it is damaged"
-                                                                        : strerror(-run->error)));
-    } else if (run->error != -ENOSPC && run->error != -EDQUOT) {
-        store_fail(cleaner->store, run->error, "write a compacted segment");
-    }
-    cleaner_abort(cleaner);
-}
-
 static void slice_done(struct job *job)
 {
     struct cleaner *cleaner = container_of(job, struct cleaning, job)->owner;
@@ -234,7 +220,16 @@ static void slice_done(struct job *job)
     if (!cleaner_is_valid(cleaner)) {
         cleaner_abort(cleaner);
     } else if (run->error != 0) {
-        cleaner_failed(cleaner);
+        if (run->reading) {
+            log_set_damage(
+                cleaner->log,
+                mem_sprintf("segment %020lld cannot be compacted: %s",
+                            (long long)run->files[run->at].base,
+                            run->error == -EBADMSG ? "it is damaged" : strerror(-run->error)));
+        } else if (run->error != -ENOSPC && run->error != -EDQUOT) {
+            store_fail(cleaner->store, run->error, "write a compacted segment");
+        }
+        cleaner_abort(cleaner);
     } else if (run->phase == CLEANING_DONE) {
         cleaner_finish(cleaner);
     } else {
@@ -327,17 +322,6 @@ static void cleaner_resume(struct timer *timer)
     start_slice(cleaner);
 }
 
-static struct store_cleaning cleaner_clamp(const struct store_cleaning *config)
-{
-    return (struct store_cleaning){
-        .keys_bytes = max_i64(config->keys_bytes, KIB(1)),
-        .keys_load = fmin(fmax(config->keys_load, 0.1), 0.95),
-        .buffer_bytes = max_i64(config->buffer_bytes, KIB(16)),
-        .bytes_per_s = fmax(config->bytes_per_s, 1),
-        .now_ms = config->now_ms,
-    };
-}
-
 void store_clean(struct store *store, const struct store_cleaning *config)
 {
     struct cleaner *cleaner = store->cleaner;
@@ -346,7 +330,13 @@ void store_clean(struct store *store, const struct store_cleaning *config)
         cleaner->store = store;
         timer_init(&cleaner->timer, store->loop, cleaner_resume);
     }
-    cleaner->config = cleaner_clamp(config);
+    cleaner->config = (struct store_cleaning){
+        .keys_bytes = max_i64(config->keys_bytes, KIB(1)),
+        .keys_load = fmin(fmax(config->keys_load, 0.1), 0.95),
+        .buffer_bytes = max_i64(config->buffer_bytes, KIB(16)),
+        .bytes_per_s = fmax(config->bytes_per_s, 1),
+        .now_ms = config->now_ms,
+    };
     if (cleaner->run == NULL) {
         cleaner->round++;
         next_log(cleaner);

@@ -31,10 +31,14 @@ static void show(struct dump *dump, const char *file, uint64_t at, uint64_t lsn,
 
 /* ---- segments ---------------------------------------------------------------------------------*/
 
-/* Returns true if the segment was truncated, removed or compacted since the directory was
- * loaded. */
-static bool dump_changed(struct dump *dump, const struct segment *segment, int64_t next)
+static void dump_report(struct dump *dump, const struct segment *segment, int64_t next, uint64_t at,
+                        const char *what)
 {
+    const struct dump_request *request = dump->request;
+    char *name = dump_segment_name(dump->now->log, segment->base);
+
+    /* It is no damage if the segment was truncated, removed or compacted since the directory was
+     * loaded. */
     struct log *log = dump->now->log;
     struct dump_state state;
     bool explained = false;
@@ -46,26 +50,11 @@ static bool dump_changed(struct dump *dump, const struct segment *segment, int64
                     (same->closed && same->bytes != segment->bytes); /* compacted */
     }
     dump_release(&state);
-    return explained;
-}
 
-static void dump_report(struct dump *dump, const struct segment *segment, int64_t next, uint64_t at,
-                        const char *what)
-{
-    const struct dump_request *request = dump->request;
-    char *name = dump_segment_name(dump->now->log, segment->base);
-    bool damage = !dump_changed(dump, segment, next);
     request->visitor->remark(request->arg, name, at,
-                             damage ? what : "it was truncated or removed while it was read",
-                             damage);
+                             explained ? "it was truncated or removed while it was read" : what,
+                             !explained);
     free(name);
-}
-
-/* Returns true for the segment in which a truncation ended: its file may be shorter, longer or
- * rewritten. */
-static bool dump_is_truncated(const struct dump *dump, const struct segment *segment)
-{
-    return dump->now->truncated && segment == log_last_segment(dump->now->log);
 }
 
 static void show_segment(struct dump *dump, const struct segment *segment, int64_t next,
@@ -73,7 +62,9 @@ static void show_segment(struct dump *dump, const struct segment *segment, int64
 {
     char *name = dump_segment_name(dump->now->log, segment->base);
     uint64_t len = (uint64_t)max_i64(file_size(file), 0), at = 0;
-    bool truncated = dump_is_truncated(dump, segment);
+    /* The file of the segment in which a truncation ended may be shorter, longer or
+     * rewritten. */
+    bool truncated = dump->now->truncated && segment == log_last_segment(dump->now->log);
     struct scan scan;
     struct batch b;
     int found = 0;

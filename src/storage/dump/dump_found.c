@@ -6,20 +6,6 @@
 
 #include <errno.h>
 
-/* Extends the segment by the valid batches from `segment->bytes` on, in a file of `len` bytes. */
-static void scan_on(struct log *log, struct segment *segment, struct file *file, uint64_t len)
-{
-    struct scan scan;
-    struct batch b;
-    scan_init(&scan, file, segment->bytes, len, true);
-    scan.next_offset = max_i64(segment->base, log->end);
-    while (scan_next(&scan, &b) == 1) {
-        segment->bytes = scan.at;
-        dump_advance(log, &b);
-    }
-    scan_release(&scan);
-}
-
 /* Extends the segment as far as its file verifies. Returns the bytes left over, or -errno. */
 static int64_t extend(struct log *log, struct segment *segment)
 {
@@ -29,7 +15,15 @@ static int64_t extend(struct log *log, struct segment *segment)
         rest = file_size(file);
     }
     if (rest > (int64_t)segment->bytes) {
-        scan_on(log, segment, file, (uint64_t)rest);
+        struct scan scan;
+        struct batch b;
+        scan_init(&scan, file, segment->bytes, (uint64_t)rest, true);
+        scan.next_offset = max_i64(segment->base, log->end);
+        while (scan_next(&scan, &b) == 1) {
+            segment->bytes = scan.at;
+            dump_advance(log, &b);
+        }
+        scan_release(&scan);
     }
     if (rest >= 0) {
         rest = max_i64(rest - (int64_t)segment->bytes, 0);

@@ -64,19 +64,6 @@ static void free_items(struct dumped *d)
     d->n = 0;
 }
 
-static void free_dumped(struct dump_state *s, struct dumped *d)
-{
-    map_remove(&s->logs, &d->node);
-    free_items(d);
-    free(d->items);
-    buf_release(&d->parts);
-    free(d->topic);
-    if (d->log != NULL) {
-        log_unref(d->log);
-    }
-    free(d);
-}
-
 void dump_remark(struct dump_state *s, const char *file, uint64_t at, bool damage, const char *what)
 {
     s->remarks = mem_grow(s->remarks, &s->cap_remarks, s->n_remarks + 1, sizeof *s->remarks);
@@ -230,22 +217,6 @@ static int64_t end_below(const struct log *log, const struct segment *segment, i
     return end;
 }
 
-/* Applies the lowest truncation to the segments, before any later record. */
-static void truncate_segments(struct dumped *d)
-{
-    struct log *log = d->log;
-    struct segment *last;
-    int64_t truncated_to = d->summary.truncated_to;
-    d->truncated = truncated_to < log->end;
-    if (max_i64(d->summary.start, log->start) >= truncated_to) {
-        log_take_segments(log, 0, log->n_segments);
-    }
-    while ((last = log_last_segment(log)) != NULL && last->base >= truncated_to) {
-        log_take_segments(log, log->n_segments - 1, 1);
-    }
-    set_end(log, d->truncated && last != NULL ? end_below(log, last, truncated_to) : truncated_to);
-}
-
 static void dump_load_append(struct dump_state *s, struct dumped *d, struct dump_item *item)
 {
     bool begins = d->log->start == d->log->end; /* log_is_blank() */
@@ -385,7 +356,20 @@ static void apply(struct dump_state *s, struct dumped *d)
     }
     if (d->log != NULL && s->recovery->damage == NULL && d->summary.truncated_to <= d->log->end) {
         skip = max_u64(skip, d->summary.truncation_number);
-        truncate_segments(d);
+
+        /* Applies the lowest truncation to the segments, before any later record. */
+        struct log *log = d->log;
+        struct segment *last;
+        int64_t truncated_to = d->summary.truncated_to;
+        d->truncated = truncated_to < log->end;
+        if (max_i64(d->summary.start, log->start) >= truncated_to) {
+            log_take_segments(log, 0, log->n_segments);
+        }
+        while ((last = log_last_segment(log)) != NULL && last->base >= truncated_to) {
+            log_take_segments(log, log->n_segments - 1, 1);
+        }
+        set_end(log,
+                d->truncated && last != NULL ? end_below(log, last, truncated_to) : truncated_to);
     } else if (d->log != NULL && s->recovery->damage != NULL && s->recovery->has_image) {
         dump_extend(d->log);
     }
@@ -406,22 +390,6 @@ static void apply(struct dump_state *s, struct dumped *d)
 }
 
 /* ---- loading ----------------------------------------------------------------------------------*/
-
-static void enter_logs(struct dump_state *s)
-{
-    map_each (node, &s->store.logs) {
-        struct log *log = container_of(node, struct log, node);
-        map_remove(&s->store.logs, &log->node);
-        struct dumped *d = dump_entry(s, &log->topic_id, log->partition);
-        d->log = log;
-        d->topic = mem_strdup(log->topic);
-        if (log->damage != NULL) {
-            char *name = mem_sprintf("%s-%d", log->topic, (int)log->partition);
-            dump_remark(s, name, 0, true, log->damage);
-            free(name);
-        }
-    }
-}
 
 /* Returns true if the checkpoint on disk is still the one that was loaded. */
 static bool same_checkpoint(const struct dump_state *s)
@@ -473,7 +441,20 @@ static int dump_load_check(struct dump_state *s)
         recovery_drop_all(r); /* another broker has used the directory since */
         r->has_image = false;
     }
-    enter_logs(s);
+
+    map_each (node, &s->store.logs) {
+        struct log *log = container_of(node, struct log, node);
+        map_remove(&s->store.logs, &log->node);
+        struct dumped *d = dump_entry(s, &log->topic_id, log->partition);
+        d->log = log;
+        d->topic = mem_strdup(log->topic);
+        if (log->damage != NULL) {
+            char *name = mem_sprintf("%s-%d", log->topic, (int)log->partition);
+            dump_remark(s, name, 0, true, log->damage);
+            free(name);
+        }
+    }
+
     read_journal(s);
     if (!r->has_image || r->damage != NULL) {
         s->error = dump_found(s);
@@ -504,7 +485,16 @@ int dump_load(struct dump_state *s, const char *dir, struct text topic, int32_t 
 void dump_release(struct dump_state *s)
 {
     map_each (node, &s->logs) {
-        free_dumped(s, container_of(node, struct dumped, node));
+        struct dumped *d = container_of(node, struct dumped, node);
+        map_remove(&s->logs, &d->node);
+        free_items(d);
+        free(d->items);
+        buf_release(&d->parts);
+        free(d->topic);
+        if (d->log != NULL) {
+            log_unref(d->log);
+        }
+        free(d);
     }
     map_release(&s->logs);
     recovery_drop_all(s->recovery);

@@ -61,20 +61,6 @@ static int save_identity(struct recovery *r)
 
 /* ---- the cases --------------------------------------------------------------------------------*/
 
-/* Earlier releases adopted logs without their messages of formats 0 and 1, which are still in the
- * files. Such logs are adopted again. */
-static int recover_old_formats(struct recovery *r, bool *ret_some)
-{
-    map_each (node, &r->store->logs) {
-        struct log *log = container_of(node, struct log, node);
-        if (log->damage != NULL && recovery_has_messages(log)) {
-            recovery_drop_log(r, log);
-            *ret_some = true;
-        }
-    }
-    return *ret_some ? recovery_adopt(r) : 0;
-}
-
 /* After a clean stop the files hold everything, and are only compared with the checkpoint.
  * `*ret_needs_checkpoint`: some logs were adopted again. */
 static int recover_clean(struct recovery *r, bool *ret_needs_checkpoint)
@@ -89,7 +75,17 @@ static int recover_clean(struct recovery *r, bool *ret_needs_checkpoint)
             return error;
         }
     }
-    return recover_old_formats(r, ret_needs_checkpoint);
+
+    /* Earlier releases adopted logs without their messages of formats 0 and 1, which are still in
+     * the files. Such logs are adopted again. */
+    map_each (node, &r->store->logs) {
+        struct log *log = container_of(node, struct log, node);
+        if (log->damage != NULL && recovery_has_messages(log)) {
+            recovery_drop_log(r, log);
+            *ret_needs_checkpoint = true;
+        }
+    }
+    return *ret_needs_checkpoint ? recovery_adopt(r) : 0;
 }
 
 static int recover_by_scan(struct recovery *r)
@@ -103,17 +99,6 @@ static int recover_by_scan(struct recovery *r)
         r->store->recovery.fresh = r->damage == NULL;
     }
     return error;
-}
-
-static void spread_damage(struct recovery *r)
-{
-    r->store->recovery.damaged = r->damage != NULL;
-    map_each (node, &r->store->logs) {
-        if (r->damage != NULL) {
-            log_damaged(container_of(node, struct log, node), "the directory is damaged: %s",
-                        r->damage);
-        }
-    }
 }
 
 /* Chooses the next LSN, above every one that may have been used. */
@@ -172,16 +157,26 @@ static int recover_logs(struct recovery *r)
     }
     error = error != 0 ? error : r->error; /* some steps only record their error */
     choose_lsn(r);
-    spread_damage(r);
+
+    r->store->recovery.damaged = r->damage != NULL;
+    map_each (node, &r->store->logs) {
+        if (r->damage != NULL) {
+            log_damaged(container_of(node, struct log, node), "the directory is damaged: %s",
+                        r->damage);
+        }
+    }
+
     error = error != 0 ? error : recovery_find_producers(r);
     store->checkpoints.saved_lsn = needs_checkpoint ? r->chunks.next_lsn - 1 : r->head.lsn;
     return error == 0 && needs_checkpoint ? recovery_save_image(r) : error;
 }
 
-/* Creates the directory if needed, and locks it against other brokers. */
-static int recovery_claim(struct recovery *r)
+static int prepare(struct recovery *r)
 {
     struct store *store = r->store;
+    struct disk_space space;
+
+    /* Creates the directory if needed, and locks it against other brokers. */
     struct buf explanation = { 0 };
     char *lock = store_file_path(store, FILE_LOCK);
     int error = dir_create(store->path);
@@ -196,14 +191,7 @@ static int recovery_claim(struct recovery *r)
     }
     buf_release(&explanation);
     free(lock);
-    return error;
-}
 
-static int prepare(struct recovery *r)
-{
-    struct store *store = r->store;
-    struct disk_space space;
-    int error = recovery_claim(r);
     if (error != 0) {
         return error;
     }

@@ -423,16 +423,6 @@ static void replay_truncate(struct recovery *r, struct replay_log *rl, int64_t o
     recover_truncate(r, log, max_i64(offset, log->start));
 }
 
-/* Returns the batches that the log does not have yet. */
-static struct bytes replay_above(const struct log *log, struct bytes batches)
-{
-    struct batch b;
-    while (batches.len > 0 && batch_parse(batches, &b) == KAFKA_NONE && b.base_offset < log->end) {
-        batches = bytes_part(batches, b.raw.len, batches.len - b.raw.len);
-    }
-    return batches;
-}
-
 static void replay_direct(struct recovery *r, struct replay_log *rl,
                           const struct journal_record *record, uint64_t number)
 {
@@ -444,7 +434,13 @@ static void replay_direct(struct recovery *r, struct replay_log *rl,
         last != NULL && last->base == record->run.segment && last->bytes == record->run.position;
     struct bytes batches = buf_bytes(&run);
     if (r->damage != NULL) {
-        batches = replay_above(log, batches); /* some may have been adopted from the file */
+        /* Skips the batches that were already adopted from the file. */
+        struct batch b;
+        while (batches.len > 0 && batch_parse(batches, &b) == KAFKA_NONE &&
+               b.base_offset < log->end) {
+            batches = bytes_part(batches, b.raw.len, batches.len - b.raw.len);
+        }
+
         at_position = true;
     }
     if (error != 0 || (batches.len > 0 && !at_position)) {

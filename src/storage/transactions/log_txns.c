@@ -122,9 +122,15 @@ void log_compacted_txns(struct log *log, int64_t from, int64_t to)
 
 /* ---- queries ----------------------------------------------------------------------------------*/
 
-/* Drops the ended transactions whose markers are committed. */
-static void commit_ended(struct log_txns *t, int64_t high_watermark)
+int64_t log_last_stable_offset(struct log *log, int64_t high_watermark)
 {
+    struct log_txns *t = log_txns(log);
+    int64_t end = high_watermark;
+    if (t == NULL) {
+        return end;
+    }
+
+    /* Drops the ended transactions whose markers are committed. */
     size_t n = 0;
     while (n < t->n_ended && t->ended[n].last < high_watermark) {
         n++;
@@ -133,16 +139,7 @@ static void commit_ended(struct log_txns *t, int64_t high_watermark)
         t->n_ended -= n;
         memmove(t->ended, t->ended + n, t->n_ended * sizeof *t->ended);
     }
-}
 
-int64_t log_last_stable_offset(struct log *log, int64_t high_watermark)
-{
-    struct log_txns *t = log_txns(log);
-    int64_t end = high_watermark;
-    if (t == NULL) {
-        return end;
-    }
-    commit_ended(t, high_watermark);
     for (size_t i = 0; i < t->n_ended; i++) {
         end = min_i64(end, t->ended[i].first);
     }

@@ -69,17 +69,6 @@ static bool is_saved(const struct log *log)
            log->aborted_from <= log->start;
 }
 
-static void add_to_crc(struct log_txns *t)
-{
-    struct buf entry = { 0 };
-    for (; t->n_in_crc < t->txns.n_aborted; t->n_in_crc++) {
-        buf_clear(&entry);
-        txns_encode(&t->txns.aborted[t->n_in_crc], &entry);
-        t->crc = crc32c(t->crc, entry.data, entry.len);
-    }
-    buf_release(&entry);
-}
-
 uint32_t log_txns_flags(const struct log *log)
 {
     if (!is_saved(log)) {
@@ -89,7 +78,16 @@ uint32_t log_txns_flags(const struct log *log)
     if (log_txns(log) == NULL || log_txns(log)->txns.n_aborted == 0) {
         return known;
     }
-    add_to_crc(log_txns(log));
+
+    struct log_txns *t = log_txns(log);
+    struct buf entry = { 0 };
+    for (; t->n_in_crc < t->txns.n_aborted; t->n_in_crc++) {
+        buf_clear(&entry);
+        txns_encode(&t->txns.aborted[t->n_in_crc], &entry);
+        t->crc = crc32c(t->crc, entry.data, entry.len);
+    }
+    buf_release(&entry);
+
     return known | FLAG_SOME | (log_txns(log)->crc & FLAG_CRC_BITS);
 }
 

@@ -88,17 +88,6 @@ static void end_search(struct txn_search *search)
 
 static void segment_done(struct job *job);
 
-static void read_segment(struct txn_search *search, struct segment *segment)
-{
-    struct log *log = search->log;
-    search->segment = segment_ref(segment);
-    search->n_truncations = log->n_truncations;
-    search->next = segment->base + 1;
-    search->bytes = segment->written;
-    search->path = log_file_path(log, LOG_FILE_SEGMENT, segment->base);
-    store_job_start(log->store, &search->job, txns_read_segment, segment_done);
-}
-
 /* Begins to read the next segment, or ends. */
 static void search_step(struct txn_search *search)
 {
@@ -121,7 +110,13 @@ static void search_step(struct txn_search *search)
         i++;
     }
     if (i < log->n_segments && log->segments[i]->base < log->aborted_from) {
-        read_segment(search, log->segments[i]);
+        struct segment *segment = log->segments[i];
+        search->segment = segment_ref(segment);
+        search->n_truncations = log->n_truncations;
+        search->next = segment->base + 1;
+        search->bytes = segment->written;
+        search->path = log_file_path(log, LOG_FILE_SEGMENT, segment->base);
+        store_job_start(log->store, &search->job, txns_read_segment, segment_done);
     } else {
         txns_install(search);
         end_search(search);

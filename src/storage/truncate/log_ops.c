@@ -77,17 +77,6 @@ bool log_await_ops(struct log *log, struct log_op_wait *wait)
     return await_if(!list_empty(&log->ops), log, wait);
 }
 
-static void resume_readers(struct log *log)
-{
-    struct list waits, *link;
-    list_init(&waits);
-    list_splice_back(&waits, &log->op_waits);
-    while ((link = list_pop_front(&waits)) != NULL) {
-        struct log_op_wait *wait = container_of(link, struct log_op_wait, link);
-        wait->ready(wait);
-    }
-}
-
 static void log_op_finish(struct log_op *op, int error)
 {
     struct log *log = op->log;
@@ -106,7 +95,15 @@ static void log_op_finish(struct log_op *op, int error)
         op->done(op->arg, error);
     }
     log_op_free(op);
-    resume_readers(log);
+
+    struct list waits, *link;
+    list_init(&waits);
+    list_splice_back(&waits, &log->op_waits);
+    while ((link = list_pop_front(&waits)) != NULL) {
+        struct log_op_wait *wait = container_of(link, struct log_op_wait, link);
+        wait->ready(wait);
+    }
+
     store_defer_work(store);
     log_unref(log);
 }
@@ -208,17 +205,6 @@ static void truncate_index_ready(struct index_wait *wait, int error)
     prepare_job(op);
 }
 
-static void start_deletion(struct log_op *op)
-{
-    op->job.kind = LOG_OP_DELETE;
-    op->job.dir = log_dir_path(op->log);
-    if (op->offset != JOURNAL_KEEP_DIR) {
-        op->job.to_dir = log_renamed_path(op->log, LOG_DIR_DELETE);
-    }
-    op->job.parent = op->log->store->path;
-    log_op_start_job(op);
-}
-
 /* ---- scheduling -------------------------------------------------------------------------------*/
 
 static void log_op_try(struct log_op *op)
@@ -252,7 +238,13 @@ static void log_op_try(struct log_op *op)
         log_op_job_prepare_replace(&op->job, log, op->gone, op->n_gone);
         log_op_start_job(op);
     } else if (log->has_dir) {
-        start_deletion(op);
+        op->job.kind = LOG_OP_DELETE;
+        op->job.dir = log_dir_path(log);
+        if (op->offset != JOURNAL_KEEP_DIR) {
+            op->job.to_dir = log_renamed_path(log, LOG_DIR_DELETE);
+        }
+        op->job.parent = store->path;
+        log_op_start_job(op);
     } else {
         log_op_finish(op, 0);
     }
@@ -443,28 +435,24 @@ bool log_is_truncating(const struct log *log)
     return log->truncation != NULL;
 }
 
-/* Journals a compacted segment, whose index is in memory. With its CRCs recovery recognises index
- * files of the replaced segment, and rebuilds them. */
-static uint64_t log_journal_replace(struct log *log, struct segment *segment, int64_t end)
-{
-    struct buf index = { 0 }, times = { 0 }, row = { 0 };
-    segment_save_index(segment, &index, &segment->saving);
-    segment_save_times(segment, &times, &segment->time_saving);
-    image_put_segment(&row, segment);
-    uint64_t lsn = log_journal_payload(log, JOURNAL_REPLACE, end, buf_bytes(&row));
-    buf_release(&index);
-    buf_release(&times);
-    buf_release(&row);
-    return lsn;
-}
-
 void log_replace(struct log *log, uint32_t from, uint32_t n, struct segment *segment,
                  struct file *file)
 {
     struct store *store = log->store;
     check(from + n < log->n_segments && segment->base == log->segments[from]->base);
     int64_t end = log->segments[from + n]->base;
-    segment->lsn = log_journal_replace(log, segment, end);
+
+    /* Journals a compacted segment, whose index is in memory. With its CRCs recovery recognises
+     * index files of the replaced segment, and rebuilds them. */
+    struct buf index = { 0 }, times = { 0 }, row = { 0 };
+    segment_save_index(segment, &index, &segment->saving);
+    segment_save_times(segment, &times, &segment->time_saving);
+    image_put_segment(&row, segment);
+    segment->lsn = log_journal_payload(log, JOURNAL_REPLACE, end, buf_bytes(&row));
+    buf_release(&index);
+    buf_release(&times);
+    buf_release(&row);
+
     struct log_op *op = log_op_add(log, JOURNAL_REPLACE, end, segment->lsn);
     take_segments(op, from, n);
     log_compacted_txns(log, segment->base, end);
@@ -474,19 +462,6 @@ void log_replace(struct log *log, uint32_t from, uint32_t n, struct segment *seg
     /* Tail entries of the replaced segments no longer match the file. */
     tail_drop(&log->tail, &store->slabs, tail_find(&log->tail, end));
     forget_hints(log);
-}
-
-static void log_clear(struct log *log, int64_t offset)
-{
-    tail_drop(&log->tail, &log->store->slabs, log->tail.end);
-    if (offset > log->end) {
-        epochs_truncate(&log->epochs, 0);
-        if (log->producers != NULL) {
-            producers_clear(log->producers);
-        }
-    }
-    log->end = offset;
-    log_reopen_txns(log);
 }
 
 bool log_start_is_durable(const struct log *log)
@@ -510,7 +485,16 @@ int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int 
     uint32_t n = 0;
     if (offset >= log->end) {
         n = log->n_segments;
-        log_clear(log, offset);
+
+        tail_drop(&log->tail, &log->store->slabs, log->tail.end);
+        if (offset > log->end) {
+            epochs_truncate(&log->epochs, 0);
+            if (log->producers != NULL) {
+                producers_clear(log->producers);
+            }
+        }
+        log->end = offset;
+        log_reopen_txns(log);
     } else {
         n = log_segments_below(log, offset);
         if (n > 0) {

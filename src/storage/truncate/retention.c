@@ -24,19 +24,6 @@ struct retention_run {
     bool begun;
 };
 
-static struct log_retired retain_describe(const struct log *log, uint32_t i, int64_t now_ms)
-{
-    const struct segment *segment = log->segments[i];
-    int64_t newest = segment->max_timestamp >= 0 ? segment->max_timestamp : segment->modified_ms;
-    return (struct log_retired){
-        .base = segment->base,
-        .end = log_segment_end(log, i),
-        .bytes = segment->bytes,
-        .age_ms = now_ms - newest,
-        .too_old = log->config.retention_ms >= 0 && now_ms - newest > log->config.retention_ms,
-    };
-}
-
 /* Moves the log start past the expired segments, and only then reports them. */
 static void delete_old(struct log *log, int64_t now_ms)
 {
@@ -46,7 +33,16 @@ static void delete_old(struct log *log, int64_t now_ms)
     uint64_t bytes = log_size(log);
     for (uint32_t i = 0; i < log->n_segments && log_segment_end(log, i) <= log->high_watermark;
          i++) {
-        struct log_retired segment = retain_describe(log, i, now_ms);
+        const struct segment *s = log->segments[i];
+        int64_t newest = s->max_timestamp >= 0 ? s->max_timestamp : s->modified_ms;
+        struct log_retired segment = {
+            .base = s->base,
+            .end = log_segment_end(log, i),
+            .bytes = s->bytes,
+            .age_ms = now_ms - newest,
+            .too_old = log->config.retention_ms >= 0 && now_ms - newest > log->config.retention_ms,
+        };
+
         bool too_large = log->config.retention_bytes >= 0 &&
                          bytes - segment.bytes >= (uint64_t)log->config.retention_bytes;
         if (!segment.too_old && !too_large) {

@@ -164,23 +164,6 @@ struct filtered {
     int32_t count;
 };
 
-static void put_filtered(const struct batch *b, const struct filtered *t, const struct buf *records,
-                         struct buf *out)
-{
-    size_t start = out->len;
-    buf_put(out, b->raw.data, BATCH_CRC_FROM);
-    buf_put_be16(out, (uint16_t)t->attributes);
-    buf_put_be32(out, (uint32_t)b->last_offset_delta);
-    buf_put_be64(out, (uint64_t)t->base_timestamp);
-    buf_put_be64(out, (uint64_t)t->max_timestamp);
-    buf_put_be64(out, (uint64_t)b->producer_id);
-    buf_put_be16(out, (uint16_t)b->producer_epoch);
-    buf_put_be32(out, (uint32_t)b->base_sequence);
-    buf_put_be32(out, (uint32_t)t->count);
-    codec_compress((enum codec)(t->attributes & 7), 0, buf_bytes(records), out);
-    finish_header(out, start);
-}
-
 void batch_filter(const struct batch *b, struct record_iter records, const bool *keep,
                   int64_t delete_horizon_ms, struct buf *scratch, struct buf *out)
 {
@@ -210,5 +193,17 @@ void batch_filter(const struct batch *b, struct record_iter records, const bool 
         t.attributes &= (int16_t)~BATCH_DELETE_HORIZON;
         t.base_timestamp = -1;
     }
-    put_filtered(b, &t, scratch, out);
+
+    size_t start = out->len;
+    buf_put(out, b->raw.data, BATCH_CRC_FROM);
+    buf_put_be16(out, (uint16_t)t.attributes);
+    buf_put_be32(out, (uint32_t)b->last_offset_delta);
+    buf_put_be64(out, (uint64_t)t.base_timestamp);
+    buf_put_be64(out, (uint64_t)t.max_timestamp);
+    buf_put_be64(out, (uint64_t)b->producer_id);
+    buf_put_be16(out, (uint16_t)b->producer_epoch);
+    buf_put_be32(out, (uint32_t)b->base_sequence);
+    buf_put_be32(out, (uint32_t)t.count);
+    codec_compress((enum codec)(t.attributes & 7), 0, buf_bytes(scratch), out);
+    finish_header(out, start);
 }

@@ -255,24 +255,6 @@ static void encode_put_field(struct encoder *e, const struct wire_field *f, cons
     }
 }
 
-/* Encodes the tagged fields that differ from their defaults. */
-static void put_tags(struct encoder *e, const struct wire_struct *s, const void *in)
-{
-    unsigned n = 0;
-    for (unsigned i = s->n_untagged; i < s->n_fields; i++) {
-        n += tag_is_sent(s, &s->fields[i], e->version, in);
-    }
-    encode_put_varint(e, n);
-    for (unsigned i = s->n_untagged; i < s->n_fields && n > 0; i++) {
-        const struct wire_field *f = &s->fields[i];
-        if (tag_is_sent(s, f, e->version, in)) {
-            encode_put_varint(e, (uint64_t)f->tag);
-            encode_put_varint(e, size_field(f, e->version, in));
-            encode_put_field(e, f, in);
-        }
-    }
-}
-
 static void put_struct(struct encoder *e, const struct wire_struct *s, const void *in)
 {
     for (unsigned i = 0; i < s->n_untagged; i++) {
@@ -281,7 +263,20 @@ static void put_struct(struct encoder *e, const struct wire_struct *s, const voi
         }
     }
     if (e->flexible) {
-        put_tags(e, s, in);
+        /* Encodes the tagged fields that differ from their defaults. */
+        unsigned n = 0;
+        for (unsigned i = s->n_untagged; i < s->n_fields; i++) {
+            n += tag_is_sent(s, &s->fields[i], e->version, in);
+        }
+        encode_put_varint(e, n);
+        for (unsigned i = s->n_untagged; i < s->n_fields && n > 0; i++) {
+            const struct wire_field *f = &s->fields[i];
+            if (tag_is_sent(s, f, e->version, in)) {
+                encode_put_varint(e, (uint64_t)f->tag);
+                encode_put_varint(e, size_field(f, e->version, in));
+                encode_put_field(e, f, in);
+            }
+        }
     }
 }
 
