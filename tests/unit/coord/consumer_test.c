@@ -573,6 +573,69 @@ static void the_epoch_of_a_parked_member_stays_good_for_the_request_behind_it(vo
     close_bed();
 }
 
+static void a_joiner_is_answered_when_all_its_partitions_are_free(void **state)
+{
+    (void)state;
+    open_with(6, NULL);
+    assert_reply(beat("a", 0, 0), 2, 0x3f);
+    assert_reply(beat("b", 0, 0), 3, 0);
+    assert_reply(beat("a", 2, 0x3f), 2, 0x07);
+    assert_reply(beat("a", 2, 0x07), 3, UNSAID);
+    assert_reply(beat("b", 3, 0), 3, 0x38);
+    struct beat *c = prepare("c", 0, 0);
+    c->call.base.pauses_after_reply = true;
+    post(c)->call.base.received_ns += ms_to_ns(60000); /* however slow this machine is */
+    bed_run_until(&bed, is_assigned, NULL);
+    assert_reply(beat("a", 3, told(beat("a", 3, 0x07))), 4, UNSAID);
+    bed_run_ms(&bed, 2);
+    assert_false(c->is_done);
+    assert_reply(beat("b", 3, told(beat("b", 3, 0x38))), 4, UNSAID);
+    assert_reply(answered(c), 4, 0x24);
+    assert_int_equal(c->out.heartbeat_interval_ms, 500);
+    close_bed();
+}
+
+/* No heartbeat comes meanwhile: a timer brings the target. */
+static void a_configured_assignment_interval_is_kept(void **state)
+{
+    enum { N = 50 };
+    struct beat *joins[N];
+    (void)state;
+    open_with(N, "group.consumer.assignment.interval.ms=150");
+    assert_error(beat("first", 0, 0)->out.error, KAFKA_NONE);
+    uint64_t first_ns = group()->assign.last_ns;
+    for (int i = 0; i < N; i++) {
+        joins[i] = post(prepare(arena_printf(&bed.arena, "m%d", i).data, 0, 0));
+    }
+    assert_error(post(prepare("first", -1, UNSAID))->out.error, KAFKA_NONE);
+    for (int i = 0; i < N; i++) {
+        const struct beat *b = joins[i]->is_done ? joins[i] : answered(joins[i]);
+        assert_int_equal(b->out.assignment->topic_partitions[0].n_partitions, 1);
+    }
+    assert_true(group()->assign.last_ns - first_ns >= ms_to_ns(150));
+    assert_int_equal(bed.work.rebalances, 2);
+    close_bed();
+}
+
+/* A new coordinator cannot tell how much of a pending target was written. */
+static void a_target_that_may_be_written_in_part_is_not_used(void **state)
+{
+    (void)state;
+    open_with(4, NULL);
+    make_pair(NULL);
+    post(prepare("c", 0, 0));
+    bed_reload(&bed);
+    bed.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    timer_set_in(&group()->assign.timer, 0);
+    bed_run_ms(&bed, 10);
+    assert_true(group()->target_is_partial);
+    bed.refuse = KAFKA_NONE;
+    consumer_target_schedule(group());
+    bed_run_until(&bed, is_assigned, NULL);
+    assert_false(group()->target_is_partial);
+    close_bed();
+}
+
 static void a_thousand_members_that_join_at_once_share_one_target(void **state)
 {
     enum { N = 1000 };
@@ -659,6 +722,7 @@ static void a_group_changes_its_protocol_while_it_works(void **state)
     assert_error(commit(id, 1, 8, false, 0x1), KAFKA_NONE);
 
     assert_reply(beat("z", 0, 0), 2, 0);
+    assert_error(groups_check_fetch(bed.groups, text_of("g"), old->member_id, -1), KAFKA_NONE);
     assert_error(bed_heartbeat(&bed, "g", old->member_id, 1), KAFKA_REBALANCE_IN_PROGRESS);
     classic_sync(classic_join(old->member_id, ALL), 0x3);
     assert_reply(beat("z", 2, 0), 2, UNSAID);
@@ -704,6 +768,51 @@ static void the_migration_policy_is_kept(void **state)
     close_bed();
 }
 
+/* Returns true if a record before `end` has a value for a key of that kind, and no later tombstone.
+ * `rest` is the key behind its kind; null: any. */
+static bool is_left_before(size_t end, int32_t kind, struct bytes rest)
+{
+    for (size_t i = 0; i < end; i++) {
+        struct bytes key = bed.records[i].record.key;
+        bool is_left = coord_record_kind(key) == kind && bed.records[i].record.value.data != NULL &&
+                       (rest.data == NULL || bytes_equal(bytes_part(key, 2, key.len - 2), rest));
+        for (size_t k = i + 1; is_left && k < end; k++) {
+            is_left = !bytes_equal(bed.records[k].record.key, key);
+        }
+        if (is_left) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Apache Kafka does not load a log in which a tombstone leaves records that depend on its key. */
+static void tombstones_come_in_the_order_that_kafka_needs(void **state)
+{
+    static const struct {
+        int32_t kind, dependent;
+    } RULES[] = { { 5, 8 }, { 5, 7 }, { 6, 7 }, { 3, 5 }, { 3, 6 } };
+    size_t n_checked = 0;
+    (void)state;
+    open_with(4, NULL);
+    classic_sync(classic_join(text_of(""), 0), ALL);
+    assert_reply(beat("y", 0, 0), 2, 0);
+    assert_reply(beat("z", 0, 0), 3, 0);
+    assert_reply(beat("y", -1, UNSAID), -1, UNSAID);
+    assert_reply(beat("z", -1, UNSAID), -1, UNSAID);
+    for (size_t i = 0; i < bed.n_records; i++) {
+        struct bytes key = bed.records[i].record.key;
+        int32_t kind = coord_record_kind(key);
+        struct bytes member = kind == 5 ? bytes_part(key, 2, key.len - 2) : bytes_of(NULL, 0);
+        for (size_t r = 0; bed.records[i].record.value.data == NULL && r < countof(RULES); r++) {
+            assert_false(RULES[r].kind == kind && is_left_before(i, RULES[r].dependent, member));
+            n_checked += RULES[r].kind == kind;
+        }
+    }
+    assert_int_equal(n_checked, 3 * 2 + 1 + 2); /* three members, the target, the group */
+    close_bed();
+}
+
 /* Both conversions, with the log cut behind each record: a new member always gets its share. */
 static void every_prefix_of_a_conversion_loads(void **state)
 {
@@ -746,10 +855,14 @@ int main(void)
         cmocka_unit_test(a_topic_that_grows_moves_no_other_partition),
         cmocka_unit_test(a_parked_heartbeat_brings_news_once_it_is_committed),
         cmocka_unit_test(the_epoch_of_a_parked_member_stays_good_for_the_request_behind_it),
+        cmocka_unit_test(a_joiner_is_answered_when_all_its_partitions_are_free),
+        cmocka_unit_test(a_configured_assignment_interval_is_kept),
+        cmocka_unit_test(a_target_that_may_be_written_in_part_is_not_used),
         cmocka_unit_test(a_thousand_members_that_join_at_once_share_one_target),
         cmocka_unit_test(a_group_changes_its_protocol_while_it_works),
         cmocka_unit_test(partitions_being_revoked_stay_with_a_converted_member),
         cmocka_unit_test(the_migration_policy_is_kept),
+        cmocka_unit_test(tombstones_come_in_the_order_that_kafka_needs),
         cmocka_unit_test(every_prefix_of_a_conversion_loads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -578,7 +578,9 @@ static enum kafka_error consumer_check_fetch(const struct group *base, struct te
     if (member == NULL) {
         return KAFKA_UNKNOWN_MEMBER_ID;
     }
-    if (epoch == member->position.epoch || (epoch > 0 && epoch == member->lagging_epoch)) {
+    /* @platformatic/kafka's classic members send their id without a generation. */
+    if (epoch == member->position.epoch || (epoch > 0 && epoch == member->lagging_epoch) ||
+        (epoch < 0 && member_is_classic(member))) {
         return KAFKA_NONE;
     }
     return member_is_classic(member) ? KAFKA_ILLEGAL_GENERATION : KAFKA_STALE_MEMBER_EPOCH;

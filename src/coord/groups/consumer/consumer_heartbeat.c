@@ -3,7 +3,7 @@
  * The request is checked, the member is written if it has changed, and it takes its next step. Then
  * the reply goes out, or is parked:
  *
- *   a join             until a target has the member, and briefly for its first partition
+ *   a join             until a target has the member, and briefly for its partitions to be free
  *   any other request  if the member owns exactly what is assigned to it: until that changes
  *
  * A member that has something to do is never parked, as it cannot send while it waits. */
@@ -11,7 +11,7 @@
 
 #include <chronik/base/pattern.h>
 
-enum { FIRST_PARTITION_WAIT_MS = 500, OWNED_EXCESS_MAX = 5000 };
+enum { RELEASE_WAIT_MS = 700, OWNED_EXCESS_MAX = 5000 };
 
 #define HEARTBEAT_REFUSE(heartbeat, error, ...)                                                    \
     ((heartbeat)->base.message = arena_printf((heartbeat)->base.arena, __VA_ARGS__), (error))
@@ -146,11 +146,15 @@ static void consumer_reply(struct consumer_member *member, struct consumer_heart
     /* A client sends everything after an error or a timeout: it may have missed a reply. */
     bool is_full = in->rebalance_timeout_ms != -1 && in->n_topic_partitions >= 0 &&
                    (in->n_subscribed_topic_names >= 0 || in->subscribed_topic_regex.data != NULL);
+    const struct group_settings *settings = consumer_settings(member->group);
+    int32_t interval_ms = group_heartbeat_interval_ms(member->group->groups, settings);
 
+    if (heartbeat->base.pauses_after_reply && !settings->heartbeat_is_set) {
+        interval_ms -= interval_ms / 2; /* its heartbeat is parked for about the rest */
+    }
     out->member_id = arena_text(arena, member->id);
     out->member_epoch = member->position.epoch;
-    out->heartbeat_interval_ms = member->parking.interval_ms =
-        group_heartbeat_interval_ms(member->group->groups, consumer_settings(member->group));
+    out->heartbeat_interval_ms = member->parking.interval_ms = interval_ms;
     if (is_full || member->call.assignment_changed) {
         struct consumer_group_heartbeat_response_assignment *to = out->assignment =
             arena_zalloc(arena, sizeof *to);
@@ -176,7 +180,9 @@ static int32_t consumer_park_ms(const struct consumer_member *member,
 {
     const struct member_position *at = &member->position;
     if (member->call.known_epoch == EPOCH_JOIN) {
-        return at->state == MEMBER_UNRELEASED && at->assigned.n == 0 ? FIRST_PARTITION_WAIT_MS : 0;
+        /* Given a part, the client would fetch its offsets. That request releases its next
+         * heartbeat, and the other partitions would wait for the one after it. */
+        return at->state == MEMBER_UNRELEASED ? RELEASE_WAIT_MS : 0;
     }
     return member->is_acknowledged && !member->call.assignment_changed && at->revoking.n == 0
                ? parking_limit_ms(&member->parking, &heartbeat->base)
