@@ -18,10 +18,11 @@ struct group_heartbeat {
     struct acl_client client;
     const struct acl_policy *policy; /* outlives the coordinator; NULL: no authorizer */
     uint64_t received_ns;
-    bool waits_long;     /* the client's request timeout is longer than its heartbeat interval */
-    bool is_hurried;     /* another request waits behind it: it is not parked */
-    struct arena *arena; /* of the reply */
-    void *arg;           /* for `done` */
+    bool waits_long; /* the client's request timeout is longer than its heartbeat interval */
+    bool pauses_after_reply; /* the client counts its interval from the reply, not the request */
+    bool is_hurried;         /* another request waits behind it: it is not parked */
+    struct arena *arena;     /* of the reply */
+    void *arg;               /* for `done` */
     /* Called once, perhaps at once. With an error the rest of the reply is void. */
     void (*done)(struct group_heartbeat *heartbeat, enum kafka_error error);
 

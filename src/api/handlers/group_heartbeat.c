@@ -62,6 +62,7 @@ void api_heartbeat_init(struct request *request, struct group_heartbeat *heartbe
         .policy = authorizer->is_on ? &authorizer->policy : NULL,
         .received_ns = request->received_ns,
         .waits_long = text_starts_with(text_of(software), "apache-kafka-java "),
+        .pauses_after_reply = text_starts_with(text_of(software), "kgo "),
         .is_hurried = request->blocks_next || request->conn == NULL,
         .arena = &request->arena,
         .arg = request,

@@ -136,7 +136,8 @@ int32_t parking_limit_ms(const struct parking *parking, const struct group_heart
     if (parking->n_cancelled >= CANCELLED_MAX) {
         return 0;
     }
-    return (int32_t)min_i64(heartbeat->waits_long ? ms - PARK_MARGIN_MS : ms / 2, PARK_MAX_MS);
+    return (int32_t)min_i64(heartbeat->waits_long ? ms - PARK_MARGIN_MS : ms * 3LL / 5,
+                            PARK_MAX_MS);
 }
 
 void parking_wake(struct parking *parking)
