@@ -149,6 +149,11 @@ static void describe_not_adopted(const struct report *report, const struct image
                  &settings);
         add_lost(image, image_configs(kafka, IMAGE_BROKER, text_of(broker)), IMAGE_BROKER, broker,
                  &settings);
+        const struct image_configs *had;
+        struct text group;
+        for (size_t i = 0; (had = image_configs_at(kafka, IMAGE_GROUP, i, &group)) != NULL; i++) {
+            add_lost(image, had, IMAGE_GROUP, group.data, &settings);
+        }
         kafka_metadata_name_left(&report->kafka, &left);
         if (quotas_count(image_quotas(kafka)) > 0 && quotas_count(image_quotas(image)) == 0) {
             buf_printf(&left, "%squotas", left.len > 0 ? ", " : "");

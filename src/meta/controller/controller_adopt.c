@@ -397,18 +397,21 @@ static void take_configs(struct adoption *a, const struct image_topic *known,
     }
 }
 
-/* Imports dynamic broker settings, which topics inherit. */
-static void take_broker_settings(struct adoption *a, const struct resource_entry *from)
+/* Imports the settings of a group, or dynamic broker settings, which topics inherit. */
+static void take_settings(struct adoption *a, const struct resource_entry *from)
 {
     struct config_layers layers = controller_layers(a->c);
-    const struct config_target target = { .scope = CONFIG_BROKER,
-                                          .all_brokers = from->name[0] == '\0',
-                                          .below = &layers };
-    struct command_change_configs command = { .type = IMAGE_BROKER, .name = text_of(from->name) };
+    const struct config_target target = {
+        .scope = from->type == IMAGE_GROUP ? CONFIG_GROUP : CONFIG_BROKER,
+        .all_brokers = from->name[0] == '\0',
+        .below = &layers,
+    };
+    struct command_change_configs command = { .type = (int8_t)from->type,
+                                              .name = text_of(from->name) };
     command.changes = arena_zalloc_array(a->d->arena, from->configs.n, sizeof *command.changes);
     for (size_t i = 0; i < from->configs.n; i++) {
         const struct image_config *item = &from->configs.items[i];
-        const struct config_def *def = config_find(CONFIG_BROKER, text_of(item->name));
+        const struct config_def *def = config_find(target.scope, text_of(item->name));
         const struct config_op op = { CONFIG_SET, text_of(item->name), text_of(item->value) };
         struct config_changes changes = { 0 };
         struct text message;
@@ -426,19 +429,17 @@ static void take_broker_settings(struct adoption *a, const struct resource_entry
 }
 
 /* Broker settings are imported only into a cluster without topics, since existing topics would
- * inherit them too. */
-static void take_brokers_settings(struct adoption *a)
+ * inherit them too. A group that has settings here keeps them. */
+static void take_kafka_settings(struct adoption *a)
 {
     for (size_t i = 0; a->kafka != NULL && i < a->kafka->n_resources; i++) {
         const struct resource_entry *r = &a->kafka->resources[i];
-        if (r->type != IMAGE_BROKER) {
-            continue;
-        }
-        if (image_topic_count(a->c->image) > 0 ||
-            image_configs(a->c->image, IMAGE_BROKER, text_of(r->name)) != NULL) {
+        bool has_own = image_configs(a->c->image, r->type, text_of(r->name)) != NULL;
+        if (r->type == IMAGE_BROKER && (has_own || image_topic_count(a->c->image) > 0)) {
             a->lacks_broker_settings = true;
-        } else {
-            take_broker_settings(a, r);
+        } else if (r->type == IMAGE_BROKER ||
+                   (r->type == IMAGE_GROUP && !has_own && a->d->level >= LEVEL_OF_GROUPS)) {
+            take_settings(a, r);
         }
     }
 }
@@ -597,7 +598,7 @@ static void adoption_decide(struct controller *c, struct decision *d, report_req
                           .undecided = others_may_come(c) };
     r->topics = arena_zalloc_array(d->arena, (size_t)request->n_topics, sizeof *r->topics);
     skip_producer_ids(&a);
-    take_brokers_settings(&a);
+    take_kafka_settings(&a);
     if (a.kafka != NULL) {
         controller_take_over(c, d, a.kafka);
     }

@@ -205,6 +205,23 @@ static void settings_of_brokers_do_not_reach_the_topics_that_are_there(void **st
     assert_string_equal(setting(t, "brought", "retention.ms"), "-1");
 }
 
+static void settings_of_groups_are_taken_over(void **state)
+{
+    struct adopt_case *t = *state;
+    struct meta_report_directory_request_log log = { 0, 3, 100 };
+    struct meta_report_directory_request_topic topics[] = { reported(1, "brought", &log) };
+    struct image_configs *had = image_own_configs(t->kafka, IMAGE_GROUP, text_of("billing"));
+    config_set_put(had, text_of("consumer.session.timeout.ms"), text_of("50000"));
+    config_set_put(had, text_of("of.a.later.kafka"), text_of("x"));
+    put_known(t, 1, "brought", "1", "1");
+    attach_kafka(t, 1);
+    report_topics(t, 1, topics, 1);
+    settle_report(t, 1);
+    const struct image_configs *has = image_configs(t->base.image, IMAGE_GROUP, text_of("billing"));
+    assert_string_equal(image_config(has, text_of("consumer.session.timeout.ms")).data, "50000");
+    assert_int_equal(has->n, 1);
+}
+
 /* ---- users and access rules -------------------------------------------------------------------*/
 
 static void put_kafka_user(struct adopt_case *t, const char *name)
@@ -518,6 +535,7 @@ int main(void)
         ONE_NODE(topics_have_the_settings_that_kafka_knew),
         ONE_NODE(quotas_come_into_a_cluster_without_any),
         ONE_NODE(settings_of_brokers_do_not_reach_the_topics_that_are_there),
+        ONE_NODE(settings_of_groups_are_taken_over),
         ONE_NODE(users_and_access_rules_come_along),
         ONE_NODE(a_cluster_that_has_users_imports_none),
         ONE_NODE(internal_topics_are_compacted_in_any_case),
