@@ -23,7 +23,7 @@
  * clock jumps ahead once it is corrected. */
 #include "internal.h"
 
-#include <chronik/storage/figures.h>
+#include <chronik/storage/stats.h>
 #include <inttypes.h>
 
 enum { REQUEST_TIMEOUT_S = 5, DISK_REPORT_S = 5 };

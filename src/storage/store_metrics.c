@@ -1,7 +1,7 @@
 /* The metrics of a store. */
 #include "internal.h"
 
-#include <chronik/storage/figures.h>
+#include <chronik/storage/stats.h>
 
 static double logs(const void *arg)
 {

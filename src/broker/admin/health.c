@@ -5,7 +5,7 @@
  * Checks of the whole cluster run on the controller alone. */
 #include "broker/internal.h"
 
-#include <chronik/storage/figures.h>
+#include <chronik/storage/stats.h>
 #include <chronik/wire/api.h>
 #include <inttypes.h>
 #include <math.h>

@@ -1,7 +1,7 @@
 /* The state of the broker as messages, on SIGUSR1. They ignore the log levels. */
 #include <chronik/base/version.h>
 #include <chronik/broker/broker.h>
-#include <chronik/storage/figures.h>
+#include <chronik/storage/stats.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include <chronik/replica/full_disk.h>
 
 #include <chronik/replica/replicas.h>
-#include <chronik/storage/figures.h>
+#include <chronik/storage/stats.h>
 #include <errno.h>
 #include <inttypes.h>
 

@@ -6,7 +6,7 @@
 
 #include <chronik/meta/meta.h>
 #include <chronik/replica/replicas.h>
-#include <chronik/storage/figures.h>
+#include <chronik/storage/stats.h>
 
 enum { EACH_MAX = 1000, LATE_MS = 300000 };
 

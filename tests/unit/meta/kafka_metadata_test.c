@@ -46,7 +46,7 @@ static void a_real_log_tells_topics_and_settings(void **state)
 
 /* ---- logs made here ---------------------------------------------------------------------------*/
 
-struct bed {
+struct fixture {
     char dir[64];
     struct batch_builder builder;
     struct buf file;
@@ -55,44 +55,44 @@ struct bed {
 
 static int set_up(void **state)
 {
-    struct bed *bed = mem_zalloc(sizeof *bed);
-    snprintf(bed->dir, sizeof bed->dir, "/tmp/chronik-kraft.XXXXXX");
-    assert_non_null(mkdtemp(bed->dir));
-    batch_builder_init(&bed->builder);
-    *state = bed;
+    struct fixture *fixture = mem_zalloc(sizeof *fixture);
+    snprintf(fixture->dir, sizeof fixture->dir, "/tmp/chronik-kraft.XXXXXX");
+    assert_non_null(mkdtemp(fixture->dir));
+    batch_builder_init(&fixture->builder);
+    *state = fixture;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    struct bed *bed = *state;
-    dir_remove_all(bed->dir);
-    batch_builder_release(&bed->builder);
-    buf_release(&bed->file);
-    free(bed);
+    struct fixture *fixture = *state;
+    dir_remove_all(fixture->dir);
+    batch_builder_release(&fixture->builder);
+    buf_release(&fixture->file);
+    free(fixture);
     return 0;
 }
 
-static void put_batch(struct bed *bed, struct bytes key, struct bytes value)
+static void put_batch(struct fixture *fixture, struct bytes key, struct bytes value)
 {
-    bed->builder.base_offset = bed->next++;
-    bed->builder.leader_epoch = 7;
-    batch_builder_add(&bed->builder, 0, key, value, bytes_of(NULL, 0), 0);
-    struct bytes batch = batch_builder_finish(&bed->builder);
-    buf_put(&bed->file, batch.data, batch.len);
-    batch_builder_reset(&bed->builder);
+    fixture->builder.base_offset = fixture->next++;
+    fixture->builder.leader_epoch = 7;
+    batch_builder_add(&fixture->builder, 0, key, value, bytes_of(NULL, 0), 0);
+    struct bytes batch = batch_builder_finish(&fixture->builder);
+    buf_put(&fixture->file, batch.data, batch.len);
+    batch_builder_reset(&fixture->builder);
 }
 
-static void put_control(struct bed *bed, uint8_t type)
+static void put_control(struct fixture *fixture, uint8_t type)
 {
     const uint8_t key[] = { 0, 0, 0, type };
-    bed->builder.attributes = BATCH_CONTROL;
-    put_batch(bed, bytes_of(key, sizeof key), bytes_of("", 0));
-    bed->builder.attributes = 0;
+    fixture->builder.attributes = BATCH_CONTROL;
+    put_batch(fixture, bytes_of(key, sizeof key), bytes_of("", 0));
+    fixture->builder.attributes = 0;
 }
 
 /* A setting of all brokers: each says which record counted last. */
-static void put_setting(struct bed *bed, const char *name, const char *value)
+static void put_setting(struct fixture *fixture, const char *name, const char *value)
 {
     struct buf record = { 0 };
     const uint8_t head[] = { 1, 4, 0, IMAGE_BROKER, 1 };
@@ -102,18 +102,18 @@ static void put_setting(struct bed *bed, const char *name, const char *value)
     buf_put_u8(&record, (uint8_t)(strlen(value) + 1));
     buf_put(&record, value, strlen(value));
     buf_put_u8(&record, 0);
-    put_batch(bed, bytes_of(NULL, 0), buf_bytes(&record));
+    put_batch(fixture, bytes_of(NULL, 0), buf_bytes(&record));
     buf_release(&record);
 }
 
 /* One without fields that count: 23 begins a transaction, 24 ends it, 25 aborts it. */
-static void put_mark(struct bed *bed, uint8_t type, uint8_t version)
+static void put_mark(struct fixture *fixture, uint8_t type, uint8_t version)
 {
     const uint8_t record[] = { 1, type, version, 0 };
-    put_batch(bed, bytes_of(NULL, 0), bytes_of(record, sizeof record));
+    put_batch(fixture, bytes_of(NULL, 0), bytes_of(record, sizeof record));
 }
 
-static void put_record(struct bed *bed, uint8_t type, const struct wire_api *schema,
+static void put_record(struct fixture *fixture, uint8_t type, const struct wire_api *schema,
                        const void *message)
 {
     const uint8_t head[] = { 1, type, 0 };
@@ -123,12 +123,12 @@ static void put_record(struct bed *bed, uint8_t type, const struct wire_api *sch
     buf_put(&record, head, sizeof head);
     chain_copy(&body, buf_reserve(&record, body.len));
     record.len += body.len;
-    put_batch(bed, bytes_of(NULL, 0), buf_bytes(&record));
+    put_batch(fixture, bytes_of(NULL, 0), buf_bytes(&record));
     chain_release(&body);
     buf_release(&record);
 }
 
-static void put_user(struct bed *bed, const char *name, uint8_t letter)
+static void put_user(struct fixture *fixture, const char *name, uint8_t letter)
 {
     uint8_t keys[32];
     memset(keys, letter, sizeof keys);
@@ -140,10 +140,10 @@ static void put_user(struct bed *bed, const char *name, uint8_t letter)
         .server_key = bytes_of(keys, sizeof keys),
         .iterations = 4096,
     };
-    put_record(bed, 11, &meta_user_scram_credential_record, &record);
+    put_record(fixture, 11, &meta_user_scram_credential_record, &record);
 }
 
-static void put_rule(struct bed *bed, uint8_t id, const char *topic, int8_t operation)
+static void put_rule(struct fixture *fixture, uint8_t id, const char *topic, int8_t operation)
 {
     const struct access_control_entry_record record = {
         .id = { { id } },
@@ -155,32 +155,32 @@ static void put_rule(struct bed *bed, uint8_t id, const char *topic, int8_t oper
         .operation = operation,
         .permission_type = ACL_ALLOW,
     };
-    put_record(bed, 18, &meta_access_control_entry_record, &record);
+    put_record(fixture, 18, &meta_access_control_entry_record, &record);
 }
 
-static void save(struct bed *bed, const char *name)
+static void save(struct fixture *fixture, const char *name)
 {
-    char *path = mem_sprintf("%s/%s", bed->dir, name);
-    assert_int_equal(file_replace(path, buf_bytes(&bed->file)), 0);
-    buf_clear(&bed->file);
+    char *path = mem_sprintf("%s/%s", fixture->dir, name);
+    assert_int_equal(file_replace(path, buf_bytes(&fixture->file)), 0);
+    buf_clear(&fixture->file);
     free(path);
 }
 
-static void save_snapshot(struct bed *bed, const char *name, const char *value, bool whole)
+static void save_snapshot(struct fixture *fixture, const char *name, const char *value, bool whole)
 {
-    bed->next = 0;
-    put_control(bed, 3);
-    put_setting(bed, "a", value);
+    fixture->next = 0;
+    put_control(fixture, 3);
+    put_setting(fixture, "a", value);
     if (whole) {
-        put_control(bed, 4);
+        put_control(fixture, 4);
     }
-    save(bed, name);
+    save(fixture, name);
 }
 
-static void expect(struct bed *bed, const char *name, const char *value)
+static void expect(struct fixture *fixture, const char *name, const char *value)
 {
     struct kafka_metadata k;
-    assert_int_equal(kafka_metadata_load(bed->dir, &k), 0);
+    assert_int_equal(kafka_metadata_load(fixture->dir, &k), 0);
     const char *found = setting(k.image, IMAGE_BROKER, "", name);
     if (value != NULL) {
         assert_non_null(found);
@@ -193,39 +193,39 @@ static void expect(struct bed *bed, const char *name, const char *value)
 
 static void aborted_and_unfinished_transactions_do_not_count(void **state)
 {
-    struct bed *bed = *state;
-    put_setting(bed, "a", "1");
-    put_mark(bed, 23, 0);
-    put_setting(bed, "a", "aborted");
-    put_mark(bed, 25, 0);
-    put_mark(bed, 23, 0);
-    put_setting(bed, "b", "ended");
-    put_mark(bed, 24, 0);
-    put_mark(bed, 23, 0);
-    put_setting(bed, "a", "unfinished");
-    save(bed, "00000000000000000000.log");
-    expect(bed, "a", "1");
-    expect(bed, "b", "ended");
+    struct fixture *fixture = *state;
+    put_setting(fixture, "a", "1");
+    put_mark(fixture, 23, 0);
+    put_setting(fixture, "a", "aborted");
+    put_mark(fixture, 25, 0);
+    put_mark(fixture, 23, 0);
+    put_setting(fixture, "b", "ended");
+    put_mark(fixture, 24, 0);
+    put_mark(fixture, 23, 0);
+    put_setting(fixture, "a", "unfinished");
+    save(fixture, "00000000000000000000.log");
+    expect(fixture, "a", "1");
+    expect(fixture, "b", "ended");
 }
 
 static void the_newest_whole_snapshot_and_the_log_behind_it_count(void **state)
 {
-    struct bed *bed = *state;
-    save_snapshot(bed, "00000000000000000010-0000000003.checkpoint", "older", true);
-    save_snapshot(bed, "00000000000000000020-0000000007.checkpoint", "newest", true);
-    save_snapshot(bed, "00000000000000000030-0000000007.checkpoint", "torn", false);
-    save_snapshot(bed, "00000000000000000040-0000000007.checkpoint.part", "part", true);
-    bed->next = 15;
+    struct fixture *fixture = *state;
+    save_snapshot(fixture, "00000000000000000010-0000000003.checkpoint", "older", true);
+    save_snapshot(fixture, "00000000000000000020-0000000007.checkpoint", "newest", true);
+    save_snapshot(fixture, "00000000000000000030-0000000007.checkpoint", "torn", false);
+    save_snapshot(fixture, "00000000000000000040-0000000007.checkpoint.part", "part", true);
+    fixture->next = 15;
     for (int i = 0; i < 5; i++) {
-        put_setting(bed, "a", "below the snapshot");
+        put_setting(fixture, "a", "below the snapshot");
     }
-    put_setting(bed, "b", "above it");
-    save(bed, "00000000000000000015.log");
-    expect(bed, "a", "newest");
-    expect(bed, "b", "above it");
+    put_setting(fixture, "b", "above it");
+    save(fixture, "00000000000000000015.log");
+    expect(fixture, "a", "newest");
+    expect(fixture, "b", "above it");
 
     struct kafka_metadata k;
-    assert_int_equal(kafka_metadata_load(bed->dir, &k), 0);
+    assert_int_equal(kafka_metadata_load(fixture->dir, &k), 0);
     assert_int_equal(k.end.epoch, 7);
     assert_int_equal(k.end.offset, 21);
     kafka_metadata_release(&k);
@@ -233,38 +233,38 @@ static void the_newest_whole_snapshot_and_the_log_behind_it_count(void **state)
 
 static void a_torn_end_is_passed_over_and_a_gap_is_not(void **state)
 {
-    struct bed *bed = *state;
+    struct fixture *fixture = *state;
     struct kafka_metadata k;
-    put_setting(bed, "a", "1");
-    put_setting(bed, "a", "torn");
-    bed->file.len -= 3;
-    save(bed, "00000000000000000000.log");
-    expect(bed, "a", "1");
-    bed->next = 9;
-    put_setting(bed, "a", "2");
-    save(bed, "00000000000000000009.log");
-    assert_int_equal(kafka_metadata_load(bed->dir, &k), -EBADMSG);
+    put_setting(fixture, "a", "1");
+    put_setting(fixture, "a", "torn");
+    fixture->file.len -= 3;
+    save(fixture, "00000000000000000000.log");
+    expect(fixture, "a", "1");
+    fixture->next = 9;
+    put_setting(fixture, "a", "2");
+    save(fixture, "00000000000000000009.log");
+    assert_int_equal(kafka_metadata_load(fixture->dir, &k), -EBADMSG);
     assert_null(k.image);
 }
 
 static void users_and_access_rules_are_told(void **state)
 {
-    struct bed *bed = *state;
+    struct fixture *fixture = *state;
     struct kafka_metadata k;
     struct buf left = { 0 };
     const struct remove_user_scram_credential_record left_user = { text_of("gone"),
                                                                    SASL_SCRAM_256 };
     const struct remove_access_control_entry_record left_rule = { { { 2 } } };
-    put_user(bed, "app", 'a');
-    put_user(bed, "gone", 'g');
-    put_user(bed, "app", 'b'); /* a new password */
-    put_record(bed, 22, &meta_remove_user_scram_credential_record, &left_user);
-    put_rule(bed, 1, "orders", ACL_READ);
-    put_rule(bed, 2, "gone", ACL_READ);
-    put_rule(bed, 3, "orders", 99); /* of a later Kafka */
-    put_record(bed, 19, &meta_remove_access_control_entry_record, &left_rule);
-    save(bed, "00000000000000000000.log");
-    assert_int_equal(kafka_metadata_load(bed->dir, &k), 0);
+    put_user(fixture, "app", 'a');
+    put_user(fixture, "gone", 'g');
+    put_user(fixture, "app", 'b'); /* a new password */
+    put_record(fixture, 22, &meta_remove_user_scram_credential_record, &left_user);
+    put_rule(fixture, 1, "orders", ACL_READ);
+    put_rule(fixture, 2, "gone", ACL_READ);
+    put_rule(fixture, 3, "orders", 99); /* of a later Kafka */
+    put_record(fixture, 19, &meta_remove_access_control_entry_record, &left_rule);
+    save(fixture, "00000000000000000000.log");
+    assert_int_equal(kafka_metadata_load(fixture->dir, &k), 0);
 
     assert_int_equal(image_credential_count(k.image), 1);
     const struct scram_credential *c = image_credential(k.image, text_of("app"), SASL_SCRAM_256);
@@ -284,26 +284,26 @@ static void users_and_access_rules_are_told(void **state)
 
 static void what_is_not_known_is_named_or_refused(void **state)
 {
-    struct bed *bed = *state;
+    struct fixture *fixture = *state;
     struct kafka_metadata k;
     struct buf left = { 0 };
-    put_mark(bed, 10, 0);
-    put_mark(bed, 200, 5);
-    save(bed, "00000000000000000000.log");
-    assert_int_equal(kafka_metadata_load(bed->dir, &k), 0);
+    put_mark(fixture, 10, 0);
+    put_mark(fixture, 200, 5);
+    save(fixture, "00000000000000000000.log");
+    assert_int_equal(kafka_metadata_load(fixture->dir, &k), 0);
     kafka_metadata_name_left(&k, &left);
     buf_put_u8(&left, 0);
     assert_string_equal((char *)left.data, "delegation tokens");
     buf_release(&left);
     kafka_metadata_release(&k);
 
-    bed->next = 0;
-    put_mark(bed, 9, 1); /* a topic is removed, as a later version says it */
-    save(bed, "00000000000000000000.log");
-    assert_int_equal(kafka_metadata_load(bed->dir, &k), -ENOTSUP);
+    fixture->next = 0;
+    put_mark(fixture, 9, 1); /* a topic is removed, as a later version says it */
+    save(fixture, "00000000000000000000.log");
+    assert_int_equal(kafka_metadata_load(fixture->dir, &k), -ENOTSUP);
 }
 
-static void put_quota(struct bed *bed, const char *key, double value, bool remove)
+static void put_quota(struct fixture *fixture, const char *key, double value, bool remove)
 {
     struct client_quota_record_entity entities[] = { { text_of("user"), text_of("app") },
                                                      { text_of("client-id"), TEXT_NULL } };
@@ -317,21 +317,21 @@ static void put_quota(struct bed *bed, const char *key, double value, bool remov
     wire_encode(meta_client_quota_record.request, 0, true, &record, &body);
     chain_copy(&body, buf_reserve(&bytes, body.len));
     bytes.len += body.len;
-    put_batch(bed, bytes_of(NULL, 0), buf_bytes(&bytes));
+    put_batch(fixture, bytes_of(NULL, 0), buf_bytes(&bytes));
     chain_release(&body);
     buf_release(&bytes);
 }
 
 static void quotas_are_read(void **state)
 {
-    struct bed *bed = *state;
+    struct fixture *fixture = *state;
     struct kafka_metadata k;
-    put_quota(bed, "producer_byte_rate", 5, false);
-    put_quota(bed, "consumer_byte_rate", 6, false);
-    put_quota(bed, "of.a.later.kafka", 7, false);
-    put_quota(bed, "producer_byte_rate", 0, true);
-    save(bed, "00000000000000000000.log");
-    assert_int_equal(kafka_metadata_load(bed->dir, &k), 0);
+    put_quota(fixture, "producer_byte_rate", 5, false);
+    put_quota(fixture, "consumer_byte_rate", 6, false);
+    put_quota(fixture, "of.a.later.kafka", 7, false);
+    put_quota(fixture, "producer_byte_rate", 0, true);
+    save(fixture, "00000000000000000000.log");
+    assert_int_equal(kafka_metadata_load(fixture->dir, &k), 0);
     assert_int_equal(quotas_count(image_quotas(k.image)), 1);
     const struct quota *quota = quotas_at(image_quotas(k.image), 0);
     assert_true(text_is(quota->entity.user, "app") && quota->entity.client.data == NULL);
@@ -341,19 +341,19 @@ static void quotas_are_read(void **state)
 
 static void without_a_log_there_is_nothing(void **state)
 {
-    struct bed *bed = *state;
+    struct fixture *fixture = *state;
     struct kafka_metadata k;
     struct buf before = { 0 }, after = { 0 };
     assert_int_equal(kafka_metadata_load("/nowhere", &k), -ENOENT);
-    assert_int_equal(kafka_metadata_load(bed->dir, &k), -ENOENT);
-    kraft_log_fingerprint(bed->dir, &before);
+    assert_int_equal(kafka_metadata_load(fixture->dir, &k), -ENOENT);
+    kraft_log_fingerprint(fixture->dir, &before);
     assert_int_equal(before.len, 0);
-    put_setting(bed, "a", "1");
-    save(bed, "00000000000000000000.log");
-    kraft_log_fingerprint(bed->dir, &before);
-    put_setting(bed, "a", "longer");
-    save(bed, "00000000000000000000.log");
-    kraft_log_fingerprint(bed->dir, &after);
+    put_setting(fixture, "a", "1");
+    save(fixture, "00000000000000000000.log");
+    kraft_log_fingerprint(fixture->dir, &before);
+    put_setting(fixture, "a", "longer");
+    save(fixture, "00000000000000000000.log");
+    kraft_log_fingerprint(fixture->dir, &after);
     assert_false(bytes_equal(buf_bytes(&before), buf_bytes(&after)));
     buf_release(&before);
     buf_release(&after);

@@ -33,7 +33,7 @@ struct damage_case {
     uint64_t n; /* records in the log, ids from 0 on */
 };
 
-static void scene_init(struct damage_case *s)
+static void damage_case_init(struct damage_case *s)
 {
     *s = (struct damage_case){ .original = NULL };
     fixture_init(&s->fx, LOOP_AUTO);
@@ -51,19 +51,19 @@ static void append_group(struct damage_case *s)
 }
 
 /* What is in the directory now is the original. */
-static void scene_keep(struct damage_case *s)
+static void damage_case_keep(struct damage_case *s)
 {
     s->original = mem_sprintf("%s-original", s->fx.dir);
     copy_tree(s->fx.dir, s->original);
 }
 
-static void scene_restore(struct damage_case *s)
+static void damage_case_restore(struct damage_case *s)
 {
     assert_int_equal(dir_remove_all(s->fx.dir), 0);
     copy_tree(s->original, s->fx.dir);
 }
 
-static void scene_release(struct damage_case *s)
+static void damage_case_release(struct damage_case *s)
 {
     assert_int_equal(dir_remove_all(s->original), 0);
     free(s->original);
@@ -116,9 +116,9 @@ static void chunk_release(struct chunk *chunk)
 }
 
 /* A log that was appended to and killed: all in the journal, some of it in the segment as well. */
-static void scene_killed(struct damage_case *s)
+static void damage_case_killed(struct damage_case *s)
 {
-    scene_init(s);
+    damage_case_init(s);
     fixture_open(&s->fx);
     log_configure(s->fx.log, &SMALL);
     for (unsigned i = 0; i < GROUPS; i++) {
@@ -126,7 +126,7 @@ static void scene_killed(struct damage_case *s)
     }
     fixture_run_ms(&s->fx, 50);
     fixture_crash(&s->fx);
-    scene_keep(s);
+    damage_case_keep(s);
 }
 
 /* ---- the last group torn ----------------------------------------------------------------------*/
@@ -147,11 +147,11 @@ static void a_journal_cut_at_any_byte_of_its_last_group_keeps_all_before_it(void
 {
     struct damage_case s;
     (void)state;
-    scene_killed(&s);
+    damage_case_killed(&s);
     struct chunk chunk = load_chunk(&s.fx);
     size_t at = chunk.at[chunk.n - 1], len = chunk.len[chunk.n - 1];
     for (size_t cut = 0; cut < len; cut += test_share()) {
-        scene_restore(&s);
+        damage_case_restore(&s);
         struct buf torn = { 0 };
         buf_put(&torn, chunk.bytes.data, chunk.bytes.len);
         memset(torn.data + at + cut, 0, round_up(len, JOURNAL_BLOCK) - cut);
@@ -160,7 +160,7 @@ static void a_journal_cut_at_any_byte_of_its_last_group_keeps_all_before_it(void
         check_torn(&s);
     }
     chunk_release(&chunk);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void sectors_of_the_last_group_may_arrive_in_any_order(void **state)
@@ -168,7 +168,7 @@ static void sectors_of_the_last_group_may_arrive_in_any_order(void **state)
     struct damage_case s;
     struct prng prng;
     (void)state;
-    scene_init(&s);
+    damage_case_init(&s);
     prng_init(&prng, 5);
     fixture_open(&s.fx);
     for (unsigned i = 0; i < GROUPS; i++) {
@@ -178,11 +178,11 @@ static void sectors_of_the_last_group_may_arrive_in_any_order(void **state)
     s.n += RECORDS;
     fixture_run_durable(&s.fx, s.fx.log);
     fixture_crash(&s.fx);
-    scene_keep(&s);
+    damage_case_keep(&s);
     struct chunk chunk = load_chunk(&s.fx);
     size_t at = chunk.at[chunk.n - 1], len = chunk.len[chunk.n - 1];
     for (unsigned round = 0; round < 60; round += test_share()) {
-        scene_restore(&s);
+        damage_case_restore(&s);
         struct buf torn = { 0 };
         buf_put(&torn, chunk.bytes.data, chunk.bytes.len);
         for (size_t sector = 0; sector < len; sector += 512) {
@@ -195,7 +195,7 @@ static void sectors_of_the_last_group_may_arrive_in_any_order(void **state)
         check_torn(&s);
     }
     chunk_release(&chunk);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void check_torn_off(struct damage_case *s)
@@ -250,7 +250,7 @@ static void save_unlucky(struct damage_case *s, struct chunk *chunk, size_t free
     group[flip] ^= 1;
     forge(group, chunk->len[chunk->n - 1], free, load_be32(group + 4));
     group[flip] ^= 1;
-    scene_restore(s);
+    damage_case_restore(s);
     fixture_save(&s->fx, chunk->name, &chunk->bytes);
 }
 
@@ -260,7 +260,7 @@ static void a_torn_group_that_passes_for_a_flipped_bit_is_torn(void **state)
     struct damage_case s;
     struct prng prng;
     (void)state;
-    scene_init(&s);
+    damage_case_init(&s);
     prng_init(&prng, 6);
     fixture_open(&s.fx);
     for (unsigned i = 0; i < GROUPS; i++) {
@@ -270,13 +270,13 @@ static void a_torn_group_that_passes_for_a_flipped_bit_is_torn(void **state)
     s.n += RECORDS;
     fixture_run_durable(&s.fx, s.fx.log);
     fixture_crash(&s.fx);
-    scene_keep(&s);
+    damage_case_keep(&s);
     struct chunk chunk = load_chunk(&s.fx);
     prng_fill(&prng, chunk.bytes.data + chunk.at[chunk.n - 1] + TORN_AT, TORN);
     save_unlucky(&s, &chunk, TORN_AT, 200);
     check_torn_off(&s);
     chunk_release(&chunk);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 /* What the chunk held before it was used again: whole batches, in the very same places. */
@@ -285,7 +285,7 @@ static void a_torn_group_with_whole_batches_of_earlier_days_is_torn(void **state
     enum { UNUSED_AT = JOURNAL_GROUP_HEADER + 6, EPOCH_AT = JOURNAL_GROUP_HEADER + 12 };
     struct damage_case s;
     (void)state;
-    scene_killed(&s);
+    damage_case_killed(&s);
     struct chunk chunk = load_chunk(&s.fx);
     size_t last = chunk.n - 1;
     assert_int_equal(chunk.len[last], chunk.len[last - 1]);
@@ -295,7 +295,7 @@ static void a_torn_group_with_whole_batches_of_earlier_days_is_torn(void **state
     save_unlucky(&s, &chunk, EPOCH_AT, UNUSED_AT);
     check_torn_off(&s);
     chunk_release(&chunk);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 /* ---- flipped bits -----------------------------------------------------------------------------*/
@@ -328,11 +328,11 @@ static void flip_all(struct damage_case *s, const char *name, size_t from, size_
 {
     struct prng prng;
     prng_init(&prng, from + 1);
-    scene_restore(s);
+    damage_case_restore(s);
     struct buf content = fixture_load(&s->fx, name);
     for (size_t at = from; at < to && at < content.len; at += step * test_share()) {
         uint8_t bit = (uint8_t)(1 << prng_below(&prng, 8));
-        scene_restore(s);
+        damage_case_restore(s);
         content.data[at] ^= bit;
         fixture_save(&s->fx, name, &content);
         content.data[at] ^= bit;
@@ -345,7 +345,7 @@ static void a_flipped_bit_in_the_journal_is_put_right(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_killed(&s);
+    damage_case_killed(&s);
     struct chunk chunk = load_chunk(&s.fx);
     flip_all(&s, chunk.name, 0, 72, 1, true);
     flip_all(&s, chunk.name, 2048, 2120, STEP, true);
@@ -354,14 +354,14 @@ static void a_flipped_bit_in_the_journal_is_put_right(void **state)
     flip_all(&s, chunk.name, chunk.at[last], chunk.at[last] + JOURNAL_GROUP_HEADER, 1, true);
     flip_all(&s, chunk.name, chunk.at[last], chunk.at[last] + chunk.len[last], 3, true);
     chunk_release(&chunk);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void groups_without_a_hash_are_put_right_as_well(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_killed(&s);
+    damage_case_killed(&s);
     struct chunk chunk = load_chunk(&s.fx);
     for (size_t i = 0; i < chunk.n; i++) {
         uint8_t *group = chunk.bytes.data + chunk.at[i];
@@ -374,14 +374,14 @@ static void groups_without_a_hash_are_put_right_as_well(void **state)
     size_t last = chunk.n - 1;
     flip_all(&s, chunk.name, chunk.at[last], chunk.at[last] + chunk.len[last], 7, true);
     chunk_release(&chunk);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void a_flipped_bit_in_the_last_piece_of_a_long_batch_is_put_right(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_init(&s);
+    damage_case_init(&s);
     fixture_open(&s.fx);
     for (unsigned i = 0; i < GROUPS; i++) {
         append_group(&s);
@@ -390,14 +390,14 @@ static void a_flipped_bit_in_the_last_piece_of_a_long_batch_is_put_right(void **
     s.n += RECORDS;
     fixture_run_durable(&s.fx, s.fx.log);
     fixture_crash(&s.fx);
-    scene_keep(&s);
+    damage_case_keep(&s);
     struct chunk chunk = load_chunk(&s.fx);
     size_t last = chunk.n - 1;
     assert_true(chunk.n >= GROUPS + 3);
     flip_all(&s, chunk.name, chunk.at[last], chunk.at[last] + chunk.len[last], 499, true);
     flip_all(&s, chunk.name, chunk.at[last - 1], chunk.at[last - 1] + 5000, 499, true);
     chunk_release(&chunk);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 /* Everything is there but the RECORDS records from `lost` on. */
@@ -417,10 +417,10 @@ static void a_damaged_group_in_the_middle_of_the_journal_is_reported(void **stat
 {
     struct damage_case s;
     (void)state;
-    scene_killed(&s);
+    damage_case_killed(&s);
     struct chunk chunk = load_chunk(&s.fx);
     for (size_t i = 0; i + 1 < chunk.n; i++) {
-        scene_restore(&s);
+        damage_case_restore(&s);
         struct buf bytes = { 0 };
         buf_put(&bytes, chunk.bytes.data, chunk.bytes.len);
         memset(bytes.data + chunk.at[i] + 20, 0x5a, chunk.len[i] - 20);
@@ -445,25 +445,25 @@ static void a_damaged_group_in_the_middle_of_the_journal_is_reported(void **stat
         fixture_crash(&s.fx);
     }
     chunk_release(&chunk);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void a_missing_journal_or_checkpoint_is_reported(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_killed(&s);
+    damage_case_killed(&s);
     char *journal = mem_sprintf("%s/journal", s.fx.dir);
     char *checkpoint = mem_sprintf("%s/chronik-checkpoint", s.fx.dir);
 
-    scene_restore(&s);
+    damage_case_restore(&s);
     assert_int_equal(file_remove(checkpoint), 0);
     fixture_open(&s.fx);
     assert_non_null(log_damage(s.fx.log));
     fixture_expect(&s.fx, s.fx.log, 0, 0, s.n); /* the journal had it */
     fixture_crash(&s.fx);
 
-    scene_restore(&s);
+    damage_case_restore(&s);
     fixture_open(&s.fx);
     append_group(&s);
     s.fx.config.checkpoint_idle_ns = NS_PER_MS;
@@ -478,13 +478,13 @@ static void a_missing_journal_or_checkpoint_is_reported(void **state)
     fixture_crash(&s.fx);
     free(journal);
     free(checkpoint);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 /* A log that lies in several segments and was stopped cleanly. */
-static void scene_stopped(struct damage_case *s)
+static void damage_case_stopped(struct damage_case *s)
 {
-    scene_init(s);
+    damage_case_init(s);
     fixture_open(&s->fx);
     log_configure(s->fx.log, &SMALL);
     for (unsigned i = 0; i < 40; i++) {
@@ -492,19 +492,19 @@ static void scene_stopped(struct damage_case *s)
     }
     log_set_high_watermark(s->fx.log, (int64_t)s->n);
     fixture_close(&s->fx);
-    scene_keep(s);
+    damage_case_keep(s);
 }
 
 static void a_flipped_bit_in_the_checkpoint_is_put_right(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_stopped(&s);
+    damage_case_stopped(&s);
     struct buf content = fixture_load(&s.fx, "chronik-checkpoint");
     flip_all(&s, "chronik-checkpoint", 0, 88, 1, true);
     flip_all(&s, "chronik-checkpoint", 88, content.len, 7, true);
     buf_release(&content);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 /* Its CRC is right: the writer was wrong, or the CRC was. */
@@ -513,7 +513,7 @@ static void a_checkpoint_that_says_what_cannot_be_is_not_believed(void **state)
     enum { CRC_AT = 8, CRC_FROM = 12, OFFSET_AT = 32, INDEXED_AT = 40 };
     struct damage_case s;
     (void)state;
-    scene_stopped(&s);
+    damage_case_stopped(&s);
     struct buf segment = fixture_load(&s.fx, "t-0/00000000000000000000.log");
     struct buf content = fixture_load(&s.fx, "chronik-checkpoint");
     uint8_t row[16] = { 0 }; /* base offset, bytes */
@@ -528,14 +528,14 @@ static void a_checkpoint_that_says_what_cannot_be_is_not_believed(void **state)
     check_flipped(&s, true);
     buf_release(&content);
     buf_release(&segment);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void a_flipped_bit_in_a_segment_is_never_served(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_stopped(&s);
+    damage_case_stopped(&s);
     const char *first = "t-0/00000000000000000000.log";
     struct buf content = fixture_load(&s.fx, first);
     size_t batch = (size_t)batch_peek_length(buf_bytes(&content));
@@ -543,24 +543,24 @@ static void a_flipped_bit_in_a_segment_is_never_served(void **state)
     flip_all(&s, first, batch * 3, batch * 4, 1, false);
     flip_all(&s, first, content.len - batch, content.len, 3, false);
     buf_release(&content);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void a_flipped_bit_in_an_index_changes_nothing(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_stopped(&s);
+    damage_case_stopped(&s);
     flip_all(&s, "t-0/00000000000000000000.index", 0, 1000, 1, true);
     flip_all(&s, "t-0/00000000000000000000.timeindex", 0, 1000, 5, true);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void a_missing_or_short_segment_is_reported(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_stopped(&s);
+    damage_case_stopped(&s);
     const char *first = "t-0/00000000000000000000.log";
     struct buf content = fixture_load(&s.fx, first);
     char *path = mem_sprintf("%s/%s", s.fx.dir, first);
@@ -571,7 +571,7 @@ static void a_missing_or_short_segment_is_reported(void **state)
     assert_non_null(log_damage(s.fx.log));
     fixture_crash(&s.fx);
 
-    scene_restore(&s);
+    damage_case_restore(&s);
     content.len -= 100;
     fixture_save(&s.fx, first, &content);
     fixture_open(&s.fx);
@@ -580,7 +580,7 @@ static void a_missing_or_short_segment_is_reported(void **state)
     fixture_crash(&s.fx);
     buf_release(&content);
     free(path);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 /* ---- reads that fail --------------------------------------------------------------------------*/
@@ -609,7 +609,7 @@ DIR *opendir(const char *path)
  * everything. The next start has. False: there was no such read. */
 static bool check_read_error(struct damage_case *s, int n)
 {
-    scene_restore(s);
+    damage_case_restore(s);
     atomic_store(&reads_left, n);
     int error = fixture_just_open(&s->fx);
     bool failed = atomic_exchange(&reads_left, 0) == 0;
@@ -642,16 +642,16 @@ static void a_read_that_fails_once_at_a_start_after_a_kill_loses_nothing(void **
 {
     struct damage_case s;
     (void)state;
-    scene_killed(&s);
+    damage_case_killed(&s);
     assert_true(check_read_errors(&s) > 2 * GROUPS); /* the journal is read twice */
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static void a_read_that_fails_once_while_a_directory_is_taken_over_loses_nothing(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_stopped(&s);
+    damage_case_stopped(&s);
     const char *gone[] = { "chronik-checkpoint", ".kafka_cleanshutdown" };
     for (unsigned i = 0; i < countof(gone); i++) {
         char *path = mem_sprintf("%s/%s", s.original, gone[i]);
@@ -659,7 +659,7 @@ static void a_read_that_fails_once_while_a_directory_is_taken_over_loses_nothing
         free(path);
     }
     assert_true(check_read_errors(&s) > 10);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 /* They are too many for the checkpoint, and their snapshot is missing. */
@@ -667,7 +667,7 @@ static void a_read_that_fails_once_while_producers_are_worked_out_loses_none(voi
 {
     struct damage_case s;
     (void)state;
-    scene_init(&s);
+    damage_case_init(&s);
     fixture_open(&s.fx);
     while (s.n <= IMAGE_PRODUCERS_MAX * RECORDS) {
         append_group(&s);
@@ -677,9 +677,9 @@ static void a_read_that_fails_once_while_producers_are_worked_out_loses_none(voi
     char *snapshot = mem_sprintf("%s/t-0/%020llu.snapshot", s.fx.dir, (unsigned long long)s.n);
     assert_int_equal(file_remove(snapshot), 0);
     free(snapshot);
-    scene_keep(&s);
+    damage_case_keep(&s);
     assert_true(check_read_errors(&s) > 2);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 /* The start that has repaired a directory writes a checkpoint; the next one begins with that. */
@@ -687,7 +687,7 @@ static void many_producers_are_known_after_a_repair_and_a_kill(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_init(&s);
+    damage_case_init(&s);
     fixture_open(&s.fx);
     while (s.n <= IMAGE_PRODUCERS_MAX * RECORDS) {
         append_group(&s);
@@ -723,7 +723,7 @@ static void a_log_with_many_producers_may_be_deleted_before_a_kill(void **state)
 {
     struct damage_case s;
     (void)state;
-    scene_init(&s);
+    damage_case_init(&s);
     fixture_open(&s.fx);
     while (s.n <= IMAGE_PRODUCERS_MAX * RECORDS) {
         append_group(&s);
@@ -744,7 +744,7 @@ static void a_read_that_fails_once_behind_the_checkpoint_cuts_nothing_off(void *
 {
     struct damage_case s;
     (void)state;
-    scene_init(&s);
+    damage_case_init(&s);
     fixture_open(&s.fx);
     append_group(&s);
     s.fx.config.checkpoint_idle_ns = NS_PER_MS;
@@ -759,9 +759,9 @@ static void a_read_that_fails_once_behind_the_checkpoint_cuts_nothing_off(void *
     fixture_save(&s.fx, "chronik-checkpoint", &checkpoint);
     buf_release(&checkpoint);
     s.fx.config.checkpoint_idle_ns = 3600 * NS_PER_S;
-    scene_keep(&s);
+    damage_case_keep(&s);
     assert_true(check_read_errors(&s) > 2);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 static bool checkpoint_is_over(struct fixture *fx)
@@ -774,7 +774,7 @@ static void a_read_that_fails_once_behind_a_log_made_during_a_checkpoint_is_harm
 {
     struct damage_case s;
     (void)state;
-    scene_init(&s);
+    damage_case_init(&s);
     fixture_open(&s.fx);
     append_group(&s);
     checkpoint_start(s.fx.store);
@@ -784,9 +784,9 @@ static void a_read_that_fails_once_behind_a_log_made_during_a_checkpoint_is_harm
     append_group(&s);
     fixture_run_durable(&s.fx, other);
     fixture_crash(&s.fx);
-    scene_keep(&s);
+    damage_case_keep(&s);
     assert_true(check_read_errors(&s) > GROUPS);
-    scene_release(&s);
+    damage_case_release(&s);
 }
 
 int main(void)

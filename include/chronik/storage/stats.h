@@ -1,6 +1,6 @@
 /* Statistics of a store, for monitoring only. */
-#ifndef CHRONIK_STORAGE_FIGURES_H
-#define CHRONIK_STORAGE_FIGURES_H
+#ifndef CHRONIK_STORAGE_STATS_H
+#define CHRONIK_STORAGE_STATS_H
 
 #include <chronik/storage/log.h>
 
