@@ -30,7 +30,6 @@ extern const struct meta_transport CLUSTER_META;
  * VOTERS_FILE, and refreshed from the metadata. voters_save() writes that file and the secret, then
  * calls `done`. */
 void voters_load(struct broker *broker);
-void voters_add(struct broker *broker, int32_t id, struct text host, uint16_t port);
 void voters_clear(struct broker *broker);
 void voters_refresh(struct broker *broker);
 

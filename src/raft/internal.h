@@ -139,7 +139,6 @@ struct raft_node {
 };
 
 struct raft_peer *raft_peer(struct raft_node *node, uint64_t id);
-uint64_t raft_ticket(struct raft_node *node);
 
 /* Makes one step of the core, with its immediate consequences. Returns 0, the core's error for an
  * event that may be refused (submit, transfer), or -ENOTRECOVERABLE. */

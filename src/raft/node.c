@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-enum { INSTALL_TIMEOUT_MS = 1000, CATCH_UP_ROUND_MS = 2000, HINT_ROUNDS = 12, LATE_MS = 20 };
+enum { INSTALL_TIMEOUT_MS = 1000, HINT_ROUNDS = 12, LATE_MS = 20 };
 
 /* ---- opening and closing ----------------------------------------------------------------------*/
 
@@ -127,7 +127,6 @@ int raft_node_open(const struct raft_node_config *config, const struct raft_host
     raft_set_election_timeout(core, node->config.election_ms);
     raft_set_heartbeat_timeout(core, node->config.heartbeat_ms);
     raft_set_install_snapshot_timeout(core, INSTALL_TIMEOUT_MS);
-    raft_set_max_catch_up_round_duration(core, CATCH_UP_ROUND_MS);
     raft_set_max_inflight_entries(core, node->config.inflight_max);
     raft_set_pre_vote(core, true);
 
@@ -357,35 +356,6 @@ int raft_node_transfer(struct raft_node *node, uint64_t now_ms, uint64_t to)
     struct raft_event event = { .type = RAFT_TRANSFER, .transfer = { .server_id = to } };
     error = raft_node_step(node, &event);
     return error > 0 ? -EINVAL : error == 0 ? raft_node_advance(node) : error;
-}
-
-/* The core checks nothing here, and would corrupt its state if this node is not the leader. */
-int raft_node_catch_up(struct raft_node *node, uint64_t now_ms, uint64_t id)
-{
-    int error = raft_node_begin(node, now_ms);
-    if (error != 0) {
-        return error;
-    }
-    if (node->vote_ticket != 0 || !node->role.leads || raft_transferee(&node->raft) != 0 ||
-        node->raft.leader_state.promotee_id != 0 ||
-        node->raft.configuration_uncommitted_index != 0) {
-        return -EAGAIN;
-    }
-    const struct raft_configuration *set = &node->raft.configuration;
-    for (unsigned i = 0; i < set->n; i++) {
-        if (set->servers[i].id == id && set->servers[i].role != RAFT_VOTER) {
-            struct raft_event event = { .type = RAFT_CATCH_UP, .catch_up = { .server_id = id } };
-            error = raft_node_step(node, &event);
-            return error == 0 ? raft_node_advance(node) : error;
-        }
-    }
-    return -EINVAL;
-}
-
-bool raft_node_caught_up(const struct raft_node *node, uint64_t id)
-{
-    int status = RAFT_CATCH_UP_NONE;
-    return raft_catch_up(&node->raft, id, &status) == 0 && status == RAFT_CATCH_UP_FINISHED;
 }
 
 /* ---- state ------------------------------------------------------------------------------------*/

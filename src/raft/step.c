@@ -31,7 +31,7 @@ struct raft_peer *raft_peer(struct raft_node *node, uint64_t id)
     return &node->peers[node->n_peers++];
 }
 
-uint64_t raft_ticket(struct raft_node *node)
+static uint64_t raft_ticket(struct raft_node *node)
 {
     return ++node->next_ticket;
 }

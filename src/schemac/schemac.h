@@ -109,6 +109,5 @@ void schema_write_doc(const struct schema *schema, struct buf *out);
 struct text versions_text(struct arena *arena, struct versions v);
 struct text number_text(struct arena *arena, int64_t n);
 bool number_parse(struct text word, int64_t *ret_n);
-const char *kind_text(uint8_t kind);
 
 #endif

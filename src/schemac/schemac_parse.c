@@ -34,7 +34,7 @@ static const struct {
     { "string", WIRE_STRING }, { "bytes", WIRE_BYTES },     { "records", WIRE_RECORDS },
 };
 
-const char *kind_text(uint8_t kind)
+static const char *kind_text(uint8_t kind)
 {
     for (size_t i = 0; i < countof(kinds); i++) {
         if (kinds[i].kind == kind) {

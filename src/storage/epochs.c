@@ -91,32 +91,6 @@ void epochs_encode(const struct epochs *epochs, struct buf *out)
     }
 }
 
-static bool epochs_decode_entry(struct epochs *epochs, const struct text fields[2])
-{
-    int64_t epoch, start, last = epochs->n > 0 ? epochs->entries[epochs->n - 1].start_offset : -1;
-    if (!text_to_i64(fields[0], &epoch) || !text_to_i64(fields[1], &start) ||
-        epoch <= epochs_last(epochs) || epoch > INT32_MAX || start <= last) {
-        return false;
-    }
-    return epochs_assign(epochs, (int32_t)epoch, start);
-}
-
-int epochs_decode(struct epochs *epochs, struct bytes file)
-{
-    struct checkpoint_reader reader;
-    struct text fields[2];
-
-    epochs->n = 0;
-    int error = checkpoint_open(&reader, file, 2);
-    while (error == 0 && checkpoint_next(&reader, fields)) {
-        error = epochs_decode_entry(epochs, fields) ? 0 : -EINVAL;
-    }
-    if (error != 0) {
-        epochs->n = 0;
-    }
-    return error;
-}
-
 void epochs_release(struct epochs *epochs)
 {
     free(epochs->entries);

@@ -38,19 +38,6 @@ static void try_time_index(struct bytes file)
     buf_release(&again);
 }
 
-static void try_epochs(struct bytes file)
-{
-    struct epochs epochs = { 0 }, copy = { 0 };
-    struct buf again = { 0 };
-    if (epochs_decode(&epochs, file) == 0) {
-        epochs_encode(&epochs, &again);
-        check(epochs_decode(&copy, buf_bytes(&again)) == 0 && copy.n == epochs.n);
-    }
-    epochs_release(&epochs);
-    epochs_release(&copy);
-    buf_release(&again);
-}
-
 /* A snapshot, and behind it (the split is in the first two bytes) a window file. */
 static void try_producers(struct bytes input)
 {
@@ -91,9 +78,7 @@ static void try_single_values(struct bytes file)
     struct uuid id;
     struct store_identity identity, copy;
     struct buf again = { 0 };
-    int64_t epoch;
     partition_metadata_decode(file, &id);
-    clean_shutdown_decode(file, &epoch);
     if (meta_properties_decode(file, &identity) == 0) {
         meta_properties_encode(&identity, &again);
         check(meta_properties_decode(buf_bytes(&again), &copy) == 0);
@@ -118,8 +103,9 @@ static void try_names(struct bytes input)
     }
 }
 
+/* The first byte of an input is an index here, so the corpus depends on the positions. */
 static void (*const TRIES[])(struct bytes) = {
-    try_index,      try_time_index,    try_epochs, try_producers,
+    try_index,      try_time_index,    try_checkpoint, try_producers,
     try_checkpoint, try_single_values, try_names,
 };
 

@@ -258,9 +258,8 @@ static int one_step(struct fuzz *f)
     case 3:
         return raft_node_submit(f->node, f->now_ms, input_bytes(&f->in, step / 16), &index);
     case 4:
-        return raft_node_transfer(f->node, f->now_ms, input_byte(&f->in) % 4);
     case 5:
-        return raft_node_catch_up(f->node, f->now_ms, input_byte(&f->in) % 4);
+        return raft_node_transfer(f->node, f->now_ms, input_byte(&f->in) % 4);
     case 6:
         return change(f);
     case 7:

@@ -20,7 +20,7 @@ struct telemetry {
     struct loop *loop;
     struct map clients; /* in the order of their last push */
     uint64_t seed;
-    uint64_t pushes_total, dropped_total; /* pushes; values that were dropped */
+    uint64_t dropped_total; /* values that were dropped at a limit */
 };
 
 void telemetry_init(struct telemetry *telemetry, struct loop *loop);

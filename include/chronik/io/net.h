@@ -100,7 +100,6 @@ void stream_start(struct stream *stream, const struct stream_handler *handler, v
 void *stream_owner(const struct stream *stream);
 
 const struct net_address *stream_peer(const struct stream *stream);
-const struct net_address *stream_local(const struct stream *stream);
 
 /* Pause and resume reading. A new stream is not paused. */
 void stream_pause(struct stream *stream);

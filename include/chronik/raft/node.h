@@ -170,11 +170,6 @@ int raft_node_submit(struct raft_node *node, uint64_t now_ms, struct bytes data,
  * -EINVAL. */
 int raft_node_transfer(struct raft_node *node, uint64_t now_ms, uint64_t to);
 
-/* Brings a standby or spare server up to date before its promotion; raft_node_caught_up() returns
- * true when that is done. */
-int raft_node_catch_up(struct raft_node *node, uint64_t now_ms, uint64_t id);
-bool raft_node_caught_up(const struct raft_node *node, uint64_t id);
-
 /* Proposes a new set of members, which adds one server, removes one or changes the role of one, and
  * keeps the order of the others. A server is added without a vote, and promoted when it has caught
  * up. Returns -EAGAIN while it has not, while the last change is uncommitted, or before the leader
@@ -190,8 +185,7 @@ const char *raft_node_fault(const struct raft_node *node);
 
 const struct raft_role *raft_node_role(const struct raft_node *node);
 uint64_t raft_node_term(const struct raft_node *node);
-uint64_t
-raft_node_vote(const struct raft_node *node); /* the candidate voted for in this term; 0 if none */
+uint64_t raft_node_vote(const struct raft_node *node); /* in this term; 0 if none */
 uint64_t raft_node_applied(const struct raft_node *node);
 uint64_t raft_node_committed(const struct raft_node *node);
 

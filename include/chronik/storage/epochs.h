@@ -40,9 +40,8 @@ void epochs_end(const struct epochs *epochs, int32_t epoch, int64_t log_end, int
 bool epochs_truncate(struct epochs *epochs, int64_t offset);
 bool epochs_trim(struct epochs *epochs, int64_t log_start);
 
-/* Encodes and decodes the file. Decoding replaces the list; -EINVAL leaves it empty. */
+/* Encodes Kafka's leader-epoch-checkpoint file, which only Kafka reads. */
 void epochs_encode(const struct epochs *epochs, struct buf *out);
-int epochs_decode(struct epochs *epochs, struct bytes file);
 
 void epochs_release(struct epochs *epochs);
 

@@ -99,17 +99,7 @@ bool log_dir_parse(struct text name, struct log_dir_name *ret_name);
 
 struct checkpoint_reader {
     struct text rest;
-    size_t n_fields; /* in a line */
 };
-
-enum { CHECKPOINT_FIELDS_MAX = 3 };
-
-/* Checks the whole file (lines, fields, count), so that reading it cannot fail. An empty file is a
- * valid one without entries. */
-int checkpoint_open(struct checkpoint_reader *reader, struct bytes file, size_t n_fields);
-
-/* Returns the fields of the next line, which point into the file; false at the end. */
-bool checkpoint_next(struct checkpoint_reader *reader, struct text *ret_fields);
 
 /* Begins a file of `n` entries; the caller appends one line for each. */
 void checkpoint_begin(struct buf *out, size_t n);
@@ -121,7 +111,8 @@ struct offset_entry {
     int64_t offset;
 };
 
-/* As checkpoint_open(), and checks the numbers too. */
+/* Checks the whole file (lines, numbers, count), so that reading it cannot fail. An empty file is a
+ * valid one without entries. */
 int offset_checkpoint_open(struct checkpoint_reader *reader, struct bytes file);
 
 /* The next entry; false at the end. */
@@ -144,9 +135,7 @@ int partition_metadata_decode(struct bytes file, struct uuid *ret_topic_id);
 void meta_properties_encode(const struct store_identity *identity, struct buf *out);
 int meta_properties_decode(struct bytes file, struct store_identity *ret_identity);
 
-/* .kafka_cleanshutdown: the broker epoch of the process that stopped cleanly (KIP-966). Older Kafka
- * releases write an empty file, which gives -EINVAL but still means a clean stop. */
+/* .kafka_cleanshutdown: the broker epoch of the process that stopped cleanly (KIP-966). */
 void clean_shutdown_encode(int64_t broker_epoch, struct buf *out);
-int clean_shutdown_decode(struct bytes file, int64_t *ret_broker_epoch);
 
 #endif

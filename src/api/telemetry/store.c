@@ -258,7 +258,6 @@ void telemetry_store(struct telemetry *t, const struct telemetry_push *push)
         client->interval_ms = push->subscription.interval_ms;
         client->is_terminated = push->is_terminating;
     }
-    t->pushes_total++;
     t->dropped_total += push->n_points - n;
     for (size_t i = 0; i < n; i++) {
         const struct otlp_point *point = &push->points[i];

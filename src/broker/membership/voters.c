@@ -33,7 +33,7 @@ void voters_clear(struct broker *broker)
     broker->membership.n_voters = 0;
 }
 
-void voters_add(struct broker *broker, int32_t id, struct text host, uint16_t port)
+static void voters_add(struct broker *broker, int32_t id, struct text host, uint16_t port)
 {
     broker->membership.voters =
         mem_realloc_array(broker->membership.voters, broker->membership.n_voters + 1,

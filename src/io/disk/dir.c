@@ -114,11 +114,6 @@ int dir_sync_parents(const char *path)
     return err;
 }
 
-int dir_remove(const char *path)
-{
-    return result(rmdir(path));
-}
-
 static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *where)
 {
     (void)st;

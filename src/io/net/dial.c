@@ -161,10 +161,6 @@ static void attempted(uv_poll_t *poll, int status, int events)
         give_up_address(stream, err != 0 ? err : -ECONNREFUSED);
         return;
     }
-    struct sockaddr_storage local = { 0 };
-    socklen_t len = sizeof local;
-    getsockname(stream->fd, (struct sockaddr *)&local, &len);
-    stream->local = address_of((struct sockaddr *)&local);
     stream->dial = NULL;
     dial_abandon(dial);
     uv_poll_stop(&stream->poll); /* polling resumes with the callback of an open stream */

@@ -53,7 +53,7 @@ struct stream {
     struct chain out;     /* the send queue; sent bytes are trimmed or skipped */
     size_t out_first;     /* index of the first unsent slice in `out` */
     struct loop_task flush;
-    struct net_address peer, local;
+    struct net_address peer;
     int fd;
     int error;        /* for `closed` */
     unsigned state;   /* enum stream_state */

@@ -254,13 +254,9 @@ static void accepted_as_stream(void *arg, int fd, const struct sockaddr *peer, s
 {
     struct listener *listener = arg;
     struct stream *stream = stream_new(listener->loop, STREAM_ACCEPTED);
-    struct sockaddr_storage local = { 0 };
     (void)len;
-    len = sizeof local;
-    getsockname(fd, (struct sockaddr *)&local, &len);
     stream->fd = fd;
     stream->peer = address_of(peer);
-    stream->local = address_of((struct sockaddr *)&local);
     listener->accepted_stream(listener->stream_arg, stream);
 }
 

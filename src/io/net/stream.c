@@ -452,8 +452,3 @@ const struct net_address *stream_peer(const struct stream *stream)
 {
     return &stream->peer;
 }
-
-const struct net_address *stream_local(const struct stream *stream)
-{
-    return &stream->local;
-}

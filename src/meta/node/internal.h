@@ -129,8 +129,6 @@ static inline uint64_t meta_now_ms(const struct meta *meta)
     return loop_now_ns(meta->loop) / NS_PER_MS;
 }
 
-void meta_move(struct meta *meta, enum meta_state state);
-
 /* Enters META_RUNNING and delivers `opened`. */
 void meta_run(struct meta *meta);
 

@@ -25,7 +25,7 @@ static const struct state META_STATES[] = {
     [META_CLOSING] = { .name = "closing" },
 };
 
-void meta_move(struct meta *meta, enum meta_state state)
+static void meta_move(struct meta *meta, enum meta_state state)
 {
     state_move(META_STATES, &meta->state, state);
 }

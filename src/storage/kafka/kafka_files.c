@@ -196,95 +196,52 @@ static bool split(struct text line, size_t n, struct text *ret_fields)
     return line.len == 0;
 }
 
-static bool at_end(const struct checkpoint_reader *reader)
+void checkpoint_begin(struct buf *out, size_t n)
 {
-    return reader->rest.len == 0;
+    buf_printf(out, "0\n%zu\n", n);
 }
 
-/* Reads a line with one number. */
-static bool next_number(struct checkpoint_reader *reader, int64_t *ret_n)
+int offset_checkpoint_open(struct checkpoint_reader *reader, struct bytes file)
 {
-    return text_to_i64(cut_line(&reader->rest), ret_n);
-}
+    int64_t version, n;
+    struct offset_entry entry;
 
-int checkpoint_open(struct checkpoint_reader *reader, struct bytes file, size_t n_fields)
-{
-    int64_t version, n = 0, lines = 0;
-    struct text fields[CHECKPOINT_FIELDS_MAX];
-
-    check(n_fields <= CHECKPOINT_FIELDS_MAX);
-    *reader = (struct checkpoint_reader){ text_part((const char *)file.data, file.len), n_fields };
-    if (at_end(reader)) {
+    reader->rest = text_part((const char *)file.data, file.len);
+    if (reader->rest.len == 0) {
         return 0;
     }
-    if (!next_number(reader, &version) || version < 0) {
+    if (!text_to_i64(cut_line(&reader->rest), &version) || version < 0) {
         return -EINVAL;
     }
     if (version != 0) {
         return -ENOTSUP;
     }
-    if (at_end(reader)) {
+    if (reader->rest.len == 0) {
         return 0;
     }
-    if (!next_number(reader, &n)) {
+    if (!text_to_i64(cut_line(&reader->rest), &n)) {
         return -EINVAL;
     }
-    struct checkpoint_reader scan = *reader;
-    for (; !at_end(&scan); lines++) {
-        if (!split(cut_line(&scan.rest), n_fields, fields)) {
+    int64_t lines = 0;
+    for (struct checkpoint_reader scan = *reader; scan.rest.len > 0; lines++) {
+        if (!offset_checkpoint_next(&scan, &entry)) {
             return -EINVAL;
         }
     }
     return lines == n ? 0 : -EINVAL;
 }
 
-bool checkpoint_next(struct checkpoint_reader *reader, struct text *ret_fields)
-{
-    return !at_end(reader) && split(cut_line(&reader->rest), reader->n_fields, ret_fields);
-}
-
-void checkpoint_begin(struct buf *out, size_t n)
-{
-    buf_printf(out, "0\n%zu\n", n);
-}
-
-/* Reads the next entry. Returns false at the end, and with `*ret_ok` false for an invalid
- * number. */
-static bool next_offset(struct checkpoint_reader *reader, struct offset_entry *ret_entry,
-                        bool *ret_ok)
+bool offset_checkpoint_next(struct checkpoint_reader *reader, struct offset_entry *ret_entry)
 {
     struct text fields[3];
     int64_t partition, offset;
-    *ret_ok = true;
-    if (!checkpoint_next(reader, fields)) {
-        return false;
-    }
-    if (!text_to_i64(fields[1], &partition) || partition < 0 || partition > INT32_MAX ||
+    if (reader->rest.len == 0 || !split(cut_line(&reader->rest), countof(fields), fields) ||
+        !text_to_i64(fields[1], &partition) || partition < 0 || partition > INT32_MAX ||
         !text_to_i64(fields[2], &offset) || offset < 0) {
-        *ret_ok = false;
         return false;
     }
     *ret_entry = (struct offset_entry){ fields[0], (int32_t)partition, offset };
     return true;
-}
-
-int offset_checkpoint_open(struct checkpoint_reader *reader, struct bytes file)
-{
-    struct offset_entry entry;
-    bool ok = true;
-    int error = checkpoint_open(reader, file, 3);
-    if (error == 0) {
-        struct checkpoint_reader scan = *reader;
-        while (next_offset(&scan, &entry, &ok)) {
-        }
-    }
-    return ok ? error : -EINVAL;
-}
-
-bool offset_checkpoint_next(struct checkpoint_reader *reader, struct offset_entry *ret_entry)
-{
-    bool ok;
-    return next_offset(reader, ret_entry, &ok);
 }
 
 int64_t offset_checkpoint_find(struct bytes file, const char *topic, int32_t partition)
@@ -404,21 +361,4 @@ int meta_properties_decode(struct bytes file, struct store_identity *ret_identit
 void clean_shutdown_encode(int64_t broker_epoch, struct buf *out)
 {
     buf_printf(out, "{\"version\":0,\"brokerEpoch\":%" PRId64 "}", broker_epoch);
-}
-
-int clean_shutdown_decode(struct bytes file, int64_t *ret_broker_epoch)
-{
-    static const char KEY[] = "\"brokerEpoch\"";
-    struct text rest = text_trim(text_part((const char *)file.data, file.len));
-    const char *key = rest.len > 0 ? memmem(rest.data, rest.len, KEY, strlen(KEY)) : NULL;
-    if (key == NULL || rest.data[0] != '{' || rest.data[rest.len - 1] != '}') {
-        return -EINVAL;
-    }
-    size_t at = (size_t)(key - rest.data) + strlen(KEY);
-    rest = text_trim(text_part(rest.data + at, rest.len - 1 - at));
-    if (!text_starts_with(rest, ":")) {
-        return -EINVAL;
-    }
-    rest = text_part(rest.data + 1, rest.len - 1);
-    return text_to_i64(text_trim(text_cut(&rest, ',')), ret_broker_epoch) ? 0 : -EINVAL;
 }

@@ -313,7 +313,6 @@ static void directories_are_made_with_their_parents_and_listed_by_name(void **st
     dir_list_free(entries, n);
     assert_int_equal(dir_list(file, &entries, &n), -ENOTDIR);
     assert_int_equal(dir_create(file), -EEXIST);
-    assert_int_equal(dir_remove(dir), -ENOTEMPTY);
     assert_int_equal(dir_sync(dir), 0);
     assert_int_equal(dir_remove_all(dir), 0);
     assert_int_equal(dir_remove_all(dir), 0);

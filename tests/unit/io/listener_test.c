@@ -51,10 +51,7 @@ static int reaches(const char *host, const char *from)
     int reached = (int)net->client.opened;
     if (reached) {
         run_until(net, &net->accepted, 1);
-        assert_string_equal(text_of_address(stream_peer(net->client.stream)),
-                            text_of_address(stream_local(net->server.stream)));
-        assert_int_equal(stream_local(net->client.stream)->port,
-                         stream_peer(net->server.stream)->port);
+        assert_true(net_is_loopback(stream_peer(net->client.stream)));
         assert_true(net_is_loopback(stream_peer(net->server.stream)));
     }
     net_free(net);

@@ -486,7 +486,6 @@ static void only_a_leader_takes_entries(void **state)
     open_bench(&b, "vvv", 1, 0, 3, 1);
     assert_int_equal(raft_node_submit(b.node, b.now_ms, bytes_of(PAYLOAD, 7), &index), -EAGAIN);
     assert_int_equal(raft_node_transfer(b.node, b.now_ms, 1), -EAGAIN);
-    assert_int_equal(raft_node_catch_up(b.node, b.now_ms, 1), -EAGAIN);
     assert_int_equal(raft_node_last(b.node), 3);
     close_bench(&b);
 }
@@ -526,7 +525,7 @@ static void the_leader_spins_on_no_deadline(void **state)
     become_leader(&b);
     acknowledge(&b, 1, raft_node_last(b.node));
     acknowledge(&b, 3, raft_node_last(b.node));
-    assert_int_equal(raft_node_catch_up(b.node, b.now_ms, 4), 0); /* which never answers */
+    /* The servers 3 and 4 do not answer any more. */
     for (unsigned i = 0; i < 200; i++) {
         acknowledge(&b, 1, raft_node_last(b.node));
         uint64_t at = raft_node_deadline(b.node);

@@ -385,7 +385,7 @@ static void start(struct server *s)
     state.term = s->term = d->term;
     state.vote = s->vote = d->vote;
     s->machine = sim->options->machine->make();
-    s->applied = s->committed = s->led_term = s->catching_up = 0;
+    s->applied = s->committed = s->led_term = 0;
     int error = raft_node_open(&config, &sim_host, s, &state, sim->now_ms, &s->node);
     free(items);
     if (error != 0) {
@@ -645,9 +645,9 @@ static void add_or_promote(struct server *leader, struct raft_member *members, s
     if (i == n) {
         add(leader, s, members, n);
     } else if (members[i].role != RAFT_MEMBER_VOTER) {
-        int error = raft_node_catch_up(leader->node, sim->now_ms, s->id);
-        leader->catching_up = error == 0 ? s->id : 0;
-        after(leader, error);
+        bool is_spare = members[i].role == RAFT_MEMBER_SPARE; /* it gets no entries yet */
+        members[i].role = is_spare ? RAFT_MEMBER_STANDBY : RAFT_MEMBER_VOTER;
+        propose(leader, members, n);
     }
 }
 
@@ -686,14 +686,6 @@ static void change_members(struct server *leader)
     }
     if (dead < n) { /* first of all: the others may need each other */
         propose_without(leader, members, n, dead);
-    } else if (leader->catching_up != 0) {
-        size_t i = find_member(members, n, leader->catching_up);
-        bool ready = i < n && raft_node_caught_up(leader->node, leader->catching_up);
-        if (ready) {
-            members[i].role = RAFT_MEMBER_VOTER;
-            propose(leader, members, n);
-        }
-        leader->catching_up = ready || percent(sim, 20) ? 0 : leader->catching_up;
     } else if (percent(sim, 10)) {
         lose_disk(leader, members, n);
     } else if (percent(sim, 80)) {

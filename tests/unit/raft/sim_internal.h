@@ -72,7 +72,6 @@ struct server {
         uint64_t id, term, vote;
     } cast; /* the vote that its disk had last, whatever became of the disk */
     uint64_t deadline_ms;
-    uint64_t catching_up; /* server that it is bringing up to date; 0: none */
     bool starting;
 };
 

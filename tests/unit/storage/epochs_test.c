@@ -128,40 +128,6 @@ static void a_new_log_start_moves_the_epoch_that_holds_it(void **state)
     assert_false(epochs_trim(&none, 5));
 }
 
-static void files_are_read_back_or_refused(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *file;
-        int error;
-        size_t n;
-    } CASES[] = {
-        { "", 0, 0 },
-        { "0\n", 0, 0 },
-        { "0\n0\n", 0, 0 },
-        { "0\n2\n0 0\n3 17", 0, 2 },
-        { "0\r\n1\r\n4  9\r\n", 0, 1 },
-        { "1\n0\n", -ENOTSUP, 0 },
-        { "x\n0\n", -EINVAL, 0 },
-        { "0\n2\n0 0\n", -EINVAL, 0 },
-        { "0\n1\n0 0\n1 5\n", -EINVAL, 0 },
-        { "0\n1\n0\n", -EINVAL, 0 },
-        { "0\n1\n0 0 0\n", -EINVAL, 0 },
-        { "0\n2\n3 0\n3 5\n", -EINVAL, 0 },
-        { "0\n2\n2 5\n3 5\n", -EINVAL, 0 },
-        { "0\n1\n-1 5\n", -EINVAL, 0 },
-        { "0\n1\n1 -5\n", -EINVAL, 0 },
-        { "0\n1\n2147483648 5\n", -EINVAL, 0 },
-    };
-    for (size_t i = 0; i < countof(CASES); i++) {
-        struct epochs epochs = EPOCHS(9, 9);
-        int error = epochs_decode(&epochs, bytes_of(CASES[i].file, strlen(CASES[i].file)));
-        assert_int_equal(error, CASES[i].error);
-        assert_int_equal(epochs.n, CASES[i].n);
-        epochs_release(&epochs);
-    }
-}
-
 /* Against a plain array that holds the epoch of every offset. */
 static void a_log_and_its_epochs_agree(void **state)
 {
@@ -204,7 +170,6 @@ int main(void)
         cmocka_unit_test(the_epoch_of_an_offset_is_the_last_that_began),
         cmocka_unit_test(truncation_drops_what_begins_there),
         cmocka_unit_test(a_new_log_start_moves_the_epoch_that_holds_it),
-        cmocka_unit_test(files_are_read_back_or_refused),
         cmocka_unit_test(a_log_and_its_epochs_agree),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -261,28 +261,13 @@ static void meta_properties_of_kafka_are_understood(void **state)
     assert_int_equal(decode_meta("version=1\ndirectory.id=short\n", &identity), -EINVAL);
 }
 
-static int decode_clean(const char *file, int64_t *ret_epoch)
-{
-    return clean_shutdown_decode(bytes_of(file, strlen(file)), ret_epoch);
-}
-
 static void clean_shutdown_files_name_the_broker_epoch(void **state)
 {
     (void)state;
     struct buf file = { 0 };
-    int64_t epoch = 0;
     clean_shutdown_encode(8000000000, &file);
-    assert_int_equal(clean_shutdown_decode(buf_bytes(&file), &epoch), 0);
-    assert_int_equal(epoch, 8000000000);
-    assert_int_equal(decode_clean("{\"version\":0,\"brokerEpoch\":-1}", &epoch), 0);
-    assert_int_equal(epoch, -1);
-    assert_int_equal(decode_clean("{ \"brokerEpoch\" : 12 , \"version\" : 0 }\n", &epoch), 0);
-    assert_int_equal(epoch, 12);
-    assert_int_equal(decode_clean("", &epoch), -EINVAL);
-    assert_int_equal(decode_clean("{}", &epoch), -EINVAL);
-    assert_int_equal(decode_clean("{\"brokerEpoch\"}", &epoch), -EINVAL);
-    assert_int_equal(decode_clean("{\"brokerEpoch\":null}", &epoch), -EINVAL);
-    assert_int_equal(decode_clean("{\"brokerEpoch\":", &epoch), -EINVAL);
+    buf_put_u8(&file, '\0');
+    assert_string_equal((char *)file.data, "{\"version\":0,\"brokerEpoch\":8000000000}");
     buf_release(&file);
 }
 
