@@ -127,7 +127,10 @@ void fencing_contact_changed(struct broker *broker, bool lost)
 /* The metadata is usually on the same disk, so this node also resigns as controller. */
 static void watch_disk(struct broker *broker)
 {
-    bool hangs = store_write_pending_ns(broker->store) > session_ns(broker);
+    bool hangs = false;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        hangs = hangs || store_write_pending_ns(broker->stores.items[i]) > session_ns(broker);
+    }
     if (hangs != broker->fencing.disk_hangs) {
         broker->fencing.disk_hangs = hangs;
         diag_warn(broker->diag, DIAG_BROKER,
@@ -145,13 +148,12 @@ static void watch_disk(struct broker *broker)
 /* The controller uses the disk usage to decide which replicas may move here. */
 static void report_disk_space(struct broker *broker, uint64_t now)
 {
-    struct store_space space;
     if (now - broker->fencing.disk_reported_ns < DISK_REPORT_S * NS_PER_S) {
         return;
     }
-    store_space(broker->store, &space);
+    struct store_space space = stores_space(&broker->stores);
     const struct disk_space disk = { .total = space.total, .available = space.available };
-    meta_note_disk(broker->meta, &disk, store_log_bytes(broker->store));
+    meta_note_disk(broker->meta, &disk, stores_log_bytes(&broker->stores));
     broker->fencing.disk_reported_ns = now;
 }
 

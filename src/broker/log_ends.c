@@ -49,8 +49,11 @@ static void ends_gather(const struct broker *broker, bool starts,
                         struct meta_broker_state_request *to)
 {
     struct ends_gathering g = { .broker = broker, .to = to, .starts = starts };
-    if (!store_recovery(broker->store)->damaged) { /* else no log can be trusted */
-        store_each(broker->store, ends_add, &g);
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        struct store *store = broker->stores.items[i];
+        if (!store_recovery(store)->damaged) { /* else none of its logs can be trusted */
+            store_each(store, ends_add, &g);
+        }
     }
 }
 

@@ -58,8 +58,11 @@ static void retain(struct timer *timer)
     struct config_layers config = api_config(&broker->api);
     int64_t interval_ms = config_number(&config, SETTING_LOG_RETENTION_CHECK_INTERVAL_MS);
     broker->retention.lines = 0;
-    store_retain(broker->store, retention_clock(broker, &config),
-                 config_number(&config, SETTING_PRODUCER_ID_EXPIRATION_MS));
+    int64_t now_ms = retention_clock(broker, &config);
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        store_retain(broker->stores.items[i], now_ms,
+                     config_number(&config, SETTING_PRODUCER_ID_EXPIRATION_MS));
+    }
     timer_set_in(timer, ms_to_ns(interval_ms));
 }
 
@@ -105,7 +108,9 @@ static void clean(struct timer *timer)
     };
     if (config_bool(&config, SETTING_LOG_CLEANER_ENABLE)) {
         feeds_limit_purge(&broker->replicas);
-        store_clean(broker->store, &limits);
+        for (size_t i = 0; i < broker->stores.n; i++) {
+            store_clean(broker->stores.items[i], &limits);
+        }
     }
     timer_set_in(timer, ms_to_ns(max_i64(pause_ms, 1)));
 }

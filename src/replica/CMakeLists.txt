@@ -17,6 +17,8 @@ chronik_layer(replica
     follow/feed_receive.c
     follow/feed_send.c
     follow/fetcher.c
+    follow/fetcher_receive.c
+    follow/fetcher_truncate.c
     follow/refetch.c
     follow/throttle.c
     report/catch_up.c

@@ -109,7 +109,7 @@ static void follow_partition(struct replicas *r, struct topic_replicas *topic, i
     } else if (p != NULL) {
         topic->partitions[index] = NULL;
         partition_free(p, PARTITION_MOVED);
-        const struct log *log = store_find(r->store, &topic->id, index);
+        const struct log *log = stores_find(r->stores, &topic->id, index);
         if (log != NULL) {
             stray_add(r, log, DISCARD_MOVED, false);
         }
@@ -256,11 +256,11 @@ static void drop_if_foreign(struct log *log, void *arg)
     stray_add(r, log, topic != NULL ? DISCARD_MOVED : DISCARD_DELETED, true);
 }
 
-void replicas_start(struct replicas *r, struct store *store, struct meta *meta)
+void replicas_start(struct replicas *r, const struct stores *stores, struct meta *meta)
 {
     const struct image *image = meta_image(meta);
 
-    r->store = store;
+    r->stores = stores;
     r->meta = meta;
     r->started = true;
 
@@ -272,7 +272,7 @@ void replicas_start(struct replicas *r, struct store *store, struct meta *meta)
     size_t len = sizeof NAME - 1;
     r->rack_aware = class.len >= len && memcmp(class.data + class.len - len, NAME, len) == 0;
 
-    store_each(store, drop_if_foreign, r);
+    stores_each(stores, drop_if_foreign, r);
     for (size_t i = 0; i < image_topic_count(image); i++) {
         replicas_topic_changed(r, image_topic_at(image, i));
     }

@@ -78,7 +78,7 @@ static bool stray_discard(struct stray *stray, struct log *log)
 static void stray_try_discard(struct stray *stray)
 {
     struct replicas *r = stray->replicas;
-    struct log *log = store_find(r->store, &stray->topic_id, stray->index);
+    struct log *log = stores_find(r->stores, &stray->topic_id, stray->index);
     if (log != NULL && !stray_discard(stray, log)) {
         stray_wait(stray);
     } else if (stray->discard.op == NULL) {
@@ -134,7 +134,7 @@ void strays_delete(struct replicas *r, const struct uuid *topic_id)
     list_each (it, &r->strays.logs) {
         struct stray *stray = container_of(it, struct stray, link);
         if (uuid_equal(&stray->topic_id, topic_id)) {
-            struct log *log = store_find(r->store, topic_id, stray->index);
+            struct log *log = stores_find(r->stores, topic_id, stray->index);
             stray_forget(stray);
             if (log != NULL) {
                 log_delete(log);

@@ -14,6 +14,7 @@ chronik_layer(storage
     space.c
     store.c
     store_metrics.c
+    stores.c
     watermarks.c
     checkpoint/checkpoint.c
     checkpoint/checkpoint_files.c

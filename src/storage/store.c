@@ -289,6 +289,11 @@ void store_each(struct store *store, void (*visit)(struct log *log, void *arg), 
 
 /* ---- accessors --------------------------------------------------------------------------------*/
 
+struct store *log_store(const struct log *log)
+{
+    return log->store;
+}
+
 const char *store_path(const struct store *store)
 {
     return store->path;

@@ -27,6 +27,7 @@ enum { SELF = 1, PEER = 2, LED = 0, FOLLOWED = 1, PARTITIONS = 2, APPENDS_MAX = 
 struct bench {
     struct loop *loop;
     struct store *store;
+    struct stores stores;
     struct image *image;
     struct replicas replicas;
     struct diag diag;
@@ -175,7 +176,8 @@ static struct bench *bench_new(void)
     bench->replicas.transport = &TO_LEADER;
     bench->replicas.transport_arg = bench;
     bench->replicas.fetch_max_bytes = 4096;
-    replicas_start(&bench->replicas, bench->store, (struct meta *)bench->image);
+    bench->stores = (struct stores){ &bench->store, 1 };
+    replicas_start(&bench->replicas, &bench->stores, (struct meta *)bench->image);
     return bench;
 }
 

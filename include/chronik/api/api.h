@@ -40,7 +40,6 @@ struct api {
     struct diag *diag;
     int32_t node_id;
     struct meta *meta;
-    struct store *store;
     struct replicas *replicas;
     struct coord *coord;
     const struct image_configs *file;        /* settings from file, environment and arguments */

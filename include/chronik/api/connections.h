@@ -49,7 +49,7 @@ struct api_connection {
     struct net_address address;
     const char *listener;
     char *client_id;                  /* NULL before the first request */
-    const struct api_entry *last_api; /* the same */
+    const struct api_entry *last_api; /* of the last request */
     uint64_t answered_ns;             /* loop time of the last request's end */
     struct traffic_window traffic;
     struct topic_set written, read;
@@ -66,7 +66,7 @@ struct connection_churn {
 
 struct connections {
     struct map all;   /* struct api_connection */
-    struct list busy; /* those of them that were hammering when their window last moved */
+    struct list busy; /* connections that were hammering at their last request */
     uint64_t next_id;
     struct connection_churn churn;
 };

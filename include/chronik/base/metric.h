@@ -41,7 +41,7 @@ void metric_window_init(struct metric_window *window, uint64_t now_ns);
 /* Returns the growth of `total` per second; 0 at first. */
 double metric_rate(struct metric_window *window, uint64_t now_ns, double total);
 
-/* The same window for a histogram. Zero-initialised is valid. */
+/* A histogram's recent observations, in the window of metric_rate(). Starts zeroed. */
 struct metric_recent {
     struct metric_histogram before, latest;
     uint64_t latest_ns;

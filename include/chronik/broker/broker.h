@@ -50,7 +50,8 @@ struct broker {
     uint64_t started_ns;
 
     /* The layers. */
-    struct store *store;
+    struct store *store;  /* of the log directory; used to open, identify and close it */
+    struct stores stores; /* for all other uses; empty until the directory is open */
     struct meta *meta;
     struct replicas replicas;
     struct coord coord;
@@ -83,7 +84,7 @@ struct broker {
     /* Start and stop (lifecycle/). */
     struct timer watchdog; /* logs what a start waits for; limits the duration of a stop */
     struct meta_request *state_request; /* to register, be fenced or be unfenced; or NULL */
-    bool store_open;                    /* the store has to be closed */
+                                        /* the store has to be closed */
     bool store_failed;
     bool store_closed; /* or could not be opened: the store may be freed */
     bool restarts;     /* after this stop the same process starts the broker again */

@@ -12,7 +12,7 @@ struct fencing {
     bool no_controller;        /* no controller was heard for a session */
     bool disk_hangs;           /* a journal write has been pending for a session */
     uint64_t checked_ns;       /* when the timer last ran */
-    int64_t checked_wall_ms;   /* the same by the wall clock */
+    int64_t checked_wall_ms;   /* `checked_ns` by the wall clock */
     uint64_t disk_reported_ns; /* when the disk usage was last passed to the metadata */
 
     /* The image may be stale, because this node was paused or cut off. In this interval a lease

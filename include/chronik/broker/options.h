@@ -115,7 +115,7 @@ struct options {
     struct options_listener *listeners; /* for clients; at least one */
     unsigned n_listeners;
     struct options_listener *nodes; /* for the other nodes */
-    bool nodes_default;             /* that listener is the default, not configured */
+    bool nodes_default;             /* `nodes` is the default, not configured */
     struct options_voter *voters;   /* none: this node alone, or an observer */
     unsigned n_voters;
     /* Members of the cluster to join; none if this node does not join. */
@@ -127,7 +127,7 @@ struct options {
     struct options_user first_user;
     char *admin_host; /* NULL: no HTTP listener */
     uint16_t admin_port;
-    bool admin_default; /* that address is the default, so the start may do without it */
+    bool admin_default; /* the admin address is the default: a port in use is no error */
     enum loop_backend io;
     bool log_json;
     uint8_t log_levels[DIAG_MODULE_COUNT]; /* enum diag_level */

@@ -87,7 +87,7 @@ bool quotas_limit(const struct quotas *quotas, enum quota_kind kind);
 const struct quota *quotas_of_client(const struct quotas *quotas, enum quota_kind kind,
                                      struct text user, struct text client);
 
-/* The same for connections from an address. */
+/* Returns the quota that applies to connections from an address, or NULL. */
 const struct quota *quotas_of_ip(const struct quotas *quotas, const struct net_address *ip);
 
 /* ---- usage ------------------------------------------------------------------------------------*/

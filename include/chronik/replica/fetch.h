@@ -42,7 +42,7 @@ struct fetch {
     uint64_t asked;             /* bytes that reads under way may bring */
     bool looked, any_error, expired;
     bool rescan; /* an entry has changed during a scan */
-    bool full;   /* a read brought nothing: what comes next does not fit any more */
+    bool full;   /* the next batch does not fit into the response */
 };
 
 /* Reserves the session, which has no running fetch. The members above `phase` are set, all others
@@ -55,10 +55,11 @@ void fetch_start(struct fetch *fetch);
 /* Notes that an entry of the session has become dirty. */
 void fetch_wake(struct fetch *fetch);
 
-/* Ends the waiting: `done` follows with what is there. */
+/* Stops waiting for min_bytes: `done` follows with the records read so far. */
 void fetch_answer_now(struct fetch *fetch);
 
-/* The same when no reply will be sent: entries that were not read yet are skipped. */
+/* Like fetch_answer_now(), when no reply will be sent: entries that were not read yet are
+ * skipped. */
 void fetch_abandon(struct fetch *fetch);
 
 /* After `done`: the number of results. */

@@ -6,10 +6,12 @@
 #include <chronik/io/timer.h>
 
 struct replicas;
+struct store;
 
 struct full_disk {
     struct timer timer;
-    bool refused; /* an append, since the last check */
+    struct store *store; /* the store that the messages are about */
+    bool refused;        /* an append was refused since the last check */
     uint64_t logged_ns;
 };
 

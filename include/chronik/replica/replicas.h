@@ -15,6 +15,7 @@
 #include <chronik/replica/refusals.h>
 #include <chronik/replica/strays.h>
 #include <chronik/replica/topic_metrics.h>
+#include <chronik/storage/stores.h>
 
 struct image_topic;
 struct meta;
@@ -32,7 +33,7 @@ struct topic_replicas {
 
 struct replicas {
     struct loop *loop;
-    struct store *store; /* NULL until it is open */
+    const struct stores *stores; /* NULL until they are open */
     struct diag *diag;
     int32_t node_id;
     struct meta *meta; /* its image may be replaced: get it again in each turn */
@@ -43,7 +44,7 @@ struct replicas {
     bool returned;
     bool rack_aware; /* replica.selector.class sends consumers to replicas in their rack */
     uint64_t trusted_until_ns;           /* see replicas_trust() */
-    struct refusals refusals;            /* as long as there are partitions */
+    struct refusals refusals;            /* initialised with the first partition */
     struct trusted_clock *trusted_clock; /* the time for retention; NULL: the wall clock */
     const struct image_configs *file;    /* settings of file, environment and command line */
     uint64_t seed;
@@ -51,8 +52,8 @@ struct replicas {
     uint64_t n_partitions, n_leaders;
     struct topic_traffic gone;              /* of topics that were deleted */
     uint64_t replicated_in, replicated_out; /* bytes from leaders, and to followers */
-    uint64_t fetching;                      /* bytes that reads for consumers may bring */
-    uint64_t memory_max; /* for records; above it consumers get small responses; 0: no limit */
+    uint64_t fetching;                      /* bytes reserved for consumers' reads in flight */
+    uint64_t memory_max; /* bytes of records above which fetches shrink; 0: no limit */
     struct replica_stats stats;
     struct catch_up catch_up;
     struct full_disk full_disk;
@@ -74,9 +75,9 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
                    const struct image_configs *file);
 void replicas_release(struct replicas *r);
 
-/* Call when the store is open and the metadata is loaded. Creates the replicas, and removes logs
+/* Call when the stores are open and the metadata is loaded. Creates the replicas, and removes logs
  * that are not assigned to this node. Changes are followed from then on. */
-void replicas_start(struct replicas *r, struct store *store, struct meta *meta);
+void replicas_start(struct replicas *r, const struct stores *stores, struct meta *meta);
 
 /* Applied changes of the metadata; `topic` as it is after the change. */
 void replicas_topic_changed(struct replicas *r, const struct image_topic *topic);
@@ -117,7 +118,7 @@ static inline struct partition *topic_partition(const struct topic_replicas *top
     return index >= 0 && index < topic->n_partitions ? topic->partitions[index] : NULL;
 }
 
-/* The same by topic id; and the replica that uses this log. */
+/* Find a local replica by topic id and index, or by its log; NULL if there is none. */
 struct partition *replicas_partition(const struct replicas *r, const struct uuid *topic_id,
                                      int32_t index);
 struct partition *replicas_partition_of(const struct replicas *r, const struct log *log);

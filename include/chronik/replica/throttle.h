@@ -23,8 +23,8 @@ enum throttle_side { THROTTLE_LEADER, THROTTLE_FOLLOWER };
  * unlimited. */
 uint64_t throttle_rate(const struct partition *p, enum throttle_side side);
 
-/* The same for a copy that this leader sends for a move chosen by the controller; UINT64_MAX:
- * unlimited, or no such move. */
+/* Returns the rate limit of a copy that this leader sends for a move chosen by the controller;
+ * UINT64_MAX: unlimited, or no such move. */
 uint64_t throttle_move_rate(const struct partition *p, int32_t follower);
 
 static inline bool throttle_is_active(const struct throttle *throttle, uint64_t now_ns)

@@ -58,7 +58,8 @@ void trusted_clock_update_peer(struct trusted_clock *c, int32_t node, int64_t re
 /* Returns the time to delete by, in ms since 1970. */
 int64_t trusted_clock_ms(struct trusted_clock *c);
 
-/* The same, with the state, and by how many ms the local clock is ahead (or behind). */
+/* Returns the clock's state; gets the trusted time, and by how many ms the local clock is ahead of
+ * it (or behind). */
 enum trusted_clock_state trusted_clock_check(struct trusted_clock *c, int64_t *ret_ms,
                                              int64_t *ret_ahead_ms);
 

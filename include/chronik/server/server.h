@@ -20,14 +20,14 @@ struct server;
 
 struct server_limits {
     uint64_t frame_bytes_max;        /* socket.request.max.bytes */
-    uint64_t login_bytes_max;        /* the same before a login: sasl.server.max.receive.size */
+    uint64_t login_bytes_max;        /* of a frame before the login: sasl.server.max.receive.size */
     uint64_t memory_bytes;           /* of all requests under way: queued.max.request.bytes */
     unsigned connections_max;        /* max.connections; at most half of all open files */
     unsigned connections_per_ip_max; /* max.connections.per.ip */
     unsigned pipeline_max;           /* requests of one connection under way */
     uint64_t idle_ns;                /* connections.max.idle.ms */
     uint64_t quota_step_ns;          /* quota.window.size.seconds */
-    uint64_t quota_window_ns;        /* so much of a quota may be used at once */
+    uint64_t quota_window_ns;        /* a burst may use the quota of this much time */
     uint64_t frame_ns;               /* time to complete a frame, plus one second for each 64 KiB */
 };
 

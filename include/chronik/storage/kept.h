@@ -14,7 +14,7 @@ const char *log_kept(const struct log *log);
 struct kept_read {
     int64_t offset;     /* in: the first batch begins here */
     bool or_later;      /* in: or is the next valid batch after `offset` */
-    uint64_t max_bytes; /* in: of whole batches; at least one comes */
+    uint64_t max_bytes; /* in: whole batches up to this size, but at least one */
     void (*done)(struct kept_read *read, int error); /* in */
     struct buf batches;                              /* out: verified; the caller releases them */
     void *op; /* private: NULL unless a read is in progress */

@@ -45,6 +45,7 @@ struct log_config {
         .max_compaction_lag_ms = INT64_MAX, .delete_retention_ms = INT64_C(86400000),              \
     }
 
+struct store *log_store(const struct log *log);
 const struct uuid *log_topic_id(const struct log *log);
 struct text log_topic(const struct log *log); /* the topic's name when the log was created */
 int32_t log_partition(const struct log *log);
@@ -194,7 +195,7 @@ int32_t log_last_epoch(const struct log *log);
 /* The epoch of the record at `offset`, or -1. */
 int32_t log_epoch_at(const struct log *log, int64_t offset);
 
-/* What OffsetForLeaderEpoch answers: as epochs_end() (storage/epochs.h). */
+/* Answers OffsetForLeaderEpoch: see epochs_end() in storage/epochs.h. */
 void log_epoch_end(const struct log *log, int32_t epoch, int32_t *ret_epoch, int64_t *ret_end);
 
 /* ---- truncation -------------------------------------------------------------------------------*/

@@ -1,9 +1,8 @@
-/* DescribeLogDirs (key 35): this broker's log directory, and the size of each partition in it. User
+/* DescribeLogDirs (key 35): the log directories, and the size of each partition in them. User
  * interfaces use it to decide whether a cluster is online.
  *
  * Lists all partitions (null) or the named ones, omitting those without a log here. A failed
- * directory gets KAFKA_STORAGE_ERROR. There is one directory, so nothing ever moves between
- * directories.
+ * directory gets KAFKA_STORAGE_ERROR. Nothing ever moves between directories.
  *
  * Version notes: a top-level error from 3 on; total and usable bytes of the file system from 4 on
  * (KIP-827), read in a job since that may block; cordoned directories from 5 on (KIP-1066):
@@ -17,9 +16,9 @@
 
 struct dirs_state {
     struct request *request;
+    struct store *store; /* the directory that is being described */
     struct job job;
-    const char *path;          /* a copy for the job */
-    struct text reported_path; /* the path as reported to the client */
+    const char *path; /* a copy for the job */
     struct disk_space space;
     int error; /* of dir_space() */
     struct describe_log_dirs_response_result *result;
@@ -86,7 +85,7 @@ static bool log_dirs_more(struct request *request)
     const struct partition *p =
         topic != NULL ? topic_partition(topic, state->asked ? state->asked->partitions[i] : i)
                       : NULL;
-    if (p != NULL && p->log != NULL) {
+    if (p != NULL && p->log != NULL && log_store(p->log) == state->store) {
         log_dirs_put_partition(state, p);
     }
     return true;
@@ -94,24 +93,20 @@ static bool log_dirs_more(struct request *request)
 
 /* ---- the response -----------------------------------------------------------------------------*/
 
+static void log_dirs_next(struct request *request);
+
 static void log_dirs_answer(struct request *request)
 {
     struct dirs_state *state = request->state;
-    struct describe_log_dirs_response *out = request->reply;
-    struct describe_log_dirs_response_result *result = state->result =
-        request_items(request, 1, describe_log_dirs_response_result);
-
-    out->results = result;
-    out->n_results = 1;
-    result->log_dir = state->reported_path;
-    if (state->error != 0 || store_writable(request->api->store) == -EIO) {
+    struct describe_log_dirs_response_result *result = state->result;
+    if (state->error != 0 || store_writable(state->store) == -EIO) {
         result->error = KAFKA_KAFKA_STORAGE_ERROR;
-        request_reply(request);
+        log_dirs_next(request);
         return;
     }
     result->total_bytes = (int64_t)min_u64(state->space.total, INT64_MAX);
     result->usable_bytes = (int64_t)min_u64(state->space.available, INT64_MAX);
-    api_while(request, log_dirs_more, request_reply);
+    api_while(request, log_dirs_more, log_dirs_next);
 }
 
 static void log_dirs_read_space(struct job *job)
@@ -125,24 +120,40 @@ static void log_dirs_space_read(struct job *job)
     log_dirs_answer(container_of(job, struct dirs_state, job)->request);
 }
 
-void handle_describe_log_dirs(struct request *request)
+/* Describes the next directory, or replies after the last one. */
+static void log_dirs_next(struct request *request)
 {
+    const struct api *api = request->api;
+    struct describe_log_dirs_response *out = request->reply;
+    if ((size_t)out->n_results == api->replicas->stores->n) {
+        request_reply(request);
+        return;
+    }
+    struct store *store = api->replicas->stores->items[out->n_results];
     struct dirs_state *state = request->state = request_alloc(request, 1, sizeof *state);
-    const char *path = store_path(request->api->store);
-
+    const char *path = store_path(store);
     state->request = request;
+    state->store = store;
     state->path = arena_dup(&request->arena, path, strlen(path) + 1);
+    state->result = &out->results[out->n_results++];
 
     /* A relative path means nothing to a client; the metadata has the absolute one. */
-    const struct api *api = request->api;
     const struct image_broker *self = image_broker(meta_image(api->meta), api->node_id);
     const struct image_directory *dir =
-        self != NULL ? image_directory(self, &store_identity(api->store)->directory_id) : NULL;
+        self != NULL ? image_directory(self, &store_identity(store)->directory_id) : NULL;
     bool has_absolute = path[0] != '/' && dir != NULL && dir->path != NULL;
-    state->reported_path = request_text(request, has_absolute ? dir->path : path);
+    state->result->log_dir = request_text(request, has_absolute ? dir->path : path);
     if (request->header.api_version >= 4) {
         job_start(request->api->loop, &state->job, log_dirs_read_space, log_dirs_space_read);
     } else {
         log_dirs_answer(request);
     }
+}
+
+void handle_describe_log_dirs(struct request *request)
+{
+    struct describe_log_dirs_response *out = request->reply;
+    out->results = request_items(request, request->api->replicas->stores->n,
+                                 describe_log_dirs_response_result);
+    log_dirs_next(request);
 }

@@ -99,17 +99,16 @@ static void health_check_clock(struct health_report *report)
 
 static struct disk_sample health_disk_sample(const struct broker *broker)
 {
-    return (struct disk_sample){ loop_now_ns(broker->loop), store_log_bytes(broker->store) };
+    return (struct disk_sample){ loop_now_ns(broker->loop), stores_log_bytes(&broker->stores) };
 }
 
 static double health_disk_full_in_s(const void *arg)
 {
     const struct broker *broker = arg;
-    struct store_space space;
     if (broker->state != BROKER_SERVING) {
         return INFINITY;
     }
-    store_space(broker->store, &space);
+    struct store_space space = stores_space(&broker->stores);
     return space.total == 0 ? INFINITY /* not measured yet */
                             : disk_history_forecast_s(&broker->health.disk,
                                                       health_disk_sample(broker), space.available);

@@ -2,6 +2,7 @@
 #include <chronik/base/version.h>
 #include <chronik/broker/broker.h>
 #include <chronik/storage/stats.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -153,21 +154,22 @@ void state_dump(struct broker *broker)
                     " most_bytes=%" PRIu64 " files=%" PRIu64,
                     server->connections_open, limits->connections_max, server->memory_bytes,
                     limits->memory_bytes, usage.open_files);
-    if (broker->store_open) {
-        struct store_memory store;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        struct store *store = broker->stores.items[i];
+        struct store_memory memory;
         struct store_space space;
-        store_memory(broker->store, &store);
-        state_dump_line(broker,
-                        "state of memory: tail_bytes=%" PRIu64 " most_bytes=%" PRIu64
-                        " unwritten_bytes=%" PRIu64 " journal_file_bytes=%" PRIu64
-                        " resident_bytes=%" PRIu64,
-                        store.tail, store.tail_max, store.unwritten, store.journal, usage.resident);
-        store_space(broker->store, &space);
+        store_memory(store, &memory);
+        state_dump_line(
+            broker,
+            "state of memory: tail_bytes=%" PRIu64 " most_bytes=%" PRIu64
+            " unwritten_bytes=%" PRIu64 " journal_file_bytes=%" PRIu64 " resident_bytes=%" PRIu64,
+            memory.tail, memory.tail_max, memory.unwritten, memory.journal, usage.resident);
+        store_space(store, &space);
         state_dump_line(broker,
                         "state of the disk: full=%s free_bytes=%" PRIu64 " total_bytes=%" PRIu64
                         " data=%s",
-                        disk_is_full(&broker->replicas) ? "yes" : "no", space.available,
-                        space.total, store_path(broker->store));
+                        store_writable(store) == -ENOSPC ? "yes" : "no", space.available,
+                        space.total, store_path(store));
     }
 
     state_dump_partitions(broker);

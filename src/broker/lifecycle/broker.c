@@ -112,7 +112,7 @@ static void broker_store_opened(void *arg, int error, const char *message)
     if (broker->state != BROKER_RECOVERING) {
         return;
     }
-    broker->store_open = true;
+    broker->stores = (struct stores){ &broker->store, 1 };
     store_metrics(broker->store, &broker->metrics);
 
     struct damage_list damaged = { .diag = broker->diag };
@@ -140,7 +140,6 @@ static void broker_store_opened(void *arg, int error, const char *message)
         return;
     }
     broker->api.node_id = broker->replicas.node_id = broker->node_id;
-    broker->api.store = broker->store;
     broker_join(broker);
 }
 

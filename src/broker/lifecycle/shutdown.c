@@ -54,7 +54,7 @@ static void broker_store_closed(void *arg, int error)
 static void server_stopped(void *arg)
 {
     struct broker *broker = arg;
-    if (broker->store_open) {
+    if (broker->stores.n > 0) {
         /* A clean shutdown records a broker epoch: the current one or, before the
          * registration, the previous one if that ended cleanly. */
         const struct store_recovery *recovery = store_recovery(broker->store);

@@ -24,7 +24,9 @@ static void features_changed(void *arg)
     first_user_start(broker);
     cluster_ca_notify(broker);
     if (image_level(meta_image(broker->meta)) >= LEVEL_OF_PLACING) {
-        store_allow_direct_writes(broker->store);
+        for (size_t i = 0; i < broker->stores.n; i++) {
+            store_allow_direct_writes(broker->stores.items[i]);
+        }
     }
 }
 
@@ -86,7 +88,7 @@ void broker_serve(struct broker *broker)
         .fenced = false,
     };
     broker->replicas.returned = broker->membership.rejoins;
-    replicas_start(&broker->replicas, broker->store, broker->meta);
+    replicas_start(&broker->replicas, &broker->stores, broker->meta);
     coord_start(&broker->coord, broker->meta);
     log_ends_report_all(broker, &request);
     meta_broker_state(broker->meta, &request, far_deadline(broker), unfenced, broker);
@@ -258,7 +260,7 @@ static void register_self(struct broker *broker)
         .authorizes = broker->api.authorizer.is_on,
     };
     if (!request.damaged) { /* else all logs count as damaged */
-        store_each(broker->store, add_damaged, &request);
+        stores_each(&broker->stores, add_damaged, &request);
     }
     broker->state_request =
         meta_register_broker(broker->meta, &request, far_deadline(broker), registered, broker);

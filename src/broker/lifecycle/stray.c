@@ -112,7 +112,7 @@ void stray_logs_move(struct broker *broker, const struct meta_report_directory_r
     bool there = file_exists(path);
     free(path);
     if (there) {
-        store_each(broker->store, stray_log_move, stray_logs);
+        stores_each(&broker->stores, stray_log_move, stray_logs);
     }
     stray_logs_one_done(stray_logs, 0);
 }

@@ -91,7 +91,7 @@ void throttle_charge_copy(struct throttle *throttle, const struct partition *p,
 {
     struct replicas *r = p->replicas;
     uint64_t now_ns = loop_now_ns(r->loop), bytes = paced_bytes(piece);
-    uint64_t pace = store_copy_rate(r->store);
+    uint64_t pace = store_copy_rate(log_store(p->log));
     uint64_t paced_ns = throttle_is_urgent(p) ? 0 : cost_ns(bytes, pace);
     uint64_t quota_ns = cost_ns(piece->bytes, throttle_rate(p, side));
     throttle_hold(throttle, now_ns, max_u64(paced_ns, quota_ns));

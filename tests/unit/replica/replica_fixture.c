@@ -410,7 +410,8 @@ static void start_node(struct replica_fixture *fx, int32_t id)
     while (!node->opened) {
         loop_run(fx->loop);
     }
-    replicas_start(&node->replicas, node->store, &node->meta);
+    node->stores = (struct stores){ &node->store, 1 };
+    replicas_start(&node->replicas, &node->stores, &node->meta);
 }
 
 static void stop_node(struct replica_fixture *fx, int32_t id)

@@ -35,6 +35,7 @@ struct node {
     int32_t id;
     char *dir;
     struct store *store;
+    struct stores stores;
     struct meta meta;
     struct replicas replicas;
     bool opened, closed;

@@ -2,6 +2,8 @@
  * backends. */
 #include "store_fixture.h"
 
+#include <chronik/storage/stores.h>
+
 static void an_append_becomes_durable_and_is_read_back(void **state)
 {
     struct fixture *fx = *state;
@@ -112,6 +114,38 @@ static void what_was_committed_is_known_after_a_kill(void **state)
     fixture_close(fx);
 }
 
+static void count_log(struct log *log, void *arg)
+{
+    (void)log;
+    ++*(unsigned *)arg;
+}
+
+static void a_set_of_stores_finds_and_sums_the_logs_of_all(void **state)
+{
+    struct fixture *first = *state, second;
+    const struct log_config config = LOG_CONFIG_DEFAULT;
+    fixture_init(&second, first->backend);
+    fixture_open(first);
+    fixture_open(&second);
+    const struct stores stores = { (struct store *[]){ first->store, second.store }, 2 };
+    struct log *log = store_create(second.store, &second.topic, text_of("t"), 1, &config);
+    assert_int_equal(fixture_append(first, first->log, 0, 3, 20), 0);
+    assert_int_equal(fixture_append(&second, log, 0, 5, 20), 0);
+
+    unsigned n_logs = 0;
+    stores_each(&stores, count_log, &n_logs);
+    assert_int_equal(n_logs, 3);
+    assert_ptr_equal(stores_find(&stores, &second.topic, 1), log);
+    assert_ptr_equal(log_store(log), second.store);
+    assert_null(stores_find(&stores, &second.topic, 2));
+    assert_null(stores_find_full(&stores));
+    assert_int_equal(stores_log_bytes(&stores), log_size(first->log) + log_size(log));
+    assert_int_equal(stores_held(&stores), store_held(first->store) + store_held(second.store));
+    fixture_close(first);
+    fixture_close(&second);
+    fixture_release(&second);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -119,6 +153,7 @@ int main(void)
         BOTH_BACKENDS(an_append_becomes_durable_and_is_read_back),
         BOTH_BACKENDS(records_survive_a_clean_stop),
         BOTH_BACKENDS(records_survive_a_crash),
+        BOTH_BACKENDS(a_set_of_stores_finds_and_sums_the_logs_of_all),
         BOTH_BACKENDS(a_clean_stop_that_was_cut_short_is_clean),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

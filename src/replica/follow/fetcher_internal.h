@@ -1,0 +1,67 @@
+/* Shared by the files of a fetcher. */
+#ifndef CHRONIK_SRC_REPLICA_FOLLOW_FETCHER_INTERNAL_H
+#define CHRONIK_SRC_REPLICA_FOLLOW_FETCHER_INTERNAL_H
+
+#include <chronik/replica/feed.h>
+#include <chronik/replica/throttle.h>
+#include <chronik/wire/api.h>
+
+/* Delays before a partition fetches again. */
+enum {
+    RETRY_MS = 20,    /* after an error that the next metadata may resolve */
+    REPAIR_MS = 200,  /* after any other error */
+    BROKEN_MS = 2000, /* the leader cannot read */
+};
+
+struct fetcher {
+    struct list link; /* in replicas->fetchers */
+    struct replicas *replicas;
+    int32_t leader;
+    enum fetcher_kind kind;
+    bool open;
+    int32_t n_fetches; /* the number of the last fetch */
+    struct list partitions, to_request, progress;
+    struct loop_task task; /* sends the queued fetches and progress reports */
+    struct timer wake;     /* for the earliest retry_ns, and for the throttle */
+    uint64_t wake_ns;      /* the deadline of `wake` */
+    struct throttle throttle;
+    struct arena forgotten; /* of the next fetch */
+    struct fetch_request_forgotten_topic *forgotten_topics;
+    size_t n_forgotten, cap_forgotten;
+};
+
+/* ---- streams (fetcher.c) ----------------------------------------------------------------------*/
+
+/* Queues a new fetch, now or in `ms`; responses are ignored until it is sent. */
+void fetcher_request(struct partition *p);
+void fetcher_request_later(struct partition *p, unsigned ms);
+
+/* Returns the size limit of a fetch: no more than can be appended in one piece. */
+uint64_t fetcher_max_bytes(const struct partition *p);
+
+/* Call after an append. Moves a partition that is far behind to the catch-up stream, and back when
+ * it has caught up. */
+void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records);
+
+/* ---- responses (fetcher_receive.c) ------------------------------------------------------------*/
+
+void fetcher_take_response(struct partition *p, const struct fetch_response_partition *from);
+
+/* Appends the records that found no room, or requests them again. */
+void fetcher_retry(struct partition *p);
+
+/* ---- truncation (fetcher_truncate.c) ----------------------------------------------------------*/
+
+/* Truncates the log to `offset`, then fetches again. */
+void fetcher_truncate(struct partition *p, int64_t offset);
+
+/* Like fetcher_truncate(), but protects records that may be committed. */
+void fetcher_truncate_checked(struct partition *p, int64_t offset);
+
+/* Truncates the log to where it agrees with the leader's, whose `epoch` ends at `end`. */
+void fetcher_diverged(struct partition *p, int32_t epoch, int64_t end);
+
+/* Abandons a truncation that still waits for the copy of the diverged records. */
+void fetcher_cancel_truncation(struct partition *p);
+
+#endif

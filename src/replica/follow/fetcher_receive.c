@@ -1,0 +1,204 @@
+/* A leader's response for one partition: its records are appended, and its offsets applied.
+ *
+ * What can go wrong:
+ *   - The log has diverged: it is truncated (fetcher_truncate.c).
+ *   - The leader's log starts above this log's end: the log is emptied and continues there.
+ *   - The leader has purged tombstones that this replica never got: the log is fetched again.
+ *   - The leader cannot read its log: the records are restored from files that this node has kept.
+ *   - The store has no room: the records are dropped and requested again later, and the leader
+ *     removes the replica from the in-sync set if that takes long. On the throttled stream the
+ *     chunk is kept instead: it was charged already, and the next might find no room either. */
+#include "fetcher_internal.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+/* ---- records ----------------------------------------------------------------------------------*/
+
+/* Returns true if the batches are valid, and continue the log. */
+static bool batches_fit(const struct partition *p, struct bytes records)
+{
+    return batches_continue(records, log_end(p->log), log_start_offset(p->log) == log_end(p->log));
+}
+
+/* The leader has deleted all that this replica has, and more. */
+static void start_over(struct partition *p, int64_t start)
+{
+    diag_info(
+        p->replicas->diag, DIAG_REPLICA,
+        "this replica ends below the leader's log start offset; emptying it and continuing there "
+        "topic=%s partition=%" PRId32 " end=%" PRId64 " start=%" PRId64,
+        p->topic->name, p->index, log_end(p->log), start);
+    if (log_move_start(p->log, start, NULL, NULL) != 0) {
+        fetcher_request_later(p, REPAIR_MS);
+    } else {
+        fetcher_request(p);
+    }
+}
+
+static void apply_leader_state(struct partition *p, const struct fetch_response_partition *from)
+{
+    p->following.leader_high_watermark = from->high_watermark;
+    if (from->log_start_offset > log_end(p->log)) {
+        start_over(p, from->log_start_offset); /* records in flight were deleted too */
+    } else if (from->log_start_offset > log_start_offset(p->log)) {
+        log_move_start(p->log, from->log_start_offset, NULL, NULL);
+    }
+    loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
+}
+
+/* The leader has purged tombstones below `purged`. A follower that has not read up to there may
+ * hold records that they deleted, unless it started empty after that purge. */
+static bool missed_deletions(struct partition *p, int64_t purged)
+{
+    if (log_start_offset(p->log) == log_end(p->log)) {
+        p->following.purged_when_empty = purged;
+    }
+    return purged > max_i64(log_end(p->log), p->following.purged_when_empty);
+}
+
+static bool append_fetched(struct partition *p, struct bytes records)
+{
+    struct log_append append = { .batches = records, .log_append_ms = -1 };
+    int error = log_append(p->log, &append);
+    if (error == 0) {
+        p->replicas->replicated_in += records.len;
+        partition_appended(p);
+        return true;
+    }
+    p->following.no_room = error == -EAGAIN || error == -ENOSPC;
+    if (p->following.no_room && p->following.fetcher->kind == FETCHER_CATCH_UP) {
+        buf_put(&p->following.refused, records.data, records.len);
+    }
+    fetcher_request_later(p, REPAIR_MS);
+    return false;
+}
+
+/* Returns false if the records were not appended; they are requested again. */
+static bool handle_records(struct partition *p, const struct fetch_response_partition *from)
+{
+    struct bytes records = from->records.view;
+    bool fit = batches_fit(p, records);
+    if (!fit && from->log_start_offset == log_end(p->log)) {
+        /* The leader has deleted the history that this log belongs to. */
+        fetcher_truncate(p, log_start_offset(p->log));
+        return false;
+    }
+    if (!fit) {
+        diag_error(
+            p->replicas->diag, DIAG_REPLICA,
+            "the leader sent damaged records; fetching them again topic=%s partition=%" PRId32
+            " offset=%" PRId64 " leader=%" PRId32,
+            p->topic->name, p->index, log_end(p->log), p->leader);
+        fetcher_request_later(p, REPAIR_MS);
+        return false;
+    }
+    return append_fetched(p, records);
+}
+
+void fetcher_retry(struct partition *p)
+{
+    struct buf refused = p->following.refused;
+    int64_t end = log_end(p->log);
+    p->following.refused = (struct buf){ 0 };
+    if (refused.len == 0) {
+        fetcher_request(p);
+    } else if (append_fetched(p, buf_bytes(&refused))) {
+        fetcher_request(p);
+        fetcher_choose_stream(p, refused.len, log_end(p->log) - end);
+    }
+    buf_release(&refused);
+}
+
+/* The leader's log starts above this log's end; or ends below its start; or shares nothing with it,
+ * since its history was abandoned. In the last case everything is truncated, with the usual checks
+ * for committed records that the leader has not deleted. */
+static void handle_out_of_range(struct partition *p, int64_t start)
+{
+    if (log_end(p->log) < start) {
+        start_over(p, start);
+    } else if (log_start_offset(p->log) == log_end(p->log)) {
+        if (!partition_refetch(p, DISCARD_EMPTY,
+                               "the leader's log ends below this replica's log start offset")) {
+            fetcher_request_later(p, REPAIR_MS);
+        }
+    } else if (p->high_watermark > start) {
+        fetcher_truncate_checked(p, max_i64(start, log_start_offset(p->log)));
+    } else {
+        fetcher_truncate(p, log_start_offset(p->log));
+    }
+}
+
+/* ---- records that the leader cannot read ------------------------------------------------------*/
+
+static void kept_read_done(struct kept_read *read, int error)
+{
+    struct following *following = container_of(read, struct following, kept);
+    struct partition *p = container_of(following, struct partition, following);
+    struct buf batches = read->batches;
+    int64_t from = log_end(p->log);
+    read->batches = (struct buf){ 0 };
+    if (error != 0 || !batches_fit(p, buf_bytes(&batches))) {
+        fetcher_request_later(p, BROKEN_MS);
+    } else if (append_fetched(p, buf_bytes(&batches))) {
+        if (from != following->restored_end) { /* one message for consecutive reads */
+            diag_warn(
+                p->replicas->diag, DIAG_REPLICA,
+                "the leader cannot read some records; restoring them from this node's kept files "
+                "topic=%s partition=%" PRId32 " offset=%" PRId64 " leader=%" PRId32,
+                p->topic->name, p->index, from, p->leader);
+        }
+        following->restored_end = log_end(p->log);
+        fetcher_request(p);
+    }
+    buf_release(&batches);
+}
+
+/* Restores records from the kept files. Committed records are the same on every replica, except
+ * where compaction has left different ones: a deleted key would come back. Returns false if no kept
+ * files can be used. */
+static bool read_kept(struct partition *p)
+{
+    if (p->recovering || log_kept(p->log) == NULL ||
+        log_end(p->log) < p->following.purged_when_empty) {
+        return false;
+    }
+    p->following.streaming = false;
+    p->following.kept = (struct kept_read){ .offset = log_end(p->log),
+                                            .max_bytes = min_u64(fetcher_max_bytes(p), MIB(1)),
+                                            .done = kept_read_done };
+    log_read_kept(p->log, &p->following.kept);
+    return true;
+}
+
+/* ---- the response -----------------------------------------------------------------------------*/
+
+void fetcher_take_response(struct partition *p, const struct fetch_response_partition *from)
+{
+    bool same_epoch = from->current_leader.leader_epoch == p->leader_epoch;
+    int64_t end = log_end(p->log);
+    if (from->error == KAFKA_OFFSET_OUT_OF_RANGE && same_epoch && from->log_start_offset >= 0) {
+        handle_out_of_range(p, from->log_start_offset);
+    } else if (from->error == KAFKA_KAFKA_STORAGE_ERROR) {
+        if (!read_kept(p)) {
+            fetcher_request_later(p, BROKEN_MS);
+        }
+    } else if (from->error != KAFKA_NONE) {
+        fetcher_request_later(p, RETRY_MS);
+    } else if (!same_epoch) {
+        return; /* never act on a response of another epoch (rule 13) */
+    } else if (from->diverging_epoch.epoch >= 0 || from->diverging_epoch.end_offset >= 0) {
+        fetcher_diverged(p, from->diverging_epoch.epoch, from->diverging_epoch.end_offset);
+    } else if (missed_deletions(p, from->snapshot_id.end_offset)) {
+        if (!partition_refetch(p, DISCARD_REFETCH,
+                               "it has missed tombstones, since it was offline for longer than "
+                               "delete.retention.ms")) {
+            fetcher_request_later(p, BROKEN_MS);
+        }
+    } else if (from->records.view.len == 0) {
+        apply_leader_state(p, from);
+    } else if (handle_records(p, from)) {
+        apply_leader_state(p, from);
+        fetcher_choose_stream(p, from->records.view.len, log_end(p->log) - end);
+    }
+}

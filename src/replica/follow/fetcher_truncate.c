@@ -1,0 +1,156 @@
+/* Truncation of a follower's log that has diverged from the leader's (KIP-101, KIP-279).
+ *
+ * The log is never truncated below the high watermark (rule 14): the replica goes offline instead.
+ * The exception is an unclean election, after which the records are first copied for the
+ * operator. */
+#include "fetcher_internal.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+struct truncation {
+    struct partition *partition; /* NULL: the partition was freed */
+};
+
+void following_release(struct following *following)
+{
+    log_read_kept_cancel(&following->kept);
+    if (following->truncation != NULL) {
+        following->truncation->partition = NULL;
+    }
+}
+
+static void truncated(void *arg, int error)
+{
+    struct truncation *truncation = arg;
+    struct partition *p = truncation->partition;
+    free(truncation);
+    if (p == NULL) {
+        return;
+    }
+    p->following.truncation = NULL;
+    if (error == 0) {
+        fetcher_request(p);
+        partition_truncated(p);
+    }
+}
+
+/* Returns where the logs diverge. The leader has sent the end of its largest epoch at or below this
+ * log's last one (KIP-279). */
+static int64_t divergence_offset(const struct partition *p, int32_t epoch, int64_t end)
+{
+    int32_t own_epoch;
+    int64_t own_end;
+    if (epoch < 0) {
+        return log_start_offset(p->log);
+    }
+    log_epoch_end(p->log, epoch, &own_epoch, &own_end);
+    if (own_epoch < 0) {
+        return log_start_offset(p->log);
+    }
+    return own_epoch == epoch ? min_i64(end, own_end) : own_end;
+}
+
+/* No message is logged if the logs differ only in epochs without records. */
+void fetcher_truncate(struct partition *p, int64_t offset)
+{
+    if (offset < log_end(p->log)) {
+        diag_info(p->replicas->diag, DIAG_REPLICA,
+                  "truncating records that the leader does not have topic=%s partition=%" PRId32
+                  " from=%" PRId64 " to=%" PRId64,
+                  p->topic->name, p->index, log_end(p->log), offset);
+    }
+    struct truncation *truncation = mem_zalloc(sizeof *truncation);
+    truncation->partition = p;
+    p->following.streaming = false;
+    p->following.truncation = truncation;
+    if (log_truncate(p->log, offset, truncated, truncation) != 0) {
+        p->following.truncation = NULL;
+        free(truncation);
+        fetcher_request_later(p, REPAIR_MS);
+        return;
+    }
+    partition_truncated(p);
+}
+
+/* The log's suffix has been copied. */
+static void suffix_kept(struct discard *discard, int error)
+{
+    struct following *following = container_of(discard, struct following, discard);
+    struct partition *p = container_of(following, struct partition, following);
+    if (error == 0) {
+        fetcher_truncate(p, following->diverges_at);
+    } else {
+        fetcher_request_later(p, BROKEN_MS);
+    }
+}
+
+void fetcher_cancel_truncation(struct partition *p)
+{
+    if (p->following.discard.done == suffix_kept) {
+        log_discard_cancel(&p->following.discard); /* the next comparison decides again */
+    }
+}
+
+/* An unclean election (KIP-704) may truncate committed records, which are kept for the operator. */
+static void keep_and_truncate(struct partition *p, int64_t offset)
+{
+    struct discard *discard = &p->following.discard;
+    if (offset <= log_start_offset(p->log) &&
+        partition_refetch(p, DISCARD_DIVERGED, "an unclean election has replaced its history")) {
+        return;
+    }
+    *discard = (struct discard){ .reason = DISCARD_DIVERGED, .done = suffix_kept };
+    p->following.streaming = false;
+    p->following.diverges_at = offset;
+    int error = log_keep_suffix(p->log, offset, discard);
+    if (error != -EINPROGRESS) {
+        fetcher_request_later(p, REPAIR_MS);
+        return;
+    }
+    diag_warn(p->replicas->diag, DIAG_REPLICA,
+              "truncating committed records after an unclean election; a copy is kept in %s "
+              "topic=%s partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
+              discard->dir, p->topic->name, p->index, offset, log_end(p->log));
+}
+
+void fetcher_truncate_checked(struct partition *p, int64_t offset)
+{
+    /* The high watermark is saved with a delay, so more may be committed. */
+    if (offset < log_end(p->log) && (p->recovering || p->replicas->returned)) {
+        keep_and_truncate(p, offset);
+        return;
+    }
+    if (offset < p->high_watermark) {
+        diag_error(p->replicas->diag, DIAG_REPLICA,
+                   "the leader's log lacks committed records of this replica, which goes offline; "
+                   "compare both with --dump-log topic=%s partition=%" PRId32 " leader=%" PRId32
+                   " leader_end=%" PRId64 " committed=%" PRId64,
+                   p->topic->name, p->index, p->leader, offset, p->high_watermark);
+        partition_fail(p);
+        return;
+    }
+    fetcher_truncate(p, offset);
+}
+
+/* Returns true if the logs only seem to diverge, because the leader's log is a copy of a compacted
+ * one and lacks the epochs without remaining records. This replica's committed records match the
+ * leader's if that log is long enough. */
+static bool epochs_are_compacted(const struct partition *p, int64_t divergence, int64_t leader_end)
+{
+    return p->topic->config.log.compact && !p->recovering && divergence < p->high_watermark &&
+           leader_end >= p->high_watermark;
+}
+
+void fetcher_diverged(struct partition *p, int32_t epoch, int64_t end)
+{
+    int64_t offset = divergence_offset(p, epoch, end);
+    if (epochs_are_compacted(p, offset, end)) {
+        p->following.same_end = p->high_watermark;
+        p->following.same_epoch = epoch;
+        p->following.same_for = p->leader_epoch;
+        fetcher_truncate(p, p->high_watermark);
+    } else {
+        fetcher_truncate_checked(p, offset);
+    }
+}
