@@ -208,12 +208,12 @@ static void log_moved(void *arg)
 
 static void open_log(struct partition *p)
 {
-    struct store *store = p->replicas->store;
+    const struct stores *stores = p->replicas->stores;
     const struct topic_replicas *topic = p->topic;
-    p->log = store_find(store, &topic->id, p->index);
+    p->log = stores_find(stores, &topic->id, p->index);
     if (p->log == NULL) {
-        p->log =
-            store_create(store, &topic->id, text_of(topic->name), p->index, &topic->config.log);
+        p->log = store_create(stores_choose(stores), &topic->id, text_of(topic->name), p->index,
+                              &topic->config.log);
     }
     if (p->log != NULL) {
         log_configure(p->log, &topic->config.log);
@@ -270,7 +270,7 @@ void partition_free(struct partition *p, enum partition_end end)
     if (p->log != NULL) {
         log_discard_cancel(&p->following.discard);
         log_listen(p->log, NULL, NULL);
-        struct log *log = store_find(p->replicas->store, &p->topic->id, p->index);
+        struct log *log = stores_find(p->replicas->stores, &p->topic->id, p->index);
         if (end == PARTITION_DELETED && log != NULL) { /* a discard may have removed it */
             log_delete(log);
         }

@@ -326,7 +326,7 @@ int file_remove(const char *path)
     return remove_name(path, false);
 }
 
-int dir_remove(const char *path)
+static int dir_remove(const char *path)
 {
     return remove_name(path, true);
 }

@@ -332,7 +332,6 @@ struct stream *stream_connect(struct loop *loop, const char *host, uint16_t port
         return stream;
     }
     stream->side = network_dial(loop->machine, to, port, stream);
-    stream->local = network_address(loop->machine, stream->side->connection->from_port);
     stream->peer = network_address(to, port);
     return stream;
 }
@@ -378,11 +377,6 @@ const struct net_address *stream_peer(const struct stream *stream)
     return &stream->peer;
 }
 
-const struct net_address *stream_local(const struct stream *stream)
-{
-    return &stream->local;
-}
-
 /* ---- listeners --------------------------------------------------------------------------------*/
 
 struct listener *listener_find(const struct machine *machine, uint16_t port)
@@ -405,7 +399,6 @@ static void accept_some(struct ready *ready)
         struct stream *stream = stream_new(listener->loop, STREAM_ACCEPTED);
         stream->side = side;
         side->stream = stream;
-        stream->local = network_address(side->machine, listener->port);
         stream->peer = network_address(other_side(side)->machine, side->connection->from_port);
         listener->accepted(listener->arg, stream);
     }

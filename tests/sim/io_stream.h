@@ -26,7 +26,7 @@ struct stream {
     struct chain out;
     struct loop_task flush;
     struct ready ready;
-    struct net_address peer, local;
+    struct net_address peer;
     unsigned state;
     int error;
     bool paused, blocked, above_high, left;

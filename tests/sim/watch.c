@@ -554,7 +554,7 @@ static int64_t kept_end(const struct watch *watch, const struct watched *w, unsi
     if (broker == NULL || !broker->replicas.started) {
         return w->replicas[node].durable_end;
     }
-    const struct log *log = store_find(broker->replicas.store, &w->topic, w->index);
+    const struct log *log = stores_find(&broker->stores, &w->topic, w->index);
     return log != NULL ? log_durable_end(log) : 0;
 }
 

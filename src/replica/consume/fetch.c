@@ -187,7 +187,7 @@ static uint64_t fetch_most(const struct fetch *fetch)
 {
     enum { LITTLE = 256 * 1024 };
     const struct replicas *r = fetch->replicas;
-    bool is_scarce = r->memory_max > 0 && store_held(r->store) + r->fetching >= r->memory_max;
+    bool is_scarce = r->memory_max > 0 && stores_held(r->stores) + r->fetching >= r->memory_max;
     return is_scarce ? min_u64(fetch->max_bytes, LITTLE) : fetch->max_bytes;
 }
 
