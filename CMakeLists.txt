@@ -34,6 +34,7 @@ else()
 endif()
 add_compile_options(-fstack-protector-strong -fstack-clash-protection ${for_processor}
                     -fno-omit-frame-pointer)
+add_compile_options(-fno-plt) # all symbols are bound at the start anyway
 add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack)
 if(CHRONIK_SANITIZE)
   # Without -O1 some tests take ten times as long under the sanitizers; with it the compiler takes

@@ -29,23 +29,6 @@ void request_work(struct request *request, void (*work)(struct request *request)
     turn_watch_note(&api->watch, request, took_ns);
 }
 
-void *request_alloc(struct request *request, size_t n, size_t size)
-{
-    void *items = arena_zalloc_array(&request->arena, n, size);
-    check(items != NULL);
-    return items;
-}
-
-void *request_fill(struct request *request, size_t n, size_t size, const void *item)
-{
-    uint8_t *items = arena_alloc_array(&request->arena, n, size);
-    check(items != NULL);
-    for (size_t i = 0; i < n; i++) {
-        memcpy(items + i * size, item, size);
-    }
-    return items;
-}
-
 void *request_grow(struct request *request, void *items, int32_t n, size_t size)
 {
     enum { FIRST = 8 };

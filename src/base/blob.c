@@ -115,6 +115,9 @@ void chain_append(struct chain *to, struct chain *from)
 
 void chain_release(struct chain *chain)
 {
+    if (chain->slices == NULL && chain->open == NULL) {
+        return;
+    }
     for (size_t i = 0; i < chain->n; i++) {
         blob_unref(chain->slices[i].blob);
     }

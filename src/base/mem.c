@@ -71,12 +71,9 @@ char *mem_strdup(const char *s)
     return mem_dup(s, strlen(s) + 1);
 }
 
-void *mem_grow(void *array, size_t *cap, size_t need, size_t size)
+void *mem_grow_slow(void *array, size_t *cap, size_t need, size_t size)
 {
     size_t n = *cap;
-    if (need <= n) {
-        return array;
-    }
     check(need <= SIZE_MAX / 2);
     n = n < 8 ? 8 : n * 2;
     n = n < need ? need : n;

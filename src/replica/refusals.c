@@ -135,6 +135,9 @@ bool refusals_gap_is_young(struct refusals *refusals, const struct refusal_parti
 void refusals_forget(struct refusals *refusals, const struct refusal_partition *where,
                      const struct batch *b)
 {
+    if (refusals->refused.n == 0 && refusals->gaps.n == 0) {
+        return;
+    }
     const struct refusal key = refusal_make(where, b, KAFKA_NONE, 0);
     struct map *maps[] = { &refusals->refused, &refusals->gaps };
     for (size_t i = 0; i < countof(maps); i++) {

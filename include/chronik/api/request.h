@@ -100,13 +100,31 @@ static inline void request_hold(struct request *request, bool on)
 
 /* Allocates `n` zeroed items in the request's arena. Never returns NULL: the arena's budget limits
  * decoding only, not the reply. */
-void *request_alloc(struct request *request, size_t n, size_t size);
+static inline void *request_alloc(struct request *request, size_t n, size_t size)
+{
+    size_t len;
+    check(!__builtin_mul_overflow(n, size, &len));
+    void *items = arena_alloc(&request->arena, len);
+    check(items != NULL);
+    return memset(items, 0, len);
+}
 
 /* Allocates elements of a reply, set to the defaults of their schema:
  *     out->topics = request_items(request, n, fetch_response_topic); */
 #define request_items(request, n, type)                                                            \
     ((struct type *)request_fill(request, n, sizeof(struct type), &type##_default))
-void *request_fill(struct request *request, size_t n, size_t size, const void *item);
+
+static inline void *request_fill(struct request *request, size_t n, size_t size, const void *item)
+{
+    size_t len;
+    check(!__builtin_mul_overflow(n, size, &len));
+    uint8_t *items = arena_alloc(&request->arena, len);
+    check(items != NULL);
+    for (size_t at = 0; at < len; at += size) {
+        memcpy(items + at, item, size);
+    }
+    return items;
+}
 
 /* Returns the array with room for one more item after its `n`, for lists of unknown length:
  *     out->topics = request_grow(request, out->topics, out->n_topics, sizeof *out->topics); */

@@ -20,6 +20,10 @@
 
 #define countof(array) (sizeof(array) / sizeof((array)[0]))
 
+/* For the few paths where a measurement has shown that the compiler chooses badly. */
+#define ALWAYS_INLINE inline __attribute__((always_inline))
+#define NOINLINE      __attribute__((noinline))
+
 #define KIB(n) ((uint64_t)(n) << 10)
 #define MIB(n) ((uint64_t)(n) << 20)
 #define GIB(n) ((uint64_t)(n) << 30)
@@ -51,7 +55,12 @@ char *mem_strdup(const char *s);
 
 /* Makes room for `need` items in an array of `*cap` items of `size` bytes, at least doubling it;
  * updates `*cap` and returns the array, which may have moved. */
-void *mem_grow(void *array, size_t *cap, size_t need, size_t size);
+void *mem_grow_slow(void *array, size_t *cap, size_t need, size_t size);
+
+static inline void *mem_grow(void *array, size_t *cap, size_t need, size_t size)
+{
+    return need <= *cap ? array : mem_grow_slow(array, cap, need, size);
+}
 
 /* A formatted string. Released with free(). */
 char *mem_sprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));

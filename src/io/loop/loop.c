@@ -41,6 +41,9 @@ static void run_tasks(struct list *tasks)
 static void run_tasks_within_budget(struct loop *loop, enum loop_step step)
 {
     struct list *tasks = &loop->steps[step], now;
+    if (list_empty(tasks)) {
+        return;
+    }
     list_init(&now);
     list_splice_back(&now, tasks);
     for (struct list *link; !loop_is_spent(loop) && (link = list_pop_front(&now)) != NULL;) {

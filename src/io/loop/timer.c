@@ -1,8 +1,9 @@
 /* Timers: one heap per loop behind one libuv timer, the alarm.
  *
  * Setting and cancelling only change the heap. Before the loop sleeps it sets the alarm for the
- * earliest timer, if that has changed; when the alarm expires, all due timers fire. libuv counts in
- * milliseconds, so deadlines are rounded up to one: a timer never fires early. */
+ * earliest timer, unless it is set for an earlier time: under load deadlines move away in every
+ * turn, and one alarm in vain is cheaper than following them. When the alarm expires, all due timers
+ * fire. libuv counts in milliseconds, so deadlines are rounded up to one: no timer fires early. */
 #include <chronik/io/timer.h>
 
 #include "io/internal.h"
@@ -73,7 +74,7 @@ void timers_arm(struct loop *loop)
     uint64_t due_ns = first->key > loop->slept_ns ? first->key - loop->slept_ns : 0;
     uint64_t due_ms = due_ns / NS_PER_MS + (due_ns % NS_PER_MS != 0);
     uv_update_time(&loop->uv); /* else libuv ignores the time that the turn took */
-    if (due_ms != loop->armed_ms) {
+    if (due_ms < loop->armed_ms) {
         uint64_t now_ms = uv_now(&loop->uv);
         loop->armed_ms = due_ms;
         uv_timer_start(&loop->alarm, alarm_rang, due_ms > now_ms ? due_ms - now_ms : 0, 0);

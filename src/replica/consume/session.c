@@ -97,7 +97,7 @@ struct fetch_session *session_new(struct session_cache *cache, bool by_id, struc
 
 static size_t session_entry_cost(const char *topic)
 {
-    return mem_cost(sizeof(struct fetch_entry)) + (topic != NULL ? mem_cost(strlen(topic) + 1) : 0);
+    return mem_cost(sizeof(struct fetch_entry) + (topic != NULL ? strlen(topic) : 0) + 1);
 }
 
 bool session_admits(const struct fetch_session *session, size_t n)
@@ -174,6 +174,9 @@ void session_close(struct session_cache *cache, struct fetch_session *session)
 struct fetch_entry *session_find(struct fetch_session *session, const struct uuid *topic_id,
                                  struct text topic, int32_t index)
 {
+    if (session->entries.n == 0) {
+        return NULL;
+    }
     struct entry_key key = { topic_id, session->by_id ? TEXT_NULL : topic, index };
     struct map_node *node =
         map_find(&session->entries, session_hash_key(session, &key), session_entry_is, &key);
@@ -189,10 +192,10 @@ struct fetch_entry *session_add(struct fetch_session *session, const struct uuid
                                 struct text topic, int32_t index)
 {
     struct entry_key key = { topic_id, session->by_id ? TEXT_NULL : topic, index };
-    struct fetch_entry *entry = mem_zalloc(sizeof *entry);
+    struct fetch_entry *entry = mem_zalloc(sizeof *entry + key.topic.len + 1);
     entry->session = session;
     entry->topic_id = session->by_id ? *topic_id : UUID_ZERO;
-    entry->topic = session->by_id ? NULL : text_dup(topic);
+    entry->topic = session->by_id ? NULL : memcpy(entry + 1, topic.data, topic.len);
     entry->index = index;
     entry->watch.changed = session_partition_changed;
     entry->diverging_epoch = entry->preferred = -1;
@@ -215,7 +218,6 @@ void session_remove(struct fetch_session *session, struct fetch_entry *entry)
     map_remove(&session->entries, &entry->node);
     account_refund(&session->owner, session_entry_cost(entry->topic));
     session->cache->n_entries--;
-    free(entry->topic);
     free(entry);
 }
 

@@ -17,7 +17,8 @@
 #include <errno.h>
 
 /* Takes a varint length and that many bytes; -1 means null. */
-static bool record_take_bytes(const uint8_t **at, const uint8_t *end, struct bytes *ret)
+static ALWAYS_INLINE bool record_take_bytes(const uint8_t **at, const uint8_t *end,
+                                            struct bytes *ret)
 {
     int32_t len;
     if (!varint_get_i32(at, end, &len) || len < -1 || len > end - *at) {

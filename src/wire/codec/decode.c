@@ -5,6 +5,9 @@
  * messages can still grow into large C structs; the arena's budget bounds that. The depth of
  * recursion is set by the schema, never by the input.
  *
+ * The loop over a struct's fields decodes numbers and strings inline: a call would cost more than
+ * most fields do.
+ *
  * The first error ends the walk: `decode_fail()` records it, and every function returns false up to
  * the top. */
 #include <chronik/base/varint.h>
@@ -66,7 +69,7 @@ static inline int64_t get_varint(struct decoder *d, const char *field)
 
 /* Reads the length or count of a string, bytes, records or an array; -1 for null. The caller checks
  * it against the remaining input. */
-static inline int64_t get_length(struct decoder *d, const struct wire_field *f, uint8_t kind)
+static ALWAYS_INLINE int64_t get_length(struct decoder *d, const struct wire_field *f, uint8_t kind)
 {
     int64_t len;
     if (d->flexible) {
@@ -93,7 +96,8 @@ static inline int64_t get_length(struct decoder *d, const struct wire_field *f, 
 }
 
 /* Decodes a string, bytes or records as a view. */
-static bool get_view(struct decoder *d, const struct wire_field *f, uint8_t kind, void *to)
+static ALWAYS_INLINE bool get_view(struct decoder *d, const struct wire_field *f, uint8_t kind,
+                                   void *to)
 {
     int64_t len = get_length(d, f, kind);
     if (len == NO_NUMBER) {
@@ -126,7 +130,8 @@ static inline const uint8_t *decode_take(struct decoder *d, const struct wire_fi
     return d->at - size;
 }
 
-static inline bool get_number(struct decoder *d, const struct wire_field *f, uint8_t kind, void *to)
+static ALWAYS_INLINE bool get_number(struct decoder *d, const struct wire_field *f, uint8_t kind,
+                                     void *to)
 {
     uint64_t bits;
     const uint8_t *at = decode_take(d, f, kind_wire_size[kind]);
@@ -165,7 +170,8 @@ static inline bool get_number(struct decoder *d, const struct wire_field *f, uin
 static bool get_struct(struct decoder *d, const struct wire_struct *s, void *out);
 
 /* Decodes one non-array value: a field, or an element of an array. */
-static inline bool get_value(struct decoder *d, const struct wire_field *f, uint8_t kind, void *to)
+static ALWAYS_INLINE bool get_value(struct decoder *d, const struct wire_field *f, uint8_t kind,
+                                    void *to)
 {
     if (kind < WIRE_STRING) {
         return get_number(d, f, kind, to);
@@ -173,7 +179,8 @@ static inline bool get_value(struct decoder *d, const struct wire_field *f, uint
     return kind == WIRE_STRUCT ? get_struct(d, f->of, to) : get_view(d, f, kind, to);
 }
 
-static bool get_array(struct decoder *d, const struct wire_field *f, void *to, int32_t *ret_n)
+static NOINLINE bool get_array(struct decoder *d, const struct wire_field *f, void *to,
+                               int32_t *ret_n)
 {
     int64_t n = get_length(d, f, WIRE_ARRAY);
     if (n == NO_NUMBER) {
@@ -205,7 +212,7 @@ static bool get_array(struct decoder *d, const struct wire_field *f, void *to, i
 }
 
 /* Decodes a nullable struct: a marker byte, then the struct. */
-static bool get_struct_pointer(struct decoder *d, const struct wire_field *f, void *to)
+static NOINLINE bool get_struct_pointer(struct decoder *d, const struct wire_field *f, void *to)
 {
     if (field_can_be_null(f, d->version)) {
         if (left(d) < 1) {
@@ -227,16 +234,16 @@ static bool get_struct_pointer(struct decoder *d, const struct wire_field *f, vo
 
 /* ---- fields and structs -----------------------------------------------------------------------*/
 
-static bool get_field(struct decoder *d, const struct wire_field *f, uint8_t *out)
+static ALWAYS_INLINE bool get_field(struct decoder *d, const struct wire_field *f, uint8_t *out)
 {
     void *to = out + f->offset;
+    if (f->kind < WIRE_STRUCT) {
+        return get_value(d, f, f->kind, to);
+    }
     if (f->kind == WIRE_ARRAY) {
         return get_array(d, f, to, field_count(f, out));
     }
-    if (field_is_pointer(f)) {
-        return get_struct_pointer(d, f, to);
-    }
-    return get_value(d, f, f->kind, to);
+    return field_is_pointer(f) ? get_struct_pointer(d, f, to) : get_struct(d, f->of, to);
 }
 
 static const struct wire_field *find_tag(const struct decoder *d, const struct wire_struct *s,
@@ -278,7 +285,7 @@ static bool get_tagged(struct decoder *d, const struct wire_struct *s, int64_t t
 
 /* The tagged fields at the end of a struct: their number, then tag, size and value of each, in
  * ascending order of their tags. */
-static bool get_tags(struct decoder *d, const struct wire_struct *s, uint8_t *out)
+static NOINLINE bool get_tags(struct decoder *d, const struct wire_struct *s, uint8_t *out)
 {
     int64_t n = get_varint(d, s->name), last = -1;
     if (n < 0) {
@@ -307,10 +314,10 @@ static bool get_tags(struct decoder *d, const struct wire_struct *s, uint8_t *ou
 /* Fields that the version lacks, and tagged ones that are not sent, keep their defaults. */
 static bool get_struct(struct decoder *d, const struct wire_struct *s, void *out)
 {
+    int16_t version = d->version;
     wire_defaults(s, out);
-    for (unsigned i = 0; i < s->n_untagged; i++) {
-        const struct wire_field *f = &s->fields[i];
-        if (field_in(f, d->version) && !get_field(d, f, out)) {
+    for (const struct wire_field *f = s->fields, *end = f + s->n_untagged; f < end; f++) {
+        if (field_in(f, version) && !get_field(d, f, out)) {
             return false;
         }
     }

@@ -103,7 +103,7 @@ static void commit(struct encoder *e)
     e->start = e->at = e->end = NULL;
 }
 
-static void more_room(struct encoder *e, size_t len)
+static NOINLINE void more_room(struct encoder *e, size_t len)
 {
     commit(e);
     e->start = e->at = chain_room(e->out, len, &e->end);
@@ -128,8 +128,8 @@ static inline void encode_put_varint(struct encoder *e, uint64_t n)
     }
 }
 
-static void put_length(struct encoder *e, const struct wire_field *f, uint8_t kind, bool null,
-                       size_t len)
+static ALWAYS_INLINE void put_length(struct encoder *e, const struct wire_field *f, uint8_t kind,
+                                     bool null, size_t len)
 {
     check(len <= (kind == WIRE_STRING ? INT16_MAX : INT32_MAX - 1));
     check(!null || field_can_be_null(f, e->version));
@@ -150,8 +150,8 @@ static void encode_put_bytes(struct encoder *e, const void *data, size_t len)
     }
 }
 
-static void put_records(struct encoder *e, const struct wire_field *f,
-                        const struct records *records)
+static NOINLINE void put_records(struct encoder *e, const struct wire_field *f,
+                                 const struct records *records)
 {
     if (records->chain == NULL) {
         put_length(e, f, WIRE_RECORDS, records->view.data == NULL, records->view.len);
@@ -166,8 +166,8 @@ static void put_records(struct encoder *e, const struct wire_field *f,
 static void put_struct(struct encoder *e, const struct wire_struct *s, const void *in);
 
 /* Encodes one non-array value: a field, or an element of an array. */
-static inline void encode_put_value(struct encoder *e, const struct wire_field *f, uint8_t kind,
-                                    const void *at)
+static ALWAYS_INLINE void encode_put_value(struct encoder *e, const struct wire_field *f,
+                                           uint8_t kind, const void *at)
 {
     const struct text *text = at;
     const struct bytes *bytes = at;
@@ -220,7 +220,8 @@ static inline void encode_put_value(struct encoder *e, const struct wire_field *
     }
 }
 
-static void put_array(struct encoder *e, const struct wire_field *f, const uint8_t *at, int32_t n)
+static NOINLINE void put_array(struct encoder *e, const struct wire_field *f, const uint8_t *at,
+                               int32_t n)
 {
     size_t step = element_size(f);
     put_length(e, f, WIRE_ARRAY, n < 0, n < 0 ? 0 : (size_t)n);
@@ -229,7 +230,8 @@ static void put_array(struct encoder *e, const struct wire_field *f, const uint8
     }
 }
 
-static void put_struct_pointer(struct encoder *e, const struct wire_field *f, const void *inner)
+static NOINLINE void put_struct_pointer(struct encoder *e, const struct wire_field *f,
+                                        const void *inner)
 {
     bool can_be_null = field_can_be_null(f, e->version);
     check(inner != NULL || can_be_null);
@@ -243,40 +245,49 @@ static void put_struct_pointer(struct encoder *e, const struct wire_field *f, co
 
 /* ---- fields and structs -----------------------------------------------------------------------*/
 
-static void encode_put_field(struct encoder *e, const struct wire_field *f, const void *in)
+static ALWAYS_INLINE void encode_put_field(struct encoder *e, const struct wire_field *f,
+                                           const void *in)
 {
     const uint8_t *at = (const uint8_t *)in + f->offset;
-    if (f->kind == WIRE_ARRAY) {
+    if (f->kind < WIRE_STRUCT) {
+        encode_put_value(e, f, f->kind, at);
+    } else if (f->kind == WIRE_ARRAY) {
         put_array(e, f, load_pointer(at), field_n(f, in));
     } else if (field_is_pointer(f)) {
         put_struct_pointer(e, f, load_pointer(at));
     } else {
-        encode_put_value(e, f, f->kind, at);
+        put_struct(e, f->of, at);
+    }
+}
+
+/* Encodes the tagged fields that differ from their defaults. */
+static NOINLINE void put_tags(struct encoder *e, const struct wire_struct *s, const void *in)
+{
+    unsigned n = 0;
+    for (unsigned i = s->n_untagged; i < s->n_fields; i++) {
+        n += tag_is_sent(s, &s->fields[i], e->version, in);
+    }
+    encode_put_varint(e, n);
+    for (unsigned i = s->n_untagged; i < s->n_fields && n > 0; i++) {
+        const struct wire_field *f = &s->fields[i];
+        if (tag_is_sent(s, f, e->version, in)) {
+            encode_put_varint(e, (uint64_t)f->tag);
+            encode_put_varint(e, size_field(f, e->version, in));
+            encode_put_field(e, f, in);
+        }
     }
 }
 
 static void put_struct(struct encoder *e, const struct wire_struct *s, const void *in)
 {
-    for (unsigned i = 0; i < s->n_untagged; i++) {
-        if (field_in(&s->fields[i], e->version)) {
-            encode_put_field(e, &s->fields[i], in);
+    int16_t version = e->version;
+    for (const struct wire_field *f = s->fields, *end = f + s->n_untagged; f < end; f++) {
+        if (field_in(f, version)) {
+            encode_put_field(e, f, in);
         }
     }
     if (e->flexible) {
-        /* Encodes the tagged fields that differ from their defaults. */
-        unsigned n = 0;
-        for (unsigned i = s->n_untagged; i < s->n_fields; i++) {
-            n += tag_is_sent(s, &s->fields[i], e->version, in);
-        }
-        encode_put_varint(e, n);
-        for (unsigned i = s->n_untagged; i < s->n_fields && n > 0; i++) {
-            const struct wire_field *f = &s->fields[i];
-            if (tag_is_sent(s, f, e->version, in)) {
-                encode_put_varint(e, (uint64_t)f->tag);
-                encode_put_varint(e, size_field(f, e->version, in));
-                encode_put_field(e, f, in);
-            }
-        }
+        put_tags(e, s, in);
     }
 }
 
