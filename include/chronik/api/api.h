@@ -216,12 +216,8 @@ bool api_topic_name_ok(struct request *request, struct text name, struct text *r
 enum kafka_error api_check_node(struct request *request, struct text name,
                                 struct text *ret_message);
 
-/* Continues a long request in the next turn of the loop, so that it does not delay others. `go_on`
- * is called in the events step. */
-void api_yield(struct request *request, void (*go_on)(struct request *request));
-
-/* Configs that are described in one turn, about a millisecond's worth. */
-enum { API_CONFIGS_PER_TURN = 500 };
+/* For loop_spend(): the cost of describing one config. */
+enum { API_CONFIG_UNITS = 4 };
 
 /* Returns the client's address in Kafka's format: "/127.0.0.1". */
 struct text api_client_host(struct request *request);

@@ -54,29 +54,27 @@ static void fill_configs(struct request *request, const struct create_topics_req
     config_set_release(&own);
 }
 
-/* Adds the configs of the created topics, a limited number per turn. */
-static void describe_created_topics(struct request *request)
+/* Adds the configs of the next topic, if it was created. Returns false after the last one. */
+static bool describe_next_topic(struct request *request)
 {
     struct create_state *state = request->state;
-    for (int32_t n_configs = 0; state->n_described < state->ask.n_topics; state->n_described++) {
-        struct create_topics_response_topic *to = state->to[state->n_described];
-        if (n_configs > API_CONFIGS_PER_TURN) {
-            api_yield(request, describe_created_topics);
-            return;
-        }
-        if (to == NULL || to->error != KAFKA_NONE) {
-            continue;
-        }
-        if (permits(request, ACL_TOPIC, to->name, ACL_DESCRIBE_CONFIGS)) {
-            fill_configs(request, state->from[state->n_described], to);
-        } else { /* partition count and replication factor are withheld, too */
-            to->topic_config_error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
-            to->num_partitions = to->replication_factor = -1;
-            to->n_configs = 0;
-        }
-        n_configs += to->n_configs;
+    if (state->n_described == state->ask.n_topics) {
+        return false;
     }
-    request_reply(request);
+    const struct create_topics_request_topic *from = state->from[state->n_described];
+    struct create_topics_response_topic *to = state->to[state->n_described++];
+    if (to == NULL || to->error != KAFKA_NONE) {
+        return true;
+    }
+    if (permits(request, ACL_TOPIC, to->name, ACL_DESCRIBE_CONFIGS)) {
+        fill_configs(request, from, to);
+    } else { /* partition count and replication factor are withheld, too */
+        to->topic_config_error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        to->num_partitions = to->replication_factor = -1;
+        to->n_configs = 0;
+    }
+    loop_spend(request->api->loop, API_CONFIG_UNITS * (uint64_t)to->n_configs);
+    return true;
 }
 
 static void create_topics_done(void *arg, enum kafka_error error, const void *response)
@@ -105,7 +103,7 @@ static void create_topics_done(void *arg, enum kafka_error error, const void *re
     }
     changes_end(&state->changes);
     if (state->request->header.api_version >= 5) {
-        describe_created_topics(state->request);
+        api_while(state->request, describe_next_topic, request_reply);
     } else {
         request_reply(state->request);
     }

@@ -374,27 +374,24 @@ static enum kafka_error describe_resource(struct describe *d)
     }
 }
 
-/* Describes resources until the turn's share is used up. */
-static void describe_configs_go_on(struct request *request)
+/* Describes the next resource. Returns false after the last one. */
+static bool describe_next_resource(struct request *request)
 {
     const struct describe_configs_request *in = request->body;
     struct describe_configs_response *out = request->reply;
-    for (int32_t n_configs = 0; out->n_results < in->n_resources; out->n_results++) {
-        if (n_configs > API_CONFIGS_PER_TURN) {
-            api_yield(request, describe_configs_go_on);
-            return;
-        }
-        struct describe d = {
-            .request = request,
-            .from = &in->resources[out->n_results],
-            .to = &out->results[out->n_results],
-        };
-        d.to->resource_type = d.from->resource_type;
-        d.to->resource_name = d.from->resource_name;
-        d.to->error = (int16_t)describe_resource(&d);
-        n_configs += 1 + d.to->n_configs;
+    if (out->n_results == in->n_resources) {
+        return false;
     }
-    request_reply(request);
+    struct describe d = {
+        .request = request,
+        .from = &in->resources[out->n_results],
+        .to = &out->results[out->n_results],
+    };
+    d.to->resource_type = d.from->resource_type;
+    d.to->resource_name = d.from->resource_name;
+    d.to->error = (int16_t)describe_resource(&d);
+    loop_spend(request->api->loop, API_CONFIG_UNITS * (uint64_t)(1 + d.to->n_configs));
+    return ++out->n_results < in->n_resources;
 }
 
 void handle_describe_configs(struct request *request)
@@ -403,5 +400,5 @@ void handle_describe_configs(struct request *request)
     struct describe_configs_response *out = request->reply;
     out->results =
         request_items(request, (size_t)in->n_resources, describe_configs_response_result);
-    describe_configs_go_on(request);
+    api_while(request, describe_next_resource, request_reply);
 }

@@ -302,25 +302,25 @@ struct tokens_walk {
     int32_t room;     /* capacity of the reply's list */
 };
 
-static void tokens_describe_some(struct request *request)
+/* Describes the next token, if the client may see it. Returns false after the last one. */
+static bool tokens_describe_next(struct request *request)
 {
-    enum { PER_TURN = 500 }; /* about a millisecond's worth */
+    enum { TOKEN_UNITS = 5 };
     struct describe_delegation_token_response *out = request->reply;
     const struct image *image = meta_image(request->api->meta);
     struct tokens_walk *walk = request->state;
-    size_t at = image_token_from(image, walk->next), end = at + PER_TURN;
-    for (; at < end && at < image_token_count(image) && out->n_tokens < walk->room; at++) {
-        const struct image_token *token = image_token_at(image, at);
-        if (token_is_shown(request, token)) {
-            token_describe(request, token, &out->tokens[out->n_tokens++]);
-        }
+    size_t at = image_token_from(image, walk->next), n = image_token_count(image);
+    if (at == n || out->n_tokens == walk->room) {
+        return false;
     }
-    if (at == end && at < image_token_count(image)) {
-        walk->next = request_text(request, image_token_at(image, at)->id);
-        api_yield(request, tokens_describe_some);
-    } else {
-        request_reply(request);
+    if (token_is_shown(request, image_token_at(image, at))) {
+        token_describe(request, image_token_at(image, at), &out->tokens[out->n_tokens++]);
     }
+    if (at + 1 < n) {
+        walk->next = request_text(request, image_token_at(image, at + 1)->id);
+    }
+    loop_spend(request->api->loop, TOKEN_UNITS);
+    return at + 1 < n;
 }
 
 void handle_describe_delegation_token(struct request *request)
@@ -335,5 +335,5 @@ void handle_describe_delegation_token(struct request *request)
     size_t n = image_token_count(meta_image(request->api->meta));
     *walk = (struct tokens_walk){ text_of(""), (int32_t)n };
     out->tokens = request_items(request, n, describe_delegation_token_response_token);
-    tokens_describe_some(request);
+    api_while(request, tokens_describe_next, request_reply);
 }
