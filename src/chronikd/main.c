@@ -115,6 +115,7 @@ int main(int argc, char **argv)
     struct options options;
 
     process_open_standard_files();
+    process_keep_openssl();
     gethostname(hostname, sizeof hostname - 1);
     const struct options_source source = {
         .argc = argc,

@@ -12,6 +12,9 @@ uint64_t process_raise_file_limit(void);
  * hands out again. */
 void process_keep_memory(void);
 
+/* Keeps OpenSSL from freeing its state at exit, when a job may still be hashing a password. */
+void process_keep_openssl(void);
+
 /* Makes all threads share freed memory, instead of each keeping its last large buffer: for programs
  * whose jobs take turns with such buffers. Call it before the first job. */
 void process_share_memory(void);
