@@ -388,10 +388,11 @@ static void superseded_saved(struct broker *broker, int error)
 static void superseded(void *arg)
 {
     struct broker *broker = arg;
-    diag_warn(
-        broker->diag, DIAG_BROKER,
-        "the cluster was recovered from another node's copy of the metadata (chronikd "
-        "--recover-voters), so this node's copy is obsolete: it restarts, and reports its logs");
+    diag_warn(broker->diag, DIAG_BROKER,
+              "the other nodes do not accept this node's metadata, as when the cluster was "
+              "recovered from another node's copy (chronikd "
+              "--recover-voters) or has not yet learned of a new node: this node restarts, and "
+              "reports its logs");
     voters_refresh(broker);
     voters_save(broker, superseded_saved);
 }
