@@ -17,20 +17,6 @@ static void end(void)
     replica_fixture_release(&fx);
 }
 
-static bool same_ends(struct replica_fixture *b)
-{
-    int64_t want = end_at(b, 1);
-    return log_durable_end(partition_at(b, 2)->log) == want &&
-           log_durable_end(partition_at(b, 3)->log) == want;
-}
-
-static bool all_committed(struct replica_fixture *b)
-{
-    return same_ends(b) && partition_at(b, 1)->high_watermark == end_at(b, 1) &&
-           partition_at(b, 2)->high_watermark == end_at(b, 1) &&
-           partition_at(b, 3)->high_watermark == end_at(b, 1);
-}
-
 static bool node_2_follows(struct replica_fixture *b)
 {
     int32_t leader = partition_at(b, 2)->leader;
@@ -418,6 +404,26 @@ static void what_a_returned_disk_has_alone_is_kept(void **state)
     run_until(&fx, node_1_follows);
     assert_non_null(strstr(fx.said, "after an unclean election; a copy is kept in"));
     assert_same_logs(&fx, 1, 2);
+    end();
+}
+
+static void a_partition_may_lose_its_leader_while_its_suffix_is_copied(void **state)
+{
+    (void)state;
+    begin_diverged(5, 4);
+    struct partition *p = partition_at(&fx, 1);
+    p->high_watermark = 5;
+    p->replicas->returned = true;
+    tell(&fx, 1);
+    connect_nodes(&fx);
+    while (strstr(fx.said, "a copy is kept in") == NULL) {
+        run_ms(&fx, 0);
+    }
+    assert_null(p->following.truncation);
+    change(&fx, -1, "2");
+    tell(&fx, 1);
+    run_ms(&fx, 200);
+    assert_int_equal(end_at(&fx, 1), 9);
     end();
 }
 
@@ -814,150 +820,6 @@ static void a_follower_goes_on_behind_what_was_deleted_in_front_of_it(void **sta
     end();
 }
 
-/* ---- retention --------------------------------------------------------------------------------*/
-
-static bool all_begin_at_the_end(struct replica_fixture *b)
-{
-    for (int32_t id = 1; id <= NODES; id++) {
-        if (log_start_offset(partition_at(b, id)->log) != end_at(b, 1)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Whatever a follower's clock says. */
-static void only_the_leader_deletes_what_is_old(void **state)
-{
-    (void)state;
-    begin(true);
-    for (int32_t id = 1; id <= NODES; id++) {
-        struct partition *p = partition_at(&fx, id);
-        p->topic->config.log.retention_ms = 1000;
-        log_configure(p->log, &p->topic->config.log);
-    }
-    connect_nodes(&fx);
-    put_records(&fx, 1, 5);
-    run_until(&fx, all_committed);
-    int64_t far_ms = INT64_C(1) << 45;
-    store_retain(fx.nodes[2].store, far_ms, far_ms);
-    store_retain(fx.nodes[3].store, far_ms, far_ms);
-    run_ms(&fx, 50);
-    assert_int_equal(log_start_offset(partition_at(&fx, 2)->log), 0);
-    store_retain(fx.nodes[1].store, far_ms, far_ms);
-    run_until(&fx, all_begin_at_the_end);
-    end();
-}
-
-/* ---- deletions --------------------------------------------------------------------------------*/
-
-enum { ENOUGH = 20 }; /* compactions, for a tombstone to go */
-
-/* As the leader; `value` null: a tombstone. */
-static void put_key(const char *key, const char *value)
-{
-    struct partition *p = partition_at(&fx, 1);
-    struct batch_builder b;
-    batch_builder_init(&b);
-    batch_builder_add(&b, 1000, bytes_of(key, strlen(key)),
-                      bytes_of(value, value ? strlen(value) : 0), bytes_of(NULL, 0), 0);
-    struct log_append in = { .batches = batch_builder_finish(&b),
-                             .leader_epoch = p->leader_epoch,
-                             .as_leader = true,
-                             .log_append_ms = -1 };
-    assert_int_equal(log_append(p->log, &in), 0);
-    partition_appended(p);
-    batch_builder_release(&b);
-}
-
-static void write_and_compact(void)
-{
-    const struct store_cleaning config = {
-        .keys_bytes = MIB(1), .keys_load = 0.9, .buffer_bytes = 10000, .bytes_per_s = 1e15
-    };
-    for (unsigned i = 0; i < 50; i++) {
-        put_key("other", "12345678901234567890");
-    }
-    feeds_limit_purge(&fx.nodes[1].replicas);
-    store_clean(fx.nodes[1].store, &config);
-    run_ms(&fx, 50);
-}
-
-static void compact_until_forgotten(int64_t offset)
-{
-    unsigned n = 0;
-    for (; log_purged_offset(partition_at(&fx, 1)->log) <= offset; n++) {
-        write_and_compact();
-    }
-    assert_true(n < ENOUGH);
-}
-
-static bool node_1_has_committed(struct replica_fixture *b)
-{
-    return partition_at(b, 1)->high_watermark == end_at(b, 1);
-}
-
-/* A topic whose tombstones go at once; node 3 has the value of a key and is away while it is
- * deleted. */
-static int64_t begin_deleted(void)
-{
-    begin(true);
-    for (int32_t id = 1; id <= NODES; id++) {
-        struct partition *p = partition_at(&fx, id);
-        struct log_config *config = &p->topic->config.log;
-        config->segment_bytes = 2000;
-        config->compact = true;
-        config->delete_old = false;
-        config->min_cleanable_ratio = 0.01;
-        config->delete_retention_ms = 0;
-        log_configure(p->log, config);
-    }
-    connect_nodes(&fx);
-    put_key("key", "value");
-    run_until(&fx, all_committed);
-    close_line(line_of(&fx, 3, 1, FETCHER_HOT));
-    begin_new_life(&fx, 3); /* so it is not taken back at once */
-    change(&fx, 1, "12");
-    tell_all(&fx);
-    put_key("key", NULL);
-    run_until(&fx, node_1_has_committed);
-    return end_at(&fx, 1) - 1;
-}
-
-static void a_replica_that_missed_a_forgotten_deletion_is_fetched_again(void **state)
-{
-    (void)state;
-    compact_until_forgotten(begin_deleted());
-    struct line *line = line_of(&fx, 3, 1, FETCHER_HOT);
-    unsigned asked = line->n_fetches;
-    open_line(line);
-    run_until(&fx, all_committed);
-    assert_same_logs(&fx, 1, 3);
-    assert_int_equal(line->n_fetches, asked + 3); /* it asks, leaves the stream, and asks again */
-    assert_true(log_purged_offset(partition_at(&fx, 3)->log) >
-                0); /* if it leads, it can tell, too */
-    end();
-}
-
-/* Else one that is slow would have to begin again and again. */
-static void what_a_follower_has_yet_to_read_is_not_forgotten(void **state)
-{
-    (void)state;
-    int64_t tombstone = begin_deleted();
-    struct line *line = line_of(&fx, 3, 1, FETCHER_HOT);
-    open_line(line);
-    line->hold = true;
-    run_ms(&fx, 5);
-    for (unsigned i = 0; i < ENOUGH; i++) {
-        write_and_compact();
-    }
-    assert_true(log_purged_offset(partition_at(&fx, 1)->log) <= tombstone);
-    line->hold = false;
-    run_until(&fx, all_committed);
-    compact_until_forgotten(tombstone);
-    end();
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -976,6 +838,7 @@ int main(void)
         cmocka_unit_test(committed_records_are_never_cut),
         cmocka_unit_test(after_an_unclean_election_they_are),
         cmocka_unit_test(what_a_returned_disk_has_alone_is_kept),
+        cmocka_unit_test(a_partition_may_lose_its_leader_while_its_suffix_is_copied),
         cmocka_unit_test(a_damaged_log_is_fetched_anew),
         cmocka_unit_test(two_damaged_replicas_mend_each_other),
         cmocka_unit_test(a_replica_that_has_to_lead_takes_back_what_it_had),
@@ -992,9 +855,6 @@ int main(void)
         cmocka_unit_test(a_restarted_follower_goes_on_where_it_was),
         cmocka_unit_test(a_stopped_follower_delays_no_other),
         cmocka_unit_test(a_follower_goes_on_behind_what_was_deleted_in_front_of_it),
-        cmocka_unit_test(only_the_leader_deletes_what_is_old),
-        cmocka_unit_test(a_replica_that_missed_a_forgotten_deletion_is_fetched_again),
-        cmocka_unit_test(what_a_follower_has_yet_to_read_is_not_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -624,3 +624,17 @@ void sent_release(struct sent *sent)
     assert_true(sent->done);
     buf_release(&sent->bytes);
 }
+
+bool same_ends(struct replica_fixture *fx)
+{
+    int64_t want = end_at(fx, 1);
+    return log_durable_end(partition_at(fx, 2)->log) == want &&
+           log_durable_end(partition_at(fx, 3)->log) == want;
+}
+
+bool all_committed(struct replica_fixture *fx)
+{
+    return same_ends(fx) && partition_at(fx, 1)->high_watermark == end_at(fx, 1) &&
+           partition_at(fx, 2)->high_watermark == end_at(fx, 1) &&
+           partition_at(fx, 3)->high_watermark == end_at(fx, 1);
+}

@@ -115,6 +115,10 @@ void run_until(struct replica_fixture *fx, bool (*until)(struct replica_fixture 
 void run_ms(struct replica_fixture *fx, uint64_t ms);
 void run_durable(struct replica_fixture *fx, int32_t id);
 
+/* Conditions for run_until(), while node 1 leads. */
+bool same_ends(struct replica_fixture *fx);
+bool all_committed(struct replica_fixture *fx);
+
 /* The bytes of a log from `offset` on; the caller releases them. */
 struct buf content_of(struct replica_fixture *fx, int32_t id, int64_t offset);
 void assert_same_logs(struct replica_fixture *fx, int32_t a, int32_t b);
