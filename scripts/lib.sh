@@ -24,13 +24,18 @@ TEST_PACKAGES=(
     mount libfaketime clang lld python3-yaml valgrind
 )
 
-# How build/sanitized is configured: unit tests and fuzzers share it. Lines are enough for a
-# sanitizer's report, and cost the compiler less than variables.
-SANITIZED=(
+# How build/fuzzing is configured. Lines are enough for a sanitizer's report, and cost the compiler
+# less than variables.
+FUZZING=(
     -DCMAKE_C_COMPILER=clang -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-g1 -DCHRONIK_FUZZ=ON
     -DCHRONIK_UNITY=ON
     -DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=lld
     '-DCHRONIK_SANITIZE=fuzzer-no-link,address,undefined'
+)
+# build/sanitized, for unit tests and short runs of the fuzzers, traces no comparisons: those guide
+# a long search, and would take most of a test's time.
+SANITIZED=(
+    "${FUZZING[@]}" '-DCMAKE_C_FLAGS=-fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls'
 )
 
 RAFT_MIN=0.22.1

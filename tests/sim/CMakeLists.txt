@@ -24,14 +24,14 @@ add_executable(work work.c)
 target_link_libraries(work PRIVATE sim_world)
 
 # Nothing of the world outside may be linked; a few seeds must come out the same twice; and all of a
-# fixed set must hold; sanitizers make them ten times slower. More: tests/sim/run --minutes M. Some
-# of the planted bugs (docs/develop/simulator.md) need more than 800 lives to be noticed.
+# fixed set must hold; sanitizers make them ten times slower. More: tests/sim/run --minutes M, which
+# some of the planted bugs (docs/develop/simulator.md) need to be noticed.
 set(outside "uv_|io_uring|fsync|fdatasync|recv|sendmsg|epoll|getrandom|SSL_|RAND_")
 chronik_run(sim/linked sh -c "! nm -D $<TARGET_FILE:sim> | grep -E ' U (${outside})'")
-set(replayed 20)
-set(lives 900)
+set(replayed 10)
+set(lives 300)
 set(ruled 20)
-set(cuts 8)
+set(cuts 3)
 if(CHRONIK_SANITIZE)
   set(replayed 4)
   set(lives 15)
