@@ -57,6 +57,8 @@ def one_voter_of_three_is_left(test):
     cluster.wait_for_isr("topic", 3, 60)
     test.write()
     test.check()
+    if "partitions without a leader" in left.output():
+        raise Failed("a false alarm:\n" + left.output())
 
 
 def two_voters_of_five_are_left(test):

@@ -305,9 +305,9 @@ static void note_produced(void *arg, const void *response)
 static void produce(struct client *client, int32_t n, int16_t acks, bool first_is_compressed,
                     struct told *told)
 {
-    enum { MOST = 50, LARGE = 300000 };
+    enum { LARGE = 300000 };
     struct batch_builder plain, compressed;
-    struct produce_request_partition parts[MOST] = { 0 };
+    static struct produce_request_partition parts[ITEMS];
     struct produce_request_topic topic = { .name = text_of("t0"),
                                            .partitions = parts,
                                            .n_partitions = n };
@@ -318,7 +318,7 @@ static void produce(struct client *client, int32_t n, int16_t acks, bool first_i
                                         .n_topics = 1 };
     int64_t now_ms = loop_wall_ms(client->machine->loop);
     void *zeros = mem_zalloc(LARGE);
-    check(n <= MOST);
+    check(n <= ITEMS);
     batch_builder_init(&plain);
     batch_builder_init(&compressed);
     compressed.codec = CODEC_LZ4;
@@ -503,11 +503,89 @@ static void a_refused_batch_outlives_its_partition(const struct node *node, stru
     check(told.errors[0] == KAFKA_MESSAGE_TOO_LARGE);
 }
 
+static void note_versions(void *arg, const void *response)
+{
+    const struct api_versions_response *out = response;
+    check(out != NULL);
+    told_add(arg, out->error);
+}
+
+/* ApiVersions is answered even before the broker is ready, but not beyond the turn's budget. */
+static void pipelined_requests_take_many_turns(const struct node *node, struct client *client)
+{
+    enum { REQUESTS = 200, PER_TURN = 8 }; /* one for each budget of a turn, and those that wait */
+    const struct server_counters *counters = server_counters(node->broker->server);
+    struct told told = { 0 };
+    struct machine *was = machine_enter(client->machine);
+    for (unsigned i = 0; i < REQUESTS; i++) {
+        client_ask(client, (unsigned)node->id - 1, &wire_api_versions, 0,
+                   &api_versions_request_default, 60 * NS_PER_S, note_versions, &told);
+    }
+    machine_leave(was);
+    while (told.n < REQUESTS) {
+        uint64_t before = counters->requests_total;
+        check(world_step(world->now_ns + NS_PER_S));
+        check(counters->requests_total - before <= PER_TURN);
+    }
+}
+
+static void start(struct node *node)
+{
+    node_start(node);
+    for (unsigned i = 0; !node_serves(node) && i < 600; i++) {
+        world_run(world->now_ns + 100 * NS_PER_MS);
+    }
+    check(node_serves(node));
+}
+
+static void note_ended(struct machine *machine)
+{
+    (void)machine;
+}
+
+/* Stops the node, and starts it again. Returns the blocks of memory that its process left. */
+static size_t restart(struct node *node, bool *ret_had_work)
+{
+    struct machine *machine = &node->machine;
+    void (*ended)(struct machine *) = machine->ended;
+    machine->ended = note_ended;
+    node_stop(node);
+    while (node->broker->state != BROKER_STOPPED) {
+        check(world_step(world->now_ns + NS_PER_S));
+    }
+    *ret_had_work = !list_empty(&node->broker->api.later);
+    struct machine *was = machine_enter(machine);
+    check(broker_finish(node->broker) == EXIT_CLEAN);
+    machine_leave(was);
+    size_t n_left = machine->memory.n;
+    machine->ended = ended;
+    node_kill(node);
+    start(node);
+    return n_left;
+}
+
+/* A Produce goes on after its client has gone, and a stop does not wait for it. */
+static void a_stop_frees_a_produce_that_has_parts_left(struct node *node, struct client *client)
+{
+    struct told told = { 0 };
+    bool had_work;
+    restart(node, &had_work); /* later starts have the secret among their options */
+    size_t n_left_when_idle = restart(node, &had_work);
+    int64_t before = t0_end(node);
+    produce(client, ITEMS, 1, false, &told);
+    while (t0_end(node) == before && world_step(world->now_ns + NS_PER_S)) {
+    }
+    client_drop(client, 0);
+    world_run(world->now_ns + NS_PER_MS);
+    check(restart(node, &had_work) <= n_left_when_idle && had_work);
+    check(t0_end(node) > before && t0_end(node) < before + ITEMS);
+}
+
 int main(void)
 {
     struct world *life = mem_zalloc(sizeof *life);
     struct network *wires = mem_zalloc(sizeof *wires);
-    struct node node;
+    struct node node, unready;
     struct client client, other;
     world_open(life, 1);
     network_open(wires, 100000);
@@ -518,12 +596,8 @@ int main(void)
     node.machine.manners.budget = 1;
     struct machine *clients = client_machine("c1");
     client_init(&client, clients, 1);
-    client_init(&other, clients, 1);
-    node_start(&node);
-    for (unsigned i = 0; !node_serves(&node) && i < 600; i++) {
-        world_run(world->now_ns + 100 * NS_PER_MS);
-    }
-    check(node_serves(&node));
+    client_init(&other, clients, 2);
+    start(&node);
     create(&other, "t0");
     create(&other, "t1");
     create(&other, "t2");
@@ -537,7 +611,17 @@ int main(void)
     a_produce_is_appended_whole_when_the_client_goes(&node, &client);
     a_wide_fetch_takes_many_turns(&client, &other);
     an_abandoned_fetch_leaves_nothing(&node, &client);
+    a_stop_frees_a_produce_that_has_parts_left(&node, &client);
     a_refused_batch_outlives_its_partition(&node, &client);
+    pipelined_requests_take_many_turns(&node, &other);
+
+    node_init(&unready, 2, "2@n2:9093,3@n3:9093,4@n4:9093", MIB(64));
+    node_set(&unready, "chronik.cluster.secret=s");
+    unready.machine.manners.budget = 1;
+    node_start(&unready);
+    world_run(world->now_ns + NS_PER_S);
+    pipelined_requests_take_many_turns(&unready, &other);
+    check(!unready.broker->api.ready);
     printf("passed\n");
     return 0;
 }

@@ -1,0 +1,129 @@
+/* Rare moments in the life of a node, in simulated clusters of three voters. */
+#include "../../sim/network.h"
+#include "../../sim/node.h"
+
+#include "meta/node/internal.h"
+
+#include <chronik/meta/features.h>
+#include <chronik/meta/unsafe_recovery.h>
+#include <stdio.h>
+
+/* Runs the world, event by event, until the condition holds. A simulated minute must suffice. */
+#define run_until(condition)                                                                       \
+    for (uint64_t until_ns = world->now_ns + 60 * NS_PER_S; !(condition);) {                       \
+        if (!world_step(until_ns) || world->failed) {                                              \
+            fprintf(stderr, "never: %s; %s\n", #condition, world->why);                            \
+            abort();                                                                               \
+        }                                                                                          \
+    }
+
+enum { VOTERS = 3 };
+
+/* Nodes beyond the voters join as observers. */
+static void cluster_start(struct node *nodes, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        node_init(&nodes[i], (int32_t)i + 1, i < VOTERS ? "1@n1:9093,2@n2:9093,3@n3:9093" : NULL,
+                  MIB(64));
+        nodes[i].level = LEVEL_MAX;
+        node_set(&nodes[i], "chronik.cluster.secret=s");
+        node_set(&nodes[i], "chronik.voter.replace.ms=1000");
+        if (i >= VOTERS) {
+            node_joins(&nodes[i], "n1:9093");
+            nodes[i].unborn = false;
+        }
+        node_start(&nodes[i]);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        run_until(node_serves(&nodes[i]));
+    }
+    world_run(world->now_ns + NS_PER_S);
+}
+
+static void cut_off(const struct node *nodes, unsigned n, const struct node *node)
+{
+    for (unsigned i = 0; i < n; i++) {
+        if (&nodes[i] != node) {
+            network_cut(&nodes[i].machine, &node->machine, true);
+            network_cut(&node->machine, &nodes[i].machine, true);
+        }
+    }
+}
+
+/* The node keeps its Raft replica until the disk says that it must not found a cluster. */
+static void a_vote_that_is_lost_on_a_full_disk_is_recorded_later(struct node *nodes)
+{
+    struct node *full = &nodes[2], *successor = &nodes[3];
+    struct drive *drive = &full->machine.drive;
+    cluster_start(nodes, VOTERS + 1);
+    cut_off(nodes, VOTERS + 1, full);
+    run_until(successor->broker->meta->votes &&
+              meta_voter_id(nodes[0].broker->meta, full->id) == 0);
+    world_run(world->now_ns + NS_PER_S);
+
+    drive->taken = drive->capacity - drive->used;
+    network_heal();
+    run_until(timer_is_set(&full->broker->membership.save_again));
+    world_run(world->now_ns + 5 * NS_PER_S);
+    check(node_serves(full) && !full->broker->meta->votes);
+    check(full->broker->meta->replica.state == REPLICA_DISMISSED);
+
+    drive->taken = 0;
+    run_until(full->broker->meta->replica.state != REPLICA_DISMISSED);
+    check(drive_find(drive, "/data/" VOTERS_FILE) != NULL && node_serves(full) && full->lives == 1);
+}
+
+/* chronikd --recover-voters */
+static void recover_voters(void *arg)
+{
+    const struct node *node = arg;
+    struct unsafe_recovery recovery;
+    uint64_t term;
+    check(unsafe_recovery_open(&recovery, "/data/raft", node->id) == 0);
+    check(unsafe_recovery_force(&recovery, &term) == 0);
+    unsafe_recovery_close(&recovery);
+}
+
+/* Two voters restart by themselves, since the third one was recovered; one of them gets SIGTERM. */
+static void a_signal_during_a_restart_stops_the_node_cleanly(struct node *nodes)
+{
+    struct node *recovered = &nodes[0], *signalled = &nodes[1], *other = &nodes[2];
+    cluster_start(nodes, VOTERS);
+    node_kill(recovered);
+    node_run_tool(recovered, recover_voters, recovered);
+    node_start(recovered);
+
+    run_until(signalled->broker->restarts);
+    node_stop(signalled);
+    run_until(signalled->ended);
+    check(signalled->exit_code == EXIT_CLEAN && signalled->lives == 1);
+    run_until(other->lives == 2 && node_serves(other));
+}
+
+int main(void)
+{
+    static void (*const TESTS[])(struct node *) = {
+        a_vote_that_is_lost_on_a_full_disk_is_recorded_later,
+        a_signal_during_a_restart_stops_the_node_cleanly,
+    };
+    for (size_t i = 0; i < countof(TESTS); i++) {
+        struct world *life = mem_zalloc(sizeof *life);
+        struct network *wires = mem_zalloc(sizeof *wires);
+        struct node *nodes = mem_zalloc_array(VOTERS + 1, sizeof *nodes);
+        world_open(life, 1);
+        network_open(wires, 100000);
+        TESTS[i](nodes);
+        check(!world->failed);
+        for (unsigned k = 0; k <= VOTERS && nodes[k].id != 0; k++) {
+            node_kill(&nodes[k]);
+            node_release(&nodes[k]);
+        }
+        network_close(wires);
+        world_close(life);
+        free(nodes);
+        free(wires);
+        free(life);
+    }
+    printf("passed\n");
+    return 0;
+}
