@@ -178,6 +178,7 @@ static void a_node_joins_the_members_in_its_file(void **state)
         file(s, JOINS[i]);
         assert_int_equal(run(s), 0);
         assert_int_equal(s->options.n_seeds, 1);
+        assert_false(said(s, DIAG_INFO, "process.roles")); /* not among those that change nothing */
         unlink(s->file);
         free(s->argv[--s->argc]);
     }
