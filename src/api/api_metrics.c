@@ -142,6 +142,9 @@ static double read_queue(const void *arg)
 {
     const struct api *api = arg;
     double n = 0;
+    list_each (it, &api->early) {
+        n++;
+    }
     list_each (it, &api->waiting) {
         n++;
     }

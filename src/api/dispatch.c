@@ -60,15 +60,15 @@ void api_handle(struct request *request)
     struct api *api = request->api;
     api->requests[wire_key_slot(request->header.api_key)]
                  [request->header.api_version & (API_VERSIONS_MAX - 1)]++;
-    bool waits = !api->ready || !list_empty(&api->waiting) || loop_is_spent(api->loop);
-    if (!waits || (request->entry->flags & API_ANYTIME) != 0) {
+    bool is_served = api->ready || (request->entry->flags & API_ANYTIME) != 0;
+    if (is_served && list_empty(&api->waiting) && !loop_is_spent(api->loop)) {
         api_begin(request);
         return;
     }
     request->cancel = waiting_cancel;
     request_hold(request, true);
-    list_push_back(&api->waiting, &request->waiting);
-    if (api->ready) {
+    list_push_back(is_served ? &api->waiting : &api->early, &request->waiting);
+    if (is_served) {
         loop_defer(api->loop, LOOP_NEXT, &api->begin_waiting);
     } else if (!timer_is_set(&api->ready_timer)) {
         timer_set_in(&api->ready_timer, READY_TIMEOUT_S * NS_PER_S);
@@ -81,7 +81,7 @@ static void ready_timed_out(struct timer *timer)
 {
     struct api *api = container_of(timer, struct api, ready_timer);
     uint64_t now = loop_now_ns(api->loop);
-    list_each (it, &api->waiting) {
+    list_each (it, &api->early) {
         struct request *request = container_of(it, struct request, waiting);
         if (request->received_ns + READY_TIMEOUT_S * NS_PER_S > now) {
             timer_set_at(timer, request->received_ns + READY_TIMEOUT_S * NS_PER_S);
@@ -102,6 +102,7 @@ void api_start(struct api *api)
     tokens_start(&api->tokens, api->meta);
     api->ready = true;
     timer_cancel(&api->ready_timer);
+    list_splice_back(&api->waiting, &api->early);
     loop_defer(api->loop, LOOP_NEXT, &api->begin_waiting);
 }
 
@@ -132,6 +133,7 @@ void api_init(struct api *api, struct loop *loop, struct diag *diag,
     loop_random(loop, api->logins.key, sizeof api->logins.key);
     list_init(&api->logins.waiting);
     memcpy(api->start_levels, diag->level, sizeof api->start_levels);
+    list_init(&api->early);
     list_init(&api->waiting);
     loop_task_init(&api->begin_waiting, api_begin_waiting);
     turns_init(api);
@@ -147,6 +149,7 @@ void api_release(struct api *api)
     connections_release(&api->connections);
     telemetry_release(&api->telemetry);
     loop_task_cancel(&api->begin_waiting);
+    list_splice_back(&api->waiting, &api->early);
     for (struct list *it; (it = list_pop_front(&api->waiting)) != NULL;) {
         struct request *request = container_of(it, struct request, waiting);
         waiting_leave(request);

@@ -92,6 +92,15 @@ void broker_retention_deleted(void *arg, const struct log *log, const struct log
 
 /* ---- compaction ------------------------------------------------------------------------------*/
 
+void broker_log_uncleanable(void *arg, const struct log *log, const char *why)
+{
+    struct broker *broker = arg;
+    struct text topic = log_topic(log);
+    diag_warn(broker->diag, DIAG_STORE,
+              "a partition cannot be compacted, and grows: %s topic=%.*s partition=%" PRId32, why,
+              TEXT_ARG(topic), log_partition(log));
+}
+
 static void clean(struct timer *timer)
 {
     struct broker *broker = container_of(timer, struct broker, retention.cleaner);

@@ -120,6 +120,7 @@ struct log {
     int64_t purged;            /* see log_purged_offset() */
     int64_t purge_limit;       /* see log_set_purge_limit() */
     uint64_t clean_round;      /* the last cleaner round that took this log */
+    bool uncleanable;          /* the last compaction made no progress, and that was reported */
     struct list reads;         /* reads and searches in progress */
     struct read_hint hints[8]; /* the latest first */
     struct list dir_link;      /* in checkpoints.new_names: its directory has unsynced entries */

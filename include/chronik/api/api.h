@@ -55,7 +55,8 @@ struct api {
     struct telemetry telemetry;
     struct turn_watch watch;
     bool ready;
-    struct list waiting; /* struct request: waiting for readiness or turn budget */
+    struct list early;   /* struct request: waiting for readiness */
+    struct list waiting; /* struct request: waiting for a turn's budget */
     struct loop_task begin_waiting;
     struct list later; /* struct loop_task: continuations of long requests (turns.h) */
     struct loop_task go_on;

@@ -25,5 +25,6 @@ void broker_retention_start(struct broker *broker);
 void broker_retention_stop(struct broker *broker);
 bool broker_retention_may_delete(void *arg, const struct log *log);
 void broker_retention_deleted(void *arg, const struct log *log, const struct log_retired *segment);
+void broker_log_uncleanable(void *arg, const struct log *log, const char *why);
 
 #endif

@@ -89,6 +89,10 @@ struct store_events {
      * May be NULL. */
     void (*damaged)(void *arg, const struct log *log);
 
+    /* Compaction makes no progress in this log; `why` names the cause and the remedy. Called once
+     * until a compaction of the log succeeds. May be NULL. */
+    void (*uncleanable)(void *arg, const struct log *log, const char *why);
+
     /* Returns true if retention may delete segments of this log now. NULL: always. */
     bool (*retains)(void *arg, const struct log *log);
 

@@ -175,6 +175,7 @@ static const struct store_events STORE_EVENTS = {
     .failed = store_broke,
     .room = store_has_room,
     .damaged = log_damaged,
+    .uncleanable = broker_log_uncleanable,
     .retains = broker_retention_may_delete,
     .retired = broker_retention_deleted,
 };

@@ -180,8 +180,12 @@ bool http_names_loopback(const struct http_request *request)
     struct text host = http_header(request, "Host"), name = host;
     uint16_t port;
     text_to_host_port(host, &name, &port);
+    bool is_address = true; /* 127.example.com is a name, which may resolve to anything */
+    for (size_t i = 0; i < name.len; i++) {
+        is_address = is_address && strchr("0123456789.", name.data[i]) != NULL;
+    }
     return host.data == NULL || text_is(name, "localhost") || text_is(name, "::1") ||
-           text_starts_with(name, "127.");
+           (is_address && text_starts_with(name, "127."));
 }
 
 /* Peeks at the socket, since libmicrohttpd does not watch a suspended connection. */

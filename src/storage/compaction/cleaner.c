@@ -187,9 +187,25 @@ static void cleaner_install(struct cleaner *cleaner)
     run->from = run->to;
 }
 
+static void cleaner_report_uncleanable(const struct cleaner *cleaner, const char *why)
+{
+    const struct store *store = cleaner->store;
+    if (!cleaner->log->uncleanable && store->events->uncleanable != NULL) {
+        store->events->uncleanable(store->arg, cleaner->log, why);
+    }
+    cleaner->log->uncleanable = true;
+}
+
 static void cleaner_finish(struct cleaner *cleaner)
 {
     struct log *log = cleaner->log;
+    if (cleaner->run->compaction.known > cleaner->run->dirty) {
+        log->uncleanable = false;
+    } else if (!cleaner->run->unsure) {
+        cleaner_report_uncleanable(cleaner,
+                                   "a batch has more keys than the cleaner has memory for; "
+                                   "raise log.cleaner.dedupe.buffer.size");
+    }
     if (log->compacted != cleaner->run->compaction.known) {
         log->compacted = cleaner->run->compaction.known;
         store_changed(cleaner->store);
@@ -226,7 +242,9 @@ static void slice_done(struct job *job)
                 mem_sprintf("segment %020lld cannot be compacted: %s",
                             (long long)run->files[run->at].base,
                             run->error == -EBADMSG ? "it is damaged" : strerror(-run->error)));
-        } else if (run->error != -ENOSPC && run->error != -EDQUOT) {
+        } else if (run->error == -ENOSPC || run->error == -EDQUOT) {
+            cleaner_report_uncleanable(cleaner, "the disk has no room for its output; free space");
+        } else {
             store_fail(cleaner->store, run->error, "write a compacted segment");
         }
         cleaner_abort(cleaner);
@@ -399,6 +417,17 @@ static double dirty_percent(const void *arg)
     return 100 * most;
 }
 
+static double count_uncleanable(const void *arg)
+{
+    const struct store *store = arg;
+    double n = 0;
+    map_each (node, &store->logs) {
+        const struct log *log = container_of(node, struct log, node);
+        n += log->config.compact && (log->uncleanable || log->damage != NULL);
+    }
+    return n;
+}
+
 void cleaner_metrics(struct store *store, struct metrics *metrics)
 {
     metrics_gauge(metrics, "kafka_log_logcleaner_cleaner_recopy_percent",
@@ -410,4 +439,6 @@ void cleaner_metrics(struct store *store, struct metrics *metrics)
     metrics_gauge(metrics, "kafka_log_logcleanermanager_max_dirty_percent",
                   "What compaction has not seen yet of the partition that needs it most.", "",
                   dirty_percent, store);
+    metrics_gauge(metrics, "kafka_log_logcleanermanager_uncleanable_partitions_count",
+                  "Partitions that cannot be compacted.", "", count_uncleanable, store);
 }
