@@ -1,0 +1,416 @@
+/* A share partition: loads its state, writes the changes, expires locks and wakes waiting fetches.
+ *
+ * The happy path: the first fetch has the state read from the share coordinator, which fences older
+ * leaders. Acknowledgements change the records at once, and wait for the next write. One write is
+ * under way at a time, and carries all that changed during the one before.
+ *
+ * What can go wrong: a write that gets no response is repeated, and its acknowledgements get an
+ * error although they may still count. A write that is fenced, a new leader epoch, or an altered
+ * start offset unloads the state; the next fetch loads it again, without any locks. */
+#include "manager.h"
+
+#include <chronik/base/states.h>
+#include <chronik/meta/features.h>
+#include <errno.h>
+
+enum { SHARE_PAUSE_MS = 100 };
+
+static const struct state SHARE_PHASES[] = {
+    [SHARE_UNLOADED] = { .name = "unloaded", .next = STATE(SHARE_LOADING), .initial = true },
+    [SHARE_LOADING] = {
+        .name = "loading",
+        .next = STATE(SHARE_RESETTING) | STATE(SHARE_ACTIVE) | STATE(SHARE_UNLOADED),
+    },
+    [SHARE_RESETTING] = {
+        .name = "resetting",
+        .next = STATE(SHARE_ACTIVE) | STATE(SHARE_UNLOADED),
+    },
+    [SHARE_ACTIVE] = { .name = "active", .next = STATE(SHARE_UNLOADED) },
+};
+
+/* ---- settings ---------------------------------------------------------------------------------*/
+
+bool share_settings_refresh(struct share_settings *settings, const struct coord *coord,
+                            struct text group_id)
+{
+    const struct image *image = meta_image(coord->meta);
+    if (settings->image == image && settings->index == image_index(image)) {
+        return false;
+    }
+    struct config_layers layers = config_layers_of(image, coord->replicas->node_id, coord->file);
+    layers.group = image_configs(image, IMAGE_GROUP, group_id);
+    share_config_resolve(&layers, &settings->config);
+    if (image_feature(image, text_of(SHARE_FEATURE)) < SHARE_VERSION_DLQ) {
+        settings->config.dlq_topic = TEXT_NULL;
+    }
+    settings->image = image;
+    settings->index = image_index(image);
+    return true;
+}
+
+const struct share_config *share_partition_config(struct share_partition *sp)
+{
+    const struct share_config *config = &sp->settings.config;
+    if (share_settings_refresh(&sp->settings, sp->manager->coord, sp->key.group_id)) {
+        sp->records.rules = (struct in_flight_rules){
+            .max_locks = config->max_record_locks,
+            .delivery_limit = (int16_t)config->delivery_count_limit,
+            .dead_letters = config->dlq_topic.len > 0,
+            .renews = config->renew_enabled,
+        };
+    }
+    return config;
+}
+
+/* ---- waiting fetches --------------------------------------------------------------------------*/
+
+struct log *share_partition_log(const struct share_partition *sp)
+{
+    const struct partition *p = sp->watch.partition;
+    return p != NULL && partition_check_leader(p, sp->leader_epoch) == KAFKA_NONE ? p->log : NULL;
+}
+
+int64_t share_partition_next(struct share_partition *sp)
+{
+    const struct partition *p = sp->watch.partition;
+    if (sp->phase != SHARE_ACTIVE || timer_is_set(&sp->pause) || share_partition_log(sp) == NULL) {
+        return -1;
+    }
+    bool committed = share_partition_config(sp)->read_committed;
+    in_flight_trim(&sp->records, log_start_offset(p->log));
+    int64_t next = in_flight_next(&sp->records);
+    return next < partition_visible_end(p, committed) ? next : -1;
+}
+
+void share_entries_wake(struct list *entries)
+{
+    for (struct list *it; (it = list_pop_front(entries)) != NULL;) {
+        share_entry_wake(container_of(it, struct share_entry, link));
+    }
+}
+
+/* Wakes only the first waiter: its visit queues the partition's task, which wakes the next one if
+ * records are left. */
+static void share_partition_wake(struct share_partition *sp)
+{
+    if (!list_empty(&sp->waiters) && !sp->ahead.reading && share_partition_next(sp) >= 0) {
+        share_entry_wake(container_of(list_pop_front(&sp->waiters), struct share_entry, link));
+    }
+}
+
+void share_partition_changed(struct share_partition *sp)
+{
+    loop_defer(sp->manager->loop, LOOP_ADVANCE, &sp->advance);
+}
+
+void share_partition_pause(struct share_partition *sp, enum kafka_error error)
+{
+    sp->error = error;
+    timer_set_in(&sp->pause, SHARE_PAUSE_MS * NS_PER_MS);
+    if (error != KAFKA_NONE) {
+        share_entries_wake(&sp->waiters);
+    }
+}
+
+static void share_partition_resume(struct timer *timer)
+{
+    struct share_partition *sp = container_of(timer, struct share_partition, pause);
+    sp->error = KAFKA_NONE;
+    if (sp->phase == SHARE_UNLOADED) {
+        share_entries_wake(&sp->waiters);
+    }
+    share_partition_changed(sp);
+}
+
+/* ---- locks ------------------------------------------------------------------------------------*/
+
+uint64_t share_partition_lock(struct share_partition *sp)
+{
+    uint64_t deadline_ns =
+        loop_now_ns(sp->manager->loop) + ms_to_ns(share_partition_config(sp)->lock_duration_ms);
+    if (!timer_is_set(&sp->locks) || deadline_ns < sp->locks_ns) {
+        timer_set_at(&sp->locks, sp->locks_ns = deadline_ns);
+    }
+    return deadline_ns;
+}
+
+static void share_partition_expire(struct timer *timer)
+{
+    struct share_partition *sp = container_of(timer, struct share_partition, locks);
+    share_partition_config(sp);
+    sp->locks_ns = in_flight_unlock(&sp->records, 0, loop_now_ns(sp->manager->loop));
+    if (sp->locks_ns != 0) {
+        timer_set_at(timer, sp->locks_ns);
+    }
+    share_partition_changed(sp);
+}
+
+/* ---- writing ----------------------------------------------------------------------------------*/
+
+static void share_results_committed(struct list *results, enum kafka_error error)
+{
+    for (struct list *it; (it = list_pop_front(results)) != NULL;) {
+        share_result_committed(container_of(it, struct share_result, commit), error);
+    }
+}
+
+/* Unloads after an error of the coordinator, and tells fetches in terms that they retry on. */
+static void share_partition_refused(struct share_partition *sp, enum kafka_error error)
+{
+    bool is_unknown = error == KAFKA_INVALID_REQUEST || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    enum kafka_error told =
+        is_unknown ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_NOT_LEADER_OR_FOLLOWER;
+    share_partition_unload(sp, told);
+    share_partition_pause(sp, is_unknown || error == KAFKA_FENCED_LEADER_EPOCH ? told : KAFKA_NONE);
+}
+
+static void share_partition_written(struct share_state_call *call, enum kafka_error error,
+                                    const struct share_state *state)
+{
+    struct share_partition *sp = container_of(call, struct share_partition, call);
+    (void)state;
+    if (error != KAFKA_NONE && error != KAFKA_COORDINATOR_NOT_AVAILABLE) {
+        share_partition_refused(sp, error);
+        return;
+    }
+    in_flight_written(&sp->records, error == KAFKA_NONE);
+    if (error != KAFKA_NONE) {
+        share_partition_pause(sp, KAFKA_NONE);
+        share_results_committed(&sp->uncommitted, error);
+    } else if (sp->phase == SHARE_RESETTING) {
+        state_move(SHARE_PHASES, &sp->phase, SHARE_ACTIVE);
+    }
+    share_partition_wake(sp); /* before the requests that go on to fetch */
+    share_results_committed(&sp->committing, error);
+    share_partition_changed(sp);
+}
+
+static void share_partition_write(struct share_partition *sp)
+{
+    struct in_flight *records = &sp->records;
+    struct runs changes = { 0 };
+    in_flight_write(records, &changes);
+    struct state_batch *batches = mem_zalloc_array(changes.n, sizeof *batches);
+    for (size_t i = 0; i < changes.n; i++) {
+        const struct run *run = &changes.items[i];
+        batches[i] = (struct state_batch){ run->first, run->last, (int8_t)run->state, run->count };
+    }
+    int64_t start = in_flight_start(records);
+    int64_t n_completed = records->end - start - in_flight_unfinished(records);
+    const struct share_state state = { .state_epoch = sp->state_epoch,
+                                       .leader_epoch = sp->leader_epoch,
+                                       .start_offset = start,
+                                       .n_completed = (int32_t)min_i64(n_completed, INT32_MAX),
+                                       .batches = batches,
+                                       .n_batches = changes.n };
+    list_splice_back(&sp->committing, &sp->uncommitted);
+    sp->call.done = share_partition_written;
+    share_state_call(&sp->manager->coord->persister, &sp->call, SHARE_WRITE, &sp->key, &state);
+    free(batches);
+    runs_release(&changes);
+}
+
+/* The memory of records is charged without admission: the lock limit bounds it. */
+static void share_partition_account(struct share_partition *sp)
+{
+    size_t bytes =
+        mem_cost(sizeof *sp + sp->key.group_id.len) + sp->records.runs.cap * sizeof(struct run);
+    if (bytes > sp->memory.bytes) {
+        account_charge(&sp->memory, bytes - sp->memory.bytes);
+    } else if (bytes < sp->memory.bytes) {
+        account_refund(&sp->memory, sp->memory.bytes - bytes);
+    }
+}
+
+static void share_partition_advance(struct loop_task *task)
+{
+    struct share_partition *sp = container_of(task, struct share_partition, advance);
+    if (sp->phase == SHARE_UNLOADED && sp->n_entries == 0) {
+        share_partition_free(sp);
+        return;
+    }
+    share_partition_account(sp);
+    if (timer_is_set(&sp->pause)) {
+        return;
+    }
+    share_partition_wake(sp);
+    if (sp->records.n_records[DELIVERY_ARCHIVING] > 0 && share_partition_log(sp) != NULL) {
+        dead_letters_send(sp);
+    }
+    if (sp->call.pending == NULL && (sp->records.dirty || sp->phase == SHARE_RESETTING)) {
+        share_partition_write(sp);
+    }
+}
+
+/* ---- loading ----------------------------------------------------------------------------------*/
+
+/* The start offset is written before any record is delivered: another leader would choose a later
+ * one, and skip records. */
+static void share_partition_reset(struct share_partition *sp, int64_t start)
+{
+    in_flight_load(&sp->records, start, &(const struct runs){ 0 });
+    state_move(SHARE_PHASES, &sp->phase, SHARE_RESETTING);
+    share_partition_changed(sp);
+}
+
+static void share_partition_found(struct log_find *find, int error)
+{
+    struct share_partition *sp = container_of(find, struct share_partition, find);
+    if (error != 0) {
+        share_partition_unload(sp, KAFKA_KAFKA_STORAGE_ERROR);
+        share_partition_pause(sp, KAFKA_KAFKA_STORAGE_ERROR);
+    } else {
+        share_partition_reset(sp, find->offset >= 0 ? find->offset : find->below);
+    }
+}
+
+/* Chooses the first start offset by share.auto.offset.reset. */
+static void share_partition_find_start(struct share_partition *sp)
+{
+    const struct share_config *config = share_partition_config(sp);
+    const struct partition *p = sp->watch.partition;
+    if (share_partition_log(sp) == NULL || !partition_offsets_available(p, false)) {
+        share_partition_refused(sp, KAFKA_OFFSET_NOT_AVAILABLE);
+    } else if (config->reset == SHARE_RESET_EARLIEST) {
+        share_partition_reset(sp, log_start_offset(p->log));
+    } else if (config->reset == SHARE_RESET_LATEST) {
+        share_partition_reset(sp, p->high_watermark);
+    } else {
+        int64_t since_ms = loop_wall_ms(sp->manager->loop) - config->reset_duration_ms;
+        sp->find = (struct log_find){ .timestamp = max_i64(since_ms, 0),
+                                      .below = p->high_watermark,
+                                      .done = share_partition_found };
+        int error = log_find(p->log, &sp->find);
+        if (error != -EINPROGRESS) {
+            share_partition_found(&sp->find, error);
+        }
+    }
+}
+
+static void share_partition_loaded(struct share_state_call *call, enum kafka_error error,
+                                   const struct share_state *state)
+{
+    struct share_partition *sp = container_of(call, struct share_partition, call);
+    if (error != KAFKA_NONE) {
+        share_partition_refused(sp, error);
+        return;
+    }
+    sp->state_epoch = state->state_epoch;
+    if (state->start_offset < 0) {
+        share_partition_find_start(sp);
+        return;
+    }
+    struct runs stored = { 0 };
+    for (size_t i = 0; i < state->n_batches; i++) {
+        const struct state_batch *b = &state->batches[i];
+        runs_push(&stored, (struct run){ .first = b->first,
+                                         .last = b->last,
+                                         .count = b->count,
+                                         .state = (uint8_t)b->state });
+    }
+    share_partition_config(sp);
+    in_flight_load(&sp->records, state->start_offset, &stored);
+    runs_release(&stored);
+    state_move(SHARE_PHASES, &sp->phase, SHARE_ACTIVE);
+    share_partition_changed(sp);
+}
+
+void share_partition_load(struct share_partition *sp, struct partition *p)
+{
+    if (sp->phase != SHARE_UNLOADED || timer_is_set(&sp->pause)) {
+        return;
+    }
+    state_move(SHARE_PHASES, &sp->phase, SHARE_LOADING);
+    partition_watch_start(p, &sp->watch);
+    sp->leader_epoch = p->leader_epoch;
+    sp->call.done = share_partition_loaded;
+    share_state_call(&sp->manager->coord->persister, &sp->call, SHARE_READ, &sp->key,
+                     &(const struct share_state){ .leader_epoch = p->leader_epoch });
+}
+
+void share_partition_unload(struct share_partition *sp, enum kafka_error error)
+{
+    if (sp->phase != SHARE_UNLOADED) {
+        state_move(SHARE_PHASES, &sp->phase, SHARE_UNLOADED);
+    }
+    share_state_cancel(&sp->call);
+    log_find_cancel(&sp->find);
+    read_ahead_drop(sp);
+    dead_letters_cancel(sp);
+    partition_watch_stop(&sp->watch);
+    timer_cancel(&sp->locks);
+    timer_cancel(&sp->pause);
+    sp->error = KAFKA_NONE;
+    in_flight_clear(&sp->records);
+    share_results_committed(&sp->committing, error);
+    share_results_committed(&sp->uncommitted, error);
+    share_entries_wake(&sp->readers);
+    share_entries_wake(&sp->waiters);
+    share_partition_changed(sp);
+}
+
+static void share_partition_watched(struct partition_watch *watch)
+{
+    struct share_partition *sp = container_of(watch, struct share_partition, watch);
+    if (share_partition_log(sp) == NULL) {
+        share_partition_unload(sp, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    } else if (!list_empty(&sp->waiters)) {
+        share_partition_changed(sp);
+    }
+}
+
+/* ---- life cycle -------------------------------------------------------------------------------*/
+
+static uint64_t share_key_hash_of(const struct share_manager *manager, const struct share_key *key)
+{
+    uint64_t hash = hash_u64(manager->seed, (uint32_t)key->partition);
+    hash = hash_bytes(hash, &key->topic_id, sizeof key->topic_id);
+    return hash_bytes(hash, key->group_id.data, key->group_id.len);
+}
+
+static bool share_partition_has_key(const struct map_node *node, const void *key)
+{
+    const struct share_key *a = &container_of(node, struct share_partition, node)->key, *b = key;
+    return a->partition == b->partition && uuid_equal(&a->topic_id, &b->topic_id) &&
+           text_equal(a->group_id, b->group_id);
+}
+
+struct share_partition *share_partition_find(const struct share_manager *manager,
+                                             const struct share_key *key)
+{
+    struct map_node *node = map_find(&manager->partitions, share_key_hash_of(manager, key),
+                                     share_partition_has_key, key);
+    return node != NULL ? container_of(node, struct share_partition, node) : NULL;
+}
+
+struct share_partition *share_partition_new(struct share_manager *manager,
+                                            const struct share_key *key)
+{
+    struct share_partition *sp = mem_zalloc(sizeof *sp + key->group_id.len);
+    sp->manager = manager;
+    sp->key = *key;
+    sp->key.group_id.data = memcpy(sp + 1, key->group_id.data, key->group_id.len);
+    sp->watch.changed = share_partition_watched;
+    state_start(SHARE_PHASES, &sp->phase, SHARE_UNLOADED);
+    timer_init(&sp->locks, manager->loop, share_partition_expire);
+    timer_init(&sp->pause, manager->loop, share_partition_resume);
+    loop_task_init(&sp->advance, share_partition_advance);
+    list_init(&sp->ahead.link);
+    list_init(&sp->uncommitted);
+    list_init(&sp->committing);
+    list_init(&sp->waiters);
+    list_init(&sp->readers);
+    account_add_owner(manager->account, &sp->memory, sp->key.group_id);
+    share_partition_account(sp);
+    map_insert(&manager->partitions, &sp->node, share_key_hash_of(manager, key));
+    return sp;
+}
+
+void share_partition_free(struct share_partition *sp)
+{
+    map_remove(&sp->manager->partitions, &sp->node);
+    account_refund(&sp->memory, sp->memory.bytes);
+    timer_cancel(&sp->pause);
+    loop_task_cancel(&sp->advance);
+    free(sp);
+}

@@ -1,0 +1,1 @@
+chronik_test(coord/in_flight_test USES chronik_coord)

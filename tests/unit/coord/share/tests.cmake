@@ -1,0 +1,2 @@
+# The tests of share partitions.
+add_subdirectory(share)
