@@ -63,6 +63,8 @@ chronik_layer(api
     handlers/75_describe_topic_partitions.c
     handlers/76_share_group_heartbeat.c
     handlers/77_share_group_describe.c
+    handlers/78_share_fetch.c
+    handlers/79_share_acknowledge.c
     handlers/88_streams_group_heartbeat.c
     handlers/89_streams_group_describe.c
     handlers/90_describe_share_group_offsets.c
@@ -79,6 +81,7 @@ chronik_layer(api
     handlers/sasl.c
     handlers/sasl_bearer.c
     handlers/sasl_token.c
+    handlers/share_ack.c
     handlers/telemetry.c
     handlers/tokens.c
     handlers/voters.c

@@ -1,6 +1,7 @@
 /* The registry of client connections, and their traffic. */
 #include <chronik/api/api.h>
 
+#include <chronik/coord/share_fetch.h>
 #include <chronik/wire/api.h>
 #include <stdio.h>
 
@@ -185,6 +186,7 @@ void connections_add(struct connections *connections, struct api_connection *con
     connection->answered_ns = now_ns;
     traffic_start(&connection->traffic, now_ns);
     list_init(&connection->busy);
+    list_init(&connection->share_sessions);
     map_insert(&connections->all, &connection->node, hash_u64(0, connection->id));
 }
 
@@ -194,6 +196,7 @@ void connections_remove(struct connections *connections, struct api_connection *
     if (now_ns - connection->traffic.since_ns < TRAFFIC_WINDOW_NS) {
         churn_count(&connections->churn, connection, now_ns);
     }
+    share_sessions_close(&connection->share_sessions);
     map_remove(&connections->all, &connection->node);
     list_remove(&connection->busy);
     free(connection->client_id);

@@ -4,6 +4,7 @@
  *   answer    0 number  uint32    4 the message */
 #include <chronik/coord/calls.h>
 
+#include <chronik/coord/dead_letter.h>
 #include <chronik/coord/question.h>
 #include <chronik/wire/codec.h>
 #include <errno.h>
@@ -16,9 +17,9 @@ enum {
     ANSWER_HEAD = 4,
 };
 
-static const struct wire_api *const QUESTIONS[] = { &coord_txn_ask, &coord_txn_end,
+static const struct wire_api *const QUESTIONS[] = { &coord_txn_ask,        &coord_txn_end,
                                                     &coord_partition_ends, &coord_share_persist,
-                                                    &coord_share_notify };
+                                                    &coord_share_notify,   &coord_dlq_append };
 
 static void call_finish(struct coord_call *call, const void *answer)
 {

@@ -5,8 +5,10 @@
 #include "shard.h"
 #include "share_state/share_coordinator.h"
 
+#include <chronik/coord/dead_letter.h>
 #include <chronik/coord/group_page.h>
 #include <chronik/coord/question.h>
+#include <chronik/coord/share_fetch.h>
 #include <chronik/coord/transactions.h>
 #include <inttypes.h>
 
@@ -344,6 +346,8 @@ static void coord_asked(void *arg, struct coord_asked *asked)
 {
     if (asked->api == &coord_share_persist || asked->api == &coord_share_notify) {
         share_persister_answer(arg, asked);
+    } else if (asked->api == &coord_dlq_append) {
+        dead_letters_asked(arg, asked);
     } else if (asked->api == &coord_partition_ends) {
         group_page_answer(arg, asked);
     } else {
@@ -376,6 +380,7 @@ void coord_start(struct coord *coord, struct meta *meta)
     coord->meta = meta;
     coord->calls.node_id = coord->replicas->node_id;
     producer_ids_start(&coord->producer_ids, meta);
+    coord->shares = share_manager_new(coord);
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         const struct image_topic *topic = coord_find_topic(coord, kind);
         if (topic != NULL) {
@@ -387,6 +392,8 @@ void coord_start(struct coord *coord, struct meta *meta)
 void coord_stop(struct coord *coord)
 {
     struct meta *meta = coord->meta;
+    share_manager_free(coord->shares);
+    coord->shares = NULL;
     coord->meta = NULL;
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         if (coord->topics[kind].creating != NULL) {
@@ -423,6 +430,7 @@ void coord_metrics(struct coord *coord, struct metrics *metrics)
                   "Memory of groups and their members.", "", read_memory,
                   &coord->accounts.of[ACCOUNT_MEMBERS]);
     metrics_collector(metrics, accounts_collect, &coord->accounts);
+    share_metrics(coord, metrics);
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         metrics_gauge(metrics, "chronikd_coordinator_partitions",
                       "Partitions of internal topics that this node coordinates.",

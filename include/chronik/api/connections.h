@@ -53,6 +53,7 @@ struct api_connection {
     uint64_t answered_ns;             /* loop time of the last request's end */
     struct traffic_window traffic;
     struct topic_set written, read;
+    struct list share_sessions; /* opened by this connection, and ended with it */
 };
 
 /* Connections that close within one window. The suspect is found by a majority vote (Boyer and

@@ -45,6 +45,10 @@ struct fetch {
     bool full;   /* the next batch does not fit into the response */
 };
 
+/* Returns the most bytes of one reply. Replies that slow clients have not read yet stay in memory:
+ * when that memory is used up, new replies are small, so that every client makes progress. */
+uint64_t fetch_bytes_max(const struct replicas *r, uint64_t max_bytes);
+
 /* Reserves the session, which has no running fetch. The members above `phase` are set, all others
  * are zero. */
 void fetch_prepare(struct fetch *fetch);

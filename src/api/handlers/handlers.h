@@ -75,6 +75,8 @@ void handle_list_config_resources(struct request *request);
 void handle_describe_topic_partitions(struct request *request);
 void handle_share_group_heartbeat(struct request *request);
 void handle_share_group_describe(struct request *request);
+void handle_share_fetch(struct request *request);
+void handle_share_acknowledge(struct request *request);
 void handle_add_raft_voter(struct request *request);
 void handle_remove_raft_voter(struct request *request);
 void handle_streams_group_heartbeat(struct request *request);

@@ -181,14 +181,11 @@ static void fetch_read_done(struct log_read *read, int error)
     fetch_wake(fetch);
 }
 
-/* The most bytes of one reply. Replies that slow clients have not read yet stay in memory: when
- * that memory is used up, new replies are small, so that every client makes progress. */
-static uint64_t fetch_most(const struct fetch *fetch)
+uint64_t fetch_bytes_max(const struct replicas *r, uint64_t max_bytes)
 {
     enum { LITTLE = 256 * 1024 };
-    const struct replicas *r = fetch->replicas;
     bool is_scarce = r->memory_max > 0 && stores_held(r->stores) + r->fetching >= r->memory_max;
-    return is_scarce ? min_u64(fetch->max_bytes, LITTLE) : fetch->max_bytes;
+    return is_scarce ? min_u64(max_bytes, LITTLE) : max_bytes;
 }
 
 /* Reads as much of one entry as the limits leave. Returns false if it has nothing new. */
@@ -200,7 +197,8 @@ static bool read_entry(struct fetch *fetch, struct fetch_entry *entry)
     }
     int64_t below = partition_visible_end(p, fetch->committed);
     uint64_t used = fetch->bytes + fetch->asked;
-    uint64_t most = fetch_most(fetch), room = used < most ? most - used : 0;
+    uint64_t most = fetch_bytes_max(fetch->replicas, fetch->max_bytes);
+    uint64_t room = used < most ? most - used : 0;
     uint64_t had = entry->batches.len;
     uint64_t own = had < entry->max_bytes ? entry->max_bytes - had : 0;
     bool first = used == 0;

@@ -14,7 +14,8 @@
 #include <chronik/meta/token_bucket.h>
 #include <chronik/server/server.h>
 
-enum { PRODUCE = 0, FETCH = 1, API_VERSIONS = 18, SASL_AUTHENTICATE = 36 }; /* API keys */
+/* API keys. */
+enum { PRODUCE = 0, FETCH = 1, API_VERSIONS = 18, SASL_AUTHENTICATE = 36, SHARE_FETCH = 78 };
 
 enum { SMALL_FRAME = 64 * 1024 }; /* bytes: up to this a frame is copied to the request's arena */
 

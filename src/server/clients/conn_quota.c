@@ -43,7 +43,8 @@ void conn_charge_request(struct conn *conn, struct request *request)
     int16_t key = request->header.api_key;
     if (key == PRODUCE) {
         conn_mute(conn, conn_charge(conn, request, QUOTA_PRODUCED, (double)request->frame_bytes));
-    } else if (key == FETCH && conn_has_quota(conn, request, QUOTA_CONSUMED)) {
+    } else if ((key == FETCH || key == SHARE_FETCH) &&
+               conn_has_quota(conn, request, QUOTA_CONSUMED)) {
         request->reply_bytes_max =
             quota_client_burst(&conn->server->buckets, &conn->quota_client, QUOTA_CONSUMED);
     }
@@ -56,6 +57,18 @@ static size_t conn_fetched_bytes(const struct fetch_response *reply)
         for (int32_t p = 0; p < reply->topics[t].n_partitions; p++) {
             const struct records *records = &reply->topics[t].partitions[p].records;
             bytes += records->chain != NULL ? records->chain->len : records->view.len;
+        }
+    }
+    return bytes;
+}
+
+static size_t conn_share_fetched_bytes(const struct share_fetch_response *reply)
+{
+    size_t bytes = 0;
+    for (int32_t t = 0; t < reply->n_topics; t++) {
+        for (int32_t p = 0; p < reply->topics[t].n_partitions; p++) {
+            const struct chain *records = reply->topics[t].partitions[p].records.chain;
+            bytes += records != NULL ? records->len : 0;
         }
     }
     return bytes;
@@ -79,9 +92,11 @@ void conn_charge_reply(struct conn *conn, struct request *request)
     if (conn->client.login.state != LOGIN_DONE || request->header.api_key == SASL_AUTHENTICATE) {
         return; /* logins are never throttled */
     }
-    if (request->header.api_key == FETCH) {
-        double bytes = (double)conn_fetched_bytes(request->reply);
-        conn_mute(conn, conn_charge(conn, request, QUOTA_CONSUMED, bytes));
+    int16_t key = request->header.api_key;
+    if (key == FETCH || key == SHARE_FETCH) {
+        size_t bytes = key == FETCH ? conn_fetched_bytes(request->reply)
+                                    : conn_share_fetched_bytes(request->reply);
+        conn_mute(conn, conn_charge(conn, request, QUOTA_CONSUMED, (double)bytes));
     }
     double percents = PERCENT * (double)request->work_ns / (double)NS_PER_S;
     uint64_t wait = conn_charge(conn, request, QUOTA_TIME, percents);
