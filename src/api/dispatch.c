@@ -23,7 +23,7 @@ static void api_begin(struct request *request)
 }
 
 /* Dequeues a waiting request, and lets the later requests of its connection start. */
-static void waiting_leave(struct request *request)
+static void waiting_remove(struct request *request)
 {
     list_remove(&request->waiting);
     request->cancel = NULL;
@@ -36,7 +36,7 @@ static void waiting_cancel(struct request *request)
 {
     bool counts = request->conn != NULL || (request->entry->flags & API_FIRE_AND_FORGET) != 0;
     if (!request->api->ready || !counts) {
-        waiting_leave(request);
+        waiting_remove(request);
         request_finish(request, REQUEST_CLOSE);
     }
 }
@@ -47,7 +47,7 @@ static void api_begin_waiting(struct loop_task *task)
     struct api *api = container_of(task, struct api, begin_waiting);
     for (struct list *it; !loop_is_spent(api->loop) && (it = list_first(&api->waiting)) != NULL;) {
         struct request *request = container_of(it, struct request, waiting);
-        waiting_leave(request);
+        waiting_remove(request);
         request_work(request, api_begin);
     }
     if (!list_empty(&api->waiting)) {
@@ -152,7 +152,7 @@ void api_release(struct api *api)
     list_splice_back(&api->waiting, &api->early);
     for (struct list *it; (it = list_pop_front(&api->waiting)) != NULL;) {
         struct request *request = container_of(it, struct request, waiting);
-        waiting_leave(request);
+        waiting_remove(request);
         request_finish(request, REQUEST_CLOSE);
     }
     bool was_ready = api->ready;

@@ -38,8 +38,8 @@ static void first_user_free(struct first_user *user)
 
 /* ---- generating the user ----------------------------------------------------------------------*/
 
-static void first_user_make_up(struct first_user *user, const struct options_listener *l,
-                               uint16_t port)
+static void first_user_generate(struct first_user *user, const struct options_listener *l,
+                                uint16_t port)
 {
     struct broker *broker = user->broker;
     uint8_t random[SCRAM_SEED], word[SCRAM_WORD_MAX];
@@ -88,7 +88,7 @@ static void first_user_remove_file(struct job *job)
     user->error = file_remove(user->path);
 }
 
-static void first_user_gone(struct job *job)
+static void first_user_file_removed(struct job *job)
 {
     first_user_free(container_of(job, struct first_user, job));
 }
@@ -100,7 +100,7 @@ static void first_user_answered(void *arg, enum kafka_error error, const void *r
     const struct meta_change_users_response *r = response;
     bool is_refused = error == KAFKA_NONE && r->changes[0].error != KAFKA_NONE;
     if (is_refused && user->path != NULL) { /* another node was faster */
-        job_start(broker->loop, &user->job, first_user_remove_file, first_user_gone);
+        job_start(broker->loop, &user->job, first_user_remove_file, first_user_file_removed);
         return;
     }
     if (error == KAFKA_NONE && !is_refused) {
@@ -213,7 +213,7 @@ void first_user_start(struct broker *broker)
         user->password = mem_strdup(options->first_user.password);
         user->credential.mechanism = (uint8_t)options->first_user.mechanism;
     } else {
-        first_user_make_up(user, l, l->advertised_port ? l->advertised_port : broker->ports[at]);
+        first_user_generate(user, l, l->advertised_port ? l->advertised_port : broker->ports[at]);
     }
     job_start(broker->loop, &user->job, first_user_prepare, first_user_prepared);
 }

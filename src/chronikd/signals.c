@@ -3,14 +3,14 @@
 
 #include <signal.h>
 
-static void asked_to_stop(void *arg, int signum)
+static void on_stop_signal(void *arg, int signum)
 {
     struct signals *signals = arg;
     (void)signum;
     broker_stop(signals->broker);
 }
 
-static void asked_to_reload(void *arg, int signum)
+static void on_reload_signal(void *arg, int signum)
 {
     struct signals *signals = arg;
     (void)signum;
@@ -19,7 +19,7 @@ static void asked_to_reload(void *arg, int signum)
 
 /* ---- SIGUSR1 ----------------------------------------------------------------------------------*/
 
-static void asked_for_state(void *arg, int signum)
+static void on_state_signal(void *arg, int signum)
 {
     struct signals *signals = arg;
     (void)signum;
@@ -56,10 +56,10 @@ void signals_start(struct signals *signals, struct broker *broker,
         int signum;
         void (*caught)(void *arg, int signum);
     } SIGNALS[] = {
-        { SIGTERM, asked_to_stop },
-        { SIGINT, asked_to_stop },
-        { SIGHUP, asked_to_reload },
-        { SIGUSR1, asked_for_state },
+        { SIGTERM, on_stop_signal },
+        { SIGINT, on_stop_signal },
+        { SIGHUP, on_reload_signal },
+        { SIGUSR1, on_state_signal },
     };
     *signals = (struct signals){ .broker = broker, .reload = reload_new(broker, source) };
     for (size_t i = 0; i < countof(SIGNALS); i++) {

@@ -445,7 +445,7 @@ static struct acl_query acl_query_of(const struct acl *acl, const struct acl_cli
     };
 }
 
-static bool entry_concerns(const struct acl_entry *entry, enum acl_operation operation)
+static bool entry_matches(const struct acl_entry *entry, enum acl_operation operation)
 {
     if (entry->operation == ACL_ALL || entry->operation == (int)operation) {
         return true;
@@ -477,7 +477,7 @@ static void query_resource(struct acl_query *q, struct acl_resource_key key)
         }
         list_each (it, &grant->entries) {
             const struct acl_entry *entry = container_of(it, struct acl_entry, link);
-            if (!entry_concerns(entry, q->operation) ||
+            if (!entry_matches(entry, q->operation) ||
                 !cidr_contains(&entry->range, q->client->address)) {
                 continue;
             }
@@ -540,7 +540,7 @@ bool acl_allows(const struct acl *acl, const struct acl_policy *policy,
 }
 
 /* Returns true if the resource covers a name that no rule denies. */
-static bool leaves_a_name(const struct acl_query *asked, const struct acl_resource *resource)
+static bool covers_allowed_name(const struct acl_query *asked, const struct acl_resource *resource)
 {
     struct acl_query q = *asked;
     q.denies = NULL;
@@ -556,7 +556,7 @@ static bool grant_allows(const struct acl_query *q, const struct acl_grant *gran
 {
     list_each (it, &grant->entries) {
         const struct acl_entry *entry = container_of(it, struct acl_entry, link);
-        if (entry->permission == ACL_ALLOW && entry_concerns(entry, q->operation) &&
+        if (entry->permission == ACL_ALLOW && entry_matches(entry, q->operation) &&
             cidr_contains(&entry->range, q->client->address)) {
             return true;
         }
@@ -579,7 +579,7 @@ bool acl_allows_any(const struct acl *acl, const struct acl_policy *policy,
         list_each (it, &q.principals[i]->grants) {
             const struct acl_grant *grant = container_of(it, struct acl_grant, of_principal);
             if (grant->resource->type == (int8_t)type && grant_allows(&q, grant) &&
-                leaves_a_name(&q, grant->resource)) {
+                covers_allowed_name(&q, grant->resource)) {
                 return true;
             }
         }

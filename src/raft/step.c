@@ -172,7 +172,7 @@ static void send_entries(struct raft_node *node, const struct raft_message *m)
 
 /* The core resends the snapshot for each rejection that it receives meanwhile; once per connection
  * and timeout is enough. */
-static bool snapshot_is_on_its_way(struct raft_node *node, uint64_t peer)
+static bool snapshot_is_in_flight(struct raft_node *node, uint64_t peer)
 {
     struct raft_peer *p = raft_peer(node, peer);
     bool sent = p->snapshot_index == node->snapshot.index &&
@@ -221,7 +221,7 @@ static void raft_step_send_message(struct raft_node *node, struct raft_message *
     }
     if (m->type == RAFT_INSTALL_SNAPSHOT) {
         check(m->install_snapshot.last_index == node->snapshot.index);
-        if (snapshot_is_on_its_way(node, m->server_id)) {
+        if (snapshot_is_in_flight(node, m->server_id)) {
             return;
         }
     }

@@ -80,7 +80,7 @@ static bool refusals_add(struct refusals *refusals, struct map *map, const struc
     return true;
 }
 
-static uint64_t refusals_ago(uint64_t now_ns, uint64_t seconds)
+static uint64_t seconds_before(uint64_t now_ns, uint64_t seconds)
 {
     return now_ns > seconds * NS_PER_S ? now_ns - seconds * NS_PER_S : 0;
 }
@@ -93,7 +93,7 @@ void refusals_note(struct refusals *refusals, const struct refusal_partition *wh
         return;
     }
     struct refusal *before =
-        refusals_find(refusals, &refusals->refused, &now, refusals_ago(now_ns, REFUSED_S));
+        refusals_find(refusals, &refusals->refused, &now, seconds_before(now_ns, REFUSED_S));
     if (before != NULL && is_behind(now.sequence, before->sequence)) {
         now.sequence = before->sequence;
         now.error = before->error;
@@ -110,7 +110,7 @@ enum kafka_error refusals_decide(struct refusals *refusals, const struct refusal
                                  const struct batch *b, uint64_t now_ns)
 {
     const struct refusal key = refusal_make(where, b, KAFKA_NONE, now_ns);
-    uint64_t too_old_ns = refusals_ago(now_ns, REFUSED_S);
+    uint64_t too_old_ns = seconds_before(now_ns, REFUSED_S);
     const struct refusal *r = refusals_find(refusals, &refusals->refused, &key, too_old_ns);
     if (r != NULL) {
         return is_behind(b->base_sequence, r->sequence) ? (enum kafka_error)r->error : KAFKA_NONE;
@@ -127,7 +127,7 @@ bool refusals_gap_is_young(struct refusals *refusals, const struct refusal_parti
 {
     const struct refusal now = refusal_make(where, b, KAFKA_NONE, now_ns);
     const struct refusal *since =
-        refusals_find(refusals, &refusals->gaps, &now, refusals_ago(now_ns, GAP_S));
+        refusals_find(refusals, &refusals->gaps, &now, seconds_before(now_ns, GAP_S));
     return since != NULL ? now_ns < since->at_ns + GAP_YOUNG_NS
                          : refusals_add(refusals, &refusals->gaps, &now);
 }

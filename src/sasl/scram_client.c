@@ -38,8 +38,8 @@ struct text scram_client_begin(struct scram_client *client, struct text user, st
 }
 
 /* Parses the server's first message. Returns false if it is malformed. */
-static bool scram_read_question(const struct scram_client *client, struct text question,
-                                struct text *ret_nonce, struct scram_credential *ret_credential)
+static bool scram_parse_challenge(const struct scram_client *client, struct text question,
+                                  struct text *ret_nonce, struct scram_credential *ret_credential)
 {
     struct text salt, rounds;
     struct buf bytes = { 0 };
@@ -67,7 +67,7 @@ bool scram_client_prove(struct scram_client *client, struct bytes question, stru
     struct text asked = text_part((const char *)question.data, question.len), nonce;
     struct scram_credential own;
     uint8_t salted[CRYPTO_HASH_MAX], key[CRYPTO_HASH_MAX], proof[CRYPTO_HASH_MAX];
-    if (!scram_read_question(client, asked, &nonce, &own)) {
+    if (!scram_parse_challenge(client, asked, &nonce, &own)) {
         return false;
     }
     struct text unproven = arena_printf(&client->arena, "c=biws,r=%.*s", TEXT_ARG(nonce));

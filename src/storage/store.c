@@ -104,7 +104,7 @@ static void store_default_to(uint64_t *value, uint64_t otherwise)
     *value = *value != 0 ? *value : otherwise;
 }
 
-static void take_over(struct store *store, struct recovery *r)
+static void install_recovered_state(struct store *store, struct recovery *r)
 {
     struct journal_config config = r->journal_config;
     config.dir = r->journal_dir;
@@ -154,7 +154,7 @@ static void recovered(struct job *job)
     int error = r->error;
     if (error == 0) {
         store->state = STORE_OPEN;
-        take_over(store, r);
+        install_recovered_state(store, r);
         store_defer_work(store);
         scrub_start(store);
         store->events->opened(store->arg, 0, "");

@@ -93,7 +93,7 @@ static bool add_collect(struct request *request, const ADDING *in, RESULT *out,
     return ok;
 }
 
-static void others_were_not_tried(RESULT *result)
+static void mark_not_attempted(RESULT *result)
 {
     for (int32_t t = 0; t < result->n_topic_results; t++) {
         struct add_partitions_to_txn_response_topic_result *topic = &result->topic_results[t];
@@ -141,7 +141,7 @@ static void add_one(struct add_state *state, const ADDING *in, RESULT *result)
         .done = adding_done,
     };
     if (may && !ok) {
-        others_were_not_tried(result);
+        mark_not_attempted(result);
         if (--state->n_waiting == 0) {
             add_answer(state);
         }

@@ -54,7 +54,7 @@ static void add_group_to_txn(struct add_offsets_state *state)
     transactions_call(t, &state->call);
 }
 
-static void groups_are_there(struct coord_want *want)
+static void offsets_topic_ready(struct coord_want *want)
 {
     add_group_to_txn(container_of(want, struct add_offsets_state, want));
 }
@@ -63,7 +63,7 @@ void handle_add_offsets_to_txn(struct request *request)
 {
     struct add_offsets_state *state = request_alloc(request, 1, sizeof *state);
     state->request = request;
-    state->want.done = groups_are_there;
+    state->want.done = offsets_topic_ready;
     if (coord_topic_want(request->api->coord, COORD_GROUPS, &state->want)) {
         add_group_to_txn(state);
     }

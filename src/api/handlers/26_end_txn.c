@@ -21,7 +21,7 @@ struct end_state {
 
 static void end_ask(struct end_state *state, bool is_awaited);
 
-static void end_given_up(struct request *request)
+static void end_cancelled(struct request *request)
 {
     struct end_state *state = request->state;
     timer_cancel(&state->stale_wait);
@@ -33,7 +33,7 @@ static void end_stale_wait_over(struct timer *timer)
     struct end_state *state = container_of(timer, struct end_state, stale_wait);
     struct request *request = state->request;
     if (request->half_closed) {
-        end_given_up(request);
+        end_cancelled(request);
     } else {
         request->cancel = NULL;
         end_ask(state, true);
@@ -44,7 +44,7 @@ static void end_may_be_stale(struct txn_call *call)
 {
     struct end_state *state = container_of(call, struct end_state, call);
     state->request->state = state;
-    state->request->cancel = end_given_up;
+    state->request->cancel = end_cancelled;
     timer_set_in(&state->stale_wait, STALE_WAIT_MS * NS_PER_MS);
 }
 

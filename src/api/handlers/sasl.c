@@ -202,7 +202,7 @@ static void plain_hash(struct job *job)
 }
 
 /* Returns true if the listener's settings have the user, with that password. */
-static bool plain_is_of_settings(const struct attempt *attempt, struct text password)
+static bool plain_user_in_settings(const struct attempt *attempt, struct text password)
 {
     const struct request *request = attempt->request;
     const struct bytes key = bytes_of(request->api->logins.key, sizeof request->api->logins.key);
@@ -315,7 +315,7 @@ static void plain_take(struct attempt *attempt, struct bytes message)
         sasl_refuse(attempt);
         return;
     }
-    if (plain_is_of_settings(attempt, password)) {
+    if (plain_user_in_settings(attempt, password)) {
         sasl_accept(attempt, LOGIN_BY_SETTINGS, 0);
         return;
     }

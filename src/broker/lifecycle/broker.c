@@ -60,7 +60,7 @@ int64_t broker_setting(const struct broker *broker, enum broker_setting which)
 
 /* ---- recovering ------------------------------------------------------------------------------*/
 
-static bool identity_fits(struct broker *broker)
+static bool identity_matches(struct broker *broker)
 {
     const struct store_identity *identity = store_identity(broker->store);
     const struct options *options = broker->options;
@@ -135,7 +135,7 @@ static void broker_store_opened(void *arg, int error, const char *message)
                    damaged.n);
     }
 
-    if (!identity_fits(broker)) {
+    if (!identity_matches(broker)) {
         broker_fail(broker, EXIT_CONFIG);
         return;
     }
@@ -145,7 +145,7 @@ static void broker_store_opened(void *arg, int error, const char *message)
 
 /* The only log directory can no longer acknowledge writes. Waiting requests fail; a restart
  * recovers. */
-static void store_broke(void *arg, int error, const char *message)
+static void broker_store_failed(void *arg, int error, const char *message)
 {
     struct broker *broker = arg;
     diag_error(broker->diag, DIAG_STORE,
@@ -172,7 +172,7 @@ static void log_damaged(void *arg, const struct log *log)
 
 static const struct store_events STORE_EVENTS = {
     .opened = broker_store_opened,
-    .failed = store_broke,
+    .failed = broker_store_failed,
     .room = store_has_room,
     .damaged = log_damaged,
     .uncleanable = broker_log_uncleanable,
@@ -273,7 +273,7 @@ static double broker_count_open(const void *arg)
 }
 
 /* Only a warning: the network may be trusted. */
-static void warn_of_open(struct broker *broker)
+static void warn_open_listeners(struct broker *broker)
 {
     const struct options *options = broker->options;
     metrics_gauge(&broker->metrics, "chronikd_open_listeners",
@@ -344,7 +344,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
         broker->exit_code = code;
         return code;
     }
-    warn_of_open(broker);
+    warn_open_listeners(broker);
     server_metrics(broker->server, &broker->metrics);
     replicas_metrics(&broker->replicas, &broker->metrics);
     coord_metrics(&broker->coord, &broker->metrics);

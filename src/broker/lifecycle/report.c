@@ -185,7 +185,7 @@ static bool is_leaderless(const struct image *image, const struct log *log)
     return p != NULL && p->n_isr == 0 && p->n_elr == 0;
 }
 
-static void sum_up(struct log *log, void *arg)
+static void summarize_log(struct log *log, void *arg)
 {
     struct summary *s = arg;
     const struct image_topic *topic = image_topic_by_id(s->image, log_topic_id(log));
@@ -232,7 +232,7 @@ static void report_reported(void *arg, enum kafka_error error, const void *respo
     /* Logs one line that says what was adopted and what was not. */
     struct summary s = { .image = meta_image(broker->meta) };
     struct buf text = { 0 };
-    store_each(broker->store, sum_up, &s);
+    store_each(broker->store, summarize_log, &s);
     put_names(&s.taken, "topics were taken over with their settings", &text);
     put_names(&s.unknown,
               "topics were taken over without their settings, and keep everything until their "

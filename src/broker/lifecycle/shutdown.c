@@ -123,7 +123,7 @@ static void shutdown_poll_leadership(struct timer *timer)
     }
 }
 
-static void stopping_known(void *arg, enum kafka_error error, const void *response)
+static void shutdown_announced(void *arg, enum kafka_error error, const void *response)
 {
     struct broker *broker = arg;
     (void)response;
@@ -152,7 +152,7 @@ static void hand_over_leadership(struct broker *broker)
     broker->shutdown.started_ns = loop_now_ns(broker->loop);
     broker->shutdown.had_leaders = broker->replicas.n_leaders > 0;
     meta_broker_state(broker->meta, &request, broker->shutdown.started_ns + ASK_S * NS_PER_S,
-                      stopping_known, broker);
+                      shutdown_announced, broker);
 }
 
 void broker_stop(struct broker *broker)

@@ -25,7 +25,7 @@ static bool has_own_topics(const struct image *image)
     return false;
 }
 
-static bool has_nothing(const struct broker *broker)
+static bool cluster_is_unused(const struct broker *broker)
 {
     const struct image *image = meta_image(broker->meta);
     return !has_own_topics(image) && store_recovery(broker->store)->logs == 0 &&
@@ -55,7 +55,7 @@ bool abandon_cluster_for(struct broker *broker, int32_t voter)
     if (broker->membership.abandons) {
         return true;
     }
-    if (!founded || !has_nothing(broker) ||
+    if (!founded || !cluster_is_unused(broker) ||
         (broker->state != BROKER_REPORTING && broker->state != BROKER_SERVING)) {
         return false;
     }

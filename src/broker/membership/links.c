@@ -98,18 +98,19 @@ static void send_fetch(void *arg, int32_t leader, enum fetcher_kind kind, struct
 
 static const struct fetcher_transport CLUSTER_FETCH = { .want = want_stream, .send = send_fetch };
 
-static void send_fed(void *link, struct chain *frame)
+static void feed_link_send(void *link, struct chain *frame)
 {
     link_send(link, frame);
 }
 
-static size_t queued_fed(void *link)
+static size_t feed_link_queued(void *link)
 {
     return link_queued(link);
 }
 
-static const struct feed_transport FEED = { .send = send_fed, .queued = queued_fed };
-static const struct meta_feed_transport IMAGE_FEED = { .send = send_fed, .queued = queued_fed };
+static const struct feed_transport FEED = { .send = feed_link_send, .queued = feed_link_queued };
+static const struct meta_feed_transport IMAGE_FEED = { .send = feed_link_send,
+                                                       .queued = feed_link_queued };
 
 /* ---- transactions ----------------------------------------------------------------------------*/
 

@@ -207,7 +207,7 @@ static const struct flag *find_flag(struct text name)
 }
 
 /* "--flag value", "--flag=value", "--flag", or the properties file. */
-static int take_apart(struct options *o, int argc, char **argv)
+static int parse_arguments(struct options *o, int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
         struct text rest = text_of(argv[i]);
@@ -244,7 +244,7 @@ static int take_apart(struct options *o, int argc, char **argv)
 
 static int read_all(struct options *o, const struct options_source *source)
 {
-    int error = take_apart(o, source->argc, source->argv);
+    int error = parse_arguments(o, source->argc, source->argv);
     if (error != 0 || o->action == OPTIONS_HELP || o->action == OPTIONS_VERSION ||
         o->action == OPTIONS_DUMP || o->action == OPTIONS_DISK) {
         return error;

@@ -101,8 +101,8 @@ static bool is_this_machine(const struct options *o, const struct options_source
 }
 
 /* Returns true if a list of host:port (ZooKeeper's may end in a /path) names another machine. */
-static bool names_others(const struct options *o, const struct options_source *source,
-                         struct text list)
+static bool names_other_hosts(const struct options *o, const struct options_source *source,
+                              struct text list)
 {
     while (list.len > 0) {
         struct text entry = text_trim(text_cut(&list, ',')), host;
@@ -190,7 +190,8 @@ static void check_joining(struct options *o)
 
 /* Returns the setting that implies other nodes, or NULL. A list of voters overrides such signs,
  * unless this node is a plain broker whose only voter is on another machine. */
-static const char *sign_of_others(const struct options *o, const struct options_source *source)
+static const char *setting_implying_cluster(const struct options *o,
+                                            const struct options_source *source)
 {
     struct text zookeeper = options_foreign(o, "zookeeper.connect");
     const struct config_def *def = config_find(CONFIG_BROKER, text_of("zookeeper.connect"));
@@ -203,7 +204,7 @@ static const char *sign_of_others(const struct options *o, const struct options_
     if (zookeeper.data == NULL && def != NULL) {
         zookeeper = options_get(o, config_broker_key(def));
     }
-    if (names_others(o, source, zookeeper)) {
+    if (names_other_hosts(o, source, zookeeper)) {
         return "zookeeper.connect";
     }
     return broker_only ? "process.roles" : NULL;
@@ -223,7 +224,7 @@ static bool is_lone_container(const struct options *o, const char *sign)
 
 static void check_alone(struct options *o, const struct options_source *source)
 {
-    const char *sign = sign_of_others(o, source);
+    const char *sign = setting_implying_cluster(o, source);
     if (sign == NULL || o->n_seeds > 0 || o->follows) {
         return;
     }
@@ -254,7 +255,7 @@ static void check_alone(struct options *o, const struct options_source *source)
 
 /* ---- several nodes ----------------------------------------------------------------------------*/
 
-static bool is_out_of_reach(const struct options_source *source, const char *name)
+static bool is_off_loopback(const struct options_source *source, const char *name)
 {
     struct text host = text_of(name);
     return place_by_text(host) != HOST_LOOPBACK &&
@@ -263,15 +264,15 @@ static bool is_out_of_reach(const struct options_source *source, const char *nam
 }
 
 /* Returns the host of a voter or seed that is not on loopback, or NULL. */
-static const char *node_out_of_reach(const struct options *o, const struct options_source *source)
+static const char *node_off_loopback(const struct options *o, const struct options_source *source)
 {
     for (unsigned i = 0; i < o->n_voters; i++) {
-        if (is_out_of_reach(source, o->voters[i].host)) {
+        if (is_off_loopback(source, o->voters[i].host)) {
             return o->voters[i].host;
         }
     }
     for (unsigned i = 0; i < o->n_seeds; i++) {
-        if (is_out_of_reach(source, o->seeds[i].host)) {
+        if (is_off_loopback(source, o->seeds[i].host)) {
             return o->seeds[i].host;
         }
     }
@@ -284,7 +285,7 @@ static void check_secret(struct options *o, const struct options_source *source)
     if ((o->n_voters < 2 && o->n_seeds == 0) || o->secret != NULL || options_failed(o)) {
         return;
     }
-    far = node_out_of_reach(o, source);
+    far = node_off_loopback(o, source);
     if (far != NULL && o->n_seeds > 0) {
         options_refuse(o, SEEDS,
                        "the secret of that cluster is missing: give this node the same "
@@ -304,7 +305,7 @@ void options_check_cluster(struct options *o, const struct options_source *sourc
     for (unsigned i = 0; i < o->n_listeners; i++) {
         struct options_listener *l = &o->listeners[i];
         l->is_open = l->security == IMAGE_PLAINTEXT &&
-                     (l->host[0] == '\0' || is_out_of_reach(source, l->host));
+                     (l->host[0] == '\0' || is_off_loopback(source, l->host));
     }
 
     struct text list = options_get(o, SETTING_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS);

@@ -26,7 +26,7 @@ static void derive_node_id(struct options *o)
 
 /* Returns the problem with a directory name that probably does not mean what was intended, or
  * NULL. */
-static const char *misleading(struct text dir)
+static const char *directory_name_problem(struct text dir)
 {
     char first = dir.len > 0 ? dir.data[0] : '/';
     bool letter = (first >= 'A' && first <= 'Z') || (first >= 'a' && first <= 'z');
@@ -64,7 +64,7 @@ static void derive_directories(struct options *o, char *const *env)
     o->raft_dir = mem_sprintf("%.*s/raft", TEXT_ARG(raft.len > 0 ? raft : dirs));
 
     /* An existing directory is accepted; a new one would be created in the wrong place. */
-    const char *problem = misleading(dirs);
+    const char *problem = directory_name_problem(dirs);
     if (problem != NULL && !options_have_served(o)) {
         options_refuse(o, name, "%s", problem);
     }

@@ -176,7 +176,7 @@ static void take_listener(struct options *o, const struct endpoint *e)
 }
 
 /* Returns the port from a deprecated Kafka setting; `port` if that is not set. */
-static uint16_t older_port(struct options *o, const char *name, uint16_t port)
+static uint16_t legacy_port(struct options *o, const char *name, uint16_t port)
 {
     struct text value = options_foreign(o, name);
     int64_t n;
@@ -241,7 +241,7 @@ static void take_default(struct options *o, struct endpoint *e)
     struct text host = default_host(o, e->host), rest;
     e->host = host;
     if (!advertises_others(o, e->name)) {
-        e->port = older_port(o, "port", e->port);
+        e->port = legacy_port(o, "port", e->port);
         take_listener(o, e);
         return;
     }
@@ -348,7 +348,7 @@ static void read_advertised(struct options *o, const char *hostname)
             o->listeners[0].advertised_host = text_dup(host);
         }
         o->listeners[0].advertised_port =
-            older_port(o, "advertised.port", o->listeners[0].advertised_port);
+            legacy_port(o, "advertised.port", o->listeners[0].advertised_port);
     }
 }
 

@@ -46,7 +46,7 @@ static const char *const FOR_SCRIPTS[] = {
     "KAFKA_VERSION",
 };
 
-static bool is_for_scripts(struct text variable)
+static bool is_script_variable(struct text variable)
 {
     for (unsigned i = 0; i < countof(FOR_SCRIPTS); i++) {
         if (text_is(variable, FOR_SCRIPTS[i])) {
@@ -122,7 +122,7 @@ static bool read_image_secret(struct options *o, const char *where, struct text 
 
 /* A cluster manager may set unrelated variables with the same prefix (KAFKA_SERVICE_HOST), so an
  * unknown one gets a warning only if it resembles a setting. */
-static void pass_over(struct options *o, const char *where, struct text name)
+static void warn_unknown_variable(struct options *o, const char *where, struct text name)
 {
     for (unsigned i = 0; i < countof(OF_OTHER_IMAGES); i++) {
         if (text_is(name, OF_OTHER_IMAGES[i].name)) {
@@ -141,7 +141,7 @@ static void pass_over(struct options *o, const char *where, struct text name)
 }
 
 /* Kubernetes sets KAFKA_PORT=tcp://10.0.0.1:9092 where there is a service named kafka. */
-static bool is_of_service(struct text name, struct text value)
+static bool is_service_variable(struct text name, struct text value)
 {
     return text_is(name, "port") && text_starts_with(value, "tcp://");
 }
@@ -154,10 +154,10 @@ static void read_kafka(struct options *o, const char *where, struct text name, s
     size_t skip = sizeof CFG - 1;
     if (text_starts_with(name, CFG)) {
         options_give(o, where, text_part(name.data + skip, name.len - skip), value, true);
-    } else if (is_setting(name) && !is_of_service(name, value)) {
+    } else if (is_setting(name) && !is_service_variable(name, value)) {
         options_give(o, where, name, value, true);
     } else if (!read_image_secret(o, where, name, value)) {
-        pass_over(o, where, name);
+        warn_unknown_variable(o, where, name);
     }
 }
 
@@ -176,8 +176,8 @@ static void read_prefix(struct options *o, char *const *env, const char *prefix,
     struct buf name = { 0 };
     for (size_t i = 0; env[i] != NULL; i++) {
         struct text value = text_of(env[i]), variable = text_cut(&value, '=');
-        if (value.data == NULL || !text_starts_with(variable, prefix) || is_for_scripts(variable) ||
-            (but != NULL && text_starts_with(variable, but))) {
+        if (value.data == NULL || !text_starts_with(variable, prefix) ||
+            is_script_variable(variable) || (but != NULL && text_starts_with(variable, but))) {
             continue;
         }
         char *where = text_dup(variable);

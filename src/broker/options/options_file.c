@@ -13,7 +13,7 @@ enum { FILE_BYTES_MAX = 4 << 20 };
 
 /* Returns true if the name looks like a misspelt setting, not like a line of another file
  * format. */
-static bool is_nearly_known(struct text name)
+static bool resembles_setting(struct text name)
 {
     for (size_t i = 0; i < name.len; i++) {
         char c = name.data[i];
@@ -24,12 +24,12 @@ static bool is_nearly_known(struct text name)
     return config_suggest(name) != NULL;
 }
 
-static bool sets_something(const struct options *o, size_t first)
+static bool has_any_setting(const struct options *o, size_t first)
 {
     for (size_t i = first; i < o->n_given; i++) {
         struct text name = text_of(o->given[i].name);
         struct buf meant = { 0 };
-        bool known = config_meant(name, &meant) || is_nearly_known(name);
+        bool known = config_meant(name, &meant) || resembles_setting(name);
         buf_release(&meant);
         if (known) {
             return true;
@@ -49,7 +49,7 @@ static size_t indentation(struct text line)
 
 /* Returns true for JSON, which begins with a brace, and for nested YAML, which has "name:" above an
  * indented line. Either may hold lines that would pass for settings. */
-static bool has_another_form(struct text content)
+static bool is_other_format(struct text content)
 {
     struct text first = text_trim(content);
     bool opens = false; /* the line before ends in a colon */
@@ -107,7 +107,7 @@ void options_read_file(struct options *o)
 
     if (n == 0) {
         options_log(o, DIAG_WARN, "%s: the file sets nothing: everything has its default", o->file);
-    } else if (has_another_form(text) || !sets_something(o, first)) {
+    } else if (is_other_format(text) || !has_any_setting(o, first)) {
         options_log(o, DIAG_ERROR,
                     "%s: these are no settings of a broker: it has to be a properties file, with "
                     "name=value in each line, not YAML, JSON or settings of a client",

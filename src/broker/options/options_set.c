@@ -66,7 +66,7 @@ static const struct config_def *option_row(const char *name)
 }
 
 /* Returns the value for messages: unexpanded, since what ${…} stands for may be a secret. */
-static struct text shown(const struct options *o, const char *name)
+static struct text displayed_value(const struct options *o, const char *name)
 {
     const struct config_def *def = option_row(name);
     const char *written = config_set_get(&o->written, text_of(name));
@@ -99,7 +99,7 @@ void options_complain(struct options *o, enum diag_level level, const char *name
     va_start(ap, fmt);
     vsnprintf(problem, sizeof problem, fmt, ap);
     va_end(ap);
-    struct text value = shown(o, name);
+    struct text value = displayed_value(o, name);
     char *hidden = hide(o, name, problem);
     options_log(o, level, "%s: %s%s%.*s: %s", options_origin(o, name), name,
                 value.data != NULL ? "=" : "", TEXT_ARG(value), hidden);
@@ -151,7 +151,7 @@ static void refuse_value(struct options *o, const struct options_given *g, const
 
 /* Returns advice if the value shows a habit from other formats, or NULL: as in Apache Kafka, quotes
  * and what looks like a comment are part of the value. */
-static const char *foreign_habit(const char *value)
+static const char *value_syntax_hint(const char *value)
 {
     size_t len = strlen(value);
     if (len >= 2 && (value[0] == '"' || value[0] == '\'') && value[len - 1] == value[0]) {
@@ -164,7 +164,7 @@ static void keep_value(struct options *o, const struct options_given *g, const c
                        struct text value)
 {
     const struct config_def *def = option_row(name);
-    const char *habit = foreign_habit(g->value);
+    const char *habit = value_syntax_hint(g->value);
     struct buf parsed = { 0 };
     bool ok = config_parse(def, value, &parsed);
     if (!ok) {
@@ -188,7 +188,7 @@ static void keep_value(struct options *o, const struct options_given *g, const c
 
 /* Returns true for settings outside chronikd's table that are still read, mostly ones that Apache
  * Kafka has dropped. */
-static bool is_read(const char *name)
+static bool is_legacy_setting(const char *name)
 {
     static const char *const READ[] = { "advertised.host.name", "advertised.port", "host.name",
                                         "port" };
@@ -202,7 +202,7 @@ static bool is_read(const char *name)
 
 /* Returns true if the setting is for the listener for other nodes, whose links need no keys. It
  * uses the raw settings, since it runs before the listeners are derived. */
-static bool is_of_nodes(const struct options *o, const char *name)
+static bool is_node_listener_setting(const struct options *o, const char *name)
 {
     static const char PREFIX[] = "listener.name.";
     const char *given = options_given_value(o, "controller.listener.names");
@@ -241,7 +241,8 @@ static void option_validate(struct options *o, char *const *env, const struct op
 
     /* Stores the value with its ${…} references expanded. */
     const struct config_def *def = option_row(name);
-    bool counts = def != NULL ? def->unused == NULL && !is_of_nodes(o, name) : is_read(name);
+    bool counts = def != NULL ? def->unused == NULL && !is_node_listener_setting(o, name)
+                              : is_legacy_setting(name);
     struct buf resolved = { 0 };
     bool ok = !g->refers || options_resolve(o, env, text_of(g->value), &resolved);
     struct text value =
@@ -301,7 +302,7 @@ void options_note_unused(struct options *o)
     for (size_t i = 0; i < o->origins.n; i++) {
         const char *name = o->origins.items[i].name;
         const struct config_def *def = option_row(name);
-        if (def == NULL ? !is_read(name) : def->unused != NULL) {
+        if (def == NULL ? !is_legacy_setting(name) : def->unused != NULL) {
             buf_printf(&names, "%s%s", n++ > 0 ? ", " : "", name);
         }
     }

@@ -120,7 +120,7 @@ static const struct options_listener *find_secure(const struct options *o, struc
 }
 
 /* Warns of keys that no listener uses; its name may be misspelt, or it may be missing. */
-static void note_idle(struct options *o)
+static void warn_unused_keystores(struct options *o)
 {
     for (size_t i = 0; i < o->settings.n; i++) {
         const char *name = o->settings.items[i].name;
@@ -154,7 +154,7 @@ void options_derive_tls(struct options *o)
         }
     }
 
-    note_idle(o);
+    warn_unused_keystores(o);
     for (unsigned i = 0; i < o->n_listeners; i++) {
         if (options_encrypts(o->listeners[i].security)) {
             read_tls(o, &o->listeners[i]);

@@ -48,7 +48,7 @@ static bool has_reported_all(const struct controller *c, const struct image_brok
 
 /* Returns true if a directory has topics, or comes from a cluster whose topics other nodes may
  * have. */
-static bool has_something_to_adopt(const struct controller *c)
+static bool has_unknown_topics(const struct controller *c)
 {
     for (size_t i = 0; i < c->n_reports; i++) {
         if (c->reports[i].request->n_topics > 0 || c->reports[i].request->kafka != NULL) {
@@ -75,7 +75,7 @@ static bool has_asked_to_register(const struct controller *c, int32_t node)
 
 /* Returns true if a broker of a recovered cluster has yet to report; adoption does not wait for
  * it. */
-static bool others_may_come(const struct controller *c)
+static bool more_reports_expected(const struct controller *c)
 {
     for (size_t i = 0; i < image_broker_count(c->image); i++) {
         if (!has_reported_all(c, image_broker_at(c->image, i))) {
@@ -87,7 +87,7 @@ static bool others_may_come(const struct controller *c)
 
 static bool may_adopt(const struct controller *c)
 {
-    bool found = has_something_to_adopt(c);
+    bool found = has_unknown_topics(c);
     unsigned n_reported = 0;
     for (size_t i = 0; i < c->n_nodes; i++) {
         const struct controller_node *node = &c->nodes[i];
@@ -595,7 +595,7 @@ static void adoption_decide(struct controller *c, struct decision *d, report_req
                           .d = d,
                           .kafka = kafka_image(c),
                           .made = image_new(),
-                          .undecided = others_may_come(c) };
+                          .undecided = more_reports_expected(c) };
     r->topics = arena_zalloc_array(d->arena, (size_t)request->n_topics, sizeof *r->topics);
     skip_producer_ids(&a);
     take_kafka_settings(&a);

@@ -104,8 +104,8 @@ static bool decide_form_cluster(struct controller *c,
 
 /* Returns true if `directory` is the broker's Raft directory or one of its log directories. A log
  * directory holds no votes, so below LEVEL_OF_VOTERS a voter must present its Raft directory. */
-static bool is_known_by(const struct controller *c, const struct image_broker *b, bool votes,
-                        const struct uuid *directory)
+static bool broker_has_directory(const struct controller *c, const struct image_broker *b,
+                                 bool votes, const struct uuid *directory)
 {
     return uuid_equal(&b->raft_directory, directory) ||
            ((!votes || image_level(c->image) >= LEVEL_OF_VOTERS) &&
@@ -138,7 +138,7 @@ static bool may_register(struct controller *c, const struct meta_register_broker
                     (int)d->id.node);
         return false;
     }
-    if (b == NULL || is_known_by(c, b, votes, &request->raft_directory)) {
+    if (b == NULL || broker_has_directory(c, b, votes, &request->raft_directory)) {
         return true;
     }
     if (votes) {
@@ -157,7 +157,7 @@ static bool may_register(struct controller *c, const struct meta_register_broker
 
 /* Returns true while an earlier incarnation of the node is unfenced. That one is fenced as soon as
  * it is known to have ended. */
-static bool place_is_taken(const struct controller *c, const struct decision *d)
+static bool registration_conflicts(const struct controller *c, const struct decision *d)
 {
     const struct image_broker *b = image_broker(c->image, d->id.node);
     return b != NULL && !b->fenced;
@@ -216,7 +216,7 @@ enum decide_result decide_register_broker(struct controller *c, const void *in, 
         r->epoch = b->epoch; /* a duplicate of the request */
         return DECIDE_DONE;
     }
-    if (place_is_taken(c, d)) {
+    if (registration_conflicts(c, d)) {
         return DECIDE_LATER;
     }
     if (image_cluster_id(c->image)[0] == '\0' && !decide_form_cluster(c, request, d, r)) {

@@ -36,8 +36,8 @@ static const char *obstacle_names(const struct obstacle *o, struct arena *arena)
 }
 
 /* Returns the value that an item assigns to a broker setting; null if it assigns none. */
-static struct text value_asked(const struct meta_change_configs_request_resource *asked,
-                               enum broker_setting setting)
+static struct text requested_value(const struct meta_change_configs_request_resource *asked,
+                                   enum broker_setting setting)
 {
     const char *name = config_broker_setting(setting)->name;
     for (int32_t i = 0; asked->type == IMAGE_BROKER && i < asked->n_changes; i++) {
@@ -48,11 +48,11 @@ static struct text value_asked(const struct meta_change_configs_request_resource
     return TEXT_NULL;
 }
 
-static void note_duties_asked(const struct move_brokers *m,
-                              const struct meta_change_configs_request *request)
+static void apply_requested_duties(const struct move_brokers *m,
+                                   const struct meta_change_configs_request *request)
 {
     for (int32_t i = 0; i < request->n_resources; i++) {
-        struct text value = value_asked(&request->resources[i], SETTING_CHRONIK_DUTY);
+        struct text value = requested_value(&request->resources[i], SETTING_CHRONIK_DUTY);
         int64_t id;
         if (value.data == NULL || !text_to_i64(request->resources[i].name, &id) || id < 0 ||
             id > INT32_MAX) {
@@ -138,7 +138,7 @@ static void find_obstacles(const struct move_brokers *m, struct obstacle *places
 }
 
 /* Returns the reason why the broker cannot be drained; null if it can. */
-static struct text why_not_drain(const struct controller *c, struct arena *arena,
+static struct text drain_refusal(const struct controller *c, struct arena *arena,
                                  const struct meta_change_configs_request *request,
                                  const struct image_broker *b, bool any_rack)
 {
@@ -147,7 +147,7 @@ static struct text why_not_drain(const struct controller *c, struct arena *arena
     size_t takers = 0;
     int id = (int)b->id;
     move_brokers_init(&m, c->image, arena);
-    note_duties_asked(&m, request);
+    apply_requested_duties(&m, request);
     for (size_t i = 0; i < m.n; i++) {
         takers += m.items[i].takes;
     }
@@ -185,7 +185,7 @@ static bool may_vote(const struct controller *c, const struct meta_change_config
     bool may = broker_voter_wish(c->image, b->id) != VOTER_NEVER;
     for (int32_t i = 0; i < request->n_resources; i++) {
         int64_t id;
-        struct text value = value_asked(&request->resources[i], SETTING_CHRONIK_VOTER);
+        struct text value = requested_value(&request->resources[i], SETTING_CHRONIK_VOTER);
         if (value.data != NULL && text_to_i64(request->resources[i].name, &id) && id == b->id) {
             may = !text_is(text_trim(value), "never");
         }
@@ -194,9 +194,9 @@ static bool may_vote(const struct controller *c, const struct meta_change_config
 }
 
 /* Returns the reason why the broker must remain able to vote; null if enough others could. */
-static struct text why_not_without_vote(const struct controller *c, struct arena *arena,
-                                        const struct meta_change_configs_request *request,
-                                        const struct image_broker *b)
+static struct text unvote_refusal(const struct controller *c, struct arena *arena,
+                                  const struct meta_change_configs_request *request,
+                                  const struct image_broker *b)
 {
     struct config_layers layers = controller_layers(c);
     int64_t asked = config_number(&layers, SETTING_CHRONIK_VOTERS);
@@ -281,11 +281,11 @@ bool controller_check_duty(struct controller *c, struct decision *d,
     }
     change = duty_change(changes, SETTING_CHRONIK_DUTY);
     if (change != NULL && broker_duty_of(change->value) == DUTY_DRAINING) {
-        why = why_not_drain(c, d->arena, request, b, text_is(change->value, "draining-any-rack"));
+        why = drain_refusal(c, d->arena, request, b, text_is(change->value, "draining-any-rack"));
     }
     change = duty_change(changes, SETTING_CHRONIK_VOTER);
     if (why.data == NULL && change != NULL && text_is(change->value, "never")) {
-        why = why_not_without_vote(c, d->arena, request, b);
+        why = unvote_refusal(c, d->arena, request, b);
     }
     out->error = why.data != NULL ? KAFKA_POLICY_VIOLATION : KAFKA_NONE;
     out->message = why;

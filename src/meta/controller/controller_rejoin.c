@@ -54,7 +54,8 @@ static const struct image_directory *find_unmounted(const struct image_broker *b
 
 /* ---- data that only the lost disk had ---------------------------------------------------------*/
 
-static bool has_another(const struct controller *c, const int32_t *ids, unsigned n, int32_t broker)
+static bool has_other_replica(const struct controller *c, const int32_t *ids, unsigned n,
+                              int32_t broker)
 {
     for (unsigned i = 0; i < n; i++) {
         bool is_lost = image_reserves(c->image, ids[i]) && image_broker(c->image, ids[i]) != NULL;
@@ -68,7 +69,8 @@ static bool has_another(const struct controller *c, const int32_t *ids, unsigned
 bool controller_is_last_copy(const struct controller *c, const struct image_partition *p,
                              int32_t broker)
 {
-    return !has_another(c, p->isr, p->n_isr, broker) && !has_another(c, p->elr, p->n_elr, broker);
+    return !has_other_replica(c, p->isr, p->n_isr, broker) &&
+           !has_other_replica(c, p->elr, p->n_elr, broker);
 }
 
 /* A count of partitions, and the names of the first: "orders-3, orders-7 and 10 more". */
@@ -88,7 +90,7 @@ struct disk_loss {
 enum { NAMED_MAX = 10 };
 
 /* `where` follows the name, and may be empty. */
-static void name_partition(struct partition_names *names, const struct image_topic *topic,
+static void list_partition(struct partition_names *names, const struct image_topic *topic,
                            int32_t partition, struct text where, struct arena *arena)
 {
     if (names->n++ < NAMED_MAX) {
@@ -113,7 +115,7 @@ static struct text other_copies(const struct controller *c, const struct image_p
     struct text copies = text_of("");
     for (unsigned i = 0; i < p->n_replicas; i++) {
         int32_t id = p->replicas[i];
-        if (has_another(c, &id, 1, broker)) {
+        if (has_other_replica(c, &id, 1, broker)) {
             copies = arena_printf(arena, "%.*s%s%d%s", TEXT_ARG(copies),
                                   copies.len > 0 ? ", " : " on node ", (int)id,
                                   broker_usable(c->image, id) ? "" : " (down)");
@@ -135,11 +137,11 @@ static void weigh_loss(const struct controller *c, int32_t broker, struct arena 
             }
             if (controller_is_last_copy(c, p, broker)) {
                 struct text copies = other_copies(c, p, broker, arena);
-                name_partition(&loss->alone, topic, i, text_of(""), arena);
-                name_partition(copies.len > 0 ? &loss->older : &loss->empty, topic, i, copies,
+                list_partition(&loss->alone, topic, i, text_of(""), arena);
+                list_partition(copies.len > 0 ? &loss->older : &loss->empty, topic, i, copies,
                                arena);
             } else if (p->recovery == IMAGE_UNDECIDED && image_has(p->elr, p->n_elr, broker)) {
-                name_partition(&loss->unknown, topic, i, text_of(""), arena);
+                list_partition(&loss->unknown, topic, i, text_of(""), arena);
             }
         }
     }

@@ -103,9 +103,9 @@ static bool decide_has_room(const struct controller *c, struct decision *d, int6
 /* ---- creating ---------------------------------------------------------------------------------*/
 
 static struct command_create_partitions_partition *
-manual(struct controller *c, struct decision *d,
-       const struct meta_create_topics_request_topic *topic,
-       struct meta_create_topics_response_topic *out)
+assign_replicas(struct controller *c, struct decision *d,
+                const struct meta_create_topics_request_topic *topic,
+                struct meta_create_topics_response_topic *out)
 {
     int32_t n = topic->n_assignments, width = -1;
     struct command_create_partitions_partition *partitions =
@@ -139,9 +139,9 @@ manual(struct controller *c, struct decision *d,
 }
 
 static struct command_create_partitions_partition *
-automatic(struct controller *c, struct decision *d, struct placement *placement,
-          const struct meta_create_topics_request_topic *topic,
-          struct meta_create_topics_response_topic *out)
+place_replicas(struct controller *c, struct decision *d, struct placement *placement,
+               const struct meta_create_topics_request_topic *topic,
+               struct meta_create_topics_response_topic *out)
 {
     int32_t n = topic->partitions == -1 ? c->default_partitions : topic->partitions;
     int32_t replication = topic->replication == -1 ? c->default_replication : topic->replication;
@@ -219,8 +219,8 @@ struct creation {
 };
 
 /* Rejects requests that are invalid whatever the state of the cluster. */
-static bool creation_makes_sense(const struct creation *k, int32_t item,
-                                 struct meta_create_topics_response_topic *out)
+static bool creation_is_valid(const struct creation *k, int32_t item,
+                              struct meta_create_topics_response_topic *out)
 {
     const struct meta_create_topics_request_topic *topic = &k->request->topics[item];
     if (k->repeated[item]) {
@@ -269,13 +269,13 @@ static void create_topic(struct creation *k, int32_t item,
         .by_default = topic->n_assignments == 0 && (topic->internal || topic->replication == -1),
     };
     uint8_t random[16];
-    if (!creation_makes_sense(k, item, out) || !name_is_free(k, topic->name, out) ||
+    if (!creation_is_valid(k, item, out) || !name_is_free(k, topic->name, out) ||
         !creation_configs(k->c, k->d, topic, &made, out)) {
         return;
     }
     struct command_create_partitions_partition *partitions =
-        topic->n_assignments > 0 ? manual(k->c, k->d, topic, out)
-                                 : automatic(k->c, k->d, &k->placement, topic, out);
+        topic->n_assignments > 0 ? assign_replicas(k->c, k->d, topic, out)
+                                 : place_replicas(k->c, k->d, &k->placement, topic, out);
     if (partitions == NULL || k->request->validate_only) {
         return;
     }
@@ -332,8 +332,8 @@ enum decide_result decide_create_topics(struct controller *c, const void *in, st
 
 /* ---- deleting ---------------------------------------------------------------------------------*/
 
-static const struct image_topic *topic_meant(const struct controller *c,
-                                             const struct meta_delete_topics_request_topic *topic)
+static const struct image_topic *
+topic_to_delete(const struct controller *c, const struct meta_delete_topics_request_topic *topic)
 {
     return uuid_is_zero(&topic->id) ? image_topic(c->image, topic->name)
                                     : image_topic_by_id(c->image, &topic->id);
@@ -351,7 +351,7 @@ static void decide_delete_topic(struct controller *c, struct decision *d,
                           : "Neither topic name nor id were specified.");
         return;
     }
-    const struct image_topic *found = topic_meant(c, topic);
+    const struct image_topic *found = topic_to_delete(c, topic);
     if (found == NULL) {
         REFUSE_ITEM(d, out, by_id ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                     "This server does not host this topic.");
@@ -379,7 +379,7 @@ enum decide_result decide_delete_topics(struct controller *c, const void *in, st
     /* Find the topics that several items refer to, by name or by id. */
     struct text *names = arena_zalloc_array(d->arena, (size_t)request->n_topics, sizeof *names);
     for (int32_t i = 0; i < request->n_topics; i++) {
-        const struct image_topic *topic = topic_meant(c, &request->topics[i]);
+        const struct image_topic *topic = topic_to_delete(c, &request->topics[i]);
         names[i] = topic ? text_of(topic->name) : TEXT_NULL;
     }
     bool *repeated = find_repeated(d->arena, names, (size_t)request->n_topics);
@@ -398,9 +398,9 @@ enum decide_result decide_delete_topics(struct controller *c, const void *in, st
 /* ---- more partitions --------------------------------------------------------------------------*/
 
 static struct command_create_partitions_partition *
-more_manual(struct controller *c, struct decision *d,
-            const struct meta_create_partitions_request_topic *topic, int32_t n,
-            int32_t replication, struct meta_create_partitions_response_topic *out)
+assign_added_partitions(struct controller *c, struct decision *d,
+                        const struct meta_create_partitions_request_topic *topic, int32_t n,
+                        int32_t replication, struct meta_create_partitions_response_topic *out)
 {
     struct command_create_partitions_partition *partitions =
         arena_zalloc_array(d->arena, (size_t)n, sizeof *partitions);
@@ -424,9 +424,10 @@ more_manual(struct controller *c, struct decision *d,
 }
 
 static struct command_create_partitions_partition *
-more(struct controller *c, struct decision *d, struct placement *placement,
-     const struct meta_create_partitions_request_topic *topic, const struct image_topic *now,
-     struct meta_create_partitions_response_topic *out)
+place_added_partitions(struct controller *c, struct decision *d, struct placement *placement,
+                       const struct meta_create_partitions_request_topic *topic,
+                       const struct image_topic *now,
+                       struct meta_create_partitions_response_topic *out)
 {
     int32_t n = topic->count - now->n_partitions, replication = image_replication(now);
     if (n <= 0) {
@@ -440,7 +441,7 @@ more(struct controller *c, struct decision *d, struct placement *placement,
         return NULL;
     }
     if (topic->n_assignments > 0) {
-        return more_manual(c, d, topic, n, replication, out);
+        return assign_added_partitions(c, d, topic, n, replication, out);
     }
     struct command_create_partitions_partition *partitions = place(c, d, placement, n, replication);
     if (partitions == NULL) {
@@ -475,7 +476,8 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
                     now->name);
         return;
     }
-    struct command_create_partitions_partition *partitions = more(c, d, placement, topic, now, out);
+    struct command_create_partitions_partition *partitions =
+        place_added_partitions(c, d, placement, topic, now, out);
     if (partitions == NULL || request->validate_only) {
         return;
     }

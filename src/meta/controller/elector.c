@@ -180,7 +180,7 @@ static const struct log_end *find_present_end(const struct elector *e, const str
     return end != NULL && end->leader_epoch == plan->now->leader_epoch ? end : NULL;
 }
 
-static bool goes_further(const struct log_end *a, const struct log_end *b)
+static bool is_longer_log(const struct log_end *a, const struct log_end *b)
 {
     return b == NULL || a->last_epoch > b->last_epoch ||
            (a->last_epoch == b->last_epoch && a->offset > b->offset);
@@ -250,7 +250,7 @@ static int32_t first_eligible(struct elector *e, const struct plan *plan)
             return id;
         }
         n_reported += end != NULL;
-        if (end != NULL && goes_further(end, best_end)) {
+        if (end != NULL && is_longer_log(end, best_end)) {
             best = id;
             best_end = end;
         }
@@ -294,7 +294,7 @@ static int32_t furthest_serving(const struct elector *e, const struct plan *plan
     const int32_t *replicas = replicas_of(plan, &n);
     for (unsigned i = 0; i < n; i++) {
         const struct log_end *end = find_present_end(e, plan, replicas[i]);
-        if (end != NULL && elector_serves(e, replicas[i]) && goes_further(end, best_end)) {
+        if (end != NULL && elector_serves(e, replicas[i]) && is_longer_log(end, best_end)) {
             best = replicas[i];
             best_end = end;
         }
@@ -402,7 +402,7 @@ void elector_applied(struct elector *e, int32_t broker, uint64_t index)
     e->applied[e->n_applied++] = (struct elector_applied){ broker, index };
 }
 
-static bool concerns(const struct image_partition *p, const struct elector_brokers *brokers)
+static bool has_replica_on(const struct image_partition *p, const struct elector_brokers *brokers)
 {
     for (unsigned i = 0; i < p->n_replicas; i++) {
         if (is_among(brokers, p->replicas[i])) {
@@ -420,7 +420,7 @@ static void each_replica(struct elector *e, const struct elector_brokers *broker
     for (size_t t = 0; t < image_topic_count(e->image); t++) {
         const struct image_topic *topic = image_topic_at(e->image, t);
         for (int32_t i = 0; i < topic->n_partitions; i++) {
-            if (concerns(&topic->partitions[i], brokers)) {
+            if (has_replica_on(&topic->partitions[i], brokers)) {
                 struct plan plan = plan_for(e, topic, i);
                 plan_one(e, &plan, brokers);
                 elector_propose(e, &plan);
@@ -446,7 +446,7 @@ void elector_fence(struct elector *e)
 }
 
 /* Returns true if another replica is up that has all acknowledged records. */
-static bool another_is_up(const struct elector *e, const struct plan *plan, int32_t broker)
+static bool other_replica_is_up(const struct elector *e, const struct plan *plan, int32_t broker)
 {
     for (unsigned i = 0; i < plan->now->n_replicas; i++) {
         int32_t id = plan->now->replicas[i];
@@ -460,7 +460,7 @@ static bool another_is_up(const struct elector *e, const struct plan *plan, int3
 
 /* Accepts the loss: the most complete of the other replicas will lead; without any, the partition
  * starts empty. */
-static void give_up(const struct elector *e, struct plan *plan, int32_t broker)
+static void plan_accept_loss(const struct elector *e, struct plan *plan, int32_t broker)
 {
     for (unsigned i = 0; i < plan->now->n_replicas; i++) {
         int32_t id = plan->now->replicas[i];
@@ -489,7 +489,7 @@ static void plan_unproven(struct elector *e, struct plan *plan,
     update_eligible(e, plan);
     elector_drop(&plan->elr, broker->ids[0]);
     if (e->accepts_loss && plan->isr.n + plan->elr.n == 0) {
-        give_up(e, plan, broker->ids[0]);
+        plan_accept_loss(e, plan, broker->ids[0]);
     } else {
         plan_elect(e, plan);
     }
@@ -513,7 +513,7 @@ static void plan_clean(struct elector *e, struct plan *plan, const struct electo
 
 static void plan_unclean(struct elector *e, struct plan *plan, const struct elector_brokers *broker)
 {
-    if (is_damaged(e, plan) || another_is_up(e, plan, broker->ids[0])) {
+    if (is_damaged(e, plan) || other_replica_is_up(e, plan, broker->ids[0])) {
         plan_unproven(e, plan, broker);
     } else {
         plan_fence(e, plan, broker);

@@ -112,7 +112,8 @@ void elector_finish_move(struct elector *e, const struct image_topic *topic, int
 }
 
 /* Moves the leadership of one partition to a broker that is not resting, if one is in sync. */
-static void relieve(struct elector *e, const struct image_topic *topic, int32_t partition)
+static void move_leadership_away(struct elector *e, const struct image_topic *topic,
+                                 int32_t partition)
 {
     struct plan plan = plan_for(e, topic, partition);
     struct elector_set successors = plan.isr;
@@ -132,7 +133,7 @@ void elector_evacuate_leaders(struct elector *e, size_t max)
         const struct image_topic *topic = image_topic_at(e->image, t);
         for (int32_t i = 0; i < topic->n_partitions && e->n < max; i++) {
             if (is_among(&e->resting, topic->partitions[i].leader)) {
-                relieve(e, topic, i);
+                move_leadership_away(e, topic, i);
             }
         }
     }

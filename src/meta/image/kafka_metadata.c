@@ -36,7 +36,7 @@ static const struct {
     { ACCESS_RULES, "access rules of kinds that this release does not know" },
 };
 
-static void note_left(struct kafka_metadata *metadata, uint32_t type)
+static void note_skipped_record(struct kafka_metadata *metadata, uint32_t type)
 {
     for (unsigned i = 0; i < countof(LEFT); i++) {
         metadata->left |= LEFT[i].type == type ? 1u << i : 0;
@@ -281,7 +281,7 @@ static int apply_rule(struct replay *r, const void *body)
         return -EBADMSG;
     }
     if (acl_rule_fault(&rule) != NULL) {
-        note_left(r->to, ACCESS_RULES);
+        note_skipped_record(r->to, ACCESS_RULES);
         return 0;
     }
     struct kafka_rule *kept = mem_zalloc(sizeof *kept);
@@ -372,7 +372,7 @@ static int apply_record(void *arg, struct bytes value)
     }
     const struct record_row *row = type < countof(ROWS) ? &ROWS[type] : NULL;
     if (row == NULL || row->apply == NULL) {
-        note_left(r->to, type);
+        note_skipped_record(r->to, type);
         return 0;
     }
     if (r->in_transaction && !row->of_transactions) {

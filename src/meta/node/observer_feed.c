@@ -99,7 +99,7 @@ static void feed_send(struct meta_feed *feed, struct chain *frame)
 }
 
 /* Observers that join at the same time share one snapshot. */
-static void begin_state(struct meta_feed *feed)
+static void begin_snapshot_transfer(struct meta_feed *feed)
 {
     struct meta *meta = feed->meta;
     feed->sent = 0;
@@ -119,13 +119,13 @@ static void begin_state(struct meta_feed *feed)
     feed->state_index = image_index(meta->image);
 }
 
-static void end_state(struct meta_feed *feed)
+static void end_snapshot_transfer(struct meta_feed *feed)
 {
     blob_unref(feed->state);
     feed->state = NULL;
 }
 
-static void send_piece(struct meta_feed *feed)
+static void send_snapshot_chunk(struct meta_feed *feed)
 {
     struct blob *state = feed->state;
     struct chain frame = { 0 };
@@ -137,7 +137,7 @@ static void send_piece(struct meta_feed *feed)
     feed->sent += len;
     if (feed->sent == state->len) {
         feed->next = feed->state_index + 1;
-        end_state(feed);
+        end_snapshot_transfer(feed);
     }
     feed_send(feed, &frame);
 }
@@ -159,7 +159,7 @@ static void feed_send_entries(struct meta_feed *feed)
 }
 
 /* Returns true if the observer is registered in this image, or has yet to register. */
-static bool is_of_this_image(const struct meta_feed *feed)
+static bool observer_is_registered(const struct meta_feed *feed)
 {
     const struct image *image = feed->meta->image;
     const struct image_broker *b = image_broker(image, feed->node);
@@ -174,7 +174,7 @@ static void observer_feed_pump(struct meta_feed *feed)
     if (!feed->asked || applied == 0 || applied < feed->at_least) {
         return;
     }
-    if (!is_of_this_image(feed)) {
+    if (!observer_is_registered(feed)) {
         struct chain frame = { 0 };
         feed_begin_frame(&frame, FEED_FOLLOW, applied, FEED_HEAD);
         feed->asked = false;
@@ -185,11 +185,11 @@ static void observer_feed_pump(struct meta_feed *feed)
     while (feed->transport->queued(feed->to) < FEED_QUEUED_BYTES &&
            (feed->next <= applied || !feed->answered)) {
         if (feed->state != NULL) {
-            send_piece(feed);
+            send_snapshot_chunk(feed);
         } else if (recent_has(&meta->feeds.recent, feed->next) || feed->next == applied + 1) {
             feed_send_entries(feed);
         } else {
-            begin_state(feed);
+            begin_snapshot_transfer(feed);
         }
     }
 }
@@ -254,7 +254,7 @@ struct meta_feed *meta_feed_new(struct meta *meta, int32_t node,
 void meta_feed_free(struct meta_feed *feed)
 {
     list_remove(&feed->link);
-    end_state(feed);
+    end_snapshot_transfer(feed);
     free(feed);
 }
 
@@ -268,7 +268,7 @@ int meta_feed_receive(struct meta_feed *feed, struct bytes frame)
     if (frame.len < FEED_FOLLOW_BYTES || frame.data[0] != FEED_FOLLOW) {
         return -EBADMSG;
     }
-    end_state(feed);
+    end_snapshot_transfer(feed);
     feed->asked = true;
     feed->answered = false;
     feed->at_least = load_be64(frame.data + 2);

@@ -357,7 +357,7 @@ static bool may_decide(const struct meta *meta)
 }
 
 /* Proposes one duty after another, until none is left. */
-static void do_duties(struct meta *meta)
+static void run_controller_duties(struct meta *meta)
 {
     const struct command_id id = { .node = -1 };
     bool proposes = true;
@@ -406,7 +406,7 @@ static void log_upgrade_hint(struct meta *meta)
 
 void meta_controller_work(struct meta *meta)
 {
-    do_duties(meta);
+    run_controller_duties(meta);
     list_each (it, &meta->queue.list) {
         if (!may_decide(meta)) {
             break;

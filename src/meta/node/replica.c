@@ -165,7 +165,7 @@ static void make_first_entry(struct meta *meta)
 
 /* Returns true if the stored group matches the configured voters. Until the first membership change
  * the settings must stay as they were, or new nodes could found a cluster of their own. */
-static bool voters_fit(const struct meta *meta, const struct raft_disk_state *disk)
+static bool voters_match_settings(const struct meta *meta, const struct raft_disk_state *disk)
 {
     struct bytes members = disk->snapshot ? disk->snapshot->members : bytes_of(NULL, 0);
     uint64_t index = disk->snapshot ? disk->snapshot->members_index : 0;
@@ -186,7 +186,7 @@ static void replica_run(struct meta *meta)
     meta->replica.config.seed = seed;
     int error = raft_node_open(&meta->replica.config, &HOST, meta, &meta->replica.disk,
                                meta_now_ms(meta), &meta->replica.node);
-    bool fits = error != 0 || !first || voters_fit(meta, &meta->replica.disk);
+    bool fits = error != 0 || !first || voters_match_settings(meta, &meta->replica.disk);
 
     /* Entries after the snapshot are applied only when a leader confirms their commit. But a node
      * that has lost its directory must not take part in electing that leader, so the registered

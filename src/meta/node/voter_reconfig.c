@@ -110,8 +110,8 @@ static bool is_one_of(const struct voter_plan *k, uint64_t id)
 }
 
 /* Returns true if the peer can be added: it serves, has an address, and has an empty replica. */
-static bool waits_for_a_vote(const struct meta *meta, const struct voter_plan *k,
-                             const struct meta_peer *peer)
+static bool is_voter_candidate(const struct meta *meta, const struct voter_plan *k,
+                               const struct meta_peer *peer)
 {
     const struct image_broker *b = image_broker(meta->image, peer->id);
     return peer->raft_id_known && peer->waits && !is_one_of(k, peer->raft_id) && b != NULL &&
@@ -178,7 +178,7 @@ static void log_reconfig_step(const struct meta *meta, const struct reconfig_ser
 }
 
 /* Returns false if there is nothing to do at the moment. */
-static bool take_step(struct meta *meta)
+static bool reconfig_take_step(struct meta *meta)
 {
     struct voter_plan k = { 0 };
     k.n_members = raft_node_members(meta->replica.node, k.members);
@@ -187,7 +187,7 @@ static bool take_step(struct meta *meta)
         voter_plan_add_member(meta, &k, i);
     }
     for (size_t i = 0; i < meta->peers.n; i++) {
-        if (waits_for_a_vote(meta, &k, meta->peers.items[i])) {
+        if (is_voter_candidate(meta, &k, meta->peers.items[i])) {
             k.servers[k.n] = (struct reconfig_server){ .id = meta->peers.items[i]->raft_id };
             describe_node(meta, meta->peers.items[i]->id, &k.servers[k.n++]);
         }
@@ -218,7 +218,7 @@ static void voter_reconfig_tick(struct timer *timer)
     struct meta *meta = container_of(timer, struct meta, reconfig);
     bool may = meta_runs(meta) && meta->role.ready && image_level(meta->image) >= LEVEL_OF_VOTERS &&
                raft_node_members_committed(meta->replica.node);
-    bool more = may && take_step(meta);
+    bool more = may && reconfig_take_step(meta);
     timer_set_in(timer, (more ? CHECK_BUSY_MS : CHECK_IDLE_MS) * NS_PER_MS);
 }
 

@@ -140,7 +140,7 @@ static void send_read(struct feed_writer *w, const struct partition *p, struct f
 }
 
 /* The throttle that the entry has to wait for; NULL: none. */
-static const struct throttle *held_by(const struct feed *feed, const struct partition *p)
+static const struct throttle *active_throttle(const struct feed *feed, const struct partition *p)
 {
     uint64_t now_ns = loop_now_ns(feed->replicas->loop);
     if (throttle_is_active(&feed->throttle, now_ns)) {
@@ -156,7 +156,7 @@ static const struct throttle *held_by(const struct feed *feed, const struct part
 static bool is_held(struct feed_entry *entry, const struct partition *p)
 {
     struct feed *feed = entry->feed;
-    const struct throttle *throttle = held_by(feed, p);
+    const struct throttle *throttle = active_throttle(feed, p);
     if (throttle != NULL) {
         feed_hold(entry);
         if (!timer_is_set(&feed->throttle_timer) || throttle == &feed->throttle) {

@@ -16,13 +16,13 @@
 /* ---- records ----------------------------------------------------------------------------------*/
 
 /* Returns true if the batches are valid, and continue the log. */
-static bool batches_fit(const struct partition *p, struct bytes records)
+static bool batches_continue_log(const struct partition *p, struct bytes records)
 {
     return batches_continue(records, log_end(p->log), log_start_offset(p->log) == log_end(p->log));
 }
 
 /* The leader has deleted all that this replica has, and more. */
-static void start_over(struct partition *p, int64_t start)
+static void restart_at_log_start(struct partition *p, int64_t start)
 {
     diag_info(
         p->replicas->diag, DIAG_REPLICA,
@@ -40,7 +40,7 @@ static void apply_leader_state(struct partition *p, const struct fetch_response_
 {
     p->following.leader_high_watermark = from->high_watermark;
     if (from->log_start_offset > log_end(p->log)) {
-        start_over(p, from->log_start_offset); /* records in flight were deleted too */
+        restart_at_log_start(p, from->log_start_offset); /* records in flight were deleted too */
     } else if (from->log_start_offset > log_start_offset(p->log)) {
         log_move_start(p->log, from->log_start_offset, NULL, NULL);
     }
@@ -78,7 +78,7 @@ static bool append_fetched(struct partition *p, struct bytes records)
 static bool handle_records(struct partition *p, const struct fetch_response_partition *from)
 {
     struct bytes records = from->records.view;
-    bool fit = batches_fit(p, records);
+    bool fit = batches_continue_log(p, records);
     if (!fit && from->log_start_offset == log_end(p->log)) {
         /* The leader has deleted the history that this log belongs to. */
         fetcher_truncate(p, log_start_offset(p->log));
@@ -116,7 +116,7 @@ void fetcher_retry(struct partition *p)
 static void handle_out_of_range(struct partition *p, int64_t start)
 {
     if (log_end(p->log) < start) {
-        start_over(p, start);
+        restart_at_log_start(p, start);
     } else if (log_start_offset(p->log) == log_end(p->log)) {
         if (!partition_refetch(p, DISCARD_EMPTY,
                                "the leader's log ends below this replica's log start offset")) {
@@ -138,7 +138,7 @@ static void kept_read_done(struct kept_read *read, int error)
     struct buf batches = read->batches;
     int64_t from = log_end(p->log);
     read->batches = (struct buf){ 0 };
-    if (error != 0 || !batches_fit(p, buf_bytes(&batches))) {
+    if (error != 0 || !batches_continue_log(p, buf_bytes(&batches))) {
         fetcher_request_later(p, BROKEN_MS);
     } else if (append_fetched(p, buf_bytes(&batches))) {
         if (from != following->restored_end) { /* one message for consecutive reads */

@@ -18,7 +18,7 @@ static const struct {
 };
 
 /* Returns true if the list (partition:broker pairs with commas, or "*") has this replica. */
-static bool names(struct text list, int32_t partition, int32_t broker)
+static bool throttle_list_has(struct text list, int32_t partition, int32_t broker)
 {
     char wanted[32];
     snprintf(wanted, sizeof wanted, "%" PRId32 ":%" PRId32, partition, broker);
@@ -44,7 +44,7 @@ uint64_t throttle_rate(const struct partition *p, enum throttle_side side)
     }
     struct text list =
         image_config(&topic->configs, text_of(config_topic_setting(NAMES[side].replicas)->name));
-    return names(list, p->index, r->node_id) ? (uint64_t)rate : UINT64_MAX;
+    return throttle_list_has(list, p->index, r->node_id) ? (uint64_t)rate : UINT64_MAX;
 }
 
 uint64_t throttle_move_rate(const struct partition *p, int32_t follower)

@@ -124,7 +124,7 @@ void checkpoint_drop(struct store *store)
     snapshots_release(store);
 }
 
-static void checkpoint_give_up(struct checkpoint *c)
+static void checkpoint_abort(struct checkpoint *c)
 {
     struct store *store = c->store;
     map_each (node, &store->logs) {
@@ -188,7 +188,7 @@ static void checkpoint_end(struct checkpoint *c)
                                      bytes_of_files(c) * NS_PER_S / FILE_BYTES_A_SECOND;
         store->closing.clean = c->clean;
     } else if (file_error_is_full(error)) {
-        checkpoint_give_up(c);
+        checkpoint_abort(c);
     } else {
         store_fail(store, error, "write the checkpoint");
     }
@@ -452,7 +452,8 @@ static void add_snapshot(struct checkpoint *c, struct snapshot *snapshot)
 }
 
 /* Makes the snapshot at `offset` the one that the image refers to. */
-static void rely_on_snapshot(struct checkpoint *c, struct log *log, int64_t offset, uint64_t change)
+static void reference_snapshot(struct checkpoint *c, struct log *log, int64_t offset,
+                               uint64_t change)
 {
     struct producers *producers = log->producers;
     producers->saved.change = change;
@@ -483,13 +484,13 @@ static void save_log(struct checkpoint *c, struct log *log)
     if (log->has_dir || log->n_segments > 0) {
         struct snapshot *snapshot = snapshot_take(log);
         if (snapshot != NULL) {
-            rely_on_snapshot(c, log, snapshot->offset, snapshot->encoder.change);
+            reference_snapshot(c, log, snapshot->offset, snapshot->encoder.change);
             add_snapshot(c, snapshot);
             snapshot_free(snapshot);
         }
         if (snapshot_is_due(log, c->clean)) {
             snapshot_await(log);
-            rely_on_snapshot(c, log, log->end, log_producers(log)->changes);
+            reference_snapshot(c, log, log->end, log_producers(log)->changes);
             c->n_snapshots++;
         }
     }

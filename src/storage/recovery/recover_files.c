@@ -89,7 +89,7 @@ int recover_trim(struct recovery *r, struct log *log)
 }
 
 /* Extends the last segment by the valid batches after its known end. */
-static int take_rest(struct recovery *r, struct log *log, bool stays);
+static int recover_trailing_batches(struct recovery *r, struct log *log, bool stays);
 
 int recover_files(struct recovery *r, struct log *log, int64_t gone_below, unsigned rest)
 {
@@ -101,14 +101,14 @@ int recover_files(struct recovery *r, struct log *log, int64_t gone_below, unsig
         }
     }
     if (r->error == 0 && (rest & REST_COUNTS) && log->n_segments > 0) {
-        return take_rest(r, log, (rest & REST_STAYS) != 0);
+        return recover_trailing_batches(r, log, (rest & REST_STAYS) != 0);
     }
     return r->error;
 }
 
 /* ---- bytes after the known end ----------------------------------------------------------------*/
 
-static int take_rest(struct recovery *r, struct log *log, bool stays)
+static int recover_trailing_batches(struct recovery *r, struct log *log, bool stays)
 {
     struct segment *segment = log_last_segment(log);
     char *path = log_file_path(log, LOG_FILE_SEGMENT, segment->base);
@@ -215,7 +215,7 @@ void recover_swap_indexes(struct log *log)
 
 /* ---- leftovers --------------------------------------------------------------------------------*/
 
-static bool belongs(const struct log *log, const struct log_file_name *name)
+static bool file_belongs_to_log(const struct log *log, const struct log_file_name *name)
 {
     struct segment *segment = log_segment_of(log, name->offset, NULL);
     if (name->state != LOG_FILE_LIVE) {
@@ -237,7 +237,8 @@ int recover_remove_leftovers(const struct log *log)
     if (error == 0) {
         for (size_t i = 0; i < n && error == 0; i++) {
             struct log_file_name name;
-            if (log_file_parse(text_of(entries[i].name), &name) && !belongs(log, &name)) {
+            if (log_file_parse(text_of(entries[i].name), &name) &&
+                !file_belongs_to_log(log, &name)) {
                 char *path = mem_sprintf("%s/%s", dir, entries[i].name);
                 error = file_remove(path);
                 free(path);

@@ -93,7 +93,7 @@ void recovery_release_replay_logs(struct recovery *r)
 
 /* ---- the first pass ---------------------------------------------------------------------------*/
 
-static bool note(void *arg, const struct journal_record *record, uint64_t number)
+static bool summarize_record(void *arg, const struct journal_record *record, uint64_t number)
 {
     struct recovery *r = arg;
     struct replay_log *rl = replay_log_of(r, record);
@@ -208,7 +208,7 @@ static int prepare_logs(struct recovery *r)
 
 /* Finishes the current segment. Its file stays open for a later sync, or is synced and closed if
  * too many are open. */
-static void hand_over(struct recovery *r, struct replay_log *rl)
+static void replay_close_segment(struct recovery *r, struct replay_log *rl)
 {
     if (rl->file != NULL && r->n_kept >= r->store->config.open_files_max / 2) {
         int error = file_sync(rl->file);
@@ -352,13 +352,13 @@ static void replay_append(struct recovery *r, struct replay_log *rl, bool begins
         (last == NULL || last->closed || (begins_segment && last->base < b.base_offset) ||
          batch_last_offset(&b) - last->base > INT32_MAX || last->bytes + batches.len > INT32_MAX)) {
         error = replay_flush(r, rl);
-        hand_over(r, rl);
+        replay_close_segment(r, rl);
         log_add_segment(log, b.base_offset);
     }
     last = log_last_segment(log);
     if (error == 0 && rl->writing != last) {
         error = replay_flush(r, rl);
-        hand_over(r, rl);
+        replay_close_segment(r, rl);
         rl->writing = segment_ref(last);
     }
     if (error != 0) {
@@ -387,7 +387,7 @@ static void replay_start(struct recovery *r, struct replay_log *rl, int64_t offs
         log->end = log->durable_end = max_i64(log->end, offset);
     }
     if (offset >= log->end && !truncated) {
-        hand_over(r, rl);
+        replay_close_segment(r, rl);
         n = log->n_segments;
         if (offset > log->end) {
             epochs_truncate(&log->epochs, 0);
@@ -419,7 +419,7 @@ static void replay_truncate(struct recovery *r, struct replay_log *rl, int64_t o
     if (offset >= log->end || replay_flush(r, rl) != 0) {
         return;
     }
-    hand_over(r, rl);
+    replay_close_segment(r, rl);
     recover_truncate(r, log, max_i64(offset, log->start));
 }
 
@@ -527,7 +527,7 @@ static int replay_finish(struct recovery *r)
         struct replay_log *rl = container_of(node, struct replay_log, node);
         if (rl->log != NULL && error == 0) {
             error = replay_flush(r, rl);
-            hand_over(r, rl);
+            replay_close_segment(r, rl);
             if (error == 0 && rl->summary.last_direct > 0) {
                 error = recover_trim(r, rl->log);
             }
@@ -563,7 +563,7 @@ static int replay_all(struct recovery *r, uint64_t end)
 
 int recovery_replay(struct recovery *r)
 {
-    journal_each(&r->reader, note, r);
+    journal_each(&r->reader, summarize_record, r);
     uint64_t end = r->reader.next_lsn;
     if (r->damage == NULL) {
         r->damage = journal_reader_verdict(&r->reader, r->head.durable_lsn);
@@ -587,7 +587,7 @@ int recovery_salvage(struct recovery *r)
 {
     check(r->damage != NULL);
     r->reader.salvage = true;
-    journal_each(&r->reader, note, r);
+    journal_each(&r->reader, summarize_record, r);
     int error = sync_journal(r);
     if (error == 0) {
         error = replay_all(r, 0);

@@ -196,7 +196,7 @@ static int64_t first_in_txn(const struct chain *batches, int64_t offset, int64_t
 }
 
 /* A log that was read from its start without meeting a transaction needs no search. */
-static void learn_plain(struct log *log, int64_t from, int64_t to)
+static void track_plain_batch(struct log *log, int64_t from, int64_t to)
 {
     struct log_txns *t = log_txns_of(log);
     if (from > max_i64(t->plain_to, log->start)) {
@@ -217,7 +217,7 @@ bool log_knows_aborted(struct log *log, int64_t offset, const struct chain *batc
     }
     int64_t first = first_in_txn(batches, offset, &end);
     if (first < 0) {
-        learn_plain(log, offset, end);
+        track_plain_batch(log, offset, end);
         return true;
     }
     struct log_txns *t = log_txns_of(log);
