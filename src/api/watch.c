@@ -36,16 +36,16 @@ void turn_watch_end(struct turn_watch *watch, uint64_t ns)
     }
     if (longest_ns > ns / 2) {
         diag_warn(watch->diag, DIAG_API,
-                  "one request held up all others: report it with this line, and see what the "
-                  "client asks for api=%s client=%s address=%s request_ms=%" PRIu64
-                  " turn_ms=%" PRIu64 " not_shown=%" PRIu32,
+                  "one request blocked the event loop, and delayed all others: report this line as "
+                  "a bug api=%s client=%s address=%s request_ms=%" PRIu64 " turn_ms=%" PRIu64
+                  " not_shown=%" PRIu32,
                   api_find(watch->key)->wire->name, watch->client_id,
                   net_format(&watch->client, client), longest_ns / NS_PER_MS, ns / NS_PER_MS,
                   suppressed);
     } else {
         diag_warn(watch->diag, DIAG_API,
-                  "all requests waited, and none of them was the reason: if it happens again, see "
-                  "whether this machine has a processor free for the broker turn_ms=%" PRIu64
+                  "the event loop stalled, and no single request caused it: if it happens again, "
+                  "check that the broker gets enough CPU time turn_ms=%" PRIu64
                   " not_shown=%" PRIu32,
                   ns / NS_PER_MS, suppressed);
     }

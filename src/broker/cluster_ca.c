@@ -183,9 +183,9 @@ bool cluster_ca_is_usable(const struct broker *broker)
         return true;
     }
     diag_error(broker->diag, DIAG_BROKER,
-               "a listener speaks SSL without a certificate: set ssl.keystore.location; or start "
-               "with the listeners of before, and raise the level of the cluster (chronikctl "
-               "upgrade --yes): from " LEVEL_FEATURE " %d on it makes certificates itself",
+               "an SSL listener has no certificate: set ssl.keystore.location; or start with the "
+               "previous listeners and run chronikctl upgrade --yes, since from " LEVEL_FEATURE
+               " %d on the cluster issues its own certificates",
                LEVEL_OF_KEYS);
     return false;
 }
@@ -305,8 +305,8 @@ static void ca_pem_written(struct job *job)
     struct broker *broker = container_of(a, struct broker, ca);
     if (a->error != 0) {
         diag_warn(broker->diag, DIAG_BROKER,
-                  "cannot write %s, which is for clients: %s; check the directory", a->path,
-                  strerror(-a->error));
+                  "cannot write the CA certificate for clients to %s: %s; check the directory",
+                  a->path, strerror(-a->error));
     }
     free(a->path);
     a->path = NULL;

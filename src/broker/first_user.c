@@ -193,7 +193,7 @@ void first_user_start(struct broker *broker)
     }
     if (image_level(image) < LEVEL_OF_USERS) {
         diag_warn(broker->diag, DIAG_BROKER,
-                  "no client can log in, as there are no users before " LEVEL_FEATURE
+                  "no client can log in, since users need " LEVEL_FEATURE
                   " %d; raise it: chronikctl upgrade",
                   LEVEL_OF_USERS);
         return;

@@ -22,15 +22,14 @@ static void log_clock_state(struct broker *broker, enum trusted_clock_state stat
     } else if (state == CLOCK_CONTRADICTED) {
         diag_warn(broker->diag, DIAG_BROKER,
                   "this machine's clock differs from that of the other nodes: correct the wrong "
-                  "one; until "
-                  "then only records that are old by their clocks, too, are deleted "
+                  "one; until then retention deletes only records that have expired by both "
                   "ahead_s=%" PRId64,
                   ahead_ms / 1000);
     } else {
         diag_warn(broker->diag, DIAG_BROKER,
                   "this machine's clock has jumped ahead, or the machine was off: if the time is "
-                  "wrong, set it right; what is old only by that time is kept for %" PRId64
-                  " hours (chronik.clock.patience.ms), unless other nodes confirm it "
+                  "wrong, correct it; records that have expired only by the new time are kept for "
+                  "%" PRId64 " hours (chronik.clock.patience.ms), unless other nodes confirm it "
                   "ahead_s=%" PRId64,
                   patience_h, ahead_ms / 1000);
     }

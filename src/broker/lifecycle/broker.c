@@ -129,8 +129,8 @@ static void broker_store_opened(void *arg, int error, const char *message)
     store_each(broker->store, log_damaged_partition, &damaged);
     if (damaged.n > 0) {
         diag_error(broker->diag, DIAG_STORE,
-                   "records that were acknowledged may be missing: other replicas repair that; a "
-                   "partition without any waits for an unclean election "
+                   "acknowledged records may be missing: they are restored from other replicas; a "
+                   "partition without another replica waits for an unclean election "
                    "(docs/operate/troubleshooting.md) partitions=%u",
                    damaged.n);
     }

@@ -61,8 +61,8 @@ void report_note_adopted(struct broker *broker)
     int error = now.len > 0 && !is_taken_over(dir) ? file_replace(path, buf_bytes(&now)) : 0;
     if (error != 0) {
         diag_warn(broker->diag, DIAG_BROKER,
-                  "cannot write %s: %s; should %s be lost, delete %s as well, or its old settings "
-                  "apply again",
+                  "cannot write %s: %s; if %s is ever lost, delete %s too, or Apache Kafka's old "
+                  "settings apply again",
                   path, strerror(-error), broker->options->raft_dir, dir);
     }
     buf_release(&now);

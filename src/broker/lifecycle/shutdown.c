@@ -129,7 +129,8 @@ static void shutdown_announced(void *arg, enum kafka_error error, const void *re
     (void)response;
     if (error != KAFKA_NONE) {
         diag_warn(broker->diag, DIAG_BROKER,
-                  "leadership was not handed over: no controller; others elect leaders error=%s",
+                  "leadership was not handed over: no controller answered; new leaders are elected "
+                  "once this node is found to be down error=%s",
                   kafka_error_name(error));
         stop_server(broker);
     } else {

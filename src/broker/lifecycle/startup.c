@@ -69,8 +69,8 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
               loop_backend(broker->loop) == LOOP_URING ? "io_uring" : "threads");
     if (needs_file) {
         diag_info(broker->diag, DIAG_BROKER,
-                  "clients need a file to connect; admin.properties, where the cluster began, is "
-                  "one, and makes others: "
+                  "clients have to log in; the first node's data directory has admin.properties, "
+                  "which creates settings for other users: "
                   "chronikctl --command-config admin.properties client-config --user NAME");
     }
 
@@ -146,8 +146,8 @@ static void log_new_cluster(const struct broker *broker)
                   options->data_dir, cluster_id);
     } else if (broker->membership.founder && options->cluster_id[0] == '\0') {
         diag_info(broker->diag, DIAG_BROKER,
-                  "to keep nodes that lose their disks from beginning another cluster, add "
-                  "cluster.id=%s to the settings of each",
+                  "add cluster.id=%s to the settings of every node, so that nodes that lose their "
+                  "disks cannot form a second cluster",
                   cluster_id);
     }
 }

@@ -60,10 +60,9 @@ bool abandon_cluster_for(struct broker *broker, int32_t voter)
         return false;
     }
     diag_warn(broker->diag, DIAG_BROKER,
-              "this cluster began without node %d, which has the data of an earlier one, and is "
-              "abandoned for that one: it has no topics. If those data are not wanted, stop all "
-              "nodes, empty "
-              "their directories, and start them again cluster=%s",
+              "this new cluster has no topics, and is abandoned for the earlier cluster whose data "
+              "node %d has; if that data is not wanted, stop all nodes, empty their directories, "
+              "and start them again cluster=%s",
               (int)voter, image_cluster_id(meta_image(broker->meta)));
     broker->membership.abandons = true;
     store_set_identity(broker->store, "", broker->node_id, abandon_identity_cleared, broker);

@@ -150,8 +150,8 @@ static void voters_saved(struct broker *broker, int error)
 {
     if (error != 0) {
         diag_warn(broker->diag, DIAG_BROKER,
-                  "cannot write %s/" VOTERS_FILE ": %s; after a restart this node looks for its "
-                  "cluster where it was before",
+                  "cannot write %s/" VOTERS_FILE
+                  ": %s; after a restart this node looks for the voters at their old addresses",
                   broker->options->data_dir, strerror(-error));
     }
 }
@@ -517,8 +517,8 @@ static int listen_for_nodes(struct broker *broker, struct peers_config *config)
     }
     if (peers_port(broker->peers) == 0) {
         diag_info(broker->diag, DIAG_BROKER,
-                  "port %u is in use: other nodes cannot join; a single node needs nothing, else "
-                  "add CONTROLLER://HOST:PORT to `listeners` host=%s",
+                  "port %u is in use: other nodes cannot join; a single node is not affected; for "
+                  "a cluster add CONTROLLER://HOST:PORT to `listeners` host=%s",
                   config->port, config->host);
     }
     return 0;

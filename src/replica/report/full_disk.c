@@ -21,7 +21,7 @@ static void log_disk_full(struct replicas *r)
     r->full_disk.logged_ns = loop_now_ns(r->loop);
     diag_warn(
         r->diag, DIAG_STORE,
-        "the disk is full: produce requests are refused until more is free than "
+        "the disk is full: produce requests are refused until the free space exceeds "
         "chronik.disk.reserve.bytes; delete topics, or shorten their retention free_bytes=%" PRIu64
         " total_bytes=%" PRIu64 " data=%s",
         space.available, space.total, store_path(r->full_disk.store));
