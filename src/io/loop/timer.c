@@ -33,7 +33,7 @@ void timer_cancel(struct timer *timer)
 }
 
 /* Fires the due timers. Timers that their callbacks set wait for the next turn. */
-static void alarm_expired(uv_timer_t *alarm)
+static void alarm_fired(uv_timer_t *alarm)
 {
     struct loop *loop = loop_of(alarm->loop);
     uint64_t now_ns = loop_now_ns(loop);
@@ -77,7 +77,7 @@ void timers_arm(struct loop *loop)
     if (due_ms < loop->armed_ms) {
         uint64_t now_ms = uv_now(&loop->uv);
         loop->armed_ms = due_ms;
-        uv_timer_start(&loop->alarm, alarm_expired, due_ms > now_ms ? due_ms - now_ms : 0, 0);
+        uv_timer_start(&loop->alarm, alarm_fired, due_ms > now_ms ? due_ms - now_ms : 0, 0);
     }
 }
 

@@ -90,8 +90,8 @@ struct disk_loss {
 enum { NAMED_MAX = 10 };
 
 /* `where` follows the name, and may be empty. */
-static void list_partition(struct partition_names *names, const struct image_topic *topic,
-                           int32_t partition, struct text where, struct arena *arena)
+static void add_partition_name(struct partition_names *names, const struct image_topic *topic,
+                               int32_t partition, struct text where, struct arena *arena)
 {
     if (names->n++ < NAMED_MAX) {
         names->text =
@@ -137,11 +137,11 @@ static void weigh_loss(const struct controller *c, int32_t broker, struct arena 
             }
             if (controller_is_last_copy(c, p, broker)) {
                 struct text copies = other_copies(c, p, broker, arena);
-                list_partition(&loss->alone, topic, i, text_of(""), arena);
-                list_partition(copies.len > 0 ? &loss->older : &loss->empty, topic, i, copies,
-                               arena);
+                add_partition_name(&loss->alone, topic, i, text_of(""), arena);
+                add_partition_name(copies.len > 0 ? &loss->older : &loss->empty, topic, i, copies,
+                                   arena);
             } else if (p->recovery == IMAGE_UNDECIDED && image_has(p->elr, p->n_elr, broker)) {
-                list_partition(&loss->unknown, topic, i, text_of(""), arena);
+                add_partition_name(&loss->unknown, topic, i, text_of(""), arena);
             }
         }
     }
