@@ -74,6 +74,17 @@ static void audit_put_remedy(struct buf *to, struct text super_users, struct tex
     }
 }
 
+static void audit_put_rule(struct buf *to, const struct acl_rule *rule)
+{
+    buf_printf(to, "a rule denies it rule_principal=");
+    diag_put_value(to, rule->principal);
+    buf_printf(to, " rule_operation=%s rule_%s=", acl_operation_word(rule->operation),
+               rule->pattern == ACL_PREFIXED ? "prefix" : "name");
+    diag_put_value(to, rule->name);
+    buf_printf(to, " rule_host=");
+    diag_put_value(to, rule->host);
+}
+
 /* Logs a denial. The same line is written at most once in ten seconds, and at most 256 different
  * ones. */
 static void audit_log(struct request *request, const struct acl_rule *rule, enum acl_type type,
@@ -86,13 +97,7 @@ static void audit_log(struct request *request, const struct acl_rule *rule, enum
     struct buf line = { 0 };
     uint32_t suppressed;
     if (rule->type != 0) {
-        buf_printf(&line, "a rule denies it rule_principal=");
-        diag_put_value(&line, rule->principal);
-        buf_printf(&line, " rule_operation=%s rule_%s=", acl_operation_word(rule->operation),
-                   rule->pattern == ACL_PREFIXED ? "prefix" : "name");
-        diag_put_value(&line, rule->name);
-        buf_printf(&line, " rule_host=");
-        diag_put_value(&line, rule->host);
+        audit_put_rule(&line, rule);
     } else {
         audit_put_remedy(&line, a->policy.super_users, request->principal.name, type, name,
                          operation);
@@ -195,6 +200,23 @@ enum kafka_error authorize_producer(struct request *request)
 
 /* ---- whole requests ---------------------------------------------------------------------------*/
 
+/* Sends the default response, with the error in its top-level error fields. */
+static void refuse_whole(struct request *request, enum kafka_error error)
+{
+    const struct wire_struct *s = request->entry->wire->response;
+    struct text message = text_of(kafka_error_text(error));
+    int16_t code = (int16_t)error;
+    for (unsigned i = 0; i < s->n_fields; i++) {
+        uint8_t *value = (uint8_t *)request->reply + s->fields[i].offset;
+        if (strcmp(s->fields[i].name, "error") == 0) {
+            memcpy(value, &code, sizeof code);
+        } else if (strcmp(s->fields[i].name, "error_message") == 0) {
+            memcpy(value, &message, sizeof message);
+        }
+    }
+    request_reply(request);
+}
+
 bool authorize_request(struct request *request)
 {
     const struct api_needs *needs = &request->entry->needs;
@@ -202,19 +224,7 @@ bool authorize_request(struct request *request)
         needs->whole ? authorize_cluster(request, (enum acl_operation)needs->rights->operation)
                      : KAFKA_NONE;
     if (error != KAFKA_NONE) {
-        /* Sends the default response, with the error in its top-level error fields. */
-        const struct wire_struct *s = request->entry->wire->response;
-        struct text message = text_of(kafka_error_text(error));
-        int16_t code = (int16_t)error;
-        for (unsigned i = 0; i < s->n_fields; i++) {
-            uint8_t *value = (uint8_t *)request->reply + s->fields[i].offset;
-            if (strcmp(s->fields[i].name, "error") == 0) {
-                memcpy(value, &code, sizeof code);
-            } else if (strcmp(s->fields[i].name, "error_message") == 0) {
-                memcpy(value, &message, sizeof message);
-            }
-        }
-        request_reply(request);
+        refuse_whole(request, error);
     }
     return error == KAFKA_NONE;
 }

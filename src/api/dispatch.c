@@ -206,6 +206,22 @@ static struct api_broker *find_broker(const struct api *api, int32_t id)
     return NULL;
 }
 
+/* Warns if a node that has just started serving differs from this one in having an authorizer. */
+static void warn_authorizer_differs(struct api *api, const struct image_broker *broker)
+{
+    if (broker->authorizes == 0 && api->authorizer.is_on) {
+        diag_warn(api->diag, DIAG_AUDIT,
+                  "ACLs are not enforced on another node, where every client may do "
+                  "everything; set authorizer.class.name there, too, and restart it node=%d",
+                  (int)broker->id);
+    } else if (broker->authorizes == 1 && !api->authorizer.is_on) {
+        diag_warn(api->diag, DIAG_AUDIT,
+                  "ACLs are enforced on another node, but here every client may do everything; "
+                  "set authorizer.class.name here, too, and restart node=%d",
+                  (int)broker->id);
+    }
+}
+
 void api_broker_changed(struct api *api, const struct image_broker *broker)
 {
     struct api_broker *b = find_broker(api, broker->id);
@@ -219,19 +235,7 @@ void api_broker_changed(struct api *api, const struct image_broker *broker)
         b->left_ns = api->ready ? loop_now_ns(api->loop) : 0; /* 0: replayed history */
     }
     if (!b->serves && !broker->fenced) {
-        /* Warns if a node that has just started serving differs from this one in having an
-         * authorizer. */
-        if (broker->authorizes == 0 && api->authorizer.is_on) {
-            diag_warn(api->diag, DIAG_AUDIT,
-                      "ACLs are not enforced on another node, where every client may do "
-                      "everything; set authorizer.class.name there, too, and restart it node=%d",
-                      (int)broker->id);
-        } else if (broker->authorizes == 1 && !api->authorizer.is_on) {
-            diag_warn(api->diag, DIAG_AUDIT,
-                      "ACLs are enforced on another node, but here every client may do everything; "
-                      "set authorizer.class.name here, too, and restart node=%d",
-                      (int)broker->id);
-        }
+        warn_authorizer_differs(api, broker);
     }
     b->serves = !broker->fenced;
 }

@@ -93,6 +93,16 @@ static struct text unescape(struct arena *arena, struct text t)
     return text_part(start, (size_t)(to - start));
 }
 
+/* Length of the key at the start of a logical line. */
+static size_t key_len(struct text line)
+{
+    size_t n = 0;
+    while (n < line.len && !is_blank(line.data[n]) && line.data[n] != '=' && line.data[n] != ':') {
+        n += line.data[n] == '\\' ? 2 : 1;
+    }
+    return n < line.len ? n : line.len;
+}
+
 bool properties_next(struct properties *p, struct arena *arena, struct text *ret_key,
                      struct text *ret_value)
 {
@@ -105,14 +115,7 @@ bool properties_next(struct properties *p, struct arena *arena, struct text *ret
         if (line_is_continued(line)) {
             line = properties_join(p, arena, line);
         }
-
-        size_t n = 0; /* the length of the key */
-        while (n < line.len && !is_blank(line.data[n]) && line.data[n] != '=' &&
-               line.data[n] != ':') {
-            n += line.data[n] == '\\' ? 2 : 1;
-        }
-        n = n < line.len ? n : line.len;
-
+        size_t n = key_len(line);
         struct text value = skip_blanks(text_part(line.data + n, line.len - n));
         if (value.len > 0 && (value.data[0] == '=' || value.data[0] == ':')) {
             value = skip_blanks(text_part(value.data + 1, value.len - 1));

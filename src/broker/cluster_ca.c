@@ -79,6 +79,24 @@ struct ca_plan {
     bool differs; /* from the image */
 };
 
+static void ca_make(struct broker *broker, struct ca_plan *plan)
+{
+    const struct image *image = meta_image(broker->meta);
+    struct certificate made = { 0 };
+    struct bytes *sealed = arena_alloc(&plan->arena, sizeof *sealed);
+    struct text name = arena_printf(&plan->arena, "Authority %d of chronikd cluster %s",
+                                    image_authority_epoch(image) + 1, image_cluster_id(image));
+    certificate_make_authority(name, loop_wall_ms(broker->loop) / 1000, &made);
+    *sealed = ca_seal(broker, buf_bytes(&made.key), &plan->arena);
+    plan->items[plan->n++] = (struct meta_set_authorities_request_authority){
+        .certificate = bytes_of(arena_dup(&plan->arena, made.own.data, made.own.len), made.own.len),
+        .keys = sealed,
+        .n_keys = 1,
+    };
+    plan->differs = true;
+    certificate_release(&made);
+}
+
 /* During a rolling change of the secret, the key is sealed under both. The old seal is dropped when
  * the controller is no longer configured with the previous secret, since no node needs it then. */
 static void ca_reseal(struct broker *broker, struct ca_plan *plan,
@@ -116,20 +134,7 @@ static void ca_plan(struct broker *broker, struct ca_plan *plan)
     }
     plan->differs = plan->differs || plan->n < (int32_t)n;
     if (plan->n == 0 || (plan->n == 1 && text_is(renewal, "new"))) {
-        struct certificate made = { 0 };
-        struct bytes *sealed = arena_alloc(&plan->arena, sizeof *sealed);
-        struct text name = arena_printf(&plan->arena, "Authority %d of chronikd cluster %s",
-                                        image_authority_epoch(image) + 1, image_cluster_id(image));
-        certificate_make_authority(name, loop_wall_ms(broker->loop) / 1000, &made);
-        *sealed = ca_seal(broker, buf_bytes(&made.key), &plan->arena);
-        plan->items[plan->n++] = (struct meta_set_authorities_request_authority){
-            .certificate =
-                bytes_of(arena_dup(&plan->arena, made.own.data, made.own.len), made.own.len),
-            .keys = sealed,
-            .n_keys = 1,
-        };
-        plan->differs = true;
-        certificate_release(&made);
+        ca_make(broker, plan);
     }
 }
 

@@ -38,23 +38,11 @@ static void first_user_free(struct first_user *user)
 
 /* ---- generating the user ----------------------------------------------------------------------*/
 
-static void first_user_generate(struct first_user *user, const struct options_listener *l,
-                                uint16_t port)
+/* The file includes the cluster's own authority. If the brokers' certificate comes from elsewhere,
+ * its user has to supply a truststore. */
+static void first_user_print(struct first_user *user, const struct options_listener *l,
+                             uint16_t port)
 {
-    struct broker *broker = user->broker;
-    uint8_t random[SCRAM_SEED], word[SCRAM_WORD_MAX];
-    loop_random(broker->loop, random, sizeof random);
-    unsigned len = scram_write_word(random, word);
-    user->name = mem_strdup("admin");
-    user->password = text_dup(text_part((char *)word, len));
-    user->path = mem_sprintf("%s/admin.properties", broker->options->data_dir);
-    user->credential.mechanism =
-        (l->mechanisms & 1u << SASL_SCRAM_512) != 0 || l->mechanisms == 1u << SASL_PLAIN
-            ? SASL_SCRAM_512
-            : SASL_SCRAM_256;
-
-    /* The file includes the cluster's own authority. If the brokers' certificate comes from
-     * elsewhere, its user has to supply a truststore. */
     const struct image *image = meta_image(user->broker->meta);
     bool is_plain = l->mechanisms == 1u << SASL_PLAIN;
     bool is_v6 = strchr(l->advertised_host, ':') != NULL;
@@ -78,6 +66,23 @@ static void first_user_generate(struct first_user *user, const struct options_li
     }
     buf_release(&trusted);
     free(servers);
+}
+
+static void first_user_generate(struct first_user *user, const struct options_listener *l,
+                                uint16_t port)
+{
+    struct broker *broker = user->broker;
+    uint8_t random[SCRAM_SEED], word[SCRAM_WORD_MAX];
+    loop_random(broker->loop, random, sizeof random);
+    unsigned len = scram_write_word(random, word);
+    user->name = mem_strdup("admin");
+    user->password = text_dup(text_part((char *)word, len));
+    user->path = mem_sprintf("%s/admin.properties", broker->options->data_dir);
+    user->credential.mechanism =
+        (l->mechanisms & 1u << SASL_SCRAM_512) != 0 || l->mechanisms == 1u << SASL_PLAIN
+            ? SASL_SCRAM_512
+            : SASL_SCRAM_256;
+    first_user_print(user, l, port);
 }
 
 /* ---- into the metadata ------------------------------------------------------------------------*/

@@ -22,6 +22,24 @@ static bool preflight_is_free(struct process_log *log, const char *host, uint16_
     return net_wait_free(host, port, WAIT_MS);
 }
 
+static void wait_for_ports(struct options *options, struct process_log *log)
+{
+    const struct options_listener *nodes = options->nodes;
+    bool all_free = true;
+    for (unsigned i = 0; all_free && i < options->n_listeners; i++) {
+        all_free = preflight_is_free(log, options->listeners[i].host, options->listeners[i].port);
+    }
+    bool alone = options->n_voters < 2 && options->n_seeds == 0 && !options->follows;
+    /* Otherwise the broker can start without that port. */
+    if (all_free && !alone && !options->nodes_default) {
+        all_free = preflight_is_free(log, options->secret != NULL ? nodes->host : "localhost",
+                                     nodes->port);
+    }
+    if (all_free && options->admin_host != NULL && !options->admin_default) {
+        preflight_is_free(log, options->admin_host, options->admin_port);
+    }
+}
+
 /* ---- directories ------------------------------------------------------------------------------*/
 
 static bool may_write(struct process_log *log, const char *dir)
@@ -49,37 +67,13 @@ static bool may_write(struct process_log *log, const char *dir)
     return false;
 }
 
-int preflight(struct options *options, struct process_log *log)
+/* A terminating broker holds its lock until its last write has returned, longer than its ports. If
+ * the lock stays taken, the recovery reports that. */
+static void wait_for_lock(const char *data_dir, struct process_log *log)
 {
-    /* The layer that knows whether the metadata is new creates its directory. */
-    const char *name = strrchr(options->raft_dir, '/');
-    char *above_raft = text_dup(text_part(options->raft_dir, (size_t)(name - options->raft_dir)));
-    bool ok = may_write(log, options->data_dir) && may_write(log, above_raft);
-    free(above_raft);
-    if (!ok) {
-        return EXIT_STORAGE;
-    }
-
-    const struct options_listener *nodes = options->nodes;
-    bool all_free = true;
-    for (unsigned i = 0; all_free && i < options->n_listeners; i++) {
-        all_free = preflight_is_free(log, options->listeners[i].host, options->listeners[i].port);
-    }
-    bool alone = options->n_voters < 2 && options->n_seeds == 0 && !options->follows;
-    /* Otherwise the broker can start without that port. */
-    if (all_free && !alone && !options->nodes_default) {
-        all_free = preflight_is_free(log, options->secret != NULL ? nodes->host : "localhost",
-                                     nodes->port);
-    }
-    if (all_free && options->admin_host != NULL && !options->admin_default) {
-        preflight_is_free(log, options->admin_host, options->admin_port);
-    }
-
-    /* A terminating broker holds its lock until its last write has returned, longer than its ports.
-     * If the lock stays taken, the recovery reports that. */
     enum { WAIT_MS = 10000 };
     struct file *lock;
-    char *path = mem_sprintf("%s/" FILE_LOCK, options->data_dir);
+    char *path = mem_sprintf("%s/" FILE_LOCK, data_dir);
     int error = file_lock(path, 0, &lock);
     if (error == -EWOULDBLOCK) {
         diag_warn(&log->diag, DIAG_STORE,
@@ -90,6 +84,19 @@ int preflight(struct options *options, struct process_log *log)
         file_close(lock);
     }
     free(path);
+}
 
+int preflight(struct options *options, struct process_log *log)
+{
+    /* The layer that knows whether the metadata is new creates its directory. */
+    const char *name = strrchr(options->raft_dir, '/');
+    char *above_raft = text_dup(text_part(options->raft_dir, (size_t)(name - options->raft_dir)));
+    bool ok = may_write(log, options->data_dir) && may_write(log, above_raft);
+    free(above_raft);
+    if (!ok) {
+        return EXIT_STORAGE;
+    }
+    wait_for_ports(options, log);
+    wait_for_lock(options->data_dir, log);
     return 0;
 }

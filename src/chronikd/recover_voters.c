@@ -74,24 +74,29 @@ static int recover_claim(const char *dir, struct store_identity *ret_identity,
     return code;
 }
 
+static void recover_describe(const struct unsafe_recovery *s, const struct store_identity *identity,
+                             const char *dir, struct buf *out)
+{
+    const char *between = "";
+    buf_printf(out, "cluster     %s\n", identity->cluster_id);
+    buf_printf(out, "node        %" PRId32 " in %s\n", identity->node_id, dir);
+    buf_printf(out, "last entry  term %" PRIu64 ", index %" PRIu64 "\n", s->term, s->index);
+    buf_printf(out, "voters      ");
+    for (size_t i = 0; i < s->n_members; i++) {
+        if (s->members[i].votes) {
+            buf_printf(out, "%s%" PRId32, between, s->members[i].node_id);
+            between = ", ";
+        }
+    }
+    buf_printf(out, "\n");
+}
+
 static int recover_run(struct unsafe_recovery *s, const struct options *options,
                        const struct store_identity *identity, struct buf *out)
 {
     uint64_t term;
     if (options->recover_cluster == NULL) {
-        const char *between = "";
-        buf_printf(out, "cluster     %s\n", identity->cluster_id);
-        buf_printf(out, "node        %" PRId32 " in %s\n", identity->node_id, options->data_dir);
-        buf_printf(out, "last entry  term %" PRIu64 ", index %" PRIu64 "\n", s->term, s->index);
-        buf_printf(out, "voters      ");
-        for (size_t i = 0; i < s->n_members; i++) {
-            if (s->members[i].votes) {
-                buf_printf(out, "%s%" PRId32, between, s->members[i].node_id);
-                between = ", ";
-            }
-        }
-        buf_printf(out, "\n");
-
+        recover_describe(s, identity, options->data_dir, out);
         buf_printf(out, ADVICE, identity->cluster_id);
         return EXIT_CLEAN;
     }

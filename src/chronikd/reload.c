@@ -36,38 +36,23 @@ struct reload {
 
 /* ---- reading ----------------------------------------------------------------------------------*/
 
-/* The settings are read as at the start, but only log levels and the listeners' keys take effect.
- * All others need a restart, and errors in them do not block the keys. */
-static void reload_apply(struct reload *reload)
+static void take_levels(struct broker *broker, const uint8_t levels[DIAG_MODULE_COUNT])
 {
-    struct broker *broker = reload->broker;
-    const struct options *options = &reload->options;
-    bool is_new = memcmp(reload->found, reload->logged, CRYPTO_SHA256) != 0;
-    for (size_t i = 0; i < options->n_messages; i++) {
-        if (options->messages[i].level == DIAG_ERROR && (is_new || reload->with_levels)) {
-            diag_error(broker->diag, DIAG_BROKER, "%s", options->messages[i].text);
-        }
+    struct buf text = { 0 };
+    memcpy(broker->diag->level, levels, sizeof broker->diag->level);
+    memcpy(broker->api.start_levels, levels, sizeof broker->api.start_levels);
+    for (unsigned m = 0; m < DIAG_MODULE_COUNT; m++) {
+        buf_printf(&text, " %s=%s", diag_module_name((enum diag_module)m),
+                   diag_level_name((enum diag_level)levels[m]));
     }
-    memcpy(reload->logged, reload->found, CRYPTO_SHA256);
-    if (reload->with_levels && reload->code == 0) {
-        const uint8_t *levels = options->log_levels;
-        struct buf text = { 0 };
-        memcpy(broker->diag->level, levels, sizeof broker->diag->level);
-        memcpy(broker->api.start_levels, levels, sizeof broker->api.start_levels);
-        for (unsigned m = 0; m < DIAG_MODULE_COUNT; m++) {
-            buf_printf(&text, " %s=%s", diag_module_name((enum diag_module)m),
-                       diag_level_name((enum diag_level)levels[m]));
-        }
-        diag_info(broker->diag, DIAG_BROKER, "log levels were read again%.*s", (int)text.len,
-                  (const char *)text.data);
-        buf_release(&text);
-    } else if (reload->with_levels) {
-        diag_error(broker->diag, DIAG_BROKER,
-                   "the settings have errors, so log levels stay as they are: correct them, and "
-                   "send SIGHUP again");
-    }
+    diag_info(broker->diag, DIAG_BROKER, "log levels were read again%.*s", (int)text.len,
+              (const char *)text.data);
+    buf_release(&text);
+}
 
-    /* A listener whose new keys are invalid keeps its old ones. */
+/* Returns false if a listener keeps its old keys, because the new ones are invalid. */
+static bool take_keys(struct broker *broker, const struct options *options)
+{
     bool ok = options->n_listeners == broker->options->n_listeners;
     for (unsigned i = 0; i < options->n_listeners; i++) {
         const struct options_listener *l = &options->listeners[i];
@@ -82,7 +67,30 @@ static void reload_apply(struct reload *reload)
         }
     }
     cluster_ca_reissue(broker);
-    reload->outdated = !ok;
+    return ok;
+}
+
+/* The settings are read as at the start, but only log levels and the listeners' keys take effect.
+ * All others need a restart, and errors in them do not block the keys. */
+static void reload_apply(struct reload *reload)
+{
+    struct broker *broker = reload->broker;
+    const struct options *options = &reload->options;
+    bool is_new = memcmp(reload->found, reload->logged, CRYPTO_SHA256) != 0;
+    for (size_t i = 0; i < options->n_messages; i++) {
+        if (options->messages[i].level == DIAG_ERROR && (is_new || reload->with_levels)) {
+            diag_error(broker->diag, DIAG_BROKER, "%s", options->messages[i].text);
+        }
+    }
+    memcpy(reload->logged, reload->found, CRYPTO_SHA256);
+    if (reload->with_levels && reload->code == 0) {
+        take_levels(broker, options->log_levels);
+    } else if (reload->with_levels) {
+        diag_error(broker->diag, DIAG_BROKER,
+                   "the settings have errors, so log levels stay as they are: correct them, and "
+                   "send SIGHUP again");
+    }
+    reload->outdated = !take_keys(broker, options);
 }
 
 /* ---- polling ----------------------------------------------------------------------------------*/

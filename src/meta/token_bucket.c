@@ -26,6 +26,15 @@ struct bucket_key {
     const struct quota_entity *entity;
 };
 
+static uint64_t bucket_hash(const struct token_buckets *buckets, const struct bucket_key *key)
+{
+    const struct quota_entity *e = key->entity;
+    uint64_t hash = hash_u64(buckets->seed, (uint64_t)key->kind << 8 | e->parts);
+    hash = hash_bytes(hash, e->user.data, e->user.len);
+    hash = hash_bytes(hash, e->client.data, e->client.len);
+    return hash_bytes(hash, e->ip.data, e->ip.len);
+}
+
 static bool bucket_has_key(const struct map_node *node, const void *arg)
 {
     const struct token_bucket *bucket = container_of(node, struct token_bucket, node);
@@ -87,12 +96,7 @@ static struct token_bucket *bucket_get(struct token_buckets *buckets, enum quota
                                        const struct quota_entity *entity)
 {
     const struct bucket_key key = { kind, entity };
-
-    uint64_t hash = hash_u64(buckets->seed, (uint64_t)kind << 8 | entity->parts);
-    hash = hash_bytes(hash, entity->user.data, entity->user.len);
-    hash = hash_bytes(hash, entity->client.data, entity->client.len);
-    hash = hash_bytes(hash, entity->ip.data, entity->ip.len);
-
+    uint64_t hash = bucket_hash(buckets, &key);
     struct map_node *node = map_find(&buckets->all, hash, bucket_has_key, &key);
     struct token_bucket *bucket = node ? container_of(node, struct token_bucket, node) : NULL;
     if (bucket == NULL) {

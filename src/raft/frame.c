@@ -164,7 +164,7 @@ static struct bytes raft_frame_take_bytes(struct reader *r)
     return bytes_of(at, at ? len : 0);
 }
 
-/* Validates the entries and returns their total size, or SIZE_MAX. parse_append() then reads them
+/* Validates the entries and returns their total size, or SIZE_MAX. copy_entries() then reads them
  * again, into the single block of memory that the core expects. */
 static size_t check_entries(struct reader r, size_t n, uint64_t term_min, uint64_t term_max)
 {
@@ -185,6 +185,25 @@ static size_t check_entries(struct reader r, size_t n, uint64_t term_min, uint64
     return r.left.len == 0 ? len : SIZE_MAX;
 }
 
+static void copy_entries(struct reader *r, struct raft_append_entries *m, size_t len)
+{
+    uint8_t *batch = raft_malloc(len + 1);
+    m->entries = raft_malloc(m->n_entries * sizeof *m->entries);
+    check(batch != NULL && m->entries != NULL);
+    uint8_t *to = batch;
+    for (unsigned i = 0; i < m->n_entries; i++) {
+        struct raft_entry *e = &m->entries[i];
+        *e = (struct raft_entry){ .term = take_u64(r), .batch = batch };
+        e->type = take_u8(r);
+        struct bytes data = raft_frame_take_bytes(r);
+        e->buf = (struct raft_buffer){ .base = to, .len = data.len };
+        if (data.len > 0) {
+            memcpy(to, data.data, data.len);
+        }
+        to += data.len;
+    }
+}
+
 static void parse_append(struct reader *r, struct raft_append_entries *m)
 {
     m->prev_log_index = take_u64(r);
@@ -201,21 +220,7 @@ static void parse_append(struct reader *r, struct raft_append_entries *m)
     }
     m->n_entries = n;
     if (n > 0) {
-        uint8_t *batch = raft_malloc(len + 1);
-        m->entries = raft_malloc(m->n_entries * sizeof *m->entries);
-        check(batch != NULL && m->entries != NULL);
-        uint8_t *to = batch;
-        for (unsigned i = 0; i < m->n_entries; i++) {
-            struct raft_entry *e = &m->entries[i];
-            *e = (struct raft_entry){ .term = take_u64(r), .batch = batch };
-            e->type = take_u8(r);
-            struct bytes data = raft_frame_take_bytes(r);
-            e->buf = (struct raft_buffer){ .base = to, .len = data.len };
-            if (data.len > 0) {
-                memcpy(to, data.data, data.len);
-            }
-            to += data.len;
-        }
+        copy_entries(r, m, len);
     }
 }
 

@@ -297,6 +297,22 @@ static bool raft_load_snapshot(struct raft_load *load, const char *path)
 
 /* ---- segments ---------------------------------------------------------------------------------*/
 
+static void add_items(struct raft_load *load, const struct raft_group_head *group,
+                      struct bytes body)
+{
+    uint64_t *first = &load->state.disk.first;
+    struct raft_item item;
+    if (group->first_index < *first) {
+        *first = group->first_index;
+    }
+    load->n_items = (size_t)min_u64(load->n_items, group->first_index - *first);
+    while (raft_entry_get(&body, &item)) {
+        load->items =
+            mem_grow(load->items, &load->items_cap, load->n_items + 1, sizeof *load->items);
+        load->items[load->n_items++] = item;
+    }
+}
+
 /* Finds the group with that sequence number: at `at`, or, if that copy is damaged and its length
  * cannot be trusted, the second copy further on. */
 static int raft_load_find_group(struct bytes content, const struct raft_segment_head *segment,
@@ -381,20 +397,7 @@ static bool read_groups(struct raft_load *load, struct raft_segment *segment, st
                 return false;
             }
         }
-
-        struct bytes body = g.body;
-        uint64_t *first = &load->state.disk.first;
-        struct raft_item item;
-        if (g.head.first_index < *first) {
-            *first = g.head.first_index;
-        }
-        load->n_items = (size_t)min_u64(load->n_items, g.head.first_index - *first);
-        while (raft_entry_get(&body, &item)) {
-            load->items =
-                mem_grow(load->items, &load->items_cap, load->n_items + 1, sizeof *load->items);
-            load->items[load->n_items++] = item;
-        }
-
+        add_items(load, &g.head, g.body);
         load->last_group = g;
         load->last_path = segment->path;
         segment->last_index = load->state.disk.first + load->n_items - 1;

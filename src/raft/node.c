@@ -12,6 +12,19 @@ enum { INSTALL_TIMEOUT_MS = 1000, HINT_ROUNDS = 12, LATE_MS = 20 };
 
 /* ---- opening and closing ----------------------------------------------------------------------*/
 
+static void init_core(struct raft_node *node)
+{
+    struct raft *core = &node->raft;
+    check(raft_init(core, NULL, NULL, node->config.id, node->address) == 0);
+    core->tracer = NULL; /* with any tracer, every step formats its messages */
+    raft_seed(core, (unsigned)prng_u64(&node->prng));
+    raft_set_election_timeout(core, node->config.election_ms);
+    raft_set_heartbeat_timeout(core, node->config.heartbeat_ms);
+    raft_set_install_snapshot_timeout(core, INSTALL_TIMEOUT_MS);
+    raft_set_max_inflight_entries(core, node->config.inflight_max);
+    raft_set_pre_vote(core, true);
+}
+
 static void raft_node_load_snapshot(struct raft_node *node, const struct raft_image *image,
                                     struct raft_snapshot_metadata *metadata)
 {
@@ -120,16 +133,7 @@ int raft_node_open(const struct raft_node_config *config, const struct raft_host
     c->snapshot_bytes = c->snapshot_bytes ? c->snapshot_bytes : MIB(4);
     c->trailing = c->trailing ? c->trailing : 256;
 
-    struct raft *core = &node->raft;
-    check(raft_init(core, NULL, NULL, node->config.id, node->address) == 0);
-    core->tracer = NULL; /* with any tracer, every step formats its messages */
-    raft_seed(core, (unsigned)prng_u64(&node->prng));
-    raft_set_election_timeout(core, node->config.election_ms);
-    raft_set_heartbeat_timeout(core, node->config.heartbeat_ms);
-    raft_set_install_snapshot_timeout(core, INSTALL_TIMEOUT_MS);
-    raft_set_max_inflight_entries(core, node->config.inflight_max);
-    raft_set_pre_vote(core, true);
-
+    init_core(node);
     int error = start_core(node, disk);
     if (error == 0) {
         error = raft_node_advance(node);

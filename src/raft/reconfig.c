@@ -52,6 +52,14 @@ static unsigned fitness(const struct reconfig_server *s)
     return s->lost ? 0 : s->absent ? 1 : s->unwanted ? 2 : 3;
 }
 
+/* The criteria for a vote packed into one number, the most important in the highest bits. */
+static unsigned merit(const struct reconfig_server *s, unsigned neighbours)
+{
+    unsigned place = reconfig_is_voter(s) ? 2 + s->leads : s->member;
+    return fitness(s) << 16 | (unsigned)s->preferred << 12 | (RAFT_MEMBERS_MAX - neighbours) << 4 |
+           place;
+}
+
 static void choose_one(const struct reconfig_server *servers, size_t n, bool only_voters,
                        struct choice *choice)
 {
@@ -63,14 +71,7 @@ static void choose_one(const struct reconfig_server *servers, size_t n, bool onl
         if (!may || is_chosen(choice, i)) {
             continue;
         }
-
-        /* The criteria for a vote packed into one number, the most important in the highest
-         * bits. */
-        unsigned neighbours = count_in_rack(servers, choice, s);
-        unsigned place = reconfig_is_voter(s) ? 2 + s->leads : s->member;
-        unsigned m = fitness(s) << 16 | (unsigned)s->preferred << 12 |
-                     (RAFT_MEMBERS_MAX - neighbours) << 4 | place;
-
+        unsigned m = merit(s, count_in_rack(servers, choice, s));
         if (best == n || m > best_merit || (m == best_merit && s->id < servers[best].id)) {
             best = i;
             best_merit = m;

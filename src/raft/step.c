@@ -341,6 +341,18 @@ int raft_node_append(struct raft_node *node, enum raft_entry_kind kind, struct b
 
 /* ---- applying ---------------------------------------------------------------------------------*/
 
+/* The core must be given every committed set of servers, on every node and after every restart;
+ * otherwise it refuses the next change for ever. */
+static int commit_members(struct raft_node *node, uint64_t index, struct bytes encoded)
+{
+    struct raft_event event = { .type = RAFT_CONFIGURATION, .configuration = { .index = index } };
+    node->members_index = index;
+    buf_clear(&node->members);
+    buf_put(&node->members, encoded.data, encoded.len);
+    raft_members_decode(encoded, &event.configuration.conf);
+    return raft_node_step(node, &event);
+}
+
 static int apply_committed(struct raft_node *node)
 {
     int error = 0;
@@ -356,15 +368,7 @@ static int apply_committed(struct raft_node *node)
         node->applied_bytes += item.data.len;
         node->host->apply(node->host_arg, index, &item);
         if (item.kind == RAFT_ENTRY_MEMBERS) {
-            /* The core must be given every committed set of servers, on every node and after every
-             * restart; otherwise it refuses the next change for ever. */
-            struct raft_event event = { .type = RAFT_CONFIGURATION,
-                                        .configuration = { .index = index } };
-            node->members_index = index;
-            buf_clear(&node->members);
-            buf_put(&node->members, item.data.data, item.data.len);
-            raft_members_decode(item.data, &event.configuration.conf);
-            error = raft_node_step(node, &event);
+            error = commit_members(node, index, item.data);
         }
     }
     return error;
@@ -387,6 +391,13 @@ static void take_snapshot(struct raft_node *node)
     struct raft_image image = image_of(taken);
     uint64_t keep_from = taken->index > trailing ? taken->index - trailing + 1 : 1;
     node->host->write_snapshot(node->host_arg, write->ticket, &image, keep_from, false);
+}
+
+static bool log_has_grown(const struct raft_node *node)
+{
+    return !node->taking && !node->installing && node->applied > node->snapshot.index &&
+           (node->applied - node->snapshot.index >= node->config.snapshot_entries ||
+            node->applied_bytes >= node->config.snapshot_bytes);
 }
 
 /* ---- roles ------------------------------------------------------------------------------------*/
@@ -455,9 +466,7 @@ int raft_node_advance(struct raft_node *node)
         }
         raft_node_send_outgoing(node);
     }
-    if (!node->taking && !node->installing && node->applied > node->snapshot.index &&
-        (node->applied - node->snapshot.index >= node->config.snapshot_entries ||
-         node->applied_bytes >= node->config.snapshot_bytes)) {
+    if (log_has_grown(node)) {
         take_snapshot(node);
     }
     report_role(node);

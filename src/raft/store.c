@@ -391,6 +391,18 @@ static void group_written(struct disk_request *req, int64_t result)
     raft_store_finish_write(store);
 }
 
+static void raft_store_write_group(struct raft_store *store)
+{
+    struct raft_segment *segment = last_segment(store);
+    size_t len = raft_copy_len(store->group.body_len);
+    store->group.salt = segment->head.salt;
+    encode_group(store);
+    store->iov[0] = store->iov[1] = (struct iovec){ store->buffer, len };
+    disk_write(store->loop, &store->write, store->load.segment_file, store->iov, 2, segment->end,
+               group_written);
+    group_placed(store);
+}
+
 /* ---- segments ---------------------------------------------------------------------------------*/
 
 static void run_make_segment(struct job *job)
@@ -438,32 +450,31 @@ static void segment_made(struct job *job)
     raft_store_finish_write(store);
 }
 
+/* Creates a new segment with its first group. */
+static void make_segment(struct raft_store *store)
+{
+    uint64_t need = 2 * RAFT_BLOCK + 2 * raft_copy_len(store->group.body_len);
+    store->new_segment =
+        (struct raft_segment_head){ .directory = store->load.state.identity.directory,
+                                    .salt = prng_u64(&store->salts),
+                                    .first_sequence = store->group.sequence,
+                                    .first_index = store->group.first_index,
+                                    .capacity = max_u64(need, SEGMENT_BYTES),
+                                    .restart = store->load.restart };
+    store->group.salt = store->new_segment.salt;
+    encode_group(store);
+    raft_store_start_job(store, run_make_segment, segment_made);
+}
+
 static void raft_store_write_entries(struct raft_store *store)
 {
     const struct raft_segment *segment = last_segment(store);
     store->group = plan_group(store);
     if (segment == NULL || store->load.restart ||
         2 * raft_copy_len(store->group.body_len) > segment->head.capacity - segment->end) {
-        /* Creates a new segment with its first group. */
-        uint64_t need = 2 * RAFT_BLOCK + 2 * raft_copy_len(store->group.body_len);
-        store->new_segment =
-            (struct raft_segment_head){ .directory = store->load.state.identity.directory,
-                                        .salt = prng_u64(&store->salts),
-                                        .first_sequence = store->group.sequence,
-                                        .first_index = store->group.first_index,
-                                        .capacity = max_u64(need, SEGMENT_BYTES),
-                                        .restart = store->load.restart };
-        store->group.salt = store->new_segment.salt;
-        encode_group(store);
-        raft_store_start_job(store, run_make_segment, segment_made);
+        make_segment(store);
     } else {
-        size_t len = raft_copy_len(store->group.body_len);
-        store->group.salt = segment->head.salt;
-        encode_group(store);
-        store->iov[0] = store->iov[1] = (struct iovec){ store->buffer, len };
-        disk_write(store->loop, &store->write, store->load.segment_file, store->iov, 2,
-                   segment->end, group_written);
-        group_placed(store);
+        raft_store_write_group(store);
     }
 }
 

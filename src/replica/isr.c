@@ -76,24 +76,30 @@ static bool knows_all(struct partition *p, const struct image_partition *state)
     return n == p->isr.n_followers;
 }
 
+static void isr_rebuild(struct partition *p, const struct image_partition *state, bool forget)
+{
+    struct isr *isr = &p->isr;
+    struct follower *followers = mem_zalloc_array(state->n_replicas, sizeof *followers);
+    unsigned n = 0;
+    for (unsigned i = 0; i < state->n_replicas; i++) {
+        int32_t broker = state->replicas[i];
+        if (broker == p->replicas->node_id) {
+            continue;
+        }
+        const struct follower *known = forget ? NULL : isr_find(p, broker);
+        followers[n++] = known ? *known : follower_init(p, broker);
+    }
+    free(isr->followers);
+    isr->followers = followers;
+    isr->n_followers = n;
+}
+
 void isr_follow(struct partition *p, const struct image_partition *state, bool new_epoch)
 {
     struct isr *isr = &p->isr;
     bool moved_on = state->epoch != isr->proposed_epoch;
     if (new_epoch || !knows_all(p, state)) {
-        struct follower *followers = mem_zalloc_array(state->n_replicas, sizeof *followers);
-        unsigned n = 0;
-        for (unsigned i = 0; i < state->n_replicas; i++) {
-            int32_t broker = state->replicas[i];
-            if (broker == p->replicas->node_id) {
-                continue;
-            }
-            const struct follower *known = new_epoch ? NULL : isr_find(p, broker);
-            followers[n++] = known ? *known : follower_init(p, broker);
-        }
-        free(isr->followers);
-        isr->followers = followers;
-        isr->n_followers = n;
+        isr_rebuild(p, state, new_epoch);
     }
     if (new_epoch || moved_on) {
         isr->proposing = isr->unknown = false;

@@ -256,6 +256,17 @@ static void drop_if_foreign(struct log *log, void *arg)
     stray_add(r, log, topic != NULL ? DISCARD_MOVED : DISCARD_DELETED, true);
 }
 
+/* Only Kafka's rack-aware selector is built in; with any other class, consumers read from
+ * leaders. */
+static bool selects_by_rack(const struct replicas *r)
+{
+    static const char NAME[] = "RackAwareReplicaSelector";
+    struct config_layers config = config_layers_of(meta_image(r->meta), r->node_id, r->file);
+    struct text class = config_text(&config, SETTING_REPLICA_SELECTOR_CLASS);
+    size_t len = sizeof NAME - 1;
+    return class.len >= len && memcmp(class.data + class.len - len, NAME, len) == 0;
+}
+
 void replicas_start(struct replicas *r, const struct stores *stores, struct meta *meta)
 {
     const struct image *image = meta_image(meta);
@@ -263,15 +274,7 @@ void replicas_start(struct replicas *r, const struct stores *stores, struct meta
     r->stores = stores;
     r->meta = meta;
     r->started = true;
-
-    /* Only Kafka's rack-aware selector is built in; with any other class, consumers read from
-     * leaders. */
-    static const char NAME[] = "RackAwareReplicaSelector";
-    struct config_layers config = config_layers_of(image, r->node_id, r->file);
-    struct text class = config_text(&config, SETTING_REPLICA_SELECTOR_CLASS);
-    size_t len = sizeof NAME - 1;
-    r->rack_aware = class.len >= len && memcmp(class.data + class.len - len, NAME, len) == 0;
-
+    r->rack_aware = selects_by_rack(r);
     stores_each(stores, drop_if_foreign, r);
     for (size_t i = 0; i < image_topic_count(image); i++) {
         replicas_topic_changed(r, image_topic_at(image, i));

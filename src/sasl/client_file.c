@@ -48,6 +48,19 @@ static void client_file_quote(struct buf *out, const char *name, struct text val
     buf_put_u8(out, '"');
 }
 
+static void client_file_put_jaas(const struct client_file *file, struct buf *out)
+{
+    struct buf line = { 0 };
+    buf_printf(&line, "org.apache.kafka.common.security.%s required",
+               file->mechanism == SASL_PLAIN ? "plain.PlainLoginModule" : "scram.ScramLoginModule");
+    client_file_quote(&line, "username", file->user);
+    client_file_quote(&line, "password", file->password);
+    buf_put_u8(&line, ';');
+    properties_put(out, "sasl.jaas.config", text_part((char *)line.data, line.len));
+    crypto_wipe(line.data, line.len);
+    buf_release(&line);
+}
+
 void client_file_put_java(const struct client_file *file, struct buf *out)
 {
     buf_printf(out, "# For Kafka clients in Java, and --command-config of Kafka's tools and "
@@ -56,17 +69,7 @@ void client_file_put_java(const struct client_file *file, struct buf *out)
     properties_put(out, "security.protocol", file->protocol);
     if (file->user.data != NULL) {
         properties_put(out, "sasl.mechanism", text_of(sasl_mechanism_name(file->mechanism)));
-
-        struct buf line = { 0 };
-        buf_printf(&line, "org.apache.kafka.common.security.%s required",
-                   file->mechanism == SASL_PLAIN ? "plain.PlainLoginModule"
-                                                 : "scram.ScramLoginModule");
-        client_file_quote(&line, "username", file->user);
-        client_file_quote(&line, "password", file->password);
-        buf_put_u8(&line, ';');
-        properties_put(out, "sasl.jaas.config", text_part((char *)line.data, line.len));
-        crypto_wipe(line.data, line.len);
-        buf_release(&line);
+        client_file_put_jaas(file, out);
     }
     if (file->trusted.len > 0) {
         properties_put(out, "ssl.truststore.type", text_of("PEM"));

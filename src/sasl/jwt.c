@@ -58,17 +58,8 @@ static struct bytes jwk_part(const json_t *key, const char *name, struct buf *to
     return buf_bytes(to);
 }
 
-static void jwk_set_add(struct jwk_set *set, const json_t *key)
+static struct public_key *jwk_make(const json_t *key)
 {
-    const char *use = json_text(key, "use"), *for_ = json_text(key, "alg"), *signature = NULL;
-    enum signature how;
-    if (for_[0] != '\0') {
-        signature = signature_named(for_, &how);
-    }
-    if ((use[0] != '\0' && strcmp(use, "sig") != 0) || (for_[0] != '\0' && signature == NULL)) {
-        return;
-    }
-
     const char *type = json_text(key, "kty");
     struct buf first = { 0 }, second = { 0 };
     struct public_key *made = NULL;
@@ -80,7 +71,20 @@ static void jwk_set_add(struct jwk_set *set, const json_t *key)
     }
     buf_release(&first);
     buf_release(&second);
+    return made;
+}
 
+static void jwk_set_add(struct jwk_set *set, const json_t *key)
+{
+    const char *use = json_text(key, "use"), *for_ = json_text(key, "alg"), *signature = NULL;
+    enum signature how;
+    if (for_[0] != '\0') {
+        signature = signature_named(for_, &how);
+    }
+    if ((use[0] != '\0' && strcmp(use, "sig") != 0) || (for_[0] != '\0' && signature == NULL)) {
+        return;
+    }
+    struct public_key *made = jwk_make(key);
     if (made != NULL) {
         set->keys = mem_grow(set->keys, &set->cap, set->n + 1, sizeof *set->keys);
         set->keys[set->n++] = (struct jwk){ mem_strdup(json_text(key, "kid")), signature, made };

@@ -16,12 +16,12 @@ void scram_client_release(struct scram_client *client)
     arena_release(&client->arena);
 }
 
-struct text scram_client_begin(struct scram_client *client, struct text user, struct text nonce)
+static struct text scram_write_name(struct arena *arena, struct text name)
 {
-    char *to = arena_alloc(&client->arena, 3 * user.len + 1);
+    char *to = arena_alloc(arena, 3 * name.len + 1);
     size_t len = 0;
-    for (size_t i = 0; i < user.len; i++) {
-        char c = user.data[i];
+    for (size_t i = 0; i < name.len; i++) {
+        char c = name.data[i];
         if (c == ',' || c == '=') {
             memcpy(to + len, c == ',' ? "=2C" : "=3D", 3);
             len += 3;
@@ -29,8 +29,12 @@ struct text scram_client_begin(struct scram_client *client, struct text user, st
             to[len++] = c;
         }
     }
-    struct text name = text_part(to, len);
+    return text_part(to, len);
+}
 
+struct text scram_client_begin(struct scram_client *client, struct text user, struct text nonce)
+{
+    struct text name = scram_write_name(&client->arena, user);
     client->nonce = arena_text(&client->arena, nonce);
     client->messages = arena_printf(&client->arena, "n=%.*s,r=%.*s%s", TEXT_ARG(name),
                                     TEXT_ARG(nonce), client->is_token ? ",tokenauth=true" : "");

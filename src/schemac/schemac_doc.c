@@ -1,6 +1,26 @@
 /* Writes docs/develop/protocol.md: one table row for each API, with a link to its schema. */
 #include "schemac.h"
 
+static void put_row(struct arena *arena, struct buf *out, struct text layer, const struct api *api)
+{
+    const char *slash = strrchr(api->file, '/');
+    const char *file = slash != NULL ? slash + 1 : api->file;
+
+    buf_printf(out, "| ");
+    if (api->key >= 0) {
+        buf_printf(out, "%d", api->key);
+    }
+    buf_printf(out, " | [%.*s](../../src/%.*s/schema/%s) | %.*s", TEXT_ARG(api->name),
+               TEXT_ARG(layer), file, TEXT_ARG(versions_text(arena, api->in)));
+    if (memcmp(&api->advertised, &api->in, sizeof api->in) != 0) {
+        buf_printf(out, " (advertised %.*s)", TEXT_ARG(versions_text(arena, api->advertised)));
+    }
+    struct text flexible = api->flexible_since == WIRE_NEVER
+                               ? text_of("never")
+                               : arena_printf(arena, "%d+", api->flexible_since);
+    buf_printf(out, " | %.*s | %.*s |\n", TEXT_ARG(flexible), TEXT_ARG(api->doc));
+}
+
 void schema_write_doc(const struct schema *schema, struct buf *out)
 {
     struct arena arena;
@@ -13,22 +33,7 @@ void schema_write_doc(const struct schema *schema, struct buf *out)
                "page; do not edit.\n\n"
                "| key | name | versions | flexible | notes |\n|---|---|---|---|---|\n");
     for (const struct api *api = schema->apis; api != NULL; api = api->next) {
-        const char *slash = strrchr(api->file, '/');
-        const char *file = slash != NULL ? slash + 1 : api->file;
-
-        buf_printf(out, "| ");
-        if (api->key >= 0) {
-            buf_printf(out, "%d", api->key);
-        }
-        buf_printf(out, " | [%.*s](../../src/%.*s/schema/%s) | %.*s", TEXT_ARG(api->name),
-                   TEXT_ARG(schema->layer), file, TEXT_ARG(versions_text(&arena, api->in)));
-        if (memcmp(&api->advertised, &api->in, sizeof api->in) != 0) {
-            buf_printf(out, " (advertised %.*s)", TEXT_ARG(versions_text(&arena, api->advertised)));
-        }
-        struct text flexible = api->flexible_since == WIRE_NEVER
-                                   ? text_of("never")
-                                   : arena_printf(&arena, "%d+", api->flexible_since);
-        buf_printf(out, " | %.*s | %.*s |\n", TEXT_ARG(flexible), TEXT_ARG(api->doc));
+        put_row(&arena, out, schema->layer, api);
     }
     arena_release(&arena);
 }

@@ -249,6 +249,25 @@ static void parse_default(struct reader *r, struct field *field)
     }
 }
 
+/* Untagged fields keep their order; tagged ones follow, by tag. */
+static void add_field(struct reader *r, struct shape *shape, struct field *field)
+{
+    struct field **at = &shape->fields;
+    for (; *at != NULL; at = &(*at)->next) {
+        struct field *other = *at;
+        if (text_equal(other->name, field->name)) {
+            FAIL(r, "field '%.*s' is already defined at line %d", TEXT_ARG(field->name),
+                 other->line);
+        }
+    }
+    at = &shape->fields;
+    while (*at != NULL && (field->tag < 0 ? (*at)->tag < 0 : (*at)->tag <= field->tag)) {
+        at = &(*at)->next;
+    }
+    field->next = *at;
+    *at = field;
+}
+
 static void parse_field(struct reader *r, unsigned level)
 {
     if (level > r->depth) {
@@ -279,22 +298,7 @@ static void parse_field(struct reader *r, unsigned level)
     if (r->trailing.data != NULL) {
         field->doc = r->trailing;
     }
-
-    /* Untagged fields keep their order; tagged ones follow, by tag. */
-    struct field **at = &shape->fields;
-    for (; *at != NULL; at = &(*at)->next) {
-        struct field *other = *at;
-        if (text_equal(other->name, field->name)) {
-            FAIL(r, "field '%.*s' is already defined at line %d", TEXT_ARG(field->name),
-                 other->line);
-        }
-    }
-    at = &shape->fields;
-    while (*at != NULL && (field->tag < 0 ? (*at)->tag < 0 : (*at)->tag <= field->tag)) {
-        at = &(*at)->next;
-    }
-    field->next = *at;
-    *at = field;
+    add_field(r, shape, field);
 }
 
 /* ---- the lines at the left edge ---------------------------------------------------------------*/

@@ -54,6 +54,19 @@ static int inspect(const struct log *log, const struct log_append *append)
     return 0;
 }
 
+/* Stamps offsets, epoch and append time into the copy of a leader's batches. */
+static void stamp(const struct log_append *append, const struct run *run, uint8_t *data)
+{
+    int64_t base = run->base;
+    for (size_t at = 0; at < run->bytes.len;) {
+        base = batch_stamp(data + at, base, append->leader_epoch);
+        if (append->log_append_ms >= 0) {
+            batch_stamp_time(data + at, append->log_append_ms);
+        }
+        at += (size_t)batch_peek_length(bytes_of(data + at, run->bytes.len - at));
+    }
+}
+
 /* Writes the run to the journal's group. */
 static struct journal_position append_to_journal(struct log *log, const struct run *run)
 {
@@ -93,16 +106,7 @@ static void append_flush(struct log *log, const struct log_append *append, struc
                                            ? direct_put(log, run->bytes)
                                            : append_to_journal(log, run);
     if (append->as_leader) {
-        /* Stamps offsets, epoch and append time into the copy of a leader's batches. */
-        uint8_t *data = position.slab->blob->data + position.at;
-        int64_t base = run->base;
-        for (size_t at = 0; at < run->bytes.len;) {
-            base = batch_stamp(data + at, base, append->leader_epoch);
-            if (append->log_append_ms >= 0) {
-                batch_stamp_time(data + at, append->log_append_ms);
-            }
-            at += (size_t)batch_peek_length(bytes_of(data + at, run->bytes.len - at));
-        }
+        stamp(append, run, position.slab->blob->data + position.at);
     }
     struct tail_entry entry = {
         .base = run->base,

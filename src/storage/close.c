@@ -73,6 +73,18 @@ static void close_done(struct job *job)
     close_finish(store, error);
 }
 
+static void start_last_step(struct store *store)
+{
+    struct last_step *step = mem_zalloc(sizeof *step);
+    step->store = store;
+    step->journal_dir = store_file_path(store, JOURNAL_DIR);
+    step->gone_dir = store_file_path(store, JOURNAL_GONE_DIR);
+    step->mark_path = store_file_path(store, FILE_CLEAN_SHUTDOWN);
+    step->stop_id = store->closing.stop_id;
+    step->broker_epoch = store->broker_epoch;
+    store_job_start(store, &step->job, close_run, close_done);
+}
+
 /* ---- step by step -----------------------------------------------------------------------------*/
 
 /* Returns true once the journal has stopped. */
@@ -101,14 +113,7 @@ void close_work(struct store *store)
     } else if (!store->closing.clean) {
         checkpoint_start(store);
     } else if (stop_journal(store)) {
-        struct last_step *step = mem_zalloc(sizeof *step);
-        step->store = store;
-        step->journal_dir = store_file_path(store, JOURNAL_DIR);
-        step->gone_dir = store_file_path(store, JOURNAL_GONE_DIR);
-        step->mark_path = store_file_path(store, FILE_CLEAN_SHUTDOWN);
-        step->stop_id = store->closing.stop_id;
-        step->broker_epoch = store->broker_epoch;
-        store_job_start(store, &step->job, close_run, close_done);
+        start_last_step(store);
     }
 }
 

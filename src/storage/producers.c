@@ -368,6 +368,20 @@ void producers_push(struct producer *p, struct sent_batch sent)
     p->batches[p->n++] = sent;
 }
 
+static void apply_data(struct producer *p, const struct batch *b)
+{
+    set_epoch(p, b->producer_epoch);
+    producers_push(
+        p, (struct sent_batch){ .last_sequence = b->base_sequence < 0 ? -1 : batch_last_sequence(b),
+                                .offset_delta = b->last_offset_delta,
+                                .last_offset = batch_last_offset(b),
+                                .timestamp = b->max_timestamp });
+    p->last_timestamp = b->max_timestamp;
+    if (p->txn_first_offset < 0 && is_txn_data(b)) {
+        p->txn_first_offset = b->base_offset;
+    }
+}
+
 void producers_apply(struct producers *producers, const struct batch *b, int64_t now_ms)
 {
     struct marker marker;
@@ -391,16 +405,7 @@ void producers_apply(struct producers *producers, const struct batch *b, int64_t
         p->txn_first_offset = -1;
         p->n_markers++;
     } else {
-        set_epoch(p, b->producer_epoch);
-        producers_push(p, (struct sent_batch){
-                              .last_sequence = b->base_sequence < 0 ? -1 : batch_last_sequence(b),
-                              .offset_delta = b->last_offset_delta,
-                              .last_offset = batch_last_offset(b),
-                              .timestamp = b->max_timestamp });
-        p->last_timestamp = b->max_timestamp;
-        if (p->txn_first_offset < 0 && is_txn_data(b)) {
-            p->txn_first_offset = b->base_offset;
-        }
+        apply_data(p, b);
     }
     p->applied_ms = now_ms;
 }

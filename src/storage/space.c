@@ -22,6 +22,17 @@ struct space_check {
 
 /* ---- the disk ---------------------------------------------------------------------------------*/
 
+/* Returns the bytes that may be appended before the reserve is reached, if nothing else writes. */
+static uint64_t space_left(const struct store *store)
+{
+    uint64_t reserve = store->config.reserve_bytes;
+    if (reserve == UINT64_MAX) {
+        reserve = min_u64(RESERVE_MAX, store->space.total / 20);
+    }
+    uint64_t kept = reserve + store->slabs.unwritten_bytes + journal_growth(store->journal);
+    return store->space.available > kept ? store->space.available - kept : 0;
+}
+
 static void space_measure(struct job *job)
 {
     struct space_check *check = container_of(job, struct space_check, job);
@@ -39,15 +50,7 @@ static void space_measured(struct job *job)
         store->space.available = check->space.available;
     }
     free(check);
-
-    /* `left` bytes may be appended before the reserve is reached, if nothing else writes. */
-    uint64_t reserve = store->config.reserve_bytes;
-    if (reserve == UINT64_MAX) {
-        reserve = min_u64(RESERVE_MAX, store->space.total / 20);
-    }
-    uint64_t kept = reserve + store->slabs.unwritten_bytes + journal_growth(store->journal);
-    uint64_t left = store->space.available > kept ? store->space.available - kept : 0;
-
+    uint64_t left = space_left(store);
     bool low = left == 0;
     store->space.full_at = store->stats.append_bytes + left;
     if (low || !list_empty(&store->writer.stuck)) {

@@ -104,6 +104,18 @@ static void store_default_to(uint64_t *value, uint64_t otherwise)
     *value = *value != 0 ? *value : otherwise;
 }
 
+static void set_defaults(struct store_config *config)
+{
+    store_default_to(&config->tail_bytes, MIB(64));
+    store_default_to(&config->checkpoint_max_ns, 60 * NS_PER_S);
+    store_default_to(&config->checkpoint_idle_ns, NS_PER_S);
+    store_default_to(&config->write_age_ns, 500 * NS_PER_MS);
+    store_default_to(&config->cache_rate, MIB(64));
+    store_default_to(&config->direct_bytes, KIB(12));
+    store_default_to(&config->sync_batch_bytes, KIB(256));
+    config->open_files_max = config->open_files_max != 0 ? config->open_files_max : 1000;
+}
+
 static void install_recovered_state(struct store *store, struct recovery *r)
 {
     struct journal_config config = r->journal_config;
@@ -175,17 +187,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     store->loop = loop;
     store->path = mem_strdup(path);
     store->config = *config;
-
-    store_default_to(&store->config.tail_bytes, MIB(64));
-    store_default_to(&store->config.checkpoint_max_ns, 60 * NS_PER_S);
-    store_default_to(&store->config.checkpoint_idle_ns, NS_PER_S);
-    store_default_to(&store->config.write_age_ns, 500 * NS_PER_MS);
-    store_default_to(&store->config.cache_rate, MIB(64));
-    store_default_to(&store->config.direct_bytes, KIB(12));
-    store_default_to(&store->config.sync_batch_bytes, KIB(256));
-    store->config.open_files_max =
-        store->config.open_files_max != 0 ? store->config.open_files_max : 1000;
-
+    set_defaults(&store->config);
     store->events = events;
     store->arg = arg;
     store->state = STORE_OPENING;

@@ -154,6 +154,21 @@ static void list_offsets_handle_partition(struct list_state *state, struct text 
     }
 }
 
+/* Marks duplicate partitions, in the order of the request. */
+static const uint8_t *list_offsets_find_repeats(struct request *request, size_t n)
+{
+    const struct list_offsets_request *in = request->body;
+    struct api_topic_partition *keys = request_alloc(request, n, sizeof *keys);
+    size_t i = 0;
+    for (int32_t t = 0; t < in->n_topics; t++) {
+        for (int32_t p = 0; p < in->topics[t].n_partitions; p++) {
+            keys[i++] = (struct api_topic_partition){ in->topics[t].name,
+                                                      in->topics[t].partitions[p].partition_index };
+        }
+    }
+    return api_partition_repeats(request, keys, n);
+}
+
 static void answer_all(struct list_state *state, const uint8_t *repeats)
 {
     struct request *request = state->request;
@@ -193,18 +208,7 @@ void handle_list_offsets(struct request *request)
     state->searches = request_alloc(request, n, sizeof *state->searches);
     state->n_open = 1; /* held by this function */
     request->state = state;
-
-    /* Marks duplicate partitions, in the order of the request. */
-    struct api_topic_partition *keys = request_alloc(request, n, sizeof *keys);
-    size_t i = 0;
-    for (int32_t t = 0; t < in->n_topics; t++) {
-        for (int32_t p = 0; p < in->topics[t].n_partitions; p++) {
-            keys[i++] = (struct api_topic_partition){ in->topics[t].name,
-                                                      in->topics[t].partitions[p].partition_index };
-        }
-    }
-    answer_all(state, api_partition_repeats(request, keys, n));
-
+    answer_all(state, list_offsets_find_repeats(request, n));
     if (--state->n_open == 0) {
         request_reply(request);
     }

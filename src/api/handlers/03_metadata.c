@@ -40,6 +40,30 @@ struct metadata_state {
 
 /* ---- brokers ----------------------------------------------------------------------------------*/
 
+/* Includes brokers that have just left (api_is_listed()). */
+static void metadata_fill_brokers(struct request *request)
+{
+    struct metadata_response *out = request->reply;
+    const struct image *image = meta_image(request->api->meta);
+    size_t n = image_broker_count(image);
+
+    out->brokers = request_items(request, n, metadata_response_broker);
+    for (size_t i = 0; i < n; i++) {
+        const struct image_broker *broker = image_broker_at(image, i);
+        const struct image_endpoint *at = api_endpoint(broker, request->listener);
+        if (at == NULL || !api_is_listed(request->api, broker)) {
+            continue;
+        }
+        struct metadata_response_broker *b = &out->brokers[out->n_brokers++];
+        b->node_id = broker->id;
+        b->host = request_text(request, at->host);
+        b->port = at->port;
+        b->rack = request_text(request, broker->rack);
+    }
+    out->cluster_id = request_text(request, image_cluster_id(image));
+    out->controller_id = api_controller(request);
+}
+
 /* ---- topics -----------------------------------------------------------------------------------*/
 
 /* Returns a requested topic if it exists and the client may describe it; else NULL and the
@@ -252,27 +276,7 @@ static void metadata_end(struct request *request)
         timer_set_in(&state->timer, RECHECK_MS * NS_PER_MS);
         return;
     }
-
-    /* The list includes brokers that have just left (api_is_listed()). */
-    const struct image *image = meta_image(request->api->meta);
-    size_t n = image_broker_count(image);
-
-    out->brokers = request_items(request, n, metadata_response_broker);
-    for (size_t i = 0; i < n; i++) {
-        const struct image_broker *broker = image_broker_at(image, i);
-        const struct image_endpoint *at = api_endpoint(broker, request->listener);
-        if (at == NULL || !api_is_listed(request->api, broker)) {
-            continue;
-        }
-        struct metadata_response_broker *b = &out->brokers[out->n_brokers++];
-        b->node_id = broker->id;
-        b->host = request_text(request, at->host);
-        b->port = at->port;
-        b->rack = request_text(request, broker->rack);
-    }
-    out->cluster_id = request_text(request, image_cluster_id(image));
-    out->controller_id = api_controller(request);
-
+    metadata_fill_brokers(request);
     if (in->include_cluster_authorized_operations) {
         out->cluster_authorized_operations =
             authorized_operations(request, ACL_CLUSTER, text_of(ACL_CLUSTER_NAME));

@@ -107,6 +107,19 @@ static bool valid_software_name(struct text t)
     return t.len > 0;
 }
 
+/* Records the client's software, which client metrics subscriptions match on. */
+static void note_software(struct request *request)
+{
+    const struct api_versions_request *in = request->body;
+    if (request->login != NULL && request->header.api_version >= 3) {
+        enum { SHOWN = 100 };
+        free(request->login->software);
+        request->login->software =
+            mem_sprintf("%.*s %.*s", TEXT_ARG(text_head(in->client_software_name, SHOWN)),
+                        TEXT_ARG(text_head(in->client_software_version, SHOWN)));
+    }
+}
+
 void handle_api_versions(struct request *request)
 {
     struct api_versions_response *out = request->reply;
@@ -124,15 +137,7 @@ void handle_api_versions(struct request *request)
     }
     out->error = (int16_t)error;
     if (error == KAFKA_NONE) {
-        /* Records the client's software, which client metrics subscriptions match on. */
-        if (request->login != NULL && request->header.api_version >= 3) {
-            enum { SHOWN = 100 };
-            free(request->login->software);
-            request->login->software =
-                mem_sprintf("%.*s %.*s", TEXT_ARG(text_head(in->client_software_name, SHOWN)),
-                            TEXT_ARG(text_head(in->client_software_version, SHOWN)));
-        }
-
+        note_software(request);
         fill_keys(request);
         fill_supported(request);
         if (request->api->ready) {

@@ -82,6 +82,22 @@ topic_partitions_add_topic(struct request *request, struct text name)
     return topic;
 }
 
+/* Adds a topic to the reply. The cursor's topic may have no partitions left to list. */
+static void topic_partitions_open(struct request *request, const struct image_topic *from)
+{
+    struct page *page = request->state;
+    struct describe_topic_partitions_response_topic *to =
+        topic_partitions_add_topic(request, page->name);
+    page->is_open = true;
+    page->partition = text_equal(page->name, page->start) ? page->start_partition : 0;
+    page->end = from->n_partitions;
+    int64_t n = min_i64(page->room, (int64_t)page->end - page->partition);
+    to->topic_id = from->id;
+    to->is_internal = from->internal;
+    to->partitions =
+        request_items(request, (size_t)max_i64(0, n), describe_topic_partitions_response_partition);
+}
+
 /* Adds a topic with an error: `refused`, or else that it does not exist. */
 static void put_missing(struct request *request, struct text name, enum kafka_error refused)
 {
@@ -157,17 +173,7 @@ static bool topic_partitions_more(struct request *request)
         return topic_partitions_end(request, page->name, 0);
     }
     if (topic != NULL && refused == KAFKA_NONE) {
-        /* Adds a topic to the reply. The cursor's topic may have no partitions left to list. */
-        struct describe_topic_partitions_response_topic *to =
-            topic_partitions_add_topic(request, page->name);
-        page->is_open = true;
-        page->partition = text_equal(page->name, page->start) ? page->start_partition : 0;
-        page->end = topic->n_partitions;
-        int64_t n = min_i64(page->room, (int64_t)page->end - page->partition);
-        to->topic_id = topic->id;
-        to->is_internal = topic->internal;
-        to->partitions = request_items(request, (size_t)max_i64(0, n),
-                                       describe_topic_partitions_response_partition);
+        topic_partitions_open(request, topic);
     } else {
         put_missing(request, page->name, refused);
     }

@@ -23,6 +23,17 @@ static void subscription_add_names(struct arena *arena, struct text list,
     subscription->names = names;
 }
 
+static void subscription_set_id(struct telemetry_subscription *subscription,
+                                const struct uuid *instance)
+{
+    uint32_t crc = crc32c(0, &subscription->interval_ms, sizeof subscription->interval_ms);
+    for (int32_t i = 0; i < subscription->n_names; i++) {
+        crc = crc32c(crc, subscription->names[i].data, subscription->names[i].len);
+        crc = crc32c(crc, ",", 1);
+    }
+    subscription->id = (int32_t)(crc ^ crc32c(0, instance, sizeof *instance));
+}
+
 struct telemetry_subscription telemetry_subscription_resolve(const struct image *image,
                                                              const struct telemetry_sender *sender,
                                                              struct arena *arena)
@@ -48,14 +59,7 @@ struct telemetry_subscription telemetry_subscription_resolve(const struct image 
             subscription.n_names = 1;
         }
     }
-
-    uint32_t crc = crc32c(0, &subscription.interval_ms, sizeof subscription.interval_ms);
-    for (int32_t i = 0; i < subscription.n_names; i++) {
-        crc = crc32c(crc, subscription.names[i].data, subscription.names[i].len);
-        crc = crc32c(crc, ",", 1);
-    }
-    subscription.id = (int32_t)(crc ^ crc32c(0, &sender->instance, sizeof sender->instance));
-
+    subscription_set_id(&subscription, &sender->instance);
     return subscription;
 }
 

@@ -357,6 +357,20 @@ void health_name_missing_voters(const struct broker *broker, struct buf *to)
     }
 }
 
+static void health_explain_wait(struct broker *broker, struct buf *to)
+{
+    if (broker->state == BROKER_RECOVERING) {
+        buf_printf(to, "the recovery of its log directory");
+    } else if (broker->membership.join_client != NULL) {
+        buf_printf(to, "its admission to a cluster");
+    } else if (broker->state == BROKER_JOINING) {
+        buf_printf(to, "a majority of the voters");
+        health_name_missing_voters(broker, to);
+    } else {
+        buf_printf(to, "the other nodes to report the topics in their directories");
+    }
+}
+
 static void health_describe(struct request *request)
 {
     struct broker *broker = container_of(request->api, struct broker, api);
@@ -364,18 +378,7 @@ static void health_describe(struct request *request)
     struct health_report *report = request_alloc(request, 1, sizeof *report);
     if (broker->state < BROKER_SERVING) {
         struct buf reason = { 0 };
-
-        if (broker->state == BROKER_RECOVERING) {
-            buf_printf(&reason, "the recovery of its log directory");
-        } else if (broker->membership.join_client != NULL) {
-            buf_printf(&reason, "its admission to a cluster");
-        } else if (broker->state == BROKER_JOINING) {
-            buf_printf(&reason, "a majority of the voters");
-            health_name_missing_voters(broker, &reason);
-        } else {
-            buf_printf(&reason, "the other nodes to report the topics in their directories");
-        }
-
+        health_explain_wait(broker, &reason);
         out->waiting_for = arena_text(&request->arena, text_part((char *)reason.data, reason.len));
         buf_release(&reason);
     }

@@ -60,6 +60,12 @@ static void scrape_compressed(struct job *job)
     free(scrape);
 }
 
+static bool scrape_accepts_gzip(const struct scrape *scrape)
+{
+    struct text codings = http_header(scrape->request, "Accept-Encoding");
+    return codings.len > 0 && memmem(codings.data, codings.len, "gzip", 4) != NULL;
+}
+
 static void scrape_step(struct timer *timer)
 {
     struct scrape *scrape = container_of(timer, struct scrape, next);
@@ -70,8 +76,7 @@ static void scrape_step(struct timer *timer)
     }
     topic_metrics_append(&scrape->topics, &scrape->page);
     group_page_put(&scrape->groups, &scrape->page);
-    struct text codings = http_header(scrape->request, "Accept-Encoding");
-    if (codings.len > 0 && memmem(codings.data, codings.len, "gzip", 4) != NULL) {
+    if (scrape_accepts_gzip(scrape)) {
         scrape->is_compressing = true;
         job_start(scrape->broker->loop, &scrape->compression, scrape_compress, scrape_compressed);
     } else {

@@ -35,6 +35,21 @@ static void state_dump_line(struct broker *broker, const char *fmt, ...)
 
 /* ---- the node ---------------------------------------------------------------------------------*/
 
+static void state_dump_broker(struct broker *broker)
+{
+    uint64_t up_ns = loop_now_ns(broker->loop) - broker->started_ns;
+    const char *self_fenced = broker->fencing.no_controller ? "no controller is heard"
+                              : broker->fencing.disk_hangs  ? "the disk hangs"
+                                                            : "no";
+    state_dump_line(broker,
+                    "state: %s node=%" PRId32 " broker_epoch=%" PRId64 " up=%" PRIu64
+                    " s self_fenced=%s "
+                    "caught_up=%s version=%s",
+                    STATE_NAMES[broker->state], broker->node_id,
+                    broker->meta != NULL ? meta_broker_epoch(broker->meta) : -1, up_ns / NS_PER_S,
+                    self_fenced, broker->replicas.catch_up.done ? "yes" : "no", version_of_build);
+}
+
 static void state_dump_raft(struct broker *broker)
 {
     struct meta_quorum q;
@@ -59,6 +74,36 @@ static void state_dump_raft(struct broker *broker)
     }
 }
 
+static void state_dump_resources(struct broker *broker)
+{
+    const struct server_counters *server = server_counters(broker->server);
+    const struct server_limits *limits = server_limits(broker->server);
+    struct process_usage usage;
+    process_usage(&usage);
+    state_dump_line(broker,
+                    "state of connections: open=%" PRIu64 " most=%u requests_bytes=%" PRIu64
+                    " most_bytes=%" PRIu64 " files=%" PRIu64,
+                    server->connections_open, limits->connections_max, server->memory_bytes,
+                    limits->memory_bytes, usage.open_files);
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        struct store *store = broker->stores.items[i];
+        struct store_memory memory;
+        struct store_space space;
+        store_memory(store, &memory);
+        state_dump_line(
+            broker,
+            "state of memory: tail_bytes=%" PRIu64 " most_bytes=%" PRIu64
+            " unwritten_bytes=%" PRIu64 " journal_file_bytes=%" PRIu64 " resident_bytes=%" PRIu64,
+            memory.tail, memory.tail_max, memory.unwritten, memory.journal, usage.resident);
+        store_space(store, &space);
+        state_dump_line(broker,
+                        "state of the disk: full=%s free_bytes=%" PRIu64 " total_bytes=%" PRIu64
+                        " data=%s",
+                        store_writable(store) == -ENOSPC ? "yes" : "no", space.available,
+                        space.total, store_path(store));
+    }
+}
+
 /* ---- partitions -------------------------------------------------------------------------------*/
 
 struct dump_pass {
@@ -67,22 +112,16 @@ struct dump_pass {
     unsigned shown, left_out;
 };
 
-static const struct image_partition *state_dump_metadata(const struct broker *broker,
-                                                         const struct partition *p)
+static bool state_dump_is_healthy(const struct partition *p)
 {
-    return image_partition(meta_image(broker->meta), &p->topic->id, p->index);
-}
-
-static bool state_dump_is_healthy(const struct broker *broker, const struct partition *p)
-{
-    const struct image_partition *state = state_dump_metadata(broker, p);
+    const struct image_partition *state = partition_metadata(p);
     return p->log != NULL && log_damage(p->log) == NULL && p->role != PARTITION_OFFLINE &&
            state != NULL && state->n_isr == state->n_replicas;
 }
 
 static void state_dump_partition(struct broker *broker, const struct partition *p)
 {
-    const struct image_partition *state = state_dump_metadata(broker, p);
+    const struct image_partition *state = partition_metadata(p);
     struct buf isr = { 0 };
     for (unsigned i = 0; state != NULL && i < state->n_isr; i++) {
         buf_printf(&isr, "%s%" PRId32, i > 0 ? "," : "", state->isr[i]);
@@ -102,7 +141,7 @@ static void state_dump_partition(struct broker *broker, const struct partition *
 static void state_dump_visit(struct partition *p, void *arg)
 {
     struct dump_pass *pass = arg;
-    if (state_dump_is_healthy(pass->broker, p) != pass->healthy) {
+    if (state_dump_is_healthy(p) != pass->healthy) {
         return;
     }
     if (pass->shown < STATE_PARTITIONS_MAX) {
@@ -131,46 +170,8 @@ static void state_dump_partitions(struct broker *broker)
 
 void state_dump(struct broker *broker)
 {
-    uint64_t up_ns = loop_now_ns(broker->loop) - broker->started_ns;
-    const char *self_fenced = broker->fencing.no_controller ? "no controller is heard"
-                              : broker->fencing.disk_hangs  ? "the disk hangs"
-                                                            : "no";
-    state_dump_line(broker,
-                    "state: %s node=%" PRId32 " broker_epoch=%" PRId64 " up=%" PRIu64
-                    " s self_fenced=%s "
-                    "caught_up=%s version=%s",
-                    STATE_NAMES[broker->state], broker->node_id,
-                    broker->meta != NULL ? meta_broker_epoch(broker->meta) : -1, up_ns / NS_PER_S,
-                    self_fenced, broker->replicas.catch_up.done ? "yes" : "no", version_of_build);
-
+    state_dump_broker(broker);
     state_dump_raft(broker);
-
-    const struct server_counters *server = server_counters(broker->server);
-    const struct server_limits *limits = server_limits(broker->server);
-    struct process_usage usage;
-    process_usage(&usage);
-    state_dump_line(broker,
-                    "state of connections: open=%" PRIu64 " most=%u requests_bytes=%" PRIu64
-                    " most_bytes=%" PRIu64 " files=%" PRIu64,
-                    server->connections_open, limits->connections_max, server->memory_bytes,
-                    limits->memory_bytes, usage.open_files);
-    for (size_t i = 0; i < broker->stores.n; i++) {
-        struct store *store = broker->stores.items[i];
-        struct store_memory memory;
-        struct store_space space;
-        store_memory(store, &memory);
-        state_dump_line(
-            broker,
-            "state of memory: tail_bytes=%" PRIu64 " most_bytes=%" PRIu64
-            " unwritten_bytes=%" PRIu64 " journal_file_bytes=%" PRIu64 " resident_bytes=%" PRIu64,
-            memory.tail, memory.tail_max, memory.unwritten, memory.journal, usage.resident);
-        store_space(store, &space);
-        state_dump_line(broker,
-                        "state of the disk: full=%s free_bytes=%" PRIu64 " total_bytes=%" PRIu64
-                        " data=%s",
-                        store_writable(store) == -ENOSPC ? "yes" : "no", space.available,
-                        space.total, store_path(store));
-    }
-
+    state_dump_resources(broker);
     state_dump_partitions(broker);
 }

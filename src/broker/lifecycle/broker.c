@@ -100,21 +100,8 @@ static void log_damaged_partition(struct log *log, void *arg)
     }
 }
 
-static void broker_store_opened(void *arg, int error, const char *message)
+static void log_recovery(struct broker *broker)
 {
-    struct broker *broker = arg;
-    if (error != 0) {
-        diag_error(broker->diag, DIAG_STORE, "cannot open the log directory: %s", message);
-        broker->store_failed = broker->store_closed = true;
-        broker_fail(broker, EXIT_STORAGE);
-        return;
-    }
-    if (broker->state != BROKER_RECOVERING) {
-        return;
-    }
-    broker->stores = (struct stores){ &broker->store, 1 };
-    store_metrics(broker->store, &broker->metrics);
-
     struct damage_list damaged = { .diag = broker->diag };
     const struct store_recovery *r = store_recovery(broker->store);
     diag_info(broker->diag, DIAG_STORE,
@@ -134,7 +121,23 @@ static void broker_store_opened(void *arg, int error, const char *message)
                    "(docs/operate/troubleshooting.md) partitions=%u",
                    damaged.n);
     }
+}
 
+static void broker_store_opened(void *arg, int error, const char *message)
+{
+    struct broker *broker = arg;
+    if (error != 0) {
+        diag_error(broker->diag, DIAG_STORE, "cannot open the log directory: %s", message);
+        broker->store_failed = broker->store_closed = true;
+        broker_fail(broker, EXIT_STORAGE);
+        return;
+    }
+    if (broker->state != BROKER_RECOVERING) {
+        return;
+    }
+    broker->stores = (struct stores){ &broker->store, 1 };
+    store_metrics(broker->store, &broker->metrics);
+    log_recovery(broker);
     if (!identity_matches(broker)) {
         broker_fail(broker, EXIT_CONFIG);
         return;

@@ -202,6 +202,34 @@ static void summarize_log(struct log *log, void *arg)
     s->last = topic;
 }
 
+/* Logs one line that says what was adopted and what was not. */
+static void log_adoption(const struct report *report)
+{
+    struct broker *broker = report->broker;
+    struct summary s = { .image = meta_image(broker->meta) };
+    struct buf text = { 0 };
+    store_each(broker->store, summarize_log, &s);
+    put_names(&s.taken, "topics were taken over with their settings", &text);
+    put_names(&s.unknown,
+              "topics were taken over without their settings, and keep everything until their "
+              "cleanup.policy and retention are set",
+              &text);
+    put_names(&s.leaderless,
+              "partitions without a leader, since no replica here was in sync "
+              "(docs/operate/troubleshooting.md), of",
+              &text);
+    describe_not_adopted(report, s.image, &text);
+    if (report->error != 0 && report->error != -ENOENT) {
+        buf_printf(&text, "%s%s cannot be read: %s", text.len > 0 ? "; " : "", report->kafka_dir,
+                   report->error == -ENOTSUP ? "a newer Apache Kafka wrote it"
+                                             : strerror(-report->error));
+    }
+    if (text.len > 0) {
+        diag_warn(broker->diag, DIAG_BROKER, "%.*s", (int)text.len, (char *)text.data);
+    }
+    buf_release(&text);
+}
+
 /* ---- the report -------------------------------------------------------------------------------*/
 
 static void report_release(struct report *report)
@@ -228,31 +256,7 @@ static void report_reported(void *arg, enum kafka_error error, const void *respo
         broker_fail(broker, EXIT_STORAGE);
         return;
     }
-
-    /* Logs one line that says what was adopted and what was not. */
-    struct summary s = { .image = meta_image(broker->meta) };
-    struct buf text = { 0 };
-    store_each(broker->store, summarize_log, &s);
-    put_names(&s.taken, "topics were taken over with their settings", &text);
-    put_names(&s.unknown,
-              "topics were taken over without their settings, and keep everything until their "
-              "cleanup.policy and retention are set",
-              &text);
-    put_names(&s.leaderless,
-              "partitions without a leader, since no replica here was in sync "
-              "(docs/operate/troubleshooting.md), of",
-              &text);
-    describe_not_adopted(report, s.image, &text);
-    if (report->error != 0 && report->error != -ENOENT) {
-        buf_printf(&text, "%s%s cannot be read: %s", text.len > 0 ? "; " : "", report->kafka_dir,
-                   report->error == -ENOTSUP ? "a newer Apache Kafka wrote it"
-                                             : strerror(-report->error));
-    }
-    if (text.len > 0) {
-        diag_warn(broker->diag, DIAG_BROKER, "%.*s", (int)text.len, (char *)text.data);
-    }
-    buf_release(&text);
-
+    log_adoption(report);
     report_release(report);
     report_note_adopted(broker);
     stray_logs_move(broker, answer);

@@ -17,6 +17,34 @@ static uint64_t far_deadline(const struct broker *broker)
 
 /* ---- serving ---------------------------------------------------------------------------------*/
 
+static void log_serving(struct broker *broker)
+{
+    const struct store_recovery *recovery = store_recovery(broker->store);
+    bool needs_file = false;
+    for (unsigned i = 0; i < broker->options->n_listeners; i++) {
+        const struct options_listener *l = &broker->options->listeners[i];
+        needs_file = needs_file || l->mechanisms != 0;
+        diag_info(broker->diag, DIAG_BROKER, "listening name=%s at=%s:%u advertised=%s:%u tls=%s",
+                  l->name, l->host[0] ? l->host : "*", broker->ports[i], l->advertised_host,
+                  l->advertised_port ? l->advertised_port : broker->ports[i],
+                  l->tls != NULL ? "yes" : "no");
+    }
+    diag_info(broker->diag, DIAG_BROKER,
+              "serving cluster=%s node=%" PRId32 " data=%s logs=%" PRIu64 " start_ms=%" PRIu64
+              " recovery_ms=%" PRIu64 " io=%s",
+              image_cluster_id(meta_image(broker->meta)), broker->node_id,
+              broker->options->data_dir, recovery->logs,
+              (loop_clock_ns(broker->loop) - broker->started_ns) / NS_PER_MS,
+              recovery->duration_ns / NS_PER_MS,
+              loop_backend(broker->loop) == LOOP_URING ? "io_uring" : "threads");
+    if (needs_file) {
+        diag_info(broker->diag, DIAG_BROKER,
+                  "clients have to log in; the first node's data directory has admin.properties, "
+                  "which creates settings for other users: "
+                  "chronikctl --command-config admin.properties client-config --user NAME");
+    }
+}
+
 /* A higher level may allow users, keys, and journal records that older releases cannot recover. */
 static void features_changed(void *arg)
 {
@@ -48,32 +76,7 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
     timer_cancel(&broker->watchdog);
     api_start(&broker->api);
     broker_retention_start(broker);
-
-    const struct store_recovery *recovery = store_recovery(broker->store);
-    bool needs_file = false;
-    for (unsigned i = 0; i < broker->options->n_listeners; i++) {
-        const struct options_listener *l = &broker->options->listeners[i];
-        needs_file = needs_file || l->mechanisms != 0;
-        diag_info(broker->diag, DIAG_BROKER, "listening name=%s at=%s:%u advertised=%s:%u tls=%s",
-                  l->name, l->host[0] ? l->host : "*", broker->ports[i], l->advertised_host,
-                  l->advertised_port ? l->advertised_port : broker->ports[i],
-                  l->tls != NULL ? "yes" : "no");
-    }
-    diag_info(broker->diag, DIAG_BROKER,
-              "serving cluster=%s node=%" PRId32 " data=%s logs=%" PRIu64 " start_ms=%" PRIu64
-              " recovery_ms=%" PRIu64 " io=%s",
-              image_cluster_id(meta_image(broker->meta)), broker->node_id,
-              broker->options->data_dir, recovery->logs,
-              (loop_clock_ns(broker->loop) - broker->started_ns) / NS_PER_MS,
-              recovery->duration_ns / NS_PER_MS,
-              loop_backend(broker->loop) == LOOP_URING ? "io_uring" : "threads");
-    if (needs_file) {
-        diag_info(broker->diag, DIAG_BROKER,
-                  "clients have to log in; the first node's data directory has admin.properties, "
-                  "which creates settings for other users: "
-                  "chronikctl --command-config admin.properties client-config --user NAME");
-    }
-
+    log_serving(broker);
     features_changed(broker);
     process_notify("READY=1");
     fencing_start(broker);

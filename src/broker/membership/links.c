@@ -146,6 +146,19 @@ static int txn_received(struct broker *broker, struct peer_link *link, struct by
 
 /* ---- feeding observers -----------------------------------------------------------------------*/
 
+static void send_voters(struct broker *broker, struct peer_link *link)
+{
+    struct peer_join_response voters = peer_join_response_default;
+    struct chain frame = { 0 };
+    struct arena arena;
+    arena_init(&arena, 0);
+    voters_encode(broker, &voters, &arena);
+    *chain_reserve(&frame, 1) = VOTERS_FRAME;
+    wire_encode(server_peer_join.response, 0, true, &voters, &frame);
+    arena_release(&arena);
+    link_send(link, &frame);
+}
+
 static void voters_saved(struct broker *broker, int error)
 {
     if (error != 0) {
@@ -242,16 +255,7 @@ static void image_opened(struct broker *broker, struct peer_link *link)
         meta_observer_opened(broker->meta, &first);
         link_send(link, &first);
     } else {
-        struct peer_join_response voters = peer_join_response_default;
-        struct chain frame = { 0 };
-        struct arena arena;
-        arena_init(&arena, 0);
-        voters_encode(broker, &voters, &arena);
-        *chain_reserve(&frame, 1) = VOTERS_FRAME;
-        wire_encode(server_peer_join.response, 0, true, &voters, &frame);
-        arena_release(&arena);
-        link_send(link, &frame);
-
+        send_voters(broker, link);
         link_set_owner(link, meta_feed_new(broker->meta, link_peer(link), &IMAGE_FEED, link));
     }
 }

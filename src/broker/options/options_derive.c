@@ -110,6 +110,23 @@ static void derive_admin(struct options *o)
 
 enum { SECRET_BYTES_MAX = 64 << 10 };
 
+/* Loads the secret from the data directory, if no setting gives one. Not with several configured
+ * voters: they have generated no secret, and a node that was alone until now must not be the only
+ * one with a secret. */
+static void load_stored_secret(struct options *o)
+{
+    struct text voters = options_get(o, SETTING_CONTROLLER_QUORUM_VOTERS);
+    bool alone = voters.len == 0 || memchr(voters.data, ',', voters.len) == NULL;
+    char *path = mem_sprintf("%s/%s", o->data_dir, SECRET_FILE);
+    struct buf content = { 0 };
+    if (o->secret == NULL && alone && file_load(path, SECRET_BYTES_MAX, &content) == 0 &&
+        content.len > 0) {
+        o->secret = text_dup(text_trim(text_part((char *)content.data, content.len)));
+    }
+    buf_release(&content);
+    free(path);
+}
+
 /* Returns the secret from the file, or else from the setting; NULL if neither is set. */
 static char *read_secret(struct options *o, enum broker_setting setting,
                          enum broker_setting file_setting)
@@ -147,21 +164,7 @@ static void derive_secrets(struct options *o)
     o->secret = read_secret(o, SETTING_CHRONIK_CLUSTER_SECRET, SETTING_CHRONIK_CLUSTER_SECRET_FILE);
     o->previous_secret = read_secret(o, SETTING_CHRONIK_CLUSTER_SECRET_PREVIOUS,
                                      SETTING_CHRONIK_CLUSTER_SECRET_PREVIOUS_FILE);
-
-    /* Loads the secret from the data directory, if no setting gives one. Not with several
-     * configured voters: they have generated no secret, and a node that was alone until now must
-     * not be the only one with a secret. */
-    struct text voters = options_get(o, SETTING_CONTROLLER_QUORUM_VOTERS);
-    bool alone = voters.len == 0 || memchr(voters.data, ',', voters.len) == NULL;
-    char *path = mem_sprintf("%s/%s", o->data_dir, SECRET_FILE);
-    struct buf content = { 0 };
-    if (o->secret == NULL && alone && file_load(path, SECRET_BYTES_MAX, &content) == 0 &&
-        content.len > 0) {
-        o->secret = text_dup(text_trim(text_part((char *)content.data, content.len)));
-    }
-    buf_release(&content);
-    free(path);
-
+    load_stored_secret(o);
     if (o->secret != NULL && strlen(o->secret) < GUESSED_BELOW) {
         options_log(o, DIAG_WARN,
                     "the cluster secret has %zu characters: any host that reaches the port for "

@@ -406,18 +406,9 @@ static void check_voters(struct options *o)
     }
 }
 
-void options_derive_endpoints(struct options *o, const char *hostname)
+/* Without a listener for nodes, this node's voter entry gives the address, or else port 9093. */
+static void derive_nodes(struct options *o)
 {
-    struct text rest = options_get(o, SETTING_CONTROLLER_QUORUM_VOTERS);
-    while (rest.data != NULL && rest.len > 0) {
-        add_voter(o, text_trim(text_cut(&rest, ',')));
-    }
-    check_voters(o);
-
-    read_listeners(o);
-
-    /* Without a listener for nodes, this node's voter entry gives the address, or else port
-     * 9093. */
     enum { NODES_PORT = 9093 };
     const struct options_voter *own = options_find_voter(o->voters, o->n_voters, o->node_id);
     if (o->nodes == NULL) {
@@ -432,7 +423,18 @@ void options_derive_endpoints(struct options *o, const char *hostname)
         o->nodes->advertised_host = mem_strdup(own->host);
         o->nodes->advertised_port = own->port;
     }
+}
 
+void options_derive_endpoints(struct options *o, const char *hostname)
+{
+    struct text rest = options_get(o, SETTING_CONTROLLER_QUORUM_VOTERS);
+    while (rest.data != NULL && rest.len > 0) {
+        add_voter(o, text_trim(text_cut(&rest, ',')));
+    }
+    check_voters(o);
+
+    read_listeners(o);
+    derive_nodes(o);
     read_advertised(o, hostname);
 
     /* By default other nodes use the bound address, or else the host that clients use. */

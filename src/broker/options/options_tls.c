@@ -107,6 +107,21 @@ static void read_tls(struct options *o, struct options_listener *l)
 
 /* ---- settings that would have no effect -------------------------------------------------------*/
 
+/* Ignoring this class could admit clients that the operator means to keep out. */
+static void refuse_engine_factory(struct options *o)
+{
+    static const char NAME[] = "ssl.engine.factory.class";
+    for (size_t i = 0; i < o->foreign.n; i++) {
+        const char *name = o->foreign.items[i].name;
+        size_t len = strlen(name), n = sizeof NAME - 1;
+        if (len >= n && strcmp(name + len - n, NAME) == 0 && o->foreign.items[i].value[0] != '\0') {
+            options_refuse(
+                o, name,
+                "classes cannot be loaded: remove the line, and set ssl.keystore.location");
+        }
+    }
+}
+
 static const struct options_listener *find_secure(const struct options *o, struct text name)
 {
     for (unsigned i = 0; i < o->n_listeners; i++) {
@@ -142,18 +157,7 @@ static void warn_unused_keystores(struct options *o)
 
 void options_derive_tls(struct options *o)
 {
-    /* Ignoring an engine factory could admit clients that the operator means to keep out. */
-    static const char NAME[] = "ssl.engine.factory.class";
-    for (size_t i = 0; i < o->foreign.n; i++) {
-        const char *name = o->foreign.items[i].name;
-        size_t len = strlen(name), n = sizeof NAME - 1;
-        if (len >= n && strcmp(name + len - n, NAME) == 0 && o->foreign.items[i].value[0] != '\0') {
-            options_refuse(
-                o, name,
-                "classes cannot be loaded: remove the line, and set ssl.keystore.location");
-        }
-    }
-
+    refuse_engine_factory(o);
     warn_unused_keystores(o);
     for (unsigned i = 0; i < o->n_listeners; i++) {
         if (options_encrypts(o->listeners[i].security)) {

@@ -53,6 +53,21 @@ static const char *token_expect(struct options *o, const struct options_listener
     return NULL;
 }
 
+/* Creates the TLS client for the address of the keys. */
+static struct tls *token_tls(struct options *o, const char *name, const struct jaas *jaas)
+{
+    struct text values[TLS_SETTINGS];
+    struct tls_problem problem;
+    for (unsigned i = 0; i < TLS_SETTINGS; i++) {
+        values[i] = jaas_option(jaas, tls_setting_name(i));
+    }
+    struct tls *tls = tls_client(values, &problem);
+    if (tls == NULL) {
+        options_refuse(o, name, "%s: %s", tls_setting_name(problem.setting), problem.text);
+    }
+    return tls;
+}
+
 /* "file:///etc/keys.json", "file:/etc/keys.json" */
 static struct text token_path(struct text url)
 {
@@ -67,17 +82,7 @@ static void token_find_keys(struct options *o, struct options_listener *l, const
     struct text url = token_get(o, l, SETTING_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL, &name);
     if (text_starts_with(url, "https:") && https_url_is_valid(url.data)) {
         l->issuer.place = text_dup(url);
-
-        /* Creates the TLS client for the address of the keys. */
-        struct text values[TLS_SETTINGS];
-        struct tls_problem problem;
-        for (unsigned i = 0; i < TLS_SETTINGS; i++) {
-            values[i] = jaas_option(jaas, tls_setting_name(i));
-        }
-        l->issuer.tls = tls_client(values, &problem);
-        if (l->issuer.tls == NULL) {
-            options_refuse(o, jaas_name, "%s: %s", tls_setting_name(problem.setting), problem.text);
-        }
+        l->issuer.tls = token_tls(o, jaas_name, jaas);
     } else if (text_starts_with(url, "file:") && text_starts_with(token_path(url), "/")) {
         l->issuer.place = text_dup(token_path(url));
         struct jwk_set *keys = issuer_read_file(l->issuer.place, &why);

@@ -155,6 +155,15 @@ int transfer_fd(const struct transfer *t, const struct file *file)
     return t->direct_fd >= 0 && t->partial.iov_len >= FILE_BLOCK ? t->direct_fd : file->fd;
 }
 
+/* Returns how much of `len` bytes to write next, keeping whole blocks and partial blocks apart. */
+static size_t next_write_len(const struct transfer *t, size_t len)
+{
+    size_t in_block = t->at % FILE_BLOCK;
+    return in_block > 0        ? min_u64(len, FILE_BLOCK - in_block)
+           : len >= FILE_BLOCK ? len - len % FILE_BLOCK
+                               : len;
+}
+
 const struct iovec *transfer_offer(struct transfer *t, unsigned *ret_n)
 {
     const struct iovec *piece = &t->iov[t->i];
@@ -165,12 +174,7 @@ const struct iovec *transfer_offer(struct transfer *t, unsigned *ret_n)
     t->partial.iov_base = (char *)piece->iov_base + t->skip;
     t->partial.iov_len = min_u64(piece->iov_len - t->skip, PIECE_MAX);
     if (t->direct_fd >= 0) {
-        /* Whole blocks and partial blocks go in separate writes. */
-        size_t len = min_u64(t->partial.iov_len, t->step);
-        size_t in_block = t->at % FILE_BLOCK;
-        t->partial.iov_len = in_block > 0        ? min_u64(len, FILE_BLOCK - in_block)
-                             : len >= FILE_BLOCK ? len - len % FILE_BLOCK
-                                                 : len;
+        t->partial.iov_len = next_write_len(t, min_u64(t->partial.iov_len, t->step));
     }
     *ret_n = 1;
     return &t->partial;

@@ -33,7 +33,7 @@ void timer_cancel(struct timer *timer)
 }
 
 /* Fires the due timers. Timers that their callbacks set wait for the next turn. */
-static void alarm_fired(uv_timer_t *alarm)
+static void alarm_rang(uv_timer_t *alarm)
 {
     struct loop *loop = loop_of(alarm->loop);
     uint64_t now_ns = loop_now_ns(loop);
@@ -50,6 +50,19 @@ static void alarm_fired(uv_timer_t *alarm)
     }
 }
 
+/* Returns how far libuv's clock, which stops during suspend, is behind ours. Comparing the cached
+ * readings of both clocks (libuv's in whole milliseconds, either possibly stale) shows cheaply
+ * whether the gap may have changed. With a wrong gap the alarm fires early, and the loop spins. */
+static uint64_t time_asleep(struct loop *loop)
+{
+    uint64_t apart_ns = loop_now_ns(loop) - uv_now(&loop->uv) * NS_PER_MS;
+    if (apart_ns - loop->slept_ns > 2 * NS_PER_MS) {
+        uint64_t ours_ns = loop_clock_ns(loop), theirs_ns = uv_hrtime();
+        loop->slept_ns = ours_ns > theirs_ns ? ours_ns - theirs_ns : 0;
+    }
+    return loop->slept_ns;
+}
+
 void timers_arm(struct loop *loop)
 {
     struct heap_node *first = heap_min(&loop->timers);
@@ -60,24 +73,14 @@ void timers_arm(struct loop *loop)
         }
         return;
     }
-
-    /* libuv's clock stops during suspend, and is then `slept_ns` behind ours. Comparing the cached
-     * readings of both clocks (libuv's in whole milliseconds, either possibly stale) shows cheaply
-     * whether the gap may have changed. With a wrong gap the alarm fires early, and the loop
-     * spins. */
-    uint64_t apart_ns = loop_now_ns(loop) - uv_now(&loop->uv) * NS_PER_MS;
-    if (apart_ns - loop->slept_ns > 2 * NS_PER_MS) {
-        uint64_t ours_ns = loop_clock_ns(loop), theirs_ns = uv_hrtime();
-        loop->slept_ns = ours_ns > theirs_ns ? ours_ns - theirs_ns : 0;
-    }
-
-    uint64_t due_ns = first->key > loop->slept_ns ? first->key - loop->slept_ns : 0;
+    uint64_t slept_ns = time_asleep(loop);
+    uint64_t due_ns = first->key > slept_ns ? first->key - slept_ns : 0;
     uint64_t due_ms = due_ns / NS_PER_MS + (due_ns % NS_PER_MS != 0);
     uv_update_time(&loop->uv); /* else libuv ignores the time that the turn took */
     if (due_ms < loop->armed_ms) {
         uint64_t now_ms = uv_now(&loop->uv);
         loop->armed_ms = due_ms;
-        uv_timer_start(&loop->alarm, alarm_fired, due_ms > now_ms ? due_ms - now_ms : 0, 0);
+        uv_timer_start(&loop->alarm, alarm_rang, due_ms > now_ms ? due_ms - now_ms : 0, 0);
     }
 }
 

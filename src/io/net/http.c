@@ -129,6 +129,18 @@ static void http_shut_oldest(struct http_server *server, bool only_replies,
     }
 }
 
+static void http_shut_expired(struct http_server *server)
+{
+    uint64_t now = loop_now_ns(server->loop);
+    list_each (it, &server->connections) {
+        struct http_connection *c = container_of(it, struct http_connection, link);
+        uint64_t limit_s = c->state == HTTP_REQUEST ? REQUEST_S : READ_S;
+        if (c->state != HTTP_ANSWERING && now - c->since_ns > limit_s * NS_PER_S) {
+            http_shut(c);
+        }
+    }
+}
+
 /* ---- replies ----------------------------------------------------------------------------------*/
 
 static const struct http_reply EMPTY_REPLY = {
@@ -264,16 +276,7 @@ static void http_run(struct http_server *server)
     if (server->closing) {
         return;
     }
-
-    uint64_t now = loop_now_ns(server->loop);
-    list_each (it, &server->connections) {
-        struct http_connection *c = container_of(it, struct http_connection, link);
-        uint64_t limit_s = c->state == HTTP_REQUEST ? REQUEST_S : READ_S;
-        if (c->state != HTTP_ANSWERING && now - c->since_ns > limit_s * NS_PER_S) {
-            http_shut(c);
-        }
-    }
-
+    http_shut_expired(server);
     MHD_run(server->daemon);
     if (server->closing) {
         return;

@@ -135,6 +135,18 @@ void stream_end(struct stream *stream, int error)
     }
 }
 
+/* Closes gracefully, once the queue has been sent. */
+static void end_gracefully(struct stream *stream)
+{
+    enum { DISCARD = 1024 * 1024 }; /* bytes */
+    if (stream->tls != NULL) {
+        tls_send_close_notify(stream);
+    }
+    shutdown(stream->fd, SHUT_WR);
+    recv(stream->fd, NULL, DISCARD, MSG_TRUNC | MSG_DONTWAIT); /* TCP: drops without copying */
+    stream_end(stream, stream->error);
+}
+
 void stream_begin_ending(struct stream *stream)
 {
     state_move(STREAM_STATES, &stream->state, STREAM_ENDING);
@@ -378,14 +390,7 @@ static void stream_flush(struct loop_task *task)
         loop_defer(stream->loop, LOOP_SEND, &stream->flush);
     }
     if (stream->state == STREAM_ENDING && sendable(stream) == 0) {
-        enum { DISCARD = 1024 * 1024 }; /* bytes */
-        if (stream->tls != NULL) {
-            tls_send_close_notify(stream);
-        }
-        shutdown(stream->fd, SHUT_WR);
-        recv(stream->fd, NULL, DISCARD, MSG_TRUNC | MSG_DONTWAIT); /* TCP: drops without copying */
-        stream_end(stream, stream->error);
-
+        end_gracefully(stream);
         return;
     }
     stream_update(stream);

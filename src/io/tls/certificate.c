@@ -15,6 +15,17 @@ enum {
     NAME_MAX_LEN = 64 /* RFC 5280, ub-common-name */
 };
 
+/* Sets a random positive serial number, which does not reveal how many certificates exist. */
+static void certificate_set_serial(X509 *to)
+{
+    uint8_t random[SERIAL];
+    check(RAND_bytes(random, sizeof random) == 1);
+    random[0] = (random[0] & 0x3f) | 0x40;
+    BIGNUM *number = BN_bin2bn(random, sizeof random, NULL);
+    check(number != NULL && BN_to_ASN1_INTEGER(number, X509_get_serialNumber(to)) != NULL);
+    BN_free(number);
+}
+
 static void certificate_extend(X509 *to, X509 *issuer, int kind, const char *value)
 {
     X509V3_CTX ctx;
@@ -33,15 +44,7 @@ static X509 *certificate_begin(struct text name, EVP_PKEY *key, X509 *issuer, in
     size_t len = min_u64(name.len, NAME_MAX_LEN);
     X509_NAME_add_entry_by_txt(X509_get_subject_name(to), "CN", MBSTRING_UTF8,
                                (const unsigned char *)name.data, (int)len, -1, 0);
-
-    /* Sets a random positive serial number, which does not reveal how many certificates exist. */
-    uint8_t random[SERIAL];
-    check(RAND_bytes(random, sizeof random) == 1);
-    random[0] = (random[0] & 0x3f) | 0x40;
-    BIGNUM *number = BN_bin2bn(random, sizeof random, NULL);
-    check(number != NULL && BN_to_ASN1_INTEGER(number, X509_get_serialNumber(to)) != NULL);
-    BN_free(number);
-
+    certificate_set_serial(to);
     ASN1_TIME_set(X509_getm_notBefore(to), FIRST_DAY_S);
     ASN1_TIME_set(X509_getm_notAfter(to),
                   (time_t)(max_i64(now_s, RELEASE_S) + (int64_t)days * DAY_S));

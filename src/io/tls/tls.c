@@ -348,6 +348,32 @@ struct tls_date tls_expiry_date(const struct tls *tls)
     return date;
 }
 
+static void examine_dates(const struct tls *tls, struct buf *out)
+{
+    enum { SOON_S = 30 * 24 * 3600 };
+    const ASN1_TIME *begin = X509_get0_notBefore(SSL_CTX_get0_certificate(tls->ctx));
+    int64_t now = (int64_t)time(NULL), left = tls_expiry(tls) - now;
+    int64_t wait = seconds_of(begin) - now;
+    if (left <= 0) {
+        buf_printf(out,
+                   "the certificate, or one in its chain, has expired %lld hours ago: clients "
+                   "refuse it; renew it in the same file, which is read again\n",
+                   (long long)(-left / 3600));
+    } else if (left < SOON_S) {
+        buf_printf(
+            out,
+            "the certificate, or one in its chain, expires in %lld days: renew it in the same "
+            "file, which is read again\n",
+            (long long)(left / (24 * 3600)));
+    }
+    if (wait > 0) {
+        buf_printf(out,
+                   "the certificate is valid only in %lld s: clients refuse it until then; "
+                   "compare the clocks\n",
+                   (long long)wait);
+    }
+}
+
 /* "kafka, kafka.local, 192.0.2.1" */
 static void put_subjects(X509 *certificate, struct buf *out)
 {
@@ -375,30 +401,7 @@ void tls_examine(const struct tls *tls, const char *host, struct buf *out)
 {
     X509 *own = SSL_CTX_get0_certificate(tls->ctx);
     ASN1_OCTET_STRING *address = a2i_IPADDRESS(host);
-
-    enum { SOON_S = 30 * 24 * 3600 };
-    const ASN1_TIME *begin = X509_get0_notBefore(own);
-    int64_t now = (int64_t)time(NULL), left = tls_expiry(tls) - now;
-    int64_t wait = seconds_of(begin) - now;
-    if (left <= 0) {
-        buf_printf(out,
-                   "the certificate, or one in its chain, has expired %lld hours ago: clients "
-                   "refuse it; renew it in the same file, which is read again\n",
-                   (long long)(-left / 3600));
-    } else if (left < SOON_S) {
-        buf_printf(
-            out,
-            "the certificate, or one in its chain, expires in %lld days: renew it in the same "
-            "file, which is read again\n",
-            (long long)(left / (24 * 3600)));
-    }
-    if (wait > 0) {
-        buf_printf(out,
-                   "the certificate is valid only in %lld s: clients refuse it until then; "
-                   "compare the clocks\n",
-                   (long long)wait);
-    }
-
+    examine_dates(tls, out);
     if (X509_check_purpose(own, X509_PURPOSE_SSL_SERVER, 0) != 1) {
         buf_printf(out, "the certificate is not for servers: clients refuse it; its extended key "
                         "usage must have serverAuth\n");

@@ -106,6 +106,21 @@ static int give_password(char *to, int size, int writing, void *arg)
     return (int)password->len;
 }
 
+/* Decrypts a password-protected key. */
+static bool decrypt_key(const struct source *source, const struct buf *der, EVP_PKEY **ret_key)
+{
+    struct text password = source->key_password.len > 0 ? source->key_password : source->password;
+    if (password.len == 0) {
+        return tls_refuse(source->problem, source->from,
+                          "its private key is encrypted: set ssl.key.password");
+    }
+    BIO *bio = BIO_new_mem_buf(der->data, (int)der->len);
+    *ret_key = d2i_PKCS8PrivateKey_bio(bio, NULL, give_password, &password);
+    BIO_free(bio);
+    return *ret_key != NULL ||
+           tls_refuse(source->problem, TLS_KEY_PASSWORD, "it does not open the private key");
+}
+
 static bool take_key(const struct source *source, struct text label, struct text body,
                      const struct buf *der, struct tls_store *to)
 {
@@ -119,17 +134,7 @@ static bool take_key(const struct source *source, struct text label, struct text
                           "-topk8 -in OLD -out NEW");
     }
     if (text_is(label, "ENCRYPTED PRIVATE KEY")) {
-        struct text password =
-            source->key_password.len > 0 ? source->key_password : source->password;
-        if (password.len == 0) {
-            return tls_refuse(source->problem, source->from,
-                              "its private key is encrypted: set ssl.key.password");
-        }
-        BIO *bio = BIO_new_mem_buf(der->data, (int)der->len);
-        to->key = d2i_PKCS8PrivateKey_bio(bio, NULL, give_password, &password);
-        BIO_free(bio);
-        return to->key != NULL ||
-               tls_refuse(source->problem, TLS_KEY_PASSWORD, "it does not open the private key");
+        return decrypt_key(source, der, &to->key);
     }
     to->key = d2i_AutoPrivateKey(NULL, &at, (long)der->len);
     return to->key != NULL ||
@@ -191,6 +196,17 @@ static bool is_java_store(const struct buf *content)
     return magic == 0xfeedfeed || magic == 0xcececece; /* JKS, JCEKS */
 }
 
+static bool refuse_pkcs12(const struct source *source)
+{
+    bool old = ERR_GET_REASON(ERR_peek_error()) == ERR_R_UNSUPPORTED ||
+               ERR_GET_REASON(ERR_peek_last_error()) == ERR_R_UNSUPPORTED;
+    return old ? tls_refuse(source->problem, source->from,
+                            "an old tool has made this PKCS12 store; convert it: openssl pkcs12 "
+                            "-legacy -in OLD -nodes -out NEW.pem")
+               : tls_refuse(source->problem, source->password_from,
+                            "it does not open the PKCS12 store");
+}
+
 static bool take_pkcs12(const struct source *source, PKCS12 *pkcs12, struct tls_store *to)
 {
     char *password = text_dup(source->password);
@@ -201,14 +217,7 @@ static bool take_pkcs12(const struct source *source, PKCS12 *pkcs12, struct tls_
     OPENSSL_cleanse(password, strlen(password));
     free(password);
     if (!ok) {
-        bool old = ERR_GET_REASON(ERR_peek_error()) == ERR_R_UNSUPPORTED ||
-                   ERR_GET_REASON(ERR_peek_last_error()) == ERR_R_UNSUPPORTED;
-        return old ? tls_refuse(
-                         source->problem, source->from,
-                         "an old tool has made this PKCS12 store; convert it: openssl pkcs12 "
-                         "-legacy -in OLD -nodes -out NEW.pem")
-                   : tls_refuse(source->problem, source->password_from,
-                                "it does not open the PKCS12 store");
+        return refuse_pkcs12(source);
     }
     if (own != NULL) {
         sk_X509_push(to->certificates, own);

@@ -237,21 +237,27 @@ size_t tls_unsent(const struct tls_link *link)
     return link->unsent.len - link->unsent_at;
 }
 
+/* Sends ciphertext left over from an earlier send. */
+static bool send_rest(struct stream *stream)
+{
+    struct tls_link *link = stream->tls;
+    ssize_t len =
+        stream_send_now(stream, bytes_of(link->unsent.data + link->unsent_at, tls_unsent(link)));
+    link->unsent_at += len > 0 ? (size_t)len : 0;
+    if (tls_unsent(link) > 0) {
+        return false;
+    }
+    buf_release(&link->unsent);
+    link->unsent_at = 0;
+    return true;
+}
+
 bool tls_send_some(struct stream *stream)
 {
     struct tls_link *link = stream->tls;
     struct buf *cipher = &stream->loop->cipher_buffer;
     if (tls_unsent(link) > 0) {
-        /* Sends ciphertext left over from an earlier send. */
-        ssize_t len = stream_send_now(
-            stream, bytes_of(link->unsent.data + link->unsent_at, tls_unsent(link)));
-        link->unsent_at += len > 0 ? (size_t)len : 0;
-        if (tls_unsent(link) > 0) {
-            return false;
-        }
-        buf_release(&link->unsent);
-        link->unsent_at = 0;
-        return true;
+        return send_rest(stream);
     }
     buf_clear(cipher);
     link->out = cipher;

@@ -27,16 +27,9 @@ static void ticket_make_key(struct ticket_key *key, int64_t now_s)
     key->made_s = now_s;
 }
 
-/* Returns, for OpenSSL: 0 do a full handshake, 1 resume, 2 resume and send a new ticket. */
-static int ticket_use_key(SSL *ssl, unsigned char name[TICKET_NAME], unsigned char *iv,
-                          EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac, int seals)
+/* Rotates the keys when the current one is too old; the previous one stays for decrypting. */
+static void ticket_renew_keys(struct ticket_key keys[2])
 {
-    struct tls *tls = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
-    struct ticket_key *key = &tls->ticket_keys[0];
-    char digest[] = "SHA256";
-
-    /* Rotates the keys when the current one is too old; the previous one stays for decrypting. */
-    struct ticket_key *keys = tls->ticket_keys;
     int64_t now_s = ticket_now_s();
     if (now_s - keys[0].made_s >= 2 * TICKET_KEY_S) {
         ticket_make_key(&keys[1], 0); /* matches no ticket */
@@ -45,7 +38,16 @@ static int ticket_use_key(SSL *ssl, unsigned char name[TICKET_NAME], unsigned ch
         keys[1] = keys[0];
         ticket_make_key(&keys[0], now_s);
     }
+}
 
+/* Returns, for OpenSSL: 0 do a full handshake, 1 resume, 2 resume and send a new ticket. */
+static int ticket_use_key(SSL *ssl, unsigned char name[TICKET_NAME], unsigned char *iv,
+                          EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac, int seals)
+{
+    struct tls *tls = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+    struct ticket_key *key = &tls->ticket_keys[0];
+    char digest[] = "SHA256";
+    ticket_renew_keys(tls->ticket_keys);
     if (seals) {
         memcpy(name, key->name, TICKET_NAME);
         check(RAND_bytes(iv, EVP_CIPHER_get_iv_length(EVP_aes_256_cbc())) == 1);

@@ -493,6 +493,24 @@ static void add_replicas(struct adoption *a, const struct image_topic *now, int3
     }
 }
 
+/* Adopts additional replicas and partitions of a topic that is already known. */
+static void adopt_rest(struct adoption *a, int item, int32_t hint, const struct image_topic *now)
+{
+    gather_reported_replicas(a, &now->id, hint, 0);
+    for (int32_t i = 0; i < now->n_partitions && i < a->n_partitions; i++) {
+        add_replicas(a, now, i);
+    }
+    if (a->n_partitions > now->n_partitions) {
+        const struct command_create_partitions command = {
+            .topic_id = now->id,
+            .first = now->n_partitions,
+            .partitions = adopted_partitions(a, &now->id, now->n_partitions, NULL),
+            .n_partitions = a->n_partitions - now->n_partitions,
+        };
+        decision_add(a->d, COMMAND_CREATE_PARTITIONS, item, &command);
+    }
+}
+
 /* `r` is NULL if the topic is in another node's report; that node gets the rejection when its own
  * report is decided. */
 static void adopt_reported_topic(struct adoption *a, int item, int32_t hint,
@@ -509,22 +527,7 @@ static void adopt_reported_topic(struct adoption *a, int item, int32_t hint,
     }
     if (now != NULL) {
         image_add_topic(a->made, &topic->id, topic->name);
-
-        /* Adopts additional replicas and partitions of a topic that is already known. */
-        gather_reported_replicas(a, &now->id, hint, 0);
-        for (int32_t i = 0; i < now->n_partitions && i < a->n_partitions; i++) {
-            add_replicas(a, now, i);
-        }
-        if (a->n_partitions > now->n_partitions) {
-            const struct command_create_partitions command = {
-                .topic_id = now->id,
-                .first = now->n_partitions,
-                .partitions = adopted_partitions(a, &now->id, now->n_partitions, NULL),
-                .n_partitions = a->n_partitions - now->n_partitions,
-            };
-            decision_add(a->d, COMMAND_CREATE_PARTITIONS, item, &command);
-        }
-
+        adopt_rest(a, item, hint, now);
         return;
     }
     if (image_topic(image, topic->name) != NULL || image_topic(a->made, topic->name) != NULL) {

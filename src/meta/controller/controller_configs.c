@@ -307,6 +307,24 @@ static struct text check_feature(const struct controller *c, struct arena *arena
                : TEXT_NULL;
 }
 
+/* A new level raises the features that it brings, unless the request names them. */
+static void raise_features(const struct controller *c, const struct decision *d,
+                           struct command_set_features *command)
+{
+    for (unsigned k = 0; k < meta_feature_count; k++) {
+        const struct meta_feature *feature = &meta_features[k];
+        bool comes = image_level(c->image) < feature->since && d->level >= feature->since;
+        for (int32_t i = 0; i < command->n_features; i++) {
+            comes = comes && !text_is(command->features[i].name, feature->name);
+        }
+        if (comes) {
+            command->features[command->n_features++] =
+                (struct command_set_features_feature){ .name = text_of(feature->name),
+                                                       .level = feature->max };
+        }
+    }
+}
+
 enum decide_result decide_set_features(struct controller *c, const void *in, struct decision *d,
                                        void *out)
 {
@@ -341,21 +359,7 @@ enum decide_result decide_set_features(struct controller *c, const void *in, str
         command.features[i] =
             (struct command_set_features_feature){ .name = f->name, .level = f->level };
     }
-
-    /* A new level raises the features that it brings, unless the request names them. */
-    for (unsigned k = 0; k < meta_feature_count; k++) {
-        const struct meta_feature *feature = &meta_features[k];
-        bool comes = image_level(c->image) < feature->since && d->level >= feature->since;
-        for (int32_t i = 0; i < command.n_features; i++) {
-            comes = comes && !text_is(command.features[i].name, feature->name);
-        }
-        if (comes) {
-            command.features[command.n_features++] =
-                (struct command_set_features_feature){ .name = text_of(feature->name),
-                                                       .level = feature->max };
-        }
-    }
-
+    raise_features(c, d, &command);
     if (!request->validate_only) {
         decision_add(d, COMMAND_SET_FEATURES, 0, &command);
     }

@@ -2,6 +2,19 @@
  * (controller_adopt.c). Each kind is imported only if the cluster has none of it. */
 #include "controller.h"
 
+/* Derives the decoy key for unknown users from all credentials together, which makes it
+ * unguessable. */
+static struct bytes adopted_decoy_key(const struct image *kafka, struct arena *arena)
+{
+    uint8_t *key = arena_zalloc(arena, CRYPTO_SHA256);
+    for (size_t i = 0; i < image_credential_count(kafka); i++) {
+        const struct scram_credential *from = &image_credential_at(kafka, i)->scram;
+        crypto_mac(CRYPTO_HASH_256, bytes_of(key, CRYPTO_SHA256),
+                   bytes_of(from->server_key, scram_key_len(from->mechanism)), key);
+    }
+    return bytes_of(key, CRYPTO_SHA256);
+}
+
 /* A cluster that already has users imports none. */
 static void take_users(const struct controller *c, struct decision *d, const struct image *kafka)
 {
@@ -9,17 +22,7 @@ static void take_users(const struct controller *c, struct decision *d, const str
     if (n == 0 || d->level < LEVEL_OF_USERS || image_credential_count(c->image) > 0) {
         return;
     }
-
-    /* Derives the decoy key for unknown users from all credentials together, which makes it
-     * unguessable. */
-    uint8_t *key = arena_zalloc(d->arena, CRYPTO_SHA256);
-    for (size_t i = 0; i < image_credential_count(kafka); i++) {
-        const struct scram_credential *from = &image_credential_at(kafka, i)->scram;
-        crypto_mac(CRYPTO_HASH_256, bytes_of(key, CRYPTO_SHA256),
-                   bytes_of(from->server_key, scram_key_len(from->mechanism)), key);
-    }
-    struct bytes decoy_key = bytes_of(key, CRYPTO_SHA256);
-
+    struct bytes decoy_key = adopted_decoy_key(kafka, d->arena);
     for (size_t i = 0; i < n; i++) {
         const struct image_credential *credential = image_credential_at(kafka, i);
         const struct scram_credential *from = &credential->scram;

@@ -643,22 +643,27 @@ void elector_set_isr(struct elector *e, const struct image_topic *topic, int32_t
     elector_propose(e, &plan);
 }
 
+static enum kafka_error elect_preferred(struct elector *e, struct plan *plan)
+{
+    int32_t preferred = plan->now->replicas[0];
+    if (plan->now->leader == preferred) {
+        return KAFKA_ELECTION_NOT_NEEDED;
+    }
+    if (!has(&plan->isr, preferred) || !elector_serves(e, preferred) ||
+        is_among(&e->resting, preferred)) {
+        return KAFKA_PREFERRED_LEADER_NOT_AVAILABLE;
+    }
+    plan->leader = preferred;
+    elector_propose(e, plan);
+    return KAFKA_NONE;
+}
+
 enum kafka_error elector_elect(struct elector *e, const struct image_topic *topic,
                                int32_t partition, enum election election)
 {
     struct plan plan = plan_for(e, topic, partition);
     if (election == ELECT_PREFERRED) {
-        int32_t preferred = plan.now->replicas[0];
-        if (plan.now->leader == preferred) {
-            return KAFKA_ELECTION_NOT_NEEDED;
-        }
-        if (!has(&plan.isr, preferred) || !elector_serves(e, preferred) ||
-            is_among(&e->resting, preferred)) {
-            return KAFKA_PREFERRED_LEADER_NOT_AVAILABLE;
-        }
-        plan.leader = preferred;
-        elector_propose(e, &plan);
-        return KAFKA_NONE;
+        return elect_preferred(e, &plan);
     }
     if (plan.now->leader != NO_LEADER) {
         return KAFKA_ELECTION_NOT_NEEDED;

@@ -110,27 +110,32 @@ static bool is_less(const struct cost *a, const struct cost *b)
     return a->first != b->first ? a->first < b->first : a->second < b->second;
 }
 
+static struct placement_broker *cheapest(struct placement *p, const int32_t *chosen, unsigned n)
+{
+    struct placement_broker *best = NULL;
+    struct cost least = { 0 };
+    for (size_t k = 0; k < p->n; k++) {
+        struct placement_broker *b = &p->brokers[(p->turn + k) % p->n];
+        struct cost cost = { .unusable = !b->usable,
+                             .resting = b->resting,
+                             .rack_taken = !rack_is_new(p, b, chosen, n),
+                             .first = n == 0 ? b->leads : b->holds,
+                             .second = n == 0 ? b->holds : b->leads };
+        if (!image_has(chosen, n, b->id) && (best == NULL || is_less(&cost, &least))) {
+            best = b;
+            least = cost;
+        }
+    }
+    return best;
+}
+
 bool placement_choose(struct placement *p, unsigned n, int32_t to[IMAGE_REPLICAS_MAX])
 {
     if (n == 0 || p->n_usable == 0 || n > p->n || n > IMAGE_REPLICAS_MAX) {
         return false;
     }
     for (unsigned i = 0; i < n; i++) {
-        struct placement_broker *best = NULL;
-        struct cost least = { 0 };
-        for (size_t k = 0; k < p->n; k++) {
-            struct placement_broker *b = &p->brokers[(p->turn + k) % p->n];
-            struct cost cost = { .unusable = !b->usable,
-                                 .resting = b->resting,
-                                 .rack_taken = !rack_is_new(p, b, to, i),
-                                 .first = i == 0 ? b->leads : b->holds,
-                                 .second = i == 0 ? b->holds : b->leads };
-            if (!image_has(to, i, b->id) && (best == NULL || is_less(&cost, &least))) {
-                best = b;
-                least = cost;
-            }
-        }
-        to[i] = best->id;
+        to[i] = cheapest(p, to, i)->id;
     }
     placement_count(p, to, n);
     p->turn = (p->turn + 1) % p->n;

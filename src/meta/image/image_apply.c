@@ -72,6 +72,28 @@ static struct apply_result apply_form_cluster(struct image *image, const void *b
     return APPLIED;
 }
 
+/* A directory that was known at the broker's last registration stays known. A replacement for a
+ * lost directory is known at once, and brings no topics: it is empty or outdated, and any log in it
+ * that is not assigned to the broker has since been deleted. */
+static struct image_directory *apply_directories_of(const struct image *image,
+                                                    const struct image_broker *before,
+                                                    const struct command_register_broker *c)
+{
+    struct image_directory *to = mem_zalloc_array((size_t)c->n_directories, sizeof *to);
+    bool replaces = before->epoch >= 0 && image_reserved_for(image, &c->raft_directory) == c->id;
+    for (int32_t i = 0; i < c->n_directories; i++) {
+        const struct image_directory *known = image_directory(before, &c->directories[i]);
+        to[i] = (struct image_directory){ .id = c->directories[i],
+                                          .known = replaces || (known != NULL && known->known) };
+        if (i < c->n_places) {
+            to[i].path = text_dup(c->places[i].path);
+            to[i].mount = text_dup(c->places[i].mount);
+            to[i].bytes = c->places[i].bytes;
+        }
+    }
+    return to;
+}
+
 static struct apply_result register_broker(struct image *image, const void *body)
 {
     const struct command_register_broker *c = body;
@@ -80,25 +102,7 @@ static struct apply_result register_broker(struct image *image, const void *body
     }
     struct broker_entry *entry = image_add_broker(image, c->id);
     struct image_broker *b = &entry->broker;
-
-    /* A directory that was known at the broker's last registration stays known. A replacement for a
-     * lost directory is known at once, and brings no topics: it is empty or outdated, and any log
-     * in it that is not assigned to the broker has since been deleted. */
-    struct image_directory *directories =
-        mem_zalloc_array((size_t)c->n_directories, sizeof *directories);
-    bool replaces = b->epoch >= 0 && image_reserved_for(image, &c->raft_directory) == c->id;
-    for (int32_t i = 0; i < c->n_directories; i++) {
-        const struct image_directory *known = image_directory(b, &c->directories[i]);
-        directories[i] =
-            (struct image_directory){ .id = c->directories[i],
-                                      .known = replaces || (known != NULL && known->known) };
-        if (i < c->n_places) {
-            directories[i].path = text_dup(c->places[i].path);
-            directories[i].mount = text_dup(c->places[i].mount);
-            directories[i].bytes = c->places[i].bytes;
-        }
-    }
-
+    struct image_directory *directories = apply_directories_of(image, b, c);
     layout_release(&BROKER_LAYOUT, b);
     if (!uuid_equal(&b->incarnation, &c->incarnation)) {
         entry->open = 0;

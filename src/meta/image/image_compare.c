@@ -46,6 +46,25 @@ static void compare_topic(const struct notifier *notifier, const struct image_to
     }
 }
 
+static void compare_topics(const struct notifier *notifier, const struct image *from,
+                           const struct image *to)
+{
+    for (size_t i = 0; i < from->n_topics; i++) {
+        if (image_topic_by_id(to, &from->topics[i]->id) == NULL) {
+            NOTIFY(notifier, topic_deleted, from->topics[i]);
+        }
+    }
+    for (size_t i = 0; i < to->n_topics; i++) {
+        const struct image_topic *after = to->topics[i];
+        const struct image_topic *before = image_topic_by_id(from, &after->id);
+        if (before == NULL) {
+            NOTIFY(notifier, topic_created, after);
+        } else {
+            compare_topic(notifier, before, after);
+        }
+    }
+}
+
 /* Reports the resources that have settings in `a` but not in `b`; with `both`, also those whose
  * settings differ. */
 static void compare_resources(const struct notifier *notifier, const struct image *a,
@@ -68,6 +87,25 @@ static bool brokers_equal(const struct image_broker *a, const struct image_broke
         equal = a->directories[i].known == b->directories[i].known;
     }
     return equal;
+}
+
+static void compare_brokers(const struct notifier *notifier, const struct image *from,
+                            const struct image *to)
+{
+    for (size_t i = 0; i < to->n_brokers; i++) {
+        const struct image_broker *after = &to->brokers[i]->broker;
+        const struct image_broker *before = image_broker(from, after->id);
+        if (before == NULL || !brokers_equal(before, after)) {
+            NOTIFY(notifier, broker_changed, after);
+        }
+    }
+    for (size_t i = 0; i < from->n_brokers; i++) {
+        struct image_broker before = from->brokers[i]->broker;
+        if (image_broker(to, before.id) == NULL) {
+            before.fenced = true;
+            NOTIFY(notifier, broker_changed, &before);
+        }
+    }
 }
 
 static bool features_equal(const struct image *a, const struct image *b)
@@ -108,22 +146,7 @@ void image_compare(const struct image *from, const struct image *to,
                    const struct image_listener *listener, void *arg)
 {
     const struct notifier notifier = { listener, arg };
-
-    for (size_t i = 0; i < to->n_brokers; i++) {
-        const struct image_broker *after = &to->brokers[i]->broker;
-        const struct image_broker *before = image_broker(from, after->id);
-        if (before == NULL || !brokers_equal(before, after)) {
-            NOTIFY(&notifier, broker_changed, after);
-        }
-    }
-    for (size_t i = 0; i < from->n_brokers; i++) {
-        struct image_broker before = from->brokers[i]->broker;
-        if (image_broker(to, before.id) == NULL) {
-            before.fenced = true;
-            NOTIFY(&notifier, broker_changed, &before);
-        }
-    }
-
+    compare_brokers(&notifier, from, to);
     compare_resources(&notifier, to, from, true);
     compare_resources(&notifier, from, to, false);
     compare_credentials(&notifier, to, from, true);
@@ -137,21 +160,7 @@ void image_compare(const struct image *from, const struct image *to,
         }
     }
 
-    for (size_t i = 0; i < from->n_topics; i++) {
-        if (image_topic_by_id(to, &from->topics[i]->id) == NULL) {
-            NOTIFY(&notifier, topic_deleted, from->topics[i]);
-        }
-    }
-    for (size_t i = 0; i < to->n_topics; i++) {
-        const struct image_topic *after = to->topics[i];
-        const struct image_topic *before = image_topic_by_id(from, &after->id);
-        if (before == NULL) {
-            NOTIFY(&notifier, topic_created, after);
-        } else {
-            compare_topic(&notifier, before, after);
-        }
-    }
-
+    compare_topics(&notifier, from, to);
     if (!quotas_equal(from->quotas, to->quotas)) {
         NOTIFY(&notifier, quotas_changed);
     }

@@ -36,11 +36,9 @@ static uint64_t absent_since(const struct auto_reassign *m, int32_t broker, uint
     return now;
 }
 
-static void auto_reassign_scan(struct meta *meta)
+/* Records the fenced brokers, and since when they are fenced. */
+static void note_absences(struct meta *meta, uint64_t now)
 {
-    uint64_t now = loop_now_ns(meta->loop);
-
-    /* Records the fenced brokers, and since when they are fenced. */
     struct auto_reassign *m = &meta->auto_reassign;
     size_t most = image_broker_count(meta->image), n = 0;
     struct meta_absence *absences = mem_zalloc_array(most, sizeof *absences);
@@ -53,8 +51,12 @@ static void auto_reassign_scan(struct meta *meta)
     free(m->absences);
     m->absences = absences;
     m->n_absences = n;
+}
 
-    /* Lists the brokers that have been absent for too long, and sets the timer for the next one. */
+/* Lists the brokers that have been absent for too long, and sets the timer for the next one. */
+static void find_overdue(struct meta *meta, uint64_t now)
+{
+    struct auto_reassign *m = &meta->auto_reassign;
     struct controller *c = &meta->controller;
     struct config_layers layers = controller_layers(c);
     uint64_t limit_ns = ms_to_ns(config_number(&layers, SETTING_CHRONIK_REPLICA_REPLACE_MS));
@@ -74,7 +76,13 @@ static void auto_reassign_scan(struct meta *meta)
     } else {
         timer_cancel(&m->overdue);
     }
+}
 
+static void auto_reassign_scan(struct meta *meta)
+{
+    uint64_t now = loop_now_ns(meta->loop);
+    note_absences(meta, now);
+    find_overdue(meta, now);
     auto_reassign_request(meta);
 }
 
@@ -143,14 +151,10 @@ static void log_next_move(struct meta *meta, const struct next_move *move)
     buf_release(&ids);
 }
 
-void auto_reassign_log(struct meta *meta, const struct moves *moves)
+/* Logs each broker once while it stays drained. */
+static void log_drained(struct meta *meta, const struct moves *moves)
 {
     struct auto_reassign *m = &meta->auto_reassign;
-    for (size_t i = 0; i < moves->n; i++) {
-        log_next_move(meta, &moves->next[i]);
-    }
-
-    /* Logs each broker once while it stays drained. */
     for (size_t i = 0; i < moves->n_empty; i++) {
         if (!image_has(m->drained_logged, (unsigned)m->n_drained_logged, moves->empty[i])) {
             diag_info(meta->diag, DIAG_ELECTOR,
@@ -164,7 +168,15 @@ void auto_reassign_log(struct meta *meta, const struct moves *moves)
     if (moves->n_empty > 0) {
         memcpy(m->drained_logged, moves->empty, moves->n_empty * sizeof *moves->empty);
     }
+}
 
+void auto_reassign_log(struct meta *meta, const struct moves *moves)
+{
+    struct auto_reassign *m = &meta->auto_reassign;
+    for (size_t i = 0; i < moves->n; i++) {
+        log_next_move(meta, &moves->next[i]);
+    }
+    log_drained(meta, moves);
     if (moves->too_many_absent && !m->too_many_absent) {
         diag_warn(meta->diag, DIAG_ELECTOR,
                   "brokers are absent, and their replicas are not replaced: more than a third of "

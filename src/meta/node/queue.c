@@ -280,6 +280,21 @@ void meta_controller_applied(struct meta *meta, uint64_t index)
 
 /* ---- deciding ---------------------------------------------------------------------------------*/
 
+/* Gives the controller all directory reports that are waiting in the queue. */
+static void gather_reports(struct meta *meta)
+{
+    struct controller *c = &meta->controller;
+    c->n_reports = 0;
+    list_each (it, &meta->queue.list) {
+        const struct queued_request *a = container_of(it, struct queued_request, link);
+        if (a->kind == META_REPORT_DIRECTORY) {
+            c->reports = mem_realloc_array(c->reports, c->n_reports + 1, sizeof *c->reports);
+            c->reports[c->n_reports++] =
+                (struct controller_report){ .node = a->id.node, .request = a->message };
+        }
+    }
+}
+
 /* Returns false if this node cannot propose now, because it is transferring leadership or storing a
  * new term. No further work is queued in this turn then; the end of either queues it. */
 static bool queue_propose(struct meta *meta, const struct decision *d)
@@ -312,17 +327,7 @@ static enum decide_result queue_decide(struct meta *meta, struct queued_request 
     void *response;
     decision_init(&d, arena, &asked->id, meta_request_items(asked->kind, asked->message));
     if (asked->kind == META_REPORT_DIRECTORY) {
-        /* Gives the controller all directory reports that are waiting in the queue. */
-        struct controller *c = &meta->controller;
-        c->n_reports = 0;
-        list_each (it, &meta->queue.list) {
-            const struct queued_request *a = container_of(it, struct queued_request, link);
-            if (a->kind == META_REPORT_DIRECTORY) {
-                c->reports = mem_realloc_array(c->reports, c->n_reports + 1, sizeof *c->reports);
-                c->reports[c->n_reports++] =
-                    (struct controller_report){ .node = a->id.node, .request = a->message };
-            }
-        }
+        gather_reports(meta);
     } else if (asked->kind == META_DESCRIBE_QUORUM) {
         meta_quorum_update_controller(meta);
     }

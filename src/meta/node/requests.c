@@ -27,19 +27,9 @@ void meta_requests_init(struct meta *meta)
 
 /* ---- creating and ending ----------------------------------------------------------------------*/
 
-struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *message,
-                              uint64_t deadline_ns, meta_done *done, void *arg)
+/* Makes a deep copy by encoding and decoding. */
+static void copy_message(struct meta_request *request, const void *message)
 {
-    struct meta_request *request = mem_zalloc(sizeof *request);
-    request->meta = meta;
-    request->kind = kind;
-    request->done = done;
-    request->arg = arg;
-    request->asked = -1;
-    request->deadline_ns = deadline_ns;
-    arena_init(&request->arena, 0);
-
-    /* Makes a deep copy by encoding and decoding. */
     const struct wire_api *api = meta_request_schema(request->kind);
     const struct wire_struct *s = api->request;
     struct meta_register_broker_request registration;
@@ -56,7 +46,20 @@ struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, co
     struct wire_error error =
         wire_decode(s, api->max_version, true, encoded, &request->arena, request->message, NULL);
     check(error.result == WIRE_OK);
+}
 
+struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *message,
+                              uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    struct meta_request *request = mem_zalloc(sizeof *request);
+    request->meta = meta;
+    request->kind = kind;
+    request->done = done;
+    request->arg = arg;
+    request->asked = -1;
+    request->deadline_ns = deadline_ns;
+    arena_init(&request->arena, 0);
+    copy_message(request, message);
     size_t n = request->n_items = meta_request_items(kind, message);
     request->waits = arena_zalloc_array(&request->arena, n, sizeof *request->waits);
     request->seen = arena_zalloc_array(&request->arena, n, sizeof *request->seen);

@@ -87,33 +87,35 @@ static struct meta_quorum_voter voter_in_set(const struct meta *meta,
     return v;
 }
 
-void meta_quorum(struct meta *meta, struct meta_quorum *ret_quorum)
+/* Adds the voters of Raft's set, sorted by id; before that set is known, the configured ones. */
+static void add_voters(const struct meta *meta, struct meta_quorum *q)
 {
-    struct meta_quorum q = { .leader = meta_controller(meta) };
-
-    /* Adds the voters of Raft's set, sorted by id; before that set is known, the configured
-     * ones. */
     struct raft_member members[RAFT_MEMBERS_MAX];
     size_t n = meta_members(meta, members);
-    for (size_t i = 0; i < n && q.n_voters < META_VOTERS_MAX; i++) {
-        unsigned at = q.n_voters;
+    for (size_t i = 0; i < n && q->n_voters < META_VOTERS_MAX; i++) {
+        unsigned at = q->n_voters;
         if (members[i].role != RAFT_MEMBER_VOTER) {
             continue;
         }
-        for (; at > 0 && q.voters[at - 1].id > node_of_raft_id(members[i].id); at--) {
-            q.voters[at] = q.voters[at - 1];
+        for (; at > 0 && q->voters[at - 1].id > node_of_raft_id(members[i].id); at--) {
+            q->voters[at] = q->voters[at - 1];
         }
-        q.voters[at] = voter_in_set(meta, &members[i]);
-        q.n_voters++;
+        q->voters[at] = voter_in_set(meta, &members[i]);
+        q->n_voters++;
     }
     for (size_t i = 0; i < meta->peers.n && n == 0; i++) {
         if (meta->peers.items[i]->votes) {
-            q.voters[q.n_voters++] = (struct meta_quorum_voter){
+            q->voters[q->n_voters++] = (struct meta_quorum_voter){
                 .id = meta->peers.items[i]->id, .end = -1, .heard_ms = -1, .caught_up_ms = -1
             };
         }
     }
+}
 
+void meta_quorum(struct meta *meta, struct meta_quorum *ret_quorum)
+{
+    struct meta_quorum q = { .leader = meta_controller(meta) };
+    add_voters(meta, &q);
     if (!meta->votes) {
         q.term = (int64_t)meta->role.term;
         q.committed = q.applied = (int64_t)image_index(meta->image);

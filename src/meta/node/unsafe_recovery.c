@@ -210,6 +210,21 @@ static void end_registration(const struct image *image, struct broker_entry *ent
     }
 }
 
+static void skip_unknown_history(struct image *image)
+{
+    int64_t next_id = image->next_producer_id;
+    image->next_producer_id =
+        max_i64(next_id, min_i64(next_id, PRODUCER_ID_MAX) + PRODUCER_IDS_UNUSED);
+    for (size_t t = 0; t < image->n_topics; t++) {
+        for (int32_t i = 0; i < image->topics[t]->n_partitions; i++) {
+            forget_leader(image, &image->topics[t]->partitions[i]);
+        }
+    }
+    for (size_t i = 0; i < image->n_brokers; i++) {
+        end_registration(image, image->brokers[i]);
+    }
+}
+
 int unsafe_recovery_force(struct unsafe_recovery *s, uint64_t *ret_term)
 {
     enum { VOTE = 1, STATE };
@@ -223,19 +238,7 @@ int unsafe_recovery_force(struct unsafe_recovery *s, uint64_t *ret_term)
         return s->error;
     }
     image_apply(image, index, bytes_of(NULL, 0), unsafe_recovery_applied, NULL);
-
-    int64_t next_id = image->next_producer_id;
-    image->next_producer_id =
-        max_i64(next_id, min_i64(next_id, PRODUCER_ID_MAX) + PRODUCER_IDS_UNUSED);
-    for (size_t t = 0; t < image->n_topics; t++) {
-        for (int32_t i = 0; i < image->topics[t]->n_partitions; i++) {
-            forget_leader(image, &image->topics[t]->partitions[i]);
-        }
-    }
-    for (size_t i = 0; i < image->n_brokers; i++) {
-        end_registration(image, image->brokers[i]);
-    }
-
+    skip_unknown_history(image);
     image_encode(image, &state);
     image_free(image);
     s->self.role = RAFT_MEMBER_VOTER;

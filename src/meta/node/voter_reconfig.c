@@ -136,19 +136,22 @@ static unsigned voters_wanted(const struct meta *meta, const struct voter_plan *
 
 /* ---- making the change ------------------------------------------------------------------------*/
 
+/* The address must differ from that of the node's earlier replicas. It also tells the other voters
+ * where the node is when all of them start at once. */
+static char *member_address(const struct meta *meta, uint64_t id)
+{
+    const struct image_broker *b = image_broker(meta->image, node_of_raft_id(id));
+    const char *form = strchr(b->node_host, ':') != NULL ? "%" PRId32 ".%08" PRIx32 "@[%s]:%u"
+                                                         : "%" PRId32 ".%08" PRIx32 "@%s:%u";
+    return mem_sprintf(form, b->id, replica_of_raft_id(id), b->node_host, b->node_port);
+}
+
 static int change_members(struct meta *meta, struct voter_plan *k, const struct reconfig_step *step)
 {
     size_t at = step->server, n = k->n_members; /* members come first among the servers */
     char *address = NULL;
     if (step->action == RECONFIG_ADD) {
-        /* The address must differ from that of the node's earlier replicas. It also tells the other
-         * voters where the node is when all of them start at once. */
-        uint64_t id = k->servers[at].id;
-        const struct image_broker *b = image_broker(meta->image, node_of_raft_id(id));
-        const char *form = strchr(b->node_host, ':') != NULL ? "%" PRId32 ".%08" PRIx32 "@[%s]:%u"
-                                                             : "%" PRId32 ".%08" PRIx32 "@%s:%u";
-        address = mem_sprintf(form, b->id, replica_of_raft_id(id), b->node_host, b->node_port);
-
+        address = member_address(meta, k->servers[at].id);
         k->members[n++] = (struct raft_member){ k->servers[at].id, address, RAFT_MEMBER_STANDBY };
     } else if (step->action == RECONFIG_PROMOTE) {
         k->members[at].role = RAFT_MEMBER_VOTER;

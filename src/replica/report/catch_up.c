@@ -10,6 +10,21 @@
 
 enum { CHECK_MS = 20, STUCK_S = 10 };
 
+static void catch_up_end(struct replicas *r)
+{
+    struct catch_up *c = &r->catch_up;
+    c->done = true;
+    if (c->behind.partitions > 0) {
+        diag_warn(r->diag, DIAG_REPLICA,
+                  "ready, though replicas are not catching up: they have no leader, or cannot get "
+                  "its records; SIGUSR1 names them partitions=%" PRIu64,
+                  c->behind.partitions);
+    } else {
+        diag_info(r->diag, DIAG_REPLICA, "ready: all replicas are in sync after_ms=%" PRIu64,
+                  (loop_now_ns(r->loop) - c->began_ns) / NS_PER_MS);
+    }
+}
+
 static void catch_up_check(struct timer *timer)
 {
     struct replicas *r = container_of(timer, struct replicas, catch_up.timer);
@@ -21,17 +36,7 @@ static void catch_up_check(struct timer *timer)
     }
     c->behind = behind;
     if (behind.partitions == 0 || now >= c->moved_ns + STUCK_S * NS_PER_S) {
-        c->done = true;
-        if (c->behind.partitions > 0) {
-            diag_warn(
-                r->diag, DIAG_REPLICA,
-                "ready, though replicas are not catching up: they have no leader, or cannot get "
-                "its records; SIGUSR1 names them partitions=%" PRIu64,
-                c->behind.partitions);
-        } else {
-            diag_info(r->diag, DIAG_REPLICA, "ready: all replicas are in sync after_ms=%" PRIu64,
-                      (loop_now_ns(r->loop) - c->began_ns) / NS_PER_MS);
-        }
+        catch_up_end(r);
     } else {
         /* a check costs time */
         timer_set_in(timer, (CHECK_MS + behind.partitions / 10) * NS_PER_MS);

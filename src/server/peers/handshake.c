@@ -340,6 +340,27 @@ static int take_dialler_proof(struct peer_link *link, struct bytes frame)
     return handshake_answer(link, why, secret);
 }
 
+/* An empty frame means that the dialler accepts us; any other is its refusal. A competing link may
+ * have opened meanwhile. */
+static int take_first_frame(struct peer_link *link, struct bytes frame)
+{
+    if (frame.len > 0) {
+        struct peer_proof_response refusal;
+        if (!handshake_decode(server_peer_proof.response, frame, &refusal)) {
+            return -EBADMSG;
+        }
+        char *why = text_dup(refusal.message);
+        int result = handshake_take_proven_refusal(link, refusal.error, why);
+        free(why);
+        return result;
+    }
+    if (peers_compare(link->peers, link) != PEER_ACCEPTED) {
+        return -ECONNREFUSED;
+    }
+    peers_replace(link->peers, link);
+    return link_open(link);
+}
+
 /* ---- the dialler ------------------------------------------------------------------------------*/
 
 static int take_answer(struct peer_link *link, struct bytes frame)
@@ -363,6 +384,19 @@ static int take_answer(struct peer_link *link, struct bytes frame)
     return 0;
 }
 
+/* A voter tells the acceptor why it is refused: the acceptor may have been replaced, and know none
+ * of the current voters. An observer does not, since its metadata may be stale. */
+static int refuse_acceptor(struct peer_link *link, enum peer_refusal why)
+{
+    const struct peers *peers = link->peers;
+    const struct peer_proof_response refusal = { .error = (int16_t)why,
+                                                 .message = text_of(handshake_refusal_text(why)) };
+    if (link->reads_refusal && peers->handler->votes(peers->arg)) {
+        handshake_send(link, server_peer_proof.response, &refusal);
+    }
+    return link_refuse(link, why);
+}
+
 static int take_acceptor_proof(struct peer_link *link, struct bytes frame)
 {
     const char *secret = NULL;
@@ -379,17 +413,7 @@ static int take_acceptor_proof(struct peer_link *link, struct bytes frame)
     }
     enum peer_refusal why = handshake_check_acceptor(link);
     if (why != PEER_ACCEPTED) {
-        /* A voter tells the acceptor why it is refused: the acceptor may have been replaced, and
-         * know none of the current voters. An observer does not, since its metadata may be
-         * stale. */
-        const struct peers *peers = link->peers;
-        const struct peer_proof_response refusal = { .error = (int16_t)why,
-                                                     .message =
-                                                         text_of(handshake_refusal_text(why)) };
-        if (link->reads_refusal && peers->handler->votes(peers->arg)) {
-            handshake_send(link, server_peer_proof.response, &refusal);
-        }
-        return link_refuse(link, why);
+        return refuse_acceptor(link, why);
     }
     link_send(link, &(struct chain){ 0 });
     return link_open(link);
@@ -401,23 +425,7 @@ int handshake_take(struct peer_link *link, struct bytes frame)
         return link->dialled ? take_answer(link, frame) : take_hello(link, frame);
     }
     if (link->state == LINK_ACCEPTED) {
-        /* An empty frame means that the dialler accepts us; any other is its refusal. A competing
-         * link may have opened meanwhile. */
-        if (frame.len > 0) {
-            struct peer_proof_response refusal;
-            if (!handshake_decode(server_peer_proof.response, frame, &refusal)) {
-                return -EBADMSG;
-            }
-            char *why = text_dup(refusal.message);
-            int result = handshake_take_proven_refusal(link, refusal.error, why);
-            free(why);
-            return result;
-        }
-        if (peers_compare(link->peers, link) != PEER_ACCEPTED) {
-            return -ECONNREFUSED;
-        }
-        peers_replace(link->peers, link);
-        return link_open(link);
+        return take_first_frame(link, frame);
     }
     return link->dialled ? take_acceptor_proof(link, frame) : take_dialler_proof(link, frame);
 }

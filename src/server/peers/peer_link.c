@@ -146,6 +146,19 @@ static int peer_link_take_prefix(struct peer_link *link, struct bytes *in)
     return load_be32(link->prefix) <= limit ? 1 : -EBADMSG;
 }
 
+/* Grows the buffer for a frame of `len` bytes in proportion to the bytes received. */
+static void grow_frame(struct peer_link *link, uint32_t len)
+{
+    struct blob *had = link->frame;
+    if (had == NULL) {
+        link->frame = blob_new(min_u64(len, FIRST_BYTES));
+    } else if (link->have == had->len) {
+        link->frame = blob_new(min_u64(len, 2 * (uint64_t)had->len));
+        memcpy(link->frame->data, had->data, link->have);
+        blob_unref(had);
+    }
+}
+
 /* Consumes the frames in `in`. Complete ones are not copied. */
 static int peer_link_take(struct peer_link *link, struct bytes in)
 {
@@ -161,16 +174,7 @@ static int peer_link_take(struct peer_link *link, struct bytes in)
             drop_frame(link);
             result = peer_link_take_frame(link, frame);
         } else {
-            /* Grows the buffer for a frame of `len` bytes in proportion to the bytes received. */
-            struct blob *had = link->frame;
-            if (had == NULL) {
-                link->frame = blob_new(min_u64(len, FIRST_BYTES));
-            } else if (link->have == had->len) {
-                link->frame = blob_new(min_u64(len, 2 * (uint64_t)had->len));
-                memcpy(link->frame->data, had->data, link->have);
-                blob_unref(had);
-            }
-
+            grow_frame(link, len);
             size_t part = min_u64(in.len, link->frame->len - link->have);
             /* Unless peer_link_read_buffer() had the bytes read into place. */
             if (in.data != link->frame->data + link->have) {

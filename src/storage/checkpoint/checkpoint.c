@@ -124,6 +124,25 @@ void checkpoint_drop(struct store *store)
     snapshots_release(store);
 }
 
+/* Records which index entries are in the files now. */
+static void note_saved_indexes(struct checkpoint *c)
+{
+    for (size_t i = 0; i < c->n_saves; i++) {
+        struct saved_segment *save = &c->saves[i];
+        struct segment *segment = save->segment;
+        if (segment->removed) {
+            continue;
+        }
+        if (save->log->n_truncations == save->n_truncations) {
+            segment->saved = save->saved;
+            segment->time_saved = save->time_saved;
+            index_cache_touch(c->store, segment);
+        } else {
+            segment->has_index_files = segment->saved.n > 0; /* its index files were skipped */
+        }
+    }
+}
+
 static void checkpoint_abort(struct checkpoint *c)
 {
     struct store *store = c->store;
@@ -164,22 +183,7 @@ static void checkpoint_end(struct checkpoint *c)
     store->checkpoints.running = NULL;
     timer_cancel(&store->direct.timeout);
     if (error == 0) {
-        /* Records which index entries are in the files now. */
-        for (size_t i = 0; i < c->n_saves; i++) {
-            struct saved_segment *save = &c->saves[i];
-            struct segment *segment = save->segment;
-            if (segment->removed) {
-                continue;
-            }
-            if (save->log->n_truncations == save->n_truncations) {
-                segment->saved = save->saved;
-                segment->time_saved = save->time_saved;
-                index_cache_touch(c->store, segment);
-            } else {
-                segment->has_index_files = segment->saved.n > 0; /* its index files were skipped */
-            }
-        }
-
+        note_saved_indexes(c);
         store->checkpoints.saved_lsn = lsn;
         metric_observe(&store->stats.checkpoint_ns, now - c->began_ns);
         store->stats.checkpoints++;
@@ -466,6 +470,21 @@ static void reference_snapshot(struct checkpoint *c, struct log *log, int64_t of
     }
 }
 
+static void checkpoint_save_producers(struct checkpoint *c, struct log *log)
+{
+    struct snapshot *snapshot = snapshot_take(log);
+    if (snapshot != NULL) {
+        reference_snapshot(c, log, snapshot->offset, snapshot->encoder.change);
+        add_snapshot(c, snapshot);
+        snapshot_free(snapshot);
+    }
+    if (snapshot_is_due(log, c->clean)) {
+        snapshot_await(log);
+        reference_snapshot(c, log, log->end, log_producers(log)->changes);
+        c->n_snapshots++;
+    }
+}
+
 void checkpoint_take_snapshot(struct store *store, struct snapshot *snapshot)
 {
     struct checkpoint *c = store->checkpoints.running;
@@ -476,25 +495,8 @@ void checkpoint_take_snapshot(struct store *store, struct snapshot *snapshot)
     store_defer_work(store);
 }
 
-static void save_log(struct checkpoint *c, struct log *log)
+static void save_epochs(struct checkpoint *c, struct log *log)
 {
-    for (uint32_t i = 0; i < log->n_segments; i++) {
-        save_segment(c, log, log->segments[i]);
-    }
-    if (log->has_dir || log->n_segments > 0) {
-        struct snapshot *snapshot = snapshot_take(log);
-        if (snapshot != NULL) {
-            reference_snapshot(c, log, snapshot->offset, snapshot->encoder.change);
-            add_snapshot(c, snapshot);
-            snapshot_free(snapshot);
-        }
-        if (snapshot_is_due(log, c->clean)) {
-            snapshot_await(log);
-            reference_snapshot(c, log, log->end, log_producers(log)->changes);
-            c->n_snapshots++;
-        }
-    }
-
     if (c->clean && log->epochs_new && (log->has_dir || log->n_segments > 0)) {
         char *dir = log_dir_path(log);
         struct small_file *file = add_file(c, mem_sprintf("%s/%s", dir, FILE_LEADER_EPOCHS));
@@ -502,7 +504,17 @@ static void save_log(struct checkpoint *c, struct log *log)
         log->epochs_new = false;
         free(dir);
     }
+}
 
+static void save_log(struct checkpoint *c, struct log *log)
+{
+    for (uint32_t i = 0; i < log->n_segments; i++) {
+        save_segment(c, log, log->segments[i]);
+    }
+    if (log->has_dir || log->n_segments > 0) {
+        checkpoint_save_producers(c, log);
+    }
+    save_epochs(c, log);
     image_add(&c->image, log);
     c->n_logs++;
     if (log->tail.written < log->tail.end) {

@@ -100,6 +100,27 @@ struct image_producers {
     struct buf entries, window;
 };
 
+static struct image_producers image_choose_producers(const struct log *log)
+{
+    struct image_producers image = { .snapshot = log->snapshot,
+                                     .snapshot_before = log->snapshot_before };
+    struct producers *p = log->producers;
+    size_t n = p != NULL ? producers_count(p) : 0;
+    if (n > 0 && n <= IMAGE_PRODUCERS_MAX) {
+        producers_encode_changed(p, 0, &image.entries, &image.window);
+    } else if (n > 0) {
+        image.flags = LOG_PRODUCERS_IN_FILE;
+    }
+    if (n > IMAGE_PRODUCERS_MAX && p->changes != p->saved.change) {
+        image.flags |= LOG_PRODUCERS_CHANGED;
+        image.snapshot = -1;
+        image.snapshot_before = log->snapshot;
+        producers_encode_changed(p, p->saved.change, &image.entries, &image.window);
+        p->saved.repeated += image.entries.len + image.window.len;
+    }
+    return image;
+}
+
 static void image_put_block(struct buf *out, struct buf *block)
 {
     buf_put_be32(out, (uint32_t)block->len);
@@ -109,23 +130,7 @@ static void image_put_block(struct buf *out, struct buf *block)
 
 void image_add(struct buf *out, const struct log *log)
 {
-    struct image_producers producers = { .snapshot = log->snapshot,
-                                         .snapshot_before = log->snapshot_before };
-    struct producers *p = log->producers;
-    size_t n = p != NULL ? producers_count(p) : 0;
-    if (n > 0 && n <= IMAGE_PRODUCERS_MAX) {
-        producers_encode_changed(p, 0, &producers.entries, &producers.window);
-    } else if (n > 0) {
-        producers.flags = LOG_PRODUCERS_IN_FILE;
-    }
-    if (n > IMAGE_PRODUCERS_MAX && p->changes != p->saved.change) {
-        producers.flags |= LOG_PRODUCERS_CHANGED;
-        producers.snapshot = -1;
-        producers.snapshot_before = log->snapshot;
-        producers_encode_changed(p, p->saved.change, &producers.entries, &producers.window);
-        p->saved.repeated += producers.entries.len + producers.window.len;
-    }
-
+    struct image_producers producers = image_choose_producers(log);
     buf_put(out, log->topic_id.bytes, sizeof log->topic_id.bytes);
     buf_put_be32(out, (uint32_t)log->partition);
     /* the directory exists by the time the image is written */

@@ -225,6 +225,22 @@ static void cleaner_finish(struct cleaner *cleaner)
     next_log(cleaner);
 }
 
+static void cleaner_failed(struct cleaner *cleaner)
+{
+    struct cleaning *run = cleaner->run;
+    if (run->reading) {
+        log_set_damage(cleaner->log, mem_sprintf("segment %020lld cannot be compacted: %s",
+                                                 (long long)run->files[run->at].base,
+                                                 run->error == -EBADMSG ? "it is damaged"
+                                                                        : strerror(-run->error)));
+    } else if (run->error == -ENOSPC || run->error == -EDQUOT) {
+        cleaner_report_uncleanable(cleaner, "the disk has no room for its output; free space");
+    } else {
+        store_fail(cleaner->store, run->error, "write a compacted segment");
+    }
+    cleaner_abort(cleaner);
+}
+
 static void slice_done(struct job *job)
 {
     struct cleaner *cleaner = container_of(job, struct cleaning, job)->owner;
@@ -236,18 +252,7 @@ static void slice_done(struct job *job)
     if (!cleaner_is_valid(cleaner)) {
         cleaner_abort(cleaner);
     } else if (run->error != 0) {
-        if (run->reading) {
-            log_set_damage(
-                cleaner->log,
-                mem_sprintf("segment %020lld cannot be compacted: %s",
-                            (long long)run->files[run->at].base,
-                            run->error == -EBADMSG ? "it is damaged" : strerror(-run->error)));
-        } else if (run->error == -ENOSPC || run->error == -EDQUOT) {
-            cleaner_report_uncleanable(cleaner, "the disk has no room for its output; free space");
-        } else {
-            store_fail(cleaner->store, run->error, "write a compacted segment");
-        }
-        cleaner_abort(cleaner);
+        cleaner_failed(cleaner);
     } else if (run->phase == CLEANING_DONE) {
         cleaner_finish(cleaner);
     } else {

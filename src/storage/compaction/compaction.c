@@ -5,6 +5,22 @@
 
 enum { INFLATED_MAX = 1 << 30 };
 
+/* Below `dirty`, only a pinned batch can be a producer's newest. */
+static int64_t *newest_below(const struct producer_pin *pins, size_t n, int64_t dirty)
+{
+    int64_t *newest = mem_alloc((n + 1) * sizeof *newest);
+    for (size_t i = 0, first = 0; i < n; i++) {
+        first = pins[i].producer_id == pins[first].producer_id ? first : i;
+        newest[i] = -1;
+        if (pins[i].last_offset < 0) {
+            newest[i] = INT64_MAX; /* its last marker is enough */
+        } else if (pins[i].last_offset < dirty) {
+            newest[first] = max_i64(newest[first], pins[i].last_offset);
+        }
+    }
+    return newest;
+}
+
 static int by_producer(const void *a, const void *b)
 {
     const struct aborted_txn *x = a, *y = b;
@@ -26,19 +42,7 @@ void compaction_init(struct compaction *c, const struct compaction_config *confi
     }
     if (producers != NULL) {
         c->pins = producers_pins(producers, &c->n_pins);
-
-        /* Below `dirty`, only a pinned batch can be a producer's newest. */
-        const struct producer_pin *pins = c->pins;
-        int64_t *newest = c->newest = mem_alloc((c->n_pins + 1) * sizeof *newest);
-        for (size_t i = 0, first = 0; i < c->n_pins; i++) {
-            first = pins[i].producer_id == pins[first].producer_id ? first : i;
-            newest[i] = -1;
-            if (pins[i].last_offset < 0) {
-                newest[i] = INT64_MAX; /* its last marker is enough */
-            } else if (pins[i].last_offset < dirty) {
-                newest[first] = max_i64(newest[first], pins[i].last_offset);
-            }
-        }
+        c->newest = newest_below(c->pins, c->n_pins, dirty);
     }
 }
 

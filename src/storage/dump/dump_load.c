@@ -64,6 +64,19 @@ static void free_items(struct dumped *d)
     d->n = 0;
 }
 
+static void free_dumped(struct dump_state *s, struct dumped *d)
+{
+    map_remove(&s->logs, &d->node);
+    free_items(d);
+    free(d->items);
+    buf_release(&d->parts);
+    free(d->topic);
+    if (d->log != NULL) {
+        log_unref(d->log);
+    }
+    free(d);
+}
+
 void dump_remark(struct dump_state *s, const char *file, uint64_t at, bool damage, const char *what)
 {
     s->remarks = mem_grow(s->remarks, &s->cap_remarks, s->n_remarks + 1, sizeof *s->remarks);
@@ -217,6 +230,22 @@ static int64_t end_below(const struct log *log, const struct segment *segment, i
     return end;
 }
 
+/* Applies the lowest truncation to the segments, before any later record. */
+static void truncate_segments(struct dumped *d)
+{
+    struct log *log = d->log;
+    struct segment *last;
+    int64_t truncated_to = d->summary.truncated_to;
+    d->truncated = truncated_to < log->end;
+    if (max_i64(d->summary.start, log->start) >= truncated_to) {
+        log_take_segments(log, 0, log->n_segments);
+    }
+    while ((last = log_last_segment(log)) != NULL && last->base >= truncated_to) {
+        log_take_segments(log, log->n_segments - 1, 1);
+    }
+    set_end(log, d->truncated && last != NULL ? end_below(log, last, truncated_to) : truncated_to);
+}
+
 static void dump_load_append(struct dump_state *s, struct dumped *d, struct dump_item *item)
 {
     bool begins = d->log->start == d->log->end; /* log_is_blank() */
@@ -356,20 +385,7 @@ static void apply(struct dump_state *s, struct dumped *d)
     }
     if (d->log != NULL && s->recovery->damage == NULL && d->summary.truncated_to <= d->log->end) {
         skip = max_u64(skip, d->summary.truncation_number);
-
-        /* Applies the lowest truncation to the segments, before any later record. */
-        struct log *log = d->log;
-        struct segment *last;
-        int64_t truncated_to = d->summary.truncated_to;
-        d->truncated = truncated_to < log->end;
-        if (max_i64(d->summary.start, log->start) >= truncated_to) {
-            log_take_segments(log, 0, log->n_segments);
-        }
-        while ((last = log_last_segment(log)) != NULL && last->base >= truncated_to) {
-            log_take_segments(log, log->n_segments - 1, 1);
-        }
-        set_end(log,
-                d->truncated && last != NULL ? end_below(log, last, truncated_to) : truncated_to);
+        truncate_segments(d);
     } else if (d->log != NULL && s->recovery->damage != NULL && s->recovery->has_image) {
         dump_extend(d->log);
     }
@@ -485,16 +501,7 @@ int dump_load(struct dump_state *s, const char *dir, struct text topic, int32_t 
 void dump_release(struct dump_state *s)
 {
     map_each (node, &s->logs) {
-        struct dumped *d = container_of(node, struct dumped, node);
-        map_remove(&s->logs, &d->node);
-        free_items(d);
-        free(d->items);
-        buf_release(&d->parts);
-        free(d->topic);
-        if (d->log != NULL) {
-            log_unref(d->log);
-        }
-        free(d);
+        free_dumped(s, container_of(node, struct dumped, node));
     }
     map_release(&s->logs);
     recovery_drop_all(s->recovery);

@@ -225,6 +225,22 @@ static int drop_empty(struct log *log)
     return error;
 }
 
+static void set_offsets(struct adoption *a, struct log *log)
+{
+    int64_t start = adopt_offset_in(&a->starts, log),
+            watermark = adopt_offset_in(&a->watermarks, log);
+    int64_t first = log->n_segments > 0 ? log->segments[0]->base : log->end;
+    log->start = max_i64(start, first);
+    if (log->start > log->end) {
+        log_take_segments(log, 0, log->n_segments);
+        log->end = log->start;
+    }
+    log->durable_end = log->end;
+    log->compacted = max_i64(0, min_i64(adopt_offset_in(&a->compacted, log), log->end));
+    log->high_watermark = max_i64(log->start, min_i64(watermark, log->end));
+    epochs_trim(&log->epochs, log->start);
+}
+
 static int adopt_segments(struct adoption *a, struct log *log)
 {
     char *dir = log_dir_path(log);
@@ -304,20 +320,7 @@ static int adopt_log(struct adoption *a, const char *dir, const struct log_dir_n
         check(recovery_add_log(a->r, log));
         error = adopt_segments(a, log);
         error = error == 0 ? recovery_rebuild_producers(a->r, log) : error;
-
-        int64_t start = adopt_offset_in(&a->starts, log),
-                watermark = adopt_offset_in(&a->watermarks, log);
-        int64_t first = log->n_segments > 0 ? log->segments[0]->base : log->end;
-        log->start = max_i64(start, first);
-        if (log->start > log->end) {
-            log_take_segments(log, 0, log->n_segments);
-            log->end = log->start;
-        }
-        log->durable_end = log->end;
-        log->compacted = max_i64(0, min_i64(adopt_offset_in(&a->compacted, log), log->end));
-        log->high_watermark = max_i64(log->start, min_i64(watermark, log->end));
-        epochs_trim(&log->epochs, log->start);
-
+        set_offsets(a, log);
         log_reopen_txns(log);
         error = error == 0 ? log_write_txns(log) : error;
     }

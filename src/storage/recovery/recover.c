@@ -61,6 +61,20 @@ static int save_identity(struct recovery *r)
 
 /* ---- the cases --------------------------------------------------------------------------------*/
 
+/* Earlier releases adopted logs without their messages of formats 0 and 1, which are still in the
+ * files. Such logs are adopted again. */
+static int recover_old_formats(struct recovery *r, bool *ret_some)
+{
+    map_each (node, &r->store->logs) {
+        struct log *log = container_of(node, struct log, node);
+        if (log->damage != NULL && recovery_has_messages(log)) {
+            recovery_drop_log(r, log);
+            *ret_some = true;
+        }
+    }
+    return *ret_some ? recovery_adopt(r) : 0;
+}
+
 /* After a clean stop the files hold everything, and are only compared with the checkpoint.
  * `*ret_needs_checkpoint`: some logs were adopted again. */
 static int recover_clean(struct recovery *r, bool *ret_needs_checkpoint)
@@ -75,17 +89,7 @@ static int recover_clean(struct recovery *r, bool *ret_needs_checkpoint)
             return error;
         }
     }
-
-    /* Earlier releases adopted logs without their messages of formats 0 and 1, which are still in
-     * the files. Such logs are adopted again. */
-    map_each (node, &r->store->logs) {
-        struct log *log = container_of(node, struct log, node);
-        if (log->damage != NULL && recovery_has_messages(log)) {
-            recovery_drop_log(r, log);
-            *ret_needs_checkpoint = true;
-        }
-    }
-    return *ret_needs_checkpoint ? recovery_adopt(r) : 0;
+    return recover_old_formats(r, ret_needs_checkpoint);
 }
 
 static int recover_by_scan(struct recovery *r)
@@ -171,12 +175,10 @@ static int recover_logs(struct recovery *r)
     return error == 0 && needs_checkpoint ? recovery_save_image(r) : error;
 }
 
-static int prepare(struct recovery *r)
+/* Creates the directory if needed, and locks it against other brokers. */
+static int recovery_claim(struct recovery *r)
 {
     struct store *store = r->store;
-    struct disk_space space;
-
-    /* Creates the directory if needed, and locks it against other brokers. */
     struct buf explanation = { 0 };
     char *lock = store_file_path(store, FILE_LOCK);
     int error = dir_create(store->path);
@@ -191,7 +193,14 @@ static int prepare(struct recovery *r)
     }
     buf_release(&explanation);
     free(lock);
+    return error;
+}
 
+static int prepare(struct recovery *r)
+{
+    struct store *store = r->store;
+    struct disk_space space;
+    int error = recovery_claim(r);
     if (error != 0) {
         return error;
     }

@@ -11,11 +11,40 @@
 
 #include <errno.h>
 
+/* Reads the part of the run that is in the segment, or as much of it as exists. */
+static int read_inside(const struct log *log, const struct journal_run *run, struct buf *to)
+{
+    char *path = log_file_path(log, LOG_FILE_SEGMENT, run->segment);
+    struct file *file = NULL;
+    int64_t got = file_open(path, FILE_READ, &file);
+    if (got == 0) {
+        got = file_read_at(file, buf_reserve(to, run->inside), run->inside, run->position);
+        to->len += got > 0 ? (size_t)got : 0;
+        file_close(file);
+    }
+    free(path);
+    return got < 0 && got != -ENOENT ? (int)got : 0;
+}
+
 /* Returns true if these are the batches that the record describes. */
 static bool verifies(const struct journal_run *run, struct bytes batches, int64_t offset)
 {
     return batches.len == run->len && batches_continue(batches, offset, false) &&
            journal_run_crc(batches) == run->crc;
+}
+
+/* Keeps the batches that end below the truncation. */
+static void keep_below(struct buf *batches, int64_t offset, int64_t truncated_to)
+{
+    size_t keep = 0;
+    struct batch b;
+    while (batch_parse(bytes_part(buf_bytes(batches), keep, batches->len - keep), &b) ==
+               KAFKA_NONE &&
+           b.base_offset >= offset && batch_last_offset(&b) < truncated_to && batch_crc_ok(&b)) {
+        offset = batch_last_offset(&b) + 1;
+        keep += b.raw.len;
+    }
+    batches->len = keep;
 }
 
 int recover_direct(const struct log *log, const struct log_summary *summary,
@@ -26,19 +55,7 @@ int recover_direct(const struct log *log, const struct log_summary *summary,
         run->len > 2 * DIRECT_MAX) {
         return -EBADMSG;
     }
-
-    /* Reads the part of the run that is in the segment, or as much of it as exists. */
-    char *path = log_file_path(log, LOG_FILE_SEGMENT, run->segment);
-    struct file *file = NULL;
-    int64_t got = file_open(path, FILE_READ, &file);
-    if (got == 0) {
-        got = file_read_at(file, buf_reserve(ret_batches, run->inside), run->inside, run->position);
-        ret_batches->len += got > 0 ? (size_t)got : 0;
-        file_close(file);
-    }
-    free(path);
-    int error = got < 0 && got != -ENOENT ? (int)got : 0;
-
+    int error = read_inside(log, run, ret_batches);
     if (error != 0) {
         return error;
     }
@@ -46,18 +63,7 @@ int recover_direct(const struct log *log, const struct log_summary *summary,
         buf_put(ret_batches, record->payload.data, record->payload.len);
     }
     if (number < summary->truncation_number && run->last >= summary->truncated_to) {
-        /* Keeps the batches that end below the truncation. */
-        int64_t offset = record->offset;
-        size_t keep = 0;
-        struct batch b;
-        while (batch_parse(bytes_part(buf_bytes(ret_batches), keep, ret_batches->len - keep), &b) ==
-                   KAFKA_NONE &&
-               b.base_offset >= offset && batch_last_offset(&b) < summary->truncated_to &&
-               batch_crc_ok(&b)) {
-            offset = batch_last_offset(&b) + 1;
-            keep += b.raw.len;
-        }
-        ret_batches->len = keep;
+        keep_below(ret_batches, record->offset, summary->truncated_to);
     } else if (!verifies(run, buf_bytes(ret_batches), record->offset)) {
         buf_clear(ret_batches);
         return run->last < summary->start ? 0 : -EBADMSG;

@@ -6,6 +6,37 @@
 
 static const uint64_t IMAGE_BYTES_MAX = UINT64_C(1) << 32;
 
+/* A directory without an id gets a random one. */
+static int load_identity(struct recovery *r, bool *ret_found)
+{
+    struct store *store = r->store;
+    char *path = store_file_path(store, FILE_META_PROPERTIES);
+    struct buf content = { 0 };
+    int error = file_load(path, KIB(64), &content);
+    *ret_found = error == 0;
+    if (error == 0) {
+        error = meta_properties_decode(buf_bytes(&content), &store->identity);
+        if (error != 0) {
+            recovery_fail(r, error,
+                          "%s cannot be understood; restore it, or move the directory "
+                          "away to start with an empty one",
+                          path);
+        }
+    } else if (error == -ENOENT) {
+        store->identity = (struct store_identity){ .node_id = -1 };
+        error = 0;
+    } else {
+        recovery_fail(r, error, "%s cannot be read", path);
+    }
+    if (uuid_is_zero(&store->identity.directory_id)) {
+        store->identity.directory_id = uuid_from_random(r->random);
+        *ret_found = false;
+    }
+    buf_release(&content);
+    free(path);
+    return error;
+}
+
 static void add_from_image(void *arg, struct log *log)
 {
     struct recovery *r = arg;
@@ -98,33 +129,7 @@ static int open_reader(struct recovery *r)
 
 int recovery_inspect(struct recovery *r, bool *ret_known)
 {
-    /* A directory without an id gets a random one. */
-    struct store *store = r->store;
-    char *path = store_file_path(store, FILE_META_PROPERTIES);
-    struct buf content = { 0 };
-    int error = file_load(path, KIB(64), &content);
-    *ret_known = error == 0;
-    if (error == 0) {
-        error = meta_properties_decode(buf_bytes(&content), &store->identity);
-        if (error != 0) {
-            recovery_fail(r, error,
-                          "%s cannot be understood; restore it, or move the directory "
-                          "away to start with an empty one",
-                          path);
-        }
-    } else if (error == -ENOENT) {
-        store->identity = (struct store_identity){ .node_id = -1 };
-        error = 0;
-    } else {
-        recovery_fail(r, error, "%s cannot be read", path);
-    }
-    if (uuid_is_zero(&store->identity.directory_id)) {
-        store->identity.directory_id = uuid_from_random(r->random);
-        *ret_known = false;
-    }
-    buf_release(&content);
-    free(path);
-
+    int error = load_identity(r, ret_known);
     if (error == 0) {
         error = load_image(r);
     }

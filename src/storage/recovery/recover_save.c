@@ -8,6 +8,25 @@ enum { FIRST_CHUNK_BYTES = 1024 * 1024 };
 
 /* ---- the checkpoint ---------------------------------------------------------------------------*/
 
+static int sync_kept(struct recovery *r)
+{
+    int error = 0;
+    for (size_t i = 0; i < r->n_kept && error == 0; i++) {
+        error = file_sync(r->kept[i].file);
+        r->kept[i].unsynced = 0;
+    }
+    map_each (node, &r->store->logs) {
+        struct log *log = container_of(node, struct log, node);
+        if (error == 0 && log->has_dir && !list_empty(&log->dir_link)) {
+            char *dir = log_dir_path(log);
+            error = dir_sync(dir);
+            list_remove(&log->dir_link);
+            free(dir);
+        }
+    }
+    return error;
+}
+
 static int recovery_save_producers(struct log *log)
 {
     if (!snapshot_is_due(log, true)) {
@@ -41,22 +60,7 @@ int recovery_save_image(struct recovery *r)
         .durable_lsn = r->chunks.next_lsn - 1,
     };
     struct buf image = { 0 };
-
-    int error = 0;
-    for (size_t i = 0; i < r->n_kept && error == 0; i++) {
-        error = file_sync(r->kept[i].file);
-        r->kept[i].unsynced = 0;
-    }
-    map_each (node, &r->store->logs) {
-        struct log *log = container_of(node, struct log, node);
-        if (error == 0 && log->has_dir && !list_empty(&log->dir_link)) {
-            char *dir = log_dir_path(log);
-            error = dir_sync(dir);
-            list_remove(&log->dir_link);
-            free(dir);
-        }
-    }
-
+    int error = sync_kept(r);
     image_begin(&image);
     map_each (node, &store->logs) {
         struct log *log = container_of(node, struct log, node);

@@ -48,6 +48,28 @@ static void list_remaining_files(struct log_op_job *job, const struct log *log,
     }
 }
 
+/* Starts the scan at the last indexed batch that is sure to remain. */
+static void start_from_index(struct log_op_job *job, const struct log *log,
+                             const struct segment *segment)
+{
+    uint32_t relative = (uint32_t)min_i64(log->end - segment->base, INT32_MAX);
+    const struct index *index = &segment->index;
+    size_t n = index->n;
+    while (n > 0 && index->entries[n - 1].relative_offset >= relative) {
+        n--;
+    }
+    job->scan_from = n > 0 ? index->entries[n - 1].position : 0;
+    job->max_timestamp = -1;
+    job->max_timestamp_offset = segment->base;
+    for (size_t i = 0; i < segment->times.n; i++) {
+        struct time_entry entry = segment->times.entries[i];
+        if (entry.relative_offset < relative) {
+            job->max_timestamp = entry.timestamp;
+            job->max_timestamp_offset = segment->base + entry.relative_offset;
+        }
+    }
+}
+
 void log_op_job_prepare(struct log_op_job *job, struct log *log, struct segment *const *gone,
                         uint32_t n_gone, struct segment *segment, bool position_known)
 {
@@ -66,24 +88,7 @@ void log_op_job_prepare(struct log_op_job *job, struct log *log, struct segment 
         job->written = job->readable = segment->written;
         job->has_file = segment->written > 0 || (position_known && segment->has_file);
         job->position = position_known ? segment->bytes : segment->written;
-
-        /* Starts the scan at the last indexed batch that is sure to remain. */
-        uint32_t relative = (uint32_t)min_i64(log->end - segment->base, INT32_MAX);
-        const struct index *index = &segment->index;
-        size_t n = index->n;
-        while (n > 0 && index->entries[n - 1].relative_offset >= relative) {
-            n--;
-        }
-        job->scan_from = n > 0 ? index->entries[n - 1].position : 0;
-        job->max_timestamp = -1;
-        job->max_timestamp_offset = segment->base;
-        for (size_t i = 0; i < segment->times.n; i++) {
-            struct time_entry entry = segment->times.entries[i];
-            if (entry.relative_offset < relative) {
-                job->max_timestamp = entry.timestamp;
-                job->max_timestamp_offset = segment->base + entry.relative_offset;
-            }
-        }
+        start_from_index(job, log, segment);
     }
 }
 
@@ -261,6 +266,17 @@ int segment_file_replace(const char *dir, int64_t base)
     return error == 0 ? dir_sync(dir) : error; /* before the other inputs are removed */
 }
 
+static int replace_files(struct log_op_job *job)
+{
+    int error = segment_file_replace(job->dir, job->gone[0]);
+    for (size_t i = 1; i < job->n_gone && error == 0; i++) {
+        int64_t base = job->gone[i];
+        error = segment_files_remove(job->dir, base,
+                                     base == job->snapshot || base == job->snapshot_before);
+    }
+    return error == 0 ? dir_sync(job->dir) : error;
+}
+
 void log_op_job_run(struct job *job)
 {
     struct log_op_job *op = container_of(job, struct log_op_job, job);
@@ -268,13 +284,7 @@ void log_op_job_run(struct job *job)
         int error = file_rename(op->dir, op->to_dir);
         op->error = error == 0 || error == -ENOENT ? dir_sync(op->parent) : error;
     } else if (op->kind == LOG_OP_REPLACE) {
-        int error = segment_file_replace(op->dir, op->gone[0]);
-        for (size_t i = 1; i < op->n_gone && error == 0; i++) {
-            int64_t base = op->gone[i];
-            error = segment_files_remove(op->dir, base,
-                                         base == op->snapshot || base == op->snapshot_before);
-        }
-        op->error = error == 0 ? dir_sync(op->dir) : error;
+        op->error = replace_files(op);
     } else if (op->has_dir) {
         op->error = truncate_files(op);
     }

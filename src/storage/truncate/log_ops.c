@@ -77,6 +77,17 @@ bool log_await_ops(struct log *log, struct log_op_wait *wait)
     return await_if(!list_empty(&log->ops), log, wait);
 }
 
+static void resume_readers(struct log *log)
+{
+    struct list waits, *link;
+    list_init(&waits);
+    list_splice_back(&waits, &log->op_waits);
+    while ((link = list_pop_front(&waits)) != NULL) {
+        struct log_op_wait *wait = container_of(link, struct log_op_wait, link);
+        wait->ready(wait);
+    }
+}
+
 static void log_op_finish(struct log_op *op, int error)
 {
     struct log *log = op->log;
@@ -95,15 +106,7 @@ static void log_op_finish(struct log_op *op, int error)
         op->done(op->arg, error);
     }
     log_op_free(op);
-
-    struct list waits, *link;
-    list_init(&waits);
-    list_splice_back(&waits, &log->op_waits);
-    while ((link = list_pop_front(&waits)) != NULL) {
-        struct log_op_wait *wait = container_of(link, struct log_op_wait, link);
-        wait->ready(wait);
-    }
-
+    resume_readers(log);
     store_defer_work(store);
     log_unref(log);
 }
@@ -205,6 +208,17 @@ static void truncate_index_ready(struct index_wait *wait, int error)
     prepare_job(op);
 }
 
+static void start_deletion(struct log_op *op)
+{
+    op->job.kind = LOG_OP_DELETE;
+    op->job.dir = log_dir_path(op->log);
+    if (op->offset != JOURNAL_KEEP_DIR) {
+        op->job.to_dir = log_renamed_path(op->log, LOG_DIR_DELETE);
+    }
+    op->job.parent = op->log->store->path;
+    log_op_start_job(op);
+}
+
 /* ---- scheduling -------------------------------------------------------------------------------*/
 
 static void log_op_try(struct log_op *op)
@@ -238,13 +252,7 @@ static void log_op_try(struct log_op *op)
         log_op_job_prepare_replace(&op->job, log, op->gone, op->n_gone);
         log_op_start_job(op);
     } else if (log->has_dir) {
-        op->job.kind = LOG_OP_DELETE;
-        op->job.dir = log_dir_path(log);
-        if (op->offset != JOURNAL_KEEP_DIR) {
-            op->job.to_dir = log_renamed_path(log, LOG_DIR_DELETE);
-        }
-        op->job.parent = store->path;
-        log_op_start_job(op);
+        start_deletion(op);
     } else {
         log_op_finish(op, 0);
     }
@@ -464,6 +472,19 @@ void log_replace(struct log *log, uint32_t from, uint32_t n, struct segment *seg
     forget_hints(log);
 }
 
+static void log_clear(struct log *log, int64_t offset)
+{
+    tail_drop(&log->tail, &log->store->slabs, log->tail.end);
+    if (offset > log->end) {
+        epochs_truncate(&log->epochs, 0);
+        if (log->producers != NULL) {
+            producers_clear(log->producers);
+        }
+    }
+    log->end = offset;
+    log_reopen_txns(log);
+}
+
 bool log_start_is_durable(const struct log *log)
 {
     list_each (link, (struct list *)&log->ops) {
@@ -485,16 +506,7 @@ int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int 
     uint32_t n = 0;
     if (offset >= log->end) {
         n = log->n_segments;
-
-        tail_drop(&log->tail, &log->store->slabs, log->tail.end);
-        if (offset > log->end) {
-            epochs_truncate(&log->epochs, 0);
-            if (log->producers != NULL) {
-                producers_clear(log->producers);
-            }
-        }
-        log->end = offset;
-        log_reopen_txns(log);
+        log_clear(log, offset);
     } else {
         n = log_segments_below(log, offset);
         if (n > 0) {

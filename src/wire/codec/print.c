@@ -119,6 +119,22 @@ static void print_array(const struct wire_field *f, int16_t version, const uint8
     buf_put_u8(to, ']');
 }
 
+static void print_field(const struct wire_field *f, int16_t version, const void *in, struct buf *to)
+{
+    const uint8_t *at = (const uint8_t *)in + f->offset;
+    if (f->secret) {
+        buf_printf(to, "***");
+    } else if (f->kind == WIRE_ARRAY) {
+        print_array(f, version, load_pointer(at), field_n(f, in), to);
+    } else if (!field_is_pointer(f)) {
+        print_value(f, f->kind, version, at, to);
+    } else if (load_pointer(at) == NULL) {
+        buf_printf(to, "null");
+    } else {
+        wire_print(f->of, version, load_pointer(at), to);
+    }
+}
+
 void wire_print(const struct wire_struct *s, int16_t version, const void *in, struct buf *to)
 {
     const char *comma = "";
@@ -128,20 +144,7 @@ void wire_print(const struct wire_struct *s, int16_t version, const void *in, st
         bool sent = f->tag < 0 || !field_is_default(s, f, in);
         if (field_in(f, version) && sent) {
             buf_printf(to, "%s%s=", comma, f->name);
-
-            const uint8_t *at = (const uint8_t *)in + f->offset;
-            if (f->secret) {
-                buf_printf(to, "***");
-            } else if (f->kind == WIRE_ARRAY) {
-                print_array(f, version, load_pointer(at), field_n(f, in), to);
-            } else if (!field_is_pointer(f)) {
-                print_value(f, f->kind, version, at, to);
-            } else if (load_pointer(at) == NULL) {
-                buf_printf(to, "null");
-            } else {
-                wire_print(f->of, version, load_pointer(at), to);
-            }
-
+            print_field(f, version, in, to);
             comma = ", ";
         }
     }

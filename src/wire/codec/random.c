@@ -97,6 +97,18 @@ static void random_array(const struct wire_field *f, int16_t version, struct prn
     }
 }
 
+static void random_pointer(const struct wire_field *f, int16_t version, struct prng *prng,
+                           struct arena *arena, void *to)
+{
+    void *inner = NULL;
+    if (!field_can_be_null(f, version) || prng_percent(prng, 70)) {
+        inner = arena_alloc(arena, f->of->size);
+        check(inner != NULL);
+        wire_random(f->of, version, prng, arena, inner);
+    }
+    store_pointer(to, inner);
+}
+
 void wire_random(const struct wire_struct *s, int16_t version, struct prng *prng,
                  struct arena *arena, void *out)
 {
@@ -110,13 +122,7 @@ void wire_random(const struct wire_struct *s, int16_t version, struct prng *prng
         if (f->kind == WIRE_ARRAY) {
             random_array(f, version, prng, arena, out);
         } else if (field_is_pointer(f)) {
-            void *inner = NULL;
-            if (!field_can_be_null(f, version) || prng_percent(prng, 70)) {
-                inner = arena_alloc(arena, f->of->size);
-                check(inner != NULL);
-                wire_random(f->of, version, prng, arena, inner);
-            }
-            store_pointer(to, inner);
+            random_pointer(f, version, prng, arena, to);
         } else {
             random_value(f, f->kind, version, prng, arena, to);
         }

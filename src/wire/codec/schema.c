@@ -132,6 +132,21 @@ static const struct wire_field *parts_field(const struct wire_struct *s, struct 
     return &s->fields[i];
 }
 
+static void parts_resolve(struct parts *parts)
+{
+    const struct wire_struct *in = parts->api->request, *out = parts->api->response;
+    struct text in_path = text_of(parts->list->in), out_path = text_of(parts->list->out);
+    for (parts->depth = 0; in_path.len > 0; parts->depth++) {
+        check(parts->depth < PARTS_DEPTH);
+        parts->levels[parts->depth].in = parts_field(in, text_cut(&in_path, '.'));
+        parts->levels[parts->depth].out = parts_field(out, text_cut(&out_path, '.'));
+        parts->levels[parts->depth].at = 0;
+        in = parts->levels[parts->depth].in->of;
+        out = parts->levels[parts->depth].out->of;
+    }
+    parts->levels[0].n = field_n(parts->levels[0].in, parts->whole);
+}
+
 static uint8_t *parts_items(const struct wire_field *f, const void *in)
 {
     return load_pointer((const uint8_t *)in + f->offset);
@@ -157,18 +172,7 @@ static int32_t parts_count(const struct parts *parts, unsigned level, const void
 static bool parts_go_to(struct parts *parts, const struct wire_list *list)
 {
     for (parts->list = list; parts->list->in != NULL; parts->list++) {
-        const struct wire_struct *in = parts->api->request, *out = parts->api->response;
-        struct text in_path = text_of(parts->list->in), out_path = text_of(parts->list->out);
-        for (parts->depth = 0; in_path.len > 0; parts->depth++) {
-            check(parts->depth < PARTS_DEPTH);
-            parts->levels[parts->depth].in = parts_field(in, text_cut(&in_path, '.'));
-            parts->levels[parts->depth].out = parts_field(out, text_cut(&out_path, '.'));
-            parts->levels[parts->depth].at = 0;
-            in = parts->levels[parts->depth].in->of;
-            out = parts->levels[parts->depth].out->of;
-        }
-        parts->levels[0].n = field_n(parts->levels[0].in, parts->whole);
-
+        parts_resolve(parts);
         if (parts->levels[0].n > 0) {
             return true;
         }
@@ -214,19 +218,35 @@ static int32_t parts_run(const struct parts *parts, unsigned level, const uint8_
     return run;
 }
 
-bool parts_cut(struct parts *parts, struct arena *arena, struct parts_piece *ret_part)
+/* Advances past `run` items. When a list is exhausted, moves to the next item of the level
+ * above. */
+static void parts_advance(struct parts *parts, unsigned level, int32_t run)
 {
-    /* Copies the request's top-level struct, with all lists but the current one emptied. */
+    parts->levels[level].at += run;
+    while (level > 0 && parts->levels[level].at == parts->levels[level].n) {
+        parts->levels[level].at = 0;
+        parts->levels[--level].at++;
+    }
+}
+
+/* Copies the request's top-level struct, with all lists but the current one emptied. */
+static uint8_t *parts_copy_whole(const struct parts *parts, struct arena *arena)
+{
     const struct wire_struct *s = parts->api->request;
-    uint8_t *in = arena_dup(arena, parts->whole, s->size);
+    uint8_t *body = arena_dup(arena, parts->whole, s->size);
     for (const struct wire_list *list = parts->lists; list->in != NULL; list++) {
         struct text path = text_of(list->in);
         const struct wire_field *f = parts_field(s, text_cut(&path, '.'));
-        if (f != parts->levels[0].in && field_n(f, in) > 0) {
-            *field_count(f, in) = 0;
+        if (f != parts->levels[0].in && field_n(f, body) > 0) {
+            *field_count(f, body) = 0;
         }
     }
+    return body;
+}
 
+bool parts_cut(struct parts *parts, struct arena *arena, struct parts_piece *ret_part)
+{
+    uint8_t *in = parts_copy_whole(parts, arena);
     ret_part->body = in;
     for (unsigned level = 0;; level++) {
         const struct wire_field *f = parts->levels[level].in;
@@ -241,14 +261,7 @@ bool parts_cut(struct parts *parts, struct arena *arena, struct parts_piece *ret
         *field_count(f, in) = run > 0 ? run : 1;
         if (run > 0) {
             store_pointer(in + f->offset, items);
-
-            /* Advances past `run` items. When a list is exhausted, moves to the next item of the
-             * level above. */
-            parts->levels[level].at += run;
-            while (level > 0 && parts->levels[level].at == parts->levels[level].n) {
-                parts->levels[level].at = 0;
-                parts->levels[--level].at++;
-            }
+            parts_advance(parts, level, run);
             break;
         }
         uint8_t *item = arena_dup(arena, items, size);

@@ -142,6 +142,20 @@ static int measure_frame(struct zstd_reader *r, struct frame *ret)
     return f.window > WINDOW_MAX ? -EFBIG : 0;
 }
 
+/* Decodes in one call: the window covers the whole content, so none is allocated. */
+static int decode_at_once(const struct frame *f, size_t max, struct codec_scratch *s)
+{
+    size_t room = min_u64(f->most, max - s->out.len);
+    size_t len =
+        ZSTD_decompressDCtx(s->zstd, buf_reserve(&s->out, room), room, f->raw.data, f->raw.len);
+    if (ZSTD_isError(len)) {
+        bool full = ZSTD_getErrorCode(len) == ZSTD_error_dstSize_tooSmall;
+        return full && room < f->most ? -EFBIG : -EINVAL;
+    }
+    s->out.len += len;
+    return 0;
+}
+
 /* Decodes a frame whose window is smaller than its content. A back-reference beyond the window must
  * fail here, as it would in a streaming consumer; one-shot decoding would accept it. The steps are
  * no larger than the window, or the library would decode in one shot by itself. */
@@ -167,16 +181,7 @@ static int decode_in_steps(const struct frame *f, size_t max, struct codec_scrat
 static int decode_frame(const struct frame *f, size_t max, struct codec_scratch *s)
 {
     if (f->window >= f->most) {
-        /* Decodes in one call: the window covers the whole content, so none is allocated. */
-        size_t room = min_u64(f->most, max - s->out.len);
-        size_t len =
-            ZSTD_decompressDCtx(s->zstd, buf_reserve(&s->out, room), room, f->raw.data, f->raw.len);
-        if (ZSTD_isError(len)) {
-            bool full = ZSTD_getErrorCode(len) == ZSTD_error_dstSize_tooSmall;
-            return full && room < f->most ? -EFBIG : -EINVAL;
-        }
-        s->out.len += len;
-        return 0;
+        return decode_at_once(f, max, s);
     }
     ZSTD_DCtx_reset(s->zstd, ZSTD_reset_session_only);
     int rc = decode_in_steps(f, max, s);
