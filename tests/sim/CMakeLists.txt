@@ -11,9 +11,9 @@ foreach(function malloc calloc realloc free posix_memalign aligned_alloc)
 endforeach()
 
 add_executable(sim
-  bookkeeper.c consumer.c deleter.c drainer.c groups.c groups_classic.c groups_consumer.c
+  offset_client.c consumer.c deleter.c drainer.c groups.c groups_classic.c groups_consumer.c
   groups_offsets.c groups_streams.c leaders.c legacy.c life.c main.c mover.c nemesis.c
-  nemesis_disks.c nemesis_loss.c nemesis_rot.c nemesis_voters.c operator.c passing.c producer.c
+  nemesis_disks.c nemesis_loss.c nemesis_rot.c nemesis_voters.c operator.c topic_churn.c producer.c
   rules.c swarm.c swarm_rare.c topics.c txns.c txns_plain.c txns_read.c upgrader.c)
 target_link_libraries(sim PRIVATE sim_world)
 target_compile_options(sim PRIVATE ${chronik_quickly})

@@ -12,7 +12,7 @@
 
 enum { UNOWNED_MAX_MS = 1000 };
 
-/* The topics of keys (life.c), and those that grow and go (passing.h). */
+/* The topics of keys (life.c), and those that grow and go (topic_churn.h). */
 static const char *const TOPIC_NAMES[] = { "t0", "t1", "t2", "t3", "p0", "p1" };
 enum { TOPICS_OF_KEYS = 0xf };
 

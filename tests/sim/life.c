@@ -124,16 +124,16 @@ static bool producers_are_done(struct life *life)
     for (unsigned i = 0; i < life->plan.n_producers; i++) {
         done &= producer_is_done(life->producers[i]);
     }
-    for (unsigned i = 0; i < life->plan.n_passing; i++) {
-        done &= passing_is_settled(life->passing[i]);
+    for (unsigned i = 0; i < life->plan.n_churn; i++) {
+        done &= churn_is_settled(life->churn[i]);
     }
     return done && (life->txns == NULL || txns_are_settled(life->txns));
 }
 
-static void explain_passing(const struct life *life)
+static void explain_churn(const struct life *life)
 {
-    for (unsigned i = 0; i < life->plan.n_passing; i++) {
-        passing_explain(life->passing[i]);
+    for (unsigned i = 0; i < life->plan.n_churn; i++) {
+        churn_explain(life->churn[i]);
     }
     if (life->txns != NULL) {
         txns_explain(life->txns);
@@ -147,8 +147,8 @@ static bool all_is_read(struct life *life)
     for (unsigned i = 0; i < life->plan.n_nodes && life->plan.n_names > 0; i++) {
         done &= consumer_is_done(life->copies[i]);
     }
-    for (unsigned i = 0; i < life->plan.n_passing; i++) {
-        done &= passing_is_read(life->passing[i]);
+    for (unsigned i = 0; i < life->plan.n_churn; i++) {
+        done &= churn_is_read(life->churn[i]);
     }
     return done && (life->txns == NULL || txns_are_read(life->txns));
 }
@@ -243,7 +243,7 @@ static void begin_to_work(struct life *life)
     }
     if (life->plan.drain_ns > 0) {
         life->drainer = drainer_new(&life->client,
-                                    life->plan.n_passing > 0 ? (unsigned)life->plan.replication : 0,
+                                    life->plan.n_churn > 0 ? (unsigned)life->plan.replication : 0,
                                     life->plan.drain_ns);
     }
     if (life->plan.old_level < LEVEL_MAX) {
@@ -254,7 +254,7 @@ static void begin_to_work(struct life *life)
         life->deleter = deleter_new(&life->client, &life->history, life->plan.delete_ns);
     }
     if (life->plan.book_ns > 0) {
-        life->bookkeeper = bookkeeper_new(&life->client, &life->history, life->plan.book_ns);
+        life->offset_client = offset_client_new(&life->client, &life->history, life->plan.book_ns);
     }
     if (life->plan.tune_ns > 0) {
         const struct operator_habits habits = { .replicas = life->plan.tunes_replicas,
@@ -262,10 +262,10 @@ static void begin_to_work(struct life *life)
                                                 .pause_ns = life->plan.tune_ns };
         life->operator= operator_new(&life->client, &life->history, &habits);
     }
-    for (unsigned i = 0; i < life->plan.n_passing; i++) {
+    for (unsigned i = 0; i < life->plan.n_churn; i++) {
         char name[16];
         snprintf(name, sizeof name, "p%u", i);
-        life->passing[i] = passing_new(&life->client, name, &life->plan.passing[i]);
+        life->churn[i] = churn_new(&life->client, name, &life->plan.churn[i]);
     }
     if (life->plan.txns.n_writers > 0) {
         life->plan.txns.watch = life->watch;
@@ -305,8 +305,8 @@ static void heal(struct life *life)
     if (life->deleter != NULL) {
         deleter_stop(life->deleter);
     }
-    if (life->bookkeeper != NULL) {
-        bookkeeper_settle(life->bookkeeper);
+    if (life->offset_client != NULL) {
+        offset_client_settle(life->offset_client);
     }
     if (life->rules != NULL) {
         rules_settle(life->rules);
@@ -317,8 +317,8 @@ static void heal(struct life *life)
     for (unsigned i = 0; i < life->plan.n_groups; i++) {
         subscribers_settle(life->groups[i]);
     }
-    for (unsigned i = 0; i < life->plan.n_passing; i++) {
-        passing_settle(life->passing[i]);
+    for (unsigned i = 0; i < life->plan.n_churn; i++) {
+        churn_settle(life->churn[i]);
     }
     if (life->txns != NULL) {
         txns_settle(life->txns);
@@ -337,7 +337,7 @@ static bool groups_are_settled(struct life *life)
 
 static bool books_are_read(struct life *life)
 {
-    return life->bookkeeper == NULL || bookkeeper_is_settled(life->bookkeeper);
+    return life->offset_client == NULL || offset_client_is_settled(life->offset_client);
 }
 
 static bool is_whole(struct life *life)
@@ -369,8 +369,8 @@ static void judge(struct life *life)
     for (unsigned i = 0; i < life->plan.n_nodes && life->plan.n_names > 0; i++) {
         life->copies[i] = consumer_of_tables(&life->client, &life->history, i);
     }
-    for (unsigned i = 0; i < life->plan.n_passing; i++) {
-        passing_read(life->passing[i]);
+    for (unsigned i = 0; i < life->plan.n_churn; i++) {
+        churn_read(life->churn[i]);
     }
     if (life->txns != NULL) {
         txns_read(life->txns);
@@ -381,7 +381,7 @@ static void judge(struct life *life)
         if (life->rules != NULL) {
             consumer_explain(life->consumer);
         }
-        explain_passing(life);
+        explain_churn(life);
         return;
     }
     if (!run_until(life, all_is_compacted, life->plan.liveness_ns, "logs compacted")) {
@@ -423,7 +423,7 @@ static void live(struct life *life)
         return;
     }
     if (!run_until(life, producers_are_done, plan->liveness_ns, "producers done")) {
-        explain_passing(life);
+        explain_churn(life);
         return;
     }
     judge(life);

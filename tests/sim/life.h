@@ -2,7 +2,7 @@
 #ifndef CHRONIK_TESTS_SIM_LIFE_H
 #define CHRONIK_TESTS_SIM_LIFE_H
 
-#include "bookkeeper.h"
+#include "offset_client.h"
 #include "deleter.h"
 #include "drainer.h"
 #include "fiber.h"
@@ -12,14 +12,14 @@
 #include "mover.h"
 #include "node.h"
 #include "operator.h"
-#include "passing.h"
+#include "topic_churn.h"
 #include "rules.h"
 #include "txns.h"
 #include "upgrader.h"
 #include "watch.h"
 #include "workload.h"
 
-enum { LIFE_TOPICS_MAX = 4, LIFE_PRODUCERS_MAX = 60, LIFE_GROUPS_MAX = 2, LIFE_PASSING_MAX = 2 };
+enum { LIFE_TOPICS_MAX = 4, LIFE_PRODUCERS_MAX = 60, LIFE_GROUPS_MAX = 2, LIFE_CHURN_MAX = 2 };
 
 enum { LIFE_RESERVE_BYTES = 1 << 20 }; /* chronik.disk.reserve.bytes */
 
@@ -46,8 +46,8 @@ struct life_plan {
     int revote_ms;           /* chronik.voter.replace.ms */
     unsigned throttle_bytes; /* a second for replicas that catch up; 0: as fast as can be */
     uint64_t delete_ns;      /* between deletions of records; 0: none */
-    unsigned n_passing;
-    struct passing_plan passing[LIFE_PASSING_MAX];
+    unsigned n_churn;
+    struct churn_plan churn[LIFE_CHURN_MAX];
     struct txns_plan txns;
     unsigned n_groups;
     struct group_habits groups[LIFE_GROUPS_MAX];
@@ -119,8 +119,8 @@ struct life {
     struct upgrader *upgrader;
     struct deleter *deleter;
     struct operator* operator;
-    struct bookkeeper *bookkeeper;
-    struct passing *passing[LIFE_PASSING_MAX];
+    struct offset_client *offset_client;
+    struct churn *churn[LIFE_CHURN_MAX];
     struct txns *txns; /* NULL: there are none */
     struct topic_maker *topics[LIFE_TOPICS_MAX];
     struct fault *faults; /* of the nemesis */

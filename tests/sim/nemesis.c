@@ -86,7 +86,7 @@ struct node *nemesis_node(struct life *life)
 }
 
 /* Waits for the moment when a node writes what must be durable. */
-struct ambush {
+struct trigger {
     struct event event;
     struct life *life;
     struct node *node;
@@ -94,28 +94,28 @@ struct ambush {
     unsigned tries;
 };
 
-static void lie_in_wait(struct event *event)
+static void trigger_poll(struct event *event)
 {
     enum { LOOK_NS = 40000 };
-    struct ambush *ambush = container_of(event, struct ambush, event);
-    if (!ambush->life->healed && ambush->tries-- > 0 &&
-        !machine_writes_durably(&ambush->node->machine)) {
+    struct trigger *trigger = container_of(event, struct trigger, event);
+    if (!trigger->life->healed && trigger->tries-- > 0 &&
+        !machine_writes_durably(&trigger->node->machine)) {
         event_in(event, LOOK_NS);
         return;
     }
-    if (!ambush->life->healed) {
-        ambush->strike(ambush->life, ambush->node);
+    if (!trigger->life->healed) {
+        trigger->strike(trigger->life, trigger->node);
     }
-    free(ambush);
+    free(trigger);
 }
 
 static void strike_at_a_write(struct life *life, struct node *node,
                               void (*strike)(struct life *life, struct node *node))
 {
-    struct ambush *ambush = mem_zalloc(sizeof *ambush);
-    *ambush = (struct ambush){ .life = life, .node = node, .strike = strike, .tries = 5000 };
-    event_init(&ambush->event, lie_in_wait);
-    event_in(&ambush->event, 0);
+    struct trigger *trigger = mem_zalloc(sizeof *trigger);
+    *trigger = (struct trigger){ .life = life, .node = node, .strike = strike, .tries = 5000 };
+    event_init(&trigger->event, trigger_poll);
+    event_in(&trigger->event, 0);
 }
 
 /* One, or several at once. */

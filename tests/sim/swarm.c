@@ -71,18 +71,18 @@ static void draw_protocols(struct life_plan *plan)
     }
 }
 
-static void draw_passing(struct life_plan *plan)
+static void draw_churn(struct life_plan *plan)
 {
-    plan->n_passing = maybe(60) ? 0 : (unsigned)between(1, LIFE_PASSING_MAX);
-    for (unsigned i = 0; i < plan->n_passing; i++) {
-        plan->passing[i] = (struct passing_plan){
+    plan->n_churn = maybe(60) ? 0 : (unsigned)between(1, LIFE_CHURN_MAX);
+    for (unsigned i = 0; i < plan->n_churn; i++) {
+        plan->churn[i] = (struct churn_plan){
             .n_partitions = (int32_t)between(1, 2),
             .replication = plan->replication,
             .configs = plan->topic_configs,
             .grows = maybe(30),
             .stay_ns = seconds(0, 2),
         };
-        draw_producer(&plan->passing[i].producer);
+        draw_producer(&plan->churn[i].producer);
     }
 }
 
@@ -119,7 +119,7 @@ static void draw_restore(struct life_plan *plan)
     plan->rot_ns = plan->loss_ns = plan->rest_ns = plan->tune_ns = plan->lapse_ns = 0;
     plan->replace_disk_ns = plan->unmount_ns = 0;
     plan->bad_drive = -1;
-    plan->n_passing = 0;
+    plan->n_churn = 0;
     plan->throttle_bytes = 0; /* it has to fetch more than a throttle lets through in time */
 }
 
@@ -147,7 +147,7 @@ static void draw_days(struct life_plan *plan)
     plan->rest_ns = seconds(1, 3);
     plan->check_ms = (int)between(50, 1000);
     plan->delete_ns = plan->jump_ns = 0;
-    plan->n_passing = 0;
+    plan->n_churn = 0;
     if (!keeps && plan->n_nodes > 1 && maybe(50)) {
         plan->jump_ns = seconds(1, 4);
         plan->wrong_clock = (int)between(0, plan->n_nodes - 1);
@@ -173,8 +173,8 @@ static void draw_throttle(struct life_plan *plan)
     for (unsigned i = 0; i < plan->n_producers; i++) {
         plan->producers[i].bytes_max = min_u64(plan->producers[i].bytes_max, 300);
     }
-    for (unsigned i = 0; i < plan->n_passing; i++) {
-        struct producer_habits *producer = &plan->passing[i].producer;
+    for (unsigned i = 0; i < plan->n_churn; i++) {
+        struct producer_habits *producer = &plan->churn[i].producer;
         producer->bytes_max = min_u64(producer->bytes_max, 300);
     }
     plan->throttle_bytes = (unsigned)between(30000, 100000);
@@ -204,7 +204,7 @@ static void draw_amnesia(struct life_plan *plan)
     plan->forget_ns = seconds(1, 4);
     plan->chaos_ns += 3 * NS_PER_S;
     plan->bad_drive = -1;
-    plan->n_passing = 0;
+    plan->n_churn = 0;
     plan->rot_ns = plan->loss_ns = plan->rest_ns = plan->move_ns = plan->delete_ns = 0;
     plan->lapse_ns = plan->drain_ns = plan->replace_disk_ns = plan->unmount_ns = 0;
     plan->replace_ms = 0;
@@ -342,7 +342,7 @@ void plan_draw(struct life_plan *plan, uint64_t seed)
     draw_faults(plan);
     draw_sizes(plan);
     draw_groups(plan);
-    draw_passing(plan);
+    draw_churn(plan);
     plan->book_ns = maybe(25) ? between(5, 100) * NS_PER_MS : 0;
     plan->legacy = maybe(5);
     if (plan->legacy) { /* such topics have the default settings */

@@ -35,7 +35,7 @@ static void draw_outage(struct life_plan *plan)
     plan->rot_ns = plan->loss_ns = plan->replace_disk_ns = 0;
     plan->move_ns = plan->drain_ns = plan->delete_ns = plan->tune_ns = 0;
     plan->replace_ms = 0;
-    plan->n_passing = 0;
+    plan->n_churn = 0;
     plan->txns.anew_ns = 0;
     plan->throttle_bytes = 0;
     plan->bad_drive = -1;
@@ -69,7 +69,7 @@ static void draw_only_copy(struct life_plan *plan)
     for (unsigned i = 0; i < plan->n_producers; i++) {
         plan->producers[i].idempotent = false;
     }
-    plan->n_groups = plan->n_passing = plan->n_names = 0;
+    plan->n_groups = plan->n_churn = plan->n_names = 0;
     plan->book_ns = plan->tune_ns = plan->delete_ns = plan->rest_ns = 0;
     plan->txns.n_writers = 0;
 }

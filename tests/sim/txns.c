@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "passing.h"
+#include "topic_churn.h"
 #include "txns_plain.h"
 #include "txns_read.h"
 #include "watch.h"
@@ -58,7 +58,7 @@ struct txns {
     struct history *history; /* its keys only */
     struct map_of_leaders leaders;
     struct topic_maker *maker;
-    struct passing *passing;    /* NULL: no topic is made anew */
+    struct churn *churn;        /* NULL: no topic is made anew */
     struct plain_writer *plain; /* NULL: there is none */
     struct txns_reader *along, *final;
     struct seen_txns seen;
@@ -96,7 +96,7 @@ static bool is_for_now(int16_t error)
     }
 }
 
-static bool is_passing(const struct writer *w)
+static bool is_churn(const struct writer *w)
 {
     return w->key >= (unsigned)w->txns->plan.n_partitions;
 }
@@ -105,7 +105,7 @@ static bool is_passing(const struct writer *w)
  * has a marker, or the client is a new one, it misses the batches that the earlier one had. */
 static bool is_lost(const struct writer *w, int16_t error)
 {
-    bool has_gap = error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && is_passing(w);
+    bool has_gap = error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && is_churn(w);
     return has_gap || error == KAFKA_INVALID_PRODUCER_EPOCH || error == KAFKA_PRODUCER_FENCED ||
            error == KAFKA_TRANSACTION_ABORTABLE ||
            (error == KAFKA_INVALID_TXN_STATE && (w->doing == WRITING || w->doing == COMMITTING));
@@ -246,14 +246,14 @@ static struct uuid topic_there(const struct writer *w)
 
 /* The node has had one topic of that name from the request to the answer, or nobody knows which of
  * them has taken the batch. */
-static void note_passing(struct writer *w)
+static void note_churn(struct writer *w)
 {
     struct uuid now = topic_there(w);
     uint32_t bits = ((UINT32_C(1) << w->n_records) - 1) << w->txn->n_records;
-    w->txn->passing[w->txn->n_passing++] =
-        (struct passing_batch){ .records = bits,
-                                .topic = uuid_equal(&now, &w->topic) ? now : UUID_ZERO,
-                                .repeated = w->tries > 1 };
+    w->txn->churn[w->txn->n_churn++] =
+        (struct churn_batch){ .records = bits,
+                              .topic = uuid_equal(&now, &w->topic) ? now : UUID_ZERO,
+                              .repeated = w->tries > 1 };
 }
 
 static void written(void *arg, const void *response)
@@ -261,8 +261,8 @@ static void written(void *arg, const void *response)
     struct writer *w = arg;
     const struct produce_response *in = response;
     if (is_taken(w, error_in(in, in != NULL ? in->topics->partitions->error : 0))) {
-        if (is_passing(w)) {
-            note_passing(w);
+        if (is_churn(w)) {
+            note_churn(w);
         }
         w->sequences[w->key] += (int32_t)w->n_records;
         w->txn->n_records += w->n_records;
@@ -519,15 +519,15 @@ struct txns *txns_new(struct client *client, const struct txns_plan *plan)
         history_add_key(txns->history, TOPIC, i);
     }
     if (plan->anew_ns > 0) {
-        const struct passing_plan passing = {
+        const struct churn_plan churn = {
             .n_partitions = 1,
             .replication = plan->replication,
             .configs = plan->configs,
             .lent = true,
             .stay_ns = plan->anew_ns,
         };
-        history_add_key(txns->history, TXNS_PASSING_TOPIC, 0);
-        txns->passing = passing_new(client, TXNS_PASSING_TOPIC, &passing);
+        history_add_key(txns->history, TXNS_CHURN_TOPIC, 0);
+        txns->churn = churn_new(client, TXNS_CHURN_TOPIC, &churn);
     }
     txns->maker =
         topic_maker_new(&txns->client, TOPIC, plan->n_partitions, plan->replication, plan->configs);
@@ -557,8 +557,8 @@ struct txns *txns_new(struct client *client, const struct txns_plan *plan)
 void txns_settle(struct txns *txns)
 {
     txns->settling = true;
-    if (txns->passing != NULL) {
-        passing_settle(txns->passing);
+    if (txns->churn != NULL) {
+        churn_settle(txns->churn);
     }
     if (txns->plain != NULL) {
         plain_writer_settle(txns->plain);
@@ -572,7 +572,7 @@ bool txns_are_settled(const struct txns *txns)
             return false;
         }
     }
-    return (txns->passing == NULL || passing_is_settled(txns->passing)) &&
+    return (txns->churn == NULL || churn_is_settled(txns->churn)) &&
            (txns->plain == NULL || plain_writer_is_settled(txns->plain));
 }
 
@@ -596,7 +596,7 @@ bool txns_are_read(struct txns *txns)
     if (!txns_reader_is_done(txns->final)) {
         return false;
     }
-    struct uuid left = txns->passing != NULL ? passing_id(txns->passing) : UUID_ZERO;
+    struct uuid left = txns->churn != NULL ? churn_id(txns->churn) : UUID_ZERO;
     seen_judge(&txns->seen, &left);
     return true;
 }
@@ -608,8 +608,8 @@ void txns_explain(const struct txns *txns)
         note("%s (%" PRId64 ", %d) %s%s%s", w->name, w->id, w->epoch, DOING[w->doing],
              w->done ? ", done" : "", w->offset_read ? ", judged" : "");
     }
-    if (txns->passing != NULL) {
-        passing_explain(txns->passing);
+    if (txns->churn != NULL) {
+        churn_explain(txns->churn);
     }
     if (txns->final != NULL) {
         txns_reader_explain(txns->final);

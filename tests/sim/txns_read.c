@@ -62,8 +62,8 @@ void seen_judge(const struct seen_txns *seen, const struct uuid *topic)
         const struct txn_seen *txn = seen->all[i];
         uint32_t all = (uint32_t)((UINT64_C(1) << txn->n_records) - 1), gone = 0, unsure = 0;
         bool may_lack = (txn->final == 0 || txn->may_be_cut) && txn->end != TXN_COMMITTED;
-        for (unsigned b = 0; b < txn->n_passing; b++) {
-            const struct passing_batch *batch = &txn->passing[b];
+        for (unsigned b = 0; b < txn->n_churn; b++) {
+            const struct churn_batch *batch = &txn->churn[b];
             bool is_gone = !uuid_equal(&batch->topic, topic);
             gone |= is_gone ? batch->records : 0;
             unsure |= uuid_is_zero(&batch->topic) || batch->repeated ? batch->records : 0;

@@ -7,7 +7,7 @@
 enum txn_end { TXN_OPEN, TXN_COMMITTED, TXN_ABORTED, TXN_UNKNOWN };
 
 /* A batch that went to a topic which may be made anew. */
-struct passing_batch {
+struct churn_batch {
     uint32_t records;  /* a bit for each */
     struct uuid topic; /* that has taken it; zero: not known */
     bool repeated;     /* an earlier request may come late, and be taken by a later topic */
@@ -24,8 +24,8 @@ struct txn_seen {
     bool has_offset;
     enum txn_end end;      /* as its producer was told */
     uint32_t along, final; /* records that either reader has seen: a bit for each */
-    struct passing_batch passing[TXN_BATCHES_MAX];
-    unsigned n_passing;
+    struct churn_batch churn[TXN_BATCHES_MAX];
+    unsigned n_churn;
 };
 
 struct seen_txns {

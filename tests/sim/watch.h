@@ -88,8 +88,8 @@ void watch_retention(struct watch *watch, watch_deleted *deleted, void *arg);
 /* Where compaction takes records out of batches, so that replicas differ: in topics that are tables
  * (history.h), what was aborted of transactions (txns.h), committed offsets. */
 void watch_compaction(struct watch *watch, bool tables, bool aborted, bool offsets);
-#define TXNS_TOPIC         "x"
-#define TXNS_PASSING_TOPIC "xx"
+#define TXNS_TOPIC       "x"
+#define TXNS_CHURN_TOPIC "xx"
 
 /* All metadata is lost: what there was is adopted again. */
 void watch_forget_metadata(struct watch *watch);

@@ -1,6 +1,6 @@
 /* One request at a time: the coordinator of the group, then the operation. When the result of a
  * change is unknown, the group is left alone: the change may come at any later time. */
-#include "bookkeeper.h"
+#include "offset_client.h"
 
 #include <chronik/wire/error.h>
 #include <inttypes.h>
@@ -20,7 +20,7 @@ struct book {
 
 enum operation { COMMIT, READ, DELETE_OFFSET, DELETE_GROUP, OPERATIONS };
 
-struct bookkeeper {
+struct offset_client {
     struct client client;
     struct text topic; /* one that stays */
     int32_t partition;
@@ -36,12 +36,12 @@ struct bookkeeper {
     bool settling;
 };
 
-static void go_on(struct bookkeeper *b)
+static void go_on(struct offset_client *b)
 {
     timer_set_in(&b->next, b->settling ? NS_PER_MS : duration_around(b->pause_ns));
 }
 
-static void changed(struct bookkeeper *b, int16_t error, int64_t offset)
+static void changed(struct offset_client *b, int16_t error, int64_t offset)
 {
     detail("%s changes to %" PRId64 ": %s", b->book->group, offset,
            kafka_error_name((enum kafka_error)error));
@@ -56,7 +56,7 @@ static void changed(struct bookkeeper *b, int16_t error, int64_t offset)
 
 static void committed(void *arg, const void *response)
 {
-    struct bookkeeper *b = arg;
+    struct offset_client *b = arg;
     const struct offset_commit_response *in = response;
     changed(b, in != NULL ? in->topics[0].partitions[0].error : KAFKA_REQUEST_TIMED_OUT, b->offset);
 }
@@ -78,7 +78,7 @@ static void deleted_group(void *arg, const void *response)
 
 static void told(void *arg, const void *response)
 {
-    struct bookkeeper *b = arg;
+    struct offset_client *b = arg;
     const struct offset_fetch_response *in = response;
     if (in != NULL && in->groups[0].error == KAFKA_NONE &&
         in->groups[0].topics[0].partitions[0].error == KAFKA_NONE) {
@@ -92,7 +92,7 @@ static void told(void *arg, const void *response)
     go_on(b);
 }
 
-static void operate(struct bookkeeper *b, unsigned node)
+static void operate(struct offset_client *b, unsigned node)
 {
     const uint64_t patience = 1200 * NS_PER_MS;
     struct text group = text_of(b->book->group);
@@ -148,7 +148,7 @@ static void operate(struct bookkeeper *b, unsigned node)
 
 static void found(void *arg, const void *response)
 {
-    struct bookkeeper *b = arg;
+    struct offset_client *b = arg;
     const struct find_coordinator_response *in = response;
     if (in != NULL && in->error == KAFKA_NONE) {
         operate(b, (unsigned)in->node_id - 1);
@@ -158,7 +158,7 @@ static void found(void *arg, const void *response)
 }
 
 /* A book to go on with; one whose state is unknown becomes that of a new group. */
-static struct book *choose(struct bookkeeper *b)
+static struct book *choose(struct offset_client *b)
 {
     struct book *book = &b->books[prng_below(&world->prng, BOOKS_MAX)];
     for (unsigned i = 0; i < BOOKS_MAX && b->settling; i++) {
@@ -175,7 +175,7 @@ static struct book *choose(struct bookkeeper *b)
 
 static void next(struct timer *timer)
 {
-    struct bookkeeper *b = container_of(timer, struct bookkeeper, next);
+    struct offset_client *b = container_of(timer, struct offset_client, next);
     b->book = choose(b);
     if (b->book == NULL) {
         return;
@@ -189,10 +189,10 @@ static void next(struct timer *timer)
                found, b);
 }
 
-struct bookkeeper *bookkeeper_new(struct client *client, const struct history *history,
-                                  uint64_t pause_ns)
+struct offset_client *offset_client_new(struct client *client, const struct history *history,
+                                        uint64_t pause_ns)
 {
-    struct bookkeeper *b = mem_zalloc(sizeof *b);
+    struct offset_client *b = mem_zalloc(sizeof *b);
     client_init(&b->client, client->machine, client->n_nodes);
     b->topic = text_of(history->keys[0].topic);
     b->partition = history->keys[0].partition;
@@ -202,12 +202,12 @@ struct bookkeeper *bookkeeper_new(struct client *client, const struct history *h
     return b;
 }
 
-void bookkeeper_settle(struct bookkeeper *b)
+void offset_client_settle(struct offset_client *b)
 {
     b->settling = true;
 }
 
-bool bookkeeper_is_settled(const struct bookkeeper *b)
+bool offset_client_is_settled(const struct offset_client *b)
 {
     for (unsigned i = 0; i < BOOKS_MAX; i++) {
         if (b->books[i].known && !b->books[i].read) {

@@ -1,11 +1,11 @@
 /* A topic that comes and goes: made, written to, read, deleted, and made again under its name,
  * while nodes die. Clients know it by its id: nothing of an earlier one may show in a later one. */
-#ifndef CHRONIK_TESTS_SIM_PASSING_H
-#define CHRONIK_TESTS_SIM_PASSING_H
+#ifndef CHRONIK_TESTS_SIM_TOPIC_CHURN_H
+#define CHRONIK_TESTS_SIM_TOPIC_CHURN_H
 
 #include "workload.h"
 
-struct passing_plan {
+struct churn_plan {
     int32_t n_partitions;
     int16_t replication;
     const char *configs; /* "name=value name=value" */
@@ -15,23 +15,22 @@ struct passing_plan {
     uint64_t stay_ns; /* how long it is used, about */
 };
 
-struct passing;
+struct churn;
 
-struct passing *passing_new(struct client *client, const char *topic,
-                            const struct passing_plan *plan);
+struct churn *churn_new(struct client *client, const char *topic, const struct churn_plan *plan);
 
 /* The topic stays, and its producer finishes. Has it? */
-void passing_settle(struct passing *passing);
-bool passing_is_settled(const struct passing *passing);
+void churn_settle(struct churn *churn);
+bool churn_is_settled(const struct churn *churn);
 
 /* Of the one that is there, when it has settled. */
-struct uuid passing_id(const struct passing *passing);
+struct uuid churn_id(const struct churn *churn);
 
 /* Reads all of it. Is that done? Then the judge has spoken. */
-void passing_read(struct passing *passing);
-bool passing_is_read(struct passing *passing);
+void churn_read(struct churn *churn);
+bool churn_is_read(struct churn *churn);
 
 /* Says on the trace what it does. */
-void passing_explain(const struct passing *passing);
+void churn_explain(const struct churn *churn);
 
 #endif

@@ -2,7 +2,7 @@
  * LOOKING for its id, USING it, DELETING it, and again. Each topic has a history of its own.
  *
  * Deletion is asked for by id: a request that was given up and arrives late does no harm then. */
-#include "passing.h"
+#include "topic_churn.h"
 
 #include <stdio.h>
 
@@ -10,15 +10,15 @@
 
 enum { CREATE_VERSION = 5, GROW_VERSION = 2, DELETE_VERSION = 6, METADATA_VERSION = 12 };
 
-enum passing_state { MAKING, GROWING, LOOKING, USING, DELETING };
+enum churn_state { MAKING, GROWING, LOOKING, USING, DELETING };
 static const char *const STATE_NAMES[] = { "is made", "grows", "is looked for", "is used",
                                            "is deleted" };
 
-struct passing {
+struct churn {
     struct client client;
-    struct passing_plan plan;
+    struct churn_plan plan;
     char topic[16];
-    enum passing_state state;
+    enum churn_state state;
     struct topic_maker *maker;
     struct timer next;
 
@@ -32,12 +32,12 @@ struct passing {
     bool settling, judged;
 };
 
-static void go_on(struct passing *p, uint64_t max_ms)
+static void go_on(struct churn *p, uint64_t max_ms)
 {
     timer_set_in(&p->next, between(0, max_ms) * NS_PER_MS);
 }
 
-static void ask(struct passing *p, const struct wire_api *api, int16_t version, const void *request,
+static void ask(struct churn *p, const struct wire_api *api, int16_t version, const void *request,
                 client_answer *done)
 {
     unsigned node = (unsigned)prng_below(&world->prng, p->client.n_nodes);
@@ -48,7 +48,7 @@ static void ask(struct passing *p, const struct wire_api *api, int16_t version, 
 
 static void grown(void *arg, const void *response)
 {
-    struct passing *p = arg;
+    struct churn *p = arg;
     const struct create_partitions_response *in = response;
     int16_t error =
         in != NULL && in->n_results == 1 ? in->results[0].error : KAFKA_REQUEST_TIMED_OUT;
@@ -62,7 +62,7 @@ static void grown(void *arg, const void *response)
     go_on(p, 200);
 }
 
-static void grow(struct passing *p)
+static void grow(struct churn *p)
 {
     struct create_partitions_request_topic topic = { .name = text_of(p->topic),
                                                      .count = p->plan.n_partitions + 1,
@@ -73,7 +73,7 @@ static void grow(struct passing *p)
     ask(p, &wire_create_partitions, GROW_VERSION, &request, grown);
 }
 
-static void begin_to_use(struct passing *p)
+static void begin_to_use(struct churn *p)
 {
     int32_t n = p->plan.n_partitions + p->plan.grows;
     p->state = USING;
@@ -92,7 +92,7 @@ static void begin_to_use(struct passing *p)
     p->consumer = consumer_new(&p->client, p->history, READS_ALONG);
 }
 
-static bool has_gone(const struct passing *p, const struct uuid *id)
+static bool has_gone(const struct churn *p, const struct uuid *id)
 {
     for (size_t i = 0; i < p->n_gone; i++) {
         if (uuid_equal(&p->gone[i], id)) {
@@ -105,7 +105,7 @@ static bool has_gone(const struct passing *p, const struct uuid *id)
 /* Nodes that are behind may still speak of one that has gone. */
 static void looked(void *arg, const void *response)
 {
-    struct passing *p = arg;
+    struct churn *p = arg;
     const struct metadata_response *in = response;
     if (in != NULL && in->n_topics == 1 && in->topics[0].error == KAFKA_NONE &&
         !has_gone(p, &in->topics[0].topic_id)) {
@@ -116,14 +116,14 @@ static void looked(void *arg, const void *response)
     }
 }
 
-static void look(struct passing *p)
+static void look(struct churn *p)
 {
     struct metadata_request_topic topic = { .name = text_of(p->topic) };
     const struct metadata_request request = { .topics = &topic, .n_topics = 1 };
     ask(p, &wire_metadata, METADATA_VERSION, &request, looked);
 }
 
-static void make(struct passing *p)
+static void make(struct churn *p)
 {
     if (p->maker == NULL) {
         p->maker = topic_maker_new(&p->client, p->topic, p->plan.n_partitions, p->plan.replication,
@@ -137,7 +137,7 @@ static void make(struct passing *p)
 
 /* ---- deleting ---------------------------------------------------------------------------------*/
 
-static void leave_it(struct passing *p)
+static void leave_it(struct churn *p)
 {
     if (!p->plan.lent) {
         producer_abandon(p->producer);
@@ -147,7 +147,7 @@ static void leave_it(struct passing *p)
 
 static void deleted(void *arg, const void *response)
 {
-    struct passing *p = arg;
+    struct churn *p = arg;
     const struct delete_topics_response *in = response;
     int16_t error = in != NULL && in->n_topics == 1 ? in->topics[0].error : KAFKA_REQUEST_TIMED_OUT;
     if (error == KAFKA_NONE || error == KAFKA_UNKNOWN_TOPIC_ID) {
@@ -162,7 +162,7 @@ static void deleted(void *arg, const void *response)
     go_on(p, 300);
 }
 
-static void delete (struct passing *p)
+static void delete (struct churn *p)
 {
     struct delete_topics_request_topic topic = { .name = TEXT_NULL, .topic_id = p->id };
     const struct delete_topics_request request = { .topics = &topic,
@@ -175,7 +175,7 @@ static void delete (struct passing *p)
 
 static void step(struct timer *timer)
 {
-    struct passing *p = container_of(timer, struct passing, next);
+    struct churn *p = container_of(timer, struct churn, next);
     switch (p->state) {
     case MAKING:
         make(p);
@@ -205,10 +205,9 @@ static void step(struct timer *timer)
     }
 }
 
-struct passing *passing_new(struct client *client, const char *topic,
-                            const struct passing_plan *plan)
+struct churn *churn_new(struct client *client, const char *topic, const struct churn_plan *plan)
 {
-    struct passing *p = mem_zalloc(sizeof *p);
+    struct churn *p = mem_zalloc(sizeof *p);
     client_init(&p->client, client->machine, client->n_nodes);
     p->plan = *plan;
     snprintf(p->topic, sizeof p->topic, "%s", topic);
@@ -217,7 +216,7 @@ struct passing *passing_new(struct client *client, const char *topic,
     return p;
 }
 
-void passing_settle(struct passing *p)
+void churn_settle(struct churn *p)
 {
     p->settling = true;
     if (p->state == USING) {
@@ -225,23 +224,23 @@ void passing_settle(struct passing *p)
     }
 }
 
-bool passing_is_settled(const struct passing *p)
+bool churn_is_settled(const struct churn *p)
 {
     return p->state == USING && !timer_is_set(&p->next) &&
            (p->plan.lent || producer_is_done(p->producer));
 }
 
-struct uuid passing_id(const struct passing *p)
+struct uuid churn_id(const struct churn *p)
 {
     return p->id;
 }
 
-void passing_read(struct passing *p)
+void churn_read(struct churn *p)
 {
     p->final = consumer_new(&p->client, p->history, READS_AT_THE_END);
 }
 
-bool passing_is_read(struct passing *p)
+bool churn_is_read(struct churn *p)
 {
     if (!p->judged && consumer_is_done(p->final)) {
         p->judged = true;
@@ -250,7 +249,7 @@ bool passing_is_read(struct passing *p)
     return p->judged;
 }
 
-void passing_explain(const struct passing *p)
+void churn_explain(const struct churn *p)
 {
     note("%s %s, number %zu of its name", p->topic, STATE_NAMES[p->state], p->n_gone + 1);
     if (p->final != NULL) {
