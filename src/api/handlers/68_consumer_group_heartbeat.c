@@ -8,51 +8,64 @@
 
 #include <chronik/coord/consumer.h>
 
-static void consumer_group_heartbeat_reply(struct group_heartbeat *base, enum kafka_error error)
+struct consumer_call {
+    struct consumer_heartbeat heartbeat; /* first: `state` of the request points to its base */
+    enum kafka_error error;
+    int32_t n_authorized; /* topics */
+};
+
+static void consumer_group_heartbeat_reply(struct request *request, enum kafka_error error)
 {
-    struct consumer_group_heartbeat_response *out = ((struct request *)base->arg)->reply;
+    const struct consumer_call *call = request->state;
+    struct consumer_group_heartbeat_response *out = request->reply;
     if (error != KAFKA_NONE) {
         *out = consumer_group_heartbeat_response_default;
         out->error = (int16_t)error;
-        out->error_message = base->message;
+        out->error_message = call->heartbeat.base.message;
     }
-    request_reply(base->arg);
+    request_reply(request);
 }
 
 static void consumer_group_heartbeat_done(struct group_heartbeat *base, enum kafka_error error)
 {
     struct text group_id = container_of(base, struct consumer_heartbeat, base)->request->group_id;
-    consumer_group_heartbeat_reply(base, api_heartbeat_result(base, group_id, error));
+    consumer_group_heartbeat_reply(base->arg, api_heartbeat_result(base, group_id, error));
 }
 
-static void consumer_group_heartbeat_start(struct request *request)
+static void consumer_group_heartbeat_submit(struct request *request)
 {
     const struct consumer_group_heartbeat_request *in = request->body;
-    struct consumer_heartbeat *heartbeat = request_alloc(request, 1, sizeof *heartbeat);
+    struct consumer_call *call = request->state;
     struct groups *groups = NULL;
+    if (call->error == KAFKA_NONE && call->n_authorized < in->n_subscribed_topic_names) {
+        call->error = KAFKA_NOT_COORDINATOR; /* the client has gone */
+    }
+    if (call->error == KAFKA_NONE) {
+        groups = coord_state(request->api->coord, COORD_GROUPS, in->group_id, &call->error);
+    }
+    if (groups == NULL) {
+        consumer_group_heartbeat_reply(request, call->error);
+        return;
+    }
+    api_heartbeat_init(request, &call->heartbeat.base, consumer_group_heartbeat_done);
+    consumer_heartbeat(groups, &call->heartbeat);
+}
 
-    api_heartbeat_init(request, &heartbeat->base, consumer_group_heartbeat_done);
-    heartbeat->request = in;
-    heartbeat->reply = request->reply;
-    enum kafka_error error =
-        api_check_group_type(request, GROUP_CONSUMER, &heartbeat->base.message);
-    if (error == KAFKA_NONE) {
-        error = authorize(request, ACL_GROUP, in->group_id, ACL_READ);
+static bool consumer_group_heartbeat_authorize_next(struct request *request)
+{
+    const struct consumer_group_heartbeat_request *in = request->body;
+    struct consumer_call *call = request->state;
+    if (call->error != KAFKA_NONE || call->n_authorized == in->n_subscribed_topic_names) {
+        return false;
     }
-    if (error == KAFKA_NONE) {
-        error = consumer_heartbeat_check(heartbeat);
-    }
-    for (int32_t i = 0; error == KAFKA_NONE && i < in->n_subscribed_topic_names; i++) {
-        error = authorize(request, ACL_TOPIC, in->subscribed_topic_names[i], ACL_DESCRIBE);
-    }
-    if (error == KAFKA_NONE) {
-        groups = coord_state(request->api->coord, COORD_GROUPS, in->group_id, &error);
-    }
-    if (groups != NULL) {
-        consumer_heartbeat(groups, heartbeat);
-    } else {
-        consumer_group_heartbeat_reply(&heartbeat->base, error);
-    }
+    call->error = authorize(request, ACL_TOPIC, in->subscribed_topic_names[call->n_authorized++],
+                            ACL_DESCRIBE);
+    return true;
+}
+
+static void consumer_group_heartbeat_authorize(struct request *request)
+{
+    api_while(request, consumer_group_heartbeat_authorize_next, consumer_group_heartbeat_submit);
 }
 
 static void consumer_group_heartbeat_sort(struct request *request)
@@ -62,15 +75,24 @@ static void consumer_group_heartbeat_sort(struct request *request)
         (int32_t)topic_names_sort(in->subscribed_topic_names, (size_t)in->n_subscribed_topic_names);
 }
 
-/* Sorting is the largest part of the work for a long subscription. */
 void handle_consumer_group_heartbeat(struct request *request)
 {
     const struct consumer_group_heartbeat_request *in = request->body;
-    int32_t n = in->n_subscribed_topic_names;
-    if (n > 1 && n <= CONSUMER_TOPICS_MAX) {
-        api_offload(request, (uint64_t)n, consumer_group_heartbeat_sort,
-                    consumer_group_heartbeat_start);
+    struct consumer_call *call = request->state = request_alloc(request, 1, sizeof *call);
+    call->heartbeat.request = in;
+    call->heartbeat.reply = request->reply;
+    call->heartbeat.base.version = request->header.api_version;
+    call->error = api_check_group_type(request, GROUP_CONSUMER, &call->heartbeat.base.message);
+    if (call->error == KAFKA_NONE) {
+        call->error = authorize(request, ACL_GROUP, in->group_id, ACL_READ);
+    }
+    if (call->error == KAFKA_NONE) {
+        call->error = consumer_heartbeat_check(&call->heartbeat);
+    }
+    if (call->error == KAFKA_NONE && in->n_subscribed_topic_names > 0) {
+        api_offload(request, (uint64_t)in->n_subscribed_topic_names, consumer_group_heartbeat_sort,
+                    consumer_group_heartbeat_authorize);
     } else {
-        consumer_group_heartbeat_start(request);
+        consumer_group_heartbeat_submit(request);
     }
 }

@@ -364,17 +364,54 @@ static void the_assignor_with_most_votes_is_used(void **state)
     close_bed();
 }
 
+/* The names are numbers of at least `digits` digits. */
+static struct beat *name_topics(struct beat *b, int32_t n, int digits)
+{
+    b->in.subscribed_topic_names = arena_alloc_array(&bed.arena, (size_t)n, sizeof(struct text));
+    b->in.n_subscribed_topic_names = n;
+    for (int32_t i = 0; i < n; i++) {
+        b->in.subscribed_topic_names[i] = arena_printf(&bed.arena, "%0*d", digits, i);
+    }
+    return b;
+}
+
+static bool has_settled_names(void *arg)
+{
+    (void)arg;
+    return list_empty(&group()->subscriptions.unsettled);
+}
+
+static void thousands_of_names_count_at_once_and_are_shared_later(void **state)
+{
+    (void)state;
+    open_with(4, NULL);
+    post(name_topics(prepare("a", 0, 0), CONSUMER_TOPICS_MAX, 4));
+    assert_true(group()->subscriptions.names.n < 1000 &&
+                name_sets_have(&group()->subscriptions, text_of("5999")));
+    bed_run_until(&bed, has_settled_names, NULL);
+    assert_int_equal(group()->subscriptions.names.n, CONSUMER_TOPICS_MAX);
+    post(name_topics(prepare("a", 0, 0), 2000, 4));
+    bed_run_until(&bed, has_settled_names, NULL);
+    assert_int_equal(group()->subscriptions.names.n, 2000);
+    assert_true(name_sets_have(&group()->subscriptions, text_of("1999")));
+    assert_false(name_sets_have(&group()->subscriptions, text_of("2000")));
+    post(name_topics(prepare("a", 0, 0), 3000, 5)); /* the group goes in the middle of it */
+    close_bed();
+}
+
 static void malformed_heartbeats_are_refused(void **state)
 {
     (void)state;
     open_with(4, "group.consumer.max.size=1");
     struct beat *bad[] = { prepare("", 0, 0),   prepare("a", 0, 1),  prepare("a", 0, UNSAID),
                            prepare("a", -2, 0), prepare("a", -3, 0), prepare("a", 0, 0),
-                           prepare("a", 0, 0),  prepare("a", 0, 0),  prepare("a", 0, 0) };
+                           prepare("a", 0, 0),  prepare("a", 0, 0),  prepare("a", 0, 0),
+                           prepare("a", 0, 0) };
     bad[5]->in.rebalance_timeout_ms = -1;
     bad[6]->in.n_subscribed_topic_names = -1;
     bad[7]->in.rack_id = text_of(" ");
-    bad[8]->in.n_subscribed_topic_names = CONSUMER_TOPICS_MAX + 1;
+    name_topics(bad[8], CONSUMER_TOPICS_MAX + 1, 1);
+    name_topics(bad[9], CONSUMER_TOPICS_MAX, 200);
     for (size_t i = 0; i < countof(bad); i++) {
         assert_error(ask(bad[i])->out.error, KAFKA_INVALID_REQUEST);
     }
@@ -845,6 +882,7 @@ int main(void)
         cmocka_unit_test(a_silent_member_is_removed_also_if_the_log_refuses_at_first),
         cmocka_unit_test(a_static_member_comes_back_to_its_partitions),
         cmocka_unit_test(the_assignor_with_most_votes_is_used),
+        cmocka_unit_test(thousands_of_names_count_at_once_and_are_shared_later),
         cmocka_unit_test(malformed_heartbeats_are_refused),
         cmocka_unit_test(a_member_record_ends_with_a_null_tag),
         cmocka_unit_test(invented_members_are_bounded),

@@ -431,6 +431,7 @@ static void consumer_init(struct group *base)
     map_init(&group->instances);
     map_init(&group->regexes);
     name_sets_init(&group->subscriptions, base);
+    group->subscriptions.may_lag = true;
     map_init(&group->holdings);
     consumer_target_init(group);
     consumer_regex_init(group);

@@ -35,8 +35,14 @@ static const char *consumer_join_fault(const struct consumer_group_heartbeat_req
 
 static const char *consumer_size_fault(const struct consumer_group_heartbeat_request *in)
 {
-    return in->n_subscribed_topic_names > CONSUMER_TOPICS_MAX
-               ? "A member may name at most 2000 topics: subscribe by a pattern."
+    enum { NAMES_BYTES_MAX = 800 << 10 }; /* they have to fit into one record */
+    size_t bytes = 0;
+    for (int32_t i = 0; i < in->n_subscribed_topic_names && i < CONSUMER_TOPICS_MAX; i++) {
+        bytes += in->subscribed_topic_names[i].len;
+    }
+    return in->n_subscribed_topic_names > CONSUMER_TOPICS_MAX || bytes > NAMES_BYTES_MAX
+               ? "A member may name at most 6000 topics, of 800 KiB in all. Subscribe by a pattern "
+                 "that the broker resolves: in Java a SubscriptionPattern, not a Pattern."
            : in->member_id.len > CONSUMER_NAME_MAX || in->instance_id.len > CONSUMER_NAME_MAX ||
                    in->rack_id.len > CONSUMER_NAME_MAX
                ? "MemberId, InstanceId and RackId may have at most 2000 bytes."
@@ -407,6 +413,7 @@ static enum kafka_error consumer_decide_stay(struct groups *groups,
         }
     }
     consumer_merge_metadata(heartbeat, &change);
+    loop_spend(groups->log->loop, (uint64_t)max_i64(in->n_subscribed_topic_names, 0) / 2);
     error = consumer_update(groups, &change, ret_member);
     if (error == KAFKA_GROUP_MAX_SIZE_REACHED) {
         return HEARTBEAT_REFUSE(heartbeat, error,
