@@ -3,7 +3,6 @@
 #include "streams.h"
 
 #include <chronik/meta/image.h>
-#include <inttypes.h>
 
 /* ---- finding ----------------------------------------------------------------------------------*/
 
@@ -117,31 +116,21 @@ enum kafka_error streams_remove_member(struct streams_member *member)
 
 static void streams_fence(struct streams_member *member, struct timer *timer, const char *why)
 {
-    struct groups *groups = member->group->groups;
-    uint32_t suppressed;
-    if (loop_is_spent(groups->log->loop)) { /* thousands of sessions may end at once */
-        timer_set_in(timer, NS_PER_MS);
-        return;
+    if (group_member_expires(member->group->base, member->id, timer, why)) {
+        streams_remove_member(member);
     }
-    if (diag_allow(&groups->silent, loop_now_ns(groups->log->loop), NS_PER_S, &suppressed)) {
-        diag_info(groups->log->diag, DIAG_COORD,
-                  "a member that %s is removed from its group group=%.*s member=%.*s "
-                  "others=%" PRIu32,
-                  why, TEXT_ARG(member->group->base->id), TEXT_ARG(member->id), suppressed);
-    }
-    timer_set_in(timer, ms_to_ns(STREAMS_RETRY_MS));
-    streams_remove_member(member);
 }
 
 static void streams_session_expired(struct timer *timer)
 {
-    streams_fence(container_of(timer, struct streams_member, session), timer, "is silent");
+    streams_fence(container_of(timer, struct streams_member, session), timer,
+                  "its session has timed out");
 }
 
 static void streams_revocation_expired(struct timer *timer)
 {
     streams_fence(container_of(timer, struct streams_member, revocation), timer,
-                  "does not give up its tasks");
+                  "it has not given up its tasks within its max.poll.interval.ms");
 }
 
 size_t streams_member_cost(struct text id)
