@@ -8,7 +8,8 @@
 #include <chronik/coord/groups.h>
 #include <chronik/coord/heartbeat.h>
 
-enum { CONSUMER_TOPICS_MAX = 2000 }; /* that a member may name: one turn of the loop takes them */
+/* The topics that a member may name: one turn of the loop takes them. */
+enum { CONSUMER_TOPICS_MAX = 6000, SHARE_TOPICS_MAX = 2000 };
 
 /* A ConsumerGroupHeartbeat under way. Embedded by the handler. */
 struct consumer_heartbeat {

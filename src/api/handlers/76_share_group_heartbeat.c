@@ -64,7 +64,7 @@ void handle_share_group_heartbeat(struct request *request)
 {
     const struct share_group_heartbeat_request *in = request->body;
     int32_t n = in->n_subscribed_topic_names;
-    if (n > 1 && n <= CONSUMER_TOPICS_MAX) {
+    if (n > 1 && n <= SHARE_TOPICS_MAX) {
         api_offload(request, (uint64_t)n, share_group_heartbeat_sort, share_group_heartbeat_start);
     } else {
         share_group_heartbeat_start(request);

@@ -1,7 +1,12 @@
-/* Sets of topic names, and the names in them, both counted by reference. */
+/* Sets of topic names, and the names in them, both counted by reference.
+ *
+ * Sharing a name costs far more than copying it. So a set begins with copies of its names, and
+ * exchanges them for shared ones in slices; an unused set gives those back in slices, too. */
 #include "name_set.h"
 
 #include <chronik/coord/consumer.h>
+
+enum { SLICE_NAMES = 500, SLICE_UNITS = 250 };
 
 struct subscribed_name {
     struct map_node node;
@@ -43,20 +48,6 @@ size_t topic_names_sort(struct text *names, size_t n)
     return kept;
 }
 
-void name_sets_init(struct name_sets *sets, struct group *group)
-{
-    *sets = (struct name_sets){ .group = group };
-    map_init(&sets->sets);
-    map_init(&sets->names);
-}
-
-void name_sets_release(struct name_sets *sets)
-{
-    check(sets->bytes == 0);
-    map_release(&sets->sets);
-    map_release(&sets->names);
-}
-
 static void name_sets_charge(struct name_sets *sets, size_t bytes)
 {
     account_charge(&sets->group->joined, bytes);
@@ -94,6 +85,12 @@ static bool subscribed_name_is(const struct map_node *node, const void *text)
 
 bool name_sets_have(const struct name_sets *sets, struct text name)
 {
+    list_each (it, &sets->unsettled) {
+        const struct name_set *set = container_of(it, struct name_set, link);
+        if (set->refs > 0 && name_set_has(set, name)) {
+            return true;
+        }
+    }
     return map_find(&sets->names, groups_hash_text(sets->group->groups, name), subscribed_name_is,
                     &name) != NULL;
 }
@@ -158,6 +155,89 @@ struct name_set *name_set_find(const struct name_sets *sets, const struct text *
     return node ? container_of(node, struct name_set, node) : NULL;
 }
 
+/* Shares or gives back a slice of names, and frees an unused set after the last one. */
+static void name_set_settle(struct name_set *set)
+{
+    struct name_sets *sets = set->owner;
+    size_t goal = set->refs > 0 ? set->n : 0;
+    for (size_t i = 0; set->n_shared != goal && (i < SLICE_NAMES || !sets->may_lag); i++) {
+        if (set->n_shared < goal) {
+            set->names[set->n_shared] = subscribed_name_ref(sets, set->names[set->n_shared]);
+            set->n_shared++;
+        } else {
+            subscribed_name_unref(sets, set->names[--set->n_shared]);
+        }
+    }
+    if (set->n_shared != goal) {
+        if (list_empty(&set->link)) {
+            list_push_back(&sets->unsettled, &set->link);
+        }
+        loop_defer(sets->group->groups->log->loop, LOOP_NEXT, &sets->settle);
+        return;
+    }
+    list_remove(&set->link);
+    name_sets_refund(sets, set->copied_bytes);
+    free(set->copies);
+    set->copies = NULL;
+    set->copied_bytes = 0;
+    if (set->refs == 0) {
+        name_sets_refund(sets, name_set_cost(set->n));
+        free(set);
+    }
+}
+
+static void name_sets_settle(struct loop_task *task)
+{
+    struct name_sets *sets = container_of(task, struct name_sets, settle);
+    struct loop *loop = sets->group->groups->log->loop;
+    for (struct list *it; (it = list_first(&sets->unsettled)) != NULL;) {
+        name_set_settle(container_of(it, struct name_set, link));
+        if (!loop_spend(loop, SLICE_UNITS)) {
+            loop_defer(loop, LOOP_NEXT, task);
+            return;
+        }
+    }
+}
+
+void name_sets_init(struct name_sets *sets, struct group *group)
+{
+    *sets = (struct name_sets){ .group = group };
+    map_init(&sets->sets);
+    map_init(&sets->names);
+    list_init(&sets->unsettled);
+    loop_task_init(&sets->settle, name_sets_settle);
+}
+
+void name_sets_release(struct name_sets *sets)
+{
+    for (struct list *it; (it = list_first(&sets->unsettled)) != NULL;) {
+        name_set_settle(container_of(it, struct name_set, link));
+    }
+    check(sets->bytes == 0);
+    loop_task_cancel(&sets->settle);
+    map_release(&sets->sets);
+    map_release(&sets->names);
+}
+
+static struct name_set *name_set_new(struct name_sets *sets, const struct text *names, size_t n,
+                                     uint64_t hash)
+{
+    struct name_set *set = mem_alloc(sizeof *set + n * sizeof *names);
+    *set = (struct name_set){ .owner = sets, .refs = 1, .n = n };
+    for (size_t i = 0; i < n; i++) {
+        set->copied_bytes += names[i].len;
+    }
+    char *to = set->copies = mem_alloc(set->copied_bytes + 1);
+    for (size_t i = 0; i < n; to += names[i++].len) {
+        set->names[i] = text_part(memcpy(to, names[i].data, names[i].len), names[i].len);
+    }
+    list_init(&set->link);
+    map_insert(&sets->sets, &set->node, hash);
+    name_sets_charge(sets, name_set_cost(n) + set->copied_bytes);
+    name_set_settle(set);
+    return set;
+}
+
 struct name_set *name_set_get(struct name_sets *sets, const struct text *names, size_t n)
 {
     struct text *sorted = NULL;
@@ -165,19 +245,13 @@ struct name_set *name_set_get(struct name_sets *sets, const struct text *names, 
         names = sorted = mem_dup(names, n * sizeof *names);
         n = topic_names_sort(sorted, n);
     }
-    struct name_set *set = name_set_find(sets, names, n);
-    if (set == NULL) {
-        set = mem_zalloc(sizeof *set + n * sizeof *names);
-        set->owner = sets;
-        set->n = n;
-        for (size_t i = 0; i < n; i++) {
-            set->names[i] = subscribed_name_ref(sets, names[i]);
-        }
-        map_insert(&sets->sets, &set->node, name_set_hash(sets, names, n));
-        name_sets_charge(sets, name_set_cost(n));
-    }
+    const struct topic_names key = { names, n };
+    uint64_t hash = name_set_hash(sets, names, n);
+    struct map_node *node = map_find(&sets->sets, hash, name_set_is, &key);
+    struct name_set *set = node != NULL ? name_set_ref(container_of(node, struct name_set, node))
+                                        : name_set_new(sets, names, n, hash);
     free(sorted);
-    return name_set_ref(set);
+    return set;
 }
 
 struct name_set *name_set_ref(struct name_set *set)
@@ -190,15 +264,10 @@ struct name_set *name_set_ref(struct name_set *set)
 
 void name_set_unref(struct name_set *set)
 {
-    if (set == NULL || --set->refs > 0) {
-        return;
+    if (set != NULL && --set->refs == 0) {
+        map_remove(&set->owner->sets, &set->node);
+        name_set_settle(set);
     }
-    for (size_t i = 0; i < set->n; i++) {
-        subscribed_name_unref(set->owner, set->names[i]);
-    }
-    name_sets_refund(set->owner, name_set_cost(set->n));
-    map_remove(&set->owner->sets, &set->node);
-    free(set);
 }
 
 bool name_set_has(const struct name_set *set, struct text name)

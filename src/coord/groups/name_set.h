@@ -11,13 +11,20 @@ struct name_sets {
     struct map sets;  /* struct name_set, by content */
     struct map names; /* of the topics in those sets: subscribed_name() */
     size_t bytes;
+    bool may_lag;          /* set by the owner: `names` may follow large sets over some turns */
+    struct list unsettled; /* struct name_set, with names yet to share or to give back */
+    struct loop_task settle;
 };
 
-/* Topic names, sorted and distinct. Immutable. */
+/* Topic names, sorted and distinct. They never change, but their addresses may, between turns. */
 struct name_set {
     struct map_node node;
     struct name_sets *owner;
     size_t refs, n;
+    size_t n_shared; /* the first names are shared; the others point into `copies` */
+    char *copies;
+    size_t copied_bytes;
+    struct list link;
     struct text names[];
 };
 

@@ -22,7 +22,7 @@ enum kafka_error share_heartbeat_check(struct share_heartbeat *heartbeat)
         fault = "SubscribedTopicNames must be set in first request.";
     } else if (in->member_epoch < EPOCH_LEAVE) {
         fault = "MemberEpoch is invalid.";
-    } else if (in->n_subscribed_topic_names > CONSUMER_TOPICS_MAX) {
+    } else if (in->n_subscribed_topic_names > SHARE_TOPICS_MAX) {
         fault = "A member may name at most 2000 topics.";
     } else if (in->member_id.len > CONSUMER_NAME_MAX || in->rack_id.len > CONSUMER_NAME_MAX) {
         fault = "MemberId and RackId may have at most 2000 bytes.";
