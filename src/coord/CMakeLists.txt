@@ -79,3 +79,5 @@ chronik_layer(coord
 include(share/sources.cmake OPTIONAL)
 # Its test has a controller of its own, so it links nothing else of the layer.
 set_source_files_properties(producer_ids.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# The test of share groups replaces it.
+set_source_files_properties(share_state/persister.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -17,4 +17,8 @@ chronik_test(coord/streams_reconcile_test USES chronik_coord)
 chronik_test(coord/streams_sticky_test USES chronik_coord)
 chronik_test(coord/streams_topology_test USES chronik_coord)
 chronik_test(coord/consumer_test USES group_bed)
+chronik_test(coord/share_state_test USES group_bed)
+# The test's persister takes the place of the real one.
+chronik_test(coord/share_group_test USES group_bed)
+target_link_options(coord-share_group_test PRIVATE LINKER:--allow-multiple-definition)
 include(share/tests.cmake OPTIONAL)

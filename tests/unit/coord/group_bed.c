@@ -43,6 +43,14 @@ static bool wait_for(struct coord_log *log, struct coord_wait *wait)
     return false;
 }
 
+static bool prune(struct coord_log *log, int64_t offset)
+{
+    struct bed *bed = container_of(log, struct bed, log);
+    assert_in_range(offset, bed->start, bed->n_committed);
+    bed->start = (size_t)offset;
+    return true;
+}
+
 static struct config_layers config(struct coord_log *log)
 {
     struct bed *bed = container_of(log, struct bed, log);
@@ -55,7 +63,7 @@ static const struct image *image(struct coord_log *log)
 }
 
 static const struct coord_log_ops OPS = {
-    .append = append, .wait = wait_for, .config = config, .image = image
+    .append = append, .wait = wait_for, .prune = prune, .config = config, .image = image
 };
 
 void bed_fail_waits(struct bed *bed, enum kafka_error error)
@@ -119,7 +127,7 @@ void bed_open(struct bed *bed, const char *const *settings)
 static void *replay(struct bed *bed, bool compacted)
 {
     void *machine = coord_machines[bed->kind].state_new(&bed->log);
-    for (size_t i = 0; i < bed->n_records; i++) {
+    for (size_t i = bed->start; i < bed->n_records; i++) {
         bool is_last = true;
         for (size_t k = i + 1; compacted && is_last && k < bed->n_records; k++) {
             is_last = !bytes_equal(bed->records[i].record.key, bed->records[k].record.key);

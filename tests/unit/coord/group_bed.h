@@ -30,6 +30,7 @@ struct bed {
     };
     struct bed_record *records;
     size_t n_records, cap;
+    size_t start; /* records below it are pruned */
     size_t n_committed;
     bool commits_at_once;    /* else bed_commit() does it */
     enum kafka_error refuse; /* appends */

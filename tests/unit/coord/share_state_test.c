@@ -1,0 +1,215 @@
+/* The share coordinator over a log in memory: merging, fences, snapshots and pruning. */
+#include "group_bed.h"
+
+#include "coord/share_state/share_coordinator.h"
+#include "meta/image/internal.h"
+
+#include <chronik/meta/features.h>
+
+static struct bed bed;
+static const struct share_key KEY = { { "g", 1 }, { { 1 } }, 0 };
+static const struct share_key OTHER = { { "g", 1 }, { { 2 } }, 0 };
+
+static void open_with(const char *setting)
+{
+    bed_open_kind(&bed, COORD_SHARE, (const char *[]){ setting, NULL });
+    image_put_feature(bed.image, text_of(LEVEL_FEATURE), LEVEL_OF_SHARE);
+    image_add_partitions(bed.image, image_add_topic(bed.image, &KEY.topic_id, text_of("t")), 1);
+    image_add_partitions(bed.image, image_add_topic(bed.image, &OTHER.topic_id, text_of("u")), 1);
+}
+
+static void close_bed(void)
+{
+    assert_int_equal(bed_replay_hash(&bed, false), share_coordinator_hash(bed.machine));
+    bed_close(&bed);
+}
+
+static enum kafka_error decide(enum share_op op, const struct share_key *key, int32_t state_epoch,
+                               int32_t leader_epoch, int64_t start)
+{
+    const struct state_batch batch = { start + 1, start + 1, DELIVERY_ACKNOWLEDGED, 1 };
+    const struct share_state state = { state_epoch, leader_epoch, start, 1, &batch, 1, -1 };
+    return share_coordinator_decide(bed.machine, op, key, &state);
+}
+
+static const struct share_state *found(const struct share_key *key)
+{
+    return share_coordinator_find(bed.machine, key);
+}
+
+/* The model has a rank for each offset: 0 if no batch has it, else by count and state. */
+static void merging_agrees_with_a_model_of_single_offsets(void **state)
+{
+    enum { N = 24 };
+    uint32_t random = 1;
+    (void)state;
+#define DRAW(n) ((random = random * 1103515245 + 12345) >> 16) % (n)
+    for (int life = 0; life < 300; life++) {
+        struct arena arena = { 0 };
+        struct share_state merged = { 0 };
+        int ranks[N] = { 0 };
+        for (int64_t start = 0; start < N / 2; start += DRAW(3)) {
+            struct state_batch batches[4];
+            const struct share_state changes = { .batches = batches, .n_batches = DRAW(5) };
+            for (struct state_batch *b = batches; b < batches + changes.n_batches; b++) {
+                b->first = DRAW(N);
+                b->last = b->first + DRAW(N - b->first) / 2;
+                b->state = (int8_t)(DRAW(3) * 2);
+                b->count = (int16_t)(1 + DRAW(2));
+                for (int64_t i = b->first; i <= b->last; i++) {
+                    ranks[i] = (int)max_i64(ranks[i], b->count * 8 + b->state);
+                }
+            }
+            merged.batches =
+                state_batches_merge(&merged, &changes, start, &arena, &merged.n_batches);
+            size_t n = 0;
+            for (int64_t first = start, last = start; first < N; first = ++last) {
+                while (last + 1 < N && ranks[last + 1] == ranks[first]) {
+                    last++;
+                }
+                if (ranks[first] != 0) {
+                    assert_true(n < merged.n_batches);
+                    const struct state_batch *b = &merged.batches[n++];
+                    assert_true(b->first == first && b->last == last);
+                    assert_int_equal(b->count * 8 + b->state, ranks[first]);
+                }
+            }
+            assert_int_equal(n, merged.n_batches);
+        }
+        arena_release(&arena);
+    }
+}
+
+/* KAFKA-19456: only a read raises the leader epoch. */
+static void old_leaders_and_old_states_are_fenced(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    assert_error(decide(SHARE_READ, &KEY, 0, 5, 0), KAFKA_INVALID_REQUEST);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, 2, 0, -1), KAFKA_NONE);
+    assert_error(decide(SHARE_WRITE, &KEY, 2, 5, 0), KAFKA_FENCED_STATE_EPOCH);
+    assert_error(decide(SHARE_READ, &KEY, 0, 5, 0), KAFKA_NONE);
+    assert_error(decide(SHARE_WRITE, &KEY, 2, 5, 10), KAFKA_NONE);
+    assert_error(decide(SHARE_READ, &KEY, 0, 6, 0), KAFKA_NONE);
+    bed_reload(&bed);
+    assert_int_equal(found(&KEY)->n_completed, 1);
+    assert_error(decide(SHARE_READ, &KEY, 0, 5, 0), KAFKA_FENCED_LEADER_EPOCH);
+    assert_error(decide(SHARE_WRITE, &KEY, 2, 5, 20), KAFKA_FENCED_LEADER_EPOCH);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, 1, 0, 0), KAFKA_FENCED_STATE_EPOCH);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, 2, 0, 0), KAFKA_NONE); /* a late duplicate */
+    assert_int_equal(found(&KEY)->start_offset, 10);
+
+    assert_error(decide(SHARE_INITIALIZE, &KEY, 3, 0, 4), KAFKA_NONE);
+    assert_true(found(&KEY)->start_offset == 4 && found(&KEY)->n_batches == 0);
+    assert_error(decide(SHARE_READ, &KEY, 0, 6, 0), KAFKA_NONE);
+    assert_error(decide(SHARE_WRITE, &KEY, 2, 6, 20), KAFKA_FENCED_STATE_EPOCH);
+    for (int i = 0; i < 2; i++) {
+        assert_error(decide(SHARE_DELETE, &KEY, 0, 0, 0), KAFKA_NONE);
+    }
+    assert_error(decide(SHARE_WRITE, &KEY, 3, 6, 20), KAFKA_FENCED_STATE_EPOCH);
+    assert_null(found(&KEY));
+    close_bed();
+}
+
+static void start_reading(const struct share_key *key)
+{
+    assert_error(decide(SHARE_INITIALIZE, key, 1, 0, 0), KAFKA_NONE);
+    assert_error(decide(SHARE_READ, key, 0, 0, 0), KAFKA_NONE);
+}
+
+static void a_late_or_refused_write_lowers_nothing(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    start_reading(&KEY);
+    assert_error(decide(SHARE_WRITE, &KEY, 1, 0, 10), KAFKA_NONE);
+    uint64_t hash = share_coordinator_hash(bed.machine);
+    assert_error(decide(SHARE_WRITE, &KEY, 1, 0, 5), KAFKA_NONE);
+    bed.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    assert_error(decide(SHARE_WRITE, &KEY, 1, 0, 20), KAFKA_COORDINATOR_NOT_AVAILABLE);
+    assert_int_equal(share_coordinator_hash(bed.machine), hash);
+    close_bed();
+}
+
+static void a_snapshot_follows_so_many_updates(void **state)
+{
+    (void)state;
+    open_with("share.coordinator.snapshot.update.records.per.snapshot=3");
+    start_reading(&KEY);
+    for (int64_t start = 1; start <= 8; start++) {
+        assert_error(decide(SHARE_WRITE, &KEY, 1, 0, start), KAFKA_NONE);
+    }
+    assert_int_equal(bed.n_records, 13);
+    for (size_t i = 0; i < bed.n_records; i++) {
+        assert_int_equal(coord_record_kind(bed.records[i].record.key), i % 4 != 0);
+    }
+    close_bed();
+}
+
+static bool is_waiting(void *arg)
+{
+    (void)arg;
+    return !list_empty(&bed.waits);
+}
+
+/* The quiet state would otherwise hold the log's start. */
+static void a_long_log_is_pruned_when_its_new_snapshots_are_committed(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    start_reading(&OTHER);
+    start_reading(&KEY);
+    bed.commits_at_once = false;
+    for (int64_t start = 1; start <= 20100; start++) {
+        assert_error(decide(SHARE_WRITE, &KEY, 1, 0, start), KAFKA_NONE);
+    }
+    bed_run_until(&bed, is_waiting, NULL);
+    assert_int_equal(bed.start, 0);
+    bed_commit(&bed);
+    assert_true(bed.n_records - bed.start < 300);
+    bed_reload(&bed);
+    assert_true(found(&OTHER)->leader_epoch == 0 && found(&KEY)->start_offset == 20100);
+    close_bed();
+}
+
+/* KAFKA-19695 */
+static void the_states_of_a_deleted_topic_are_deleted(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    start_reading(&OTHER);
+    start_reading(&KEY);
+    bed.commits_at_once = false;
+    struct image_topic *topic = image_find_topic(bed.image, &OTHER.topic_id);
+    share_coordinator_topic_deleted(bed.machine, topic);
+    image_remove_topic(bed.image, topic);
+    bed_run_until(&bed, is_waiting, NULL);
+    bed_commit(&bed);
+    assert_true(found(&OTHER) == NULL && found(&KEY) != NULL && bed.start == 2);
+    close_bed();
+}
+
+static void new_states_are_refused_without_memory(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    start_reading(&KEY);
+    bed.accounts.of[ACCOUNT_GROUPS].max = bed.accounts.of[ACCOUNT_GROUPS].used;
+    assert_error(decide(SHARE_INITIALIZE, &OTHER, 1, 0, 0), KAFKA_COORDINATOR_NOT_AVAILABLE);
+    assert_error(decide(SHARE_WRITE, &KEY, 1, 0, 1), KAFKA_NONE);
+    close_bed();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(merging_agrees_with_a_model_of_single_offsets),
+        cmocka_unit_test(old_leaders_and_old_states_are_fenced),
+        cmocka_unit_test(a_late_or_refused_write_lowers_nothing),
+        cmocka_unit_test(a_snapshot_follows_so_many_updates),
+        cmocka_unit_test(a_long_log_is_pruned_when_its_new_snapshots_are_committed),
+        cmocka_unit_test(the_states_of_a_deleted_topic_are_deleted),
+        cmocka_unit_test(new_states_are_refused_without_memory),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
