@@ -9,6 +9,7 @@ const struct meta_feature meta_features[] = {
     { TRANSACTION_FEATURE, 0, TRANSACTION_MAX, LEVEL_OF_TRANSACTIONS },
     { GROUP_FEATURE, 0, 1, LEVEL_OF_GROUPS },
     { STREAMS_FEATURE, 0, 1, LEVEL_OF_GROUPS },
+    { SHARE_FEATURE, 0, SHARE_VERSION_DLQ, LEVEL_OF_SHARE },
 };
 
 const unsigned meta_feature_count = countof(meta_features);
@@ -41,6 +42,7 @@ const char *meta_level_adds(int16_t level)
               "once",
         [5] = "consumer groups and streams groups (group.protocol=consumer, streams); settings of "
               "groups",
+        [6] = "share groups (queues), with dead-letter queues",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }

@@ -9,7 +9,7 @@
  * written in the newest version up to the level that brought something (wire_version_at). Level 0
  * is all that the first release knew. */
 #define LEVEL_FEATURE "chronik.version"
-enum { LEVEL_MAX = 5 }; /* of this release */
+enum { LEVEL_MAX = 6 }; /* of this release */
 
 /* From this level on voters grant leases, and the metadata has one min.insync.replicas for all
  * nodes. */

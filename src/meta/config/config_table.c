@@ -17,7 +17,6 @@
 #define KERNEL_SIZES          "The kernel's own sizes are used; it adapts them."
 #define LAZY_SEGMENTS         "Segments are written behind the journal, which is allocated ahead."
 #define NO_RACK_TAGS          "Standby tasks are spread over processes, not by tags."
-#define NO_SHARE_GROUPS       "Share groups are not supported."
 #define OWN_PIECES            "Groups are loaded in pieces of 1 MiB."
 #define NO_PLUGINS            "Classes cannot be loaded; /metrics serves the metrics."
 #define NO_PURGATORY          "Requests that wait are removed when they are done."

@@ -140,6 +140,10 @@ static const struct access_case CASES[] = {
     { &wire_list_partition_reassignments, 0, "describe cluster", C, NULL, 0 },
     { &wire_offset_delete, 0, "read topic", T, NULL, 0 },
     { &wire_offset_delete, 0, "delete group", G, NULL, 0 },
+    /* While "t" is a classic group, these make no share group. */
+    { &wire_share_group_heartbeat, 1, "read group", G, NULL, 0 },
+    { &wire_share_group_heartbeat, 1, "describe topic", T, NULL, 0 },
+    { &wire_alter_share_group_offsets, 0, "read group", G, NULL, 0 },
     { &wire_delete_groups, 2, "delete group", G, NULL, 0 },
     { &wire_describe_client_quotas, 1, "describe-configs cluster", C, NULL, 0 },
     { &wire_alter_client_quotas, 1, "alter-configs cluster", C, NULL, 0 },
@@ -153,10 +157,16 @@ static const struct access_case CASES[] = {
     { &wire_consumer_group_describe, 1, "describe group", G, NULL, 0 },
     { &wire_list_config_resources, 1, "describe-configs cluster", C, NULL, 0 },
     { &wire_describe_topic_partitions, 0, "describe topic", T, NULL, 0 },
+    { &wire_share_group_describe, 1, "describe group", G, NULL, 0 },
+    { &wire_share_fetch, 2, "read group", G, "group_id", 0 },
+    { &wire_share_acknowledge, 2, "read group", G, "group_id", 0 },
     { &wire_add_raft_voter, 1, "alter cluster", C, NULL, 0 },
     { &wire_remove_raft_voter, 0, "alter cluster", C, NULL, 0 },
     { &wire_streams_group_heartbeat, 1, "read group", G, NULL, 0 },
     { &wire_streams_group_describe, 1, "describe group", G, NULL, 0 },
+    { &wire_describe_share_group_offsets, 1, "describe group", G, NULL, 0 },
+    { &wire_describe_share_group_offsets, 1, "describe topic", T, NULL, 0 },
+    { &wire_delete_share_group_offsets, 0, "delete group", G, NULL, 0 },
     { &wire_unregister_controller, 0, "alter cluster", C, NULL, 0 },
     { &wire_describe_connections, 0, "describe cluster", C, NULL, 0 },
     { &wire_describe_health, 0, "describe cluster", C, NULL, 0 },
@@ -176,6 +186,11 @@ static const struct {
     { &wire_streams_group_heartbeat, "create cluster" },
     { &wire_streams_group_heartbeat, "create topic" },
     { &wire_streams_group_describe, "describe topic" },
+    { &wire_share_group_describe, "describe topic" },
+    { &wire_share_fetch, "read topic" },
+    { &wire_share_acknowledge, "read topic" },
+    { &wire_alter_share_group_offsets, "read topic" },
+    { &wire_delete_share_group_offsets, "read topic" },
     { &wire_metadata, "create cluster" },
     { &wire_metadata, "create topic" },
     { &wire_create_topics, "describe-configs topic" },
@@ -722,6 +737,61 @@ static int start(void **state)
     return 0;
 }
 
+static void a_share_group_reaches_only_the_topics_of_its_user(void **state)
+{
+    struct client admin, app;
+    struct text name = text_of("queue"), id = text_of("workers");
+    log_in(&admin, *state, "admin");
+    log_in(&app, *state, "app");
+    add_rule(&admin, "User:app", ACL_ALLOW, text_of("all group"), NULL);
+    struct share_fetch_request_partition fetched = { 0 };
+    struct share_fetch_request_topic topic = { .topic_id = make_topic(&admin, name.data, 1, NULL),
+                                               .partitions = &fetched,
+                                               .n_partitions = 1 };
+    struct alter_share_group_offsets_request_partition start = { 0 };
+    struct alter_share_group_offsets_request_topic altered = { name, &start, 1 };
+    const struct alter_share_group_offsets_request alter = { id, &altered, 1 };
+    while (CALL(&admin, alter_share_group_offsets, 0, &alter)->error != KAFKA_NONE) {
+        client_forget(&admin); /* the coordinator may have just begun */
+    }
+    assert_error(CALL(&app, alter_share_group_offsets, 0, &alter)->topics[0].partitions[0].error,
+                 T);
+    struct delete_share_group_offsets_request_topic deleted = { name };
+    const struct delete_share_group_offsets_request delete = { id, &deleted, 1 };
+    assert_error(CALL(&app, delete_share_group_offsets, 0, &delete)->topics[0].error, T);
+    struct describe_share_group_offsets_request_group all = { .group_id = id, .n_topics = -1 };
+    const struct describe_share_group_offsets_request offsets = { &all, 1 };
+    assert_int_equal(CALL(&app, describe_share_group_offsets, 1, &offsets)->groups[0].n_topics, 0);
+    assert_int_equal(CALL(&admin, describe_share_group_offsets, 1, &offsets)->groups[0].n_topics,
+                     1);
+
+    const struct share_group_heartbeat_request join = { id, text_of("m"), 0, TEXT_NULL, &name, 1 };
+    const struct share_group_describe_request describe = { .group_ids = &id, .n_group_ids = 1 };
+    assert_int_equal(CALL(&admin, share_group_heartbeat, 1, &join)->assignment->n_topic_partitions,
+                     1);
+    assert_error(CALL(&app, share_group_describe, 1, &describe)->groups[0].error, T);
+
+    const struct share_fetch_request fetch = { .group_id = id,
+                                               .member_id = text_of("AAAAAAAAAAAAAAAAAAAAAQ"),
+                                               .max_records = 1,
+                                               .topics = &topic,
+                                               .n_topics = 1 };
+    assert_error(CALL(&app, share_fetch, 2, &fetch)->topics[0].partitions[0].error, T);
+    struct share_acknowledge_request_acknowledgement_batch batch = { 0, 0, &(int8_t){ 1 }, 1 };
+    struct share_acknowledge_request_partition acked = { 0, &batch, 1 };
+    const struct share_acknowledge_request ack = {
+        .group_id = id,
+        .member_id = fetch.member_id,
+        .share_session_epoch = 1,
+        .topics = &(struct share_acknowledge_request_topic){ topic.topic_id, &acked, 1 },
+        .n_topics = 1,
+    };
+    assert_error(CALL(&app, share_acknowledge, 2, &ack)->topics[0].partitions[0].error, T);
+    assert_int_equal(delete_rules(&admin, "User:app", ACL_ALLOW), 1);
+    client_close(&app);
+    client_close(&admin);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -740,6 +810,7 @@ int main(void)
         cmocka_unit_test(operations_are_told_as_they_are_allowed),
         cmocka_unit_test(rules_are_listed_by_resource),
         cmocka_unit_test(the_log_says_why_and_what_to_do),
+        cmocka_unit_test(a_share_group_reaches_only_the_topics_of_its_user),
     };
     return cmocka_run_group_tests(tests, start, stop_daemon);
 }

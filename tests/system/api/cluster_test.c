@@ -106,7 +106,6 @@ static void kinds_of_coordinators_that_do_not_exist_are_refused(void **state)
         { 1, 7, "key", KAFKA_INVALID_REQUEST },
         { 1, 2, "key", KAFKA_INVALID_REQUEST },
         { 5, 2, "group:AAAAAAAAAAAAAAAAAAAAAQ:0", KAFKA_INVALID_REQUEST },
-        { 6, 2, "group:AAAAAAAAAAAAAAAAAAAAAQ:0", KAFKA_UNSUPPORTED_VERSION },
         { 6, 2, "group:topic:0", KAFKA_INVALID_REQUEST },
         { 6, 2, "group", KAFKA_INVALID_REQUEST },
         { 6, -1, "key", KAFKA_INVALID_REQUEST },
