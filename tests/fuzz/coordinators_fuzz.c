@@ -1,5 +1,5 @@
-/* Records of coordinators' topics, as another release, or damage, may have left them; and questions
- * between nodes about transactions.
+/* Records of coordinators' topics, as another release, or damage, may have left them; and calls
+ * between nodes.
  *
  * An input is a list of records: which coordinator, the length of the key, the length of the value
  * (255: a tombstone), whether they belong to a transaction or end one. Whatever they say, applying

@@ -19,6 +19,7 @@ static void delete_share_offsets_done(struct share_admin *admin, enum kafka_erro
             error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && !uuid_is_zero(&to->topic_id)
                 ? text_of("There is no offset information to delete.")
                 : api_share_message(TEXT_NULL, error);
+        to->topic_id = error == KAFKA_NONE ? to->topic_id : UUID_ZERO;
     }
     request_hold(request, false);
     request_reply(request);
