@@ -26,6 +26,7 @@ client_test(copy_storm ${CMAKE_CURRENT_SOURCE_DIR}/copy_test --storm 50000
             $<TARGET_FILE:rdkafka_copy>)
 client_test(streams ${CMAKE_CURRENT_SOURCE_DIR}/copy_test --storm 20000 streams)
 client_test(streams_groups ${CMAKE_CURRENT_SOURCE_DIR}/streams_test)
+client_test(share_groups ${CMAKE_CURRENT_SOURCE_DIR}/share_groups_test)
 client_test(flink ${CMAKE_CURRENT_SOURCE_DIR}/copy_test --storm 5000 flink)
 client_test(bank ${CMAKE_CURRENT_SOURCE_DIR}/copy_test --storm 5000 bank)
 client_test(connect ${CMAKE_CURRENT_SOURCE_DIR}/connect_test)

@@ -69,6 +69,13 @@ def join_consumer_group(connection: socket.socket, topic: str) -> int:
     return int(wire.Reader(wire.request(connection, 68, 1, b"\0" + body)).take("bih")[2])
 
 
+def join_share_group(connection: socket.socket, topic: str) -> int:
+    """ShareGroupHeartbeat v1 of a member that joins: the error code."""
+    body = (_compact("sharing") + _compact("member") + struct.pack(">i", 0) + b"\0\2" +
+            _compact(topic) + b"\0")
+    return int(wire.Reader(wire.request(connection, 76, 1, b"\0" + body)).take("bih")[2])
+
+
 def describe_consumer_group(bootstrap: str) -> str | None:
     """The reply to ConsumerGroupDescribe v1 in hex; None in releases from before such groups."""
     body = b"\0\2" + _compact(CONSUMER_GROUP) + b"\0\0"
