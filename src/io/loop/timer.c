@@ -2,7 +2,7 @@
  *
  * Setting and cancelling only change the heap. Before the loop sleeps it sets the alarm for the
  * earliest timer, unless it is set for an earlier time: under load deadlines move away in every
- * turn, and one alarm in vain is cheaper than following them. When the alarm expires, all due timers
+ * turn, and one alarm in vain is cheaper than following them. When the alarm expires, due timers
  * fire. libuv counts in milliseconds, so deadlines are rounded up to one: no timer fires early. */
 #include <chronik/io/timer.h>
 
@@ -33,7 +33,7 @@ void timer_cancel(struct timer *timer)
 }
 
 /* Fires the due timers. Timers that their callbacks set wait for the next turn. */
-static void alarm_rang(uv_timer_t *alarm)
+static void alarm_fired(uv_timer_t *alarm)
 {
     struct loop *loop = loop_of(alarm->loop);
     uint64_t now_ns = loop_now_ns(loop);
@@ -80,7 +80,7 @@ void timers_arm(struct loop *loop)
     if (due_ms < loop->armed_ms) {
         uint64_t now_ms = uv_now(&loop->uv);
         loop->armed_ms = due_ms;
-        uv_timer_start(&loop->alarm, alarm_rang, due_ms > now_ms ? due_ms - now_ms : 0, 0);
+        uv_timer_start(&loop->alarm, alarm_fired, due_ms > now_ms ? due_ms - now_ms : 0, 0);
     }
 }
 
