@@ -22,7 +22,7 @@ static const uint64_t FILE_MAX = UINT64_C(1) << 31; /* the largest file that is 
 
 static const char REMEDY[] = "this node has lost part of its Raft state. Remove the directory and "
                              "start again: a single node takes its topics over from its log "
-                             "directories, a node of a cluster joins it anew";
+                             "directories, a node of a cluster joins it again";
 
 static bool __attribute__((format(printf, 3, 4)))
 fail(struct raft_load *load, int error, const char *fmt, ...)

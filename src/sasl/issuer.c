@@ -26,8 +26,8 @@ struct issuer {
     struct timer next;         /* the next read */
     uint64_t missed_ns;        /* when a token last caused a read; 0: never */
     unsigned n_failures;       /* since the last successful read */
-    struct https_request *get; /* under way, or NULL */
-    struct job job;            /* the same for a file */
+    struct https_request *get; /* the download in progress, or NULL */
+    struct job job;            /* reads the keys if they are in a file */
     bool job_running, is_gone;
     struct jwk_set *job_keys;
     const char *job_problem;

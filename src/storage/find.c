@@ -41,13 +41,13 @@ struct find_op {
     struct buf batch;
     int64_t batch_last; /* its last offset */
     int search_error;
-    bool found_it;
+    bool is_found;
     int64_t found_offset, found_timestamp;
     int64_t start, below; /* range of offsets searched: the log start, and the limit */
     int64_t largest;      /* timestamp in that range of the batch; -1: none */
 };
 
-/* The part of a batch's header that matters here. */
+/* The fields of a batch header that a search needs. */
 struct header {
     int64_t last, max_timestamp;
     uint64_t len;
@@ -150,14 +150,14 @@ static void find_search(struct find_op *op)
     struct record_iter it;
     struct record record;
     struct batch b;
-    op->found_it = false;
+    op->is_found = false;
     op->largest = -1;
     op->search_error = batch_parse(buf_bytes(&op->batch), &b) == KAFKA_NONE && batch_crc_ok(&b)
                            ? record_iter_init(&it, &b, INFLATED_MAX, &scratch)
                            : -EBADMSG;
-    while (op->search_error == 0 && !op->found_it && record_iter_next(&it, &record)) {
+    while (op->search_error == 0 && !op->is_found && record_iter_next(&it, &record)) {
         if (record.timestamp >= op->wanted && record.offset >= op->from) {
-            op->found_it = true;
+            op->is_found = true;
             op->found_offset = record.offset;
             op->found_timestamp = record.timestamp;
         }
@@ -196,7 +196,7 @@ static bool find_check_result(struct find_op *op)
     } else if (op->start != op->log->start) { /* the log start moved during the job */
         find_release_segment(op);
         find_begin(op);
-    } else if (op->found_it) {
+    } else if (op->is_found) {
         if (op->found_offset >= find->below) {
             find_not_found(op);
             return true;

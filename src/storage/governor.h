@@ -15,7 +15,7 @@
 
 enum io_class {
     IO_SEGMENT_WRITES, /* limit: bytes in flight */
-    IO_SEGMENT_READS,  /* the same */
+    IO_SEGMENT_READS,  /* limit: bytes in flight */
     IO_COPIES,         /* replicas that catch up, sent or received; limit: bytes a second */
     IO_CLASSES,
 };

@@ -14,10 +14,10 @@ struct txns_listing {
     int32_t shard;       /* of __transaction_state, being scanned */
     int32_t epoch;       /* of that shard */
     uint64_t place;      /* in that shard (map_scan()) */
-    size_t room;         /* of the answer: ids that are made meanwhile may be left out */
-    uint64_t id_len;     /* bytes of all ids in it */
-    const char **states; /* those asked for, each once */
-    int64_t *producers;  /* the same, in order */
+    size_t room;         /* capacity of the reply; newer ids may be left out */
+    uint64_t id_len;     /* bytes of all ids in the reply */
+    const char **states; /* the state filter, without duplicates */
+    int64_t *producers;  /* the producer id filter, sorted */
     size_t n_states, n_producers;
 };
 

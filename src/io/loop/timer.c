@@ -2,7 +2,7 @@
  *
  * Setting and cancelling only change the heap. Before the loop sleeps it sets the alarm for the
  * earliest timer, unless it is set for an earlier time: under load deadlines move away in every
- * turn, and one alarm in vain is cheaper than following them. When the alarm expires, due timers
+ * turn, and a needless alarm is cheaper than following them. When the alarm expires, due timers
  * fire. libuv counts in milliseconds, so deadlines are rounded up to one: no timer fires early. */
 #include <chronik/io/timer.h>
 

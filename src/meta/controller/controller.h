@@ -276,7 +276,7 @@ const char *controller_check_replicas(const struct controller *c, const int32_t 
  * elector. */
 void controller_add_changes(struct controller *c, struct decision *d, struct elector *e);
 
-/* The same as the command of an item of the request. */
+/* Like controller_add_changes(), as the command of one item of the request. */
 void decision_add_changes(struct decision *d, int item, struct elector *e);
 
 /* Records the log ends that a broker reports: all of them after its start, later only some. */

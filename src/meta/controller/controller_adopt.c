@@ -268,7 +268,7 @@ static struct uuid *adoption_directories_of(struct arena *arena, const int32_t *
 enum { EPOCHS_UNWRITTEN = 1000 };
 
 /* The leader gets a new epoch, since a replica that is reported later may have more of the last
- * one. A partition without any replica starts empty on the node `anew`. */
+ * one. A partition without any replica starts empty on `fallback_node`. */
 static struct command_create_partitions_partition
 adopted_partition(struct adoption *a, int32_t index, const struct image_partition *known,
                   int32_t fallback_node)

@@ -96,7 +96,7 @@ resolve_config_changes(struct controller *c, struct decision *d, bool replace,
                                     d->arena, ret_changes, ret_message);
     }
     const struct image_topic *adopted = adopted_topic(c, asked);
-    /* Its settings are only assumed, and stay unless they are named. */
+    /* An adopted topic's settings are only assumed, and stay unless they are named. */
     target->own = adopted == NULL ? image_configs(c->image, type, asked->name)
                   : replace       ? NULL
                                   : image_topic_configs(adopted);

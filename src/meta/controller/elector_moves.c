@@ -14,7 +14,7 @@ static void elector_drop_all(struct elector_set *from, const struct elector_set 
     }
 }
 
-/* Those of `a` that are not in `b`. */
+/* Returns the brokers of `a` that are not in `b`. */
 static struct elector_set without(const struct elector_set *a, const struct elector_set *b)
 {
     struct elector_set rest = *a;

@@ -422,12 +422,14 @@ static struct apply_result set_features(struct image *image, const void *body)
             return refused(KAFKA_INVALID_REQUEST);
         }
     }
-    bool grew = image_level(image) >= LEVEL_OF_MOVES;
+    int16_t before = image_level(image);
     for (int32_t i = 0; i < c->n_features; i++) {
         image_put_feature(image, c->features[i].name, c->features[i].level);
     }
-    for (size_t i = 0; i < image->n_topics && !grew && image_level(image) >= LEVEL_OF_MOVES; i++) {
-        /* For other topics it is unknown. */
+    /* From this level on a topic with the default replication factor grows with the cluster. Of the
+     * existing topics, only internal ones are known to have the default. */
+    bool reached = before < LEVEL_OF_MOVES && image_level(image) >= LEVEL_OF_MOVES;
+    for (size_t i = 0; reached && i < image->n_topics; i++) {
         image->topics[i]->by_default = image->topics[i]->internal;
     }
     NOTIFY(image, features_changed);

@@ -128,7 +128,7 @@ static bool scram_equal(const struct scram_credential *a, const struct scram_cre
            crypto_equal(a->server_key, b->server_key, len);
 }
 
-/* The same as compare_resources(), for credentials. */
+/* Like compare_resources(), for credentials. */
 static void compare_credentials(const struct notifier *notifier, const struct image *a,
                                 const struct image *b, bool both)
 {

@@ -22,7 +22,7 @@ extern const struct image_layout BROKER_LAYOUT, TOPIC_LAYOUT, TOKEN_LAYOUT, CONF
 void layout_export(const struct image_layout *layout, const void *from,
                    const struct wire_struct *schema, void *to, struct arena *arena);
 
-/* The same for an array; returns the messages. */
+/* Like layout_export(), for an array; returns the messages. */
 void *layout_export_array(const struct image_layout *layout, const void *from, size_t n,
                           const struct wire_struct *schema, struct arena *arena);
 

@@ -13,8 +13,9 @@ static void heartbeat_all(struct timer *timer)
     struct meta *meta = container_of(timer, struct meta, heartbeat.timer);
     for (size_t i = 0; i < meta->peers.n; i++) {
         const struct meta_peer *peer = meta->peers.items[i];
-        bool expects_it = !peer->votes || peer->level >= LEVEL_OF_VOTERS;
-        if (peer->id != meta->node_id && expects_it && !peer->ended) {
+        /* A voter of an older release would not understand the frame. */
+        bool understands = !peer->votes || peer->level >= LEVEL_OF_VOTERS;
+        if (peer->id != meta->node_id && understands && !peer->ended) {
             meta_send_heartbeat(meta, peer->id);
         }
     }

@@ -9,7 +9,7 @@
 
 enum {
     CHUNKS = 16,                /* in flight, per partition */
-    FEED_FRAME_BYTES = 4 << 20, /* records in one frame, about; a follower may want less */
+    FEED_FRAME_BYTES = 4 << 20, /* approximate limit of a frame; a follower may ask for less */
     FEED_ANNOUNCE_MS = 20,      /* a moved high watermark without records is sent this much later */
 };
 
@@ -37,12 +37,12 @@ struct feed_entry {
     int64_t sent_high_watermark, sent_log_start;
     int64_t durable_end;      /* reported for this epoch before it was verified; -1: nothing */
     int64_t log_start;        /* of the follower */
-    struct isr_ends reported; /* for this epoch, once it was verified; end -1: nothing */
+    struct isr_ends reported; /* the follower's last report in this epoch; end -1: none */
 
     struct chunk chunks[CHUNKS]; /* in flight; a ring */
     unsigned first_chunk, n_chunks;
     uint64_t in_flight; /* bytes of them */
-    int64_t seen_end;   /* struct copy_piece */
+    int64_t seen_end;   /* the log end at the previous chunk: see struct copy_piece */
 
     bool reading, read_ready; /* a read is in flight; has completed and is not sent yet */
     int read_error;
@@ -128,7 +128,7 @@ void feed_put_state(const struct partition *p, struct feed_entry *entry,
 /* Sends nothing more until the follower fetches again. */
 void feed_stop(struct feed_entry *entry);
 
-/* The same, and sends the error. The entry may be freed. */
+/* Stops the entry, and sends the error. The entry may be freed. */
 void feed_refuse(struct feed_writer *w, struct feed_entry *entry, enum kafka_error error);
 
 /* Callbacks that send new records; changed offsets without records; what a throttle has held. */

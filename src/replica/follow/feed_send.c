@@ -1,4 +1,4 @@
-/* What a feed sends: what was appended, read from memory in the same turn, and put into frames. */
+/* A feed's responses: appended batches are read from memory in the same turn, and framed. */
 #include "feed_internal.h"
 
 #include <chronik/wire/api.h>

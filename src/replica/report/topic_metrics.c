@@ -77,7 +77,7 @@ READ(segments, log_segments(p->log))
 
 enum series_owner {
     OF_LEADER,        /* exported by the leader */
-    OF_LEADER_SINGLY, /* the same, but its sum over a topic is meaningless */
+    OF_LEADER_SINGLY, /* exported by the leader, and never summed over a topic */
     OF_REPLICA,       /* exported by every replica */
 };
 

@@ -49,7 +49,7 @@ static struct dial *find_dial(const struct peers *peers, int32_t node_id, enum p
 
 /* ---- dialling ---------------------------------------------------------------------------------*/
 
-static bool cluster_is_encrypted(const struct peers *peers)
+bool peers_require_tls(const struct peers *peers)
 {
     return peers->handler->level(peers->arg) >= LEVEL_OF_KEYS;
 }
@@ -61,7 +61,7 @@ static bool dial_uses_tls(const struct dial *dial)
     const struct peers *peers = dial->peers;
     int16_t of_peer = dial->peer->level;
     return peers->tls != NULL &&
-           (cluster_is_encrypted(peers) ||
+           (peers_require_tls(peers) ||
             (of_peer >= 0 ? of_peer >= LEVEL_OF_KEYS : peers->handler->level(peers->arg) == 0));
 }
 
@@ -161,7 +161,7 @@ static bool peer_lacks_tls(const struct peer_link *link, int error)
 
 bool dialer_retry_join_plain(struct peers *peers, const struct peer_link *link, int error)
 {
-    bool again = peer_lacks_tls(link, error) && !cluster_is_encrypted(peers);
+    bool again = peer_lacks_tls(link, error) && !peers_require_tls(peers);
     if (again) {
         dialer_dial_to_join(peers, link->host, stream_peer(link->stream)->port, false);
     }
@@ -183,10 +183,10 @@ static unsigned dial_backoff_ms(struct dial *dial, const struct peer_link *link,
     if (mode_changed && !again) {
         return 0;
     }
-    if (is_old && cluster_is_encrypted(dial->peers)) {
+    if (is_old && peers_require_tls(dial->peers)) {
         return RETRY_OLD_MS;
     }
-    if (dial->refused || (again && cluster_is_encrypted(dial->peers))) {
+    if (dial->refused || (again && peers_require_tls(dial->peers))) {
         return RETRY_REFUSED_MS;
     }
     return was_open ? RETRY_LOST_MS : RETRY_MS;
@@ -221,11 +221,11 @@ void dialer_link_closed(struct peers *peers, struct peer_link *link, int error, 
     if (ended && dial->channel == PEER_META) {
         peers->handler->unreachable(peers->arg, link->peer, dial->starting);
     }
-    if (peer_lacks_tls(link, error) && !cluster_is_encrypted(peers)) {
+    if (peer_lacks_tls(link, error) && !peers_require_tls(peers)) {
         dial->peer->level = 0;
     }
     timer_set_in(&dial->retry, dial_backoff_ms(dial, link, error, was_open) * NS_PER_MS);
-    if (problem != NULL && cluster_is_encrypted(peers)) {
+    if (problem != NULL && peers_require_tls(peers)) {
         peers_log_refusal(peers, link, true, problem);
     }
 }

@@ -147,7 +147,7 @@ static enum peer_refusal check_hello(const struct peer_link *link,
     if (!link->encrypted && link->level >= LEVEL_OF_KEYS) {
         return PEER_ENCRYPTED;
     }
-    if (!link->encrypted && peers->handler->level(peers->arg) >= LEVEL_OF_KEYS) {
+    if (!link->encrypted && peers_require_tls(peers)) {
         return PEER_OLD_RELEASE;
     }
     if (hello->cluster_id.len > 0 && peers->cluster_id[0] != '\0' &&

@@ -79,7 +79,7 @@ static void peer_link_keepalive(struct timer *timer)
     struct peer_link *link = container_of(timer, struct peer_link, timer);
     const struct peers *peers = link->peers;
     struct chain nothing = { 0 };
-    if (!link->encrypted && peers->handler->level(peers->arg) >= LEVEL_OF_KEYS) {
+    if (!link->encrypted && peers_require_tls(peers)) {
         link_close(link); /* the cluster's level was raised: redial with TLS */
         return;
     }

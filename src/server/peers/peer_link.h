@@ -225,6 +225,9 @@ void dialer_release(struct peers *peers);
 void dialer_dial_to_join(struct peers *peers, const char *host, uint16_t port, bool encrypted);
 bool dialer_retry_join_plain(struct peers *peers, const struct peer_link *link, int error);
 
+/* Returns true if the cluster's level allows only TLS between nodes. */
+bool peers_require_tls(const struct peers *peers);
+
 /* Records the level of a peer's release, stated or inferred, which decides on TLS. */
 void peers_note_level(struct peers *peers, int32_t node_id, int16_t level);
 

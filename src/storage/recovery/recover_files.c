@@ -55,7 +55,7 @@ static bool check_segment(struct recovery *r, struct log *log, uint32_t i, int64
     bool drop = false;
 
     if (len == (int64_t)segment->bytes) {
-        /* As it should be. */
+        /* The length matches the checkpoint. */
     } else if (len < 0 && segment->bytes == 0) {
         drop = true; /* it was truncated away before its file was created */
     } else if (next <= gone_below && len < (int64_t)segment->bytes) {

@@ -56,7 +56,7 @@ static inline struct log_txns *log_txns(const struct log *log)
     return log->producers != NULL ? log->producers->txns : NULL;
 }
 
-/* The same, creating the state if needed. */
+/* Like log_txns(), but creates the state if needed. */
 struct log_txns *log_txns_of(struct log *log);
 
 /* Accepts NULL. */

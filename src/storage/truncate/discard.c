@@ -100,7 +100,7 @@ void discards_work(struct store *store)
     struct discards *discards = &store->discards;
     bool checkpointed = discards->checkpoints_seen != store->stats.checkpoints;
 
-    /* What has failed on a full disk is not repeated before a checkpoint has succeeded. */
+    /* A discard that failed on a full disk is not retried until a checkpoint has succeeded. */
     if (!checkpointed && !discards->changed && store_takes_changes(store)) {
         return;
     }

@@ -22,7 +22,8 @@ struct log_op_wait {
 /* Returns false if no truncation is in progress; else true, and `ready` follows. */
 bool log_await_truncation(struct log *log, struct log_op_wait *wait);
 
-/* The same for any operation of the log; for callers that open its files by name. */
+/* Like log_await_truncation(), for any operation of the log; for callers that open its files by
+ * name. */
 bool log_await_ops(struct log *log, struct log_op_wait *wait);
 
 /* Starts the file work of operations that are ready; fails them if the store is offline. */
