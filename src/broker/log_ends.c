@@ -15,7 +15,7 @@ struct ends_gathering {
     const struct broker *broker;
     struct meta_broker_state_request *to;
     size_t cap;
-    bool starts; /* this is the first report after the start */
+    bool is_first; /* this is the first report after the start */
 };
 
 /* The controller assumes that an eligible replica without a reported end has been up all the time,
@@ -33,7 +33,7 @@ static void ends_add(struct log *log, void *arg)
     struct meta_broker_state_request *to = g->to;
     const struct image_partition *p =
         image_partition(meta_image(g->broker->meta), log_topic_id(log), log_partition(log));
-    if (p == NULL || !is_wanted(p, g->broker->node_id, g->starts) || log_damage(log) != NULL) {
+    if (p == NULL || !is_wanted(p, g->broker->node_id, g->is_first) || log_damage(log) != NULL) {
         return;
     }
     to->ends = mem_grow(to->ends, &g->cap, (size_t)to->n_ends + 1, sizeof *to->ends);
@@ -48,7 +48,7 @@ static void ends_add(struct log *log, void *arg)
 static void ends_gather(const struct broker *broker, bool starts,
                         struct meta_broker_state_request *to)
 {
-    struct ends_gathering g = { .broker = broker, .to = to, .starts = starts };
+    struct ends_gathering g = { .broker = broker, .to = to, .is_first = starts };
     for (size_t i = 0; i < broker->stores.n; i++) {
         struct store *store = broker->stores.items[i];
         if (!store_recovery(store)->damaged) { /* else none of its logs can be trusted */

@@ -14,7 +14,7 @@
 struct options_given {
     char *where; /* for messages: "server.properties:12", "KAFKA_LOG_DIRS", "--listen" */
     char *name, *value;
-    bool refers; /* ${env:…} and similar references are expanded in it */
+    bool has_references; /* ${env:…} and similar references are expanded in it */
 };
 
 /* Collects a raw setting until all sources are read; a later one overrides an earlier one. */

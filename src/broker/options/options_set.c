@@ -244,18 +244,18 @@ static void option_validate(struct options *o, char *const *env, const struct op
     bool counts = def != NULL ? def->unused == NULL && !is_node_listener_setting(o, name)
                               : is_legacy_setting(name);
     struct buf resolved = { 0 };
-    bool ok = !g->refers || options_resolve(o, env, text_of(g->value), &resolved);
+    bool ok = !g->has_references || options_resolve(o, env, text_of(g->value), &resolved);
     struct text value =
-        g->refers ? text_part((char *)resolved.data, resolved.len) : text_of(g->value);
+        g->has_references ? text_part((char *)resolved.data, resolved.len) : text_of(g->value);
     config_set_remove(&o->written, text_of(name));
-    if (g->refers && value.len > 0 && !text_is(value, g->value)) {
+    if (g->has_references && value.len > 0 && !text_is(value, g->value)) {
         config_set_put(&o->written, text_of(name), text_of(g->value));
     }
     if (!ok && counts) {
         refuse_value(o, g, name, value);
     } else if (!ok) {
         config_set_put(&o->foreign, text_of(name), text_of(g->value));
-    } else if (g->refers && !text_is_utf8(value)) {
+    } else if (g->has_references && !text_is_utf8(value)) {
         options_log(o, DIAG_ERROR,
                     "%s: the value of %s is not in UTF-8: save the file in that encoding", g->where,
                     name);

@@ -365,7 +365,7 @@ void decision_add_changes(struct decision *d, int item, struct elector *e)
 
 void controller_add_changes(struct controller *c, struct decision *d, struct elector *e)
 {
-    c->elects = c->elects || e->waits;
+    c->election_due = c->election_due || e->waits;
     c->hands_over = c->hands_over || e->hands_over;
     decision_add_changes(d, -1, e);
 }
@@ -409,9 +409,9 @@ void controller_forget(struct controller *c)
     }
     c->n_registrants = 0;
     c->n_ends = 0;
-    c->voters_timed_out = c->ends_timed_out = c->balances = c->came_in_sync = c->moves =
+    c->voters_timed_out = c->ends_timed_out = c->balance_due = c->balance_soon = c->moves =
         c->hands_over = false;
-    c->elects = true;
+    c->election_due = true;
 }
 
 void controller_release(struct controller *c)

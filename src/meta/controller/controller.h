@@ -109,10 +109,10 @@ struct controller {
     size_t n_reports;
     struct log_ends *ends; /* as brokers have reported them */
     size_t n_ends, ends_cap;
-    bool elects;         /* leaderless partitions may be waiting for an election */
+    bool election_due;   /* leaderless partitions may be waiting for an election */
     bool ends_timed_out; /* those elections no longer wait for missing reports */
-    bool balances;       /* a preferred leader election is due */
-    bool came_in_sync;   /* a replica joined an in-sync set, so a balance may soon be due */
+    bool balance_due;    /* a preferred leader election is due */
+    bool balance_soon;   /* a replica joined an in-sync set, so a balance may soon be due */
     bool moves;          /* a scan for replicas to move is due */
     bool hands_over;     /* a move waits until a departing leader has learned of its successor */
     int32_t *overdue;    /* brokers that have been absent for too long (auto_reassign.c) */

@@ -643,6 +643,6 @@ enum decide_result decide_report_directory(struct controller *c, const void *in,
                                                       .epoch = b->epoch,
                                                       .directory = request->directory };
     decision_add(d, COMMAND_SETTLE_DIRECTORY, (int)d->n_items - 1, &command);
-    c->elects = true; /* undecided partitions may have waited for this report */
+    c->election_due = true; /* undecided partitions may have waited for this report */
     return DECIDE_DONE;
 }

@@ -198,7 +198,7 @@ static void change_resource(struct controller *c, struct decision *d,
         adds |= changes.items[i].value.data != NULL;
         concerns_eligible |= text_is(changes.items[i].name, MIN_ISR);
         /* With this change, replicas may become electable. */
-        c->elects |= text_is(changes.items[i].name, "unclean.leader.election.enable");
+        c->election_due |= text_is(changes.items[i].name, "unclean.leader.election.enable");
         command.changes[command.n_changes++] =
             (struct command_change_configs_change){ .name = changes.items[i].name,
                                                     .value = changes.items[i].value };

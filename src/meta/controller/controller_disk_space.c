@@ -20,17 +20,17 @@ static struct room room_measure(const struct controller *c, const struct move_br
         const struct move_broker *broker = &m->items[i];
         const struct controller_node *node = controller_find_node(c, broker->id);
         bool is_known = node != NULL && node->disk_bytes > 0;
-        if (broker->leaves == MOVE_DRAIN && is_known) {
+        if (broker->leave_reason == MOVE_DRAIN && is_known) {
             room.to_move += node->disk_logs;
         }
-        if (broker->takes && is_known) {
+        if (broker->accepts_replicas && is_known) {
             uint64_t used = node->disk_bytes - min_u64(node->disk_free, node->disk_bytes);
             uint64_t most = node->disk_bytes / 100 * limit;
             room.total += node->disk_bytes;
             room.used += used;
             room.allowed += most > used ? most - used : 0;
         }
-        room.is_known = room.is_known && (is_known || !broker->takes);
+        room.is_known = room.is_known && (is_known || !broker->accepts_replicas);
     }
     return room;
 }

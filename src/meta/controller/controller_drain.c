@@ -61,8 +61,8 @@ static void apply_requested_duties(const struct move_brokers *m,
         struct move_broker *broker = move_brokers_find(m, (int32_t)id);
         enum broker_duty duty = broker_duty_of(value);
         if (broker != NULL) {
-            broker->takes = broker->serves && duty == DUTY_ACTIVE;
-            broker->leaves = duty == DUTY_DRAINING ? MOVE_DRAIN : MOVE_NONE;
+            broker->accepts_replicas = broker->serves && duty == DUTY_ACTIVE;
+            broker->leave_reason = duty == DUTY_DRAINING ? MOVE_DRAIN : MOVE_NONE;
         }
     }
 }
@@ -82,7 +82,7 @@ static size_t count_places(const struct move_brokers *m, const struct image_part
 {
     size_t n = 0;
     for (size_t i = 0; i < m->n; i++) {
-        n += m->items[i].takes && !image_has(p->replicas, p->n_replicas, m->items[i].id);
+        n += m->items[i].accepts_replicas && !image_has(p->replicas, p->n_replicas, m->items[i].id);
     }
     return n;
 }
@@ -110,7 +110,8 @@ static bool holds_replica(const struct move_broker *broker, const struct image_p
 
 static bool can_hold_replica(const struct move_broker *broker, const struct image_partition *p)
 {
-    return broker->leaves == MOVE_NONE && (broker->takes || holds_replica(broker, p));
+    return broker->leave_reason == MOVE_NONE &&
+           (broker->accepts_replicas || holds_replica(broker, p));
 }
 
 /* Checks all topics, since brokers that are already draining may need this broker as a
@@ -149,7 +150,7 @@ static struct text drain_refusal(const struct controller *c, struct arena *arena
     move_brokers_init(&m, c->image, arena);
     apply_requested_duties(&m, request);
     for (size_t i = 0; i < m.n; i++) {
-        takers += m.items[i].takes;
+        takers += m.items[i].accepts_replicas;
     }
     find_obstacles(&m, &places, &racks);
     if (takers == 0) {
@@ -260,7 +261,7 @@ bool controller_check_duty(struct controller *c, struct decision *d,
     if (asked->type != IMAGE_BROKER) {
         return true;
     }
-    c->came_in_sync = true; /* the leaders may need rebalancing */
+    c->balance_soon = true; /* the leaders may need rebalancing */
     for (unsigned i = 0; i < countof(DUTY_SETTINGS); i++) {
         const char *name = config_broker_setting(DUTY_SETTINGS[i].setting)->name;
         if (duty_change(changes, DUTY_SETTINGS[i].setting) == NULL) {

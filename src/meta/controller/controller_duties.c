@@ -86,14 +86,14 @@ static struct text explain_stall(struct arena *arena, const struct elector_stall
 static void elect_leaderless(struct controller *c, struct decision *d)
 {
     struct elector e;
-    if (!c->elects) {
+    if (!c->election_due) {
         return;
     }
     controller_elector(c, d, &e);
     elector_elect_leaderless(&e);
-    c->elects = c->ends_timed_out = false;
+    c->election_due = c->ends_timed_out = false;
     d->stall = e.stall.n_partitions > 0 ? explain_stall(d->arena, &e.stall) : TEXT_NULL;
-    controller_add_changes(c, d, &e); /* sets `elects` again if an election still waits */
+    controller_add_changes(c, d, &e); /* sets `election_due` again if an election still waits */
 }
 
 /* ---- balance ----------------------------------------------------------------------------------*/
@@ -103,12 +103,12 @@ static void balance_leaders(struct controller *c, struct decision *d)
     enum { CHANGES_MAX = 1000 };
     struct config_layers layers = controller_layers(c);
     struct elector e;
-    if (!c->balances || !config_bool(&layers, SETTING_AUTO_LEADER_REBALANCE_ENABLE)) {
+    if (!c->balance_due || !config_bool(&layers, SETTING_AUTO_LEADER_REBALANCE_ENABLE)) {
         return;
     }
     controller_elector(c, d, &e);
     elector_balance(&e, CHANGES_MAX);
-    c->balances = e.n == CHANGES_MAX;
+    c->balance_due = e.n == CHANGES_MAX;
     controller_add_changes(c, d, &e);
 }
 

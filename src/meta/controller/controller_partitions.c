@@ -79,7 +79,7 @@ static enum kafka_error change_one(struct controller *c, struct decision *d, str
     }
     error = check_members(c->image, asked, d->id.node);
     if (error == KAFKA_NONE) {
-        c->came_in_sync = c->came_in_sync || asked->n_isr > p->n_isr;
+        c->balance_soon = c->balance_soon || asked->n_isr > p->n_isr;
         elector_set_isr(e, topic, asked->partition, isr, asked->n_isr, asked->recovery);
     }
     return error;

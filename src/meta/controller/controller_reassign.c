@@ -92,7 +92,7 @@ enum decide_result decide_reassign(struct controller *c, const void *in, struct 
         move_topic(c, &e, request, &request->topics[t], d, &r->topics[t]);
     }
     e.n = repeats ? 0 : e.n;
-    c->came_in_sync |= e.n > 0; /* the preferred leaders may have changed */
+    c->balance_soon |= e.n > 0; /* the preferred leaders may have changed */
     decision_add_changes(d, 0, &e);
     return DECIDE_DONE;
 }

@@ -110,6 +110,6 @@ enum decide_result decide_remove_broker(struct controller *c, const void *in, st
     elector_restart(&e, b->id, false, false);
     controller_add_changes(c, d, &e);
     decision_add(d, COMMAND_REMOVE_BROKER, 0, &command);
-    c->elects = true;
+    c->election_due = true;
     return DECIDE_DONE;
 }

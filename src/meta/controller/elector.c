@@ -341,12 +341,12 @@ void elector_propose(struct elector *e, const struct plan *plan)
     const struct image_partition *now = plan->now;
     bool isr_differs = !elector_same(&plan->isr, now->isr, now->n_isr);
     bool elr_differs = !elector_same(&plan->elr, now->elr, now->n_elr);
-    bool leader_differs = plan->leader != now->leader || plan->renews;
+    bool leader_differs = plan->leader != now->leader || plan->bump_leader_epoch;
     bool recovery_differs =
         plan->recovery != RECOVERY_STAYS && plan->recovery != (int8_t)now->recovery;
     bool taken_over = plan->own_move == 0 && now->own_move;
     if (!isr_differs && !elr_differs && !leader_differs && !recovery_differs &&
-        !elector_moves(plan) && !plan->moves_on && !taken_over) {
+        !elector_moves(plan) && !plan->bump_partition_epoch && !taken_over) {
         return;
     }
     struct command_change_partitions_change change = command_change_partitions_change_default;
@@ -539,7 +539,7 @@ void elector_damaged(struct elector *e, const struct image_topic *topic, int32_t
         others = plan.elr;
     }
     if (plan.leader != NO_LEADER && plan_first_serving(e, &plan, &others) != NO_LEADER) {
-        plan.renews = true; /* a new leader epoch voids earlier reports about the log */
+        plan.bump_leader_epoch = true; /* a new leader epoch voids earlier reports about the log */
         plan_unproven(e, &plan, &one);
         elector_propose(e, &plan);
     }
@@ -630,7 +630,7 @@ void elector_set_isr(struct elector *e, const struct image_topic *topic, int32_t
 {
     struct plan plan = plan_for(e, topic, partition);
     plan.isr = set_of(isr, (unsigned)n_isr);
-    plan.moves_on = true;
+    plan.bump_partition_epoch = true;
     if (n_isr == plan.now->n_replicas) {
         /* Until all replicas are in sync, some may still have discarded records. */
         plan.recovery = recovery;

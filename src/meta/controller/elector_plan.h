@@ -25,9 +25,9 @@ struct plan {
     int8_t own_move; /* 1 if the controller started the move, 0 if an operator did */
     int32_t min_isr; /* as configured */
     bool unclean_allowed;
-    bool waits;    /* the election waits for reports */
-    bool renews;   /* raise the leader epoch in any case */
-    bool moves_on; /* raise the partition epoch in any case */
+    bool waits;                /* the election waits for reports */
+    bool bump_leader_epoch;    /* raise the leader epoch in any case */
+    bool bump_partition_epoch; /* raise the partition epoch in any case */
 };
 
 /* Returns a plan that changes nothing. */

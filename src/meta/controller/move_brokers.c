@@ -18,8 +18,8 @@ void move_brokers_init(struct move_brokers *m, const struct image *image, struct
         m->items[i] =
             (struct move_broker){ .id = id,
                                   .serves = serves,
-                                  .takes = serves && duty == DUTY_ACTIVE,
-                                  .leaves = duty == DUTY_DRAINING ? MOVE_DRAIN : MOVE_NONE,
+                                  .accepts_replicas = serves && duty == DUTY_ACTIVE,
+                                  .leave_reason = duty == DUTY_DRAINING ? MOVE_DRAIN : MOVE_NONE,
                                   .rack = placement_rack_of(image, i) };
     }
 }
@@ -39,7 +39,7 @@ struct move_broker *move_brokers_find(const struct move_brokers *m, int32_t id)
 enum move_reason move_brokers_why_leave(const struct move_brokers *m, int32_t id)
 {
     const struct move_broker *broker = move_brokers_find(m, id);
-    return broker != NULL                   ? broker->leaves
+    return broker != NULL                   ? broker->leave_reason
            : image_is_removed(m->image, id) ? MOVE_REMOVED
                                             : MOVE_NONE;
 }

@@ -8,11 +8,12 @@
 struct move_broker {
     int32_t id;
     bool serves;
-    bool takes;              /* accepts new replicas: it serves, and its duty is active */
-    enum move_reason leaves; /* why its replicas have to leave; MOVE_NONE if they stay */
-    unsigned rack;           /* a broker without a rack has a number of its own */
-    uint64_t holds, leads;   /* its replicas, and the partitions that prefer it as leader */
-    unsigned busy;           /* copies in progress from or to it */
+    bool accepts_replicas;         /* accepts new replicas: it serves, and its duty is active */
+    enum move_reason leave_reason; /* why its replicas have to leave; MOVE_NONE if they stay */
+    unsigned rack;                 /* a broker without a rack has a number of its own */
+    uint64_t n_replicas,
+        n_preferred; /* its replicas, and the partitions that prefer it as leader */
+    unsigned busy;   /* copies in progress from or to it */
 };
 
 struct move_brokers {

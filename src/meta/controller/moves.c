@@ -56,8 +56,8 @@ static void note_absent(struct planner *p)
     p->out->too_many_absent = c->n_overdue > 0 && too_many_are_absent(&p->brokers);
     for (size_t i = 0; i < c->n_overdue && !p->out->too_many_absent; i++) {
         struct move_broker *broker = move_brokers_find(&p->brokers, c->overdue[i]);
-        if (broker != NULL && !broker->serves && broker->leaves == MOVE_NONE) {
-            broker->leaves = MOVE_ABSENT;
+        if (broker != NULL && !broker->serves && broker->leave_reason == MOVE_NONE) {
+            broker->leave_reason = MOVE_ABSENT;
         }
     }
 }
@@ -72,8 +72,8 @@ static void note_replicas(struct planner *p, const struct image_partition *now)
     for (unsigned i = 0; i < now->n_replicas; i++) {
         struct move_broker *broker = move_brokers_find(&p->brokers, now->replicas[i]);
         if (broker != NULL) {
-            broker->holds++;
-            broker->leads += i == 0;
+            broker->n_replicas++;
+            broker->n_preferred += i == 0;
         }
     }
 
@@ -113,7 +113,7 @@ static int32_t replica_to_keep(const struct planner *p, const struct image_parti
     }
     for (unsigned i = 0; i < now->n_removing && now->own_move && late; i++) {
         const struct move_broker *broker = move_brokers_find(&p->brokers, now->removing[i]);
-        if (broker != NULL && broker->serves && broker->leaves == MOVE_NONE) {
+        if (broker != NULL && broker->serves && broker->leave_reason == MOVE_NONE) {
             return broker->id;
         }
     }
@@ -217,14 +217,15 @@ static struct move_broker *choose_broker(const struct planner *p, const struct t
     bool best_taken = false;
     for (size_t i = 0; i < p->brokers.n; i++) {
         struct move_broker *m = &p->brokers.items[i];
-        if (!m->takes || m->leaves != MOVE_NONE || image_has(t->ids, t->n, m->id) ||
+        if (!m->accepts_replicas || m->leave_reason != MOVE_NONE ||
+            image_has(t->ids, t->n, m->id) ||
             image_has(t->now->replicas, t->now->n_replicas, m->id)) {
             continue;
         }
         bool taken = rack_is_taken(p, t, place, m->rack);
-        bool less =
-            best != NULL && (place == 0 && m->leads != best->leads ? m->leads < best->leads
-                                                                   : m->holds < best->holds);
+        bool less = best != NULL && (place == 0 && m->n_preferred != best->n_preferred
+                                         ? m->n_preferred < best->n_preferred
+                                         : m->n_replicas < best->n_replicas);
         if (best == NULL || taken < best_taken || (taken == best_taken && less)) {
             best = m;
             best_taken = taken;
@@ -257,8 +258,8 @@ static enum verdict fill_place(struct planner *p, const struct need *need, struc
     t->ids[place] = to->id;
     t->n = place == t->n ? place + 1 : t->n;
     to->busy++;
-    to->holds++;
-    to->leads += place == 0;
+    to->n_replicas++;
+    to->n_preferred += place == 0;
     if (leader != NULL) {
         leader->busy++;
     }
@@ -286,7 +287,7 @@ static enum verdict add_missing(struct planner *p, const struct need *need, stru
     size_t takers = 0;
     for (size_t i = 0; i < p->brokers.n; i++) {
         const struct move_broker *m = &p->brokers.items[i];
-        takers += m->takes && !image_has(t->now->replicas, t->now->n_replicas, m->id);
+        takers += m->accepts_replicas && !image_has(t->now->replicas, t->now->n_replicas, m->id);
     }
     if (t->n + takers < wanted || wanted > IMAGE_REPLICAS_MAX) {
         return NO_DESTINATION;
@@ -371,7 +372,7 @@ void moves_plan(const struct controller *c, const struct elector *e, struct move
     struct moves *out = p.out;
     out->empty = arena_zalloc_array(p.elector->arena, p.brokers.n, sizeof *out->empty);
     for (size_t i = 0; i < p.brokers.n; i++) {
-        if (p.brokers.items[i].leaves == MOVE_DRAIN && p.brokers.items[i].holds == 0) {
+        if (p.brokers.items[i].leave_reason == MOVE_DRAIN && p.brokers.items[i].n_replicas == 0) {
             out->empty[out->n_empty++] = p.brokers.items[i].id;
         }
     }

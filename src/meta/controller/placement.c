@@ -30,8 +30,8 @@ static void placement_count(struct placement *p, const int32_t *replicas, unsign
     for (unsigned i = 0; i < n; i++) {
         struct placement_broker *b = placement_find(p, replicas[i]);
         if (b != NULL) {
-            b->holds++;
-            b->leads += i == 0;
+            b->n_replicas++;
+            b->n_preferred += i == 0;
         }
     }
 }
@@ -119,8 +119,8 @@ static struct placement_broker *cheapest(struct placement *p, const int32_t *cho
         struct cost cost = { .unusable = !b->usable,
                              .resting = b->resting,
                              .rack_taken = !rack_is_new(p, b, chosen, n),
-                             .first = n == 0 ? b->leads : b->holds,
-                             .second = n == 0 ? b->holds : b->leads };
+                             .first = n == 0 ? b->n_preferred : b->n_replicas,
+                             .second = n == 0 ? b->n_replicas : b->n_preferred };
         if (!image_has(chosen, n, b->id) && (best == NULL || is_less(&cost, &least))) {
             best = b;
             least = cost;

@@ -18,10 +18,11 @@ unsigned placement_rack_of(const struct image *image, size_t i);
 
 struct placement_broker {
     int32_t id;
-    bool usable;           /* serves, and is not about to stop */
-    bool resting;          /* used only if there are not enough other brokers */
-    unsigned rack;         /* as from placement_rack_of() */
-    uint64_t leads, holds; /* partitions that prefer it as leader, and all its replicas */
+    bool usable;   /* serves, and is not about to stop */
+    bool resting;  /* used only if there are not enough other brokers */
+    unsigned rack; /* as from placement_rack_of() */
+    uint64_t n_preferred,
+        n_replicas; /* partitions that prefer it as leader, and all its replicas */
 };
 
 struct placement {

@@ -47,7 +47,7 @@ static void queue_ends_timed_out(struct timer *timer)
 
 static void balance(struct meta *meta)
 {
-    meta->controller.balances = true;
+    meta->controller.balance_due = true;
     meta_controller_recheck(meta);
 }
 
@@ -429,15 +429,15 @@ void meta_controller_work(struct meta *meta)
 
         /* Schedule the work that decisions have left for later. */
         struct controller *c = &meta->controller;
-        if (c->elects && !timer_is_set(&meta->queue.ends_timeout)) {
+        if (c->election_due && !timer_is_set(&meta->queue.ends_timeout)) {
             timer_set_in(&meta->queue.ends_timeout, WAIT_TIMEOUT_S * NS_PER_S);
-        } else if (!c->elects) {
+        } else if (!c->election_due) {
             timer_cancel(&meta->queue.ends_timeout);
         }
-        if (c->came_in_sync) {
+        if (c->balance_soon) {
             timer_set_in(&meta->queue.balance_soon, BALANCE_SOON_S * NS_PER_S);
         }
-        c->came_in_sync = false;
+        c->balance_soon = false;
 
         auto_reassign_work(meta);
     }

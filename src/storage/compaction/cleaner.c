@@ -201,7 +201,7 @@ static void cleaner_finish(struct cleaner *cleaner)
     struct log *log = cleaner->log;
     if (cleaner->run->compaction.known > cleaner->run->dirty) {
         log->uncleanable = false;
-    } else if (!cleaner->run->unsure) {
+    } else if (!cleaner->run->at_undecided_txn) {
         cleaner_report_uncleanable(cleaner,
                                    "a batch has more keys than the cleaner has memory for; "
                                    "raise log.cleaner.dedupe.buffer.size");
@@ -210,7 +210,7 @@ static void cleaner_finish(struct cleaner *cleaner)
         log->compacted = cleaner->run->compaction.known;
         store_changed(cleaner->store);
     }
-    if (cleaner->run->unsure) {
+    if (cleaner->run->at_undecided_txn) {
         txn_search_start(log);
     }
     struct store *store = cleaner->store;

@@ -126,7 +126,7 @@ static int cleaning_learn(struct cleaning *c)
     }
     enum compaction_step next = compaction_learn(&c->compaction, &b);
     if (next != COMPACTION_CONTINUE) {
-        c->unsure = next == COMPACTION_UNSURE;
+        c->at_undecided_txn = next == COMPACTION_UNSURE;
         begin_writing(c);
     }
     return 0;

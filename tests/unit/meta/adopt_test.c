@@ -507,7 +507,7 @@ static void each_replica_that_is_brought_may_lead(void **state)
     p = partition_of(t->base.image, "t", 0);
     assert_ids(p->replicas, p->n_replicas, "2 3");
     assert_elr(p, "2 3");
-    assert_true(t->base.c.elects); /* all have reported */
+    assert_true(t->base.c.election_due); /* all have reported */
 }
 
 static void partitions_that_were_added_meanwhile_are_adopted(void **state)

@@ -389,14 +389,14 @@ static void preferred_leaders_lead_again_when_it_is_time(void **state)
         assert_int_equal(apply_one(t.image, COMMAND_CHANGE_PARTITIONS, &c).error, KAFKA_NONE);
     }
     assert_false(does_duty(&t)); /* it was not asked for */
-    t.c.balances = true;
+    t.c.balance_due = true;
     uint64_t index = image_index(t.image);
     assert_true(does_duty(&t));
     assert_int_equal(image_index(t.image), index + 1); /* one entry for all */
     for (int32_t i = 0; i < 3; i++) {
         assert_int_equal(partition_of(t.image, "t", i)->leader, 1);
     }
-    assert_false(t.c.balances);
+    assert_false(t.c.balance_due);
     end(&t);
 }
 
@@ -417,11 +417,11 @@ static void where_logs_end_decides_after_a_cut(void **state)
         t.c.nodes[node - 1].gone = false;
         assert_int_equal(decide_as(&t, node, META_BROKER_STATE, &request), DECIDE_DONE);
         apply_decision(t.image, &t.d);
-        assert_true(t.c.elects); /* 1 waits for 2 */
+        assert_true(t.c.election_due); /* 1 waits for 2 */
         assert_int_equal(partition_of(t.image, "t", 0)->leader, node == 1 ? -1 : 2);
     }
     assert_false(does_duty(&t));
-    assert_false(t.c.elects);
+    assert_false(t.c.election_due);
     controller_forget(&t.c);
     end(&t);
 }
@@ -442,11 +442,11 @@ static void after_the_time_out_no_broker_is_waited_for(void **state)
     assert_int_equal(decide_as(&t, 1, META_BROKER_STATE, &request), DECIDE_DONE);
     apply_decision(t.image, &t.d);
     assert_false(does_duty(&t));
-    assert_true(t.c.elects);
+    assert_true(t.c.election_due);
     t.c.ends_timed_out = true;
     assert_true(does_duty(&t));
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 1);
-    assert_false(t.c.elects || t.c.ends_timed_out);
+    assert_false(t.c.election_due || t.c.ends_timed_out);
     controller_forget(&t.c);
     end(&t);
 }

@@ -213,7 +213,7 @@ static void a_resting_broker_leads_nothing_and_gets_nothing(void **state)
     do_duties(&t);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 2);
     assert_int_equal(partition_of(t.image, "alone", 0)->leader, 1);
-    t.c.balances = true;
+    t.c.balance_due = true;
     assert_int_equal(do_duties(&t), 0);
     struct meta_create_topics_request_topic topic = { .name = text_of("new"),
                                                       .partitions = 6,
@@ -225,7 +225,7 @@ static void a_resting_broker_leads_nothing_and_gets_nothing(void **state)
         assert_false(image_has(p->replicas, p->n_replicas, 1));
     }
     set_duty(&t, 1, "active");
-    t.c.balances = true;
+    t.c.balance_due = true;
     do_duties(&t);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 1);
     end(&t);

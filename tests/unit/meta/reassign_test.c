@@ -104,7 +104,7 @@ static void a_cancelled_leader_goes_when_it_knows_its_successor(void **state)
     apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2 }, 2);
     assert_int_equal(move_to(&t, (int32_t[]){ 3, 4 }, 2, false), KAFKA_NONE);
     sync(&t, (int32_t[]){ 1, 2, 3 }, 3);
-    t.c.balances = true;
+    t.c.balance_due = true;
     do_duties(&t);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 3);
     t.c.nodes[2].applied = image_index(t.image);
