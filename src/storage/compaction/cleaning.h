@@ -41,12 +41,11 @@ struct cleaning {
 
     /* out */
     enum cleaning_phase phase;
-    int error;    /* of a file; -EBADMSG: a segment does not verify */
-    bool reading; /* the error came from the input, not the output */
-    bool
-        at_undecided_txn; /* stopped at a transaction that is not known to be committed or aborted */
-    uint64_t moved;       /* bytes read and written in the last slice */
-    double keys_used;     /* share of the key table that was used, 0 to 1; set when done */
+    int error;             /* of a file; -EBADMSG: a segment does not verify */
+    bool reading;          /* the error came from the input, not the output */
+    bool at_undecided_txn; /* stopped at a transaction whose outcome is not known */
+    uint64_t moved;        /* bytes read and written in the last slice */
+    double keys_used;      /* share of the key table that was used, 0 to 1; set when done */
 
     /* the group: files [from, to) */
     size_t from, to;
