@@ -316,7 +316,8 @@ static bool get_struct(struct decoder *d, const struct wire_struct *s, void *out
 {
     int16_t version = d->version;
     wire_defaults(s, out);
-    for (const struct wire_field *f = s->fields, *end = f + s->n_untagged; f < end; f++) {
+    const struct wire_field *f = s->fields;
+    for (unsigned n = s->n_untagged; n > 0; n--, f++) {
         if (field_in(f, version) && !get_field(d, f, out)) {
             return false;
         }

@@ -281,7 +281,8 @@ static NOINLINE void put_tags(struct encoder *e, const struct wire_struct *s, co
 static void put_struct(struct encoder *e, const struct wire_struct *s, const void *in)
 {
     int16_t version = e->version;
-    for (const struct wire_field *f = s->fields, *end = f + s->n_untagged; f < end; f++) {
+    const struct wire_field *f = s->fields;
+    for (unsigned n = s->n_untagged; n > 0; n--, f++) {
         if (field_in(f, version)) {
             encode_put_field(e, f, in);
         }
