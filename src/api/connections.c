@@ -12,7 +12,7 @@ static void traffic_counts_add(struct traffic_counts *to, const struct traffic_c
     to->requests += from->requests;
     to->bytes_in += from->bytes_in;
     to->bytes_out += from->bytes_out;
-    to->data_moves += from->data_moves;
+    to->data_ops += from->data_ops;
 }
 
 static void traffic_start(struct traffic_window *window, uint64_t now_ns)
@@ -59,7 +59,7 @@ struct traffic_counts traffic_totals(const struct traffic_window *window)
 /* ---- requests ---------------------------------------------------------------------------------*/
 
 /* Returns true for the requests that well-behaved clients send once for each batch. */
-static bool connection_api_moves_data(const struct wire_api *api)
+static bool connection_api_is_data_op(const struct wire_api *api)
 {
     return api == &wire_offset_commit || api == &wire_txn_offset_commit ||
            api == &wire_add_partitions_to_txn || api == &wire_add_offsets_to_txn ||
@@ -78,7 +78,7 @@ void connection_refresh(struct api_connection *connection, const struct request 
         list_push_back(&request->api->connections.busy, &connection->busy);
     }
     connection->last_api = request->entry;
-    connection->traffic.current.data_moves += connection_api_moves_data(request->entry->wire);
+    connection->traffic.current.data_ops += connection_api_is_data_op(request->entry->wire);
 }
 
 static void topic_set_add(struct topic_set *set, const struct uuid *id)
@@ -98,7 +98,7 @@ void connection_note_write(const struct request *request, const struct uuid *top
 {
     struct api_connection *connection = request_connection(request);
     if (connection != NULL) {
-        connection->traffic.current.data_moves++;
+        connection->traffic.current.data_ops++;
         topic_set_add(&connection->written, topic_id);
     }
 }
@@ -108,7 +108,7 @@ void connection_note_read(const struct request *request, const struct uuid *topi
 {
     struct api_connection *connection = request_connection(request);
     if (connection != NULL) {
-        connection->traffic.current.data_moves += has_records;
+        connection->traffic.current.data_ops += has_records;
         topic_set_add(&connection->read, topic_id);
     }
 }
@@ -120,7 +120,7 @@ bool connection_is_hammering(struct api_connection *connection, uint64_t now_ns)
     const struct traffic_counts *counts = &connection->traffic.previous;
     traffic_advance(&connection->traffic, now_ns);
     return counts->requests > HAMMER_REQUESTS_PER_S * (TRAFFIC_WINDOW_NS / NS_PER_S) &&
-           counts->data_moves < counts->requests / 2;
+           counts->data_ops < counts->requests / 2;
 }
 
 size_t connections_hammering(struct connections *connections, uint64_t now_ns,

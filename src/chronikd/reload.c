@@ -79,7 +79,8 @@ static void reload_apply(struct reload *reload)
     bool is_new = memcmp(reload->found, reload->logged, CRYPTO_SHA256) != 0;
     for (size_t i = 0; i < options->n_messages; i++) {
         if (options->messages[i].level == DIAG_ERROR && (is_new || reload->with_levels)) {
-            diag_error(broker->diag, DIAG_BROKER, "%s", options->messages[i].text);
+            diag_error(broker->diag, DIAG_BROKER, "reloading the settings: %s",
+                       options->messages[i].text);
         }
     }
     memcpy(reload->logged, reload->found, CRYPTO_SHA256);

@@ -74,8 +74,8 @@ void raft_queue_message(struct raft_node *node, struct raft_message *message)
 
 /* ---- R2, R3, R5 -------------------------------------------------------------------------------*/
 
-/* Rule 5. `batch` is the entries' memory: freed here when no entry is left, since the core frees it
- * with the first entry. */
+/* R5: advances a message that begins below the local snapshot. `batch` is the entries' memory:
+ * freed here when no entry is left, since the core frees it with the first entry. */
 static void skip_compacted(struct raft_node *node, struct raft_append_entries *m, void *batch)
 {
     const struct raft_held_snapshot *s = &node->snapshot;
@@ -97,7 +97,7 @@ static void skip_compacted(struct raft_node *node, struct raft_append_entries *m
     m->prev_log_term = s->term;
 }
 
-/* Rule 2. */
+/* R2: a second set of servers in the message proves that the first is committed. */
 static int commit_previous_members(struct raft_node *node, const struct raft_append_entries *m)
 {
     uint64_t open = node->raft.configuration_uncommitted_index;
@@ -126,7 +126,7 @@ static int deliver_append(struct raft_node *node, struct raft_message *message)
         skip_compacted(node, m, NULL);
     }
     int error = commit_previous_members(node, m);
-    /* Rule 3. */
+    /* R3: entries after those of the message may differ from the leader's. */
     m->leader_commit = min_u64(m->leader_commit, m->prev_log_index + m->n_entries);
     struct raft_event event = { .type = RAFT_RECEIVE, .receive = { .message = message } };
     if (error == 0) {

@@ -58,9 +58,9 @@ struct raft_store {
     int job_error;
     struct prng salts;
 
-    struct list ops;   /* votes, entries, snapshots from a leader: in order */
-    struct op *taking; /* the local snapshot being written, or NULL */
-    struct list taken; /* further local snapshots, waiting */
+    struct list ops;               /* votes, entries, snapshots from a leader: in order */
+    struct op *taking;             /* the local snapshot being written, or NULL */
+    struct list pending_snapshots; /* further local snapshots, waiting */
     struct list removals;
     bool opened, busy, removing, failed;
 
@@ -113,7 +113,7 @@ struct raft_store *raft_store_open(struct loop *loop, const char *path, uint64_t
     store->events = events;
     store->arg = arg;
     list_init(&store->ops);
-    list_init(&store->taken);
+    list_init(&store->pending_snapshots);
     list_init(&store->removals);
     timer_init(&store->retry, loop, retry_job);
     loop_task_init(&store->close_task, check_closed);
@@ -133,7 +133,7 @@ const struct raft_store_state *raft_store_state(const struct raft_store *store)
     return &store->load.state;
 }
 
-void raft_store_forget_state(struct raft_store *store)
+void raft_store_release_state(struct raft_store *store)
 {
     raft_load_forget(&store->load);
 }
@@ -480,7 +480,7 @@ static void raft_store_write_entries(struct raft_store *store)
 
 /* ---- snapshots --------------------------------------------------------------------------------*/
 
-static void start_taken(struct raft_store *store);
+static void start_pending_snapshot(struct raft_store *store);
 
 static void run_write_snapshot(struct job *job)
 {
@@ -526,7 +526,7 @@ static void snapshot_written(struct job *job)
     if (!store->failed) {
         store->events->written(store->arg, ticket);
     }
-    start_taken(store);
+    start_pending_snapshot(store);
     raft_store_advance(store);
 }
 
@@ -538,9 +538,9 @@ static void retry_snapshot(struct timer *timer)
 
 /* Local snapshots are written one at a time; a snapshot from a leader is newer, and waits for
  * them. */
-static void start_taken(struct raft_store *store)
+static void start_pending_snapshot(struct raft_store *store)
 {
-    struct list *first = store->taking == NULL ? list_pop_front(&store->taken) : NULL;
+    struct list *first = store->taking == NULL ? list_pop_front(&store->pending_snapshots) : NULL;
     if (first != NULL) {
         store->taking = container_of(first, struct op, link);
         job_start(store->loop, &store->taking->job, run_write_snapshot, snapshot_written);
@@ -613,8 +613,8 @@ void raft_store_write_snapshot(struct raft_store *store, uint64_t ticket,
     op->install = install;
     timer_init(&op->retry, store->loop, retry_snapshot);
     raft_snapshot_put(&store->load.state.identity.directory, snapshot, &op->body);
-    list_push_back(install ? &store->ops : &store->taken, &op->link);
-    start_taken(store);
+    list_push_back(install ? &store->ops : &store->pending_snapshots, &op->link);
+    start_pending_snapshot(store);
     raft_store_advance(store);
 }
 
@@ -633,7 +633,7 @@ static bool is_idle(const struct raft_store *store)
     bool front_is_idle = !store->busy || timer_is_set(&store->retry) ||
                          (first != NULL && waits_for_space(container_of(first, struct op, link)));
     bool taking_is_idle = store->taking == NULL || waits_for_space(store->taking);
-    bool nothing_left = first == NULL && list_empty(&store->taken);
+    bool nothing_left = first == NULL && list_empty(&store->pending_snapshots);
     bool given_up = store->failed || store->busy || store->taking != NULL;
     return front_is_idle && taking_is_idle && !store->removing && (nothing_left || given_up);
 }
@@ -667,7 +667,7 @@ void raft_store_free(struct raft_store *store)
     loop_task_cancel(&store->close_task);
     timer_cancel(&store->retry);
     free_ops(&store->ops);
-    free_ops(&store->taken);
+    free_ops(&store->pending_snapshots);
     if (store->taking != NULL) {
         raft_store_free_op(store->taking);
     }

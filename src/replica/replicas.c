@@ -105,7 +105,7 @@ static void follow_partition(struct replicas *r, struct topic_replicas *topic, i
             stray_claim(r, &topic->id, index);
             p = topic->partitions[index] = partition_new(r, topic, index);
         }
-        partition_follow(p, state);
+        partition_apply_metadata(p, state);
     } else if (p != NULL) {
         topic->partitions[index] = NULL;
         partition_free(p, PARTITION_MOVED);

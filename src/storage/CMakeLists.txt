@@ -65,7 +65,7 @@ chronik_layer(storage
     transactions/txn_search.c
     transactions/txns.c
     truncate/discard.c
-    truncate/kept.c
+    truncate/backup.c
     truncate/remove.c
     truncate/retention.c
     truncate/log_ops.c

@@ -165,8 +165,9 @@ void governor_bulk_end(struct governor *g, uint64_t now_ns)
     g->bulk.ended_ns = now_ns;
 }
 
-/* Lowers the rate and holds it, for longer each time that it meets the same ceiling. A stall well
- * below the ceiling is that of a disk which pauses at any rate: then the rate is not held. */
+/* Lowers the rate of large appends and holds it, for longer each time that it meets the same
+ * ceiling. A stall well below the ceiling is that of a disk which pauses at any rate: then the rate
+ * is not held. */
 static void bulk_back_off(struct governor *g, uint64_t now_ns)
 {
     uint64_t rate = g->bulk.rate;
@@ -184,7 +185,8 @@ static void bulk_back_off(struct governor *g, uint64_t now_ns)
     g->bulk.backoff_ns = now_ns;
 }
 
-/* A small write took `ns`. The rate grows until small writes stall twice in a row. */
+/* A small write took `ns`. The rate of large appends grows until small writes stall twice in a
+ * row. */
 static void bulk_adjust(struct governor *g, uint64_t ns, uint64_t now_ns)
 {
     bool overlapped = g->bulk.in_flight > 0 || g->bulk.ended_ns + ns > now_ns;

@@ -48,7 +48,7 @@
 #include "storage/space.h"
 #include "storage/truncate/log_ops.h"
 #include "storage/truncate/discards.h"
-#include "storage/truncate/kept.h"
+#include "storage/truncate/backup.h"
 #include "storage/truncate/removals.h"
 #include "storage/truncate/retention.h"
 #include "storage/watermarks.h"
@@ -177,7 +177,7 @@ struct store {
     struct list log_ops; /* of struct log_op, by ascending LSN */
     struct removals removals;
     struct discards discards;
-    struct list kept; /* kept files of logs that are being fetched again (kept.c) */
+    struct list backups; /* backup files of logs that are being fetched again (backup.c) */
     struct space space;
     struct watermarks watermarks;
     struct retention retention;

@@ -207,7 +207,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     list_init(&store->log_ops);
     removals_init(store);
     list_init(&store->discards.waiting);
-    list_init(&store->kept);
+    list_init(&store->backups);
     checkpoint_init(store);
     room_init(store);
     loop_task_init(&store->work, store_work);
@@ -225,7 +225,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     return store;
 }
 
-void store_allow_direct_writes(struct store *store)
+void store_allow_direct_appends(struct store *store)
 {
     if (store->journal != NULL) {
         journal_allow_direct(store->journal);
@@ -248,7 +248,7 @@ void store_free(struct store *store)
     files_end(&store->files);
     checkpoint_drop(store);
     removals_release(store);
-    kept_release(store);
+    backup_release(store);
     cleaner_free(store);
     map_each (node, &store->logs) {
         struct log *log = container_of(node, struct log, node);

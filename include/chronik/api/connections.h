@@ -21,7 +21,7 @@ enum {
 
 struct traffic_counts {
     uint64_t requests, bytes_in, bytes_out;
-    uint64_t data_moves; /* batches, offset commits and steps of transactions */
+    uint64_t data_ops; /* useful work: batches, offset commits and steps of transactions */
 };
 
 /* Counts in two consecutive windows, and in all before them. */

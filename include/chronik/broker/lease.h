@@ -17,7 +17,7 @@ struct lease {
     struct lease_grant grants[16]; /* the latest of each other voter */
     unsigned n_grants;
     int64_t asked_index;   /* index of the image at the last renewal */
-    int64_t granted_index; /* the same at the renewal before: a grant requires this index */
+    int64_t granted_index; /* `asked_index` of the renewal before: a grant requires it */
 };
 
 /* Lease frames share the metadata's links, and begin with a byte of LEASE_FRAMES or more.

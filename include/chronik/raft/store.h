@@ -27,7 +27,7 @@ struct raft_identity {
     struct uuid directory; /* created with the directory, so it changes when a voter is wiped */
 };
 
-/* The contents of the directory. The store owns them until raft_store_forget_state(). */
+/* The contents of the directory. The store owns them until raft_store_release_state(). */
 struct raft_store_state {
     bool fresh; /* the directory was empty; the fields below are not set */
     struct raft_identity identity;
@@ -60,7 +60,7 @@ bool raft_store_is_forbidden(const char *path);
 
 /* Valid once the store is open. */
 const struct raft_store_state *raft_store_state(const struct raft_store *store);
-void raft_store_forget_state(struct raft_store *store);
+void raft_store_release_state(struct raft_store *store);
 
 /* The writes of struct raft_host; all arguments are copied. The first write to a fresh directory
  * must be a vote, which records the directory's owner. */

@@ -16,7 +16,7 @@
 #include <chronik/base/blob.h>
 #include <chronik/io/timer.h>
 #include <chronik/storage/discard.h>
-#include <chronik/storage/kept.h>
+#include <chronik/storage/backup.h>
 
 struct partition;
 struct replicas;
@@ -44,7 +44,7 @@ struct following {
     bool streaming;          /* a fetch was sent, and no response has ended it */
     int32_t requested_in;    /* number of its last fetch; responses to earlier ones are ignored */
     unsigned full_chunks;    /* in a row, while far behind */
-    int64_t seen_end;        /* struct copy_piece */
+    int64_t seen_end;        /* the leader's end at the previous chunk: struct copy_piece */
     struct truncation *truncation; /* in progress, or NULL */
     uint64_t retry_ns;             /* when to fetch again; 0: not waiting */
     bool no_room;                  /* waits for room in the store */
@@ -57,12 +57,11 @@ struct following {
     int32_t same_epoch, same_for; /* `same_for`: the leader epoch in which that was found */
     struct discard discard;       /* of the log or its suffix, while in progress */
     int64_t diverges_at;          /* where that suffix begins */
-    struct kept_read kept;        /* of records that the leader cannot read */
-    int64_t restored_end;         /* offset after the records last restored from kept files */
-    int64_t
-        /* the leader's purged offset when this log was empty: the log has no record that those
-         * tombstones deleted */
-        purged_when_empty;
+    struct backup_read backup;    /* of records that the leader cannot read */
+    int64_t restored_end;         /* offset after the records last restored from backup files */
+    /* The leader's purged offset when this log was empty: the log has no record that those
+     * tombstones deleted. */
+    int64_t purged_when_empty;
 };
 
 void following_init(struct following *following);

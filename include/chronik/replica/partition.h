@@ -59,7 +59,7 @@ struct partition {
 };
 
 /* Creates the replica; the log is found or made in the store. Role and epochs come with
- * partition_follow(). */
+ * partition_apply_metadata(). */
 struct partition *partition_new(struct replicas *replicas, struct topic_replicas *topic,
                                 int32_t index);
 
@@ -74,7 +74,7 @@ void partition_free(struct partition *p, enum partition_end end);
 /* Applies the partition's current metadata. If another node leads, waiting produces fail with
  * NOT_LEADER_OR_FOLLOWER. While no node leads, or this node leads in a new epoch, they keep
  * waiting, since their records are in the log. */
-void partition_follow(struct partition *p, const struct image_partition *state);
+void partition_apply_metadata(struct partition *p, const struct image_partition *state);
 
 /* Returns the partition in the current metadata, or NULL. */
 const struct image_partition *partition_metadata(const struct partition *p);
@@ -91,7 +91,7 @@ void partition_fail(struct partition *p);
  * KAFKA_STORAGE_ERROR. */
 enum kafka_error partition_check_leader(const struct partition *p, int32_t client_epoch);
 
-/* The same for a reader that any replica may serve (KIP-392): a follower, too. */
+/* Like partition_check_leader(), but accepts a follower, too (KIP-392). */
 enum kafka_error partition_check_replica(const struct partition *p, int32_t client_epoch);
 
 /* Call when a truncation of the follower's log begins, and again when it ends. */
@@ -109,12 +109,12 @@ void partition_reopen(struct partition *p);
  * follows then. */
 bool partition_keeps_log(struct partition *p, bool leads, bool new_epoch);
 
-/* Returns true while a leader restores records from its kept files, because an unclean election
+/* Returns true while a leader restores records from its backup files, because an unclean election
  * chose it during a refetch. Its epoch begins after them. */
-bool partition_restore_kept(struct partition *p);
+bool partition_restore_backup(struct partition *p);
 
-/* Removes the kept files once the log is complete, or leaves them to the operator. */
-void partition_resolve_kept(struct partition *p, const struct image_partition *state);
+/* Removes the backup files once the log is complete, or leaves them to the operator. */
+void partition_resolve_backup(struct partition *p, const struct image_partition *state);
 
 /* Records were appended: followers get them in this turn. */
 void partition_appended(struct partition *p);
@@ -183,7 +183,7 @@ enum produce_outcome {
     PRODUCE_DONE,    /* refused, or acks=0: the result is final, `done` will not be called */
     PRODUCE_WAITS,   /* for durability, or for the in-sync set: `done` follows */
     PRODUCE_NO_ROOM, /* nothing was appended: retry when the store has room */
-    PRODUCE_YIELDS,  /* the same, but smaller batches may be appended meanwhile */
+    PRODUCE_YIELDS,  /* like NO_ROOM, but smaller batches may be appended meanwhile */
     /* nothing was appended: retry with a permit from the transaction coordinator */
     PRODUCE_NEEDS_PERMIT,
 };

@@ -15,7 +15,7 @@
  *     DISCARD_UNASSIGNED  the metadata assigns no such replica to
  *                         this node, and records no deletion         kept for the operator
  *
- * Removed files stay for file.delete.delay.ms. Kept files move to the directory
+ * Removed files stay for file.delete.delay.ms. Backup files move to the directory
  * <topic>-<partition>.<id>-stray, whose path is returned in `dir`.
  *
  *     struct discard discard = { .reason = DISCARD_MOVED, .n_in_sync = n };

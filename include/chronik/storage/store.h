@@ -43,7 +43,7 @@ struct store_config {
                                     page cache; 0: 64 MiB */
     uint64_t direct_bytes;     /* minimum size of a direct append (direct_write.h); 0: 12 KiB */
     uint64_t sync_batch_bytes; /* shorter direct writes share a sync; 0: 256 KiB */
-    bool direct_writes;        /* allow them from the start: see store_allow_direct_writes() */
+    bool direct_writes;        /* allow them from the start: see store_allow_direct_appends() */
     uint64_t scrub_bytes;      /* a second, read to look for damage in old segments; 0: none */
     /* adopt Apache Kafka's logs even if older segments are in remote storage */
     bool without_remote;
@@ -108,7 +108,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
 /* Allows direct appends: large ones are written straight to their segments, not to the journal
  * first. After a crash only releases that know direct appends can read the directory; after a clean
  * stop every release can. The store must be open. */
-void store_allow_direct_writes(struct store *store);
+void store_allow_direct_appends(struct store *store);
 
 /* Stops cleanly: finishes the journal's writes, writes all segments, indexes and producer
  * snapshots, checkpoints, and marks the directory clean with the broker epoch (KIP-966). From now

@@ -36,11 +36,11 @@ enum { PARTS_COUNT_MAX = 10001 };
 /* A part, with what parts_join() needs to merge its reply. */
 struct parts_piece {
     void *body;
-    unsigned cut; /* the level that holds a range; each level above holds one item */
+    unsigned split_level; /* the level that holds a range; each level above holds one item */
     struct {
         const struct wire_field *out;
-        int32_t room;   /* capacity of the list in the merged reply */
-        bool continues; /* continues an item of the previous part */
+        int32_t reply_capacity; /* capacity of the list in the merged reply */
+        bool continues;         /* continues an item of the previous part */
     } levels[PARTS_DEPTH];
 };
 
@@ -49,7 +49,8 @@ struct parts_piece {
 bool parts_init(struct parts *parts, const struct wire_api *api, const struct wire_list *lists,
                 const void *whole, int32_t max);
 
-/* Builds the next part in the arena. Returns true if more parts follow. */
+/* Builds the next part in the arena: a smaller request with the next range of the whole one's
+ * items. Returns true if more parts follow. */
 bool parts_cut(struct parts *parts, struct arena *arena, struct parts_piece *ret_part);
 
 /* Merges a part's reply into the whole reply, which starts out with its defaults. Call it in the

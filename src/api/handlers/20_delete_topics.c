@@ -55,7 +55,7 @@ static void delete_topics_done(void *arg, enum kafka_error error, const void *re
 
 /* ---- which topics are meant -------------------------------------------------------------------*/
 
-/* One way to name topics for all versions. */
+/* Returns the request's topics in the form of the newest version. */
 static struct delete_topics_request_topic *list_topics(struct request *request, size_t *ret_n)
 {
     const struct delete_topics_request *in = request->body;

@@ -23,7 +23,7 @@ struct txn_commit_state {
     enum kafka_error refused; /* all of it */
 };
 
-/* `error`: of all that were collected; NONE: each has its own. */
+/* `error` applies to all collected offsets; with NONE, each offset has its own result. */
 static void txn_commit_answer(struct txn_commit_state *state, enum kafka_error error)
 {
     int16_t version = state->request->header.api_version;

@@ -51,9 +51,9 @@ static void features_changed(void *arg)
     struct broker *broker = arg;
     first_user_start(broker);
     cluster_ca_notify(broker);
-    if (image_level(meta_image(broker->meta)) >= LEVEL_OF_PLACING) {
+    if (image_level(meta_image(broker->meta)) >= LEVEL_OF_DIRECT_APPENDS) {
         for (size_t i = 0; i < broker->stores.n; i++) {
-            store_allow_direct_writes(broker->stores.items[i]);
+            store_allow_direct_appends(broker->stores.items[i]);
         }
     }
 }

@@ -53,7 +53,7 @@ static bool is_address(struct text host)
 }
 
 /* Classifies a host without a DNS lookup. */
-static enum host_locality place_by_text(struct text host)
+static enum host_locality locality_by_text(struct text host)
 {
     if (text_is(host, "localhost") || text_is(host, "::1") ||
         (is_address(host) && text_starts_with(host, "127."))) {
@@ -64,13 +64,13 @@ static enum host_locality place_by_text(struct text host)
 
 bool options_is_loopback(struct text host)
 {
-    return place_by_text(host) == HOST_LOOPBACK;
+    return locality_by_text(host) == HOST_LOOPBACK;
 }
 
 static enum host_locality locate_host(const struct options_source *source, struct text host)
 {
     char *name = text_dup(host);
-    enum host_locality place = source->place != NULL ? source->place(name) : place_by_text(host);
+    enum host_locality place = source->place != NULL ? source->place(name) : locality_by_text(host);
     free(name);
     return place;
 }
@@ -87,7 +87,7 @@ static bool same_host(struct text a, struct text b)
 static bool is_this_machine(const struct options *o, const struct options_source *source,
                             struct text host)
 {
-    if (host.len == 0 || place_by_text(host) == HOST_LOOPBACK ||
+    if (host.len == 0 || locality_by_text(host) == HOST_LOOPBACK ||
         same_host(host, text_of(source->hostname))) {
         return true;
     }
@@ -258,8 +258,8 @@ static void check_alone(struct options *o, const struct options_source *source)
 static bool is_off_loopback(const struct options_source *source, const char *name)
 {
     struct text host = text_of(name);
-    return place_by_text(host) != HOST_LOOPBACK &&
-           (place_by_text(host) != HOST_UNKNOWN ||
+    return locality_by_text(host) != HOST_LOOPBACK &&
+           (locality_by_text(host) != HOST_UNKNOWN ||
             (source->place != NULL && locate_host(source, host) != HOST_LOOPBACK));
 }
 

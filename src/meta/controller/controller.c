@@ -226,7 +226,7 @@ void *decision_command_of(const struct decision *d, enum command_kind kind, cons
 
 bool controller_has_room(const struct controller *c, const struct decision *d)
 {
-    return c->image_bytes + d->bytes < CONTROLLER_IMAGE_MAX;
+    return c->snapshot_and_log_bytes + d->bytes < CONTROLLER_IMAGE_MAX;
 }
 
 bool decision_is_duplicate(struct controller *c, struct decision *d, size_t item)

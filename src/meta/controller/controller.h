@@ -95,10 +95,10 @@ struct controller {
     const struct image_configs *file; /* this node's properties file; NULL: empty */
     int32_t default_partitions;
     int16_t default_replication;
-    uint64_t image_bytes;          /* of the last snapshot, and of all entries since */
-    struct prng prng;              /* for ids, and for the starting point of placement */
-    struct token_buckets *buckets; /* for controller_mutation_rate; NULL: no limits */
-    uint64_t now_ns;               /* loop time of the decision */
+    uint64_t snapshot_and_log_bytes; /* of the last snapshot, and of all entries since */
+    struct prng prng;                /* for ids, and for the starting point of placement */
+    struct token_buckets *buckets;   /* for controller_mutation_rate; NULL: no limits */
+    uint64_t now_ns;                 /* loop time of the decision */
 
     /* Volatile state, which is lost when another node becomes the controller. */
     struct controller_registrant *registrants;
@@ -230,7 +230,7 @@ struct config_layers controller_layers(const struct controller *c);
 /* A size for messages, such as "3.6 TB". */
 const char *controller_size_text(struct arena *arena, uint64_t bytes);
 
-/* Returns the highest level that all nodes support that have connected so far. */
+/* Returns the highest level supported by every node that has connected so far. */
 int16_t controller_level_max(const struct controller *c);
 
 /* Returns true if the requester has this broker epoch; otherwise the request is from an earlier

@@ -15,7 +15,7 @@ static void heartbeat_all(struct timer *timer)
         const struct meta_peer *peer = meta->peers.items[i];
         /* A voter of an older release would not understand the frame. */
         bool understands = !peer->votes || peer->level >= LEVEL_OF_VOTERS;
-        if (peer->id != meta->node_id && understands && !peer->ended) {
+        if (peer->id != meta->node_id && understands && !peer->process_exited) {
             meta_send_heartbeat(meta, peer->id);
         }
     }

@@ -59,9 +59,9 @@ static uint64_t liveness_check_peer(struct meta *meta, const struct meta_peer *p
     struct controller_node *node = node_of(meta, peer);
     uint64_t since = max_u64(l->leads_since_ns, peer->known_ns);
     uint64_t ends = max_u64(peer->heard_ns, since) + l->session_ns;
-    bool gone = peer->ended || now >= ends, silent = peer->heard_ns < l->leads_since_ns;
+    bool gone = peer->process_exited || now >= ends, silent = peer->heard_ns < l->leads_since_ns;
     if (gone && !node->gone) {
-        if (peer->ended) {
+        if (peer->process_exited) {
             diag_warn(meta->diag, DIAG_ELECTOR,
                       "a node is down: its address refuses connections node=%" PRId32, peer->id);
         } else {
@@ -179,8 +179,8 @@ void meta_liveness_heard(struct meta *meta, struct meta_peer *peer, enum raft_se
     uint64_t now = loop_now_ns(meta->loop);
     if (sender == RAFT_SENDER_FOLLOWER) {
         peer->heard_ns = now;
-        if (peer->ended || node->gone || node->silent) {
-            peer->ended = false;
+        if (peer->process_exited || node->gone || node->silent) {
+            peer->process_exited = false;
             liveness_check_soon(meta);
         }
     } else if (sender == RAFT_SENDER_LEADER && meta->role.leader != 0 &&
@@ -195,8 +195,8 @@ void meta_liveness_heard(struct meta *meta, struct meta_peer *peer, enum raft_se
 bool meta_peer_is_suspect(struct meta *meta, int32_t id)
 {
     const struct meta_peer *peer = meta_peer(meta, id);
-    return peer != NULL && peer->broke_ns != 0 &&
-           loop_now_ns(meta->loop) < peer->broke_ns + SUSPECT_MS * NS_PER_MS;
+    return peer != NULL && peer->disconnected_ns != 0 &&
+           loop_now_ns(meta->loop) < peer->disconnected_ns + SUSPECT_MS * NS_PER_MS;
 }
 
 void meta_peer_opened(struct meta *meta, int32_t id, const struct uuid *incarnation, int16_t level)
@@ -216,8 +216,8 @@ void meta_peer_opened(struct meta *meta, int32_t id, const struct uuid *incarnat
         peer->level = node_of(meta, peer)->level = level;
         meta_controller_recheck(meta);
     }
-    peer->ended = false;
-    peer->broke_ns = peer->starts_ns = 0;
+    peer->process_exited = false;
+    peer->disconnected_ns = peer->reported_starting_ns = 0;
     peer->heard_ns = loop_now_ns(meta->loop);
     meta_heartbeat_soon(meta); /* tells the peer which node is the controller */
     meta_requests_resend(meta, id);
@@ -228,7 +228,7 @@ void meta_peer_closed(struct meta *meta, int32_t id)
 {
     struct meta_peer *peer = meta_peer(meta, id);
     if (peer != NULL) {
-        peer->broke_ns = loop_now_ns(meta->loop);
+        peer->disconnected_ns = loop_now_ns(meta->loop);
     }
     meta_voters_closed(meta, id);
 }
@@ -239,7 +239,8 @@ bool meta_any_voter_starts(const struct meta *meta)
     uint64_t now = loop_now_ns(meta->loop);
     for (size_t i = 0; i < meta->peers.n; i++) {
         const struct meta_peer *peer = meta->peers.items[i];
-        if (peer->votes && peer->starts_ns != 0 && now < peer->starts_ns + STARTS_MS * NS_PER_MS) {
+        if (peer->votes && peer->reported_starting_ns != 0 &&
+            now < peer->reported_starting_ns + STARTS_MS * NS_PER_MS) {
             return true;
         }
     }
@@ -250,10 +251,10 @@ void meta_peer_unreachable(struct meta *meta, int32_t id, bool starts)
 {
     struct meta_peer *peer = meta_peer(meta, id);
     if (peer != NULL) {
-        peer->starts_ns = starts ? loop_now_ns(meta->loop) : 0;
+        peer->reported_starting_ns = starts ? loop_now_ns(meta->loop) : 0;
     }
-    if (peer != NULL && meta_runs(meta) && !peer->ended) {
-        peer->ended = true;
+    if (peer != NULL && meta_runs(meta) && !peer->process_exited) {
+        peer->process_exited = true;
         liveness_check_soon(meta);
         meta_voters_closed(meta, id);
     }

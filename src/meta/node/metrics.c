@@ -16,7 +16,8 @@
 static bool is_unreachable(const struct meta *meta, int32_t node)
 {
     const struct meta_peer *peer = meta->liveness.lost ? meta_peer(meta, node) : NULL;
-    return peer != NULL && node != meta->node_id && (peer->ended || peer->broke_ns != 0);
+    return peer != NULL && node != meta->node_id &&
+           (peer->process_exited || peer->disconnected_ns != 0);
 }
 
 /* Returns a number that changes with the set of unreachable nodes. */

@@ -48,7 +48,7 @@ void meta_peers_release(struct meta *meta)
  * registered. */
 static bool is_forgotten(const struct meta *meta, const struct meta_peer *peer)
 {
-    return !peer->votes && peer->id != meta->node_id && peer->broke_ns != 0 &&
+    return !peer->votes && peer->id != meta->node_id && peer->disconnected_ns != 0 &&
            image_broker(meta->image, peer->id) == NULL;
 }
 

@@ -17,12 +17,13 @@ struct meta_peer {
     struct uuid incarnation; /* of the connected process; zero if unknown */
     /* From its last registration in the log that this node started with; zero if there is none. */
     struct uuid raft_directory, log_directory;
-    int16_t level;       /* the highest that both releases support; -1 if it never connected */
-    uint64_t connection; /* the newest that a frame came from */
-    uint64_t heard_ns;   /* time of its last response or request; 0: never */
-    bool ended;          /* its connections are closed, and its port does not answer */
-    uint64_t broke_ns;   /* when a connection to it broke; 0 if one was made since */
-    uint64_t starts_ns;  /* when a process there last reported that it is starting; 0: never */
+    int16_t level;            /* the highest that both releases support; -1 if it never connected */
+    uint64_t connection;      /* the newest that a frame came from */
+    uint64_t heard_ns;        /* time of its last response or request; 0: never */
+    bool process_exited;      /* its connections are closed, and its port does not answer */
+    uint64_t disconnected_ns; /* when a connection to it broke; 0 if one was made since */
+    uint64_t
+        reported_starting_ns; /* when a process there last reported that it is starting; 0: never */
 };
 
 struct meta_peers {

@@ -37,7 +37,7 @@ static void on_write_snapshot(void *host, uint64_t ticket, const struct raft_ima
                               uint64_t keep_from, bool install)
 {
     struct meta *meta = host;
-    meta->controller.image_bytes = snapshot->data.len;
+    meta->controller.snapshot_and_log_bytes = snapshot->data.len;
     diag_debug(meta->diag, DIAG_RAFT, "snapshot %s index=%" PRIu64 " bytes=%zu",
                install ? "from the controller" : "taken", snapshot->index, snapshot->data.len);
     raft_store_write_snapshot(meta->replica.store, ticket, snapshot, keep_from, install);
@@ -51,7 +51,7 @@ static void on_send(void *host, uint64_t peer, struct chain *frame)
 static void on_apply(void *host, uint64_t index, const struct raft_item *item)
 {
     struct meta *meta = host;
-    meta->controller.image_bytes += item->data.len;
+    meta->controller.snapshot_and_log_bytes += item->data.len;
     if (index > image_index(meta->image)) {
         meta_apply(host, index, item->kind == RAFT_ENTRY_COMMAND ? item->data : bytes_of(NULL, 0));
     }
@@ -68,7 +68,7 @@ static void on_take_snapshot(void *host, struct buf *to)
 static void on_restore(void *host, const struct raft_image *snapshot)
 {
     struct meta *meta = host;
-    meta->controller.image_bytes = snapshot->data.len;
+    meta->controller.snapshot_and_log_bytes = snapshot->data.len;
     if (snapshot->index > image_index(meta->image)) {
         meta_restore(host, snapshot->index, snapshot->data);
     }
@@ -198,7 +198,7 @@ static void replica_run(struct meta *meta)
         }
     }
 
-    raft_store_forget_state(meta->replica.store);
+    raft_store_release_state(meta->replica.store);
     if (error != 0) {
         meta_fail(meta, error,
                   "the Raft directory holds an invalid state: this is a bug in "

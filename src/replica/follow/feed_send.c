@@ -212,7 +212,7 @@ static void feed_idle(struct feed_entry *entry, const struct partition *p)
     }
 }
 
-/* One dirty entry: sends what there is, or takes it off the list. */
+/* Sends a dirty entry's new records or state, or takes the entry off the list. */
 static void feed_serve(struct feed_writer *w, struct feed_entry *entry)
 {
     enum kafka_error error = KAFKA_NONE;

@@ -56,7 +56,7 @@ void fetcher_request(struct partition *p)
     if (fetcher == NULL || p->following.truncation != NULL || p->following.discard.op != NULL) {
         return;
     }
-    log_read_kept_cancel(&p->following.kept);
+    log_read_backup_cancel(&p->following.backup);
     if (log_is_truncating(p->log)) { /* begun before the replica was removed and assigned back */
         fetcher_request_later(p, REPAIR_MS);
     } else if (list_empty(&p->following.to_request)) {
@@ -275,7 +275,7 @@ static void fetcher_leave(struct partition *p)
     list_remove(&p->following.progress);
     p->following.fetcher = NULL;
     p->following.streaming = false;
-    log_read_kept_cancel(&p->following.kept);
+    log_read_backup_cancel(&p->following.backup);
     buf_release(&p->following.refused);
     if (fetcher->open) {
         fetcher->forgotten_topics =

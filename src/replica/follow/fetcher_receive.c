@@ -4,7 +4,7 @@
  *   - The log has diverged: it is truncated (fetcher_truncate.c).
  *   - The leader's log starts above this log's end: the log is emptied and continues there.
  *   - The leader has purged tombstones that this replica never got: the log is fetched again.
- *   - The leader cannot read its log: the records are restored from files that this node has kept.
+ *   - The leader cannot read its log: the records are restored from this node's backup files.
  *   - The store has no room: the records are dropped and requested again later, and the leader
  *     removes the replica from the in-sync set if that takes long. On the throttled stream the
  *     chunk is kept instead: it was charged already, and the next might find no room either. */
@@ -21,7 +21,7 @@ static bool batches_continue_log(const struct partition *p, struct bytes records
     return batches_continue(records, log_end(p->log), log_start_offset(p->log) == log_end(p->log));
 }
 
-/* The leader has deleted all that this replica has, and more. */
+/* The leader's log starts above the end of this log. */
 static void restart_at_log_start(struct partition *p, int64_t start)
 {
     diag_info(
@@ -131,9 +131,9 @@ static void handle_out_of_range(struct partition *p, int64_t start)
 
 /* ---- records that the leader cannot read ------------------------------------------------------*/
 
-static void kept_read_done(struct kept_read *read, int error)
+static void backup_read_done(struct backup_read *read, int error)
 {
-    struct following *following = container_of(read, struct following, kept);
+    struct following *following = container_of(read, struct following, backup);
     struct partition *p = container_of(following, struct partition, following);
     struct buf batches = read->batches;
     int64_t from = log_end(p->log);
@@ -154,20 +154,20 @@ static void kept_read_done(struct kept_read *read, int error)
     buf_release(&batches);
 }
 
-/* Restores records from the kept files. Committed records are the same on every replica, except
- * where compaction has left different ones: a deleted key would come back. Returns false if no kept
- * files can be used. */
-static bool read_kept(struct partition *p)
+/* Restores records from the backup files. Committed records are the same on every replica, except
+ * where compaction has left different ones: a deleted key would come back. Returns false if no
+ * backup files can be used. */
+static bool read_backup(struct partition *p)
 {
-    if (p->recovering || log_kept(p->log) == NULL ||
+    if (p->recovering || log_backup_dir(p->log) == NULL ||
         log_end(p->log) < p->following.purged_when_empty) {
         return false;
     }
     p->following.streaming = false;
-    p->following.kept = (struct kept_read){ .offset = log_end(p->log),
-                                            .max_bytes = min_u64(fetcher_max_bytes(p), MIB(1)),
-                                            .done = kept_read_done };
-    log_read_kept(p->log, &p->following.kept);
+    p->following.backup = (struct backup_read){ .offset = log_end(p->log),
+                                                .max_bytes = min_u64(fetcher_max_bytes(p), MIB(1)),
+                                                .done = backup_read_done };
+    log_read_backup(p->log, &p->following.backup);
     return true;
 }
 
@@ -180,7 +180,7 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
     if (from->error == KAFKA_OFFSET_OUT_OF_RANGE && same_epoch && from->log_start_offset >= 0) {
         handle_out_of_range(p, from->log_start_offset);
     } else if (from->error == KAFKA_KAFKA_STORAGE_ERROR) {
-        if (!read_kept(p)) {
+        if (!read_backup(p)) {
             fetcher_request_later(p, BROKEN_MS);
         }
     } else if (from->error != KAFKA_NONE) {

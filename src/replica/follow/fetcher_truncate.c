@@ -14,7 +14,7 @@ struct truncation {
 
 void following_release(struct following *following)
 {
-    log_read_kept_cancel(&following->kept);
+    log_read_backup_cancel(&following->backup);
     if (following->truncation != NULL) {
         following->truncation->partition = NULL;
     }
@@ -74,7 +74,7 @@ void fetcher_truncate(struct partition *p, int64_t offset)
 }
 
 /* The log's suffix has been copied. */
-static void suffix_kept(struct discard *discard, int error)
+static void suffix_copied(struct discard *discard, int error)
 {
     struct following *following = container_of(discard, struct following, discard);
     struct partition *p = container_of(following, struct partition, following);
@@ -87,7 +87,7 @@ static void suffix_kept(struct discard *discard, int error)
 
 void fetcher_cancel_truncation(struct partition *p)
 {
-    if (p->following.discard.done == suffix_kept) {
+    if (p->following.discard.done == suffix_copied) {
         log_discard_cancel(&p->following.discard); /* the next comparison decides again */
     }
 }
@@ -100,7 +100,7 @@ static void keep_and_truncate(struct partition *p, int64_t offset)
         partition_refetch(p, DISCARD_DIVERGED, "an unclean election has replaced its history")) {
         return;
     }
-    *discard = (struct discard){ .reason = DISCARD_DIVERGED, .done = suffix_kept };
+    *discard = (struct discard){ .reason = DISCARD_DIVERGED, .done = suffix_copied };
     p->following.streaming = false;
     p->following.diverges_at = offset;
     int error = log_keep_suffix(p->log, offset, discard);

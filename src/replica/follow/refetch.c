@@ -1,14 +1,14 @@
 /* Replacing a follower's log by a new copy.
  *
  * A log that is damaged or has missed tombstones is fetched again. Its files are kept until the new
- * copy is complete, and supply records that the leader is unable to read (chronik/storage/kept.h).
+ * copy is complete, and supply records that the leader cannot read (chronik/storage/backup.h).
  *
  * After an unclean election (KIP-704) the leader's history wins, even where it lacks committed
  * records: those are kept for the operator. */
 #include <chronik/replica/feed.h>
 
 #include <chronik/meta/meta.h>
-#include <chronik/storage/kept.h>
+#include <chronik/storage/backup.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -70,21 +70,21 @@ bool partition_keeps_log(struct partition *p, bool leads, bool new_epoch)
 
 /* ---- an unclean election during a refetch -----------------------------------------------------*/
 
-static void leave_kept(struct partition *p)
+static void leave_backup(struct partition *p)
 {
     diag_warn(p->replicas->diag, DIAG_REPLICA,
               "an unclean election has replaced this replica's history; its old files stay in %s "
               "topic=%s partition=%" PRId32,
-              log_kept(p->log), p->topic->name, p->index);
-    log_leave_kept(p->log);
+              log_backup_dir(p->log), p->topic->name, p->index);
+    log_leave_backup(p->log);
 }
 
-static void kept_restored(struct kept_read *read, int error)
+static void backup_restored(struct backup_read *read, int error)
 {
-    struct partition *p = container_of(read, struct partition, following.kept);
+    struct partition *p = container_of(read, struct partition, following.backup);
     struct log_append append = { .batches = buf_bytes(&read->batches), .log_append_ms = -1 };
     if (error != 0) {
-        leave_kept(p);
+        leave_backup(p);
     } else {
         log_append(p->log, &append); /* without room, the read is repeated */
     }
@@ -92,31 +92,32 @@ static void kept_restored(struct kept_read *read, int error)
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }
 
-bool partition_restore_kept(struct partition *p)
+bool partition_restore_backup(struct partition *p)
 {
-    struct kept_read *read = &p->following.kept;
-    if (!p->recovering || log_kept(p->log) == NULL ||
+    struct backup_read *read = &p->following.backup;
+    if (!p->recovering || log_backup_dir(p->log) == NULL ||
         log_end(p->log) < p->following.purged_when_empty) {
         return false;
     }
     if (read->op == NULL) {
-        *read = (struct kept_read){
-            .offset = log_end(p->log), .or_later = true, .max_bytes = MIB(1), .done = kept_restored
-        };
-        log_read_kept(p->log, read);
+        *read = (struct backup_read){ .offset = log_end(p->log),
+                                      .or_later = true,
+                                      .max_bytes = MIB(1),
+                                      .done = backup_restored };
+        log_read_backup(p->log, read);
     }
     return true;
 }
 
-void partition_resolve_kept(struct partition *p, const struct image_partition *state)
+void partition_resolve_backup(struct partition *p, const struct image_partition *state)
 {
     int32_t self = p->replicas->node_id;
-    if (log_kept(p->log) == NULL || (p->recovering && state->leader == self)) {
-        return; /* partition_restore_kept() does it */
+    if (log_backup_dir(p->log) == NULL || (p->recovering && state->leader == self)) {
+        return; /* partition_restore_backup() does it */
     }
     if (p->recovering) {
-        leave_kept(p);
+        leave_backup(p);
     } else if (image_has(state->isr, state->n_isr, self) && log_damage(p->log) == NULL) {
-        log_drop_kept(p->log);
+        log_drop_backup(p->log);
     }
 }

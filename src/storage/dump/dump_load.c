@@ -173,8 +173,9 @@ static void read_journal(struct dump_state *s)
     journal_each(reader, take_record, s);
     unsigned slot = reader->n_begun > 0 ? reader->chunks[reader->chunk].slot : 0;
     uint64_t at = reader->at;
-    const char *damage = journal_reader_verdict(reader, r->has_image ? r->head.durable_lsn : 0);
-    if (damage == NULL && r->has_image && !r->head.clean && reader->n_begun == 0) {
+    const char *damage =
+        journal_reader_verdict(reader, r->has_checkpoint ? r->head.durable_lsn : 0);
+    if (damage == NULL && r->has_checkpoint && !r->head.clean && reader->n_begun == 0) {
         damage = "the journal is missing";
     }
     if (damage != NULL) {
@@ -386,7 +387,7 @@ static void apply(struct dump_state *s, struct dumped *d)
     if (d->log != NULL && s->recovery->damage == NULL && d->summary.truncated_to <= d->log->end) {
         skip = max_u64(skip, d->summary.truncation_number);
         truncate_segments(d);
-    } else if (d->log != NULL && s->recovery->damage != NULL && s->recovery->has_image) {
+    } else if (d->log != NULL && s->recovery->damage != NULL && s->recovery->has_checkpoint) {
         dump_extend(d->log);
     }
     find_direct(s, d, skip);
@@ -417,7 +418,7 @@ static bool same_checkpoint(const struct dump_state *s)
     bool there = file_load(path, SIZE_MAX / 2, &content) == 0 && image_open(&content, &head) == 0;
     free(path);
     buf_release(&content);
-    return there == r->has_image &&
+    return there == r->has_checkpoint &&
            (!there || (head.lsn == r->head.lsn && head.durable_lsn == r->head.durable_lsn &&
                        uuid_equal(&head.stop_id, &r->head.stop_id)));
 }
@@ -441,21 +442,21 @@ static int dump_load_check(struct dump_state *s)
     if (s->error != 0) {
         return s->error;
     }
-    bool begun = r->reader.n_begun > 0;
-    if (r->damage == NULL && begun && !r->has_image) {
+    bool has_chunks = r->reader.n_begun > 0;
+    if (r->damage == NULL && has_chunks && !r->has_checkpoint) {
         r->damage = "the checkpoint is missing";
     }
     if (r->damage != NULL) {
         dump_remark(s, CHECKPOINT_FILE, 0, true, r->damage);
     }
-    bool same;
-    s->error = recovery_same_stop(r, &same);
+    bool same_shutdown;
+    s->error = recovery_shutdown_matches(r, &same_shutdown);
     if (s->error != 0) {
         return s->error;
     }
-    if (r->has_image && !begun && r->head.clean && !same) {
+    if (r->has_checkpoint && !has_chunks && r->head.clean && !same_shutdown) {
         recovery_drop_all(r); /* another broker has used the directory since */
-        r->has_image = false;
+        r->has_checkpoint = false;
     }
 
     map_each (node, &s->store.logs) {
@@ -472,7 +473,7 @@ static int dump_load_check(struct dump_state *s)
     }
 
     read_journal(s);
-    if (!r->has_image || r->damage != NULL) {
+    if (!r->has_checkpoint || r->damage != NULL) {
         s->error = dump_found(s);
     }
     return s->error;

@@ -37,7 +37,7 @@ static int find_renamed_dirs(struct recovery *r)
             r->to_remove = mem_grow(r->to_remove, &cap, r->n_to_remove + 1, sizeof *r->to_remove);
             r->to_remove[r->n_to_remove++] = store_file_path(r->store, entries[i].name);
         } else if (name.state == LOG_DIR_STRAY) {
-            kept_load(r->store, entries[i].name);
+            backup_load(r->store, entries[i].name);
         }
     }
     dir_list_free(entries, n);
@@ -127,21 +127,21 @@ static void choose_lsn(struct recovery *r)
 static int recover_logs(struct recovery *r)
 {
     struct store *store = r->store;
-    bool begun = r->reader.n_begun > 0;
+    bool has_chunks = r->reader.n_begun > 0;
     bool needs_checkpoint = true; /* before the store serves */
-    bool same = false;
-    int error = recovery_same_stop(r, &same);
+    bool same_shutdown = false;
+    int error = recovery_shutdown_matches(r, &same_shutdown);
 
     if (error != 0) {
         return error;
     }
-    if (r->has_image && !begun && r->head.clean && same) {
+    if (r->has_checkpoint && !has_chunks && r->head.clean && same_shutdown) {
         needs_checkpoint = false;
         error = recover_clean(r, &needs_checkpoint);
-    } else if (r->has_image && !begun && r->head.clean) {
+    } else if (r->has_checkpoint && !has_chunks && r->head.clean) {
         recovery_drop_all(r);
         error = recover_by_scan(r);
-    } else if (r->has_image) {
+    } else if (r->has_checkpoint) {
         error = recovery_replay(r);
         if (error == 0 && r->damage != NULL) {
             error = recovery_adopt(r); /* logs that the damaged journal has lost */
@@ -151,11 +151,11 @@ static int recover_logs(struct recovery *r)
         store->recovery.clean = r->head.clean && !r->reader.any && r->damage == NULL;
         store->recovery.broker_epoch = store->recovery.clean ? r->head.broker_epoch : -1;
     } else {
-        if (begun && r->damage == NULL) {
+        if (has_chunks && r->damage == NULL) {
             r->damage = "the checkpoint is missing";
         }
         error = recover_by_scan(r);
-        if (error == 0 && begun) {
+        if (error == 0 && has_chunks) {
             error = recovery_salvage(r);
         }
     }
@@ -172,7 +172,7 @@ static int recover_logs(struct recovery *r)
 
     error = error != 0 ? error : recovery_find_producers(r);
     store->checkpoints.saved_lsn = needs_checkpoint ? r->chunks.next_lsn - 1 : r->head.lsn;
-    return error == 0 && needs_checkpoint ? recovery_save_image(r) : error;
+    return error == 0 && needs_checkpoint ? recovery_save_checkpoint(r) : error;
 }
 
 /* Creates the directory if needed, and locks it against other brokers. */

@@ -22,7 +22,7 @@ struct recovery {
     uint64_t began_ns;
 
     struct image_head head; /* of the checkpoint found */
-    bool has_image;
+    bool has_checkpoint;
     const char *damage; /* of the directory as a whole: static, NULL: none */
     bool keep_chunks;   /* the chunks that were read are needed until the next checkpoint */
     bool replayed;      /* files were written that a checkpoint must sync */
@@ -106,7 +106,7 @@ int recovery_find_producers(struct recovery *r);
 /* ---- recover_save.c ---------------------------------------------------------------------------*/
 
 /* Syncs what recovery has written, and writes a checkpoint: for directories without a valid one. */
-int recovery_save_image(struct recovery *r);
+int recovery_save_checkpoint(struct recovery *r);
 
 /* Begins a fresh chunk of the journal. From then on the directory is not marked clean. */
 int recovery_open_journal(struct recovery *r);
@@ -119,7 +119,7 @@ int recovery_inspect(struct recovery *r, bool *ret_known);
 
 /* Finds out whether .kafka_cleanshutdown is from the same stop as the checkpoint. Every broker that
  * starts on the directory removes the file. */
-int recovery_same_stop(struct recovery *r, bool *ret_same);
+int recovery_shutdown_matches(struct recovery *r, bool *ret_same);
 
 /* Drops all logs from memory. */
 void recovery_drop_all(struct recovery *r);

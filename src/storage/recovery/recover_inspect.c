@@ -37,7 +37,7 @@ static int load_identity(struct recovery *r, bool *ret_found)
     return error;
 }
 
-static void add_from_image(void *arg, struct log *log)
+static void add_checkpointed_log(void *arg, struct log *log)
 {
     struct recovery *r = arg;
     if (!recovery_add_log(r, log)) {
@@ -46,7 +46,7 @@ static void add_from_image(void *arg, struct log *log)
     }
 }
 
-static void removal_from_image(void *arg, const struct image_removal *removal)
+static void add_checkpointed_removal(void *arg, const struct image_removal *removal)
 {
     struct recovery *r = arg;
     r->removals = mem_grow(r->removals, &r->cap_removals, r->n_removals + 1, sizeof *r->removals);
@@ -62,23 +62,24 @@ void recovery_drop_all(struct recovery *r)
 }
 
 /* Loads the checkpoint. A damaged one is treated as missing, and sets `r->damage`. */
-static int load_image(struct recovery *r)
+static int load_checkpoint(struct recovery *r)
 {
     char *path = store_file_path(r->store, CHECKPOINT_FILE);
     struct buf content = { 0 };
     int error = file_load(path, IMAGE_BYTES_MAX, &content);
     if (error == 0) {
         error = image_open(&content, &r->head);
-        r->has_image = error == 0;
+        r->has_checkpoint = error == 0;
     }
     if (error == 0) {
-        error = image_read(buf_bytes(&content), r->store, add_from_image, removal_from_image, r);
+        error = image_read(buf_bytes(&content), r->store, add_checkpointed_log,
+                           add_checkpointed_removal, r);
     }
     if (error == -ENOTSUP) {
         recovery_fail(r, error, "%s was written by a newer version; start that one", path);
     } else if (error == -EBADMSG) {
         r->damage = "the checkpoint is damaged";
-        r->has_image = false;
+        r->has_checkpoint = false;
         recovery_drop_all(r);
         error = 0;
     } else if (error == -ENOENT) {
@@ -91,7 +92,7 @@ static int load_image(struct recovery *r)
     return error;
 }
 
-int recovery_same_stop(struct recovery *r, bool *ret_same)
+int recovery_shutdown_matches(struct recovery *r, bool *ret_same)
 {
     char *path = store_file_path(r->store, FILE_CLEAN_SHUTDOWN);
     char id[UUID_TEXT_LEN + 1];
@@ -111,7 +112,7 @@ int recovery_same_stop(struct recovery *r, bool *ret_same)
 
 static int open_reader(struct recovery *r)
 {
-    uint64_t first = r->has_image ? r->head.lsn + 1 : 1;
+    uint64_t first = r->has_checkpoint ? r->head.lsn + 1 : 1;
     int error =
         journal_reader_open(&r->reader, r->journal_dir, &r->store->identity.directory_id, first);
     if (error == -ENOTSUP) {
@@ -120,7 +121,7 @@ static int open_reader(struct recovery *r)
     } else if (error != 0) {
         recovery_fail(r, error, "the journal in %s cannot be read", r->journal_dir);
     }
-    if (error == 0 && !r->has_image && r->reader.n_begun > 0) {
+    if (error == 0 && !r->has_checkpoint && r->reader.n_begun > 0) {
         r->reader.first_lsn = r->reader.chunks[0].header.first_lsn;
         journal_reader_rewind(&r->reader);
     }
@@ -131,9 +132,9 @@ int recovery_inspect(struct recovery *r, bool *ret_known)
 {
     int error = load_identity(r, ret_known);
     if (error == 0) {
-        error = load_image(r);
+        error = load_checkpoint(r);
     }
-    if (error == 0 && r->has_image && !*ret_known) {
+    if (error == 0 && r->has_checkpoint && !*ret_known) {
         r->store->identity.directory_id = r->head.directory_id;
     }
     return error == 0 ? open_reader(r) : error;

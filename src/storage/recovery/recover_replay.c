@@ -102,7 +102,7 @@ static bool summarize_record(void *arg, const struct journal_record *record, uin
         free(rl->topic);
         rl->topic = text_dup(text_part((const char *)record->payload.data, record->payload.len));
     }
-    if (record->kind == JOURNAL_REPLACE && r->has_image && rl->log != NULL) {
+    if (record->kind == JOURNAL_REPLACE && r->has_checkpoint && rl->log != NULL) {
         recover_replace(rl->log, record);
         r->replayed = true;
     }

@@ -49,7 +49,7 @@ static int recovery_save_producers(struct log *log)
     return error;
 }
 
-int recovery_save_image(struct recovery *r)
+int recovery_save_checkpoint(struct recovery *r)
 {
     struct store *store = r->store;
     struct image_head head = {

@@ -34,10 +34,10 @@ void txns_release(struct txns *txns);
 /* Applies a batch, in log order. Returns true for a marker that ends a transaction with batches. */
 bool txns_apply(struct txns *txns, const struct batch *b);
 
-/* Where the producer's open transaction begins; -1: it has none. */
+/* Returns the first offset of the producer's open transaction, or -1. */
 int64_t txns_begun(const struct txns *txns, int64_t producer_id);
 
-/* Where the first transaction begins that is still open; INT64_MAX: none is. */
+/* Returns the first offset of the oldest open transaction, or INT64_MAX. */
 int64_t txns_first_open(const struct txns *txns);
 
 /* Replaces the open transactions; `open` is sorted by first offset. */
@@ -52,7 +52,7 @@ void txns_swap_aborted(struct txns *a, struct txns *b);
 /* Drops aborted transactions whose markers lie in [from, to). */
 void txns_forget(struct txns *txns, int64_t from, int64_t to);
 
-/* How many aborted transactions have their marker below the offset; they come first. */
+/* Counts the aborted transactions whose marker is below the offset; they come first. */
 size_t txns_below(const struct txns *txns, int64_t offset);
 
 #endif

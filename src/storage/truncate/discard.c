@@ -33,7 +33,7 @@ struct discard_op {
     struct job job; /* marks the log's directory, or copies from it */
     char *log_dir;
     struct uuid topic_id;
-    struct kept_range range;
+    struct backup_range range;
     bool copies; /* copies the records from `offset` on; the log stays */
     int64_t offset;
     bool running, ready; /* the job is running; has succeeded */
@@ -58,7 +58,7 @@ static void discard_deleted(void *arg, int error)
 {
     struct discard_op *op = arg;
     if (error == 0 && op->reason == DISCARD_REFETCH) {
-        kept_add(op->log, op->dir, &op->range);
+        backup_add(op->log, op->dir, &op->range);
     }
     discard_finish(op, error);
 }
@@ -67,9 +67,9 @@ static void discard_run(struct job *job)
 {
     struct discard_op *op = container_of(job, struct discard_op, job);
     if (op->copies) {
-        op->error = kept_copy(op->log_dir, op->dir, &op->topic_id, op->offset);
+        op->error = backup_copy(op->log_dir, op->dir, &op->topic_id, op->offset);
     } else {
-        op->error = kept_mark(op->log_dir, op->reason == DISCARD_REFETCH ? &op->range : NULL);
+        op->error = backup_mark(op->log_dir, op->reason == DISCARD_REFETCH ? &op->range : NULL);
     }
 }
 
@@ -107,7 +107,7 @@ void discards_work(struct store *store)
     discards->checkpoints_seen = store->stats.checkpoints;
     discards->changed = false;
     if (checkpointed) {
-        kept_trim(store);
+        backup_trim(store);
     }
     list_each (link, &store->discards.waiting) {
         struct discard_op *op = container_of(link, struct discard_op, link);
@@ -122,7 +122,7 @@ void discards_work(struct store *store)
             checkpoint_request(store);
         } else if (!op->ready) {
             op->running = true;
-            op->range = kept_range_of(op->log);
+            op->range = backup_range_of(op->log);
             store_job_start(store, &op->job, discard_run, discard_ran);
         } else {
             list_remove(&op->link);
@@ -162,7 +162,7 @@ int log_discard(struct log *log, struct discard *discard)
         return -EPERM;
     }
     if (rule->is_last) {
-        log_drop_kept(log);
+        log_drop_backup(log);
     }
     if (!rule->keeps || (!log->has_dir && tail_is_empty(&log->tail))) {
         log_op_delete(log, NULL, NULL, NULL);

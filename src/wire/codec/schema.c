@@ -252,9 +252,9 @@ bool parts_cut(struct parts *parts, struct arena *arena, struct parts_piece *ret
         const struct wire_field *f = parts->levels[level].in;
         size_t size = element_size(f);
         int32_t n = parts->levels[level].n = field_n(f, in);
-        ret_part->cut = level;
+        ret_part->split_level = level;
         ret_part->levels[level].out = parts->levels[level].out;
-        ret_part->levels[level].room = level == 0 ? parts->n_outer : n;
+        ret_part->levels[level].reply_capacity = level == 0 ? parts->n_outer : n;
         ret_part->levels[level].continues = parts_is_inside(parts, level);
         uint8_t *items = parts_items(f, in) + (size_t)parts->levels[level].at * size;
         int32_t run = parts_run(parts, level, items);
@@ -278,7 +278,7 @@ static uint8_t *parts_add(const struct parts_piece *part, unsigned level, struct
                           void *to, const uint8_t *items, int32_t n)
 {
     const struct wire_field *f = part->levels[level].out;
-    int32_t *count = field_count(f, to), room = part->levels[level].room;
+    int32_t *count = field_count(f, to), room = part->levels[level].reply_capacity;
     size_t size = element_size(f);
     if (*count <= 0) {
         void *list = arena_alloc_array(arena, (size_t)room, size);
@@ -329,7 +329,7 @@ void parts_join(const struct parts_piece *part, const struct wire_api *api, cons
         int32_t n = field_n(f, from);
         parts_join_fields(s, f, from, to);
         from = parts_items(f, from);
-        if (n <= 0 || level == part->cut) {
+        if (n <= 0 || level == part->split_level) {
             parts_add(part, level, arena, to, from, n > 0 ? n : 0);
             return;
         }

@@ -315,7 +315,8 @@ static void snapshots_bound_the_log(void **state)
     assert_true(quorum.snapshot > 300);
     struct buf state_now = { 0 };
     image_encode(meta_image(c.meta), &state_now); /* the controller bounds it by what it knows */
-    assert_in_range(c.meta->controller.image_bytes, state_now.len, state_now.len + 20000);
+    assert_in_range(c.meta->controller.snapshot_and_log_bytes, state_now.len,
+                    state_now.len + 20000);
     buf_release(&state_now);
     uint64_t hash = image_hash(meta_image(c.meta));
     meta_case_close(&c);

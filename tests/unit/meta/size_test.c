@@ -152,9 +152,9 @@ static void what_makes_it_larger_is_refused_and_the_rest_goes_on(void **state)
     assert_int_equal(apply_one(s.t.image, COMMAND_SET_FEATURES, &features).error, KAFKA_NONE);
     for (size_t i = 0; i < countof(KINDS); i++) {
         s.name = text_of("first");
-        s.t.c.image_bytes = CONTROLLER_IMAGE_MAX - 1;
+        s.t.c.snapshot_and_log_bytes = CONTROLLER_IMAGE_MAX - 1;
         assert_int_equal(KINDS[i].add(&s), KAFKA_NONE);
-        s.t.c.image_bytes = CONTROLLER_IMAGE_MAX;
+        s.t.c.snapshot_and_log_bytes = CONTROLLER_IMAGE_MAX;
         s.name = text_of("second");
         assert_int_equal(KINDS[i].add(&s), KAFKA_POLICY_VIOLATION);
         s.name = text_of("first");

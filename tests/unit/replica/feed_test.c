@@ -216,7 +216,8 @@ static void the_high_watermark_comes_without_records_too(void **state)
 static void followers_of_a_table_go_back_if_all_releases_can(void **state)
 {
     (void)state;
-    for (int16_t level = LEVEL_OF_GOING_BACK - 1; level <= LEVEL_OF_GOING_BACK; level++) {
+    for (int16_t level = LEVEL_OF_TRUNCATE_TO_COMMITTED - 1;
+         level <= LEVEL_OF_TRUNCATE_TO_COMMITTED; level++) {
         begin();
         set_level(&fx, level);
         p->topic->config.log.compact = true;
@@ -227,7 +228,7 @@ static void followers_of_a_table_go_back_if_all_releases_can(void **state)
         run_durable(&fx, 1);
         news_count = true;
         fetch((struct position){ .offset = 3, .leader_epoch = p->leader_epoch });
-        bool goes_back = level == LEVEL_OF_GOING_BACK;
+        bool goes_back = level == LEVEL_OF_TRUNCATE_TO_COMMITTED;
         assert_int_equal(answers[0].partition.diverging_epoch.epoch, -1);
         assert_int_equal(answers[0].partition.diverging_epoch.end_offset, goes_back ? 5 : -1);
         assert_int_equal(answers[0].bytes == 0, goes_back);

@@ -322,7 +322,7 @@ static void a_table_has_nothing_that_was_never_committed(void **state)
 {
     (void)state;
     begin(true);
-    set_level(&fx, LEVEL_OF_GOING_BACK);
+    set_level(&fx, LEVEL_OF_TRUNCATE_TO_COMMITTED);
     for (int32_t id = 1; id <= NODES; id++) {
         struct partition *p = partition_at(&fx, id);
         p->topic->config.log.compact = true;
@@ -509,10 +509,10 @@ static void two_damaged_replicas_mend_each_other(void **state)
     run_until(&fx, node_1_follows);
     assert_non_null(log_damage(partition_at(&fx, 2)->log));
     expect_content(1, &all);
-    assert_non_null(log_kept(partition_at(&fx, 1)->log));
+    assert_non_null(log_backup_dir(partition_at(&fx, 1)->log));
     change(&fx, 2, "12");
     tell_all(&fx);
-    assert_null(log_kept(partition_at(&fx, 1)->log));
+    assert_null(log_backup_dir(partition_at(&fx, 1)->log));
     change(&fx, 1, "1");
     tell_all(&fx);
     run_until(&fx, node_2_has_begun_anew);

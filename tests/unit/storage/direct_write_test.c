@@ -465,7 +465,7 @@ static void nothing_is_direct_before_it_is_allowed(void **state)
     assert_int_equal(fx->store->stats.direct_bytes, 0);
     assert_int_equal(newest_version(fx), JOURNAL_VERSION_NO_DIRECT);
 
-    store_allow_direct_writes(fx->store);
+    store_allow_direct_appends(fx->store);
     uint64_t first = 1 + ROUNDS * RECORDS;
     while (newest_version(fx) == JOURNAL_VERSION_NO_DIRECT) { /* until there is a free chunk */
         assert_int_equal(fixture_append(fx, fx->log, first++, 1, 10), 0);

@@ -148,11 +148,11 @@ static void renew(struct fixture *fx)
 }
 
 struct back {
-    struct kept_read read;
+    struct backup_read read;
     struct fixture *fx;
 };
 
-static void came_back(struct kept_read *read, int error)
+static void came_back(struct backup_read *read, int error)
 {
     fixture_done(container_of(read, struct back, read)->fx, error);
 }
@@ -163,8 +163,8 @@ static int64_t read_kept(struct fixture *fx, int64_t offset, uint64_t max_bytes)
     struct back back = { .fx = fx };
     struct batch b;
     int64_t next = offset;
-    back.read = (struct kept_read){ .offset = offset, .max_bytes = max_bytes, .done = came_back };
-    assert_int_equal(log_read_kept(fx->log, &back.read), -EINPROGRESS);
+    back.read = (struct backup_read){ .offset = offset, .max_bytes = max_bytes, .done = came_back };
+    assert_int_equal(log_read_backup(fx->log, &back.read), -EINPROGRESS);
     fixture_run_done(fx);
     struct bytes rest = buf_bytes(&back.read.batches);
     while (rest.len > 0) {
@@ -187,7 +187,7 @@ static void a_log_that_is_fetched_anew_can_still_be_read(void **state)
     renew(fx);
     assert_int_equal(log_end(fx->log), 0);
     for (unsigned life = 0; life < 2; life++) {
-        assert_non_null(log_kept(fx->log));
+        assert_non_null(log_backup_dir(fx->log));
         assert_int_equal(read_kept(fx, 0, 1), 5);
         assert_true(read_kept(fx, 200, 2000) > 210);
         assert_int_equal(read_kept(fx, 203, 2000), -1); /* in the midst of a batch */
@@ -253,11 +253,11 @@ static void segments_that_the_new_log_has_passed_go(void **state)
         fixture_run_ms(fx, 1);
     }
     assert_int_equal(read_kept(fx, 250, 1), 255);
-    log_drop_kept(fx->log);
-    assert_null(log_kept(fx->log));
+    log_drop_backup(fx->log);
+    assert_null(log_backup_dir(fx->log));
     fixture_close(fx);
     fixture_open(fx);
-    assert_null(log_kept(fx->log));
+    assert_null(log_backup_dir(fx->log));
     fixture_expect(fx, fx->log, 0, 0, 250);
     fixture_run_ms(fx, 20);
     fixture_close(fx);
@@ -272,12 +272,12 @@ static void what_is_left_to_the_operator_stays(void **state)
     fixture_open(fx);
     fill(fx, 0, 100);
     renew(fx);
-    log_leave_kept(fx->log);
-    assert_null(log_kept(fx->log));
-    log_drop_kept(fx->log);
+    log_leave_backup(fx->log);
+    assert_null(log_backup_dir(fx->log));
+    log_drop_backup(fx->log);
     fixture_close(fx);
     fixture_open(fx);
-    assert_null(log_kept(fx->log));
+    assert_null(log_backup_dir(fx->log));
     log_delete(fx->log);
     fixture_close(fx);
     char *stray = fixture_find_stray(fx);

@@ -1,9 +1,9 @@
-/* The kept files of logs that are being fetched again (chronik/storage/kept.h).
+/* The backup files of logs that are being fetched again (chronik/storage/backup.h).
  *
  * They are in a directory whose name ends with -stray, with a mark file:
  *
  *     from=0
- *     to=1234         struct kept_range
+ *     to=1234         struct backup_range
  *
  * Jobs do all file work. A crash may leave segments or a directory that were about to be removed;
  * the next start finds both. */
@@ -19,62 +19,62 @@
 
 static const char MARK[] = "chronik-kept";
 
-struct kept {
-    struct list link; /* in store->kept */
+struct backup {
+    struct list link; /* in store->backups */
     struct uuid topic_id;
     int32_t partition;
     char *dir;
-    struct kept_range range;
+    struct backup_range range;
     int64_t next; /* the new log has passed another segment once it reaches this offset */
     bool trimming;
 };
 
-static bool kept_is_of(const struct kept *kept, const struct log *log)
+static bool backup_is_of(const struct backup *backup, const struct log *log)
 {
-    return kept->partition == log->partition && uuid_equal(&kept->topic_id, &log->topic_id);
+    return backup->partition == log->partition && uuid_equal(&backup->topic_id, &log->topic_id);
 }
 
-static struct kept *kept_of(const struct log *log)
+static struct backup *backup_of(const struct log *log)
 {
-    list_each (link, (struct list *)&log->store->kept) {
-        struct kept *kept = container_of(link, struct kept, link);
-        if (kept_is_of(kept, log)) {
-            return kept;
+    list_each (link, (struct list *)&log->store->backups) {
+        struct backup *backup = container_of(link, struct backup, link);
+        if (backup_is_of(backup, log)) {
+            return backup;
         }
     }
     return NULL;
 }
 
-const char *log_kept(const struct log *log)
+const char *log_backup_dir(const struct log *log)
 {
-    const struct kept *kept = kept_of(log);
-    return kept != NULL ? kept->dir : NULL;
+    const struct backup *backup = backup_of(log);
+    return backup != NULL ? backup->dir : NULL;
 }
 
-static void kept_free(struct kept *kept)
+static void backup_free(struct backup *backup)
 {
-    list_remove(&kept->link);
-    free(kept->dir);
-    free(kept);
+    list_remove(&backup->link);
+    free(backup->dir);
+    free(backup);
 }
 
-void kept_release(struct store *store)
+void backup_release(struct store *store)
 {
-    list_each (link, &store->kept) {
-        kept_free(container_of(link, struct kept, link));
+    list_each (link, &store->backups) {
+        backup_free(container_of(link, struct backup, link));
     }
 }
 
 /* ---- marks ------------------------------------------------------------------------------------*/
 
-static char *kept_mark_path(const char *dir)
+static char *backup_mark_path(const char *dir)
 {
     return mem_sprintf("%s/%s", dir, MARK);
 }
 
-int kept_mark(const char *dir, const struct kept_range *range)
+int backup_mark(const char *dir, const struct backup_range *range)
 {
-    char *path = kept_mark_path(dir);
+    char *path = backup_mark_path(dir);
     struct buf content = { 0 };
     int error = 0;
     if (range != NULL) {
@@ -90,9 +90,9 @@ int kept_mark(const char *dir, const struct kept_range *range)
     return error;
 }
 
-static bool kept_read_mark(const char *dir, struct kept_range *ret)
+static bool backup_read_mark(const char *dir, struct backup_range *ret)
 {
-    char *path = kept_mark_path(dir);
+    char *path = backup_mark_path(dir);
     struct buf content = { 0 };
     struct arena arena;
     struct text key, value;
@@ -109,45 +109,45 @@ static bool kept_read_mark(const char *dir, struct kept_range *ret)
     return marked;
 }
 
-static void kept_put(struct store *store, const struct kept *from)
+static void backup_put(struct store *store, const struct backup *from)
 {
-    struct kept *kept = mem_alloc(sizeof *kept);
-    *kept = *from;
-    list_init(&kept->link);
-    list_push_back(&store->kept, &kept->link);
+    struct backup *backup = mem_alloc(sizeof *backup);
+    *backup = *from;
+    list_init(&backup->link);
+    list_push_back(&store->backups, &backup->link);
 }
 
-void kept_load(struct store *store, const char *name)
+void backup_load(struct store *store, const char *name)
 {
     struct log_dir_name parsed;
-    struct kept kept = { .dir = store_file_path(store, name) };
-    if (log_dir_parse(text_of(name), &parsed) && kept_read_mark(kept.dir, &kept.range) &&
-        log_dir_id(kept.dir, &kept.topic_id) == 0) {
-        kept.partition = parsed.partition;
-        kept_put(store, &kept);
+    struct backup backup = { .dir = store_file_path(store, name) };
+    if (log_dir_parse(text_of(name), &parsed) && backup_read_mark(backup.dir, &backup.range) &&
+        log_dir_id(backup.dir, &backup.topic_id) == 0) {
+        backup.partition = parsed.partition;
+        backup_put(store, &backup);
     } else {
-        free(kept.dir);
+        free(backup.dir);
     }
 }
 
-struct kept_range kept_range_of(const struct log *log)
+struct backup_range backup_range_of(const struct log *log)
 {
-    return (struct kept_range){ max_i64(log->compacted, log->purged), log->high_watermark };
+    return (struct backup_range){ max_i64(log->compacted, log->purged), log->high_watermark };
 }
 
-void kept_add(const struct log *log, const char *dir, const struct kept_range *range)
+void backup_add(const struct log *log, const char *dir, const struct backup_range *range)
 {
-    const struct kept kept = { .topic_id = log->topic_id,
-                               .partition = log->partition,
-                               .dir = mem_strdup(dir),
-                               .range = *range };
-    kept_put(log->store, &kept);
+    const struct backup backup = { .topic_id = log->topic_id,
+                                   .partition = log->partition,
+                                   .dir = mem_strdup(dir),
+                                   .range = *range };
+    backup_put(log->store, &backup);
 }
 
 /* ---- copies -----------------------------------------------------------------------------------*/
 
 /* Copies as much as can be read. */
-static int kept_copy_file(const char *from_path, const char *to_path)
+static int backup_copy_file(const char *from_path, const char *to_path)
 {
     struct file *from = NULL, *to = NULL;
     struct buf piece = { 0 };
@@ -170,7 +170,7 @@ static int kept_copy_file(const char *from_path, const char *to_path)
     return error;
 }
 
-int kept_copy(const char *dir, const char *to_dir, const struct uuid *topic_id, int64_t offset)
+int backup_copy(const char *dir, const char *to_dir, const struct uuid *topic_id, int64_t offset)
 {
     struct found_segment *found;
     size_t n, i = 0;
@@ -182,7 +182,7 @@ int kept_copy(const char *dir, const char *to_dir, const struct uuid *topic_id, 
     for (; i < n && error == 0; i++) {
         char *from = log_file_in(dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, found[i].base);
         char *to = log_file_in(to_dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, found[i].base);
-        error = kept_copy_file(from, to);
+        error = backup_copy_file(from, to);
         free(from);
         free(to);
     }
@@ -192,7 +192,7 @@ int kept_copy(const char *dir, const char *to_dir, const struct uuid *topic_id, 
 
 /* ---- removal ----------------------------------------------------------------------------------*/
 
-struct kept_job {
+struct backup_job {
     struct job job;
     struct store *store;
     char *dir, *to_dir; /* `to_dir`: the new name of a directory to be removed, or NULL */
@@ -200,14 +200,14 @@ struct kept_job {
     int64_t next;       /* out: the end of the first remaining segment */
 };
 
-static void kept_start(struct store *store, struct kept_job *job, void (*run)(struct job *job),
-                       void (*done)(struct job *job))
+static void backup_start(struct store *store, struct backup_job *job, void (*run)(struct job *job),
+                         void (*done)(struct job *job))
 {
     job->store = store;
     store_job_start(store, &job->job, run, done);
 }
 
-static void kept_end(struct kept_job *job)
+static void backup_end(struct backup_job *job)
 {
     struct store *store = job->store;
     free(job->dir);
@@ -217,9 +217,9 @@ static void kept_end(struct kept_job *job)
 }
 
 /* The last segment stays, since its end is unknown. */
-static void kept_run_trim(struct job *job)
+static void backup_run_trim(struct job *job)
 {
-    struct kept_job *trim = container_of(job, struct kept_job, job);
+    struct backup_job *trim = container_of(job, struct backup_job, job);
     struct found_segment *found;
     size_t n;
     trim->next = INT64_MAX;
@@ -234,99 +234,99 @@ static void kept_run_trim(struct job *job)
     free(found);
 }
 
-static void kept_trimmed(struct job *job)
+static void backup_trimmed(struct job *job)
 {
-    struct kept_job *trim = container_of(job, struct kept_job, job);
-    list_each (link, &trim->store->kept) {
-        struct kept *kept = container_of(link, struct kept, link);
-        if (strcmp(kept->dir, trim->dir) == 0) {
-            kept->next = trim->next;
-            kept->trimming = false;
+    struct backup_job *trim = container_of(job, struct backup_job, job);
+    list_each (link, &trim->store->backups) {
+        struct backup *backup = container_of(link, struct backup, link);
+        if (strcmp(backup->dir, trim->dir) == 0) {
+            backup->next = trim->next;
+            backup->trimming = false;
         }
     }
-    kept_end(trim);
+    backup_end(trim);
 }
 
-void kept_trim(struct store *store)
+void backup_trim(struct store *store)
 {
-    list_each (link, &store->kept) {
-        struct kept *kept = container_of(link, struct kept, link);
-        const struct log *log = store_find(store, &kept->topic_id, kept->partition);
-        if (log != NULL && log->damage == NULL && log->durable_end >= kept->next &&
-            log->durable_end > log->start && !kept->trimming) {
-            struct kept_job *trim = mem_zalloc(sizeof *trim);
-            trim->dir = mem_strdup(kept->dir);
+    list_each (link, &store->backups) {
+        struct backup *backup = container_of(link, struct backup, link);
+        const struct log *log = store_find(store, &backup->topic_id, backup->partition);
+        if (log != NULL && log->damage == NULL && log->durable_end >= backup->next &&
+            log->durable_end > log->start && !backup->trimming) {
+            struct backup_job *trim = mem_zalloc(sizeof *trim);
+            trim->dir = mem_strdup(backup->dir);
             trim->passed = log->durable_end;
-            kept->trimming = true;
-            kept_start(store, trim, kept_run_trim, kept_trimmed);
+            backup->trimming = true;
+            backup_start(store, trim, backup_run_trim, backup_trimmed);
         }
     }
 }
 
-static void kept_run_drop(struct job *job)
+static void backup_run_drop(struct job *job)
 {
-    struct kept_job *drop = container_of(job, struct kept_job, job);
+    struct backup_job *drop = container_of(job, struct backup_job, job);
     if (file_rename(drop->dir, drop->to_dir) != 0) {
         free(drop->to_dir);
         drop->to_dir = NULL; /* the next start tries again */
     }
 }
 
-static void kept_dropped(struct job *job)
+static void backup_dropped(struct job *job)
 {
-    struct kept_job *drop = container_of(job, struct kept_job, job);
+    struct backup_job *drop = container_of(job, struct backup_job, job);
     if (drop->to_dir != NULL) {
         remove_directory(drop->store, drop->to_dir);
         drop->to_dir = NULL;
     }
-    kept_end(drop);
+    backup_end(drop);
 }
 
-void log_drop_kept(struct log *log)
+void log_drop_backup(struct log *log)
 {
-    struct kept *kept;
-    while ((kept = kept_of(log)) != NULL) {
-        struct kept_job *drop = mem_zalloc(sizeof *drop);
-        drop->dir = mem_strdup(kept->dir);
+    struct backup *backup;
+    while ((backup = backup_of(log)) != NULL) {
+        struct backup_job *drop = mem_zalloc(sizeof *drop);
+        drop->dir = mem_strdup(backup->dir);
         drop->to_dir = log_renamed_path(log, LOG_DIR_DELETE);
-        kept_free(kept);
-        kept_start(log->store, drop, kept_run_drop, kept_dropped);
+        backup_free(backup);
+        backup_start(log->store, drop, backup_run_drop, backup_dropped);
     }
 }
 
-static void kept_run_leave(struct job *job)
+static void backup_run_leave(struct job *job)
 {
-    kept_mark(container_of(job, struct kept_job, job)->dir, NULL);
+    backup_mark(container_of(job, struct backup_job, job)->dir, NULL);
 }
 
-static void kept_left(struct job *job)
+static void backup_left(struct job *job)
 {
-    kept_end(container_of(job, struct kept_job, job));
+    backup_end(container_of(job, struct backup_job, job));
 }
 
-void log_leave_kept(struct log *log)
+void log_leave_backup(struct log *log)
 {
-    struct kept *kept;
-    while ((kept = kept_of(log)) != NULL) {
-        struct kept_job *leave = mem_zalloc(sizeof *leave);
-        leave->dir = mem_strdup(kept->dir);
-        kept_free(kept);
-        kept_start(log->store, leave, kept_run_leave, kept_left);
+    struct backup *backup;
+    while ((backup = backup_of(log)) != NULL) {
+        struct backup_job *leave = mem_zalloc(sizeof *leave);
+        leave->dir = mem_strdup(backup->dir);
+        backup_free(backup);
+        backup_start(log->store, leave, backup_run_leave, backup_left);
     }
 }
 
 /* ---- reading ----------------------------------------------------------------------------------*/
 
-struct kept_source {
+struct backup_source {
     char *dir;
-    struct kept_range range;
+    struct backup_range range;
 };
 
-struct kept_reading {
+struct backup_reading {
     struct job job;
     struct store *store;
-    struct kept_read *read; /* NULL: cancelled */
-    struct kept_source *sources;
+    struct backup_read *read; /* NULL: cancelled */
+    struct backup_source *sources;
     size_t n_sources, cap_sources;
     int64_t offset;
     bool or_later;
@@ -336,7 +336,7 @@ struct kept_reading {
 
 /* Reads the next valid batch. With `pass`, damaged batches are skipped; their own last offset
  * cannot be trusted. */
-static bool kept_next(struct scan *scan, bool pass, struct batch *ret)
+static bool backup_next(struct scan *scan, bool pass, struct batch *ret)
 {
     int got = scan_next(scan, ret);
     while (got == -EBADMSG && pass && scan_pass(scan)) {
@@ -347,14 +347,15 @@ static bool kept_next(struct scan *scan, bool pass, struct batch *ret)
 
 /* Collects consecutive whole batches, starting with the one that begins at the offset or, with
  * `or_later`, with the next one. */
-static void kept_take(struct kept_reading *r, const struct kept_source *source, struct file *file,
-                      uint64_t position)
+static void backup_take(struct backup_reading *r, const struct backup_source *source,
+                        struct file *file, uint64_t position)
 {
     int64_t next = r->offset;
     struct scan scan;
     struct batch b;
     scan_init(&scan, file, position, (uint64_t)max_i64(file_size(file), 0), true);
-    while (kept_next(&scan, r->batches.len == 0, &b) && batch_last_offset(&b) < source->range.to) {
+    while (backup_next(&scan, r->batches.len == 0, &b) &&
+           batch_last_offset(&b) < source->range.to) {
         bool first = r->batches.len == 0, skips = first && r->or_later;
         bool whole = b.base_offset == next || (skips && b.base_offset > next);
         if (batch_last_offset(&b) < r->offset || (skips && !whole)) {
@@ -369,24 +370,24 @@ static void kept_take(struct kept_reading *r, const struct kept_source *source, 
     scan_release(&scan);
 }
 
-static void kept_look_into_segment(struct kept_reading *r, const struct kept_source *source,
-                                   const struct found_segment *found)
+static void backup_look_into_segment(struct backup_reading *r, const struct backup_source *source,
+                                     const struct found_segment *found)
 {
     enum log_file_state state = found->swapping ? LOG_FILE_SWAP : LOG_FILE_LIVE;
     char *path = log_file_in(source->dir, LOG_FILE_SEGMENT, state, found->base);
     struct file *file = NULL;
     uint64_t position = scan_seek(source->dir, found->base, UINT32_MAX, r->offset);
     if (file_open(path, FILE_READ, &file) == 0) {
-        kept_take(r, source, file, position);
+        backup_take(r, source, file, position);
     }
     if (file != NULL && r->batches.len == 0 && position > 0) {
-        kept_take(r, source, file, 0);
+        backup_take(r, source, file, 0);
     }
     file_close(file);
     free(path);
 }
 
-static void kept_look_into(struct kept_reading *r, const struct kept_source *source)
+static void backup_look_into(struct backup_reading *r, const struct backup_source *source)
 {
     struct found_segment *found;
     size_t n, i = 0;
@@ -396,23 +397,23 @@ static void kept_look_into(struct kept_reading *r, const struct kept_source *sou
     }
     if (error == 0 && i < n && r->offset >= source->range.from) {
         do {
-            kept_look_into_segment(r, source, &found[i++]);
+            backup_look_into_segment(r, source, &found[i++]);
         } while (i < n && r->or_later && r->batches.len == 0);
     }
     free(found);
 }
 
-static void kept_run_read(struct job *job)
+static void backup_run_read(struct job *job)
 {
-    struct kept_reading *r = container_of(job, struct kept_reading, job);
+    struct backup_reading *r = container_of(job, struct backup_reading, job);
     for (size_t i = 0; i < r->n_sources && r->batches.len == 0; i++) {
-        kept_look_into(r, &r->sources[i]);
+        backup_look_into(r, &r->sources[i]);
     }
 }
 
-static void kept_has_read(struct job *job)
+static void backup_has_read(struct job *job)
 {
-    struct kept_reading *r = container_of(job, struct kept_reading, job);
+    struct backup_reading *r = container_of(job, struct backup_reading, job);
     struct store *store = r->store;
     if (r->read != NULL) {
         r->read->op = NULL;
@@ -429,32 +430,33 @@ static void kept_has_read(struct job *job)
     store_job_end(store);
 }
 
-int log_read_kept(struct log *log, struct kept_read *read)
+int log_read_backup(struct log *log, struct backup_read *read)
 {
     struct store *store = log->store;
-    struct kept_reading *r = mem_zalloc(sizeof *r);
-    *r = (struct kept_reading){ .store = store,
-                                .read = read,
-                                .offset = read->offset,
-                                .or_later = read->or_later,
-                                .max_bytes = read->max_bytes };
-    list_each (link, &store->kept) {
-        const struct kept *kept = container_of(link, struct kept, link);
-        if (kept_is_of(kept, log)) {
+    struct backup_reading *r = mem_zalloc(sizeof *r);
+    *r = (struct backup_reading){ .store = store,
+                                  .read = read,
+                                  .offset = read->offset,
+                                  .or_later = read->or_later,
+                                  .max_bytes = read->max_bytes };
+    list_each (link, &store->backups) {
+        const struct backup *backup = container_of(link, struct backup, link);
+        if (backup_is_of(backup, log)) {
             r->sources =
                 mem_grow(r->sources, &r->cap_sources, r->n_sources + 1, sizeof *r->sources);
-            r->sources[r->n_sources++] = (struct kept_source){ mem_strdup(kept->dir), kept->range };
+            r->sources[r->n_sources++] =
+                (struct backup_source){ mem_strdup(backup->dir), backup->range };
         }
     }
     read->batches = (struct buf){ 0 };
     read->op = r;
-    store_job_start(store, &r->job, kept_run_read, kept_has_read);
+    store_job_start(store, &r->job, backup_run_read, backup_has_read);
     return -EINPROGRESS;
 }
 
-void log_read_kept_cancel(struct kept_read *read)
+void log_read_backup_cancel(struct backup_read *read)
 {
-    struct kept_reading *r = read->op;
+    struct backup_reading *r = read->op;
     if (r != NULL) {
         r->read = NULL;
         read->op = NULL;

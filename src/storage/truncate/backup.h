@@ -1,0 +1,34 @@
+/* Directories with the backup files of logs that are being fetched again (backup.c). */
+#ifndef CHRONIK_SRC_STORAGE_TRUNCATE_BACKUP_H
+#define CHRONIK_SRC_STORAGE_TRUNCATE_BACKUP_H
+
+#include <chronik/storage/backup.h>
+
+/* The offsets whose records are the same on every replica. Below, compaction may have left
+ * different ones; above, they may not be committed. */
+struct backup_range {
+    int64_t from, to;
+};
+
+struct backup_range backup_range_of(const struct log *log);
+
+/* Marks the directory of a log that will be fetched again. With NULL, removes the mark, which
+ * leaves the directory to the operator. Blocking and durable; returns 0 or -errno. */
+int backup_mark(const char *dir, const struct backup_range *range);
+
+/* Makes a directory of that topic, with copies of the segments that have records at or above
+ * `offset`. Blocking, and durable: 0 or -errno. */
+int backup_copy(const char *dir, const char *to_dir, const struct uuid *topic_id, int64_t offset);
+
+/* Registers the marked directory `dir`, to which a log's files have moved. */
+void backup_add(const struct log *log, const char *dir, const struct backup_range *range);
+
+/* At a start, registers a LOG_DIR_STRAY directory if it has a mark. Blocking. */
+void backup_load(struct store *store, const char *name);
+
+/* Call after a checkpoint: removes the backup segments that the new logs have passed. */
+void backup_trim(struct store *store);
+
+void backup_release(struct store *store);
+
+#endif
