@@ -143,7 +143,7 @@ static void move_high_watermark(struct partition *p)
 /* The epoch begins at the log's end, once no truncation or restore can move that. */
 static void begin_epoch(struct partition *p)
 {
-    if (log_is_truncating(p->log) || partition_restore_kept(p)) {
+    if (log_is_truncating(p->log) || partition_restore_backup(p)) {
         p->epoch_start = INT64_MAX;
     } else {
         log_begin_epoch(p->log, p->leader_epoch);
@@ -309,7 +309,7 @@ void partition_reopen(struct partition *p)
     open_log(p);
     leave_role(p, PARTITION_OFFLINE);
     if (state != NULL) {
-        partition_follow(p, state);
+        partition_apply_metadata(p, state);
     }
 }
 
@@ -354,7 +354,7 @@ static void partition_begin_to_follow(struct partition *p, const struct image_pa
     }
 }
 
-void partition_follow(struct partition *p, const struct image_partition *state)
+void partition_apply_metadata(struct partition *p, const struct image_partition *state)
 {
     bool new_epoch = state->leader_epoch != p->leader_epoch;
 
@@ -381,7 +381,7 @@ void partition_follow(struct partition *p, const struct image_partition *state)
         notify_followers(p); /* the set of followers may have changed */
     }
     partition_report_damage(p, state);
-    partition_resolve_kept(p, state);
+    partition_resolve_backup(p, state);
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }
 

@@ -44,12 +44,12 @@ enum { LEVEL_OF_TRANSACTIONS = 4 };
 #define TRANSACTION_FEATURE "transaction.version"
 enum { TRANSACTION_MAX = 2 };
 
-/* From this level on the journal may say where batches lie instead of holding them. */
-enum { LEVEL_OF_PLACING = 4 };
+/* From this level on large appends may bypass the journal, which then only records their place. */
+enum { LEVEL_OF_DIRECT_APPENDS = 4 };
 
-/* From this level on every follower can go back to what it knows to be committed: an older release
+/* From this level on every follower can truncate to what it knows to be committed: an older release
  * would go offline. */
-enum { LEVEL_OF_GOING_BACK = 4 };
+enum { LEVEL_OF_TRUNCATE_TO_COMMITTED = 4 };
 
 /* From this level on there are consumer and streams groups, and settings of groups. */
 enum { LEVEL_OF_GROUPS = 5 };
