@@ -374,8 +374,8 @@ static bool has_config(const struct command_create_partitions_made *made, const 
 static void take_configs(struct adoption *a, const struct image_topic *known,
                          struct command_create_partitions_made *made)
 {
-    const struct image_configs *safe =
-        image_topic_configs(&(struct image_topic){ .adopted = true, .internal = made->internal });
+    const struct image_configs *safe = image_topic_configs(
+        &(struct image_topic){ .name = known->name, .adopted = true, .internal = made->internal });
     made->configs =
         arena_zalloc_array(a->d->arena, known->configs.n + safe->n, sizeof *made->configs);
     bool certain = !a->lacks_broker_settings;

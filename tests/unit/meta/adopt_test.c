@@ -294,9 +294,15 @@ static void internal_topics_are_compacted_in_any_case(void **state)
 {
     struct adopt_case *t = *state;
     struct meta_report_directory_request_log log = { 0, 3, 100 };
-    struct meta_report_directory_request_topic offsets = reported(1, "__consumer_offsets", &log);
-    report_topics(t, 1, &offsets, 1);
+    struct meta_report_directory_request_topic topics[] = {
+        reported(1, "__consumer_offsets", &log), reported(2, "__transaction_state", &log)
+    };
+    config_set_put(&put_known(t, 2, "__transaction_state", "1", "1")->configs,
+                   text_of("retention.ms"), text_of("a while"));
+    attach_kafka(t, 1);
+    report_topics(t, 1, topics, 2);
     settle_report(t, 1);
+    assert_string_equal(setting(t, "__transaction_state", "cleanup.policy"), "compact");
     assert_true(topic(t, "__consumer_offsets")->internal);
     assert_string_equal(setting(t, "__consumer_offsets", "cleanup.policy"), "compact");
 }
