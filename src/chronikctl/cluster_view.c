@@ -330,39 +330,16 @@ static void cluster_view_find_removed(struct cluster_view *view)
 
 /* ---- the command ------------------------------------------------------------------------------*/
 
-static struct client_call *cluster_view_request_quorum(struct ctl *ctl)
-{
-    struct describe_quorum_request request = { .n_topics = 1 };
-    request.topics = ctl_items(ctl, 1, describe_quorum_request_topic);
-    request.topics->topic_name = text_of("__cluster_metadata");
-    request.topics->partitions = ctl_items(ctl, 1, describe_quorum_request_partition);
-    request.topics->n_partitions = 1;
-    return ctl_begin(ctl, &wire_describe_quorum, 0, CLIENT_ANY, &request);
-}
-
-static const struct describe_quorum_response_partition *
-cluster_view_quorum(const struct client_call *call)
-{
-    const struct describe_quorum_response *response = call->error == 0 ? call->response : NULL;
-    bool is_there = response != NULL && response->error == KAFKA_NONE && response->n_topics == 1 &&
-                    response->topics->n_partitions == 1 &&
-                    response->topics->partitions->error == KAFKA_NONE;
-    return is_there ? response->topics->partitions : NULL;
-}
-
-static const struct list_partition_reassignments_response *
-cluster_view_moves(const struct client_call *call)
-{
-    const struct list_partition_reassignments_response *response =
-        call->error == 0 ? call->response : NULL;
-    return response != NULL && response->error == KAFKA_NONE ? response : NULL;
-}
-
-bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_survey)
+bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_view)
 {
     struct cluster_view view = { .level = -1 };
     const struct describe_cluster_request cluster_request = { .endpoint_type = 1,
                                                               .include_fenced_brokers = true };
+    struct describe_quorum_request quorum_request = { .n_topics = 1 };
+    quorum_request.topics = ctl_items(ctl, 1, describe_quorum_request_topic);
+    quorum_request.topics->topic_name = text_of("__cluster_metadata");
+    quorum_request.topics->partitions = ctl_items(ctl, 1, describe_quorum_request_partition);
+    quorum_request.topics->n_partitions = 1;
     if (!topics_read_all(ctl, &view.topics)) {
         return false;
     }
@@ -371,11 +348,19 @@ bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_survey)
     const struct client_call *moves =
         ctl_begin(ctl, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
                   &list_partition_reassignments_request_default);
-    const struct client_call *quorum = cluster_view_request_quorum(ctl);
+    const struct client_call *quorum =
+        ctl_begin(ctl, &wire_describe_quorum, 0, CLIENT_ANY, &quorum_request);
     ctl_wait(ctl);
     view.cluster_id = view.topics.metadata->cluster_id;
-    view.moves = cluster_view_moves(moves);
-    view.quorum = cluster_view_quorum(quorum);
+    const struct list_partition_reassignments_response *listed =
+        moves->error == 0 ? moves->response : NULL;
+    view.moves = listed != NULL && listed->error == KAFKA_NONE ? listed : NULL;
+    const struct describe_quorum_response *described = quorum->error == 0 ? quorum->response : NULL;
+    if (described != NULL && described->error == KAFKA_NONE && described->n_topics == 1 &&
+        described->topics->n_partitions == 1 &&
+        described->topics->partitions->error == KAFKA_NONE) {
+        view.quorum = described->topics->partitions;
+    }
     view.controller = view.quorum ? view.quorum->leader_id : view.topics.metadata->controller_id;
     cluster_view_add_nodes(ctl, &view, cluster->error == 0 ? cluster->response : NULL);
     cluster_view_count_replicas(ctl, &view);
@@ -383,6 +368,6 @@ bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_survey)
     if (cluster->error == 0) { /* else nodes that are offline are unknown either */
         cluster_view_find_removed(&view);
     }
-    *ret_survey = view;
+    *ret_view = view;
     return true;
 }

@@ -155,17 +155,6 @@ static void complete_commands(struct completion *c, const char *noun)
     }
 }
 
-/* The words of a rule, wherever it has come to. */
-static void complete_rules(struct completion *c)
-{
-    for (int i = ACL_ALL; i <= ACL_TWO_PHASE_COMMIT; i++) {
-        complete_offer(c, acl_operation_word(i), "operation");
-    }
-    for (int i = ACL_TOPIC; i <= ACL_USER; i++) {
-        complete_offer(c, acl_type_word(i), "type of resource");
-    }
-}
-
 static void complete_profiles(struct completion *c)
 {
     struct dir_entry *entries = NULL;
@@ -198,7 +187,12 @@ static void complete_names(struct completion *c, const struct command *command)
         complete_each(c, "bash fish zsh");
         break;
     case NAME_RULE:
-        complete_rules(c);
+        for (int i = ACL_ALL; i <= ACL_TWO_PHASE_COMMIT; i++) {
+            complete_offer(c, acl_operation_word(i), "operation");
+        }
+        for (int i = ACL_TOPIC; i <= ACL_USER; i++) {
+            complete_offer(c, acl_type_word(i), "type of resource");
+        }
         break;
     case NAME_PROFILE:
         complete_profiles(c);

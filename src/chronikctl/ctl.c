@@ -133,17 +133,6 @@ static const struct wire_api *const CHANGES[] = {
     &wire_write_txn_markers,
 };
 
-/* --plan has such requests only checked. */
-static bool ctl_may_send(const struct ctl *ctl, const struct wire_api *api)
-{
-    for (size_t i = 0; ctl->is_read_only && i < countof(CHANGES); i++) {
-        if (CHANGES[i] == api && !args_has(&ctl->args, FLAG_PLAN)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* ---- requests ---------------------------------------------------------------------------------*/
 
 struct client_call *ctl_begin(struct ctl *ctl, const struct wire_api *api, int16_t oldest,
@@ -156,7 +145,11 @@ struct client_call *ctl_begin(struct ctl *ctl, const struct wire_api *api, int16
     call->node = node;
     call->arena = &ctl->responses;
     call->error = -EROFS;
-    if (ctl_may_send(ctl, api)) {
+    bool is_change = false; /* under --plan such a request is only validated */
+    for (size_t i = 0; i < countof(CHANGES); i++) {
+        is_change |= CHANGES[i] == api && !args_has(&ctl->args, FLAG_PLAN);
+    }
+    if (!is_change || !ctl->is_read_only) {
         client_begin(ctl->client, call);
     }
     return call;

@@ -151,13 +151,6 @@ static void screen_switch(bool is_on)
     print_out(bytes_of(ENTER, sizeof ENTER - 1));
 }
 
-/* https://no-color.org: any text in $NO_COLOR declines them. */
-static bool screen_has_colour(void)
-{
-    const char *declined = getenv("NO_COLOR");
-    return screen_is_capable() && (declined == NULL || declined[0] == '\0');
-}
-
 /* $PAGER, or less. The pager gets Ctrl-C, and closes the pipe when the user quits it. */
 static bool run_pager(struct bytes text)
 {
@@ -226,6 +219,7 @@ int main(int argc, char **argv)
 {
     process_open_standard_files();
     process_ignore_sigpipe();
+    const char *no_color = getenv("NO_COLOR");
     struct platform platform = {
         .print = print_out,
         .offer = offer_out,
@@ -241,7 +235,7 @@ int main(int argc, char **argv)
         .quit = _exit,
         .has_terminal = isatty(STDIN_FILENO) && isatty(STDERR_FILENO),
         .is_screen = isatty(STDOUT_FILENO),
-        .has_colour = screen_has_colour(),
+        .has_colour = screen_is_capable() && (no_color == NULL || no_color[0] == '\0'),
     };
     screen_measure(&platform.width, &platform.height);
     /* A link of the name of a script of Kafka's, or that name as the first word. */

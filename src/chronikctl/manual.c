@@ -75,15 +75,6 @@ static const char MANUAL_KAFKA[] =
     "without starting Java: `chronikctl kafka-topics --bootstrap-server localhost:9092 --list`. An "
     "option that is not there is refused by name; `--help` lists those that are.";
 
-static void manual_put_kafka(struct buf *out)
-{
-    const struct kafka_tool *tool;
-    buf_printf(out, "\n## Kafka's scripts\n\n%s\n\n| script | |\n|---|---|\n", MANUAL_KAFKA);
-    for (size_t i = 0; (tool = kafka_tool_at(i)) != NULL; i++) {
-        buf_printf(out, "| `kafka-%s.sh` | %s |\n", tool->name, tool->text);
-    }
-}
-
 static void manual_put_index(struct buf *out)
 {
     buf_printf(out, "\n| about | commands |\n|---|---");
@@ -143,7 +134,11 @@ void manual_put_markdown(struct buf *out)
             buf_printf(out, " | %s |\n", flags[i].text);
         }
     }
-    manual_put_kafka(out);
+    const struct kafka_tool *tool;
+    buf_printf(out, "\n## Kafka's scripts\n\n%s\n\n| script | |\n|---|---|\n", MANUAL_KAFKA);
+    for (size_t i = 0; (tool = kafka_tool_at(i)) != NULL; i++) {
+        buf_printf(out, "| `kafka-%s.sh` | %s |\n", tool->name, tool->text);
+    }
 }
 
 /* ---- the man page -----------------------------------------------------------------------------*/

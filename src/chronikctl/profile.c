@@ -139,16 +139,6 @@ static struct text profile_find_login(struct ctl *ctl, struct profile *p, struct
     return TEXT_NULL;
 }
 
-/* The same for TLS. */
-static struct text profile_find_tls(struct ctl *ctl, const struct profile *p)
-{
-    struct tls_problem problem;
-    ctl->tls = tls_client(p->tls, &problem);
-    return ctl->tls != NULL ? TEXT_NULL
-                            : arena_printf(&ctl->line, "%s: %s", tls_setting_name(problem.setting),
-                                           problem.text);
-}
-
 static struct text profile_check(struct ctl *ctl, struct profile *p, struct client_login *to)
 {
     static const char *const PROTOCOLS[] = { "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL" };
@@ -172,7 +162,11 @@ static struct text profile_check(struct ctl *ctl, struct profile *p, struct clie
     if (why.data == NULL && ctl->has_login) {
         why = profile_find_login(ctl, p, to);
     }
-    return why.data == NULL && has_tls ? profile_find_tls(ctl, p) : why;
+    struct tls_problem problem;
+    if (why.data == NULL && has_tls && (ctl->tls = tls_client(p->tls, &problem)) == NULL) {
+        why = arena_printf(&ctl->line, "%s: %s", tls_setting_name(problem.setting), problem.text);
+    }
+    return why;
 }
 
 /* The settings of a file; false: it cannot be read. */

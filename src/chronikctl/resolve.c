@@ -109,15 +109,6 @@ static const struct candidate *resolve_literal(struct resolver *r)
     return NULL;
 }
 
-static bool resolve_has_own_flag(const struct args *args)
-{
-    bool has = args_has(args, FLAG_JSON);
-    for (size_t i = 0; i < args->n_flags; i++) {
-        has = has || !flags[args->flags[i].key].is_global;
-    }
-    return has;
-}
-
 static void resolve_try_all(struct resolver *r)
 {
     for (size_t i = 0; i < n_commands + countof(ALIASES); i++) {
@@ -130,8 +121,11 @@ static void resolve_try_all(struct resolver *r)
             (c = resolve_try(r, &(struct phrase){ command, text_of(command->noun), "", false })) !=
                 NULL) {
             const struct args *args = &c->parse.args;
-            bool wants_help =
-                args_has(args, FLAG_HELP) || (c->parse.is_literal && !resolve_has_own_flag(args));
+            bool has_own_flag = args_has(args, FLAG_JSON);
+            for (size_t i = 0; i < args->n_flags; i++) {
+                has_own_flag |= !flags[args->flags[i].key].is_global;
+            }
+            bool wants_help = args_has(args, FLAG_HELP) || (c->parse.is_literal && !has_own_flag);
             c->parse.args.noun = command->noun;
             r->n -= args->n_names > 0 || wants_help;
         }

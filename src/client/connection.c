@@ -163,13 +163,6 @@ static void connection_on_setup(struct connection *c)
     }
 }
 
-/* Brokers before 2.4 reject our version of ApiVersions, with a response of version 0. */
-static bool connection_is_too_new(const struct connection *c, struct bytes frame)
-{
-    return c->hello.api == &wire_api_versions && c->hello.version > 0 && frame.len >= 6 &&
-           load_be16(frame.data + 4) == KAFKA_UNSUPPORTED_VERSION;
-}
-
 static void connection_send_api_versions(struct connection *c,
                                          const struct api_versions_request *hello)
 {
@@ -211,7 +204,9 @@ static void connection_frame_arrived(struct connection *c)
     struct bytes frame = bytes_of(c->frame, c->len);
     c->frame = NULL;
     c->have = 0;
-    if (call == &c->hello && connection_is_too_new(c, frame)) {
+    /* Brokers before 2.4 reject our version of ApiVersions, with a response of version 0. */
+    if (call == &c->hello && call->api == &wire_api_versions && call->version > 0 &&
+        frame.len >= 6 && load_be16(frame.data + 4) == KAFKA_UNSUPPORTED_VERSION) {
         list_remove(&call->link);
         connection_send_api_versions(c, &OLDEST_HELLO);
     } else {

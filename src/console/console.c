@@ -79,12 +79,6 @@ static bool console_is_local(const struct http_request *request)
     return http_header(request, "Origin").data == NULL || text_equal(origin, host);
 }
 
-static bool console_has_key(const struct console *console, const struct http_request *request)
-{
-    struct text key = http_header(request, "X-Chronik-Key");
-    return key.len == sizeof console->key - 1 && crypto_equal(key.data, console->key, key.len);
-}
-
 static void console_refuse(struct http_request *request, unsigned status, const char *why)
 {
     struct http_reply reply = { .status = status, .headers = SECURITY_HEADERS };
@@ -146,7 +140,8 @@ static void console_query_done(struct job *job)
 static void console_take_query(struct console *console, struct http_request *request)
 {
     struct bytes body = request->body;
-    if (!console_has_key(console, request)) {
+    struct text key = http_header(request, "X-Chronik-Key");
+    if (key.len != sizeof console->key - 1 || !crypto_equal(key.data, console->key, key.len)) {
         console_refuse(request, 403, "open the address that chronikctl console has printed");
     } else if (body.len == 0 || body.data[body.len - 1] != '\0') {
         console_refuse(request, 400, "a query is words, each with a zero byte behind it");
@@ -199,16 +194,6 @@ static void console_idle_expired(struct timer *timer)
     loop_stop(timer->loop);
 }
 
-static void console_make_key(struct console *console)
-{
-    uint8_t random[KEY_BYTES];
-    loop_random(console->loop, random, sizeof random);
-    for (size_t i = 0; i < sizeof random; i++) {
-        console->key[2 * i] = "0123456789abcdef"[random[i] >> 4];
-        console->key[2 * i + 1] = "0123456789abcdef"[random[i] & 15];
-    }
-}
-
 static void console_serve(struct console *console, struct ctl *ctl)
 {
     int32_t port = args_number(&ctl->args, FLAG_PORT, 0);
@@ -237,7 +222,12 @@ void run_console(struct ctl *ctl)
     process_share_memory();
     list_init(&console.waiting);
     timer_init(&console.idle_timer, console.loop, console_idle_expired);
-    console_make_key(&console);
+    uint8_t random[KEY_BYTES];
+    loop_random(console.loop, random, sizeof random);
+    for (size_t i = 0; i < sizeof random; i++) {
+        console.key[2 * i] = "0123456789abcdef"[random[i] >> 4];
+        console.key[2 * i + 1] = "0123456789abcdef"[random[i] & 15];
+    }
     while (console.n_idle < SESSIONS) {
         struct session *session = session_new(ctl, args_has(&ctl->args, FLAG_READ_ONLY));
         check(session != NULL); /* the same was possible for `ctl` */

@@ -49,14 +49,6 @@ static bool session_takes_command(const struct command *command)
     return false;
 }
 
-/* Flags that read a file, wait for ever, or lead to another cluster are for terminals. */
-static bool session_takes_flag(const struct flag *flag)
-{
-    bool is_file = flag->argument != NULL && strcmp(flag->argument, "FILE") == 0;
-    bool is_endless = flag == &flags[FLAG_WAIT] || flag == &flags[FLAG_WATCH];
-    return flag == &flags[FLAG_JSON] || (!flag->is_global && !is_file && !is_endless);
-}
-
 /* The value of --to may name a file, too. */
 static bool session_takes_value(const struct args_flag *given)
 {
@@ -71,7 +63,11 @@ static bool session_may(const struct args *args, struct buf *why)
 {
     for (size_t i = 0; i < args->n_flags; i++) {
         const struct flag *flag = &flags[args->flags[i].key];
-        if (!session_takes_flag(flag) || !session_takes_value(&args->flags[i])) {
+        /* Flags that read a file, wait for ever, or lead to another cluster are refused. */
+        bool is_file = flag->argument != NULL && strcmp(flag->argument, "FILE") == 0;
+        bool is_endless = flag == &flags[FLAG_WAIT] || flag == &flags[FLAG_WATCH];
+        bool is_global = flag->is_global && flag != &flags[FLAG_JSON];
+        if (is_file || is_endless || is_global || !session_takes_value(&args->flags[i])) {
             buf_printf(why, "--%s is for terminals only", flag->name);
             return false;
         }

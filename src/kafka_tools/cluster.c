@@ -39,16 +39,6 @@ static void cluster_put_endpoints(struct kafka *k)
     }
 }
 
-static void cluster_put_id(struct kafka *k)
-{
-    const struct metadata_request no_topics = { .n_topics = 0 };
-    const struct metadata_response *response =
-        ctl_request(&k->ctl, &wire_metadata, 2, CLIENT_ANY, &no_topics);
-    if (response != NULL) {
-        buf_printf(&k->ctl.out, "Cluster ID: %.*s\n", TEXT_ARG(response->cluster_id));
-    }
-}
-
 static void cluster_unregister(struct kafka *k, bool is_controller)
 {
     int32_t id = (int32_t)kafka_number(k, "id", -1);
@@ -96,7 +86,12 @@ static void cluster_run(struct kafka *k)
     if (unregisters) {
         cluster_unregister(k, command[10] != '\0');
     } else if (strcmp(command, "cluster-id") == 0) {
-        cluster_put_id(k);
+        const struct metadata_request no_topics = { .n_topics = 0 };
+        const struct metadata_response *response =
+            ctl_request(&k->ctl, &wire_metadata, 2, CLIENT_ANY, &no_topics);
+        if (response != NULL) {
+            buf_printf(&k->ctl.out, "Cluster ID: %.*s\n", TEXT_ARG(response->cluster_id));
+        }
     } else {
         cluster_put_endpoints(k);
     }

@@ -70,13 +70,6 @@ static struct text configs_singular(const struct configs_type *type)
 
 /* ---- whose settings ---------------------------------------------------------------------------*/
 
-/* Users and their clients. */
-static bool configs_may_meet(const struct configs_type *a, const struct configs_type *b)
-{
-    return a->quota != NULL && b->quota != NULL && strcmp(a->quota, "ip") != 0 &&
-           strcmp(b->quota, "ip") != 0;
-}
-
 static bool configs_add_type(struct kafka *k, struct configs *c, const struct configs_type *type,
                              const char *given)
 {
@@ -92,7 +85,9 @@ static bool configs_add_type(struct kafka *k, struct configs *c, const struct co
         kafka_wrong(k, "Duplicate entity type(s) specified: %s", type->plural);
         return false;
     }
-    if (c->n_types == 2 || (c->n_types == 1 && !configs_may_meet(c->types[0], type))) {
+    bool is_pair = c->n_types == 1 && c->types[0]->quota != NULL && type->quota != NULL &&
+                   strcmp(c->types[0]->quota, "ip") != 0 && strcmp(type->quota, "ip") != 0;
+    if (c->n_types > 0 && !is_pair) {
         kafka_wrong(k, "Only 'users' and 'clients' entity types may be specified together");
         return false;
     }

@@ -231,13 +231,6 @@ static struct text console_client_property(struct kafka *k, const char *name)
     return value.data != NULL ? value : profile_setting(&k->ctl, name);
 }
 
-static bool console_reads_committed(struct kafka *k)
-{
-    const char *level = kafka_value(k, "isolation-level");
-    return text_is(level != NULL ? text_of(level) : console_client_property(k, "isolation.level"),
-                   "read_committed");
-}
-
 /* In which group, and as what. Returns false if a property makes no sense (reported). */
 static bool console_read_membership(struct kafka *k, struct consume *to)
 {
@@ -351,7 +344,10 @@ static void console_consumer_run(struct kafka *k)
                          kafka_value(k, "consumer.config")) &&
         console_read_start(k, &consume.span.from) && console_read_membership(k, &consume) &&
         console_find_topics(k, &consume.topics)) {
-        consume.is_committed = console_reads_committed(k);
+        const char *level = kafka_value(k, "isolation-level");
+        consume.is_committed =
+            text_is(level != NULL ? text_of(level) : console_client_property(k, "isolation.level"),
+                    "read_committed");
         consume_run(&consume);
         kafka_error_line(k, "Processed a total of %llu messages", (unsigned long long)consume.n);
     }

@@ -117,23 +117,14 @@ static void reset_add(struct seek *seek, const struct group *group, const struct
     seek_add(seek, topic, partition, to, commit != NULL ? commit->offset : -1);
 }
 
-static const struct topic *reset_find_topic(struct kafka *k, const struct topics *topics,
-                                            struct text name)
-{
-    const struct topic *topic = topics_find(topics, name);
-    if (topic == NULL) {
-        kafka_failed(k, "%s", kafka_sentence(KAFKA_UNKNOWN_TOPIC_OR_PARTITION));
-    }
-    return topic;
-}
-
 /* "orders", or "orders:0,2" */
 static bool reset_add_topic(struct kafka *k, const struct topics *topics, const struct group *group,
                             const char *arg, struct seek_target to, struct seek *seek)
 {
     struct text list = text_of(arg), name = text_cut(&list, ':');
-    const struct topic *topic = reset_find_topic(k, topics, name);
+    const struct topic *topic = topics_find(topics, name);
     if (topic == NULL) {
+        kafka_failed(k, "%s", kafka_sentence(KAFKA_UNKNOWN_TOPIC_OR_PARTITION));
         return false;
     }
     for (int32_t p = 0; list.data == NULL && p < topic->metadata->n_partitions; p++) {

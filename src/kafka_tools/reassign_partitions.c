@@ -48,13 +48,6 @@ static void reassign_on_failure(struct kafka *k, const char *why)
     buf_printf(&k->ctl.out, "Error: %s\n", why);
 }
 
-/* Prints a failure as Kafka's tool does, without "Error: ". */
-static void reassign_refuse(struct kafka *k, const char *why)
-{
-    buf_printf(&k->ctl.out, "%s\n", why);
-    k->code = CTL_FAILED;
-}
-
 /* ---- reading ----------------------------------------------------------------------------------*/
 
 static const struct metadata_response_partition *reassign_metadata(const struct reassign_part *part)
@@ -457,10 +450,11 @@ static void reassign_execute(struct kafka *k, struct reassign *r)
         return;
     }
     if (r->moves->n_topics > 0 && !kafka_has(k, "additional")) {
-        reassign_refuse(k, "Cannot execute because there is an existing partition assignment.  Use "
-                           "--additional to override this and create a new partition assignment in "
-                           "addition to the existing one. The --additional flag can also be used "
-                           "to change the throttle by resubmitting the current reassignment.");
+        buf_printf(out, "Cannot execute because there is an existing partition assignment.  Use "
+                        "--additional to override this and create a new partition assignment in "
+                        "addition to the existing one. The --additional flag can also be used "
+                        "to change the throttle by resubmitting the current reassignment.\n");
+        k->code = CTL_FAILED;
         return;
     }
     if (!reassign_check(k, r)) {

@@ -16,22 +16,17 @@ static const struct kafka_option STORAGE_OPTIONS[] = {
     { NULL, NULL, 0, '\0', NULL },
 };
 
-static void storage_put_uuid(struct kafka *k)
-{
-    uint8_t random[16];
-    char text[UUID_TEXT_LEN + 1];
-    check(loop_new(LOOP_THREADS, &k->ctl.loop) == 0);
-    loop_random(k->ctl.loop, random, sizeof random);
-    const struct uuid id = uuid_from_random(random);
-    buf_printf(&k->ctl.out, "%s\n", uuid_format(&id, text));
-}
-
 static void storage_run(struct kafka *k)
 {
     const char *command = kafka_command(k, "info format random-uuid version-mapping "
                                            "feature-dependencies");
     if (command != NULL && strcmp(command, "random-uuid") == 0) {
-        storage_put_uuid(k);
+        uint8_t random[16];
+        char text[UUID_TEXT_LEN + 1];
+        check(loop_new(LOOP_THREADS, &k->ctl.loop) == 0);
+        loop_random(k->ctl.loop, random, sizeof random);
+        const struct uuid id = uuid_from_random(random);
+        buf_printf(&k->ctl.out, "%s\n", uuid_format(&id, text));
     } else if (command != NULL && strcmp(command, "format") == 0) {
         buf_printf(&k->ctl.out, "Nothing to format: chronikd makes its directories when it "
                                 "starts.\n");

@@ -75,16 +75,6 @@ static struct text kafka_tool_name(const char *script)
     return name;
 }
 
-static const struct kafka_tool *kafka_find_tool(struct text name)
-{
-    for (size_t i = 0; i < countof(TOOLS); i++) {
-        if (text_is(name, TOOLS[i]->name)) {
-            return TOOLS[i];
-        }
-    }
-    return NULL;
-}
-
 /* ---- messages ---------------------------------------------------------------------------------*/
 
 /* Programs get what Kafka's tools print; a terminal is spared what names may have in them. */
@@ -515,9 +505,10 @@ static void kafka_report_missing(struct kafka *k, const char *script)
 
 int kafka_run(const struct platform *platform, const char *script, size_t argc, char *const *argv)
 {
-    struct kafka k = { .tool = kafka_find_tool(kafka_tool_name(script)),
-                       .argc = argc,
-                       .argv = argv };
+    struct kafka k = { .argc = argc, .argv = argv };
+    for (size_t i = 0; i < countof(TOOLS); i++) {
+        k.tool = text_is(kafka_tool_name(script), TOOLS[i]->name) ? TOOLS[i] : k.tool;
+    }
     ctl_init(&k.ctl, platform);
     k.ctl.on_failure = kafka_on_failure;
     if (k.tool != NULL) {

@@ -12,15 +12,6 @@ static struct text access_principal(struct ctl *ctl, const char *user)
     return strchr(user, ':') != NULL ? text_of(user) : arena_printf(&ctl->arena, "User:%s", user);
 }
 
-/* A name as it is typed, and as rules have it. */
-static struct text access_name(const char *given, int8_t *ret_pattern)
-{
-    struct text name = text_of(given);
-    bool is_prefix = name.len > 1 && name.data[name.len - 1] == '*';
-    *ret_pattern = is_prefix ? ACL_PREFIXED : ACL_LITERAL;
-    return text_part(name.data, name.len - is_prefix);
-}
-
 static bool access_find_operation(struct ctl *ctl, const char *given, int8_t *ret_operation)
 {
     for (int8_t operation = ACL_ALL; operation <= ACL_TWO_PHASE_COMMIT; operation++) {
@@ -52,9 +43,11 @@ static void access_append(const struct args *args, struct acl_rule rule, const c
 {
     const char *host = args_value(args, FLAG_HOST);
     rule.host = text_of(host != NULL ? host : "*");
-    rule.name = access_name(rule.type == ACL_CLUSTER ? ACL_CLUSTER_NAME : name, &rule.pattern);
-    rule.pattern =
-        args_has(args, FLAG_PREFIXED) && rule.type != ACL_CLUSTER ? ACL_PREFIXED : rule.pattern;
+    rule.name = text_of(rule.type == ACL_CLUSTER ? ACL_CLUSTER_NAME : name);
+    bool has_star = rule.name.len > 1 && rule.name.data[rule.name.len - 1] == '*';
+    bool is_prefix = has_star || (args_has(args, FLAG_PREFIXED) && rule.type != ACL_CLUSTER);
+    rule.name.len -= has_star;
+    rule.pattern = is_prefix ? ACL_PREFIXED : ACL_LITERAL;
     buf_put(rules, &rule, sizeof rule);
 }
 

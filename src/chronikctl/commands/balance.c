@@ -21,16 +21,6 @@ static const struct column BALANCE_NODES[] = {
 
 /* ---- the cluster as a plan wants it -----------------------------------------------------------*/
 
-/* Nodes without a rack are in none of the others', all together. */
-static int32_t balance_rack(const struct cluster_view *view, size_t node)
-{
-    size_t first = 0;
-    while (!text_equal(view->nodes[first].rack, view->nodes[node].rack)) {
-        first++;
-    }
-    return (int32_t)first;
-}
-
 static void balance_take_nodes(struct ctl *ctl, const struct cluster_view *view, struct balance *b)
 {
     b->nodes = ctl_items(ctl, view->n_nodes, balance_node);
@@ -39,9 +29,13 @@ static void balance_take_nodes(struct ctl *ctl, const struct cluster_view *view,
         const struct node_view *from = &view->nodes[i];
         const char *state = cluster_view_state(from);
         bool is_known = from->total > 0 && from->free >= 0;
+        int32_t rack = 0; /* the first node of the rack; nodes without a rack share one */
+        while (!text_equal(view->nodes[rack].rack, from->rack)) {
+            rack++;
+        }
         b->nodes[i] = (struct balance_node){
             .is_open = strcmp(state, "online") == 0 || strcmp(state, "catching up") == 0,
-            .rack = balance_rack(view, i),
+            .rack = rack,
             .total = is_known ? from->total : 0,
             .room = is_known ? from->total / 100 * from->disk_limit - (from->total - from->free)
                              : INT64_MAX,
@@ -50,16 +44,6 @@ static void balance_take_nodes(struct ctl *ctl, const struct cluster_view *view,
             ctl_note(ctl, "node %d is %s: its replicas stay where they are", from->id, state);
         }
     }
-}
-
-/* Partitions that are out of sync or already being reassigned are left alone. */
-static bool balance_stays(const struct cluster_view *view, const struct topic *topic,
-                          int32_t partition)
-{
-    const struct metadata_response_partition *p = &topic->metadata->partitions[partition];
-    return p->leader_id < 0 || p->n_isr_nodes < p->n_replica_nodes ||
-           topic->stats[partition].size < 0 ||
-           cluster_view_reassignment(view, topic, partition) != NULL;
 }
 
 static void balance_take_partitions(struct ctl *ctl, const struct cluster_view *view,
@@ -76,7 +60,9 @@ static void balance_take_partitions(struct ctl *ctl, const struct cluster_view *
         for (int32_t k = 0; k < topic->metadata->n_partitions; k++, to++) {
             const struct metadata_response_partition *p = &topic->metadata->partitions[k];
             to->topic = (int32_t)i;
-            to->stays = balance_stays(view, topic, k);
+            to->stays = p->leader_id < 0 || p->n_isr_nodes < p->n_replica_nodes ||
+                        topic->stats[k].size < 0 ||
+                        cluster_view_reassignment(view, topic, k) != NULL;
             to->bytes = max_i64(topic->stats[k].size, 0);
             to->n_nodes = p->n_replica_nodes;
             to->nodes = arena_zalloc_array(&ctl->arena, (size_t)to->n_nodes, sizeof *to->nodes);

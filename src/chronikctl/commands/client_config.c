@@ -141,13 +141,6 @@ static bool client_config_is_secure(const struct client_file *file)
     return text_is(file->protocol, "SSL") || text_is(file->protocol, "SASL_SSL");
 }
 
-static enum sasl_mechanism client_config_mechanism(struct text enabled)
-{
-    return config_list_has(enabled, sasl_mechanism_name(SASL_SCRAM_512))   ? SASL_SCRAM_512
-           : config_list_has(enabled, sasl_mechanism_name(SASL_SCRAM_256)) ? SASL_SCRAM_256
-                                                                           : SASL_PLAIN;
-}
-
 /* Reads one broker's settings for the listener. Returns false if it has none. */
 static bool client_config_request(struct ctl *ctl, int32_t node, struct text name,
                                   struct client_file *file)
@@ -187,8 +180,11 @@ static bool client_config_request(struct ctl *ctl, int32_t node, struct text nam
     }
     file->servers = client_config_add(ctl, file->servers, host, port);
     file->protocol = client_config_protocol(map, name);
-    file->mechanism = client_config_mechanism(
-        client_config_setting(ctl, r, name, SETTING_SASL_ENABLED_MECHANISMS));
+    struct text enabled = client_config_setting(ctl, r, name, SETTING_SASL_ENABLED_MECHANISMS);
+    file->mechanism = config_list_has(enabled, sasl_mechanism_name(SASL_SCRAM_512)) ? SASL_SCRAM_512
+                      : config_list_has(enabled, sasl_mechanism_name(SASL_SCRAM_256))
+                          ? SASL_SCRAM_256
+                          : SASL_PLAIN;
     if (client_config_is_secure(file)) {
         file->trusted = client_config_has_keys(ctl, r, name) ? TEXT_NULL : authorities_read(ctl);
     }

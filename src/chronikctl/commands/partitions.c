@@ -98,16 +98,6 @@ static struct move *partition_moves(struct ctl *ctl)
     return moves;
 }
 
-static void partition_put_moves(struct ctl *ctl, const struct move *moves, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        output_text(&ctl->output, moves[i].topic);
-        output_number(&ctl->output, moves[i].partition);
-        output_ids(&ctl->output, moves[i].now->replica_nodes, moves[i].now->n_replica_nodes);
-        output_ids(&ctl->output, moves[i].nodes, moves[i].n_nodes);
-    }
-}
-
 /* Returns false, after reporting it, if a target node does not exist, so that --plan finds this
  * error, too. Older clusters do not list offline nodes: there the controller decides. */
 static bool partition_check_nodes(struct ctl *ctl, const struct move *moves, size_t n)
@@ -153,7 +143,12 @@ void run_partition_move(struct ctl *ctl)
         !moves_find(ctl, &topics, moves, n) || !partition_check_nodes(ctl, moves, n)) {
         return;
     }
-    partition_put_moves(ctl, moves, n);
+    for (size_t i = 0; i < n; i++) {
+        output_text(&ctl->output, moves[i].topic);
+        output_number(&ctl->output, moves[i].partition);
+        output_ids(&ctl->output, moves[i].now->replica_nodes, moves[i].now->n_replica_nodes);
+        output_ids(&ctl->output, moves[i].nodes, moves[i].n_nodes);
+    }
     if (!ctl_confirm(ctl, args_has(&ctl->args, FLAG_CANCEL) ? "cancel these reassignments"
                                                             : "reassign these partitions")) {
         return;

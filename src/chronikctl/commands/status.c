@@ -220,25 +220,17 @@ static void status_name(struct status *s, int64_t n_before, const struct topic *
     }
 }
 
-static int64_t status_count(const struct status *s)
-{
-    int64_t n = 0;
-    for (size_t i = 0; i < s->view.topics.n; i++) {
-        n += s->view.topics.items[i].metadata->n_partitions;
-    }
-    return n;
-}
-
 static void status_check_leaders(struct status *s)
 {
-    int64_t n = 0;
-    bool may_return = false,
-         is_past = s->view.controller < 0; /* without a controller, leaders may be stale */
+    int64_t n = 0, all = 0;
+    bool may_return = false;
+    bool is_past = s->view.controller < 0; /* without a controller, leaders may be stale */
     buf_printf(&s->what, "partitions without a leader");
     for (size_t i = 0; i < s->view.topics.n; i++) {
         const struct topic *topic = &s->view.topics.items[i];
         for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
             const struct metadata_response_partition *p = &topic->metadata->partitions[k];
+            all++;
             if (p->leader_id < 0) {
                 status_name(s, n++, topic, p);
                 for (int32_t r = 0; r < p->n_replica_nodes; r++) {
@@ -250,7 +242,6 @@ static void status_check_leaders(struct status *s)
     }
     if (n == 0) {
         buf_clear(&s->what);
-        int64_t all = status_count(s);
         buf_printf(&s->what, all > 0 ? "none of %lld partitions%s" : "there are no partitions",
                    (long long)all, is_past ? " when there was a controller" : "");
     } else if (may_return) {
@@ -572,17 +563,6 @@ static bool status_await_serving(struct ctl *ctl, struct buf *fault)
     }
 }
 
-/* Returns true if the cluster is healthy. */
-static bool status_check_cluster(struct ctl *ctl, struct buf *fault)
-{
-    struct cluster_view view;
-    if (!status_await_serving(ctl, fault)) {
-        return false;
-    }
-    buf_clear(fault);
-    return cluster_view_collect(ctl, &view) && status_put_checks(ctl, &view, fault);
-}
-
 /* The node of this machine, by its own word. Returns false if it is not ready. */
 static bool status_check_local(struct ctl *ctl)
 {
@@ -612,8 +592,14 @@ void run_status(struct ctl *ctl)
     uint64_t notice_ns = loop_clock_ns(ctl->loop) + STATUS_NOTICE_MS * NS_PER_MS;
     struct buf fault = { 0 };
     while (true) {
-        bool is_healthy = args_has(&ctl->args, FLAG_LOCAL) ? status_check_local(ctl)
-                                                           : status_check_cluster(ctl, &fault);
+        struct cluster_view view;
+        bool is_healthy = false;
+        if (args_has(&ctl->args, FLAG_LOCAL)) {
+            is_healthy = status_check_local(ctl);
+        } else if (status_await_serving(ctl, &fault)) {
+            buf_clear(&fault);
+            is_healthy = cluster_view_collect(ctl, &view) && status_put_checks(ctl, &view, &fault);
+        }
         if (waits ? is_healthy : !watches) {
             break;
         }

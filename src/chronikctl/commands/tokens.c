@@ -10,15 +10,6 @@ static struct text token_user(struct text given)
     return text_starts_with(given, "User:") ? text_part(given.data + 5, given.len - 5) : given;
 }
 
-static struct text token_password(struct ctl *ctl, struct bytes hmac)
-{
-    struct buf text = { 0 };
-    base64_encode(&text, hmac);
-    struct text copy = arena_text(&ctl->arena, text_part((char *)text.data, text.len));
-    buf_release(&text);
-    return copy;
-}
-
 /* How long it has yet, at the cluster's time `at_ms`. */
 static int64_t token_left(const struct ctl *ctl, int64_t at_ms)
 {
@@ -52,8 +43,12 @@ void run_token_create(struct ctl *ctl)
         ctl_refused(ctl, "token", text_of(owner != NULL ? owner : "yours"), response->error,
                     TEXT_NULL);
     } else if (response != NULL) {
+        struct buf password = { 0 };
+        base64_encode(&password, response->hmac);
         output_text(&ctl->output, response->token_id);
-        output_text(&ctl->output, token_password(ctl, response->hmac));
+        output_text(&ctl->output,
+                    arena_text(&ctl->arena, text_part((char *)password.data, password.len)));
+        buf_release(&password);
         output_text(&ctl->output, response->principal_name);
         output_number(&ctl->output, token_left(ctl, response->expiry_timestamp_ms));
         output_number(&ctl->output, token_left(ctl, response->max_timestamp_ms));
@@ -89,21 +84,16 @@ static void token_put(struct ctl *ctl, const struct describe_delegation_token_re
     buf_release(&renewers);
 }
 
-static bool token_is_named(const struct args *args, struct text word)
-{
-    for (size_t i = 0; i < args->n_names; i++) {
-        if (text_equal(token_user(text_of(args->names[i])), word)) {
-            return true;
-        }
-    }
-    return args->n_names == 0;
-}
-
 void run_token_list(struct ctl *ctl)
 {
     const struct describe_delegation_token_response *response = token_read(ctl);
     for (int32_t i = 0; response != NULL && i < response->n_tokens; i++) {
-        if (token_is_named(&ctl->args, response->tokens[i].principal_name)) {
+        bool is_named = ctl->args.n_names == 0;
+        for (size_t k = 0; k < ctl->args.n_names; k++) {
+            is_named |= text_equal(token_user(text_of(ctl->args.names[k])),
+                                   response->tokens[i].principal_name);
+        }
+        if (is_named) {
             token_put(ctl, &response->tokens[i]);
         }
     }

@@ -28,19 +28,10 @@ static void topic_put_existing(struct ctl *ctl, struct text name)
     }
 }
 
-static int32_t topic_count_settings(const struct args *args)
-{
-    int32_t n = 0;
-    for (size_t i = 0; i < args->n_flags; i++) {
-        n += args->flags[i].key == FLAG_SETTING;
-    }
-    return n;
-}
-
 static void topic_fill_settings(struct ctl *ctl, struct create_topics_request_topic *topic)
 {
     const struct args *args = &ctl->args;
-    topic->configs = ctl_items(ctl, topic_count_settings(args), create_topics_request_config);
+    topic->configs = ctl_items(ctl, args->n_flags, create_topics_request_config);
     for (size_t i = 0; i < args->n_flags; i++) {
         if (args->flags[i].key == FLAG_SETTING) {
             struct text value = text_of(args->flags[i].value), name = text_cut(&value, '=');

@@ -50,20 +50,8 @@ void run_topic_list(struct ctl *ctl)
     }
 }
 
-/* The cells are null if the cluster does not provide them. */
-static void topic_put_details(struct output *output, const struct partition_details *more)
-{
-    const struct describe_topic_partitions_response_partition *e = more->eligible;
-    const struct list_partition_reassignments_response_partition *m = more->move;
-    output_ids(output, e ? e->eligible_leader_replicas : NULL,
-               e ? e->n_eligible_leader_replicas : -1);
-    output_ids(output, m ? m->adding_replicas : NULL, m ? m->n_adding_replicas : -1);
-    output_ids(output, m ? m->removing_replicas : NULL, m ? m->n_removing_replicas : -1);
-}
-
 void run_topic_describe(struct ctl *ctl)
 {
-    static const struct partition_details NOT_SHOWN = { NULL, NULL };
     struct topics topics;
     struct output *output = &ctl->output;
     if (!topics_read(ctl, &topics)) {
@@ -91,7 +79,14 @@ void run_topic_describe(struct ctl *ctl)
             output_number(output, topic->stats[k].size);
             output_number(output, p->leader_epoch);
             output_ids(output, p->offline_replicas, p->n_offline_replicas);
-            topic_put_details(output, more != NULL ? &more[i][k] : &NOT_SHOWN);
+            const struct describe_topic_partitions_response_partition *e =
+                more != NULL ? more[i][k].eligible : NULL;
+            const struct list_partition_reassignments_response_partition *m =
+                more != NULL ? more[i][k].move : NULL;
+            output_ids(output, e ? e->eligible_leader_replicas : NULL,
+                       e ? e->n_eligible_leader_replicas : -1);
+            output_ids(output, m ? m->adding_replicas : NULL, m ? m->n_adding_replicas : -1);
+            output_ids(output, m ? m->removing_replicas : NULL, m ? m->n_removing_replicas : -1);
         }
     }
     if (args_has(&ctl->args, FLAG_SETTINGS)) {

@@ -11,14 +11,6 @@ struct traffic {
     int64_t records, bytes; /* a second; -1: unknown */
 };
 
-/* If retention has deleted a segment meanwhile, the bytes are estimated from the records. */
-static int64_t traffic_bytes(const struct partition_stats *then, const struct partition_stats *now)
-{
-    int64_t records = now->end - then->end, kept = now->end - now->start;
-    return now->start == then->start ? now->size - then->size
-                                     : records * now->size / max_i64(kept, 1);
-}
-
 static struct traffic traffic_of(const struct topic *topic, const struct partition_stats *then,
                                  int64_t ms)
 {
@@ -28,8 +20,11 @@ static struct traffic traffic_of(const struct topic *topic, const struct partiti
         if (then[i].end < 0 || now->end < 0 || then[i].size < 0 || now->size < 0) {
             return (struct traffic){ topic, -1, -1 };
         }
-        t.records += max_i64(now->end - then[i].end, 0);
-        t.bytes += max_i64(traffic_bytes(&then[i], now), 0);
+        int64_t records = max_i64(now->end - then[i].end, 0), kept = now->end - now->start;
+        t.records += records;
+        /* If retention has deleted a segment meanwhile, bytes are estimated from the records. */
+        t.bytes += now->start == then[i].start ? max_i64(now->size - then[i].size, 0)
+                                               : records * now->size / max_i64(kept, 1);
     }
     t.records = t.records * 1000 / ms;
     t.bytes = t.bytes * 1000 / ms;

@@ -145,15 +145,6 @@ static void board_put_place(struct board_place *place, bool is_stat, struct buf 
     place->height = height;
 }
 
-static void board_put_options(enum board_kind kind, struct buf *out)
-{
-    buf_printf(out, ",\n   \"options\":%s,\n   \"targets\":[",
-               kind == STAT    ? "{\"reduceOptions\":{\"calcs\":[\"lastNotNull\"]}}"
-               : kind == GRAPH ? "{\"legend\":{\"displayMode\":\"list\",\"placement\":\"bottom\"},"
-                                 "\"tooltip\":{\"mode\":\"multi\",\"sort\":\"desc\"}}"
-                               : "{\"showHeader\":true}");
-}
-
 static void board_put_query(const struct board_item *query, unsigned i, enum board_kind kind,
                             const char *labels, struct buf *out)
 {
@@ -183,7 +174,12 @@ static size_t board_put_panel(size_t at, struct board_place *place, const char *
                ",\"min\":0,\"thresholds\":{\"mode\":\"absolute\",\"steps\":[%s]}},"
                "\"overrides\":[]}",
                STATES[panel->state]);
-    board_put_options(panel->kind, out);
+    buf_printf(out, ",\n   \"options\":%s,\n   \"targets\":[",
+               panel->kind == STAT ? "{\"reduceOptions\":{\"calcs\":[\"lastNotNull\"]}}"
+               : panel->kind == GRAPH
+                   ? "{\"legend\":{\"displayMode\":\"list\",\"placement\":\"bottom\"},"
+                     "\"tooltip\":{\"mode\":\"multi\",\"sort\":\"desc\"}}"
+                   : "{\"showHeader\":true}");
     for (unsigned i = 0; at < countof(BOARDS) && BOARDS[at].kind == QUERY; i++, at++) {
         board_put_query(&BOARDS[at], i, panel->kind, labels, out);
     }

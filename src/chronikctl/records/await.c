@@ -7,15 +7,6 @@ enum {
     AWAIT_LEADERS = 100,
 };
 
-static bool await_is_ready(const struct metadata_response_topic *topic)
-{
-    bool is_ready = topic->error == KAFKA_NONE && topic->n_partitions > 0;
-    for (int32_t i = 0; is_ready && i < topic->n_partitions; i++) {
-        is_ready = topic->partitions[i].leader_id >= 0;
-    }
-    return is_ready;
-}
-
 bool await_topic(struct ctl *ctl, const char *name, struct topics *ret_topics, bool *ret_made)
 {
     struct metadata_request_topic asked = { .name = text_of(name) };
@@ -30,7 +21,10 @@ bool await_topic(struct ctl *ctl, const char *name, struct topics *ret_topics, b
         enum kafka_error error = response->topics->error;
         bool is_missing = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         was_missing |= is_missing;
-        is_ready = await_is_ready(response->topics);
+        is_ready = error == KAFKA_NONE && response->topics->n_partitions > 0;
+        for (int32_t i = 0; is_ready && i < response->topics->n_partitions; i++) {
+            is_ready = response->topics->partitions[i].leader_id >= 0;
+        }
         may_come = n < (is_missing ? AWAIT_MISSING : AWAIT_LEADERS) &&
                    (error == KAFKA_NONE || kafka_error_retriable(error));
         if (!is_ready && may_come && request.allow_auto_topic_creation) {
@@ -45,7 +39,7 @@ bool await_topic(struct ctl *ctl, const char *name, struct topics *ret_topics, b
     }
     bool is_there = topics_read(ctl, ret_topics) && ret_topics->n == 1;
     if (!is_there && was_missing && ctl->on_failure == NULL) {
-        ctl_note(ctl, "To make it: chronikctl topic create NAME -p PARTITIONS");
+        ctl_note(ctl, "To create it: chronikctl topic create NAME -p PARTITIONS");
     }
     return is_there;
 }

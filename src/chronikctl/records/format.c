@@ -61,16 +61,6 @@ static void format_end_text(struct format *format, struct arena *arena, struct b
     }
 }
 
-/* What ends each record may stand at the end of the format, or not. */
-static void format_find_end(struct format *format, struct buf *text)
-{
-    uint8_t last = text->len > 0 ? text->data[text->len - 1] : ' ';
-    if (format->end != -1 && (last == '\n' || last == '\0')) {
-        format->end = last;
-        text->len--;
-    }
-}
-
 bool format_read(struct format *format, const char *source, struct arena *arena, struct buf *why)
 {
     struct buf text = { 0 };
@@ -98,7 +88,12 @@ bool format_read(struct format *format, const char *source, struct arena *arena,
             at = NULL;
         }
     }
-    format_find_end(format, &text);
+    /* The record terminator is optional at the end of the format. */
+    uint8_t last = text.len > 0 ? text.data[text.len - 1] : ' ';
+    if (format->end != -1 && (last == '\n' || last == '\0')) {
+        format->end = last;
+        text.len--;
+    }
     format_end_text(format, arena, &text);
     buf_release(&text);
     if (at == NULL) {
@@ -127,23 +122,18 @@ void format_put_number(int64_t n, struct buf *out)
     buf_put(out, at, (size_t)(digits + sizeof digits - at));
 }
 
-static void format_put_hex(struct bytes bytes, struct buf *out)
-{
-    char *to = buf_reserve(out, 2 * bytes.len);
-    for (size_t i = 0; i < bytes.len; i++) {
-        to[2 * i] = FORMAT_DIGITS[bytes.data[i] >> 4];
-        to[2 * i + 1] = FORMAT_DIGITS[bytes.data[i] & 15];
-    }
-    out->len += 2 * bytes.len;
-}
-
 static void format_put_bytes(const struct format *format, enum format_form form, struct bytes bytes,
                              struct buf *out)
 {
     if (bytes.data == NULL) {
         buf_put(out, format->null.data, format->null.len);
     } else if (form == FORMAT_HEX) {
-        format_put_hex(bytes, out);
+        char *to = buf_reserve(out, 2 * bytes.len);
+        for (size_t i = 0; i < bytes.len; i++) {
+            to[2 * i] = FORMAT_DIGITS[bytes.data[i] >> 4];
+            to[2 * i + 1] = FORMAT_DIGITS[bytes.data[i] & 15];
+        }
+        out->len += 2 * bytes.len;
     } else if (form == FORMAT_BASE64) {
         base64_encode(out, bytes);
     } else {

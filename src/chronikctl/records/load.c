@@ -7,16 +7,6 @@ enum {
     LOAD_TICK_NS = 1000000,
 };
 
-static void load_make_value(struct load *load)
-{
-    for (size_t i = 0; i < load->size;) {
-        uint64_t bits = prng_u64(&load->prng);
-        for (unsigned k = 0; k < sizeof bits && i < load->size; k++, bits >>= 8) {
-            load->value[i++] = (uint8_t)('A' + ((bits & 0xff) * 26 >> 8));
-        }
-    }
-}
-
 static void load_add(struct load *load)
 {
     struct producer_record record = {
@@ -26,7 +16,12 @@ static void load_add(struct load *load)
         .tag = loop_clock_ns(load->ctl->loop),
     };
     load->begun_ns = load->begun_ns != 0 ? load->begun_ns : record.tag;
-    load_make_value(load);
+    for (size_t i = 0; i < load->size;) {
+        uint64_t bits = prng_u64(&load->prng);
+        for (unsigned k = 0; k < sizeof bits && i < load->size; k++, bits >>= 8) {
+            load->value[i++] = (uint8_t)('A' + ((bits & 0xff) * 26 >> 8));
+        }
+    }
     load->n_added++;
     producer_add(load->producer, &record);
 }
