@@ -118,7 +118,7 @@ static void parse_add_implied(struct parse *parse)
     }
     parse->args.n_flags = parse->args.n_names = parse->flags_cap = parse->names_cap = 0;
     parse_expand(parse, parse->phrase.implied, takes_name ? text_of(typed.names[0]) : TEXT_NULL);
-    if (typed.n_names > 0 && parse->args.command->names_max == 1) {
+    if (typed.n_names > 0 && parse->args.command->name_kind == NAME_PROFILE) {
         parse->args.n_names = 0; /* the implied name was a default */
     }
     for (size_t i = takes_name; i < typed.n_names; i++) {
@@ -212,6 +212,7 @@ void parse_line(struct parse *parse, const struct phrase *phrase, size_t argc, c
                              .args = { .command = phrase->command },
                              .is_match = true,
                              .is_literal = true,
+                             .entity = FLAG_NONE,
                              .arena = arena };
     for (struct text rest = phrase->words; rest.len > 0;) {
         check(parse->n_missing < PHRASE_WORDS);

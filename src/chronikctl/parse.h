@@ -35,6 +35,7 @@ struct parse {
     size_t flags_cap, names_cap;
     struct text words[PHRASE_WORDS]; /* of the phrase; null once found */
     unsigned n_missing;
+    enum flag_key entity; /* the flag that the last --entity-type is named after */
 };
 
 /* Everything in the result lives in the arena, or is part of `argv`. */

@@ -22,6 +22,17 @@ struct flag_arg {
 
 /* ---- flags of the table -----------------------------------------------------------------------*/
 
+/* The fields of a Go template, as docker takes it: "{{.Topic}} {{.Size}}" is "Topic,Size". */
+static const char *parse_template_fields(struct parse *parse, const char *template)
+{
+    char *fields = arena_zalloc(parse->arena, strlen(template) + 1), *to = fields;
+    for (const char *at = template; (at = strchr(at, '.')) != NULL; at++) {
+        size_t len = strcspn(at + 1, " .}");
+        to = mempcpy(mempcpy(to, ",", to > fields), at + 1, len);
+    }
+    return fields;
+}
+
 void parse_add_flag(struct parse *parse, enum flag_key key, const char *value)
 {
     struct args *args = &parse->args;
@@ -36,6 +47,8 @@ void parse_add_flag(struct parse *parse, enum flag_key key, const char *value)
     } else if (key == FLAG_HEADER && strchr(value, '=') == NULL && strchr(value, ':') != NULL) {
         struct text rest = text_of(value), name = text_cut(&rest, ':'); /* rpk's NAME:VALUE */
         value = arena_printf(parse->arena, "%.*s=%.*s", TEXT_ARG(name), TEXT_ARG(rest)).data;
+    } else if (key == FLAG_COLUMNS && strstr(value, "}}") != NULL) {
+        value = parse_template_fields(parse, value);
     } else if (flags[key].kind == FLAG_KIND_PAIR && (strchr(value, '=') == NULL || *value == '=')) {
         wanted = "NAME=VALUE";
     }
@@ -116,10 +129,12 @@ static void parse_own_flag(struct parse *parse, enum flag_key key, struct flag_a
 
 static const char *parse_substitute(struct parse *parse, struct text word, struct text value)
 {
-    const char *mark = memchr(word.data, '$', word.len);
-    int len = (int)(mark != NULL ? (size_t)(mark - word.data) : word.len);
-    return arena_printf(parse->arena, "%.*s%.*s", len, word.data, mark != NULL ? (int)value.len : 0,
-                        mark != NULL && value.len > 0 ? value.data : "")
+    bool has_mark = memchr(word.data, '$', word.len) != NULL;
+    struct text after = word, before = text_cut(&after, '$');
+    after = text_is(after, ",") ? TEXT_NULL : after;
+    return arena_printf(parse->arena, "%.*s%.*s%.*s", TEXT_ARG(before),
+                        has_mark ? (int)value.len : 0, value.len > 0 ? value.data : "",
+                        (int)after.len, after.len > 0 ? after.data : "")
         .data;
 }
 
@@ -158,8 +173,14 @@ void parse_expand(struct parse *parse, const char *line, struct text value)
                                is_switch ? ""
                                          : parse_substitute(parse, text_cut(&rest, ' '), item));
             } else if (text_starts_with(word, "+")) {
+                struct text type = text_of(parse_substitute(parse, word, item) + 1);
                 parse->has_flag_word = true;
-                parse->is_match = parse_keyword(parse, item, WORD_SYNONYM) && parse->is_match;
+                parse->is_match = parse_keyword(parse, type, WORD_SYNONYM) && parse->is_match;
+                parse->entity = flag_find(text_head(type, type.len - (type.len > 0)));
+            } else if (text_starts_with(word, "=") && parse_takes(parse, parse->entity)) {
+                parse_add_flag(parse, parse->entity, parse_substitute(parse, word, item) + 1);
+            } else if (text_starts_with(word, "=")) {
+                parse_fail(parse, "--entity-type has to come first");
             } else {
                 parse_add_name(parse, parse_substitute(parse, word, item));
             }
@@ -297,7 +318,10 @@ bool parse_flag(struct parse *parse, const char *text, const char *next)
     if (text[len] != '\0') {
         arg.attached = text + len + (text[len] == '=');
     }
-    if (parse_alias(parse, &arg, true)) {
+    /* A letter that lacks its value may be another tool's switch, as rpk's "-b --detailed". */
+    bool lacks_value = !is_long && key != FLAG_NONE && flags[key].argument != NULL &&
+                       arg.attached == NULL && (next == NULL || strncmp(next, "--", 2) == 0);
+    if (parse_alias(parse, &arg, !lacks_value)) {
         return arg.takes_next;
     }
     if (parse_takes(parse, key)) {

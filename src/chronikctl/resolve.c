@@ -8,6 +8,8 @@
  * Nothing is run on a guess: a tie prints the choices, and a typo "did you mean". */
 #include "parse.h"
 
+#include "kafka_tools/tool.h"
+
 enum { RESOLVE_CHOICES_MAX = 8 };
 
 static const struct alias {
@@ -224,8 +226,9 @@ static const char *resolve_noun(const char *typed)
 static const char *resolve_hint(const struct args *bare)
 {
     const char *hint = NULL;
-    for (size_t i = 0; i < bare->n_names && i < 2 && hint == NULL; i++) {
+    for (size_t i = 0, n_words = 0; i < bare->n_names && n_words < 2 && hint == NULL; i++) {
         hint = word_hint(text_of(bare->names[i]));
+        n_words += !word_is_prefix(text_of(bare->names[i]));
     }
     return hint;
 }
@@ -302,6 +305,31 @@ static bool resolve_accept(struct resolver *r, const struct candidate *best,
     return is_certain && is_valid;
 }
 
+/* A line that begins with the name of one of Kafka's scripts and one of its options may be meant
+ * for that script. It is not run, because the scripts delete without asking. */
+static void resolve_suggest_script(const struct resolver *r, struct buf *why)
+{
+    const struct kafka_tool *tool;
+    for (size_t i = 0; r->argc > 1 && (tool = kafka_tool_at(i)) != NULL; i++) {
+        bool has_option = false;
+        for (const struct kafka_option *o = tool->options; o->name != NULL; o++) {
+            for (size_t k = 1; k < r->argc; k++) {
+                has_option |=
+                    strncmp(r->argv[k], "--", 2) == 0 && strcmp(r->argv[k] + 2, o->name) == 0;
+            }
+        }
+        if (has_option && strcmp(tool->name, r->argv[0]) == 0) {
+            buf_printf(why, "\nKafka's script is built in:\n  chronikctl kafka-%s.sh", tool->name);
+            for (size_t k = 1; k < r->argc; k++) {
+                buf_put_u8(why, ' ');
+                size_t n_dashes = strspn(r->argv[k], "-"); /* these need no quotes */
+                buf_put(why, r->argv[k], n_dashes);
+                text_put_shell(text_of(r->argv[k] + n_dashes), why);
+            }
+        }
+    }
+}
+
 bool args_parse(struct args *args, size_t argc, char *const *argv, struct arena *arena,
                 struct buf *why)
 {
@@ -318,11 +346,16 @@ bool args_parse(struct args *args, size_t argc, char *const *argv, struct arena 
         best = resolve_best(&r);
         *args = bare.args;
         /* A known noun, or a word with a hint, says more than a guess from a single word. */
-        bool is_weak = best != NULL && best->parse.n_words == 1 && args->n_names > 0 &&
+        bool is_weak = best != NULL && args->n_names > 0 &&
                        (resolve_is_guess(best) || best->is_verb_only) &&
-                       (resolve_noun(args->names[0]) != NULL || resolve_hint(args) != NULL);
+                       best->parse.n_words <= 1u + word_is_prefix(text_of(args->names[0])) &&
+                       (resolve_hint(args) != NULL ||
+                        (best->parse.n_words == 1 && resolve_noun(args->names[0]) != NULL));
         ok = best != NULL && !is_weak ? resolve_accept(&r, best, &bare.args, args, why)
                                       : resolve_without_command(&bare, args, why);
+    }
+    if (!ok) {
+        resolve_suggest_script(&r, why);
     }
     arena_release(&r.scratch);
     free(r.candidates);

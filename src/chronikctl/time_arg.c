@@ -124,6 +124,11 @@ enum position_kind time_arg_parse_position(struct text t, int64_t now_ms, int64_
     if (word_match(text_of("latest"), time) <= WORD_SYNONYM) {
         return POSITION_LATEST;
     }
+    /* Ten digits are seconds and nineteen are nanoseconds, as date(1) and rpk have them. */
+    if (has_mark && (time.len == 10 || time.len == 19) && text_to_i64(time, &n) && n > 0) {
+        *ret_ms = time.len == 10 ? n * 1000 : n / 1000000;
+        return POSITION_TIME;
+    }
     return (has_mark || !text_to_i64(t, &n)) && time_arg_parse(time, now_ms, ret_ms)
                ? POSITION_TIME
                : POSITION_NONE;

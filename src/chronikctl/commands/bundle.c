@@ -214,7 +214,7 @@ void run_bundle(struct ctl *ctl)
     };
     struct buf tar = { 0 };
     struct cluster_view view;
-    const char *path = ctl->args.names[0];
+    const char *path = ctl->args.n_names > 0 ? ctl->args.names[0] : "chronikd-bundle.tar";
     if (!cluster_view_collect(ctl, &view)) {
         return;
     }

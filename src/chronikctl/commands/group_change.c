@@ -138,6 +138,11 @@ void run_group_seek(struct ctl *ctl)
         return;
     }
     seek_resolve(ctl, &topics, &seek);
+    const struct seek_item *first = seek.items;
+    if (first->to.kind == SEEK_OFFSET && first->then < first->to.n && strlen(where) >= 10 &&
+        strspn(where, "0123456789") == strlen(where)) {
+        ctl_note(ctl, "Offset %s is beyond the end. For a Unix time: --to @%s", where, where);
+    }
     for (size_t i = 0; i < seek.n; i++) {
         output_text(&ctl->output, text_of(seek.items[i].topic->name));
         output_number(&ctl->output, seek.items[i].partition);

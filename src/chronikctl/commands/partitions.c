@@ -133,8 +133,41 @@ static bool partition_check_nodes(struct ctl *ctl, const struct move *moves, siz
     return ok;
 }
 
+/* Makes the partitions that are being reassigned the names of the command line. */
+static void partition_name_reassigning(struct ctl *ctl)
+{
+    const struct list_partition_reassignments_response *response =
+        ctl_request(ctl, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
+                    &list_partition_reassignments_request_default);
+    struct buf names = { 0 };
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "cluster", text_of("reassignments"), response->error,
+                    response->error_message);
+    }
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        for (int32_t k = 0; k < response->topics[i].n_partitions; k++) {
+            const char *name =
+                arena_printf(&ctl->line, "%.*s-%d", TEXT_ARG(response->topics[i].name),
+                             response->topics[i].partitions[k].partition_index)
+                    .data;
+            buf_put(&names, &name, sizeof name);
+        }
+    }
+    ctl->args.names = names.len > 0 ? arena_dup(&ctl->line, names.data, names.len) : NULL;
+    ctl->args.n_names = names.len / sizeof *ctl->args.names;
+    buf_release(&names);
+}
+
 void run_partition_move(struct ctl *ctl)
 {
+    if (ctl->args.n_names == 0 && args_has(&ctl->args, FLAG_CANCEL)) {
+        partition_name_reassigning(ctl);
+    } else if (ctl->args.n_names == 0) {
+        ctl_fail(ctl, CTL_USAGE, "TOPIC-N=NODES is missing, as in orders-0=2,3,1");
+    }
+    if (ctl->args.n_names == 0) {
+        return;
+    }
     size_t n = ctl->args.n_names;
     struct move *moves = partition_moves(ctl);
     struct moves_pace pace = { .all_at_once = true };

@@ -120,7 +120,7 @@ static void quota_put(struct ctl *ctl, const struct describe_client_quotas_respo
     }
 }
 
-/* Shows the quotas of an entity; `parts` 0: of all. NULL: they is unavailable (reported). */
+/* Shows the quotas of an entity; `parts` 0: of all. Returns NULL after reporting a failure. */
 static const struct describe_client_quotas_response *quota_show(struct ctl *ctl,
                                                                 struct quota_entity entity)
 {

@@ -69,12 +69,13 @@ def commands_of_other_tools_work(operator: Operator, cluster: Cluster) -> None:
     with open(os.path.join(operator.home, "offsets.txt"), "w", encoding="ascii") as file:
         file.write("orders 0 1\n")
     with open(FOREIGN, encoding="utf-8") as file:
-        lines = [line.split("|") for line in file if "|" in line]
+        lines = [line.split("|") for line in file.read().split("# A second sample")[0].splitlines()
+                 if "|" in line]
     for typed, meant in lines:
         words = shlex.split(typed.replace("localhost:9092", cluster[1].bootstrap))
         if re.search(r"--watch|never|^ token |^ voter exclude|^ drain", meant):
             continue  # endless; only with a login; three nodes cannot spare one
-        if re.search(r"FILE|NODES", meant):
+        if meant.startswith(" !"):
             operator.fail(*words, code=MISUSED)
             continue
         if "profile describe" in meant:

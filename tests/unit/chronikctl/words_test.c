@@ -5,7 +5,7 @@
 
 #include <chronik/io/file.h>
 
-enum { WORDS_MAX = 24, FOREIGN_COMMANDS = 150 };
+enum { WORDS_MAX = 24, FOREIGN_COMMANDS = 250 };
 
 /* Parses a line that may have single quotes. The result is the line in chronikctl's own words, with
  * its flags in the table's order, or "! " and the message. */
@@ -45,45 +45,46 @@ static char *resolve(struct text line)
     return result;
 }
 
-/* Returns true if the line does what `meant` does; otherwise its message has to suggest that. */
-static bool does_or_suggests(struct text typed, struct text meant)
+/* Returns true if the line does what `meant` does, or gets the advice behind a "!". */
+static bool is_understood(struct text typed, struct text meant)
 {
-    char *got = resolve(typed), *expected = resolve(meant);
-    char *last = text_dup(meant), *flag = strstr(last, " --");
-    bool does = got[0] != '!' && strcmp(got, expected) == 0;
-    if (!does && (got[0] != '!' || strstr(got, flag != NULL ? flag : last) == NULL)) {
-        fail_msg("%.*s\n  gives %s\n  not   %s", TEXT_ARG(typed), got, expected);
+    bool is_advice = text_starts_with(meant, "! ");
+    char *got = resolve(typed), *expected = is_advice ? text_dup(meant) : resolve(meant);
+    bool is = is_advice ? got[0] == '!' && strstr(got, expected + 2) != NULL
+                        : got[0] != '!' && strcmp(got, expected) == 0;
+    if (!is) {
+        print_error("%.*s\n  gives %s\n  not   %s\n", TEXT_ARG(typed), got, expected);
     }
     free(got);
     free(expected);
-    free(last);
-    return does;
+    return is;
 }
 
 static void commands_of_other_tools_do_what_is_meant(void **state)
 {
     struct buf file = { 0 };
-    unsigned n = 0, n_done = 0;
+    unsigned n = 0, n_understood = 0, n_advised = 0;
     (void)state;
     assert_int_equal(file_load(FOREIGN_COMMANDS_FILE, MIB(1), &file), 0);
     for (struct text rest = text_part((char *)file.data, file.len); rest.len > 0;) {
         struct text meant = text_cut(&rest, '\n');
         if (meant.len > 0 && meant.data[0] != '#') {
             struct text typed = text_cut(&meant, '|');
-            n_done += does_or_suggests(typed, text_trim(meant));
+            n_understood += is_understood(typed, text_trim(meant));
+            n_advised += text_starts_with(meant, " !");
             n++;
         }
     }
     buf_release(&file);
     assert_int_equal(n, FOREIGN_COMMANDS);
-    assert_int_equal(n_done,
-                     FOREIGN_COMMANDS - 2); /* a password as an argument; scale --replicas */
+    assert_int_equal(n_understood, n);
+    assert_in_range(n_advised, 0, n / 10);
 }
 
 static void expect_same(const char *const (*lines)[2], size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        assert_true(does_or_suggests(text_of(lines[i][0]), text_of(lines[i][1])));
+        assert_true(is_understood(text_of(lines[i][0]), text_of(lines[i][1])));
     }
 }
 
