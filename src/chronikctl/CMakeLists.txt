@@ -69,6 +69,7 @@ chronik_layer(ctl
     commands/client_config.c
     commands/clients.c
     commands/cluster.c
+    commands/dead_letters.c
     commands/deploy.c
     commands/duty.c
     commands/group_change.c
@@ -77,6 +78,7 @@ chronik_layer(ctl
     commands/log_dump.c
     commands/partitions.c
     commands/profiles.c
+    commands/queues.c
     commands/quotas.c
     commands/records.c
     commands/settings.c
@@ -132,6 +134,7 @@ chronik_layer(ctl
     ${packed}/page_files.c
     records/await.c
     records/consume.c
+    records/fetch.c
     records/flags.c
     records/format.c
     records/format_take.c
@@ -142,6 +145,7 @@ chronik_layer(ctl
     records/produce.c
     records/record_json.c
     records/span.c
+    records/write.c
   USES chronik_client chronik_meta
   LIBRARIES ${JANSSON_LIBRARIES})
 

@@ -1,5 +1,5 @@
-/* Reads groups. Each coordinator describes its classic groups in one request; consumer and streams
- * groups (KIP-848, KIP-1071) have requests of their own. */
+/* Reads groups. Each coordinator describes its classic groups in one request; consumer, streams and share
+ * groups (KIP-848, KIP-1071, KIP-932) have requests of their own. */
 #include "groups.h"
 
 #include <chronik/wire/codec.h>
@@ -143,6 +143,13 @@ static struct client_call *groups_request_members(struct ctl *ctl, const struct 
 /* All offsets of one group; several in one request are newer than many brokers. */
 static struct client_call *groups_request_offsets(struct ctl *ctl, const struct group *group)
 {
+    if (group_is_share(group)) {
+        struct describe_share_group_offsets_request all = { .n_groups = 1 };
+        all.groups = ctl_items(ctl, 1, describe_share_group_offsets_request_group);
+        all.groups->group_id = group->id;
+        all.groups->n_topics = -1;
+        return ctl_begin(ctl, &wire_describe_share_group_offsets, 0, group->node, &all);
+    }
     struct offset_fetch_request_group *asked = ctl_items(ctl, 1, offset_fetch_request_group);
     asked->group_id = group->id;
     asked->member_epoch = -1;
@@ -194,7 +201,7 @@ static void groups_read_offsets(struct ctl *ctl, const struct topics *topics, st
             groups_add_commit(ctl, group,
                               (struct group_commit){ topic->name, p->partition_index,
                                                      p->committed_offset, p->committed_leader_epoch,
-                                                     -1 });
+                                                     -1, -1 });
         }
     }
     for (int32_t t = 0;
@@ -206,12 +213,40 @@ static void groups_read_offsets(struct ctl *ctl, const struct topics *topics, st
             const struct offset_fetch_response_group_partition *p = &topic->partitions[i];
             groups_add_commit(ctl, group,
                               (struct group_commit){ name, p->partition_index, p->committed_offset,
-                                                     p->committed_leader_epoch, -1 });
+                                                     p->committed_leader_epoch, -1, -1 });
         }
     }
 }
 
-static struct group *groups_get(const struct groups *groups, struct text id)
+static void groups_read_start_offsets(struct ctl *ctl, struct group *group,
+                                      const struct client_call *call)
+{
+    const struct describe_share_group_offsets_response *response = ctl_response(ctl, call);
+    if (response == NULL || response->n_groups != 1) {
+        return;
+    }
+    if (response->groups->error != KAFKA_NONE) {
+        ctl_refused(ctl, "group", group->id, response->groups->error,
+                    response->groups->error_message);
+    }
+    for (int32_t t = 0; t < response->groups->n_topics; t++) {
+        const struct describe_share_group_offsets_response_topic *topic =
+            &response->groups->topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            const struct describe_share_group_offsets_response_partition *p = &topic->partitions[i];
+            if (p->error == KAFKA_NONE) {
+                groups_add_commit(ctl, group,
+                                  (struct group_commit){ topic->topic_name, p->partition_index,
+                                                         p->start_offset, p->leader_epoch, -1,
+                                                         p->lag });
+            } else if (p->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+                ctl_refused(ctl, "topic", topic->topic_name, p->error, p->error_message);
+            }
+        }
+    }
+}
+
+struct group *groups_get(const struct groups *groups, struct text id)
 {
     for (size_t i = 0; i < groups->n; i++) {
         if (text_equal(groups->items[i].id, id)) {
@@ -376,22 +411,58 @@ static void groups_read_streams(struct ctl *ctl, struct group *group,
     }
 }
 
-/* Describes the groups that are still unknown as consumer groups or as streams groups, depending on
- * `api`. Older brokers have neither. */
+static void groups_read_share(struct ctl *ctl, struct group *group,
+                              const struct share_group_describe_response_group *from)
+{
+    group->type = text_of("share");
+    group->state = from->group_state;
+    group->assignor = from->assignor_name;
+    group->epoch = from->group_epoch;
+    group->assigned_epoch = from->assignment_epoch;
+    group->members = ctl_items(ctl, from->n_members, group_member);
+    group->n_members = from->n_members;
+    for (int32_t k = 0; k < from->n_members; k++) {
+        const struct share_group_describe_response_member *m = &from->members[k];
+        int32_t n_topics = m->assignment.n_topic_partitions;
+        struct member_assignment_topic *topics = ctl_items(ctl, n_topics, member_assignment_topic);
+        for (int32_t t = 0; t < n_topics; t++) {
+            topics[t].name = m->assignment.topic_partitions[t].topic_name;
+            topics[t].partitions = m->assignment.topic_partitions[t].partitions;
+            topics[t].n_partitions = m->assignment.topic_partitions[t].n_partitions;
+        }
+        group->members[k] = (struct group_member){
+            .id = m->member_id,
+            .client = m->client_id,
+            .host = m->client_host,
+            .now = { topics, n_topics },
+            .then = { topics, n_topics },
+            .epoch = m->member_epoch,
+            .protocol = 1,
+        };
+    }
+}
+
+/* Describes the groups that are still unknown as groups of the type that `api` is for. Older
+ * brokers have none of these requests. */
 static void groups_describe_others(struct ctl *ctl, const struct groups *groups,
                                    const struct wire_api *api)
 {
     struct client_call **calls = arena_zalloc_array(&ctl->arena, groups->n, sizeof *calls);
-    bool of_streams = api == &wire_streams_group_describe;
+    bool of_streams = api == &wire_streams_group_describe,
+         of_share = api == &wire_share_group_describe;
     for (size_t i = 0; i < groups->n; i++) {
         struct group *group = &groups->items[i];
         const struct consumer_group_describe_request consumer = { .group_ids = &group->id,
                                                                   .n_group_ids = 1 };
         const struct streams_group_describe_request streams = { .group_ids = &group->id,
                                                                 .n_group_ids = 1 };
+        const struct share_group_describe_request share = { .group_ids = &group->id,
+                                                            .n_group_ids = 1 };
         if (group->n_members < 0) {
             calls[i] = ctl_begin(ctl, api, 0, group->node,
-                                 of_streams ? (const void *)&streams : &consumer);
+                                 of_streams ? (const void *)&streams
+                                 : of_share ? (const void *)&share
+                                            : &consumer);
         }
     }
     ctl_wait(ctl);
@@ -401,9 +472,12 @@ static void groups_describe_others(struct ctl *ctl, const struct groups *groups,
         }
         const struct consumer_group_describe_response *consumer = calls[i]->response;
         const struct streams_group_describe_response *streams = calls[i]->response;
-        if (of_streams && streams->n_groups == 1 && streams->groups->error == KAFKA_NONE) {
+        const struct share_group_describe_response *share = calls[i]->response;
+        if (of_share && share->n_groups == 1 && share->groups->error == KAFKA_NONE) {
+            groups_read_share(ctl, &groups->items[i], share->groups);
+        } else if (of_streams && streams->n_groups == 1 && streams->groups->error == KAFKA_NONE) {
             groups_read_streams(ctl, &groups->items[i], streams->groups);
-        } else if (!of_streams && consumer->n_groups == 1 &&
+        } else if (!of_streams && !of_share && consumer->n_groups == 1 &&
                    consumer->groups->error == KAFKA_NONE) {
             groups_read_consumer(ctl, &groups->items[i], consumer->groups);
         }
@@ -428,18 +502,24 @@ bool groups_read(struct ctl *ctl, const struct topics *topics, struct groups *gr
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         members[i] = groups_request_members(ctl, groups, metadata->brokers[i].node_id);
     }
-    for (size_t i = 0; i < groups->n; i++) {
-        offsets[i] = groups_request_offsets(ctl, &groups->items[i]);
-    }
     ctl_wait(ctl);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         groups_read_classic(ctl, groups, ctl_response(ctl, members[i]));
     }
     groups_describe_others(ctl, groups, &wire_consumer_group_describe);
     groups_describe_others(ctl, groups, &wire_streams_group_describe);
+    groups_describe_others(ctl, groups, &wire_share_group_describe);
+    for (size_t i = 0; i < groups->n; i++) {
+        offsets[i] = groups_request_offsets(ctl, &groups->items[i]);
+    }
+    ctl_wait(ctl);
     for (size_t i = 0; i < groups->n; i++) {
         struct group *group = &groups->items[i];
-        groups_read_offsets(ctl, topics, group, offsets[i]);
+        if (group_is_share(group)) {
+            groups_read_start_offsets(ctl, group, offsets[i]);
+        } else {
+            groups_read_offsets(ctl, topics, group, offsets[i]);
+        }
         if (group->n_commits > 0) {
             qsort(group->commits, (size_t)group->n_commits, sizeof *group->commits,
                   groups_compare_commits);
@@ -476,12 +556,18 @@ bool group_is_missing(const struct group *group)
     return group->n_members < 0 && group->n_commits == 0;
 }
 
+int64_t group_partition_lag(const struct topics *topics, const struct group_commit *commit)
+{
+    int64_t end = groups_end(topics, commit);
+    return commit->lag >= 0 ? commit->lag : end < 0 ? -1 : max_i64(0, end - commit->offset);
+}
+
 int64_t group_lag(const struct topics *topics, const struct group *group)
 {
     int64_t lag = 0;
     for (int32_t i = 0; i < group->n_commits && lag >= 0; i++) {
-        int64_t end = groups_end(topics, &group->commits[i]);
-        lag = end < 0 ? -1 : lag + max_i64(0, end - group->commits[i].offset);
+        int64_t own = group_partition_lag(topics, &group->commits[i]);
+        lag = own < 0 ? -1 : lag + own;
     }
     return lag;
 }
@@ -496,17 +582,21 @@ int64_t groups_end(const struct topics *topics, const struct group_commit *commi
 const struct group_member *group_owner(const struct group *group, struct text topic,
                                        int32_t partition)
 {
-    for (int32_t i = 0; i < group->n_members; i++) {
-        const struct group_assignment *share = &group->members[i].now;
-        for (int32_t t = 0; t < share->n_topics; t++) {
-            const struct member_assignment_topic *assigned = &share->topics[t];
+    const struct group_member *owner = NULL;
+    for (int32_t i = 0; i < group->n_members && (owner == NULL || group_is_share(group)); i++) {
+        const struct group_assignment *assignment = &group->members[i].now;
+        for (int32_t t = 0; t < assignment->n_topics; t++) {
+            const struct member_assignment_topic *assigned = &assignment->topics[t];
             if (text_equal(assigned->name, topic) &&
                 ids_have(assigned->partitions, assigned->n_partitions, partition)) {
-                return &group->members[i];
+                if (owner != NULL && owner != &group->members[i]) {
+                    return NULL;
+                }
+                owner = &group->members[i];
             }
         }
     }
-    return NULL;
+    return owner;
 }
 
 const struct group_commit *group_committed(const struct group *group, struct text topic,
@@ -518,11 +608,11 @@ const struct group_commit *group_committed(const struct group *group, struct tex
                                 : NULL;
 }
 
-int32_t group_assignment_size(const struct group_assignment *share)
+int32_t group_assignment_size(const struct group_assignment *assignment)
 {
     int32_t n = 0;
-    for (int32_t i = 0; i < share->n_topics; i++) {
-        n += share->topics[i].n_partitions;
+    for (int32_t i = 0; i < assignment->n_topics; i++) {
+        n += assignment->topics[i].n_partitions;
     }
     return n;
 }

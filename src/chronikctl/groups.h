@@ -1,4 +1,5 @@
-/* Consumer groups: their members, and the offsets that they have committed. */
+/* Groups of every type, with their members and offsets. The start offsets of a share group stand in
+ * the place of committed offsets. */
 #ifndef CHRONIK_CHRONIKCTL_GROUPS_H
 #define CHRONIK_CHRONIKCTL_GROUPS_H
 
@@ -11,10 +12,10 @@ struct group_commit {
     int32_t partition;
     int64_t offset;
     int32_t leader_epoch; /* -1: unknown */
-    int64_t behind_ms;    /* since the first record came that was not read; -1: unknown */
+    int64_t behind_ms;    /* age of the oldest unread record; -1: unknown */
+    int64_t lag;          /* as a share coordinator reports it; -1: the distance to the end */
 };
 
-/* What a member reads. */
 struct group_assignment {
     const struct member_assignment_topic *topics;
     int32_t n_topics;
@@ -22,7 +23,7 @@ struct group_assignment {
 
 struct group_member {
     struct text id, client, host;
-    struct text instance;              /* null: the member is no static one */
+    struct text instance;              /* null unless the member is static */
     struct group_assignment now, then; /* the current and the target assignment */
     struct group_assignment standby;   /* of a member of a streams group */
     int32_t epoch;                     /* -1: the member is of the classic protocol */
@@ -51,20 +52,20 @@ struct groups {
 bool groups_list(struct ctl *ctl, const struct metadata_response *metadata,
                  struct groups *ret_groups);
 
-/* The groups of these names, whether there are any or not. False: see above. */
+/* Finds the coordinators of these groups, which need not exist. Fails like groups_list(). */
 bool groups_find(struct ctl *ctl, const char *const *names, size_t n, struct groups *ret_groups);
 
 /* The groups that were typed, patterns among them. Failures are reported. */
 bool groups_find_named(struct ctl *ctl, const struct metadata_response *metadata,
                        struct groups *ret_groups);
 
-/* Asks their coordinators for members and offsets, which are sorted then. False: see above. */
+/* Reads members and offsets; the offsets are sorted. Fails like groups_list(). */
 bool groups_read(struct ctl *ctl, const struct topics *topics, struct groups *groups);
 
-/* Measures those of the topics that the groups have offsets of. */
+/* Measures the topics for which the groups have offsets. */
 void groups_measure(struct ctl *ctl, const struct topics *topics, const struct groups *groups);
 
-/* Finds out since when they have not read, where the lag is greater than that. */
+/* Sets `behind_ms` of the partitions whose lag exceeds `lag_above`. */
 void groups_measure_time_lag(struct ctl *ctl, const struct topics *topics,
                              const struct groups *groups, int64_t lag_above);
 
@@ -72,20 +73,31 @@ void groups_measure_time_lag(struct ctl *ctl, const struct topics *topics,
  * as empty ones. */
 bool group_is_missing(const struct group *group);
 
+static inline bool group_is_share(const struct group *group)
+{
+    return text_is(group->type, "share");
+}
+
+/* Returns NULL if no group has this id. */
+struct group *groups_get(const struct groups *groups, struct text id);
+
+/* Returns -1 if the end of the partition is unknown. */
+int64_t group_partition_lag(const struct topics *topics, const struct group_commit *commit);
+
 /* The sum over the committed partitions; -1 if the end of one is unknown. */
 int64_t group_lag(const struct topics *topics, const struct group *group);
 
 /* The end of the partition; -1: unknown. */
 int64_t groups_end(const struct topics *topics, const struct group_commit *commit);
 
-/* The member that owns the partition, or NULL. */
+/* The member that owns the partition; NULL if there is none, or several share it. */
 const struct group_member *group_owner(const struct group *group, struct text topic,
                                        int32_t partition);
 
-/* NULL: the group has none. */
+/* Returns NULL if the group has no offset for the partition. */
 const struct group_commit *group_committed(const struct group *group, struct text topic,
                                            int32_t partition);
 
-int32_t group_assignment_size(const struct group_assignment *share); /* partitions */
+int32_t group_assignment_size(const struct group_assignment *assignment); /* partitions */
 
 #endif

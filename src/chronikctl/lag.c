@@ -78,9 +78,9 @@ void groups_measure_time_lag(struct ctl *ctl, const struct topics *topics,
     for (size_t g = 0; g < groups->n; g++) {
         for (int32_t i = 0; i < groups->items[g].n_commits; i++) {
             struct group_commit *commit = &groups->items[g].commits[i];
-            int64_t lag = groups_end(topics, commit) - commit->offset;
+            int64_t lag = group_partition_lag(topics, commit);
             commit->behind_ms = lag == 0 ? 0 : -1;
-            if (lag <= max_i64(0, lag_above)) {
+            if (lag <= max_i64(0, lag_above) || groups_end(topics, commit) < 0) {
                 continue;
             }
             lag_fetch(ctl, &asked[n++], topics_find(topics, commit->topic), commit, &arena);

@@ -112,8 +112,49 @@ static void seek_fill(struct ctl *ctl, const struct seek *seek,
     }
 }
 
+static bool seek_alter_start_offsets(struct ctl *ctl, const struct group *group,
+                                     const struct seek *seek)
+{
+    struct alter_share_group_offsets_request request = { .group_id = group->id };
+    struct alter_share_group_offsets_request_partition *to =
+        ctl_items(ctl, seek->n, alter_share_group_offsets_request_partition);
+    request.topics = ctl_items(ctl, seek->n, alter_share_group_offsets_request_topic);
+    for (size_t i = 0; i < seek->n; i++, to++) {
+        if (i == 0 || seek->items[i].topic != seek->items[i - 1].topic) {
+            request.topics[request.n_topics].topic_name = seek->items[i].topic->metadata->name;
+            request.topics[request.n_topics++].partitions = to;
+        }
+        request.topics[request.n_topics - 1].n_partitions++;
+        to->partition_index = seek->items[i].partition;
+        to->start_offset = seek->items[i].then;
+    }
+    const struct alter_share_group_offsets_response *response =
+        ctl_request(ctl, &wire_alter_share_group_offsets, 0, group->node, &request);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "group", group->id, response->error, response->error_message);
+        return false;
+    }
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        for (int32_t k = 0; k < response->topics[i].n_partitions; k++) {
+            const struct alter_share_group_offsets_response_partition *p =
+                &response->topics[i].partitions[k];
+            if (p->error != KAFKA_NONE) {
+                ctl_refused(ctl, "partition",
+                            arena_printf(&ctl->arena, "%.*s-%d",
+                                         TEXT_ARG(response->topics[i].topic_name),
+                                         p->partition_index),
+                            p->error, p->error_message);
+            }
+        }
+    }
+    return ctl->code == CTL_OK;
+}
+
 bool seek_commit(struct ctl *ctl, const struct group *group, const struct seek *seek)
 {
+    if (group_is_share(group)) {
+        return seek_alter_start_offsets(ctl, group, seek);
+    }
     struct offset_commit_request request = offset_commit_request_default;
     request.group_id = group->id;
     request.member_id = text_of("");

@@ -43,6 +43,18 @@ enum { ONLINE = 0, OFFLINE = COMMAND_OFFLINE, LISTS = COMMAND_LISTS };
 #define CHANGE_COLUMNS                                                                             \
     COLUMN(TEXT, "setting", "name"), COLUMN(TEXT, "now", "current value"),                         \
         COLUMN(TEXT, "then", "new value")
+#define QUEUE_COLUMNS                                                                              \
+    COLUMN(NUMBER, "lag", "records that are not finished"),                                        \
+        COLUMN(NUMBER, "waiting", "available for delivery"),                                       \
+        COLUMN(NUMBER, "acquired", "held by members now"),                                         \
+        COLUMN(NUMBER, "released", "total that came back for another delivery"),                   \
+        COLUMN(NUMBER, "archived", "total rejected, or at the delivery limit"),                    \
+        COLUMN(NUMBER, "dlq", "total written to the dead-letter queue"),                           \
+        COLUMN(NUMBER, "accepted", "total processed")
+#define DEAD_LETTER_COLUMNS                                                                        \
+    COLUMNS(COLUMN(TEXT, "topic", "of the original records; none if it is deleted"),               \
+            COLUMN(NUMBER, "records", "count"),                                                    \
+            COLUMN(TEXT, "to", "topic that they are written to"))
 #define QUOTA_COLUMNS                                                                              \
     COLUMNS(COLUMN(TEXT, "user", "name; * is the default"),                                        \
             COLUMN(TEXT, "client", "client id; * is the default"),                                 \

@@ -63,6 +63,9 @@ struct text *topics_setting(struct ctl *ctl, const struct topics *topics, const 
 /* settings.c: adds a table of the settings that differ from their default, of topics or groups. */
 void settings_put_of(struct ctl *ctl, bool of_groups, const struct text *names, size_t n);
 
+/* settings.c: the value of a group's setting; null if it has none, or after reporting a failure. */
+struct text settings_group_value(struct ctl *ctl, struct text group, const char *name);
+
 /* Selects the partitions for a request to a node. */
 typedef bool topics_pick(const struct topic *topic, const struct metadata_response_partition *p,
                          int32_t node, const void *arg);

@@ -184,13 +184,11 @@ static void query_lags(struct ctl *ctl, size_t n_words, char *const *words)
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
         struct text last = TEXT_NULL; /* the offsets are sorted by topic */
-        int64_t lag = 0, n_topics = 0;
+        int64_t lag = group_lag(&topics, group), n_topics = 0;
         for (int32_t k = 0; k < group->n_commits; k++) {
             const struct group_commit *commit = &group->commits[k];
-            int64_t end = groups_end(&topics, commit);
             n_topics += !text_equal(last, commit->topic);
             last = commit->topic;
-            lag = end < 0 || lag < 0 ? -1 : lag + max_i64(0, end - commit->offset);
         }
         buf_put_u8(&ctl->out, '[');
         text_put_json(group->id, &ctl->out);
@@ -229,7 +227,7 @@ static void query_readers(struct ctl *ctl, size_t n_words, char *const *words)
             const struct group_commit *commit = &group->commits[k];
             if (text_is(commit->topic, words[0])) {
                 reads = true;
-                lag += max_i64(0, groups_end(&topics, commit) - commit->offset);
+                lag += max_i64(0, group_partition_lag(&topics, commit));
             }
         }
         if (reads) {

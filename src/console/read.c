@@ -2,44 +2,42 @@
  *
  *   read TOPIC PARTITION:FROM-TO… [find=TEXT] [rows=N] [wait=MS] [whole=1]
  *
- * without TO up to whatever comes, for which `wait` waits. TEXT may stand in key, value or headers;
- * "$.customer.id=42" is a field of the value, of values up to 4 MiB. It goes by offsets, not by
- * records: the last ones of a partition may be markers of transactions that no reader ever gets. It
- * answers after a second at the latest, with how far it came, so that the page can show that and go
- * on:
+ * Without TO the range has no end, and `wait` waits for new records. TEXT is searched in key, value
+ * and headers; "$.customer.id=42" is a field of a value of up to 4 MiB. The response comes within a
+ * second, with the position reached in each partition, from which the page continues:
  *
  *   {"p":0,"o":4711,"t":1766000000000,"s":17,"k":"order-17","v":"{…}","h":[["name","value"]]}
  *   {"part":0,"next":4712,"end":5000,"error":null}
  *
- * client/reader.h always has the next request under way, for which every answer here would wait; so
- * this asks by itself, each leader once at a time.
+ * client/reader.h reads ahead, and each response here would wait for that fetch.
  *
- * k, v and the values of headers are text, or null, or {"x":"00ff"} where they are none. `s` is the
- * length of the value, of which the beginning is there, unless `whole` asks for all of it. */
+ * k, v and header values are text, null, or {"x":"00ff"} if they are binary. `s` is the length of
+ * the value, which is cut short unless `whole` is given. */
 #include "console.h"
 
 #include "chronikctl/json_scan.h"
+#include "chronikctl/records/fetch.h"
 
 #include <chronik/io/timer.h>
-#include <chronik/wire/records.h>
 #include <errno.h>
 
 enum {
     READ_MS = 800,   /* then it answers with what it has */
     READ_ROWS = 200, /* unless told */
     READ_ROWS_MAX = 1000,
-    READ_SHOWN = 2048,       /* bytes of a value or key that are shown */
-    READ_FIELDS = 4 << 20,   /* of a value whose fields are looked at */
-    READ_WHOLE = 16 << 20,   /* the same with `whole` */
-    READ_FETCH = 8 << 20,    /* bytes of an answer of a broker; a larger batch comes whole */
-    READ_PART = 1 << 20,     /* of a partition */
-    READ_INFLATED = 64 << 20 /* of the records of a batch */
+    READ_SHOWN = 2048,     /* bytes of a value or key that are shown */
+    READ_FIELDS = 4 << 20, /* of a value whose fields are looked at */
+    READ_WHOLE = 16 << 20, /* the same with `whole` */
+    READ_FETCH = 8 << 20,  /* bytes of an answer of a broker; a larger batch comes whole */
+    READ_PART = 1 << 20,   /* of a partition */
 };
 
 struct read_part {
     int32_t partition, leader;
-    int64_t next, to, end; /* `end` is the high watermark; -1: not known */
-    const char *error;     /* static; NULL: none */
+    struct reading *reading;
+    struct fetch_cursor cursor;
+    int64_t end;       /* high watermark; -1: unknown */
+    const char *error; /* static; NULL: none */
 };
 
 struct reading {
@@ -58,6 +56,8 @@ struct reading {
     struct codec_scratch scratch;
 };
 
+static bool read_visit(struct fetch_cursor *cursor, const struct record *record);
+
 /* ---- the query --------------------------------------------------------------------------------*/
 
 /* "PARTITION:FROM-" or "PARTITION:FROM-TO". */
@@ -70,7 +70,11 @@ static bool read_take_part(struct reading *r, struct text word)
         return false;
     }
     r->parts[r->n_parts++] = (struct read_part){
-        .partition = (int32_t)index, .leader = -1, .next = next, .to = to, .end = -1
+        .partition = (int32_t)index,
+        .leader = -1,
+        .reading = r,
+        .cursor = { .next = next, .end = to, .visit = read_visit },
+        .end = -1,
     };
     return true;
 }
@@ -237,62 +241,21 @@ static void read_put_record(const struct reading *r, const struct read_part *par
     buf_put(out, "]}\n", 3);
 }
 
-/* Prints the wanted records of a batch. */
-static void read_take_batch(struct reading *r, struct read_part *part, const struct batch *batch)
+static bool read_visit(struct fetch_cursor *cursor, const struct record *record)
 {
-    struct record_iter it;
-    struct record record;
-    int64_t behind = batch_last_offset(batch) + 1;
-    if (!batch_crc_ok(batch)) {
-        part->error = kafka_error_name(KAFKA_CORRUPT_MESSAGE);
-        return;
+    struct read_part *part = container_of(cursor, struct read_part, cursor);
+    struct reading *r = part->reading;
+    if (r->rows_left == 0) {
+        return false;
     }
-    if ((batch->attributes & BATCH_CONTROL) == 0 && behind > part->next) {
-        if (record_iter_init(&it, batch, READ_INFLATED, &r->scratch) != 0) {
-            part->error = kafka_error_name(KAFKA_CORRUPT_MESSAGE);
-            return;
-        }
-        while (record_iter_next(&it, &record) && record.offset < part->to) {
-            if (record.offset < part->next) {
-                continue;
-            }
-            if (r->rows_left == 0) {
-                return;
-            }
-            part->next = record.offset + 1;
-            if (read_is_wanted(r, &record)) {
-                read_put_record(r, part, &record);
-                r->rows_left--;
-            }
-        }
+    if (read_is_wanted(r, record)) {
+        read_put_record(r, part, record);
+        r->rows_left--;
     }
-    part->next = min_i64(max_i64(part->next, behind), part->to);
-}
-
-static void read_take_batches(struct reading *r, struct read_part *part, struct bytes records)
-{
-    while (part->error == NULL && part->next < part->to && r->rows_left > 0) {
-        struct batch batch;
-        int64_t len = batch_peek_length(records);
-        if (len == 0 || (uint64_t)len > records.len) {
-            return; /* the rest comes with the next answer */
-        }
-        enum kafka_error error = len < 0 ? KAFKA_CORRUPT_MESSAGE : batch_parse(records, &batch);
-        if (error != KAFKA_NONE) {
-            part->error = kafka_error_name(error);
-            return;
-        }
-        read_take_batch(r, part, &batch);
-        records = bytes_part(records, (size_t)len, records.len - (size_t)len);
-    }
+    return true;
 }
 
 /* ---- brokers ----------------------------------------------------------------------------------*/
-
-static bool read_is_open(const struct read_part *part)
-{
-    return part->error == NULL && part->next < part->to;
-}
 
 /* Returns NULL if that broker leads no open partition. */
 static struct client_call *read_fetch(struct reading *r, int32_t node)
@@ -303,11 +266,12 @@ static struct client_call *read_fetch(struct reading *r, int32_t node)
     topic->topic_id = r->topic_id;
     topic->partitions = ctl_items(r->ctl, r->n_parts, fetch_request_partition);
     for (size_t i = 0; i < r->n_parts; i++) {
-        if (r->parts[i].leader == node && read_is_open(&r->parts[i])) {
+        if (r->parts[i].leader == node && r->parts[i].error == NULL &&
+            r->parts[i].cursor.next < r->parts[i].cursor.end) {
             struct fetch_request_partition *to = &topic->partitions[topic->n_partitions++];
             *to = fetch_request_partition_default;
             to->partition_index = r->parts[i].partition;
-            to->fetch_offset = r->parts[i].next;
+            to->fetch_offset = r->parts[i].cursor.next;
             to->partition_max_bytes = READ_PART;
         }
     }
@@ -329,7 +293,7 @@ static struct read_part *read_find_part(const struct reading *r, int32_t partiti
     return NULL;
 }
 
-static void read_take_answer(struct reading *r, const struct client_call *call)
+static void read_take_response(struct reading *r, const struct client_call *call)
 {
     const struct fetch_response *response = ctl_response(r->ctl, call);
     if (response != NULL && response->error != KAFKA_NONE) {
@@ -343,7 +307,8 @@ static void read_take_answer(struct reading *r, const struct client_call *call)
             part->error = kafka_error_name(from->error);
         } else if (part != NULL) {
             part->end = from->high_watermark;
-            read_take_batches(r, part, from->records.view);
+            enum kafka_error error = fetch_visit(&part->cursor, from->records.view, &r->scratch);
+            part->error = error != KAFKA_NONE ? kafka_error_name(error) : NULL;
         }
     }
 }
@@ -359,16 +324,16 @@ static bool read_round(struct reading *r)
             is_asked = is_asked || r->parts[k].leader == r->parts[i].leader;
         }
         calls[i] = is_asked ? NULL : read_fetch(r, r->parts[i].leader);
-        before += r->parts[i].next;
+        before += r->parts[i].cursor.next;
     }
     ctl_wait(r->ctl);
     for (size_t i = 0; i < r->n_parts; i++) {
         if (calls[i] != NULL) {
-            read_take_answer(r, calls[i]);
+            read_take_response(r, calls[i]);
         }
     }
     for (size_t i = 0; i < r->n_parts; i++) {
-        after += r->parts[i].next;
+        after += r->parts[i].cursor.next;
     }
     arena_reset(&r->ctl->responses);
     r->wait_ms = 0;
@@ -400,7 +365,7 @@ void query_read(struct ctl *ctl, size_t n_words, char *const *words)
         const struct read_part *part = &r.parts[i];
         const char *quote = part->error != NULL ? "\"" : "";
         buf_printf(&ctl->out, "{\"part\":%d,\"next\":%lld,\"end\":%lld,\"error\":%s%s%s}\n",
-                   part->partition, (long long)part->next, (long long)part->end, quote,
+                   part->partition, (long long)part->cursor.next, (long long)part->end, quote,
                    part->error != NULL ? part->error : "null", quote);
     }
     codec_scratch_release(&r.scratch);

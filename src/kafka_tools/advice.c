@@ -5,6 +5,7 @@
 static const struct {
     const char *script, *instead;
 } ADVICE_SCRIPTS[] = {
+    { "console-share-consumer", "use the script of Apache Kafka: it works with chronikd" },
     { "e2e-latency", "chronikctl bench latency measures that" },
     { "jmx", "nodes have their metrics on /metrics: chronikctl generate dashboards" },
     { "metadata-shell", "chronikctl log dump reads data directories" },
@@ -14,6 +15,7 @@ static const struct {
     { "run-class", "there is no Java here: use the script of Apache Kafka" },
     { "server-start", "chronikd FILE starts a node: systemctl start chronikd" },
     { "server-stop", "systemctl stop chronikd, or SIGTERM, stops a node cleanly" },
+    { "share-groups", "chronikctl group and chronikctl queue show and change share groups" },
     { "streams-application-reset", "use the script of Apache Kafka: it works with chronikd" },
 };
 

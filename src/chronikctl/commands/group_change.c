@@ -215,6 +215,30 @@ static void group_delete_offsets(struct ctl *ctl, const struct group *group,
     }
 }
 
+/* A share group forgets whole topics. */
+static void group_delete_start_offsets(struct ctl *ctl, const struct group *group,
+                                       const struct seek *seek)
+{
+    struct delete_share_group_offsets_request request = { .group_id = group->id };
+    request.topics = ctl_items(ctl, seek->n, delete_share_group_offsets_request_topic);
+    for (size_t i = 0; i < seek->n; i++) {
+        if (i == 0 || seek->items[i].topic != seek->items[i - 1].topic) {
+            request.topics[request.n_topics++].topic_name = seek->items[i].topic->metadata->name;
+        }
+    }
+    const struct delete_share_group_offsets_response *response =
+        ctl_request(ctl, &wire_delete_share_group_offsets, 0, group->node, &request);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "group", group->id, response->error, response->error_message);
+    }
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        const struct delete_share_group_offsets_response_topic *topic = &response->topics[i];
+        if (topic->error != KAFKA_NONE) {
+            ctl_refused(ctl, "topic", topic->topic_name, topic->error, topic->error_message);
+        }
+    }
+}
+
 void run_group_forget(struct ctl *ctl)
 {
     const struct seek_target nowhere = { .kind = SEEK_STAY };
@@ -223,8 +247,7 @@ void run_group_forget(struct ctl *ctl)
     struct seek seek;
     if (!args_has(&ctl->args, FLAG_TOPIC)) {
         ctl_fail(ctl, CTL_USAGE,
-                 "the topic is missing: --topic TOPIC; for all topics:  "
-                 "chronikctl group delete");
+                 "the topic is missing: --topic TOPIC; for all topics: chronikctl group delete");
         return;
     }
     if (!group_read_idle(ctl, &topics, &groups)) {
@@ -240,11 +263,16 @@ void run_group_forget(struct ctl *ctl)
             output_text(&ctl->output, commit->topic);
             output_number(&ctl->output, commit->partition);
             output_number(&ctl->output, commit->offset);
+        } else if (group_is_share(group) && topic != NULL &&
+                   topics_is_selected(ctl, commit->topic, -1)) {
+            ctl_fail(ctl, CTL_USAGE, "a share group forgets whole topics: --topic %s", topic->name);
+            return;
         }
     }
     if (seek.n == 0) {
         ctl_fail(ctl, CTL_FAILED, "the group has no offsets of such a topic");
     } else if (ctl_confirm(ctl, "delete these offsets")) {
-        group_delete_offsets(ctl, group, &seek);
+        (group_is_share(group) ? group_delete_start_offsets : group_delete_offsets)(ctl, group,
+                                                                                    &seek);
     }
 }

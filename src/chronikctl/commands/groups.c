@@ -58,7 +58,7 @@ static void groups_put_commit(struct ctl *ctl, const struct topics *topics,
                               const struct group *group, const struct group_commit *commit)
 {
     const struct group_member *reader = group_owner(group, commit->topic, commit->partition);
-    int64_t end = groups_end(topics, commit), lag = end < 0 ? -1 : max_i64(0, end - commit->offset);
+    int64_t end = groups_end(topics, commit), lag = group_partition_lag(topics, commit);
     if (!groups_lag_counts(ctl, lag)) {
         return;
     }
@@ -179,7 +179,7 @@ static void groups_put_member(struct ctl *ctl, const struct topics *topics,
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             const struct group_commit *commit =
                 group_committed(group, topic->name, topic->partitions[i]);
-            lag += commit != NULL ? max_i64(0, groups_end(topics, commit) - commit->offset) : 0;
+            lag += commit != NULL ? max_i64(0, group_partition_lag(topics, commit)) : 0;
         }
     }
     output_text(&ctl->output, group->id);

@@ -61,6 +61,16 @@ settings_read(struct ctl *ctl, const struct settings_owners *of, struct text *ke
     return response;
 }
 
+struct text settings_group_value(struct ctl *ctl, struct text group, const char *name)
+{
+    struct text key = text_of(name);
+    const struct settings_owners of = { SETTINGS_OF_GROUP, &group, 1, CLIENT_ANY };
+    const struct describe_configs_response *response = settings_read(ctl, &of, &key, 1);
+    bool has_value =
+        response != NULL && response->n_results == 1 && response->results->n_configs == 1;
+    return has_value ? response->results->configs->value : TEXT_NULL;
+}
+
 static const char *settings_origin(int8_t source)
 {
     static const char *const ORIGINS[] = {

@@ -9,6 +9,7 @@ import { button, Child, h, show, written } from "./dom";
 import { number, plural, short, span } from "./format";
 import { Column, empty, List, numbers, table, texts } from "./list";
 import { address, badge, header, Page, problem } from "./page";
+import { queue } from "./queue";
 import { growth, note, samples } from "./samples";
 
 type Group = [string, string, string]; // id, state, type
@@ -71,7 +72,7 @@ export function groups({ root, signal }: Page): void {
                 isDetail: true,
             }),
             {
-                title: "While you look",
+                title: "Trend",
                 kind: "trend",
                 cell: (group) => spark(samples("lag " + group[0])),
                 order: (group) => growth("lag " + group[0]),
@@ -141,20 +142,20 @@ function literally(name: string): string {
 function actions(name: string): HTMLElement[] {
     const text = "Its members have to be stopped. ";
     const places: [string, string][] = [
-        ["earliest", "The first message that is there"],
+        ["earliest", "The earliest message"],
         ["latest", "The end: skip what it has not read"],
         ["@", "A time"],
         ["", "An offset, or +N or -N from now"],
     ];
     const seek = (): void =>
         change({
-            title: "Move " + name,
-            doing: "Move group",
+            title: "Reset the offsets of " + name,
+            doing: "Reset offsets",
             plan: true,
             yes: true,
-            text: text + "Then they go on from somewhere else.",
+            text: text + "They then resume at the new position.",
             fields: [
-                { name: "where", label: "Go on from", choices: places, optional: true },
+                { name: "where", label: "Resume at", choices: places, optional: true },
                 {
                     name: "at",
                     label: "Time or offset",
@@ -180,14 +181,14 @@ function actions(name: string): HTMLElement[] {
             plan: true,
             yes: true,
             danger: name,
-            text: text + "All of its offsets go.",
+            text: text + "All of its offsets are deleted.",
             words: () => ["group", "delete", "--", literally(name)],
             done: () => {
                 location.hash = address("groups");
             },
         });
     return [
-        button("Move", seek, { "data-key": "m" }),
+        button("Reset offsets", seek, { "data-key": "m" }),
         button("Delete", remove, { class: "danger" }),
     ];
 }
@@ -198,7 +199,9 @@ export function group({ root, path, signal }: Page): void {
         wrong = h("div"),
         readers = h("div", { class: "part" });
     const chart = h("section", { class: "card" });
-    const noOffsets = h("div");
+    const noOffsets = h("div"),
+        offsets = h("div"),
+        shared = queue(name, literally(name), signal);
     let worst = 1;
     const list = new List<Commit>({
         label: "Offsets",
@@ -219,7 +222,7 @@ export function group({ root, path, signal }: Page): void {
                 order: (commit) => commit.behind_ms,
             },
             {
-                title: "Share",
+                title: "Relative lag",
                 kind: "minor",
                 cell: (commit) => meter((commit.lag ?? 0) / worst),
                 order: (commit) => commit.lag,
@@ -241,10 +244,8 @@ export function group({ root, path, signal }: Page): void {
         facts,
         wrong,
         chart,
+        offsets,
         readers,
-        h("h2", { class: "part" }, "Committed offsets"),
-        list.element,
-        noOffsets,
     );
     repeat(
         5000,
@@ -275,6 +276,11 @@ export function group({ root, path, signal }: Page): void {
                 line("Lag", history, "messages") ??
                     h("p", { class: "dim" }, "The chart grows while this page is open."),
             );
+            const isShare = summary?.type === "share";
+            if (!offsets.contains(isShare ? shared.element : list.element)) {
+                const title = h("h2", { class: "part" }, "Committed offsets");
+                show(offsets, isShare ? shared.element : [title, list.element, noOffsets]);
+            }
             list.element.hidden = commits.length === 0;
             show(noOffsets, commits.length === 0 && empty("The group has committed nothing yet"));
             list.set(commits);
@@ -285,6 +291,9 @@ export function group({ root, path, signal }: Page): void {
                     ? empty("No members", "The group has offsets, and no running consumer.")
                     : memberTable(members),
             );
+            if (isShare) {
+                await shared.refresh();
+            }
         },
         (error: Failure) => show(wrong, problem(error)),
     );

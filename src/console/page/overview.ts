@@ -253,7 +253,7 @@ export function overview({ root, signal }: Page): void {
             const isSmall = groups.length > 0 && groups.length <= LAGGING;
             const found = isSmall ? await ask<Lag>(["group", "list"], signal) : [];
             const late = found.filter((group) => (group.lag ?? 0) > 0).length;
-            readers = [groups.length, !isSmall ? "" : late > 0 ? late + " lag" : "none lags"];
+            readers = [groups.length, isSmall ? (late || "none") + " with lag" : ""];
             show(lagCard, isSmall ? lags(found) : null);
             drawTiles();
         },

@@ -1,0 +1,84 @@
+/* Walks through fetched batches. Transaction markers take offsets, but are not visited; records of
+ * aborted transactions are. */
+#include "fetch.h"
+
+enum {
+    FETCH_BYTES = 1 << 20,     /* of a response; a larger batch comes whole */
+    FETCH_INFLATED = 64 << 20, /* bytes of the records of a batch */
+};
+
+enum kafka_error fetch_visit(struct fetch_cursor *cursor, struct bytes batches,
+                             struct codec_scratch *scratch)
+{
+    while (cursor->next < cursor->end) {
+        struct batch batch;
+        struct record_iter it;
+        struct record record;
+        int64_t len = batch_peek_length(batches);
+        if (len == 0 || (len > 0 && (uint64_t)len > batches.len)) {
+            break; /* the rest comes with the next response */
+        }
+        enum kafka_error error = len < 0 ? KAFKA_CORRUPT_MESSAGE : batch_parse(batches, &batch);
+        if (error != KAFKA_NONE) {
+            return error;
+        }
+        int64_t batch_end = batch_last_offset(&batch) + 1;
+        bool has_records = (batch.attributes & BATCH_CONTROL) == 0 && batch_end > cursor->next;
+        if (!batch_crc_ok(&batch) ||
+            (has_records && record_iter_init(&it, &batch, FETCH_INFLATED, scratch) != 0)) {
+            return KAFKA_CORRUPT_MESSAGE;
+        }
+        while (has_records && record_iter_next(&it, &record) && record.offset < cursor->end) {
+            if (record.offset >= cursor->next && !cursor->visit(cursor, &record)) {
+                cursor->is_stopped = true;
+                return KAFKA_NONE;
+            }
+            cursor->next = max_i64(cursor->next, record.offset + 1);
+        }
+        cursor->next = min_i64(max_i64(cursor->next, batch_end), cursor->end);
+        batches = bytes_part(batches, (size_t)len, batches.len - (size_t)len);
+    }
+    return KAFKA_NONE;
+}
+
+enum kafka_error fetch_range(struct ctl *ctl, const struct topic *topic, int32_t partition,
+                             struct fetch_cursor *cursor)
+{
+    struct fetch_request request = fetch_request_default;
+    struct fetch_request_partition wanted = fetch_request_partition_default;
+    struct fetch_request_topic of = { .name = topic->metadata->name,
+                                      .topic_id = topic->metadata->topic_id,
+                                      .partitions = &wanted,
+                                      .n_partitions = 1 };
+    int32_t leader = topic->metadata->partitions[partition].leader_id;
+    enum kafka_error error = leader < 0 ? KAFKA_LEADER_NOT_AVAILABLE : KAFKA_NONE;
+    struct codec_scratch scratch = { 0 };
+    struct arena arena;
+    arena_init(&arena, 0);
+    request.topics = &of;
+    request.n_topics = 1;
+    wanted.partition_index = partition;
+    request.max_bytes = wanted.partition_max_bytes =
+        cursor->end - cursor->next > 1 ? FETCH_BYTES : 1;
+    for (wanted.fetch_offset = -1; error == KAFKA_NONE && !cursor->is_stopped &&
+                                   cursor->next < cursor->end && cursor->next > wanted.fetch_offset;
+         arena_reset(&arena)) {
+        struct client_call call = { .api = &wire_fetch,
+                                    .request = &request,
+                                    .min_version = 4,
+                                    .node = leader,
+                                    .arena = &arena };
+        wanted.fetch_offset = cursor->next;
+        client_begin(ctl->client, &call);
+        client_wait(ctl->client);
+        const struct fetch_response *response = call.error == 0 ? call.response : NULL;
+        if (response == NULL || response->n_topics != 1 || response->topics->n_partitions != 1) {
+            error = KAFKA_NETWORK_EXCEPTION;
+        } else if ((error = response->topics->partitions->error) == KAFKA_NONE) {
+            error = fetch_visit(cursor, response->topics->partitions->records.view, &scratch);
+        }
+    }
+    arena_release(&arena);
+    codec_scratch_release(&scratch);
+    return error;
+}
