@@ -16,7 +16,7 @@
 
 enum { STEPS_MAX = 2000 }; /* moves in one plan; the next plan continues */
 
-/* In a large cluster each step looks at the next so many partitions, not at all of them. */
+/* Partitions examined in one step of a large cluster. */
 enum { BALANCE_WINDOW = 1021 };
 
 struct balancer {
@@ -31,11 +31,11 @@ struct balancer {
 
 struct step {
     struct balance_partition *partition;
-    int32_t replica, to; /* that goes, by its place; the node that gets it */
+    int32_t replica, to; /* index of the replica that moves; its new node */
     double gain;
 };
 
-/* An empty replica is work, too: it counts as if it held so much. */
+/* An empty replica costs work too, and counts with this size. */
 enum { BYTES_AT_LEAST = 1 << 20 };
 
 static int32_t *balance_of_topic(const struct balancer *r, const struct balance_partition *p,
@@ -99,7 +99,7 @@ static bool balance_is_in_rack(const struct balancer *r, const struct balance_pa
     return false;
 }
 
-/* By how many racks the partition is spread further when this replica goes there: -1, 0 or 1. */
+/* The change in the partition's number of racks if the replica moves there: -1, 0 or 1. */
 static int balance_racks_won(const struct balancer *r, const struct balance_partition *p,
                              int32_t replica, int32_t to)
 {
@@ -185,7 +185,7 @@ static void balance_share_racks(struct balancer *r)
     }
 }
 
-/* What this node gives away. Returns false if nothing would make it better. */
+/* Finds a replica to move off the node. Returns false if no move improves the balance. */
 static bool balance_find_step(const struct balancer *r, int32_t from, struct step *ret_step)
 {
     bool is_full = balance_is_above(r, from, 1 + ENDS_WITHIN);
@@ -210,7 +210,7 @@ static bool balance_find_step(const struct balancer *r, int32_t from, struct ste
     return best.partition != NULL;
 }
 
-/* The fullest node of those that may have something to give; -1: there is none. */
+/* Returns the fullest node that is not exhausted, or -1. */
 static int32_t balance_find_fullest(const struct balancer *r, const bool *is_done)
 {
     int32_t fullest = -1;

@@ -6,10 +6,10 @@
 #include <chronik/base/arena.h>
 
 struct balance_node {
-    bool is_open;  /* it may get replicas and lead; others keep what they have */
+    bool is_open;  /* the node may get replicas and leaderships */
     int32_t rack;  /* nodes of the same rack have the same number */
     int64_t total; /* bytes of its disk; 0: unknown */
-    int64_t room;  /* bytes that may come; INT64_MAX: unknown */
+    int64_t room;  /* bytes that the node can take; INT64_MAX: unknown */
 
     /* The node's load, computed by balance_count() and balance_plan(). */
     int64_t bytes;
@@ -18,7 +18,7 @@ struct balance_node {
 
 struct balance_partition {
     int32_t topic; /* its number, from 0 */
-    bool stays;    /* it is not touched */
+    bool stays;    /* the partition must not move */
     int32_t
         *nodes; /* places in the array of nodes, the preferred leader first; changed by a plan */
     int32_t n_nodes;
@@ -31,7 +31,7 @@ struct balance {
     struct balance_partition *partitions;
     size_t n_partitions;
     int32_t n_topics;
-    int64_t max_bytes; /* that may be copied */
+    int64_t max_bytes; /* limit on the data copied */
     int64_t n_missing; /* set by a plan that ends at its limit of moves: roughly how many remain */
 };
 

@@ -1,6 +1,4 @@
-/* Takes a survey in three rounds: the metadata; what any broker knows beside it; then each node
- * about itself. Brokers of Apache Kafka do not know all of it, and what is missing stays
- * unknown. */
+/* Collects the view in three rounds: metadata, cluster-wide state, then each node's own state. What Apache Kafka's brokers do not report stays unknown. */
 #include "cluster_view.h"
 
 #include <chronik/meta/config.h>

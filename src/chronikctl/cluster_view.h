@@ -16,13 +16,13 @@ struct node_view {
     bool is_offline;        /* fenced by the controller */
     bool is_removed;        /* offline for good: others get its vote and replicas */
     int error;              /* how asking it failed, -errno */
-    int16_t level;          /* the highest chronik.version that it knows; -1: unknown */
+    int16_t level;          /* highest supported chronik.version; -1: unknown */
     int16_t disk_error;
     int64_t total, free;  /* bytes of its disk; -1: unknown */
     int64_t disk_limit;   /* chronik.disk.limit: how full that may get, in % */
     int32_t leads, holds; /* partitions */
     int32_t lacks;        /* partitions of which its replica should be in sync, and is not */
-    int64_t behind;       /* records that the worst of these lacks; -1: unknown */
+    int64_t behind;       /* largest lag of those replicas, in records; -1: unknown */
 };
 
 struct cluster_view {
@@ -58,7 +58,7 @@ const struct node_view *cluster_view_node(const struct cluster_view *view, int32
 /* Appends "3 (three.example:9092)". */
 void cluster_view_put_node(const struct node_view *node, struct buf *out);
 
-/* The move of the partition that is in flight; NULL: there is none. */
+/* Returns NULL if the partition is not being reassigned. */
 const struct list_partition_reassignments_response_partition *
 cluster_view_reassignment(const struct cluster_view *view, const struct topic *topic,
                           int32_t partition);

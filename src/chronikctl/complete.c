@@ -57,7 +57,7 @@ void run_completion(struct ctl *ctl)
 
 struct completion {
     struct ctl *ctl;
-    const char *begun; /* the last word, as far as it is typed */
+    const char *begun; /* the incomplete last word */
 };
 
 static void complete_offer(struct completion *c, const char *word, const char *text)
@@ -67,7 +67,7 @@ static void complete_offer(struct completion *c, const char *word, const char *t
     }
 }
 
-/* A shell runs what the line has when it is entered, so only names that mean themselves come up. */
+/* The shell interprets the completed line, so names with special characters are not offered. */
 static void complete_offer_name(struct completion *c, struct text name)
 {
     if (text_is_plain_word(name)) {
@@ -205,7 +205,7 @@ static void complete_names(struct completion *c, const struct command *command)
         break;
     case NAME_CLIENT:
     case NAME_NONE:
-    case NAME_FILE: /* the shell knows them */
+    case NAME_FILE: /* left to the shell */
     case NAME_FOLDER:
     case NAME_PARTITION:
     case NAME_MOVE:
@@ -253,7 +253,8 @@ void complete_words(struct ctl *ctl, size_t argc, char *const *argv)
     struct completion c = { .ctl = ctl, .begun = argc > 0 ? argv[argc - 1] : "" };
     struct buf why = { 0 };
     const struct args *args = &ctl->args;
-    args_parse(&ctl->args, argc > 0 ? argc - 1 : 0, argv, &ctl->line, &why); /* it is incomplete */
+    args_parse(&ctl->args, argc > 0 ? argc - 1 : 0, argv, &ctl->line,
+               &why); /* the line is incomplete */
     buf_release(&why);
     if (args->pending != NULL) {
         complete_value(&c, args);

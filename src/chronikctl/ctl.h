@@ -40,7 +40,7 @@ struct platform {
 
     bool has_terminal;    /* questions can be answered */
     bool is_screen;       /* standard output is a terminal */
-    bool has_colour;      /* that shows colours, and NO_COLOR is not set */
+    bool has_colour;      /* the terminal has colours, and NO_COLOR is not set */
     size_t width, height; /* of the terminal; 0: unknown */
 };
 
@@ -48,7 +48,7 @@ struct platform {
 struct ctl_interrupt {
     void (*stop)(void *arg);
     void *arg;
-    const char *unfinished; /* what it means if the command cannot clean up in time */
+    const char *unfinished; /* message if the clean-up times out */
     struct timer deadline;
 };
 
@@ -91,7 +91,7 @@ struct ctl {
 /* Runs a command line without the program's name; returns the exit code. */
 int ctl_run(const struct platform *platform, size_t argc, char *const *argv);
 
-/* What ctl_run() does around a command. */
+/* ctl_run() calls these around a command. */
 void ctl_init(struct ctl *ctl, const struct platform *platform);
 void ctl_release(struct ctl *ctl);
 
@@ -113,7 +113,7 @@ bool ctl_may_change(struct ctl *ctl);
 /* Waits for all calls that have begun. */
 void ctl_wait(struct ctl *ctl);
 
-/* The response; NULL: there is none (reported). */
+/* Returns the response, or NULL after reporting a failure. */
 void *ctl_response(struct ctl *ctl, const struct client_call *call);
 
 /* All three in one. */

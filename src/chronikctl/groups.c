@@ -278,7 +278,7 @@ static void groups_read_classic(struct ctl *ctl, const struct groups *groups,
         const struct describe_groups_response_group *from = &response->groups[i];
         struct group *group = groups_get(groups, from->group_id);
         if (group == NULL || from->error != KAFKA_NONE || text_is(from->group_state, "Dead")) {
-            continue; /* there is none, or it is of the newer protocol */
+            continue; /* the group is missing, or of another type */
         }
         group->state = from->group_state;
         group->assignor = from->protocol_data;
@@ -543,7 +543,7 @@ void groups_measure(struct ctl *ctl, const struct topics *topics, const struct g
     }
     for (size_t i = 0; i < topics->n; i++) {
         if (is_used[i]) {
-            used.items[used.n++] = topics->items[i]; /* the figures are shared */
+            used.items[used.n++] = topics->items[i]; /* shares the stats */
         }
     }
     topics_measure(ctl, &used);

@@ -35,7 +35,7 @@ struct group {
     int32_t node;                  /* its coordinator */
     struct text type, state;       /* null: unknown */
     struct text protocol;          /* "consumer", "connect", …; null: unknown, or none */
-    struct text assignor;          /* empty: there is none */
+    struct text assignor;          /* empty: none */
     int32_t epoch, assigned_epoch; /* -1: the group is a classic one */
     struct group_member *members;
     int32_t n_members; /* -1: its coordinator does not know the group */
@@ -55,7 +55,7 @@ bool groups_list(struct ctl *ctl, const struct metadata_response *metadata,
 /* Finds the coordinators of these groups, which need not exist. Fails like groups_list(). */
 bool groups_find(struct ctl *ctl, const char *const *names, size_t n, struct groups *ret_groups);
 
-/* The groups that were typed, patterns among them. Failures are reported. */
+/* Finds the groups of the command line, expanding patterns. Failures are reported. */
 bool groups_find_named(struct ctl *ctl, const struct metadata_response *metadata,
                        struct groups *ret_groups);
 

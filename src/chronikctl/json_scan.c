@@ -23,7 +23,7 @@ bool json_scan_takes(struct json_scan *s, char c)
 
 /* ---- strings ----------------------------------------------------------------------------------*/
 
-/* What stands behind \u. */
+/* Decodes the digits after \u. */
 static bool json_scan_character(struct json_scan *s)
 {
     enum { REPLACEMENT = 0xfffd };
@@ -135,7 +135,7 @@ struct text json_scan_pass(struct json_scan *s)
     return text_part(from, (size_t)(s->at - from));
 }
 
-/* Moves to the value of that member or item of the object or array that comes next. */
+/* Moves to the named member or item of the next object or array. */
 static bool json_scan_enter(struct json_scan *s, struct text name)
 {
     struct text member;

@@ -15,13 +15,13 @@ struct json_scan {
 
 void json_scan_space(struct json_scan *s);
 
-/* Takes that character, and white space before it, if it comes next. */
+/* Skips white space, and consumes the character if it is next. */
 bool json_scan_takes(struct json_scan *s, char c);
 
 /* Reads a string after its opening quote. Returns false if it is malformed. */
 bool json_scan_string(struct json_scan *s, struct text *ret);
 
-/* A number, a word, or what else is made of their characters; maybe empty. */
+/* Consumes a number or a literal; may return an empty text. */
 struct text json_scan_word(struct json_scan *s);
 
 /* Goes on to the next member of an object that is open: its name. Returns false if it ends, or is
@@ -32,7 +32,7 @@ bool json_scan_member(struct json_scan *s, bool is_first, struct text *ret_name,
  * there is none, or if the text is damaged before it. */
 struct text json_scan_find(struct json_scan *s, struct text path);
 
-/* Passes a value of any kind, and returns its text. Null text: there is none. */
+/* Skips any value, and returns its text; null if the input has no value. */
 struct text json_scan_pass(struct json_scan *s);
 
 #endif

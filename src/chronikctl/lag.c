@@ -28,7 +28,7 @@ static void lag_fetch(struct ctl *ctl, struct lag_probe *b, const struct topic *
         .fetch_offset = max_i64(commit->offset, topic->stats[p].start),
         .last_fetched_epoch = -1,
         .log_start_offset = -1,
-        .partition_max_bytes = 1, /* so much that one batch comes */
+        .partition_max_bytes = 1, /* the broker then returns exactly one batch */
         .high_watermark = INT64_MAX,
     };
     b->topic = (struct fetch_request_topic){ .name = commit->topic,

@@ -50,7 +50,7 @@ static bool offer_out(struct bytes bytes)
 static void print_out(struct bytes bytes)
 {
     if (!offer_out(bytes)) {
-        _exit(CTL_FAILED); /* that is no failure to speak of */
+        _exit(CTL_FAILED); /* a closed pipe needs no message */
     }
 }
 

@@ -12,7 +12,7 @@ enum {
     MOVES_TIMEOUT_MS = 30000,
     MOVES_FOR_EACH_NODE = 2, /* partitions in flight, on average */
     MOVES_SMALL_BYTES = 16 << 20,
-    MOVES_SMALL_FACTOR = 32, /* so many small partitions count as one */
+    MOVES_SMALL_FACTOR = 32, /* this many small partitions count as one */
 };
 
 static int moves_compare(const void *a, const void *b)
@@ -183,7 +183,7 @@ void moves_run(struct ctl *ctl, const struct move *moves, size_t n, const struct
     if (pace->rate > 0 && !throttles_set(ctl, cluster, moves, n, pace->rate, &refusal)) {
         moves_report_unthrottled(ctl, &refusal);
         ctl_note(ctl, "Nothing is moved, as the limit cannot be set.");
-        ctl->is_quiet = true; /* the reason has been said */
+        ctl->is_quiet = true; /* the reason was printed */
         throttles_clear(ctl, cluster, moves, n, &refusal);
         return;
     }

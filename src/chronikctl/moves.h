@@ -1,4 +1,4 @@
-/* Moves of partitions to other nodes: shown, begun, slowed down, and waited for. */
+/* Reassignments of partitions: starting, throttling and waiting. */
 #ifndef CHRONIK_CHRONIKCTL_MOVES_H
 #define CHRONIK_CHRONIKCTL_MOVES_H
 
@@ -12,14 +12,14 @@ struct move {
     int64_t bytes;                                 /* to copy, where that is known */
 };
 
-/* By topic, then by partition, as the functions below want them. */
+/* Sorts by topic and partition, as the functions below require. */
 void moves_sort(struct move *moves, size_t n);
 
 /* Fills in `now`; false: there is no such partition (reported). */
 bool moves_find(struct ctl *ctl, const struct topics *topics, struct move *moves, size_t n);
 
 struct moves_pace {
-    bool all_at_once; /* else each node has a few of them at a time */
+    bool all_at_once; /* otherwise a few at a time for each node */
     int64_t rate;     /* bytes a second that a node may get, and send; 0: any */
 };
 
@@ -27,7 +27,7 @@ struct moves_pace {
  * `ctl->responses`, which is reset meanwhile. */
 void moves_run(struct ctl *ctl, const struct move *moves, size_t n, const struct moves_pace *pace);
 
-/* Begins them, and does not wait. */
+/* Starts the moves without waiting. */
 void moves_begin(struct ctl *ctl, const struct move *moves, size_t n);
 
 /* Has the first of their nodes lead the partitions, where it can. */
@@ -46,9 +46,7 @@ struct throttle_refusal {
     struct text message;
 };
 
-/* Limits the copies that these moves make to so many bytes a second for each node, as sender and as
- * receiver, until throttles_clear(). They are settings of the topics and brokers. Returns false if
- * some are not set. */
+/* Throttles the moves to `rate` bytes per second for each leader and follower, until throttles_clear(). Returns false if a setting was refused. */
 bool throttles_set(struct ctl *ctl, const struct metadata_response *cluster,
                    const struct move *moves, size_t n, int64_t rate,
                    struct throttle_refusal *ret_refusal);

@@ -49,7 +49,7 @@ struct output {
     bool is_abridged; /* columns were left out */
     bool single_line; /* the last column is shortened instead of wrapped */
     bool has_colour;  /* for headings, and for a column named "state" */
-    bool has_table;   /* another table stands above the next one */
+    bool has_table;   /* a table was printed before the next one */
 };
 
 /* Rows go to `out`; their texts are copied into `arena`. */

@@ -161,7 +161,7 @@ static void table_abridge(struct table *t)
     }
 }
 
-/* Returns false if the columns cannot stand side by side. */
+/* Returns false if the columns do not fit the width. */
 static bool table_fit(struct table *t)
 {
     const struct output *output = t->output;
@@ -186,7 +186,7 @@ static bool table_fit(struct table *t)
 
 /* ---- lines ------------------------------------------------------------------------------------*/
 
-/* Both ends of a name tell it from its neighbours. */
+/* Shortens in the middle, since names differ at either end. */
 static void table_put_shortened(struct text text, size_t width, struct buf *out)
 {
     size_t head = (width - 1) / 2, tail_from = text_width(text) - (width - 1 - head), n = 0;

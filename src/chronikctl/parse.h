@@ -27,8 +27,8 @@ struct parse {
     unsigned cost;         /* sum over their enum word_match */
     enum word_match worst; /* of those */
     const char *error;     /* the first fault of flags or names; NULL if the line is valid */
-    bool is_incomplete;    /* that is a missing name */
-    bool has_guess;        /* that is a misspelt flag, and `args` has the nearest one */
+    bool is_incomplete;    /* the error is a missing name */
+    bool has_guess;        /* the error is a misspelt flag, and `args` has the nearest one */
 
     /* Private to parse.c. */
     struct arena *arena;

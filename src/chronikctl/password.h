@@ -5,8 +5,7 @@
 
 #include "ctl.h"
 
-/* The first line of the file; null: there is none (reported). `what` it is, such as "password", is
- * for messages. */
+/* Returns the first line of the file, or null after reporting a failure. `what` names the secret in messages. */
 struct text password_read(struct ctl *ctl, const char *what, const char *path);
 
 /* Asks for the user's password at the terminal, or takes the first line of standard input; null: it

@@ -14,7 +14,7 @@
 #include <chronik/sasl/jaas.h>
 #include <strings.h>
 
-/* What librdkafka calls these settings. */
+/* librdkafka's names for these settings. */
 static const char *const PROFILE_RDKAFKA[TLS_SETTINGS] = {
     [TLS_KEYSTORE_KEY] = "ssl.key.pem",
     [TLS_KEYSTORE_CHAIN] = "ssl.certificate.pem",
@@ -22,11 +22,11 @@ static const char *const PROFILE_RDKAFKA[TLS_SETTINGS] = {
     [TLS_TRUSTSTORE_CERTIFICATES] = "ssl.ca.pem",
 };
 
-/* What a file says. */
+/* The parsed file. */
 struct profile {
     struct text bootstrap, protocol, mechanism, jaas, user, password, read_only, colour;
     struct text tls[TLS_SETTINGS];
-    struct text all;     /* the file as it is */
+    struct text all;     /* the file's text */
     struct text problem; /* with a reference in it; null: none */
 };
 
@@ -115,7 +115,7 @@ static void profile_take(struct ctl *ctl, struct text content, struct profile *t
     }
 }
 
-/* Fills in the login. Null: it is there; else what is wrong with the file. */
+/* Fills in the login. Returns null, or the fault of the file. */
 static struct text profile_find_login(struct ctl *ctl, struct profile *p, struct client_login *to)
 {
     struct jaas jaas = { .n_options = 0 };

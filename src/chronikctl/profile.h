@@ -1,6 +1,4 @@
-/* Profiles: how clusters are reached, by name. Each is the properties file of a Kafka client in the
- * person's own folder, ~/.config/chronikctl/NAME.properties, so that any such file becomes one by
- * being copied there; the file `current` beside them has the name of the one in use. */
+/* Profiles: named connection settings. Each is the properties file of a Kafka client, ~/.config/chronikctl/NAME.properties; the file `current` in that directory names the one in use. */
 #ifndef CHRONIK_CHRONIKCTL_PROFILE_H
 #define CHRONIK_CHRONIKCTL_PROFILE_H
 
@@ -13,7 +11,7 @@ enum { PROFILE_MAX = 1 << 20 }; /* bytes */
 /* The folder of the profiles; NULL if the home directory is unknown. */
 const char *profile_folder(struct ctl *ctl);
 
-/* The file of that name, whether it is there or not; NULL: it cannot be (reported). */
+/* Returns the profile's path, which need not exist, or NULL after reporting an invalid name. */
 const char *profile_path(struct ctl *ctl, const char *name);
 
 /* The name of the one in use; NULL: none is. */
@@ -27,7 +25,7 @@ struct text profile_setting(struct ctl *ctl, const char *name);
 
 /* Reads the brokers, the protocol and the user of a file. Returns false if it is unreadable. */
 struct profile_summary {
-    struct text bootstrap, protocol, user; /* null: it does not say */
+    struct text bootstrap, protocol, user; /* null: not set */
 };
 bool profile_summarize(struct ctl *ctl, const char *path, struct profile_summary *ret_summary);
 

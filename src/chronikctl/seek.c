@@ -1,4 +1,4 @@
-/* Finds places in partitions by asking their leaders, once for each kind of place. */
+/* Resolves positions to offsets, with one request to each leader for each kind of position. */
 #include "seek.h"
 
 #include "time_arg.h"
@@ -70,7 +70,7 @@ void seek_resolve(struct ctl *ctl, const struct topics *topics, struct seek *see
     for (size_t i = 0; i < seek->n; i++) {
         if (seek->items[i].topic != last) {
             last = seek->items[i].topic;
-            used.items[used.n++] = *last; /* the figures are shared */
+            used.items[used.n++] = *last; /* shares the stats */
         }
     }
     topics_measure(ctl, &used);

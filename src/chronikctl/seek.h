@@ -8,9 +8,9 @@ enum seek_kind {
     SEEK_FIRST,
     SEEK_LAST,
     SEEK_TIME,   /* the first record since that time */
-    SEEK_OFFSET, /* that one, or the nearest that there is */
-    SEEK_SHIFT,  /* so many from where it is */
-    SEEK_STAY,   /* where it is, or the end */
+    SEEK_OFFSET, /* clamped to the log */
+    SEEK_SHIFT,  /* relative to the current offset */
+    SEEK_STAY,   /* the current offset, or the end */
 };
 
 struct seek_target {
@@ -22,7 +22,7 @@ struct seek_item {
     const struct topic *topic;
     int32_t partition;
     struct seek_target to;
-    int64_t now;  /* -1: nowhere */
+    int64_t now;  /* -1: none */
     int64_t then; /* -1: unknown, as the partition has no leader */
 };
 
@@ -45,18 +45,18 @@ struct seek_line {
 const char *seek_read_line(struct text line, const struct topics *topics, struct text group,
                            struct arena *arena, struct seek_line *ret_line);
 
-/* Room for a place in each partition of the topics. */
+/* Allocates an item for each partition of the topics. */
 void seek_init(struct ctl *ctl, struct seek *seek, const struct topics *topics);
 void seek_add(struct seek *seek, const struct topic *topic, int32_t partition,
               struct seek_target to, int64_t now);
 
-/* Finds out where each of them leads to. All times are the same. */
+/* Sets `then` of each item. Items of kind SEEK_TIME must have the same time. */
 void seek_resolve(struct ctl *ctl, const struct topics *topics, struct seek *seek);
 
 /* Commits the offsets for a group without members. Returns false after reporting a failure. */
 bool seek_commit(struct ctl *ctl, const struct group *group, const struct seek *seek);
 
-/* Has a group forget its offsets of these partitions. NULL: there was no response (reported). */
+/* Deletes a group's offsets of these partitions. Returns NULL after reporting a failure. */
 const struct offset_delete_response *seek_delete_offsets(struct ctl *ctl, const struct group *group,
                                                          const struct seek *seek);
 

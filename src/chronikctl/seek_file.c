@@ -5,7 +5,7 @@
 
 enum { SEEK_FIELDS = 4 };
 
-/* Takes a field off `rest`, without its quotes; "" in them is one of the text. */
+/* Cuts a field off `rest`, without its quotes; a doubled quote is a literal one. */
 static struct text seek_take_field(struct text *rest, char separator, struct arena *arena)
 {
     *rest = text_trim(*rest);

@@ -9,7 +9,7 @@ static const char *const THROTTLED_REPLICAS[] = { "leader.replication.throttled.
 static const char *const THROTTLED_RATES[] = { "leader.replication.throttled.rate",
                                                "follower.replication.throttled.rate" };
 
-/* Sets both, or deletes them (`values` NULL). `ret_refusal` is written where that fails. */
+/* Sets both settings, or deletes them if `values` is NULL. A failure sets `*ret_refusal`. */
 static bool throttle_alter(struct ctl *ctl, int8_t type, struct text name, const char *const *keys,
                            const struct text *values, struct throttle_refusal *ret_refusal)
 {
@@ -43,7 +43,7 @@ static bool throttle_alter(struct ctl *ctl, int8_t type, struct text name, const
     return false;
 }
 
-/* "0:1,0:2": copies go from the replicas that there are to those that come. */
+/* Appends "0:1,0:2": current replicas are throttled as leaders, new ones as followers. */
 static void throttle_put_replicas(const struct move *move, struct buf *from, struct buf *to)
 {
     const struct metadata_response_partition *p = move->now;

@@ -13,8 +13,7 @@ enum {
     TIME_ARG_DAY_MS = 86400000,
 };
 
-/* Cuts a number of just so many digits off, and one of the characters that have to stand in front
- * of it ("": none). Returns false if it is not there, or greater than `max`. */
+/* Cuts off one of the characters of `before` ("": none) and exactly `digits` digits. Returns false if they are missing, or exceed `max`. */
 static bool time_arg_take(struct text *rest, const char *before, size_t digits, int64_t max,
                           int64_t *ret_n)
 {

@@ -20,7 +20,7 @@ struct top_sample {
     struct text summary;                 /* one line */
     struct top_counter *topics, *groups; /* sorted by name */
     size_t n_topics, n_groups;
-    bool lacks_clients; /* a broker is too old to list them */
+    bool lacks_clients; /* a broker lacks DescribeConnections */
     uint64_t at_ns;
 };
 

@@ -95,7 +95,7 @@ static void topics_select(struct ctl *ctl, const struct args *args,
 bool topics_read(struct ctl *ctl, struct topics *ret_topics)
 {
     const struct args *args = &ctl->args;
-    struct metadata_request request = { .n_topics = -1 }; /* all of them */
+    struct metadata_request request = { .n_topics = -1 }; /* all topics */
     bool by_name = args->n_names > 0;
     for (size_t i = 0; i < args->n_names; i++) {
         by_name = by_name && !ctl_is_pattern(ctl, args->names[i]);
@@ -239,7 +239,7 @@ static bool topics_is_led(const struct topic *topic, const struct metadata_respo
     return p->leader_id == node;
 }
 
-/* Where the figures of a partition go; NULL: it was not requested. */
+/* Returns NULL if the partition was not requested. */
 static struct partition_stats *topics_stats(const struct topics *topics, struct text name,
                                             int32_t partition)
 {
@@ -248,7 +248,7 @@ static struct partition_stats *topics_stats(const struct topics *topics, struct 
     return is_there ? &topic->stats[partition] : NULL;
 }
 
-/* `field` is the offset of the figure in its struct. */
+/* `field` is an offset in struct partition_stats. */
 static void topics_read_offsets(const struct topics *topics, const struct client_call *call,
                                 size_t field)
 {

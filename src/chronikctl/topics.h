@@ -1,4 +1,4 @@
-/* Topics as the metadata has them, and figures from their leaders. */
+/* The metadata of topics, with offsets and sizes from their leaders. */
 #ifndef CHRONIK_CHRONIKCTL_TOPICS_H
 #define CHRONIK_CHRONIKCTL_TOPICS_H
 
@@ -23,14 +23,13 @@ struct topics {
     size_t n;
 };
 
-/* Reads the topics that were typed, patterns among them; all if none was. Failures are reported.
- * Returns false if no broker responds. */
+/* Reads the topics of the command line, expanding patterns; all topics if it names none. Failures are reported. Returns false if no broker responds. */
 bool topics_read(struct ctl *ctl, struct topics *ret_topics);
 
-/* All of them. */
+/* Reads all topics, whatever the command line names. */
 bool topics_read_all(struct ctl *ctl, struct topics *ret_topics);
 
-/* NULL: it is not among them. */
+/* Returns NULL if there is no such topic. */
 struct topic *topics_find(const struct topics *topics, struct text name);
 
 /* Fills in the stats, with one request of each kind to each leader. */
@@ -53,7 +52,7 @@ struct partition_details **topics_read_details(struct ctl *ctl, const struct top
 
 enum { TOPICS_PAGE = 2000 }; /* as Kafka's tools do */
 
-/* Sums over the partitions; -1: unknown of one of them. */
+/* Sums over the partitions; -1 if one is unknown. */
 int64_t topic_records(const struct topic *topic);
 int64_t topic_size(const struct topic *topic);
 
@@ -74,8 +73,7 @@ typedef bool topics_pick(const struct topic *topic, const struct metadata_respon
 struct client_call *topics_request_log_dirs(struct ctl *ctl, const struct topics *topics,
                                             int32_t node, topics_pick *pick, const void *arg);
 
-/* "orders-3", or "orders/3"; what follows a '=' is `*ret_rest`, null if there is none. Returns
- * false if it is no partition. */
+/* Parses "orders-3" or "orders/3", and returns false for other text. `*ret_rest` is the text after a '=', or null. */
 bool partition_read(const char *text, struct text *ret_topic, int32_t *ret_partition,
                     struct text *ret_rest);
 

@@ -14,7 +14,7 @@ bool units_parse_bytes(struct text t, int64_t *ret_bytes);
 void units_put_time(int64_t ms, struct buf *out);
 void units_put_bytes(int64_t bytes, struct buf *out);
 
-/* The value of a setting as the cluster wants it: names that end in .ms and .bytes take units. */
+/* Converts units in the value of a setting whose name ends in .ms or .bytes. */
 struct text setting_value(struct text name, struct text value, struct arena *arena);
 
 /* The reverse: "7d" for 604800000. The value is unchanged unless a unit divides it. */

@@ -115,7 +115,7 @@ static void client_look_up_nodes(struct client_call *call)
         client->lookup = (struct client_call){
             .api = &wire_metadata,
             .request = &NO_TOPICS,
-            .min_version = 1, /* before, no topics are all of them */
+            .min_version = 1, /* in version 0 an empty list means all topics */
             .node = CLIENT_ANY,
             .arena = &client->lookup_arena,
             .done = client_nodes_looked_up,
@@ -223,7 +223,7 @@ void client_on_response(struct client_call *call)
         call->has_looked_up = false;
         if (error == KAFKA_NOT_CONTROLLER) {
             call->is_redirected = true;
-            client->controller = -1; /* asked for again */
+            client->controller = -1; /* looked up again */
         }
         timer_set_at(&call->timer, again_ns);
     } else {

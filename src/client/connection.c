@@ -35,7 +35,7 @@ struct connection {
     int16_t min[WIRE_KEY_SLOTS],
         max[WIRE_KEY_SLOTS];      /* versions; max -1: the broker does not have it */
     int32_t correlation_id;       /* of the last request */
-    uint8_t prefix[FRAME_PREFIX]; /* of the frame that comes in */
+    uint8_t prefix[FRAME_PREFIX]; /* of the incoming frame */
     uint8_t *frame;               /* NULL: its prefix is not complete */
     size_t have, len;             /* bytes of prefix or frame */
 };
@@ -61,7 +61,7 @@ static void connection_send(struct connection *c, struct client_call *call, int1
     call->is_sent = true;
 }
 
-/* The newest version that both sides know; -1: there is none that will do. */
+/* Returns the newest version that both sides support, or -1. */
 static int16_t connection_version(const struct connection *c, const struct client_call *call)
 {
     const struct wire_api *api = call->api;
@@ -139,7 +139,7 @@ static void connection_on_sasl(struct connection *c, const struct sasl_authentic
     }
 }
 
-/* The response to one of them. */
+/* Handles the response to a request of the connection's setup. */
 static void connection_on_setup(struct connection *c)
 {
     const struct client_login *login = &c->node->client->login;
@@ -214,7 +214,7 @@ static void connection_frame_arrived(struct connection *c)
     }
 }
 
-/* The prefix is there: makes room for the frame. */
+/* Allocates the frame once its length has arrived. */
 static void connection_begin_frame(struct connection *c)
 {
     struct list *first = list_first(&c->calls);

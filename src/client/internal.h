@@ -18,12 +18,12 @@ struct client {
     uint64_t timeout_ns;
     struct tls *tls; /* NULL: plain */
     struct client_login login;
-    struct node **nodes; /* never fewer: a call counts through them */
+    struct node **nodes; /* only grows, since calls iterate by index */
     size_t n_nodes, nodes_cap;
     size_t preferred;          /* the node that responded last */
     int32_t controller;        /* -1: unknown */
     unsigned n_calls;          /* in flight */
-    unsigned n_connections;    /* that have not ended */
+    unsigned n_connections;    /* open ones */
     bool is_waiting;           /* in client_wait() or client_free() */
     bool is_ending;            /* calls end with -ECANCELED */
     struct client_call lookup; /* of the nodes, while `is_looking_up` */
@@ -46,7 +46,7 @@ void nodes_copy(struct client *client, const struct client *from);
 /* Takes over the nodes of a response; an address that was given gets its id. */
 void nodes_learn(struct client *client, const struct metadata_response *response);
 
-/* NULL: there is no such node. `*ret_at` is its place in the list. */
+/* Returns NULL if there is no such node. `*ret_at` is its index. */
 struct node *nodes_find(const struct client *client, int32_t id, size_t *ret_at);
 void nodes_free(struct client *client);
 
@@ -98,10 +98,10 @@ void stall_retrying(struct client *client, uint64_t since_ns, const char *what, 
 
 /* ---- client.c ---------------------------------------------------------------------------------*/
 
-/* `call->response` is there. */
+/* Called when `call->response` is decoded. */
 void client_on_response(struct client_call *call);
 
-/* The connection has ended before the response came; or the call cannot be made there. */
+/* Called if the connection closes before the response, or cannot serve the call. */
 void client_on_disconnect(struct client_call *call, int error);
 
 /* Ends the call with that error, soon. */

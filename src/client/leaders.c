@@ -85,7 +85,7 @@ void leaders_request(struct leaders *leaders)
 {
     if (!leaders->is_requesting) {
         leaders->is_requesting = true;
-        leaders->call.client = NULL; /* it has not begun */
+        leaders->call.client = NULL; /* no call was started */
         if (!timer_is_set(&leaders->pause)) {
             leaders_begin(leaders);
         }

@@ -79,7 +79,7 @@ static void member_retry(struct member *member, void (*next)(struct member *memb
     }
 }
 
-/* What an error means for a member; KAFKA_NONE has been dealt with. */
+/* Reacts to an error of the coordinator other than KAFKA_NONE. */
 static void member_refused(struct member *member, enum kafka_error error)
 {
     switch (error) {
@@ -102,7 +102,7 @@ static void member_refused(struct member *member, enum kafka_error error)
     }
 }
 
-/* A response to a step of joining; false: there is none, and something else is in flight. */
+/* Checks the response to a step of joining. Returns false if the call failed and another was started. */
 static bool member_is_active(struct member *member, const struct client_call *call)
 {
     member->step.is_under_way = false;
@@ -137,7 +137,7 @@ static void member_on_commit(struct client_call *call)
         member->told[i] = member->partitions[i].next;
     }
     if (then != NULL && ok) {
-        member_commit(member, then); /* what has been read meanwhile */
+        member_commit(member, then); /* progress made meanwhile */
     } else if (then != NULL) {
         then(member);
     }
@@ -152,7 +152,7 @@ static void member_commit(struct member *member, void (*then)(struct member *mem
     bool is_news = false;
     member->committed = then;
     if (member->commit.is_under_way) {
-        return; /* it goes on there */
+        return; /* the other call continues */
     }
     arena_reset(arena);
     member->handler->positions(member->owner, member->partitions, n);
@@ -509,7 +509,7 @@ static void member_found(struct client_call *call)
     enum kafka_error error = is_new ? response->coordinators->error : response->error;
     if (error == KAFKA_NONE) {
         member->coordinator = is_new ? response->coordinators->node_id : response->node_id;
-        member_commit(member, member_join); /* what was read before the other one was lost */
+        member_commit(member, member_join); /* progress made before the coordinator was lost */
     } else if (kafka_error_retriable(error)) {
         member_retry(member, member_find, error, 0);
     } else {

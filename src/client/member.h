@@ -29,7 +29,7 @@ struct member {
     struct member_call step;                  /* of joining, one after the other */
     struct member_call beat, leave_request;
     struct member_call look;   /* the leader's check for new partitions */
-    struct member_call commit; /* and what comes after it: */
+    struct member_call commit; /* with its continuation: */
     void (*committed)(struct member *member);
     void (*next)(struct member *member); /* when `pause` ends */
     struct timer pause, heartbeat_timer, commit_timer, metadata_timer;
@@ -45,13 +45,12 @@ struct member {
     uint64_t failing_since_ns; /* 0: the coordinator responds */
 };
 
-/* member_assign.c: shares out the partitions of the members' topics. `metadata` has all of them;
- * everything lives in the arena. */
+/* member_assign.c: assigns the partitions of the members' topics, all of which are in `metadata`. The result lives in the arena. */
 void member_assign(const struct join_group_response *joined,
                    const struct metadata_response *metadata, struct arena *arena,
                    struct sync_group_request *request);
 
-/* The topics that members want, each once. */
+/* The distinct topics that the members subscribe to. */
 struct metadata_request_topic *member_topics(const struct join_group_response *joined,
                                              struct arena *arena, int32_t *ret_n);
 

@@ -1,6 +1,4 @@
-/* The leader of a group shares out the partitions: "range", as every client has it. Of each topic,
- * the members that want it get one run of partitions each, in the order of their ids; the first
- * ones get one more where that does not come out even. */
+/* The range assignor, run by the group's leader. For each topic, its subscribers get consecutive partitions in the order of their ids; the first ones get the remainder. */
 #include "member.h"
 
 #include <chronik/wire/codec.h>
@@ -20,7 +18,7 @@ static int assign_compare(const void *a, const void *b)
                         ((const struct assign_member *)b)->id);
 }
 
-/* A member whose words cannot be read wants nothing. */
+/* A member with an unreadable subscription gets nothing. */
 static void assign_read(const struct join_group_response_member *from, struct arena *arena,
                         struct assign_member *to)
 {

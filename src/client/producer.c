@@ -278,7 +278,7 @@ static void producer_tick(struct timer *timer)
     loop_defer(producer->client->loop, LOOP_ADVANCE, &producer->send);
 }
 
-/* Partitions may be added while it runs; keys go by the new number then, as with other clients. */
+/* After partitions are added, keys are hashed over the new number, as other clients do. */
 static void producer_on_leaders(struct leaders *leaders, int error)
 {
     struct producer *producer = container_of(leaders, struct producer, leaders);
@@ -322,7 +322,7 @@ struct producer *producer_new(struct client *client, const char *topic,
     producer->owner = owner;
     producer->sticky = -1;
     producer->id = producer->epoch = -1;
-    producer->has_id = options->acks != -1; /* it does without */
+    producer->has_id = options->acks != -1; /* only acks=all needs an id */
     producer->was_full = true;
     list_init(&producer->spare);
     list_init(&producer->requests);

@@ -21,7 +21,7 @@ struct producer_partition {
     struct list closed;          /* in their order */
     struct producer_batch *sent; /* in flight; NULL: none */
     int32_t sequence;            /* of the next record */
-    int64_t producer_id;         /* that it counts for */
+    int64_t producer_id;         /* that the sequence belongs to */
     bool is_waiting;             /* for its leader: not before the next tick */
     bool is_due;                 /* `open` is sent as soon as nothing is in front of it */
 };
@@ -31,7 +31,7 @@ struct producer_request {
     struct producer *producer;
     struct client_call call;
     struct arena arena;
-    struct list link;    /* among all of them */
+    struct list link;    /* in `requests` */
     int32_t *partitions; /* in it */
     int32_t n_partitions;
 };
@@ -70,8 +70,7 @@ void producer_drop_batch(struct producer *producer, struct producer_batch *batch
 void producer_fail(struct producer *producer, int32_t partition, enum kafka_error error,
                    int problem);
 
-/* Closes the open batch if it is due, and nothing is in front of it: what comes while others are in
- * flight goes together. */
+/* Closes the open batch if it is due and none is ahead of it, so that records accumulate while a batch is in flight. */
 void producer_close_due(struct producer *producer, int32_t partition);
 
 /* Tells the caller what has become possible. */

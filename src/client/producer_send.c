@@ -11,7 +11,7 @@ enum {
     PRODUCER_REQUEST_BYTES = 4 << 20,   /* of batches in a request */
     PRODUCER_RESPONSE_BYTES = 16 << 20, /* in memory */
     PRODUCER_NAMES = 12,                /* the newest version of Produce that names topics */
-    PRODUCER_INFLATED = 1 << 30,        /* of its own batches */
+    PRODUCER_INFLATED = 1 << 30,        /* limit for decompressing a batch to split it */
 };
 
 /* ---- requests ---------------------------------------------------------------------------------*/
@@ -131,7 +131,7 @@ static void producer_written(struct producer *producer, struct producer_partitio
     producer_drop_batch(producer, batch);
 }
 
-/* Puts the two halves of a batch in its place. */
+/* Replaces a batch by its two halves. */
 static void producer_split(struct producer *producer, struct producer_partition *p)
 {
     struct producer_batch *whole = p->sent, *half = NULL;
@@ -225,7 +225,7 @@ static void producer_on_response(struct client_call *call)
     struct producer_request *request = call->owner;
     struct producer *producer = request->producer;
     if (call->error == -ECANCELED || producer->is_over) {
-        return; /* it goes with the producer */
+        return; /* freed with the producer */
     }
     if (call->error == 0) {
         producer_read_response(producer, call->response);

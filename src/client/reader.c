@@ -16,7 +16,7 @@ enum {
     READER_BYTES = 4 << 20,      /* of a response */
     READER_PART_BYTES = 1 << 20, /* of a partition in it, where there are several */
     READER_METADATA_MS = 10000,  /* for new partitions */
-    READER_EMPTY = 10,           /* answers */
+    READER_EMPTY = 10,           /* responses */
 };
 
 /* ---- failures ---------------------------------------------------------------------------------*/
@@ -68,7 +68,7 @@ static void reader_refused(struct reader *reader, struct reader_entry *entry,
 
 static void reader_on_response(struct client_call *call);
 
-/* Entries of one topic that stand side by side share a place in the request. */
+/* Adjacent entries of one topic share an element of the request. */
 static void reader_fill(struct reader_fetch *fetch)
 {
     struct reader *reader = fetch->node->reader;
@@ -146,7 +146,7 @@ static void reader_on_backoff(struct timer *timer)
     reader_send_fetch(container_of(timer, struct reader_node, pause));
 }
 
-/* At the end of a turn, so that one request has all that was added in it. */
+/* Runs at the end of a turn, so that one request covers all partitions added in it. */
 static void reader_send_fetches(struct loop_task *task)
 {
     struct reader *reader = container_of(task, struct reader, fetch);

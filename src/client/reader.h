@@ -13,7 +13,7 @@ struct reader_entry {
     struct list link;     /* among those of its leader, or in `leaderless`, or `lost` */
     int64_t fetch_offset; /* offset of the next request */
     uint32_t turn;        /* counts reader_add() and reader_clear(): older responses are void */
-    bool is_wanted;       /* not cleared, and not everything up to its end has come */
+    bool is_wanted;       /* added, and not yet read to its end */
     bool is_at_log_end;   /* as of the last response */
     unsigned n_empty;     /* consecutive responses without any records */
     uint64_t failing_since_ns; /* since when it cannot be read; 0: it can */
@@ -25,7 +25,7 @@ struct reader_fetch {
     struct arena arena;
     struct fetch_request request;
     struct reader_node *node;
-    struct reader_entry **entries; /* that were asked for */
+    struct reader_entry **entries; /* in the request */
     uint32_t *turns;               /* of each */
     size_t n_entries, at;          /* `at`: where the one that is looked for probably is */
     struct list link;              /* in `answers` */
@@ -39,7 +39,7 @@ struct reader_node {
     int32_t id;
     struct list entries;
     struct reader_fetch fetches[2];
-    struct timer pause; /* set: nothing is asked */
+    struct timer pause; /* no fetch is sent while it is set */
     bool is_fetching;
 };
 
@@ -66,7 +66,7 @@ struct reader {
     struct list lost;       /* entries whose offset is outside the log */
     struct reader_search search;
     struct list nodes, responses; /* `responses` wait for delivery */
-    struct loop_task deliver;     /* each of them */
+    struct loop_task deliver;     /* delivers the responses */
     struct loop_task fetch;       /* sends a fetch to each idle leader */
     struct timer metadata_timer;  /* for partitions that have been added */
     struct codec_scratch scratch;
@@ -90,8 +90,7 @@ void reader_fail(struct reader *reader, const struct reader_entry *entry, enum k
 /* The offset after the last complete batch; `from` if there is none. */
 int64_t reader_next_offset(struct bytes records, int64_t from);
 
-/* Tells the handler the records of one partition, from `entry->known.next` on. 0; 1: it wants no
- * more; else -errno, as in struct reader_failure. */
+/* Delivers the records of one partition from `entry->known.next` on. Returns 0, 1 if the handler wants no more, or -errno as in struct reader_failure. */
 int reader_deliver_records(struct reader *reader, struct reader_entry *entry,
                            const struct fetch_response_partition *response);
 

@@ -5,7 +5,7 @@
 
 enum { MARKER_ABORT = 0, MARKER_KEY = 4 }; /* the type, and the length, of a marker's key */
 
-/* The batch that `rest` begins with, if all of it is there. */
+/* Returns true if `rest` begins with a complete batch. */
 static bool reader_has_batch(struct bytes rest)
 {
     int64_t len = batch_peek_length(rest);

@@ -23,7 +23,7 @@ enum {
     IDLE_MAX_MS = 8 * 60 * 60 * 1000, /* without a query: then the command ends */
 };
 
-/* Everything comes from here, no script stands in the page, and text never becomes HTML. */
+/* Content-Security-Policy: only this origin, no inline scripts, no HTML from text. */
 static const char POLICY[] =
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "

@@ -1,4 +1,4 @@
-/* What the files of the console share. */
+/* Declarations shared by the files of the console. */
 #ifndef CHRONIK_CONSOLE_CONSOLE_H
 #define CHRONIK_CONSOLE_CONSOLE_H
 
@@ -13,21 +13,18 @@ struct session;
 struct session *session_new(const struct ctl *ctl, bool reads_only);
 void session_free(struct session *session);
 
-/* Answers a query: its words, each with a zero byte behind it, as one types them. That is a
- * command of chronikctl, or a query of the console's own. The answer is JSON, an object or array
- * a line; the last line has the result:
- *     {"end":true,"code":0,"said":"","reads_only":false}
- * Blocks; one query at a time, on whatever thread. */
+/* Runs a query of NUL-terminated words: a command of chronikctl, or one of the console's own. The response is JSON lines, the last of which is {"end":true,"code":0,"said":"","reads_only":false}. It blocks; one query at a time, on any thread. */
 void session_answer(struct session *session, struct bytes query, struct buf *ret_answer);
 
 /* ---- the console's own queries ----------------------------------------------------------------*/
 
 struct query {
     const char *name;
-    void (*run)(struct ctl *ctl, size_t n_words, char *const *words); /* those behind the name */
+    void (*run)(struct ctl *ctl, size_t n_words,
+                char *const *words); /* gets the words after the name */
 };
 
-/* queries.c. NULL: there is none. */
+/* queries.c. Returns NULL for an unknown name. */
 const struct query *query_find(const char *name);
 
 /* read.c: records of a topic. */

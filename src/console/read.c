@@ -22,13 +22,13 @@
 #include <errno.h>
 
 enum {
-    READ_MS = 800,   /* then it answers with what it has */
-    READ_ROWS = 200, /* unless told */
+    READ_MS = 800,   /* time limit of a query */
+    READ_ROWS = 200, /* default */
     READ_ROWS_MAX = 1000,
     READ_SHOWN = 2048,     /* bytes of a value or key that are shown */
     READ_FIELDS = 4 << 20, /* of a value whose fields are looked at */
     READ_WHOLE = 16 << 20, /* the same with `whole` */
-    READ_FETCH = 8 << 20,  /* bytes of an answer of a broker; a larger batch comes whole */
+    READ_FETCH = 8 << 20,  /* bytes of a Fetch response; a larger batch comes whole */
     READ_PART = 1 << 20,   /* of a partition */
 };
 
@@ -313,7 +313,7 @@ static void read_take_response(struct reading *r, const struct client_call *call
     }
 }
 
-/* Fetches once from each leader. Returns false if nothing is left, or nothing came. */
+/* Fetches once from each leader. Returns false if no partition has advanced. */
 static bool read_round(struct reading *r)
 {
     struct client_call **calls = arena_zalloc_array(&r->ctl->arena, r->n_parts, sizeof *calls);

@@ -37,7 +37,7 @@ static void acls_on_failure(struct kafka *k, const char *why)
     buf_printf(&k->ctl.out, "Error while executing ACL command: %s\n", why);
 }
 
-/* What rules are about, and which operations. */
+/* A resource with its operations. */
 struct acls_resource {
     int8_t type, pattern;
     struct text name;
@@ -47,7 +47,7 @@ struct acls_resource {
 struct acls {
     struct acls_resource *resources;
     size_t n_resources;
-    struct acl_rule *rules; /* of one of them */
+    struct acl_rule *rules; /* of one resource */
     size_t n_rules;
 };
 
@@ -79,7 +79,7 @@ static void acls_put_rule(struct text principal, struct text host, int8_t operat
     buf_printf(out, ", permissionType=%s)", permission == ACL_DENY ? "DENY" : "ALLOW");
 }
 
-/* "DescribeConfigs", "describe-configs" and "DESCRIBE_CONFIGS" are the same. 0: there is none. */
+/* "DescribeConfigs", "describe-configs" and "DESCRIBE_CONFIGS" are the same. Returns 0 if unknown. */
 static int8_t acls_find_operation(struct text given)
 {
     for (int8_t i = ACL_ALL; i <= ACL_TWO_PHASE_COMMIT; i++) {
@@ -118,7 +118,7 @@ static bool acls_read_pattern(struct kafka *k, int8_t *ret_pattern)
     return given == NULL;
 }
 
-/* The operations of --operation; 0: one of them is none (reported). */
+/* Returns the set of --operation, or 0 after reporting an unknown one. */
 static uint32_t acls_read_operations(struct kafka *k)
 {
     uint32_t bits = 0;
@@ -134,7 +134,7 @@ static uint32_t acls_read_operations(struct kafka *k)
     return bits != 0 ? bits : 1U << ACL_ALL;
 }
 
-/* What producers or consumers need of such a resource. */
+/* The operations that --producer and --consumer imply for a type of resource. */
 static uint32_t acls_needs(const struct kafka *k, int8_t type)
 {
     uint32_t bits = 0;

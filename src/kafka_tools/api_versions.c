@@ -20,7 +20,7 @@ static void api_versions_put_name(const char *name, struct buf *out)
     }
 }
 
-/* What Kafka's own tools know besides: requests that only its brokers send each other. */
+/* Inter-broker requests, which Kafka's tool lists too. */
 static const struct {
     const char *name;
     int16_t key, max_version;
@@ -57,7 +57,7 @@ static void api_versions_put(const struct api_versions_response_api_key *key, st
     }
 }
 
-/* Of the broker, in order of the keys; then what it lacks. */
+/* Prints the broker's APIs by key, then those that it lacks. */
 static void api_versions_put_all(const struct api_versions_response *response, struct buf *out)
 {
     const char *separator = "\n\t";

@@ -1,5 +1,4 @@
-/* kafka-client-metrics.sh: subscriptions to what clients measure. Each is a resource with three
- * settings, and there as long as one of them is set. */
+/* kafka-client-metrics.sh: subscriptions to client metrics. Each is a resource with three settings, and exists while one is set. */
 #include "tool.h"
 
 #include <chronik/base/uuid.h>
@@ -52,7 +51,7 @@ static const struct list_config_resources_response *metrics_read_names(struct ka
     return response;
 }
 
-/* The same of its settings. */
+/* Reads the settings of a subscription. */
 static const struct describe_configs_response_result *metrics_read(struct kafka *k,
                                                                    struct text name)
 {
@@ -79,7 +78,7 @@ static void metrics_list(struct kafka *k)
         buf_printf(&k->ctl.out, "%s%.*s", i > 0 ? "\n" : "",
                    TEXT_ARG(response->config_resources[i].resource_name));
     }
-    buf_printf(&k->ctl.out, response != NULL ? "\n" : ""); /* also where there is none */
+    buf_printf(&k->ctl.out, response != NULL ? "\n" : ""); /* even for an empty list */
 }
 
 static void metrics_describe(struct kafka *k)
@@ -130,7 +129,7 @@ static bool metrics_change(struct kafka *k, struct text name,
     return response != NULL;
 }
 
-/* All values of the option, with commas between them; an empty one, or none, has the setting go. */
+/* Joins the option's values with commas; no value, or an empty one, deletes the setting. */
 static struct incremental_alter_configs_request_config
 metrics_change_of(struct kafka *k, const char *option, const char *setting)
 {

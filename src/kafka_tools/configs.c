@@ -208,7 +208,7 @@ static void configs_make_room(struct kafka *k, struct configs *c, struct text te
     c->added = arena_zalloc_array(&k->ctl.line, n, sizeof *c->added);
 }
 
-/* Where the value ends that begins at `from`: at a comma, or at a bracket that one follows. */
+/* Returns the end of the value at `from`: a comma, or a closing bracket before a comma. */
 static const char *configs_end_of_value(const char *from)
 {
     const char *end = strchr(from, from[0] == '[' ? ']' : ',');

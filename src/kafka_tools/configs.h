@@ -4,12 +4,12 @@
 
 #include "tool.h"
 
-/* What can have settings. */
+/* An entity type. */
 struct configs_type {
     const char *plural, *singular; /* "topics", as --entity-type has it; "topic", also an option */
     const char *defaults;          /* the option for what others inherit; NULL: there is no such */
     int8_t resource;               /* as in DescribeConfigs; 0: it has quotas */
-    int8_t source;                 /* of settings of its own, enum config_source; 0: all are */
+    int8_t source;                 /* enum config_source of the entity's own settings; 0: any */
     const char *quota;             /* the word of AlterClientQuotas */
 };
 

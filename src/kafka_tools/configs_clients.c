@@ -261,7 +261,7 @@ static bool clients_alter_quotas(struct kafka *k, const struct configs *c)
 
 bool configs_alter_clients(struct kafka *k, const struct configs *c)
 {
-    size_t n = 0; /* passwords among them */
+    size_t n = 0; /* number of passwords */
     for (size_t i = 0; i < c->n_added; i++) {
         n += clients_mechanism(c->added[i].name) != 0;
     }

@@ -106,7 +106,7 @@ static void console_put_headers(const struct console_printer *printer, struct by
     }
 }
 
-/* Fields stand in one order, with separators between them. */
+/* The order of the fields is fixed. */
 static void console_put(void *arg, struct text topic, int32_t partition, const struct batch *batch,
                         const struct record *record, struct buf *out)
 {
@@ -234,7 +234,7 @@ static struct text console_client_property(struct kafka *k, const char *name)
 /* In which group, and as what. Returns false if a property makes no sense (reported). */
 static bool console_read_membership(struct kafka *k, struct consume *to)
 {
-    enum { STATIC_SESSION_MS = 45000 }; /* as their client has it: so long a place is kept */
+    enum { STATIC_SESSION_MS = 45000 }; /* session timeout of Java's consumer */
     struct text group = console_client_property(k, "group.id"),
                 instance = console_client_property(k, "group.instance.id"),
                 session = console_client_property(k, "session.timeout.ms");
@@ -261,7 +261,7 @@ static bool console_read_membership(struct kafka *k, struct consume *to)
     return true;
 }
 
-/* Where to begin if the group does not know. */
+/* Reads the position for partitions without a committed offset. */
 static bool console_read_start(struct kafka *k, struct span_position *ret)
 {
     const char *offset = kafka_value(k, "offset");

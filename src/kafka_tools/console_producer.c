@@ -8,7 +8,7 @@
 struct console_line {
     bool has_headers, has_key, ignores_errors;
     struct text key_separator, headers_delimiter, headers_separator, headers_key_separator;
-    struct text null; /* null: nothing stands for it */
+    struct text null; /* the null marker; null: none */
 };
 
 #define CONSOLE_IGNORED "Changes nothing: chronikctl sends batches as they come."

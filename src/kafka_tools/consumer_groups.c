@@ -69,7 +69,7 @@ bool consumer_groups_has(const char *list, struct text word)
     return list == NULL || list[0] == '\0';
 }
 
-/* Returns false if one of them is none that there is. */
+/* Returns false if a word of the list is unknown. */
 static bool consumer_groups_check_words(struct kafka *k, const char *option, const char *what,
                                         const char *valid)
 {
@@ -345,7 +345,7 @@ static void consumer_groups_put_member(struct kafka *k, const struct consumer_gr
     buf_printf(out, "%-*.*s %-*.*s %-15d ", w->host, TEXT_ARG(m->host), w->client,
                TEXT_ARG(m->client), group_assignment_size(&m->now));
     if (kafka_has(k, "verbose")) {
-        out->len--; /* each of these begins with a blank */
+        out->len--; /* each piece begins with a blank */
         consumer_groups_put_number(out, 15, m->epoch);
         buf_printf(out, " %-*.*s", w->now, TEXT_ARG(consumer_groups_assignment(k, &m->now)));
         consumer_groups_put_number(out, 15, group->assigned_epoch);

@@ -29,7 +29,7 @@ struct tokens_users {
 
 /* ---- what was typed ---------------------------------------------------------------------------*/
 
-/* Returns false if one of them is none (reported). */
+/* Returns false, after reporting it, if a principal is invalid. */
 static bool tokens_read_users(struct kafka *k, const char *option, struct tokens_users *ret)
 {
     const char *given;

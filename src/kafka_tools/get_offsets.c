@@ -43,7 +43,7 @@ static bool get_read_range(struct text t, struct get_rule *rule)
     return true;
 }
 
-/* Fills in the rules. Returns false if one of them is none (reported). */
+/* Fills in the rules. Returns false, after reporting it, if one is invalid. */
 static bool get_read_rules(struct kafka *k, const char *list, struct get_rule *rules, size_t *ret_n)
 {
     struct text rest = text_of(list);

@@ -16,7 +16,7 @@ static bool reset_read_duration(struct text t, int64_t *ret_ms)
 {
     static const struct {
         char unit;
-        bool is_time; /* it stands behind the 'T' */
+        bool is_time; /* the unit follows the 'T' */
         int64_t ms;
     } UNITS[] = {
         { 'D', false, 86400000 }, { 'H', true, 3600000 }, { 'M', true, 60000 }, { 'S', true, 1000 }

@@ -330,7 +330,7 @@ static void reassign_put_parts(const struct reassign *r, struct buf *out)
     }
 }
 
-/* Asks for the moves, or has them called off. Returns false if something was refused (reported). */
+/* Starts or cancels the moves. Returns false after reporting a refusal. */
 static bool reassign_send(struct kafka *k, const struct reassign *r, bool cancels)
 {
     struct alter_partition_reassignments_request request =

@@ -1,4 +1,4 @@
-/* What Kafka's tools for records have in common. */
+/* Shared by Kafka's console producer and consumer. */
 #ifndef CHRONIK_KAFKA_TOOLS_RECORDS_H
 #define CHRONIK_KAFKA_TOOLS_RECORDS_H
 
@@ -8,7 +8,7 @@
  * Null: none. */
 struct text kafka_property(const struct kafka *k, const char *option, const char *name);
 
-/* The same as a switch. */
+/* Returns true if the property is set to true. */
 bool kafka_property_is_true(const struct kafka *k, const char *option, const char *name);
 
 #endif

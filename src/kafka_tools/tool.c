@@ -1,6 +1,4 @@
-/* Finds the tool by the name it was called by, reads its options as Kafka's parser does, and runs
- * it. A value may follow '=' or be the next word, whatever that begins with; words that no option
- * takes are passed over. */
+/* Finds the tool by the program's name, parses its options as Kafka does, and runs it. A value follows '=' or is the next word, even one with a dash; other words are ignored. */
 #include "chronikctl/units.h"
 #include "tool.h"
 
@@ -10,7 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define KAFKA_VERSION "4.4.0" /* whose tools these are like */
+#define KAFKA_VERSION "4.4.0" /* the version of the tools that are imitated */
 
 #define KAFKA_TIMEOUT "60s" /* of a request, as their client has it */
 
@@ -42,7 +40,7 @@ static const struct kafka_tool *const TOOLS[] = {
     &kafka_transactions,
 };
 
-/* What every tool takes, --bootstrap-server first. */
+/* The options of every tool, --bootstrap-server first. */
 static const struct kafka_option KAFKA_COMMON[] = {
     { "bootstrap-server", "HOST:PORT,...", KAFKA_TEXT, 'b', "Brokers to begin with." },
     { "command-config", "FILE", KAFKA_TEXT, '\0',
@@ -77,7 +75,7 @@ static struct text kafka_tool_name(const char *script)
 
 /* ---- messages ---------------------------------------------------------------------------------*/
 
-/* Programs get what Kafka's tools print; a terminal is spared what names may have in them. */
+/* Control characters are hidden on a terminal; other output is exactly Kafka's. */
 static void kafka_flush(struct kafka *k)
 {
     if (k->ctl.platform->is_screen) {

@@ -29,7 +29,7 @@ enum kafka_option_kind {
 
 struct kafka_option {
     const char *name;     /* without its dashes; NULL: the end of a table */
-    const char *argument; /* what --help calls the value; NULL: there is none */
+    const char *argument; /* the value's name in --help; NULL: a switch */
     uint8_t kind;         /* enum kafka_option_kind */
     char letter;          /* '\0': none */
     const char *text;
@@ -47,7 +47,7 @@ struct kafka;
 
 struct kafka_tool {
     const char *name;                   /* "topics" */
-    const char *text;                   /* what it is for: a sentence */
+    const char *text;                   /* one sentence for --help */
     const struct kafka_option *options; /* beside those that all tools take */
     void (*run)(struct kafka *k);
 
@@ -92,15 +92,14 @@ int64_t kafka_number(const struct kafka *k, const char *option, int64_t without)
 /* Each value in turn, `*at` beginning at 0; NULL: no more. */
 const char *kafka_next(const struct kafka *k, const char *option, size_t *at);
 
-/* The row of the one action that was given; -1: there is none, or several. Each of the `n` rows, of
- * `size` bytes, begins with the name of its option. */
+/* Returns the row of the one action that was given, or -1 for none or several. Each of the `n` rows, of `size` bytes, begins with the name of its option. */
 int kafka_action(const struct kafka *k, const void *output, size_t n, size_t size);
 #define KAFKA_ACTION(k, table) kafka_action(k, table, countof(table), sizeof *(table))
 
 /* Returns false if the option is missing (reported). */
 bool kafka_needs(struct kafka *k, const char *option);
 
-/* Returns false if the option stands beside one of `others` ("list describe") (reported). */
+/* Returns false, after reporting it, if the option is combined with one of `others` ("list describe"). */
 bool kafka_excludes(struct kafka *k, const char *option, const char *others);
 
 /* ---- the cluster ------------------------------------------------------------------------------*/

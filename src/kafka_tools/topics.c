@@ -33,7 +33,7 @@ static const struct kafka_option TOPICS_OPTIONS[] = {
     { NULL, NULL, 0, '\0', NULL },
 };
 
-/* What does not go together. */
+/* Options that exclude each other. */
 static const struct {
     const char *option, *others;
 } TOPICS_RULES[] = {
@@ -106,7 +106,7 @@ static void kafka_topics_list(struct kafka *k)
     for (size_t i = 0; i < topics.n; i++) {
         buf_printf(&k->ctl.out, "%s%s", i > 0 ? "\n" : "", topics.items[i].name);
     }
-    buf_printf(&k->ctl.out, "\n"); /* also where there is none */
+    buf_printf(&k->ctl.out, "\n"); /* even for an empty list */
 }
 
 /* ---- describe ---------------------------------------------------------------------------------*/
@@ -322,7 +322,7 @@ static bool kafka_topics_read_assignment(struct kafka *k, struct topics_assignme
     return true;
 }
 
-/* Settings for the new topic; false: one of them is none. */
+/* Parses the settings of the new topic. Returns false if one is malformed. */
 static bool kafka_topics_read_configs(struct kafka *k, struct create_topics_request_topic *topic)
 {
     const char *pair;

@@ -60,7 +60,7 @@ static void transactions_list(struct kafka *k)
     }
 }
 
-/* The node that coordinates it; -1: there is none (reported). */
+/* Returns the coordinator, or -1 after reporting a failure. */
 static int32_t transactions_coordinator(struct kafka *k, struct text id)
 {
     enum { TRANSACTION = 1 };
@@ -165,7 +165,7 @@ transactions_producers(struct kafka *k, const struct topic *topic, int32_t parti
     return NULL;
 }
 
-/* The partition that was typed; NULL: there is none (reported). */
+/* Finds the partition of the command line. Returns NULL after reporting a missing one. */
 static const struct topic *transactions_topic(struct kafka *k, struct topics *topics)
 {
     int64_t partition = kafka_number(k, "partition", 0);

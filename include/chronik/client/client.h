@@ -38,7 +38,7 @@ struct client_options {
     struct text bootstrap;     /* where to begin: "host:port,…"; 9092 where no port is given */
     const char *name;          /* of the program, as brokers log it: letters, digits, '-' and '.' */
     unsigned timeout_ms;       /* of a call with everything that it takes */
-    struct tls *tls;           /* what the brokers speak; NULL: plain. Stays the caller's */
+    struct tls *tls;           /* NULL: plaintext. Owned by the caller */
     struct client_login login; /* by reference: stays as long as the client */
 
     /* Called repeatedly while the client has been waiting for more than a second, with what it
@@ -64,7 +64,7 @@ struct client_node {
     char *host;
     uint16_t port;
     int error;     /* how the last connection to it ended, -errno; 0: none has failed */
-    char *problem; /* what was wrong with TLS, a sentence about the broker; NULL: nothing was */
+    char *problem; /* a sentence about a TLS failure; NULL: none */
 };
 
 /* Appends "host:port". */
@@ -91,21 +91,21 @@ struct client_call {
     void *owner;                            /* for `done` */
 
     int error;        /* 0, or -errno: client_error_text() */
-    bool is_in_doubt; /* it failed after it had been sent: a change may have been made */
+    bool is_in_doubt; /* the call failed after it was sent, so it may have taken effect */
     void *response;   /* struct <api>_response, without the errors that have been waited for */
     int16_t version;  /* of the response */
     int32_t from;     /* the node that responded; -1: unknown */
 
     /* The client's own. */
     struct client *client;
-    struct connection *connection; /* it waits there; NULL: for a pause, or to learn the nodes */
+    struct connection *connection; /* NULL while the call backs off, or waits for metadata */
     struct list link;
     struct timer timer; /* the end of its time, or of a pause */
     uint64_t deadline_ns;
     int32_t correlation_id;
     int pending_error; /* an immediate failure, reported from the loop */
     size_t at;         /* index of the node that was tried last */
-    unsigned n_tried;  /* how many have been asked */
+    unsigned n_tried;  /* nodes tried so far */
     bool is_sent, is_resent, has_looked_up, is_redirected;
 };
 

@@ -17,9 +17,9 @@ struct leaders {
     struct client *client;
     struct leaders_topic *topics;
     size_t n_topics;
-    bool may_create; /* a missing topic is made, where the brokers do that */
+    bool may_create; /* as allow_auto_topic_creation of Metadata */
 
-    /* Something has come: 0, or -errno as in struct client_call. */
+    /* Called after each lookup, with 0 or -errno as in struct client_call. */
     void (*on_update)(struct leaders *leaders, int error);
 
     /* Their own. */

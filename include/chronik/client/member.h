@@ -18,7 +18,7 @@
 struct member;
 
 struct member_partition {
-    size_t topic; /* its place among the names */
+    size_t topic; /* index into the names */
     int32_t partition;
     int64_t next; /* offset to resume at; -1: none is committed */
 };
@@ -35,13 +35,15 @@ struct member_handler {
     void (*failed)(void *owner, enum kafka_error error, int problem);
 };
 
-enum { MEMBER_CALL_MS = 70000 }; /* what calls of its client may take: others have to join, too */
+enum {
+    MEMBER_CALL_MS = 70000
+}; /* timeout for a member's calls: a join waits for the other members */
 
 /* The group to join, and the member's identity. */
 struct member_options {
     const char *group;
     const char *instance; /* of a static member (KIP-345); NULL: it is none */
-    unsigned session_ms;  /* silent for so long, it is no member any more; 0: as usual */
+    unsigned session_ms;  /* session timeout; 0: the default */
 };
 
 /* Joins; keeps the handler, copies texts. */
@@ -53,7 +55,7 @@ struct member *member_new(struct client *client, const struct member_options *op
  * sends no LeaveGroup: it keeps its partitions until its session expires. */
 void member_leave(struct member *member, bool commits);
 
-/* The client is gone. */
+/* The member's client has to be freed first. */
 void member_free(struct member *member);
 
 #endif

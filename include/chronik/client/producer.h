@@ -1,4 +1,4 @@
-/* Writes records to a topic, in batches, while others are on their way.
+/* Writes records to a topic, in batches, pipelined over its partitions.
  *
  *     struct producer *producer = producer_new(client, "orders", &options, &handler, owner);
  *     producer_has_room(producer)        false before the topic is known, and while much waits
@@ -8,10 +8,7 @@
  *     producer_free(producer);
  *
  * Keys choose the partition as Java's client does; records without one go to a partition at random,
- * batch by batch. A partition has one batch under way at a time, so that its records keep their
- * order whatever is sent again. With acks=all each is written once: brokers know what they have
- * (KIP-98). Errors that go by are waited for, up to `timeout_ms`. A batch that is refused for a
- * record in it is cut in two until that one is found: the others are written. */
+ * batch by batch. A partition has one batch in flight at a time, so retries keep the order of its records. With acks=all the producer is idempotent (KIP-98). Transient errors are retried for `timeout_ms`. A batch with an invalid record is split until that record is found; the others are written. */
 #ifndef CHRONIK_CLIENT_PRODUCER_H
 #define CHRONIK_CLIENT_PRODUCER_H
 
@@ -23,14 +20,14 @@ struct producer;
 struct producer_options {
     int16_t acks; /* -1: of all replicas in sync; 1: of the leader */
     enum codec codec;
-    bool may_create;     /* a missing topic is made, where the brokers do that */
+    bool may_create;     /* as allow_auto_topic_creation of Metadata */
     size_t memory;       /* bytes of unacknowledged records */
     size_t batch_bytes;  /* of records in a batch; 0: PRODUCER_BATCH */
-    unsigned linger_ms;  /* a batch waits so long for more */
+    unsigned linger_ms;  /* as linger.ms */
     unsigned timeout_ms; /* for a batch to be written */
 };
 
-enum { PRODUCER_BATCH = 500000 }; /* bytes: with what is around them, half a MiB */
+enum { PRODUCER_BATCH = 500000 }; /* bytes: half a MiB with the batch's overhead */
 
 struct producer_record {
     int32_t partition; /* -1: by key */
@@ -38,7 +35,7 @@ struct producer_record {
     struct bytes key, value;
     struct bytes headers; /* encoded, as record_header_put() does */
     int32_t n_headers;
-    uint64_t tag; /* what the caller calls it: the number of a line, or a time */
+    uint64_t tag; /* for the caller: a line number, or a time */
 };
 
 struct producer_handler {
@@ -75,7 +72,7 @@ void producer_add(struct producer *producer, const struct producer_record *recor
 /* Flushes the open batches; `done` follows when all are acknowledged. */
 void producer_finish(struct producer *producer);
 
-/* The client is gone, or has no call in flight. */
+/* The client has to be freed already, or have no call in flight. */
 void producer_free(struct producer *producer);
 
 #endif

@@ -1,7 +1,7 @@
-/* Reads records from partitions, each in its order, while the next ones are on their way.
+/* Reads records from partitions, each in its order, and fetches ahead.
  *
  *     struct reader *reader = reader_new(client, names, n_names, &options, &handler, owner);
- *     reader_add(reader, topic, partition, from, end);       topic: its place among the names
+ *     reader_add(reader, topic, partition, from, end);       topic: index into the names
  *     loop_run(loop);                                        until a callback says loop_stop()
  *     client_free(client);
  *     reader_free(reader);
@@ -24,12 +24,12 @@ struct reader_options {
     bool is_committed;    /* read committed records only */
     bool is_growing;      /* reads partitions, too, that are added to its topics */
     bool retries_forever; /* retries without a time limit */
-    unsigned timeout_ms;  /* else: that long */
+    unsigned timeout_ms;  /* the limit otherwise */
     size_t memory;        /* bytes for responses and decompression */
 };
 
 struct reader_partition {
-    size_t topic; /* its place among the names */
+    size_t topic; /* index into the names */
     int32_t partition;
     int64_t next; /* offset after the last delivered record */
     int64_t end;  /* offset after the last wanted record; INT64_MAX: none */
@@ -39,19 +39,18 @@ struct reader_partition {
 struct reader_failure {
     const struct reader_partition *partition; /* NULL: all */
     enum kafka_error error;                   /* of the broker; KAFKA_NONE: see below */
-    int problem;                              /* -errno, as in struct client_call; -EBADMSG: what
-                                               * came is damaged; -EFBIG: it needs more memory */
+    int problem; /* -errno, as in struct client_call; -EBADMSG: a damaged batch; -EFBIG: over the memory limit */
 };
 
 struct reader_handler {
-    /* Returns false if no more records are wanted, and none will come. */
+    /* Returns false to end the reading. */
     bool (*record)(void *owner, const struct reader_partition *from, const struct batch *batch,
                    const struct record *record);
 
     /* All records of a response have been delivered. */
     void (*paused)(void *owner);
 
-    /* Every partition was read up to where its log ends now. Told once. */
+    /* Every partition was read up to where its log ends now. Called once. */
     void (*caught_up)(void *owner);
 
     /* Every partition was read up to its `end`, or no more was wanted. The last call. */
@@ -75,14 +74,14 @@ void reader_add(struct reader *reader, size_t topic, int32_t partition, int64_t 
 /* Removes all partitions; no more of their records are delivered. */
 void reader_clear(struct reader *reader);
 
-/* Tells nothing any more. */
+/* No handler is called afterwards. */
 void reader_stop(struct reader *reader);
 
 /* The offset after the last delivered record of the partition, also after reader_clear(); -1 if it
  * was never read. */
 int64_t reader_next(const struct reader *reader, size_t topic, int32_t partition);
 
-/* The client is gone. */
+/* The reader's client has to be freed first. */
 void reader_free(struct reader *reader);
 
 #endif

@@ -1,5 +1,4 @@
-/* chronikctl balance: looks at the cluster, has balance.c make a plan, shows it, and carries it
- * out. */
+/* chronikctl balance: reads the cluster, and shows and executes the plan of balance.c. */
 #include "../balance.h"
 
 #include "../moves.h"

@@ -145,7 +145,7 @@ static void bundle_put_node_log(struct ctl *ctl, struct buf *tar, struct bundle_
     buf_release(&log);
 }
 
-/* What systemd's journal has of this machine's node: also what was before its last start. */
+/* Adds the systemd journal of the local node, which reaches back beyond its last start. */
 static void bundle_put_journal(struct ctl *ctl, struct buf *tar, struct bundle_logs *logs)
 {
     struct buf log = { 0 };
@@ -218,7 +218,7 @@ void run_bundle(struct ctl *ctl)
     if (!cluster_view_collect(ctl, &view)) {
         return;
     }
-    ctl->is_quiet = true; /* what one part cannot find out is no failure of the whole */
+    ctl->is_quiet = true; /* a part that fails does not fail the bundle */
     for (size_t i = 0; i < countof(PARTS); i++) {
         bundle_put(ctl, &tar, PARTS[i].file, bundle_run(ctl, PARTS[i].noun, PARTS[i].verb, NULL));
     }

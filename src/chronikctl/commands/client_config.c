@@ -66,7 +66,7 @@ static struct text client_config_key(struct ctl *ctl, struct text listener,
                         config_broker_setting(setting)->name);
 }
 
-/* The listener's own setting, or that of all; NULL: an older broker does not know it. */
+/* The listener's own setting, or the general one; NULL on a broker without that setting. */
 static const struct describe_configs_response_config *
 client_config_find(struct ctl *ctl, const struct describe_configs_response_result *of,
                    struct text listener, enum broker_setting setting)
@@ -217,7 +217,7 @@ static void client_config_find_listener(struct ctl *ctl, const char *name, struc
 
 /* ---- trust ------------------------------------------------------------------------------------*/
 
-/* What --command-config trusts, in PEM. Returns false if it is in another format (reported). */
+/* Appends the CA certificates of --command-config. Returns false, after reporting it, if they are not in PEM. */
 static bool client_config_given(struct ctl *ctl, struct text *ret_pem)
 {
     struct text location = ctl->trust[TLS_TRUSTSTORE_LOCATION];

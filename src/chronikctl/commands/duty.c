@@ -1,15 +1,11 @@
-/* chronikctl drain, rest, wake and remove, voter prefer, exclude and reset: what nodes are there
- * for.
- *
- * All but remove set chronik.duty or chronik.voter of the node, by the request that any Kafka
- * client has for that. The controller acts on it, and refuses beforehand what could not end. */
+/* chronikctl cordon, drain, uncordon, node delete and voter. All but node delete set the node's chronik.duty or chronik.voter with IncrementalAlterConfigs. The controller acts on the setting, and refuses a change that could never complete. */
 #include "../cluster_view.h"
 
 #include <chronik/meta/config.h>
 
 enum { DUTY_POLL_MS = 500, SETTINGS_OF_NODE = 4 /* type of resource */ };
 
-/* The nodes that were typed, as the cluster knows them; NULL: one of them is none. */
+/* Returns the nodes of the command line, or NULL if one does not exist. */
 static const struct node_view **duty_nodes(struct ctl *ctl, const struct cluster_view *view)
 {
     const struct args *args = &ctl->args;
@@ -72,7 +68,7 @@ struct duty_change {
     void (*put)(struct ctl *ctl, const struct cluster_view *view, const struct node_view *node,
                 const char *value);                                 /* its row */
     int64_t (*left)(const struct cluster_view *view, int32_t node); /* until it is fulfilled */
-    const char *form;                                               /* says how much that is */
+    const char *form;      /* format for the amount that is left */
     const char *elsewhere; /* in clusters of Apache Kafka */
 };
 

@@ -28,8 +28,7 @@ static bool group_is_idle(struct ctl *ctl, const struct group *group)
     return group->n_members <= 0;
 }
 
-/* The groups that were typed, all of which can be changed. Returns false if they cannot, or there
- * are none (reported). */
+/* Reads the groups of the command line. Returns false, after reporting it, if one cannot be read or has members. */
 static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct groups *groups)
 {
     bool ok = topics_read_all(ctl, topics) && groups_find_named(ctl, topics->metadata, groups) &&
@@ -42,7 +41,7 @@ static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct group
 
 /* ---- seek -------------------------------------------------------------------------------------*/
 
-/* What --topic names: all partitions; else those that the group has offsets of. */
+/* Adds the partitions that --topic selects, or else those with a committed offset. */
 static void group_add_targets(const struct ctl *ctl, const struct topics *topics,
                               const struct group *group, struct seek_target to, struct seek *seek)
 {

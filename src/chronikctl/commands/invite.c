@@ -15,7 +15,7 @@ enum { INVITE_FILE_MAX = 64 << 10 /* bytes */ };
 
 struct invitation {
     struct buf servers; /* where members listen for nodes */
-    bool is_near;       /* all of these are this machine itself */
+    bool is_near;       /* every address is local */
     struct text cluster_id, secret;
 };
 

@@ -11,7 +11,7 @@
 
 /* ---- list and show ----------------------------------------------------------------------------*/
 
-/* Returns false if there is none of that name. */
+/* Returns false if there is no such profile. */
 static bool profile_put(struct ctl *ctl, const char *name)
 {
     const char *path = profile_path(ctl, name), *current = profile_current(ctl);
@@ -73,7 +73,7 @@ void run_profile_describe(struct ctl *ctl)
         output_text(&ctl->output, setting);
         output_text(&ctl->output, profile_is_secret(setting) ? text_of("***") : value);
     }
-    output_flush(&ctl->output); /* they are views of the file */
+    output_flush(&ctl->output); /* the cells point into the file */
     buf_release(&content);
 }
 

@@ -22,7 +22,7 @@ struct settings_owners {
     int32_t node; /* the target of the request */
 };
 
-/* The cluster has refused something about one of them. */
+/* Reports the cluster's error for one resource. */
 static void settings_refused(struct ctl *ctl, int8_t type, struct text name, int16_t error,
                              struct text message)
 {
@@ -89,7 +89,7 @@ static int settings_compare(const void *a, const void *b)
                         ((const struct describe_configs_response_config *)b)->name);
 }
 
-/* Apache Kafka has them in no order. */
+/* Apache Kafka returns settings unsorted. */
 static void settings_sort(const struct describe_configs_response_result *of)
 {
     if (of->n_configs > 0) {

@@ -15,7 +15,7 @@ enum {
     WAIT_MS = 300,
     STATUS_NOTICE_MS = 1000, /* until --wait prints what it waits for */
     STATUS_REPEAT_MS = 10000,
-    STATUS_ELECTION_MS = 3000, /* that a starting node may take to find a majority */
+    STATUS_ELECTION_MS = 3000, /* time for a starting node to find a majority */
     NAMED_MAX = 5,             /* partitions, before the others are only counted */
     DISK_FULL = 95,            /* % */
     SILENT_MS = 10000,         /* after which a voter counts as missing */
@@ -24,7 +24,7 @@ enum {
 struct status {
     struct ctl *ctl;
     struct cluster_view view;
-    struct buf what, next; /* of the check that is being made */
+    struct buf what, next; /* of the current check */
     struct buf remedies;   /* printed below the table */
     struct buf *fault;     /* gets the first bad check; may be NULL */
     bool is_bad;
@@ -152,7 +152,7 @@ static void status_check_voters(struct status *s)
 {
     const struct describe_quorum_response_partition *quorum = s->view.quorum;
     if (quorum == NULL) {
-        return; /* an older broker, or one that does not know at the moment: see the controller */
+        return; /* an older broker, or a transient failure, which the controller check reports */
     }
     int32_t n = quorum->n_current_voters, missing = 0, lost = -1, removed = -1;
     int64_t newest = status_newest_ms(quorum);
@@ -424,7 +424,7 @@ static void status_check_level(struct status *s)
     status_put(s, "level", may_rise ? STATUS_NOTE : STATUS_OK, may_rise);
 }
 
-/* The checks that the nodes make themselves, and what it means if they find nothing. */
+/* The checks of DescribeHealth, each with its text for no warning. */
 static const struct {
     const char *check, *fine;
 } STATUS_WARNINGS[] = {

@@ -57,7 +57,7 @@ void run_token_create(struct ctl *ctl)
 
 /* ---- list -------------------------------------------------------------------------------------*/
 
-/* All that one may see. NULL: they is unavailable (reported). */
+/* Returns the tokens visible to this user, or NULL after reporting a failure. */
 static const struct describe_delegation_token_response *token_read(struct ctl *ctl)
 {
     const struct describe_delegation_token_request all = { .n_owners = -1 };
@@ -101,7 +101,7 @@ void run_token_list(struct ctl *ctl)
 
 /* ---- renew and end ----------------------------------------------------------------------------*/
 
-/* The token of that id; NULL: there is none (reported). */
+/* Returns NULL, after reporting it, if no token has this id. */
 static const struct describe_delegation_token_response_token *
 token_find(struct ctl *ctl, const struct describe_delegation_token_response *response,
            const char *id)

@@ -1,5 +1,4 @@
-/* chronikctl topic traffic: two looks at the offsets and sizes of topics, and what has come between
- * them. */
+/* chronikctl topic traffic: the difference between two samples of offsets and sizes. */
 #include "../topics.h"
 
 #include <stdlib.h>

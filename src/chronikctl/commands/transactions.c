@@ -7,7 +7,7 @@
 struct txn {
     struct text id;
     int32_t node;                                                         /* its coordinator */
-    const struct describe_transactions_response_transaction_state *state; /* NULL: not told */
+    const struct describe_transactions_response_transaction_state *state; /* NULL: not described */
 };
 
 struct txns {
@@ -57,7 +57,7 @@ static void txns_list(struct ctl *ctl, const struct metadata_response *metadata,
     *ret_txns = txns;
 }
 
-/* Those that were typed. */
+/* Finds the transactions of the command line. */
 static void txns_find(struct ctl *ctl, struct txns *ret_txns)
 {
     enum { TRANSACTION = 1 };

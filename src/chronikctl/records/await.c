@@ -1,4 +1,4 @@
-/* Asks for the topic in the way that makes it, until it is there. */
+/* Requests the topic's metadata with auto-creation until it has leaders. */
 #include "await.h"
 
 enum {

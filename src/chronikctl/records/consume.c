@@ -48,7 +48,7 @@ static void consume_poll_output(struct timer *timer)
 
 /* ---- the end ----------------------------------------------------------------------------------*/
 
-/* Members leave before they go, so that others need not wait for the end of their session. */
+/* A member leaves its group, which then need not wait for the session to expire. */
 static void consume_end(struct consume *c)
 {
     timer_cancel(&c->idle);
@@ -301,7 +301,7 @@ void consume_run(struct consume *c)
         names[i] = c->topics.items[i].name;
     }
     if (c->topics.n == 0 || c->most == 0 || !consume_check_partition(c) ||
-        (c->group != NULL && !ctl_may_change(ctl))) { /* it would commit */
+        (c->group != NULL && !ctl_may_change(ctl))) { /* a member commits offsets */
         return;
     }
     c->ranges = span_locate(ctl, &c->topics, &c->span, c->is_committed);

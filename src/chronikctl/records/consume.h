@@ -18,7 +18,7 @@ struct consume {
     struct span span;
     int32_t partition; /* only this one; -1: all */
     consume_put *put;
-    void (*begun)(void *arg); /* whatever is written from now on will be read; may be NULL */
+    void (*begun)(void *arg); /* called when the start offsets are fixed; may be NULL */
     void *arg;
     struct text grep;     /* only records that have it in key or value; null: all */
     int64_t most;         /* records to print; -1: any number */
@@ -28,12 +28,12 @@ struct consume {
     bool is_committed;
     size_t memory;
     bool is_terse;    /* prints no note when it has caught up */
-    unsigned idle_ms; /* ends when nothing has come for so long; 0: does not */
+    unsigned idle_ms; /* ends after this time without a record; 0: never */
 
     uint64_t n;   /* records that were printed */
-    bool is_idle; /* it has ended for that reason */
+    bool is_idle; /* `idle_ms` has ended the reading */
 
-    /* Its own. */
+    /* Private. */
     struct reader *reader;
     struct member *member;
     struct client *members_client;

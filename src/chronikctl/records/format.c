@@ -1,4 +1,4 @@
-/* Reads format strings, and prints records by them. */
+/* Parses format strings, and formats records. */
 #include "format.h"
 
 #include "../time_arg.h"

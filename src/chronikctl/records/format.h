@@ -27,7 +27,7 @@ struct format {
     struct format_part *parts;
     size_t n_parts;
     int end;          /* the byte that ends each record; -1: none does */
-    struct text null; /* stands for a key or value that is null; null text: nothing does */
+    struct text null; /* printed for a null key or value; null: nothing */
     bool is_screen;   /* control characters in records would confuse a terminal */
 };
 
@@ -44,7 +44,7 @@ void format_put_number(int64_t n, struct buf *out);
 /* The fields of an input line; those that it lacks are null, or -1. */
 struct format_fields {
     struct bytes key, value;
-    struct buf *headers; /* gets them encoded, as record_header_put() does */
+    struct buf *headers; /* receives the headers, encoded by record_header_put() */
     int32_t n_headers;
     int64_t timestamp; /* ms; -1: none */
     int32_t partition; /* -1: none */

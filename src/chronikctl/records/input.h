@@ -13,12 +13,12 @@ struct input {
     size_t most;                          /* bytes that may be kept */
     void (*arrived)(struct input *input); /* there is more, or the end */
 
-    /* Its own. */
+    /* Private. */
     struct job job;
     uint8_t *chunk; /* where the job reads to */
-    int64_t got;    /* what it has read: bytes, 0 at the end, or -errno */
+    int64_t got;    /* result of the read: bytes, 0 at the end, or -errno */
     struct buf text;
-    size_t at, searched; /* what was taken; what has no delimiter in it */
+    size_t at, searched; /* bytes consumed; bytes searched for a delimiter */
     int error;           /* -errno: it cannot be read */
     bool is_reading, is_at_end, is_stopped;
 };

@@ -1,4 +1,4 @@
-/* Buckets as wide as the numbers in them are large. */
+/* A histogram whose buckets grow with their values. */
 #include "latencies.h"
 
 static size_t latencies_bucket(uint64_t us)
@@ -33,7 +33,7 @@ uint64_t latencies_at(const struct latencies *latencies, double part)
     for (size_t i = 0; i < countof(latencies->buckets); i++) {
         n += latencies->buckets[i];
         if (n > 0 && (double)n >= part * (double)latencies->n) {
-            bool is_last = i + 1 == countof(latencies->buckets); /* it has all that is larger */
+            bool is_last = i + 1 == countof(latencies->buckets); /* the last bucket is unbounded */
             return is_last ? latencies->max_us : min_u64(latencies_top(i), latencies->max_us);
         }
     }

@@ -16,7 +16,7 @@ struct latencies {
 
 void latencies_add(struct latencies *latencies, uint64_t us);
 
-/* So many microseconds have not been exceeded by that part of them, as 0.99; 0: there are none. */
+/* Returns a quantile such as 0.99, in microseconds; 0 without samples. */
 uint64_t latencies_at(const struct latencies *latencies, double part);
 
 #endif

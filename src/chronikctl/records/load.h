@@ -1,5 +1,4 @@
-/* Records made up to measure a cluster: what `chronikctl bench` and Kafka's perf tests have in
- * common. */
+/* Generated load, shared by `chronikctl bench` and Kafka's perf tests. */
 #ifndef CHRONIK_CHRONIKCTL_RECORDS_LOAD_H
 #define CHRONIK_CHRONIKCTL_RECORDS_LOAD_H
 
@@ -26,7 +25,7 @@ struct load {
     struct latencies latencies;
     struct latencies recent; /* since the caller last cleared it */
 
-    /* Its own. */
+    /* Private. */
     struct producer *producer;
     struct timer next;
     struct prng prng;
@@ -34,7 +33,7 @@ struct load {
     uint64_t n_added;
 };
 
-/* Writes them. Failures are reported. */
+/* Writes the records. Failures are reported. */
 void load_run(struct load *load);
 
 #endif

@@ -4,7 +4,7 @@
 enum {
     OFFSETS_TRIES = 20,
     OFFSETS_PAUSE_MS = 200,
-    OFFSETS_GIVEN_UP = -2, /* in the place of a leader */
+    OFFSETS_GIVEN_UP = -2, /* instead of a leader's id */
     OFFSETS_SIMPLE = 1,    /* versions of ListOffsets: the oldest; with committed records; with */
     OFFSETS_COMMITTED = 2, /* the newest record */
     OFFSETS_NEWEST = 7,

@@ -4,7 +4,7 @@
 
 #include "../topics.h"
 
-/* Times with a meaning of their own, as ListOffsets has them. */
+/* The special timestamps of ListOffsets. */
 enum { OFFSETS_LATEST = -1, OFFSETS_EARLIEST = -2, OFFSETS_NEWEST_RECORD = -3 };
 
 /* Returns an array for each topic, with the offset in each partition of the first record not older

@@ -118,7 +118,7 @@ static void produce_line(struct produce *p, struct text line)
     producer_add(p->producer, &record);
 }
 
-/* Takes records while there are some, and room for them. */
+/* Reads records while there is input, and the producer has room. */
 static void produce_pump(struct produce *p)
 {
     struct text line;

@@ -30,7 +30,7 @@ struct produce {
 
     uint64_t n, n_refused; /* records that were written, and that were not */
 
-    /* Its own. */
+    /* Private. */
     struct producer *producer;
     struct input input;
     struct buf taken_headers, taken_bytes; /* of the record that is taken apart */

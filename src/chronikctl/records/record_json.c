@@ -7,7 +7,7 @@
 
 /* ---- printing ---------------------------------------------------------------------------------*/
 
-/* Most texts stand in JSON as they are. */
+/* Returns true if the text needs no JSON escapes. */
 static bool record_json_is_plain(struct bytes bytes)
 {
     bool is_plain = true;
@@ -69,7 +69,7 @@ void record_json_put(struct text topic, int32_t partition, const struct record *
 
 /* ---- reading ----------------------------------------------------------------------------------*/
 
-/* A value as the bytes that it stands for. */
+/* Decodes a JSON value into bytes. */
 static bool json_take_bytes(struct json_scan *s, bool is_base64, struct bytes *ret)
 {
     struct text text;
@@ -111,7 +111,7 @@ static bool json_take_header(struct json_scan *s, struct format_fields *fields)
     return true;
 }
 
-/* A list of these, or {"name":"value"}. */
+/* Parses a list of headers, or {"name":"value"}. */
 static bool json_take_headers(struct json_scan *s, struct format_fields *fields)
 {
     struct text name;

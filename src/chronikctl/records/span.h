@@ -3,16 +3,16 @@
  *     start  end  123  +10  -10  @TIME       where to begin
  *     FROM:END  FROM:  :END                  and where to end; END itself is not read
  *
- * +10 is ten offsets behind the start, -10 ten before the end; @TIME is the first record that is
- * not older. No place is later than the end of now: so whatever has an end does end, also while
- * others write. */
+ * +10 is ten offsets after the start, -10 ten before the end; @TIME is the first record that is
+ * not older. Positions are clamped to the current end of the log, so a range ends even while
+ * producers write. */
 #ifndef CHRONIK_CHRONIKCTL_RECORDS_SPAN_H
 #define CHRONIK_CHRONIKCTL_RECORDS_SPAN_H
 
 #include "../topics.h"
 
 enum span_kind {
-    SPAN_FROM_START, /* `n` offsets behind it */
+    SPAN_FROM_START, /* `n` offsets after the log start */
     SPAN_FROM_END,   /* `n` offsets before it */
     SPAN_OFFSET,
     SPAN_TIME, /* ms since 1970 */
@@ -33,7 +33,7 @@ struct span_range {
     int64_t from, end; /* INT64_MAX: no end; -1: unknown, as there is no leader */
 };
 
-/* Returns false if that is none. */
+/* Returns false if the text is no valid range. */
 bool span_read(struct text t, int64_t now_ms, struct span *ret_span);
 
 /* Replaces the end of the span; "never" removes it. Returns false if the text is no position. */
