@@ -3,9 +3,10 @@
 add_custom_target(chronikctl_tests ALL)
 add_dependencies(chronikctl_tests chronikd chronikctl chronikctl_md_fresh)
 chronik_scenarios(chronikctl run --binary $<TARGET_FILE:chronikd> --ctl $<TARGET_FILE:chronikctl>
-                  --work ${CMAKE_CURRENT_BINARY_DIR}/work)
+                  --work ${CMAKE_CURRENT_BINARY_DIR}/work
+                  --releases ${CMAKE_BINARY_DIR}/tests/system/upgrade/releases)
 
-# Fails? Then `ninja docs`.
+# `ninja docs` brings the page up to date.
 chronik_run(chronikctl/page ${CMAKE_COMMAND} -E compare_files
             ${CMAKE_BINARY_DIR}/generated/chronikctl.md
             ${CMAKE_SOURCE_DIR}/docs/operate/chronikctl.md)

@@ -20,10 +20,10 @@ def without_waits(said: str) -> str:
 
 
 class Operator:
-    """Types commands at the cluster's nodes, and at nothing else."""
+    """Types commands at the cluster's nodes. `chronikd` is the release to upgrade to."""
 
-    def __init__(self, program: str, cluster: Cluster) -> None:
-        self.program = program
+    def __init__(self, program: str, cluster: Cluster, chronikd: str = "") -> None:
+        self.program, self.chronikd = program, chronikd
         brokers = ",".join(node.bootstrap for node in cluster.nodes.values())
         self.home = cluster.nodes[1].work
         self.environment = {**os.environ, "CHRONIK_BROKERS": brokers, "HOME": self.home}

@@ -26,12 +26,14 @@ LONG = "com.example.platform.payments.settlement-events.v2"
 
 
 class Terminal:
-    """chronikctl on a pseudo terminal of 80 by 24."""
+    """chronikctl on a pseudo terminal of 24 lines."""
 
-    def __init__(self, operator: Operator, *words: str, pager: str = "") -> None:
+    def __init__(self, operator: Operator, *words: str, pager: str = "", width: int = 80,
+                 has_colour: bool = False) -> None:
         self.fd, other = pty.openpty()
-        fcntl.ioctl(other, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 80, 0, 0))
-        environment = {**operator.environment, "TERM": "xterm", "NO_COLOR": "1", "PAGER": pager}
+        fcntl.ioctl(other, termios.TIOCSWINSZ, struct.pack("HHHH", 24, width, 0, 0))
+        environment = {**operator.environment, "TERM": "xterm", "PAGER": pager,
+                       "NO_COLOR": "" if has_colour else "1"}
         self.process = subprocess.Popen([operator.program, *words], env=environment, stdin=other,
                                         stdout=other, stderr=other)
         os.close(other)
