@@ -66,7 +66,7 @@ static void flags_may_stand_anywhere(void **state)
     }
 }
 
-static void what_cannot_be_is_explained(void **state)
+static void invalid_lines_are_explained(void **state)
 {
     (void)state;
     static const char *const LINES[][2] = {
@@ -154,7 +154,7 @@ static void values_may_have_units(void **state)
     expect_setting("compression.type", "1G", "1G");
 }
 
-static void the_unit_tells_which_setting(void **state)
+static void the_unit_selects_the_setting(void **state)
 {
     (void)state;
     static const char *const NAMES[][3] = {
@@ -197,9 +197,9 @@ static void values_are_shown_short(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(flags_may_stand_anywhere), cmocka_unit_test(what_cannot_be_is_explained),
+        cmocka_unit_test(flags_may_stand_anywhere), cmocka_unit_test(invalid_lines_are_explained),
         cmocka_unit_test(the_table_is_in_order),    cmocka_unit_test(every_level_says_what_it_adds),
-        cmocka_unit_test(values_may_have_units),    cmocka_unit_test(the_unit_tells_which_setting),
+        cmocka_unit_test(values_may_have_units),    cmocka_unit_test(the_unit_selects_the_setting),
         cmocka_unit_test(values_are_shown_short),
     };
     return cmocka_run_group_tests_name("line", tests, NULL, NULL);

@@ -63,7 +63,7 @@ static void a_new_node_gets_its_share_of_each_topic(void **state)
     free(c);
 }
 
-static void what_is_balanced_stays(void **state)
+static void a_balanced_cluster_is_left_alone(void **state)
 {
     (void)state;
     struct cluster *c = begin(4, 4, 120, 3), *same = begin(4, 4, 120, 3);
@@ -125,7 +125,7 @@ static void replicas_go_into_different_racks(void **state)
     free(c);
 }
 
-static void nothing_goes_where_it_must_not(void **state)
+static void moves_respect_their_limits(void **state)
 {
     (void)state;
     struct cluster *c = begin(5, 2, 20, 2);
@@ -214,12 +214,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_large_plan_comes_in_parts),
         cmocka_unit_test(a_new_node_gets_its_share_of_each_topic),
-        cmocka_unit_test(what_is_balanced_stays),
+        cmocka_unit_test(a_balanced_cluster_is_left_alone),
         cmocka_unit_test(a_plan_does_not_undo_the_last_one),
         cmocka_unit_test(data_is_shared_by_the_size_of_disks),
         cmocka_unit_test(one_large_partition_outweighs_many_small_ones),
         cmocka_unit_test(replicas_go_into_different_racks),
-        cmocka_unit_test(nothing_goes_where_it_must_not),
+        cmocka_unit_test(moves_respect_their_limits),
         cmocka_unit_test(leaders_change_without_a_copy),
         cmocka_unit_test(plans_of_many_partitions_end),
     };

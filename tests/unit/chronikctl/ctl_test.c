@@ -139,7 +139,7 @@ static void a_denial_has_its_own_exit_code(void **state)
 }
 
 /* A range ends with a code, too, and not with 0 because nothing was read. */
-static void who_may_not_read_hears_of_it(void **state)
+static void a_denied_read_is_reported(void **state)
 {
     (void)state;
     struct scene s;
@@ -162,7 +162,7 @@ static void expect_none(const struct buf *where, const char *text)
 }
 
 /* Programs take each row for something that was done. */
-static void what_is_refused_has_no_row(void **state)
+static void a_refused_item_has_no_row(void **state)
 {
     (void)state;
     struct scene s;
@@ -223,8 +223,8 @@ int main(void)
         cmocka_unit_test(the_node_that_hinders_an_upgrade_is_named),
         cmocka_unit_test(a_level_is_raised_only_on_demand),
         cmocka_unit_test(a_denial_has_its_own_exit_code),
-        cmocka_unit_test(who_may_not_read_hears_of_it),
-        cmocka_unit_test(what_is_refused_has_no_row),
+        cmocka_unit_test(a_denied_read_is_reported),
+        cmocka_unit_test(a_refused_item_has_no_row),
         cmocka_unit_test(a_plan_names_nodes_that_do_not_exist),
         cmocka_unit_test(a_voter_that_was_removed_is_not_missed),
     };

@@ -71,7 +71,7 @@ static void programs_get_an_object_in_each_line(void **state)
                "{\"topic\":\"x\",\"error\":\"INVALID_CONFIG\",\"message\":\"no\"}\n");
 }
 
-static void a_name_cannot_talk_to_the_terminal(void **state)
+static void control_characters_in_names_are_hidden(void **state)
 {
     (void)state;
     static const struct column ONE[] = { { "id", "", COLUMN_KIND_TEXT, false },
@@ -223,7 +223,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(people_get_columns),
         cmocka_unit_test(programs_get_an_object_in_each_line),
-        cmocka_unit_test(a_name_cannot_talk_to_the_terminal),
+        cmocka_unit_test(control_characters_in_names_are_hidden),
         cmocka_unit_test(a_narrow_screen_is_enough),
         cmocka_unit_test(states_have_colours_on_a_terminal),
         cmocka_unit_test(another_table_may_follow),

@@ -122,7 +122,7 @@ static void references_in_the_file_are_resolved(void **state)
     }
 }
 
-static void what_the_file_wants_and_is_not_there_is_refused(void **state)
+static void unsupported_client_settings_are_refused(void **state)
 {
     (void)state;
     static const char *const BAD[] = {
@@ -148,7 +148,7 @@ int main(void)
         cmocka_unit_test(the_flag_counts_first_then_the_file_then_the_environment),
         cmocka_unit_test(files_are_read_as_people_save_them),
         cmocka_unit_test(references_in_the_file_are_resolved),
-        cmocka_unit_test(what_the_file_wants_and_is_not_there_is_refused),
+        cmocka_unit_test(unsupported_client_settings_are_refused),
     };
     return cmocka_run_group_tests_name("profile", tests, NULL, NULL);
 }

@@ -69,7 +69,7 @@ static bool is(struct bytes bytes, const char *text)
 
 /* ---- format strings ---------------------------------------------------------------------------*/
 
-static void what_is_printed_can_be_read(void **state)
+static void formatted_records_round_trip(void **state)
 {
     (void)state;
     static const struct {
@@ -127,7 +127,7 @@ static void formats_choose_what_ends_a_record(void **state)
     }
 }
 
-static void what_does_not_fit_is_refused(void **state)
+static void lines_that_do_not_fit_the_format_are_refused(void **state)
 {
     (void)state;
     struct scene s;
@@ -191,7 +191,7 @@ static void json_that_is_printed_can_be_read(void **state)
     }
 }
 
-static void json_may_be_what_people_write(void **state)
+static void handwritten_json_is_accepted(void **state)
 {
     (void)state;
     struct scene s;
@@ -299,7 +299,7 @@ static void times_are_read_as_they_are_printed(void **state)
     assert_int_equal(ms, 1766224800100);
 }
 
-static void latencies_are_told_to_three_percent(void **state)
+static void quantiles_are_exact_to_three_percent(void **state)
 {
     (void)state;
     struct latencies *latencies = mem_zalloc(sizeof *latencies);
@@ -318,16 +318,16 @@ static void latencies_are_told_to_three_percent(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_printed_can_be_read),
+        cmocka_unit_test(formatted_records_round_trip),
         cmocka_unit_test(a_null_is_no_text),
         cmocka_unit_test(formats_choose_what_ends_a_record),
-        cmocka_unit_test(what_does_not_fit_is_refused),
+        cmocka_unit_test(lines_that_do_not_fit_the_format_are_refused),
         cmocka_unit_test(a_terminal_gets_no_control_characters),
         cmocka_unit_test(json_that_is_printed_can_be_read),
-        cmocka_unit_test(json_may_be_what_people_write),
+        cmocka_unit_test(handwritten_json_is_accepted),
         cmocka_unit_test(offsets_have_many_forms),
         cmocka_unit_test(times_are_read_as_they_are_printed),
-        cmocka_unit_test(latencies_are_told_to_three_percent),
+        cmocka_unit_test(quantiles_are_exact_to_three_percent),
     };
     return cmocka_run_group_tests_name("records", tests, NULL, NULL);
 }

@@ -44,7 +44,7 @@ static void lines_are_read_as_they_are_written(void **state)
     arena_release(&arena);
 }
 
-static void what_is_wrong_with_a_line_is_told(void **state)
+static void an_invalid_line_is_explained(void **state)
 {
     (void)state;
     static const char *const WRONG[] = { "t", "t,3", "t,x,70", "t,3,", "g,t,3,70,1", "\"t,3,70" };
@@ -66,7 +66,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lines_are_read_as_they_are_written),
-        cmocka_unit_test(what_is_wrong_with_a_line_is_told),
+        cmocka_unit_test(an_invalid_line_is_explained),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

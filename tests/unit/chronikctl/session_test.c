@@ -107,7 +107,7 @@ static void commands_are_answered_in_json(void **state)
     asked_end(&a);
 }
 
-static void whatever_needs_a_terminal_is_refused(void **state)
+static void commands_that_need_a_terminal_are_refused(void **state)
 {
     (void)state;
     struct asked a;
@@ -137,7 +137,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commands_are_answered_in_json),
-        cmocka_unit_test(whatever_needs_a_terminal_is_refused),
+        cmocka_unit_test(commands_that_need_a_terminal_are_refused),
         cmocka_unit_test(a_reader_sends_no_change),
     };
     return cmocka_run_group_tests_name("session", tests, NULL, NULL);

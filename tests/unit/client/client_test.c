@@ -68,7 +68,7 @@ static void the_newest_version_that_both_know_is_used(void **state)
     end(&s);
 }
 
-static void a_broker_of_old_is_asked_in_its_version(void **state)
+static void an_old_broker_gets_its_own_version(void **state)
 {
     (void)state;
     struct scene s;
@@ -80,7 +80,7 @@ static void a_broker_of_old_is_asked_in_its_version(void **state)
     end(&s);
 }
 
-static void what_a_broker_cannot_understand_is_not_sent(void **state)
+static void an_unsupported_request_is_not_sent(void **state)
 {
     (void)state;
     struct scene s;
@@ -132,7 +132,7 @@ static void a_broker_that_refuses_is_passed_over(void **state)
     close(fd);
 }
 
-static void when_nobody_answers_the_call_ends_at_once(void **state)
+static void a_call_fails_at_once_if_every_broker_refuses(void **state)
 {
     (void)state;
     struct scene s;
@@ -182,7 +182,7 @@ static void a_change_follows_the_controller(void **state)
 
 /* ---- what goes wrong --------------------------------------------------------------------------*/
 
-static void what_reads_is_asked_again_and_a_change_is_not(void **state)
+static void reads_are_retried_and_changes_are_not(void **state)
 {
     (void)state;
     struct scene s;
@@ -199,7 +199,7 @@ static void what_reads_is_asked_again_and_a_change_is_not(void **state)
     end(&s);
 }
 
-static void what_is_no_broker_is_told_apart(void **state)
+static void another_protocol_is_recognised(void **state)
 {
     (void)state;
     struct scene s;
@@ -213,7 +213,7 @@ static void what_is_no_broker_is_told_apart(void **state)
     end(&s);
 }
 
-static void silence_ends_with_the_time(void **state)
+static void a_silent_broker_times_out(void **state)
 {
     (void)state;
     struct scene s;
@@ -223,7 +223,7 @@ static void silence_ends_with_the_time(void **state)
     end(&s);
 }
 
-static void an_answer_stays_within_its_budget(void **state)
+static void a_response_stays_within_its_budget(void **state)
 {
     (void)state;
     struct scene s;
@@ -302,16 +302,16 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_newest_version_that_both_know_is_used),
-        cmocka_unit_test(a_broker_of_old_is_asked_in_its_version),
-        cmocka_unit_test(what_a_broker_cannot_understand_is_not_sent),
+        cmocka_unit_test(an_old_broker_gets_its_own_version),
+        cmocka_unit_test(an_unsupported_request_is_not_sent),
         cmocka_unit_test(a_broker_that_refuses_is_passed_over),
-        cmocka_unit_test(when_nobody_answers_the_call_ends_at_once),
+        cmocka_unit_test(a_call_fails_at_once_if_every_broker_refuses),
         cmocka_unit_test(a_certain_node_is_found_by_its_id),
         cmocka_unit_test(a_change_follows_the_controller),
-        cmocka_unit_test(what_reads_is_asked_again_and_a_change_is_not),
-        cmocka_unit_test(what_is_no_broker_is_told_apart),
-        cmocka_unit_test(silence_ends_with_the_time),
-        cmocka_unit_test(an_answer_stays_within_its_budget),
+        cmocka_unit_test(reads_are_retried_and_changes_are_not),
+        cmocka_unit_test(another_protocol_is_recognised),
+        cmocka_unit_test(a_silent_broker_times_out),
+        cmocka_unit_test(a_response_stays_within_its_budget),
         cmocka_unit_test(many_calls_share_a_connection),
         cmocka_unit_test(addresses_that_cannot_be_are_refused),
     };

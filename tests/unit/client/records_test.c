@@ -177,7 +177,7 @@ static void expect_values(const struct scene *s, uint32_t first, uint32_t missin
 
 /* ---- the tests --------------------------------------------------------------------------------*/
 
-static void a_lost_answer_doubles_nothing(void **state)
+static void a_lost_response_duplicates_nothing(void **state)
 {
     (void)state;
     struct scene s;
@@ -222,7 +222,7 @@ static void a_refused_record_is_found_in_its_batch(void **state)
     end(&s);
 }
 
-static void a_reader_goes_on_where_the_log_begins(void **state)
+static void a_reader_resumes_at_the_log_start(void **state)
 {
     (void)state;
     struct scene s;
@@ -238,10 +238,10 @@ static void a_reader_goes_on_where_the_log_begins(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lost_answer_doubles_nothing),
+        cmocka_unit_test(a_lost_response_duplicates_nothing),
         cmocka_unit_test(a_partition_is_followed_to_its_leader),
         cmocka_unit_test(a_refused_record_is_found_in_its_batch),
-        cmocka_unit_test(a_reader_goes_on_where_the_log_begins),
+        cmocka_unit_test(a_reader_resumes_at_the_log_start),
     };
     return cmocka_run_group_tests_name("records", tests, NULL, NULL);
 }
