@@ -100,7 +100,7 @@ void manual_put_markdown(struct buf *out)
         "# chronikctl\n\n"
         "`chronikctl` administers a cluster of chronikd, or of Apache Kafka, from any machine that "
         "reaches a broker. This page is generated from `src/chronikctl/commands.def` by `ninja -C "
-        "build/release docs`.\n");
+        "build/release docs`.\n\n![chronikctl top](top.svg)\n");
     manual_put_index(out);
     for (size_t i = 0; i < countof(SECTIONS); i++) {
         buf_printf(out, "\n## %s\n\n%s\n", SECTIONS[i].title, SECTIONS[i].text);

@@ -129,22 +129,24 @@ static void parse_add_implied(struct parse *parse)
     }
 }
 
-/* After the first name, NAME=VALUE is a setting, or a flag as in "partitions=3". */
+/* NAME=VALUE is a setting, or a flag as in "partitions=3". A group id may contain '=', so the first name of a group is left alone. */
 static void parse_take_settings(struct parse *parse)
 {
     struct args *args = &parse->args;
     size_t n = 0;
     for (size_t i = 0; i < args->n_names; i++) {
         const char *name = args->names[i], *equals = strchr(name, '=');
-        if (equals == NULL || i == 0) {
+        if (equals == NULL || (i == 0 && args->command->name_kind == NAME_GROUP)) {
             args->names[n++] = name;
             continue;
         }
         enum flag_key key = flag_find(text_part(name, (size_t)(equals - name)));
         if (key == FLAG_PARTITIONS || key == FLAG_REPLICAS) {
             parse_flag(parse, arena_printf(parse->arena, "--%s", name).data, NULL);
-        } else {
+        } else if (command_takes(args->command, FLAG_SETTING)) {
             parse_add_flag(parse, FLAG_SETTING, name);
+        } else {
+            parse_fail(parse, "unexpected '%s'", name);
         }
     }
     args->n_names = n;
@@ -174,7 +176,13 @@ static void parse_check_names(struct parse *parse)
     struct args *args = &parse->args;
     const struct command *command = args->command;
     bool wants_pairs = command->name_kind == NAME_PAIR || command->name_kind == NAME_LIMIT;
-    if (command_takes(command, FLAG_SETTING)) {
+    if (command_takes(command, FLAG_SETTING) && command_takes(command, FLAG_UNSET) &&
+        args->n_names == 3 && !args_has(args, FLAG_SETTING) && !args_has(args, FLAG_UNSET) &&
+        strchr(args->names[1], '=') == NULL && strchr(args->names[2], '=') == NULL) {
+        args->names[1] = arena_printf(parse->arena, "%s=%s", args->names[1], args->names[2]).data;
+        args->n_names = 2;
+    }
+    if (command_takes(command, FLAG_SETTING) || command_takes(command, FLAG_PARTITIONS)) {
         parse_take_settings(parse);
     } else if (command->name_kind == NAME_MOVE && args->n_names > 0) {
         parse_join_moves(parse);

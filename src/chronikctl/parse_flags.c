@@ -55,8 +55,9 @@ void parse_add_flag(struct parse *parse, enum flag_key key, const char *value)
     if (wanted != NULL) {
         parse_fail(parse, "--%s %s: not %s", flags[key].name, value, wanted);
     }
-    for (size_t i = 0;
-         i < args->n_flags && (key == FLAG_OFFSET || key == FLAG_UNTIL || key == FLAG_SORT); i++) {
+    for (size_t i = 0; i < args->n_flags && (key == FLAG_OFFSET || key == FLAG_UNTIL ||
+                                             key == FLAG_SORT || key == FLAG_NUMBER);
+         i++) {
         if (args->flags[i].key == key) { /* an alias has implied it */
             args->flags[i].value = value;
             return;

@@ -324,7 +324,7 @@ static struct connection *connection_open(struct node *node)
         .closed = connection_closed,
     };
     static const struct api_versions_request HELLO = {
-        .client_software_name = { .data = "chronik", .len = sizeof "chronik" - 1 },
+        .client_software_name = { .data = "chronikctl", .len = sizeof "chronikctl" - 1 },
         .client_software_version = { .data = CHRONIK_VERSION, .len = sizeof CHRONIK_VERSION - 1 },
         .node_id = -1,
     };

@@ -58,7 +58,8 @@ static bool dlq_open(struct dlq *q, struct ctl *ctl, int32_t usual_number)
     }
     if (name.len == 0) {
         ctl_fail(ctl, CTL_FAILED,
-                 "%.*s has no dead-letter queue: chronikctl group alter GROUP "
+                 "%.*s has no dead-letter queue: create a topic dlq.NAME with "
+                 "errors.deadletterqueue.group.enable=true, then chronikctl group alter GROUP "
                  "errors.deadletterqueue.topic.name=dlq.NAME",
                  TEXT_ARG(q->group));
         return false;

@@ -136,6 +136,13 @@ void run_queue_list(struct ctl *ctl)
     bool has_groups = queue_read(ctl, &queues);
     for (size_t i = 0; has_groups && i < queues.groups.n; i++) {
         const struct group *group = &queues.groups.items[i];
+        if (group->n_commits == 0) { /* no member has fetched yet */
+            output_text(&ctl->output, group->id);
+            output_text(&ctl->output, TEXT_NULL);
+            for (size_t k = 0; k <= countof(QUEUE_METRICS); k++) {
+                output_number(&ctl->output, -1);
+            }
+        }
         for (int32_t first = 0, end = 0; first < group->n_commits; first = end) {
             while (end < group->n_commits &&
                    text_equal(group->commits[end].topic, group->commits[first].topic)) {
@@ -160,6 +167,10 @@ void run_queue_describe(struct ctl *ctl)
     }
     for (size_t i = 0; i < queues.groups.n; i++) {
         const struct group *group = &queues.groups.items[i];
+        if (group->n_commits == 0 && !ctl->output.json) {
+            ctl_note(ctl, "%.*s has no start offsets: no member has fetched yet",
+                     TEXT_ARG(group->id));
+        }
         for (int32_t k = 0; k < group->n_commits; k++) {
             output_text(&ctl->output, group->commits[k].topic);
             output_number(&ctl->output, group->commits[k].partition);

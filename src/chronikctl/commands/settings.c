@@ -406,7 +406,10 @@ static size_t settings_explain(struct ctl *ctl, const char *wanted)
             config_allowed(def, &allowed);
             output_text(&ctl->output, text_of(def->name));
             output_text(&ctl->output, text_of(SCOPES[scope]));
-            output_text(&ctl->output, text_of(def->value));
+            output_text(&ctl->output,
+                        ctl->platform->is_screen && !ctl->output.json
+                            ? setting_display(text_of(def->name), text_of(def->value), &ctl->arena)
+                            : text_of(def->value));
             output_text(&ctl->output, text_part((char *)allowed.data, allowed.len));
             output_text(&ctl->output, text_of(def->unused != NULL ? def->unused : def->doc));
             buf_release(&allowed);

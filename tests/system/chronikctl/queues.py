@@ -80,8 +80,10 @@ def prepare_examples(operator: Operator, cluster: Cluster) -> None:
     operator.run("topic", "create", "jobs", "retries", "-p", "1")
     add_dlq(operator, "workers")
     add_dead_letters(operator, "workers", "jobs", [(0, "a"), (1, "b")])
+    operator.type(("produce", "jobs"), DONE, "job-a\njob-b\njob-c\njob-d\n")
     workers = [Worker(node.bootstrap, "workers", "jobs") for node in cluster.nodes.values()]
     wait_until(lambda: any(w.heartbeat() for w in workers), 60, "a member gets the topic", 0.1)
+    wait_until(lambda: any(b"job-d" in w.fetch() for w in workers), 60, "it gets the records")
 
 
 def a_queue_is_counted_replayed_and_reset(operator: Operator, cluster: Cluster) -> None:
@@ -123,7 +125,7 @@ def a_queue_is_counted_replayed_and_reset(operator: Operator, cluster: Cluster) 
     expect("after the reset", (start["committed"], start["lag"]), (0, 5))
     operator.fail("group", "forget", group, "--topic", "jobs:0", "--yes", code=MISUSED)
     operator.run("group", "forget", group, "--topic", "jobs", "--yes")
-    expect("offsets that are left", operator.read("queue", "list"), [])
+    expect("offsets that are left", operator.read("queue", "describe", group), [])
     operator.run("group", "delete", group, "--yes")
     operator.fail("queue", "describe", group)
 
