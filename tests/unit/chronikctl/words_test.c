@@ -106,7 +106,7 @@ static void rules_cover_words_without_a_row(void **state)
         { "topic alter a partitions=6", "topic grow a --partitions 6" },
         { "topic set a retention.ms 1000", "topic alter a -s retention.ms=1000" },
         { "config set retention.ms=1d --topic a", "topic alter a -s retention.ms=1d" },
-        { "partitions a", "topic describe a" },
+        { "partition describe a", "topic describe a" },
         { "head a -n 3", "consume a --until end --number 3" },
         { "dlq replay a", "queue replay a" },
         { "token create --max-life-time-period 5000", "token create --lifetime 5000ms" },
