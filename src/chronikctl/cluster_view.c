@@ -1,4 +1,5 @@
-/* Collects the view in three rounds: metadata, cluster-wide state, then each node's own state. What Apache Kafka's brokers do not report stays unknown. */
+/* Collects the view in three rounds: metadata, cluster-wide state, then each node's own state. What
+ * Apache Kafka's brokers do not report stays unknown. */
 #include "cluster_view.h"
 
 #include <chronik/meta/config.h>

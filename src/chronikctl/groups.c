@@ -1,5 +1,5 @@
-/* Reads groups. Each coordinator describes its classic groups in one request; consumer, streams and share
- * groups (KIP-848, KIP-1071, KIP-932) have requests of their own. */
+/* Reads groups. Each coordinator describes its classic groups in one request; consumer, streams and
+ * share groups (KIP-848, KIP-1071, KIP-932) have requests of their own. */
 #include "groups.h"
 
 #include <chronik/wire/codec.h>

@@ -46,7 +46,8 @@ struct throttle_refusal {
     struct text message;
 };
 
-/* Throttles the moves to `rate` bytes per second for each leader and follower, until throttles_clear(). Returns false if a setting was refused. */
+/* Throttles the moves to `rate` bytes per second for each leader and follower, until
+ * throttles_clear(). Returns false if a setting was refused. */
 bool throttles_set(struct ctl *ctl, const struct metadata_response *cluster,
                    const struct move *moves, size_t n, int64_t rate,
                    struct throttle_refusal *ret_refusal);

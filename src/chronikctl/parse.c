@@ -129,7 +129,8 @@ static void parse_add_implied(struct parse *parse)
     }
 }
 
-/* NAME=VALUE is a setting, or a flag as in "partitions=3". A group id may contain '=', so the first name of a group is left alone. */
+/* NAME=VALUE is a setting, or a flag as in "partitions=3". A group id may contain '=', so the first
+ * name of a group is left alone. */
 static void parse_take_settings(struct parse *parse)
 {
     struct args *args = &parse->args;

@@ -28,7 +28,10 @@ static const char *parse_template_fields(struct parse *parse, const char *templa
     char *fields = arena_zalloc(parse->arena, strlen(template) + 1), *to = fields;
     for (const char *at = template; (at = strchr(at, '.')) != NULL; at++) {
         size_t len = strcspn(at + 1, " .}");
-        to = mempcpy(mempcpy(to, ",", to > fields), at + 1, len);
+        if (to > fields) {
+            *to++ = ',';
+        }
+        to = mempcpy(to, at + 1, len);
     }
     return fields;
 }

@@ -5,7 +5,8 @@
 
 #include "ctl.h"
 
-/* Returns the first line of the file, or null after reporting a failure. `what` names the secret in messages. */
+/* Returns the first line of the file, or null after reporting a failure. `what` names the secret in
+ * messages. */
 struct text password_read(struct ctl *ctl, const char *what, const char *path);
 
 /* Asks for the user's password at the terminal, or takes the first line of standard input; null: it

@@ -1,4 +1,6 @@
-/* Profiles: named connection settings. Each is the properties file of a Kafka client, ~/.config/chronikctl/NAME.properties; the file `current` in that directory names the one in use. */
+/* Profiles: named connection settings. Each is the properties file of a Kafka client,
+ * ~/.config/chronikctl/NAME.properties; the file `current` in that directory names the one in
+ * use. */
 #ifndef CHRONIK_CHRONIKCTL_PROFILE_H
 #define CHRONIK_CHRONIKCTL_PROFILE_H
 

@@ -13,7 +13,8 @@ enum {
     TIME_ARG_DAY_MS = 86400000,
 };
 
-/* Cuts off one of the characters of `before` ("": none) and exactly `digits` digits. Returns false if they are missing, or exceed `max`. */
+/* Cuts off one of the characters of `before` ("": none) and exactly `digits` digits. Returns false
+ * if they are missing, or exceed `max`. */
 static bool time_arg_take(struct text *rest, const char *before, size_t digits, int64_t max,
                           int64_t *ret_n)
 {

@@ -23,7 +23,8 @@ struct topics {
     size_t n;
 };
 
-/* Reads the topics of the command line, expanding patterns; all topics if it names none. Failures are reported. Returns false if no broker responds. */
+/* Reads the topics of the command line, expanding patterns; all topics if it names none. Failures
+ * are reported. Returns false if no broker responds. */
 bool topics_read(struct ctl *ctl, struct topics *ret_topics);
 
 /* Reads all topics, whatever the command line names. */
@@ -73,7 +74,8 @@ typedef bool topics_pick(const struct topic *topic, const struct metadata_respon
 struct client_call *topics_request_log_dirs(struct ctl *ctl, const struct topics *topics,
                                             int32_t node, topics_pick *pick, const void *arg);
 
-/* Parses "orders-3" or "orders/3", and returns false for other text. `*ret_rest` is the text after a '=', or null. */
+/* Parses "orders-3" or "orders/3", and returns false for other text. `*ret_rest` is the text after
+ * a '=', or null. */
 bool partition_read(const char *text, struct text *ret_topic, int32_t *ret_partition,
                     struct text *ret_rest);
 

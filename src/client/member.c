@@ -102,7 +102,8 @@ static void member_refused(struct member *member, enum kafka_error error)
     }
 }
 
-/* Checks the response to a step of joining. Returns false if the call failed and another was started. */
+/* Checks the response to a step of joining. Returns false if the call failed and another was
+ * started. */
 static bool member_is_active(struct member *member, const struct client_call *call)
 {
     member->step.is_under_way = false;

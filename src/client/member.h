@@ -45,7 +45,8 @@ struct member {
     uint64_t failing_since_ns; /* 0: the coordinator responds */
 };
 
-/* member_assign.c: assigns the partitions of the members' topics, all of which are in `metadata`. The result lives in the arena. */
+/* member_assign.c: assigns the partitions of the members' topics, all of which are in `metadata`.
+ * The result lives in the arena. */
 void member_assign(const struct join_group_response *joined,
                    const struct metadata_response *metadata, struct arena *arena,
                    struct sync_group_request *request);

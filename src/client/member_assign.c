@@ -1,4 +1,5 @@
-/* The range assignor, run by the group's leader. For each topic, its subscribers get consecutive partitions in the order of their ids; the first ones get the remainder. */
+/* The range assignor, run by the group's leader. For each topic, its subscribers get consecutive
+ * partitions in the order of their ids; the first ones get the remainder. */
 #include "member.h"
 
 #include <chronik/wire/codec.h>

@@ -1,4 +1,5 @@
-/* The broker addresses of a client. Entries are never removed: a node that moves gets a new entry, and the old one loses the id. */
+/* The broker addresses of a client. Entries are never removed: a node that moves gets a new entry,
+ * and the old one loses the id. */
 #include "internal.h"
 
 enum { DEFAULT_PORT = 9092 };

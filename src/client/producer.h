@@ -70,7 +70,8 @@ void producer_drop_batch(struct producer *producer, struct producer_batch *batch
 void producer_fail(struct producer *producer, int32_t partition, enum kafka_error error,
                    int problem);
 
-/* Closes the open batch if it is due and none is ahead of it, so that records accumulate while a batch is in flight. */
+/* Closes the open batch if it is due and none is ahead of it, so that records accumulate while a
+ * batch is in flight. */
 void producer_close_due(struct producer *producer, int32_t partition);
 
 /* Tells the caller what has become possible. */

@@ -90,7 +90,8 @@ void reader_fail(struct reader *reader, const struct reader_entry *entry, enum k
 /* The offset after the last complete batch; `from` if there is none. */
 int64_t reader_next_offset(struct bytes records, int64_t from);
 
-/* Delivers the records of one partition from `entry->known.next` on. Returns 0, 1 if the handler wants no more, or -errno as in struct reader_failure. */
+/* Delivers the records of one partition from `entry->known.next` on. Returns 0, 1 if the handler
+ * wants no more, or -errno as in struct reader_failure. */
 int reader_deliver_records(struct reader *reader, struct reader_entry *entry,
                            const struct fetch_response_partition *response);
 

@@ -13,7 +13,9 @@ struct session;
 struct session *session_new(const struct ctl *ctl, bool reads_only);
 void session_free(struct session *session);
 
-/* Runs a query of NUL-terminated words: a command of chronikctl, or one of the console's own. The response is JSON lines, the last of which is {"end":true,"code":0,"said":"","reads_only":false}. It blocks; one query at a time, on any thread. */
+/* Runs a query of NUL-terminated words: a command of chronikctl, or one of the console's own. The
+ * response is JSON lines, the last of which is {"end":true,"code":0,"said":"","reads_only":false}.
+ * It blocks; one query at a time, on any thread. */
 void session_answer(struct session *session, struct bytes query, struct buf *ret_answer);
 
 /* ---- the console's own queries ----------------------------------------------------------------*/

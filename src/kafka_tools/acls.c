@@ -79,7 +79,8 @@ static void acls_put_rule(struct text principal, struct text host, int8_t operat
     buf_printf(out, ", permissionType=%s)", permission == ACL_DENY ? "DENY" : "ALLOW");
 }
 
-/* "DescribeConfigs", "describe-configs" and "DESCRIBE_CONFIGS" are the same. Returns 0 if unknown. */
+/* "DescribeConfigs", "describe-configs" and "DESCRIBE_CONFIGS" are the same. Returns 0 if
+ * unknown. */
 static int8_t acls_find_operation(struct text given)
 {
     for (int8_t i = ACL_ALL; i <= ACL_TWO_PHASE_COMMIT; i++) {

@@ -1,4 +1,5 @@
-/* kafka-client-metrics.sh: subscriptions to client metrics. Each is a resource with three settings, and exists while one is set. */
+/* kafka-client-metrics.sh: subscriptions to client metrics. Each is a resource with three settings,
+ * and exists while one is set. */
 #include "tool.h"
 
 #include <chronik/base/uuid.h>

@@ -1,4 +1,5 @@
-/* Finds the tool by the program's name, parses its options as Kafka does, and runs it. A value follows '=' or is the next word, even one with a dash; other words are ignored. */
+/* Finds the tool by the program's name, parses its options as Kafka does, and runs it. A value
+ * follows '=' or is the next word, even one with a dash; other words are ignored. */
 #include "chronikctl/units.h"
 #include "tool.h"
 

@@ -92,14 +92,16 @@ int64_t kafka_number(const struct kafka *k, const char *option, int64_t without)
 /* Each value in turn, `*at` beginning at 0; NULL: no more. */
 const char *kafka_next(const struct kafka *k, const char *option, size_t *at);
 
-/* Returns the row of the one action that was given, or -1 for none or several. Each of the `n` rows, of `size` bytes, begins with the name of its option. */
+/* Returns the row of the one action that was given, or -1 for none or several. Each of the `n`
+ * rows, of `size` bytes, begins with the name of its option. */
 int kafka_action(const struct kafka *k, const void *output, size_t n, size_t size);
 #define KAFKA_ACTION(k, table) kafka_action(k, table, countof(table), sizeof *(table))
 
 /* Returns false if the option is missing (reported). */
 bool kafka_needs(struct kafka *k, const char *option);
 
-/* Returns false, after reporting it, if the option is combined with one of `others` ("list describe"). */
+/* Returns false, after reporting it, if the option is combined with one of `others` ("list
+ * describe"). */
 bool kafka_excludes(struct kafka *k, const char *option, const char *others);
 
 /* ---- the cluster ------------------------------------------------------------------------------*/

@@ -11,7 +11,8 @@ struct topic_filter {
     struct pattern *pattern; /* NULL: every name */
 };
 
-/* A name has to match one pattern of "a,b.*" in full; NULL matches all. Returns false after reporting an invalid expression. The caller ends the filter either way. */
+/* A name has to match one pattern of "a,b.*" in full; NULL matches all. Returns false after
+ * reporting an invalid expression. The caller ends the filter either way. */
 bool topic_filter_begin(struct topic_filter *filter, struct kafka *k, const char *list);
 bool topic_filter_allows(const struct topic_filter *filter, struct text topic, bool is_internal);
 void topic_filter_end(struct topic_filter *filter);

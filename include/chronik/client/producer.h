@@ -8,7 +8,10 @@
  *     producer_free(producer);
  *
  * Keys choose the partition as Java's client does; records without one go to a partition at random,
- * batch by batch. A partition has one batch in flight at a time, so retries keep the order of its records. With acks=all the producer is idempotent (KIP-98). Transient errors are retried for `timeout_ms`. A batch with an invalid record is split until that record is found; the others are written. */
+ * batch by batch. A partition has one batch in flight at a time, so retries keep the order of its
+ * records. With acks=all the producer is idempotent (KIP-98). Transient errors are retried for
+ * `timeout_ms`. A batch with an invalid record is split until that record is found; the others are
+ * written. */
 #ifndef CHRONIK_CLIENT_PRODUCER_H
 #define CHRONIK_CLIENT_PRODUCER_H
 

@@ -39,7 +39,9 @@ struct reader_partition {
 struct reader_failure {
     const struct reader_partition *partition; /* NULL: all */
     enum kafka_error error;                   /* of the broker; KAFKA_NONE: see below */
-    int problem; /* -errno, as in struct client_call; -EBADMSG: a damaged batch; -EFBIG: over the memory limit */
+
+    /* -errno as in struct client_call; -EBADMSG: a damaged batch; -EFBIG: out of `memory`. */
+    int problem;
 };
 
 struct reader_handler {

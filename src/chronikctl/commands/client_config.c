@@ -217,7 +217,8 @@ static void client_config_find_listener(struct ctl *ctl, const char *name, struc
 
 /* ---- trust ------------------------------------------------------------------------------------*/
 
-/* Appends the CA certificates of --command-config. Returns false, after reporting it, if they are not in PEM. */
+/* Appends the CA certificates of --command-config. Returns false, after reporting it, if they are
+ * not in PEM. */
 static bool client_config_given(struct ctl *ctl, struct text *ret_pem)
 {
     struct text location = ctl->trust[TLS_TRUSTSTORE_LOCATION];

@@ -1,4 +1,5 @@
-/* chronikctl queue dead-letters, replay and move: the dead-letter queue of a share group (KIP-1191).
+/* chronikctl queue dead-letters, replay and move: the dead-letter queue of a share group
+ * (KIP-1191).
  *
  * The queue is a topic, which several groups may share. The headers of a dead letter name its group
  * and its original; key and value are there only if the group has them copied, and are otherwise

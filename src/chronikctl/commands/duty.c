@@ -1,4 +1,6 @@
-/* chronikctl cordon, drain, uncordon, node delete and voter. All but node delete set the node's chronik.duty or chronik.voter with IncrementalAlterConfigs. The controller acts on the setting, and refuses a change that could never complete. */
+/* chronikctl cordon, drain, uncordon, node delete and voter. All but node delete set the node's
+ * chronik.duty or chronik.voter with IncrementalAlterConfigs. The controller acts on the setting,
+ * and refuses a change that could never complete. */
 #include "../cluster_view.h"
 
 #include <chronik/meta/config.h>

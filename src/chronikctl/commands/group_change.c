@@ -28,7 +28,8 @@ static bool group_is_idle(struct ctl *ctl, const struct group *group)
     return group->n_members <= 0;
 }
 
-/* Reads the groups of the command line. Returns false, after reporting it, if one cannot be read or has members. */
+/* Reads the groups of the command line. Returns false, after reporting it, if one cannot be read or
+ * has members. */
 static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct groups *groups)
 {
     bool ok = topics_read_all(ctl, topics) && groups_find_named(ctl, topics->metadata, groups) &&

@@ -14,7 +14,8 @@
 void record_json_put(struct text topic, int32_t partition, const struct record *record,
                      struct buf *out);
 
-/* Parses key, value, headers and timestamp_ms of an object, and ignores other members. Returns false with a static reason in `*ret_why`. */
+/* Parses key, value, headers and timestamp_ms of an object, and ignores other members. Returns
+ * false with a static reason in `*ret_why`. */
 bool record_json_take(struct text line, struct format_fields *fields, const char **ret_why);
 
 #endif

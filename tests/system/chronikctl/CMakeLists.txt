@@ -6,6 +6,10 @@ chronik_scenarios(chronikctl run --binary $<TARGET_FILE:chronikd> --ctl $<TARGET
                   --work ${CMAKE_CURRENT_BINARY_DIR}/work
                   --releases ${CMAKE_BINARY_DIR}/tests/system/upgrade/releases)
 
+add_custom_target(screenshots COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/screenshots
+                  ${CMAKE_BINARY_DIR}/screenshots $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>
+                  DEPENDS chronikd chronikctl)
+
 # `ninja docs` brings the page up to date.
 chronik_run(chronikctl/page ${CMAKE_COMMAND} -E compare_files
             ${CMAKE_BINARY_DIR}/generated/chronikctl.md
