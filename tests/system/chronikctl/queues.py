@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import struct
 
+import groups
 import wire
 from broker import Failed, wait_until
 from cluster import Cluster
@@ -27,6 +28,7 @@ class Worker:
         self.topic = topic
         self.names = compact(group) + compact("AAAAAAAAAAAAAAAAAAAAAQ")
         self.connection = wire.connect(bootstrap)
+        groups.find_coordinator(self.connection, group)  # creates the topic of offsets
         self.epoch = self.session = 0
         metadata = wire.request(self.connection, 3, 12,
                                 b"\0\2" + bytes(16) + compact(topic) + b"\0\0\0\0")
@@ -120,7 +122,7 @@ def a_queue_is_counted_replayed_and_reset(operator: Operator, cluster: Cluster) 
         raise Failed("a share group with a member is reset")
     worker.heartbeat(leaves=True)
     worker.connection.close()
-    operator.run("group", "seek", group, "--to", "earliest", "--yes")
+    operator.run("group", "seek", group, "--to", "earliest", "--topic", "jobs", "--yes")
     start = operator.read("group", "describe", group)[0]
     expect("after the reset", (start["committed"], start["lag"]), (0, 5))
     operator.fail("group", "forget", group, "--topic", "jobs:0", "--yes", code=MISUSED)
