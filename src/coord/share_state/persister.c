@@ -83,26 +83,7 @@ static void persist_notified(struct coord_call *call, const void *answer)
     }
 }
 
-/* A partition without a leader needs no call: the next leader reads the new state. */
-static void persist_notify(struct persist *p)
-{
-    struct coord *coord = p->persister->coord;
-    const struct share_persist_request *in = &p->request;
-    const struct image_topic *topic =
-        coord->meta != NULL ? image_topic_by_id(meta_image(coord->meta), &in->topic_id) : NULL;
-    if (topic == NULL || in->partition >= topic->n_partitions ||
-        topic->partitions[in->partition].leader < 0) {
-        persist_finish(p, KAFKA_NONE);
-        return;
-    }
-    const struct share_notify_request request = { .group = in->group,
-                                                  .topic_id = in->topic_id,
-                                                  .partition = in->partition,
-                                                  .invalidate = in->op != SHARE_DESCRIBE };
-    p->call.done = persist_notified;
-    coord_call(&coord->calls, &p->call, topic->partitions[in->partition].leader,
-               &coord_share_notify, &request);
-}
+static void persist_send(struct persist *p);
 
 static void persist_answered(struct coord_call *call, const void *answer)
 {
@@ -124,7 +105,7 @@ static void persist_answered(struct coord_call *call, const void *answer)
     /* A DELETE that finds nothing may be the retry of one that has deleted the state. */
     if (p->is_committed &&
         (op == SHARE_DELETE || (out->existed && op != SHARE_READ && op != SHARE_WRITE))) {
-        persist_notify(p);
+        persist_send(p);
         return;
     }
     struct arena arena = { 0 };
@@ -136,40 +117,68 @@ static void persist_answered(struct coord_call *call, const void *answer)
     arena_release(&arena);
 }
 
-/* Nodes below the level would close the link on such a call. */
+/* NULL: no call may be sent. Nodes below the level would close the link on one. */
+static const struct image *persist_image(const struct coord *coord)
+{
+    const struct image *image = coord->meta != NULL ? meta_image(coord->meta) : NULL;
+    return image != NULL && image_level(image) >= LEVEL_OF_SHARE ? image : NULL;
+}
+
+/* The node to call next, or -1; notes the shard in the request. */
+static int32_t persist_route(struct persist *p)
+{
+    struct share_persist_request *in = &p->request;
+    const struct image *image = persist_image(p->persister->coord);
+    if (image == NULL) {
+        return -1;
+    }
+    const struct image_topic *topic = p->is_committed
+                                          ? image_topic_by_id(image, &in->topic_id)
+                                          : image_topic(image, text_of(SHARE_STATE_TOPIC));
+    if (topic != NULL && !p->is_committed) {
+        const struct share_key key = { in->group, in->topic_id, in->partition };
+        in->shard = share_key_shard(&key, topic->n_partitions);
+        in->index = (int64_t)image_index(image);
+        return topic->partitions[in->shard].leader;
+    }
+    return topic != NULL && in->partition < topic->n_partitions
+               ? topic->partitions[in->partition].leader
+               : -1;
+}
+
 static void persist_send(struct persist *p)
 {
     struct coord *coord = p->persister->coord;
-    const struct image *image = coord->meta != NULL ? meta_image(coord->meta) : NULL;
-    if (image == NULL || image_level(image) < LEVEL_OF_SHARE) {
-        persist_back_off(p);
-        return;
+    const struct share_persist_request *in = &p->request;
+    int32_t node = persist_route(p);
+    timer_set_in(&p->retry, ms_to_ns(RETRY_MAX_MS));
+    if (node >= 0 && p->is_committed) {
+        const struct share_notify_request notice = { .group = in->group,
+                                                     .topic_id = in->topic_id,
+                                                     .partition = in->partition,
+                                                     .invalidate = in->op != SHARE_DESCRIBE };
+        p->call.done = persist_notified;
+        coord_call(&coord->calls, &p->call, node, &coord_share_notify, &notice);
+    } else if (node >= 0) {
+        p->call.done = persist_answered;
+        coord_call(&coord->calls, &p->call, node, &coord_share_persist, in);
+    } else if (p->is_committed) {
+        persist_finish(p, KAFKA_NONE); /* the next leader reads the new state */
+    } else if (persist_image(coord) != NULL && list_empty(&p->want.link)) {
+        coord_topic_want(coord, COORD_SHARE, &p->want);
     }
-    const struct image_topic *topic = image_topic(image, text_of(SHARE_STATE_TOPIC));
-    if (topic == NULL) {
-        check(!coord_topic_want(coord, COORD_SHARE, &p->want));
-        return;
-    }
-    const struct share_key key = { p->request.group, p->request.topic_id, p->request.partition };
-    p->request.shard = share_key_shard(&key, topic->n_partitions);
-    p->request.index = (int64_t)image_index(image);
-    int32_t node = topic->partitions[p->request.shard].leader;
-    if (node < 0) {
-        persist_back_off(p);
-        return;
-    }
-    p->call.done = persist_answered;
-    coord_call(&coord->calls, &p->call, node, &coord_share_persist, &p->request);
 }
 
+/* Also watches a call under way: a node that hangs is replaced long before the call times out. */
 static void persist_retry(struct timer *timer)
 {
     struct persist *p = container_of(timer, struct persist, retry);
     if (loop_now_ns(timer->loop) >= p->deadline_ns) {
         persist_finish(p, p->is_committed ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE);
-    } else if (p->is_committed) {
-        persist_notify(p);
+    } else if (!list_empty(&p->call.link) && p->call.node == persist_route(p)) {
+        timer_set_in(timer, ms_to_ns(RETRY_MAX_MS));
     } else {
+        coord_call_cancel(&p->call);
         persist_send(p);
     }
 }
