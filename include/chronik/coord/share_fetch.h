@@ -65,6 +65,7 @@ struct share_result {
     struct share_entry *entry;
     struct list commit; /* in a list of the share partition, until its acknowledgements count */
     int64_t end;        /* the offset after `batches` */
+    int64_t range_base; /* of the batch in which the last of `acquired` begins */
 };
 
 struct share_request {

@@ -200,7 +200,8 @@ void handle_share_fetch(struct request *request)
     }
     struct share_request *share =
         &share_call_new(request, in->group_id, in->member_id, in->share_session_epoch)->share;
-    share->max_records = in->share_session_epoch != SHARE_EPOCH_CLOSE ? in->max_records : 0;
+    bool acquires = in->share_session_epoch != SHARE_EPOCH_CLOSE && in->max_bytes > 0;
+    share->max_records = acquires ? in->max_records : 0;
     share->exact = in->share_acquire_mode == SHARE_MODE_RECORD_LIMIT;
     share->batch_size = in->batch_size > 0 ? in->batch_size : INT64_MAX;
     share->min_bytes = (uint64_t)max_i64(in->min_bytes, 0);

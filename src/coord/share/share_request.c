@@ -109,7 +109,7 @@ static void share_result_add_range(struct share_result *result, const struct run
                                           min_i64(run->last, batch->last), run->count };
     struct share_acquired *last = n > 0 ? &result->acquired[n - 1] : NULL;
     if (last != NULL && last->last + 1 == range.first && last->delivery_count == run->count &&
-        (request->exact || range.first - last->first < request->batch_size)) {
+        (request->exact || range.first - result->range_base < request->batch_size)) {
         last->last = range.last;
         return;
     }
@@ -119,6 +119,7 @@ static void share_result_add_range(struct share_result *result, const struct run
         result->acquired = n > 0 ? memcpy(grown, result->acquired, n * sizeof range) : grown;
     }
     result->acquired[result->n_acquired++] = range;
+    result->range_base = batch->first;
 }
 
 /* Adjacent batches share a slice, and so an iovec. */
