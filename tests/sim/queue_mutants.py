@@ -1,0 +1,55 @@
+"""The planted bugs of share groups, in the form of those in tests/sim/mutants."""
+
+MUTANTS = {
+    "an-acceptance-is-confirmed-before-its-commit (queues)": (
+        "src/coord/share/share_request.c",
+        "        if (sp->records.n_records[DELIVERY_ACQUIRED] < n_held) {",
+        "        share_partition_changed(sp);\n        if (n_held < 0) {",
+    ),
+    "the-start-moves-past-an-open-record (queues)": (
+        "src/coord/share/in_flight.c",
+        "        if (!run_is_finished(&f->runs.items[i])) {",
+        "        if (f->runs.items[i].state == DELIVERY_AVAILABLE) {",
+    ),
+    "any-member-acknowledges-a-record (queues)": (
+        "src/coord/share/in_flight.c",
+        "runs->items[i].owner != s->owner",
+        "runs->items[i].owner == 0",
+    ),
+    "a-fenced-write-counts-as-committed (queues)": (
+        "src/coord/share/share_partition.c",
+        "    (void)state;\n    if (error != KAFKA_NONE &&",
+        "    (void)state;\n    error = KAFKA_NONE;\n    if (error != KAFKA_NONE &&",
+    ),
+    "a-refused-dead-letter-counts (queues)": (
+        "src/coord/share/dead_letters.c",
+        "    if (response != NULL && response->error == KAFKA_NONE) {",
+        "    if (response == NULL || response->error != KAFKA_MESSAGE_TOO_LARGE) {",
+    ),
+    "a-lock-is-written-down (queues)": (
+        "src/coord/share/in_flight.c",
+        ".state = DELIVERY_ACQUIRED });",
+        ".state = DELIVERY_ACQUIRED, .write = RUN_DIRTY });",
+        "coord-in_flight_test",
+    ),
+    "a-lock-outlives-its-session (queues)": (
+        "src/coord/share/share_session.c",
+        "in_flight_unlock(&sp->records, session->owner,",
+        "in_flight_unlock(&sp->records, 0,",
+        "api-share_fetch_test",
+    ),
+    "a-stale-connection-ends-the-new-session (queues)": (
+        "src/coord/share/share_session.c",
+        "        list_remove(&session->link);\n"
+        "        list_push_back(request->sessions, &session->link);",
+        "        if (list_empty(&session->link)) {\n"
+        "            list_push_back(request->sessions, &session->link);\n        }",
+        "api-share_fetch_test",
+    ),
+    "new-partitions-begin-at-latest (queues)": (
+        "src/coord/groups/share/share_sync.c",
+        "SHARE_INITIALIZED) > 0 ? 0 : -1;",
+        "SHARE_INITIALIZED) < 0 ? 0 : -1;",
+        "api-share_fetch_test",
+    ),
+}
