@@ -63,7 +63,7 @@ static bool connection_api_is_data_op(const struct wire_api *api)
 {
     return api == &wire_offset_commit || api == &wire_txn_offset_commit ||
            api == &wire_add_partitions_to_txn || api == &wire_add_offsets_to_txn ||
-           api == &wire_end_txn;
+           api == &wire_end_txn || api == &wire_share_acknowledge;
 }
 
 void connection_refresh(struct api_connection *connection, const struct request *request,

@@ -2,8 +2,8 @@
 add_library(bench_client STATIC client.c histogram.c)
 target_link_libraries(bench_client PUBLIC chronik_wire ssl crypto)
 
-add_executable(loadgen connections.c e2e.c fetch.c first.c loadgen.c produce.c round.c template.c
-               topics.c txn.c window.c)
+add_executable(loadgen connections.c e2e.c fetch.c first.c loadgen.c produce.c queue.c round.c
+               template.c topics.c txn.c window.c)
 target_link_libraries(loadgen PRIVATE bench_client)
 # The client of tests/bench/failover.
 add_executable(pulse pulse.c)

@@ -253,6 +253,8 @@ class Kafka(Broker):
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT\n"
             f"log.dirs={data}\noffsets.topic.replication.factor=1\n"
             "transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n"
+            "share.coordinator.state.topic.replication.factor=1\n"
+            "share.coordinator.state.topic.min.isr=1\n"
             + self.settings,
             encoding="ascii")
         java = f"java -cp '{self.path}'"

@@ -5,7 +5,8 @@
  * prints one line of key=value. Modes: create (topics), produce (closed or open loop; latency
  * counts from when a request was due), round (one record to each of N partitions, until all are
  * acknowledged), fetch, storm (connect, ApiVersions, close), idle (hold connections), first (start
- * COMMAND, wait for its first acknowledgement), txn (transactions of one record). */
+ * COMMAND, wait for its first acknowledgement), txn (transactions of one record), queue (a share
+ * group). */
 #include "loadgen.h"
 
 #include <signal.h>
@@ -25,6 +26,7 @@ static const struct {
     { "create", run_create }, { "produce", run_produce }, { "round", run_round },
     { "fetch", run_fetch },   { "e2e", run_e2e },         { "storm", run_storm },
     { "idle", run_idle },     { "first", run_first },     { "txn", run_txn },
+    { "queue", run_queue },
 };
 
 static void set(struct options *o, const char *name, const char *value)
@@ -109,6 +111,6 @@ int main(int argc, char **argv)
             return 0;
         }
     }
-    fail("usage: loadgen create|produce|round|fetch|e2e|storm|idle|first|txn [--name value]... "
-         "[-- command]");
+    fail("usage: loadgen create|produce|round|fetch|e2e|storm|idle|first|txn|queue "
+         "[--name value]... [-- command]");
 }

@@ -38,6 +38,7 @@ void run_storm(const struct options *o);
 void run_idle(const struct options *o);
 void run_first(const struct options *o);
 void run_txn(const struct options *o);
+void run_queue(const struct options *o);
 
 /* ---- the window that is measured ------------------------------------------------------------ */
 

@@ -103,6 +103,17 @@ def rebalance(members, partitions, rounds):
     return run
 
 
+def share_group(broker, o):
+    """The rate with a backlog, then the latency at 10,000 records a second."""
+    def load(topic, *args):
+        return broker.load("queue", "--topic", topic, "--connections", 100, "--size", 1024,
+                           "--records", 10, "--ms", o.ms, *args)
+    warmup_ms = int(o.kafka_warmup_s * 1000) if broker.name.startswith("Kafka") else o.warmup_ms
+    line = load("row29", "--warmup-ms", warmup_ms)
+    paced = load("row29-paced", "--rate", 1000, "--warmup-ms", max(o.warmup_ms, 2000))
+    return {**line, "p50_us": paced["p50_us"], "p99_us": paced["p99_us"]}
+
+
 def start_empty(broker, o):
     broker.fresh()
     result = {"first_ack_ms": broker.start()}
@@ -139,6 +150,7 @@ ROWS = [
     (27, "consumer group: 1,000 members, 10,000 partitions", rebalance(1000, TEN_THOUSAND, 1),
      False, False),
     (28, "consumer group: one of three is replaced", rebalance(3, 12, 3), False, False),
+    (29, "share group: 100 consumers, one partition, 1 KiB", share_group, True, False),
 ]
 
 # row: (number, unit, factor, more is better, first mark or None)
@@ -173,4 +185,6 @@ COLUMNS = {
          ("turn_ms", "ms, no turn above", 1, False, 5)],
     28: [("moved_ms", "ms unowned, moves", 1, False, 300),
          ("kept_ms", "ms unowned, stays", 1, False, 0)],
+    29: [("records_s", "k records/s", 1e-3, True, None), ("cpu_s_m", "CPU-s/M", 1, False, None),
+         ("p50_us", "p50 us, at 10 k/s", 1, False, None), ("p99_us", "p99 us", 1, False, None)],
 }

@@ -14,7 +14,7 @@ add_executable(sim
   offset_client.c consumer.c deleter.c drainer.c groups.c groups_classic.c groups_consumer.c
   groups_offsets.c groups_streams.c leaders.c legacy.c life.c main.c mover.c nemesis.c
   nemesis_disks.c nemesis_loss.c nemesis_rot.c nemesis_voters.c operator.c topic_churn.c producer.c
-  rules.c swarm.c swarm_rare.c topics.c txns.c txns_plain.c txns_read.c upgrader.c)
+  queue.c rules.c swarm.c swarm_rare.c topics.c txns.c txns_plain.c txns_read.c upgrader.c)
 target_link_libraries(sim PRIVATE sim_world)
 target_compile_options(sim PRIVATE ${chronik_quickly})
 
@@ -31,21 +31,24 @@ chronik_run(sim/linked sh -c "! nm -D $<TARGET_FILE:sim> | grep -E ' U (${outsid
 set(replayed 10)
 set(lives 300)
 set(ruled 20)
+set(queued 40)
 set(cuts 3)
 if(CHRONIK_SANITIZE)
   set(replayed 4)
   set(lives 15)
   set(ruled 2)
+  set(queued 2)
   set(cuts 1)
 endif()
 chronik_run(sim/power power --seeds ${cuts})
 chronik_run(sim/work work)
 chronik_run(sim/replay sim --seed 1 --seeds ${replayed} --twice)
 chronik_run(sim/rules sim --seed 1000000 --seeds ${ruled})
+chronik_run(sim/queue sim --seed 2000000 --seeds ${queued})
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/work PROPERTIES LABELS release)
-set_tests_properties(sim/linked sim/replay sim/lives sim/rules
+set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/queue
   PROPERTIES LABELS "release;sanitized")
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first
 set_tests_properties(sim/lives PROPERTIES PROCESSORS 2)

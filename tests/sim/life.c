@@ -311,6 +311,9 @@ static void heal(struct life *life)
     if (life->rules != NULL) {
         rules_settle(life->rules);
     }
+    if (life->queue != NULL) {
+        queue_settle(life->queue);
+    }
     if (life->operator!= NULL) {
         operator_stop(life->operator);
     }
@@ -340,6 +343,16 @@ static bool books_are_read(struct life *life)
     return life->offset_client == NULL || offset_client_is_settled(life->offset_client);
 }
 
+static bool queue_has_begun(struct life *life)
+{
+    return queue_is_ready(life->queue);
+}
+
+static bool queue_has_ended(struct life *life)
+{
+    return queue_is_drained(life->queue);
+}
+
 static bool is_whole(struct life *life)
 {
     return watch_is_whole(life->watch, false);
@@ -363,6 +376,11 @@ static void judge(struct life *life)
     }
     if (!run_until(life, is_whole, life->plan.liveness_ns, "all replicas in sync")) {
         watch_is_whole(life->watch, true);
+        return;
+    }
+    if (life->queue != NULL &&
+        !run_until(life, queue_has_ended, 3 * life->plan.liveness_ns, "stuck: queue drained")) {
+        queue_explain(life->queue);
         return;
     }
     life->final = consumer_new(&life->client, &life->history, READS_AT_THE_END);
@@ -406,6 +424,12 @@ static void live(struct life *life)
     } else if (plan->legacy) {
         begin_where_topics_do(life);
     }
+    if (plan->has_queue) {
+        life->queue = queue_new(&life->client, &life->history, life->nodes, plan->replication);
+        if (!run_until(life, queue_has_begun, 60 * NS_PER_S, "share group set up")) {
+            return;
+        }
+    }
     begin_to_work(life);
     nemesis_start(life);
     if (plan->outlive_ns > 0) {
@@ -446,6 +470,13 @@ static void describe(const struct life_plan *plan)
     buf_release(&text);
 }
 
+/* Share groups need the newest level, and their state must not be lost. */
+static bool suits_queue(const struct life_plan *plan)
+{
+    return plan->old_level == LEVEL_MAX && !plan->lossy &&
+           plan->restore_ns + plan->forget_ns + plan->accept_ns + plan->outlive_ns == 0;
+}
+
 void life_run(uint64_t seed, const struct life_options *options, struct life_result *ret_result)
 {
     struct life *life = mem_zalloc(sizeof *life);
@@ -454,8 +485,12 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
     life->world.verbose = options->verbose;
     life->world.detail = options->detail;
     life->world.hashes = options->hashes;
-    plan_draw(&life->plan, seed);
-    plan_draw_rare(&life->plan);
+    do {
+        life->plan = (struct life_plan){ 0 };
+        plan_draw(&life->plan, seed);
+        plan_draw_rare(&life->plan);
+        life->plan.has_queue = seed >= LIFE_SEEDS_WITH_QUEUE;
+    } while (life->plan.has_queue && !suits_queue(&life->plan));
     const struct life_plan *plan = &life->plan;
     if (options->disasters && plan->outlive_ns + plan->accept_ns + plan->scatter_ns == 0) {
         *ret_result = (struct life_result){ .ok = true, .skipped = true };

@@ -13,6 +13,7 @@
 #include "node.h"
 #include "operator.h"
 #include "topic_churn.h"
+#include "queue.h"
 #include "rules.h"
 #include "txns.h"
 #include "upgrader.h"
@@ -25,6 +26,9 @@ enum { LIFE_RESERVE_BYTES = 1 << 20 }; /* chronik.disk.reserve.bytes */
 
 /* Seeds from here on have access rules. All others mean what they meant before there were any. */
 enum { LIFE_SEEDS_WITH_RULES = 1000000 };
+
+/* Seeds from here on have a share group, too (queue.h). */
+enum { LIFE_SEEDS_WITH_QUEUE = 2000000 };
 
 /* What a seed draws. */
 struct life_plan {
@@ -95,6 +99,7 @@ struct life_plan {
     int16_t old_level;   /* that the nodes know at first; LEVEL_MAX: this release from the start */
     uint64_t upgrade_ns; /* between steps of its upgrade */
     uint64_t rules_ns;   /* between changes of access rules; 0: there is no authorizer */
+    bool has_queue;
     uint64_t raft_entries; /* between snapshots of the metadata; 0: as ever */
 };
 
@@ -110,6 +115,7 @@ struct life {
     struct client client;
     struct client guest; /* on a machine of its own, if there are access rules */
     struct rules *rules;
+    struct queue *queue; /* NULL: there is none */
     struct producer *producers[LIFE_PRODUCERS_MAX];
     struct consumer *consumer, *final;
     struct consumer *copies[NODES_MAX]; /* of tables; NULL: there are none */

@@ -397,6 +397,12 @@ static void apply_coordinators(const struct life_plan *plan, struct node *node)
     node_set(node, "transaction.state.log.num.partitions=%u", plan->coordinators);
     node_set(node, "group.initial.rebalance.delay.ms=%d", plan->first_delay_ms);
     node_set(node, "group.min.session.timeout.ms=1");
+    if (plan->has_queue) {
+        node_set(node, "share.coordinator.state.topic.num.partitions=%u", plan->coordinators);
+        node_set(node, "share.coordinator.state.topic.prune.interval.ms=500");
+        node_set(node, "share.coordinator.snapshot.update.records.per.snapshot=20");
+        node_set(node, "group.share.min.record.lock.duration.ms=1000");
+    }
     for (int i = 0; i < 2; i++) {
         const char *type = i == 0 ? "consumer" : "streams";
         node_set(node, "group.%s.min.session.timeout.ms=1", type);

@@ -265,8 +265,9 @@ static void check_retention(const struct watch *watch, struct watched *w, const 
         world_fail("retention: %s on n%" PRId32 " begins at %" PRId64 ", committed is %" PRId64,
                    w->name, node->id, start, w->committed_end);
     }
+    bool is_pruned = text_starts_with(text_of(w->name), "__share_group_state"); /* not by age */
     for (size_t i = list_find(&w->committed, w->deleted);
-         i < w->committed.n && w->committed.items[i].last < start; i++) {
+         !is_pruned && i < w->committed.n && w->committed.items[i].last < start; i++) {
         int64_t age_ms = now_ms - w->committed.items[i].timestamp;
         if (log->config.retention_ms < 0 || age_ms <= log->config.retention_ms) {
             world_fail("retention: %s on n%" PRId32 " begins at %" PRId64 "; offset %" PRId64
