@@ -66,6 +66,14 @@ def free_ports(n):
 BUSY = 4  # so many times as long may everything take, as other tests run
 
 
+def callgrind(out: str, *options: str) -> list[str]:
+    """The start of a command line that counts instructions into files named `out`. callgrind counts
+    each byte of `rep movsb` as an instruction: the C library is told to do without."""
+    return ["env", "GLIBC_TUNABLES=glibc.cpu.x86_rep_stosb_threshold=1000000000:"
+            "glibc.cpu.x86_rep_movsb_threshold=1000000000",
+            "valgrind", "--tool=callgrind", "--callgrind-out-file=" + out, *options]
+
+
 def wait_until(condition, seconds, what, pause=0.01):
     """Waits for `condition()` to be true and returns what it gave. `seconds`: enough for a machine
     that has nothing else to do."""
