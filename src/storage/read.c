@@ -257,7 +257,8 @@ struct found {
     bool records;                 /* the batches to return are not all empty */
 };
 
-/* Checks base offset and leader epoch, which the CRC does not cover, against the log's state. */
+/* Checks base offset and leader epoch, which the CRC does not cover, against the log's state. Batches
+ * of old Kafka versions have the epoch -1; any other negative one is damage. */
 static bool batch_fits_position(const struct read_op *op, const struct found *f,
                                 const struct batch *b)
 {
@@ -267,7 +268,7 @@ static bool batch_fits_position(const struct read_op *op, const struct found *f,
     int32_t epoch = epochs_at(&log->epochs, b->base_offset);
     return b->base_offset >= f->base_min && last < bound &&
            (f->first_last < 0 || f->first_last == last) &&
-           (b->leader_epoch < 0 || epoch < 0 || epoch == b->leader_epoch);
+           (b->leader_epoch == -1 || epoch < 0 || epoch == b->leader_epoch);
 }
 
 /* Verifies the batch at `f->at`, and that the next batch, if visible, has a higher base offset.

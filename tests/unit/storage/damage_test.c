@@ -546,6 +546,27 @@ static void a_flipped_bit_in_a_segment_is_never_served(void **state)
     damage_case_release(&s);
 }
 
+/* The CRC does not cover the epoch, and the epoch -1 is valid. */
+static void a_leader_epoch_with_a_flipped_sign_is_not_served(void **state)
+{
+    enum { EPOCH_AT = 12 };
+    struct damage_case s;
+    (void)state;
+    damage_case_stopped(&s);
+    const char *first = "t-0/00000000000000000000.log";
+    struct buf content = fixture_load(&s.fx, first);
+    content.data[EPOCH_AT] ^= 0x80;
+    fixture_save(&s.fx, first, &content);
+    fixture_open(&s.fx);
+    struct ids ids = fixture_read(&s.fx, s.fx.log, 0, 500);
+    assert_true(ids.n == 0 || ids.offset[0] > 0);
+    assert_non_null(log_damage(s.fx.log));
+    ids_release(&ids);
+    fixture_crash(&s.fx);
+    buf_release(&content);
+    damage_case_release(&s);
+}
+
 static void a_flipped_bit_in_an_index_changes_nothing(void **state)
 {
     struct damage_case s;
@@ -804,6 +825,7 @@ int main(void)
         cmocka_unit_test(a_flipped_bit_in_the_checkpoint_is_put_right),
         cmocka_unit_test(a_checkpoint_that_says_what_cannot_be_is_not_believed),
         cmocka_unit_test(a_flipped_bit_in_a_segment_is_never_served),
+        cmocka_unit_test(a_leader_epoch_with_a_flipped_sign_is_not_served),
         cmocka_unit_test(a_flipped_bit_in_an_index_changes_nothing),
         cmocka_unit_test(a_missing_or_short_segment_is_reported),
         cmocka_unit_test(a_read_that_fails_once_at_a_start_after_a_kill_loses_nothing),
