@@ -17,11 +17,20 @@
 
 uint64_t process_raise_file_limit(void)
 {
+    enum { FILES_EXPECTED = 32768 };
     struct rlimit limit;
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     rlim_t before = limit.rlim_cur;
     limit.rlim_cur = limit.rlim_max;
-    return setrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_max : before;
+    rlim_t now = setrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_max : before;
+
+    /* Once there are threads, each doubling of the kernel's table of descriptors stalls accept(2)
+     * for an RCU grace period, tens of milliseconds. So the table gets its size now. */
+    int fd = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, (int)min_u64(now, FILES_EXPECTED) - 1);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return now;
 }
 
 void process_keep_memory(void)

@@ -17,7 +17,7 @@
 
 enum {
     SOCKETS_MAX = 8,        /* addresses of one listener */
-    ACCEPTS_PER_EVENT = 64, /* connections */
+    ACCEPTS_PER_EVENT = 16, /* connections: about half a millisecond */
     PORT_ATTEMPTS = 10,     /* to find a port that is free on all addresses */
 };
 

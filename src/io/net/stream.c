@@ -31,6 +31,7 @@ enum {
     SEND_SLICES = 64,           /* per system call */
     SEND_BYTES = 1024 * 1024,   /* per system call; for all clients, per turn */
     SEND_FEW = 16 * 1024,       /* bytes that are sent regardless of the turn's budget */
+    CLOSE_UNITS = 100,          /* of that budget: a thousand clients may leave at once */
 };
 
 static const struct state STREAM_STATES[] = {
@@ -139,6 +140,11 @@ void stream_end(struct stream *stream, int error)
 static void end_gracefully(struct stream *stream)
 {
     enum { DISCARD = 1024 * 1024 }; /* bytes */
+    if (stream->handler->is_budgeted && loop_is_spent(stream->loop)) {
+        loop_defer(stream->loop, LOOP_SEND, &stream->flush);
+        return;
+    }
+    loop_spend(stream->loop, CLOSE_UNITS);
     if (stream->tls != NULL) {
         tls_send_close_notify(stream);
     }
