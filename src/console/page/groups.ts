@@ -113,7 +113,7 @@ function memberTable(members: Member[]): HTMLElement {
     const columns: (Column<Member> | false)[] = [
         texts("Client", (one) => one.client, "name"),
         texts("Host", (one) => one.host),
-        has("epoch") && numbers("Epoch", (one) => one.epoch),
+        has("epoch") && numbers("Epoch", (one) => one.epoch, number, { kind: "number minor" }),
         numbers("Lag", (one) => one.lag),
         texts("Assignment", (one) => one.assignment || "none"),
         has("target") && texts("Target", (one) => one.target ?? ""),

@@ -35,6 +35,7 @@ const STATES: [State, string, string][] = [
     ["archived", "Archived", "Total rejected, or at the delivery limit"],
     ["dlq", "Dead letters", "Total written to the dead-letter queue"],
 ];
+const ON_PHONES: State[] = ["waiting", "acquired", "dlq"];
 const DLQ_SETTING = "errors.deadletterqueue.topic.name";
 const LETTERS_SHOWN = 50;
 
@@ -44,7 +45,7 @@ const LETTER_COLUMNS: Column<DeadLetter>[] = [
     numbers("Age", (one) => one.age_ms, span),
     texts("Key", (one) => one.key ?? "\u2013"),
     texts("Value", (one) => one.value ?? "\u2013"),
-    texts("Reason", (one) => one.reason ?? "", "last"),
+    texts("Reason", (one) => one.reason ?? "\u2013", "last"),
 ];
 
 function actions(group: string): HTMLElement {
@@ -66,7 +67,12 @@ function actions(group: string): HTMLElement {
             fields: [{ name: "topic", label: "To topic" }],
             words: (v) => ["queue", "move", "--topic", v.topic, "--", group],
         });
-    return h("p", { class: "actions" }, button("Replay", replay), button("Move to topic", move));
+    return h(
+        "p",
+        { class: "actions part" },
+        button("Replay", replay),
+        button("Move to topic", move),
+    );
 }
 
 /** `pattern` is the group id, escaped for commands that take patterns. */
@@ -85,9 +91,12 @@ export function queue(
         columns: [
             texts("Topic", (one) => one.topic, "name"),
             numbers("Partition", (one) => one.partition, String),
-            numbers("Lag", (one) => one.lag),
+            numbers("Lag", (one) => one.lag, number, { kind: "number minor" }),
             ...STATES.map(([field, title, hint]) =>
-                numbers<Partition>(title, (one) => one[field], number, { hint }),
+                numbers<Partition>(title, (one) => one[field], number, {
+                    hint,
+                    kind: ON_PHONES.includes(field) ? "number" : "number minor",
+                }),
             ),
         ],
     });
