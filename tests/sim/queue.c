@@ -65,6 +65,7 @@ struct queue {
     unsigned audit_key;
     int64_t *audited; /* of each key: all below is finished */
     bool *drained;
+    bool *assigned; /* to a member, at some time: before that its state may be initialised again */
 };
 
 static bool job_is(const struct map_node *node, const void *key)
@@ -318,7 +319,8 @@ static void worker_fetch(struct worker *w, struct arena *arena)
         struct share_fetch_request_partition *p = arena_zalloc(arena, sizeof *p);
         p->partition_index = q->history.keys[key].partition;
         p->acknowledgement_batches = worker_batches(w, key, arena, &p->n_acknowledgement_batches);
-        if (p->n_acknowledgement_batches > 0 || q->leaders.leaders[key] == (int32_t)w->node) {
+        if (p->n_acknowledgement_batches > 0 ||
+            (q->assigned[key] && q->leaders.leaders[key] == (int32_t)w->node)) {
             request.topics[request.n_topics++] = (struct share_fetch_request_topic){
                 .topic_id = q->leaders.topics[key], .partitions = p, .n_partitions = 1
             };
@@ -484,8 +486,26 @@ static void admin_configure(struct queue *q, unsigned node)
                PATIENCE_MS * NS_PER_MS, admin_configured, q);
 }
 
+static void admin_heartbeat_answered(void *arg, const void *response)
+{
+    struct queue *q = arg;
+    const struct share_group_heartbeat_response *in = response;
+    int32_t n = in != NULL && in->assignment != NULL ? in->assignment->n_topic_partitions : 0;
+    for (int32_t t = 0; t < n; t++) {
+        const struct share_group_heartbeat_response_topic *topic =
+            &in->assignment->topic_partitions[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            for (unsigned key = 0; key < q->n_keys; key++) {
+                q->assigned[key] |= uuid_equal(&q->leaders.topics[key], &topic->topic_id) &&
+                                    q->history.keys[key].partition == topic->partitions[i];
+            }
+        }
+    }
+    admin_again(q, NULL);
+}
+
 /* Members join and leave, so that the coordinator initialises the partitions while nodes fall.
- * Leaders do not ask for membership, so the consumers ignore assignments. */
+ * Leaders do not ask for membership, so consumers read all that was assigned to any member. */
 static void admin_found(void *arg, const void *response)
 {
     struct queue *q = arg;
@@ -505,7 +525,7 @@ static void admin_found(void *arg, const void *response)
         }
     }
     client_ask(&q->client, (unsigned)in->node_id - 1, &wire_share_group_heartbeat, 1, &request,
-               PATIENCE_MS * NS_PER_MS, admin_again, q);
+               PATIENCE_MS * NS_PER_MS, admin_heartbeat_answered, q);
     free(topics);
 }
 
@@ -627,6 +647,7 @@ struct queue *queue_new(struct client *client, const struct history *history, st
     history_add_key(&q->history, DEAD_LETTERS, 0);
     q->audited = mem_zalloc_array(q->n_keys + 1, sizeof *q->audited);
     q->drained = mem_zalloc_array(q->n_keys + 1, sizeof *q->drained);
+    q->assigned = mem_zalloc_array(q->n_keys, sizeof *q->assigned);
     q->delivery_limit = (int)between(2, 6);
     q->max_locks = chance(50) ? 100 : 2000;
     q->copies = chance(50);
