@@ -28,9 +28,10 @@ enum {
 static void observer_switch_voter(struct meta *meta)
 {
     struct meta_observer *f = &meta->observer;
-    bool any = f->silent++ >= 2 * meta->peers.n_voters && meta->peers.n > 1;
-    unsigned n =
-        any ? (unsigned)meta->peers.n - 1 : meta->peers.n_voters; /* this node is a peer, too */
+    /* This node is among the peers only once an image has named it. */
+    unsigned n_others = (unsigned)meta->peers.n - (meta_peer(meta, meta->node_id) != NULL);
+    bool any = f->silent++ >= 2 * meta->peers.n_voters && n_others > 0;
+    unsigned n = any ? n_others : meta->peers.n_voters;
     unsigned turn = n > 0 ? f->turn++ % n : 0;
     for (size_t i = 0; i < meta->peers.n; i++) {
         const struct meta_peer *peer = meta->peers.items[i];

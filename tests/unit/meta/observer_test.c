@@ -192,6 +192,34 @@ static void a_voter_that_dies_is_left(void **state)
     }
 }
 
+static bool has_an_image(struct cluster *k)
+{
+    return image_index(meta_image(observer(k))) > 0;
+}
+
+/* A node without an image is not among its own peers. */
+static void every_voter_is_tried_after_a_long_silence(void **state)
+{
+    struct cluster *k = *state;
+    form(k);
+    admit(k);
+    for (unsigned i = 0; i < NODES; i++) {
+        close_node(k, i);
+    }
+    open_node(k, OBSERVER);
+    run_for(k, 5000);
+    unsigned asked = 0;
+    for (unsigned i = 0; i < 40; i++) {
+        run_for(k, 100);
+        asked |= 1u << index_of(observer(k)->observer.voter);
+    }
+    assert_int_equal(asked, (1u << NODES) - 1);
+    for (unsigned i = 0; i < NODES; i++) {
+        open_node(k, i);
+    }
+    assert_true(run_until(k, has_an_image));
+}
+
 /* The voters have forgotten the entries that it lacks. */
 static void it_gets_the_whole_state_when_it_was_away_for_long(void **state)
 {
@@ -317,6 +345,7 @@ int main(void)
         WITH_CLUSTER(it_goes_on_where_it_was),
         WITH_CLUSTER(a_silent_voter_is_left),
         WITH_CLUSTER(a_voter_that_dies_is_left),
+        WITH_CLUSTER(every_voter_is_tried_after_a_long_silence),
         WITH_CLUSTER(it_gets_the_whole_state_when_it_was_away_for_long),
         WITH_CLUSTER(an_image_that_differs_is_replaced),
         WITH_CLUSTER(the_controller_hears_whether_it_lives),
