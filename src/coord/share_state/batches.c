@@ -21,8 +21,8 @@ static bool state_batch_beats(const struct state_batch *a, const struct state_ba
 static void batch_list_push(struct batch_list *list, const struct state_batch *like, int64_t first,
                             int64_t last)
 {
-    struct state_batch *previous = list->n > 0 ? &list->at[list->n - 1] : NULL;
-    if (previous != NULL && previous->last + 1 == first && previous->state == like->state &&
+    struct state_batch *previous = &list->at[list->n - (list->n > 0)];
+    if (list->n > 0 && previous->last + 1 == first && previous->state == like->state &&
         previous->count == like->count) {
         previous->last = last;
     } else {
@@ -71,7 +71,7 @@ struct state_batch *state_batches_merge(const struct share_state *old,
 
     /* One sweep for each run of disjoint changes, between two buffers in turn. */
     struct batch_list merged = { (struct state_batch *)old->batches, old->n_batches };
-    struct state_batch *buffers[2] = { NULL, NULL };
+    struct state_batch *buffers = arena_alloc_array(arena, 2 * room, sizeof *buffers);
     size_t at = 0, side = 0;
     do {
         struct batch_list run = { sorted + at, 0 };
@@ -79,10 +79,7 @@ struct state_batch *state_batches_merge(const struct share_state *old,
             run.n++;
             at++;
         }
-        if (buffers[side] == NULL) {
-            buffers[side] = arena_alloc_array(arena, room, sizeof *sorted);
-        }
-        struct batch_list out = { buffers[side], 0 };
+        struct batch_list out = { buffers + side * room, 0 };
         batch_list_merge(merged, run, max_i64(start, 0), &out);
         merged = out;
         side = !side;

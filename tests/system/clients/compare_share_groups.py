@@ -13,6 +13,7 @@ from compare_logs import restart
 from compare_stories import Actor, Event, compare_steps, compare_stories, create_topics
 
 ACCEPT, RELEASE, REJECT = 1, 2, 3
+AVAILABLE = 0
 
 
 def settings(broker):
@@ -267,8 +268,26 @@ def deleted(actor):
 
 
 GROUPS = (work, left, empty, deleted)
-RELEASED = [{"FirstOffset": offset, "LastOffset": offset, "DeliveryCount": 2}
-            for offset in (2, 5, 7)]
+RELEASED = [(offset, offset, 1) for offset in (2, 5, 7)]  # by work(), after one delivery
+
+
+def released_for_chronikd(actor):
+    return [(r["FirstOffset"], r["LastOffset"], r["DeliveryCount"] - 1)
+            for r in share_fetch(actor, "AAAAAAAAAAAAAAAAAAAAAg")]
+
+
+def released_for_kafka(actor):
+    """Kafka's metadata has leader epochs from before chronikd's, and the state fences those. So
+    its share coordinator is asked; then the group goes on as docs/operate/from-kafka.md says."""
+    state = actor.ask("ReadShareGroupState", 0, {"GroupId": actor.name, "Topics": [
+        {"TopicId": actor.topic_id, "Partitions": [{"Partition": 0, "LeaderEpoch": 10000}]}]})
+    state = state["Results"][0]["Partitions"][0]
+    Member(actor, "a").send(MemberEpoch=LEAVE)
+    delete_offsets(actor, "to lift the fence")
+    alter(actor, "to where it was", {0: state["StartOffset"]})
+    share_fetch(actor, "AAAAAAAAAAAAAAAAAAAAAg")
+    return [(batch["FirstOffset"], batch["LastOffset"], batch["DeliveryCount"])
+            for batch in state["StateBatches"] if batch["DeliveryState"] == AVAILABLE]
 
 
 def observe(side, actor, members):
@@ -299,7 +318,7 @@ def compare_logs(comparison, kafka, ours, side):
         for actor, members, steps in groups:
             compare_steps(comparison, "share log with " + actor.name,
                           [steps, observe(side, actor, members)][::order])
-        acquired = share_fetch(groups[0][0], "AAAAAAAAAAAAAAAAAAAAAg")
-        if acquired != RELEASED:
-            comparison.report("what %s has left to acquire" % writer.name, 1,
-                              *[RELEASED, acquired][::order])
+        released = (released_for_kafka if reader is kafka else released_for_chronikd)(groups[0][0])
+        if released != RELEASED:
+            comparison.report("what %s has released" % writer.name, 1,
+                              *[RELEASED, released][::order])

@@ -144,7 +144,7 @@ static enum kafka_error share_update(struct groups *groups, struct share_heartbe
 {
     const struct share_group_heartbeat_request *in = heartbeat->request;
     struct text client_id = heartbeat->base.client_id, host = heartbeat->base.client_host;
-    bool has_names = in->n_subscribed_topic_names >= 0;
+    bool has_names = member == NULL || in->n_subscribed_topic_names >= 0;
     const struct share_member_value value = {
         .rack_id = in->rack_id.data != NULL || member == NULL ? in->rack_id : member->rack_id,
         .client_id = client_id.data ? text_head(client_id, GROUP_CLIENT_ID_MAX) : text_of(""),
