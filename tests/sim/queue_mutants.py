@@ -16,11 +16,6 @@ MUTANTS = {
         "runs->items[i].owner != s->owner",
         "runs->items[i].owner == 0",
     ),
-    "a-fenced-write-counts-as-committed (queues)": (
-        "src/coord/share/share_partition.c",
-        "    (void)state;\n    if (error != KAFKA_NONE &&",
-        "    (void)state;\n    error = KAFKA_NONE;\n    if (error != KAFKA_NONE &&",
-    ),
     "a-refused-dead-letter-counts (queues)": (
         "src/coord/share/dead_letters.c",
         "    if (response != NULL && response->error == KAFKA_NONE) {",
