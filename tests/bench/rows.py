@@ -104,13 +104,13 @@ def rebalance(members, partitions, rounds):
 
 
 def share_group(broker, o):
-    """The rate with a backlog, then the latency at 10,000 records a second."""
+    """The rate with a backlog, then the latency at 2,000 records a second."""
     def load(topic, *args):
         return broker.load("queue", "--topic", topic, "--connections", 100, "--size", 1024,
                            "--records", 10, "--ms", o.ms, *args)
     warmup_ms = int(o.kafka_warmup_s * 1000) if broker.name.startswith("Kafka") else o.warmup_ms
     line = load("row29", "--warmup-ms", warmup_ms)
-    paced = load("row29-paced", "--rate", 1000, "--warmup-ms", max(o.warmup_ms, 2000))
+    paced = load("row29-paced", "--rate", 200, "--warmup-ms", max(o.warmup_ms, 2000))
     return {**line, "p50_us": paced["p50_us"], "p99_us": paced["p99_us"]}
 
 
@@ -186,5 +186,5 @@ COLUMNS = {
     28: [("moved_ms", "ms unowned, moves", 1, False, 300),
          ("kept_ms", "ms unowned, stays", 1, False, 0)],
     29: [("records_s", "k records/s", 1e-3, True, None), ("cpu_s_m", "CPU-s/M", 1, False, None),
-         ("p50_us", "p50 us, at 10 k/s", 1, False, None), ("p99_us", "p99 us", 1, False, None)],
+         ("p50_us", "p50 us, at 2 k/s", 1, False, None), ("p99_us", "p99 us", 1, False, None)],
 }
