@@ -43,7 +43,16 @@ struct walk {
     struct request *request;
     bool (*more)(struct request *request);
     void (*end)(struct request *request);
+    bool holds; /* the request is a part of a long one, whose next part waits */
 };
+
+static void walk_end(struct walk *walk)
+{
+    if (walk->holds) {
+        request_hold(walk->request, false);
+    }
+    walk->end(walk->request);
+}
 
 /* A server that stops still answers, so only a closed connection ends the walk. */
 static void walk_cancel(struct request *request)
@@ -51,7 +60,7 @@ static void walk_cancel(struct request *request)
     struct walk *walk = request->walk;
     if (request->conn == NULL) {
         loop_task_cancel(&walk->task);
-        walk->end(request);
+        walk_end(walk);
     }
 }
 
@@ -63,12 +72,16 @@ static void walk_on(struct request *request)
         is_left = walk->more(request);
         has_budget = loop_spend(request->api->loop, 1);
     } while (is_left && has_budget);
-    if (is_left) {
-        request->cancel = walk_cancel;
-        api_later(request->api, &walk->task);
-    } else {
-        walk->end(request);
+    if (!is_left) {
+        walk_end(walk);
+        return;
     }
+    if (request->whole != NULL && !walk->holds) {
+        walk->holds = true;
+        request_hold(request, true);
+    }
+    request->cancel = walk_cancel;
+    api_later(request->api, &walk->task);
 }
 
 static void walk_next_turn(struct loop_task *task)
