@@ -99,6 +99,7 @@ struct share_request {
     size_t n_commits;            /* results that wait for one */
     int64_t n_records;
     uint64_t bytes;
+    uint64_t pinned; /* bytes of the reads that the response refers to */
     bool running, full, expired;
 };
 

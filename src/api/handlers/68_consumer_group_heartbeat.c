@@ -8,6 +8,8 @@
 
 #include <chronik/coord/consumer.h>
 
+enum { MANY_TOPICS = 500 }; /* above this the coordinator gets a turn of its own */
+
 struct consumer_call {
     struct consumer_heartbeat heartbeat; /* first: `state` of the request points to its base */
     enum kafka_error error;
@@ -60,6 +62,9 @@ static bool consumer_group_heartbeat_authorize_next(struct request *request)
     }
     call->error = authorize(request, ACL_TOPIC, in->subscribed_topic_names[call->n_authorized++],
                             ACL_DESCRIBE);
+    if (call->n_authorized == in->n_subscribed_topic_names && call->n_authorized > MANY_TOPICS) {
+        loop_spend(request->api->loop, loop_budget(request->api->loop));
+    }
     return true;
 }
 

@@ -7,9 +7,10 @@
 #include "manager.h"
 
 enum {
-    SHARE_VISIT_UNITS = 2,    /* for loop_spend() */
-    SHARE_ITEMS_PER_UNIT = 8, /* acknowledged offsets, or batches of a response */
-    SHARE_HOLD_DIVISOR = 10,  /* acquired records wait for min_bytes a tenth of their lock */
+    SHARE_VISIT_UNITS = 2,       /* for loop_spend() */
+    SHARE_ITEMS_PER_UNIT = 8,    /* acknowledged offsets, or batches of a response */
+    SHARE_HOLD_DIVISOR = 10,     /* acquired records wait for min_bytes a tenth of their lock */
+    SHARE_PINNED_MAX = 16 << 20, /* bytes of reads for one response, unless it may be larger */
 };
 
 /* ---- results ----------------------------------------------------------------------------------*/
@@ -80,11 +81,11 @@ void share_request_acknowledge(struct share_result *result, const struct share_a
             list_push_back(&sp->uncommitted, &result->commit);
             share_partition_changed(sp);
         }
-        int64_t n_types = 0;
+        uint64_t n_items = sp->records.runs.n / 4;
         for (size_t i = 0; i < acks->n; i++) {
-            n_types += acks->items[i].n_types;
+            n_items += (uint64_t)max_i64(acks->items[i].n_types, 0);
         }
-        loop_spend(sp->manager->loop, (uint64_t)n_types / SHARE_ITEMS_PER_UNIT);
+        loop_spend(sp->manager->loop, n_items / SHARE_ITEMS_PER_UNIT);
     }
     result->ack_error = result->ack_error != KAFKA_NONE ? result->ack_error : error;
 }
@@ -186,10 +187,14 @@ static void share_entry_acquire(struct share_entry *entry, int64_t from, size_t 
     if (acquired.n > 0) {
         share_result_add(share_entry_result(entry), &acquired, ahead, first);
         map_move_to_back(&entry->session->entries, &entry->node);
+        request->pinned += ahead->read.batches.len;
     }
+    /* A long range of aborted records is skipped by several requests. */
+    bool is_late = acquired.n == 0 && loop_now_ns(sp->manager->loop) >= request->deadline_ns;
     request->n_records = acquisition.n_records;
     request->full = request->n_records >= request->max_records || acquisition.isolated ||
-                    in_flight_next(&sp->records) == from;
+                    in_flight_next(&sp->records) == from || is_late ||
+                    request->pinned >= max_u64(request->max_bytes, SHARE_PINNED_MAX);
     runs_release(&acquired);
     read_ahead_trim(sp);
     loop_spend(sp->manager->loop, (end - first) / SHARE_ITEMS_PER_UNIT);
@@ -284,6 +289,18 @@ void share_request_fail(struct share_request *request, enum kafka_error error)
     share_request_wake(request);
 }
 
+/* The lease has ended while acquired records waited: another leader may have delivered them. */
+static void share_request_withhold(struct share_request *request)
+{
+    for (struct share_result *result = request->results; result != NULL; result = result->next) {
+        if (result->n_acquired > 0) {
+            result->n_acquired = 0;
+            result->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+            chain_release(&result->batches);
+        }
+    }
+}
+
 static void share_request_advance(struct loop_task *task)
 {
     struct share_request *request = container_of(task, struct share_request, advance);
@@ -312,6 +329,9 @@ static void share_request_advance(struct loop_task *task)
         }
         timer_set_at(&request->timer, request->deadline_ns);
         return;
+    }
+    if (request->session != NULL && !coord_is_sure(request->session->manager->coord)) {
+        share_request_withhold(request);
     }
     request->running = false;
     timer_cancel(&request->timer);
@@ -363,7 +383,13 @@ struct share_result *share_request_add(struct share_request *request, const stru
     if (session == NULL) {
         return NULL;
     }
-    struct share_entry *entry = share_session_entry(session, topic_id, partition, true);
+    /* The memory that is reserved for known sessions is not for invented or forbidden names. */
+    const struct share_manager *manager = session->manager;
+    const struct topic_replicas *topic = replicas_topic_by_id(manager->coord->replicas, topic_id);
+    bool adds = account_admits(manager->account, 1, false) ||
+                (topic != NULL && partition >= 0 && partition < topic->n_partitions &&
+                 request->admits(request, text_of(topic->name)) == KAFKA_NONE);
+    struct share_entry *entry = share_session_entry(session, topic_id, partition, adds);
     if (entry == NULL) {
         share_request_fail(request, KAFKA_SHARE_SESSION_LIMIT_REACHED);
         share_session_close(session);

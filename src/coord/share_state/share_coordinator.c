@@ -330,7 +330,11 @@ enum kafka_error share_coordinator_decide(struct share_coordinator *c, enum shar
     case SHARE_INITIALIZE:
         return share_initialize(c, key, entry, state);
     case SHARE_DELETE:
-        return entry != NULL ? share_append_snapshot(c, key, entry, NULL) : KAFKA_NONE;
+        /* A late call of a former group coordinator leaves a newer state alone. */
+        return entry == NULL ||
+                       (state->state_epoch > 0 && entry->state.state_epoch > state->state_epoch)
+                   ? KAFKA_NONE
+                   : share_append_snapshot(c, key, entry, NULL);
     case SHARE_DESCRIBE:
         return KAFKA_NONE;
     }

@@ -35,13 +35,12 @@ static const char *consumer_join_fault(const struct consumer_group_heartbeat_req
 
 static const char *consumer_size_fault(const struct consumer_group_heartbeat_request *in)
 {
-    enum { NAMES_BYTES_MAX = 800 << 10 }; /* they have to fit into one record */
     size_t bytes = 0;
     for (int32_t i = 0; i < in->n_subscribed_topic_names && i < CONSUMER_TOPICS_MAX; i++) {
         bytes += in->subscribed_topic_names[i].len;
     }
     return in->n_subscribed_topic_names > CONSUMER_TOPICS_MAX || bytes > NAMES_BYTES_MAX
-               ? "A member may name at most 6000 topics, of 800 KiB in all. Subscribe by a pattern "
+               ? "A member may name at most 4000 topics, of 800 KiB in all. Subscribe by a pattern "
                  "that the broker resolves: in Java a SubscriptionPattern, not a Pattern."
            : in->member_id.len > CONSUMER_NAME_MAX || in->instance_id.len > CONSUMER_NAME_MAX ||
                    in->rack_id.len > CONSUMER_NAME_MAX

@@ -191,6 +191,16 @@ enum kafka_error share_group_describe(struct groups *groups, struct text group_i
         to->error_message = share_group_why_not_found(groups, group_id, arena);
         return KAFKA_GROUP_ID_NOT_FOUND;
     }
+    enum { DESCRIBED_NAMES_MAX = 100000 }; /* members share their names; the reply repeats them */
+    size_t n_names = 0;
+    map_each (node, &group->members) {
+        n_names += container_of(node, struct share_member, node)->names->n;
+    }
+    if (n_names > DESCRIBED_NAMES_MAX) {
+        to->error_message = text_of("The members name more than 100,000 topics in all, which is "
+                                    "too many for one response.");
+        return KAFKA_POLICY_VIOLATION;
+    }
     to->group_state = text_of(GROUP_STATES[share_group_state(group->base)].name);
     to->group_epoch = group->epoch;
     to->assignment_epoch = group->target_epoch;

@@ -12,6 +12,10 @@ enum kafka_error share_heartbeat_check(struct share_heartbeat *heartbeat)
 {
     const struct share_group_heartbeat_request *in = heartbeat->request;
     const char *fault = NULL;
+    size_t bytes = 0;
+    for (int32_t i = 0; i < in->n_subscribed_topic_names && i < SHARE_TOPICS_MAX; i++) {
+        bytes += in->subscribed_topic_names[i].len;
+    }
     if (text_trim(in->member_id).len == 0) {
         fault = "MemberId can't be empty.";
     } else if (text_trim(in->group_id).len == 0) {
@@ -22,8 +26,8 @@ enum kafka_error share_heartbeat_check(struct share_heartbeat *heartbeat)
         fault = "SubscribedTopicNames must be set in first request.";
     } else if (in->member_epoch < EPOCH_LEAVE) {
         fault = "MemberEpoch is invalid.";
-    } else if (in->n_subscribed_topic_names > SHARE_TOPICS_MAX) {
-        fault = "A member may name at most 2000 topics.";
+    } else if (in->n_subscribed_topic_names > SHARE_TOPICS_MAX || bytes > NAMES_BYTES_MAX) {
+        fault = "A member may name at most 2000 topics, of 800 KiB in all.";
     } else if (in->member_id.len > CONSUMER_NAME_MAX || in->rack_id.len > CONSUMER_NAME_MAX) {
         fault = "MemberId and RackId may have at most 2000 bytes.";
     }

@@ -229,6 +229,14 @@ static struct share_topic *share_sync_want(struct share_group *group,
 {
     struct share_sync *sync = &group->sync;
     struct coord_log *log = group->groups->log;
+    const struct share_topic *had = share_topics_find(&sync->edit, &wanted->id);
+    size_t uncharged = sync->edit.arena.used - min_u64(sync->edit.arena.used, group->topics_bytes);
+    if ((had == NULL || had->n_partitions < wanted->n_partitions) &&
+        !account_admits(group->base->kept.account, uncharged + (size_t)wanted->n_partitions,
+                        true)) {
+        timer_set_in(&sync->retry, NS_PER_S);
+        return NULL;
+    }
     struct share_topic *topic = share_topics_admit(&sync->edit, wanted);
     uint32_t suppressed;
     if (topic == NULL &&
