@@ -257,8 +257,8 @@ struct found {
     bool records;                 /* the batches to return are not all empty */
 };
 
-/* Checks base offset and leader epoch, which the CRC does not cover, against the log's state. Batches
- * of old Kafka versions have the epoch -1; any other negative one is damage. */
+/* Checks base offset and leader epoch, which the CRC does not cover, against the log's state.
+ * Batches of old Kafka versions have the epoch -1; any other negative one is damage. */
 static bool batch_fits_position(const struct read_op *op, const struct found *f,
                                 const struct batch *b)
 {
