@@ -773,6 +773,7 @@ static void a_share_group_reaches_only_the_topics_of_its_user(void **state)
 
     const struct share_fetch_request fetch = { .group_id = id,
                                                .member_id = text_of("AAAAAAAAAAAAAAAAAAAAAQ"),
+                                               .max_bytes = 1,
                                                .max_records = 1,
                                                .topics = &topic,
                                                .n_topics = 1 };

@@ -4,6 +4,7 @@
 #include "logins.h"
 
 #include <time.h>
+#include <unistd.h>
 
 struct scene {
     struct daemon daemon;
@@ -135,9 +136,16 @@ static void wrong_tokens_are_refused(void **state)
     }
     assert_error(try_once(s, "a=admin", token_for(s, &s->signer, "kafka", 60)),
                  KAFKA_SASL_AUTHENTICATION_FAILED);
-    char *said = daemon_output(&s->daemon);
-    assert_non_null(strstr(said, "login failed: the token's signature is forged"));
-    free(said);
+    /* The log shows one failure a second. */
+    bool is_logged = false;
+    for (unsigned i = 0; !is_logged && i < 300; i++) {
+        assert_error(try_once(s, "", tokens[0]), KAFKA_SASL_AUTHENTICATION_FAILED);
+        char *said = daemon_output(&s->daemon);
+        is_logged = strstr(said, "login failed: the token's signature is forged") != NULL;
+        free(said);
+        usleep(is_logged ? 0 : 100 * 1000);
+    }
+    assert_true(is_logged);
     EVP_PKEY_free(forger.key);
 }
 
