@@ -387,7 +387,7 @@ static void thousands_of_names_count_at_once_and_are_shared_later(void **state)
     open_with(4, NULL);
     post(name_topics(prepare("a", 0, 0), CONSUMER_TOPICS_MAX, 4));
     assert_true(group()->subscriptions.names.n < 1000 &&
-                name_sets_have(&group()->subscriptions, text_of("5999")));
+                name_sets_have(&group()->subscriptions, text_of("3999")));
     bed_run_until(&bed, has_settled_names, NULL);
     assert_int_equal(group()->subscriptions.names.n, CONSUMER_TOPICS_MAX);
     post(name_topics(prepare("a", 0, 0), 2000, 4));
@@ -411,7 +411,7 @@ static void malformed_heartbeats_are_refused(void **state)
     bad[6]->in.n_subscribed_topic_names = -1;
     bad[7]->in.rack_id = text_of(" ");
     name_topics(bad[8], CONSUMER_TOPICS_MAX + 1, 1);
-    name_topics(bad[9], CONSUMER_TOPICS_MAX, 200);
+    name_topics(bad[9], CONSUMER_TOPICS_MAX, 240);
     for (size_t i = 0; i < countof(bad); i++) {
         assert_error(ask(bad[i])->out.error, KAFKA_INVALID_REQUEST);
     }
