@@ -23,6 +23,10 @@
  * metadata's own frames on that channel begin with lower values. */
 enum { VOTERS_FRAME = 16 };
 
+/* On PEER_META, between releases that know level 6: alone, this byte asks the dialler for the list
+ * of voters; the list follows the same byte. */
+enum { META_VOTERS_FRAME = 255, LEVEL_OF_ASKING_FOR_VOTERS = 6 };
+
 static enum fetcher_kind kind_of(enum peer_channel channel)
 {
     return channel == PEER_FETCH ? FETCHER_HOT : FETCHER_CATCH_UP;
@@ -146,14 +150,14 @@ static int txn_received(struct broker *broker, struct peer_link *link, struct by
 
 /* ---- feeding observers -----------------------------------------------------------------------*/
 
-static void send_voters(struct broker *broker, struct peer_link *link)
+static void send_voters(struct broker *broker, struct peer_link *link, uint8_t kind)
 {
     struct peer_join_response voters = peer_join_response_default;
     struct chain frame = { 0 };
     struct arena arena;
     arena_init(&arena, 0);
     voters_encode(broker, &voters, &arena);
-    *chain_reserve(&frame, 1) = VOTERS_FRAME;
+    *chain_reserve(&frame, 1) = kind;
     wire_encode(server_peer_join.response, 0, true, &voters, &frame);
     arena_release(&arena);
     link_send(link, &frame);
@@ -255,7 +259,7 @@ static void image_opened(struct broker *broker, struct peer_link *link)
         meta_observer_opened(broker->meta, &first);
         link_send(link, &first);
     } else {
-        send_voters(broker, link);
+        send_voters(broker, link, VOTERS_FRAME);
         link_set_owner(link, meta_feed_new(broker->meta, link_peer(link), &IMAGE_FEED, link));
     }
 }
@@ -273,12 +277,27 @@ static void stream_opened(struct broker *broker, struct peer_link *link)
     }
 }
 
+/* A node that was away while all voters changed is dialled by one whose address it does not know,
+ * and has no other way to the metadata. */
+static void meta_link_opened(struct broker *broker, struct peer_link *link)
+{
+    int32_t peer = link_peer(link);
+    meta_peer_opened(broker->meta, peer, link_incarnation(link), link_level(link));
+    if (!link_dialled(link) && peers_address(broker->peers, peer) == NULL &&
+        image_index(meta_image(broker->meta)) == 0 &&
+        link_level(link) >= LEVEL_OF_ASKING_FOR_VOTERS) {
+        struct chain frame = { 0 };
+        *chain_reserve(&frame, 1) = META_VOTERS_FRAME;
+        link_send(link, &frame);
+    }
+}
+
 static void link_opened(void *arg, struct peer_link *link)
 {
     struct broker *broker = arg;
     switch (link_channel(link)) {
     case PEER_META:
-        meta_peer_opened(broker->meta, link_peer(link), link_incarnation(link), link_level(link));
+        meta_link_opened(broker, link);
         break;
     case PEER_FETCH:
     case PEER_CATCH_UP:
@@ -308,6 +327,13 @@ static void link_opened(void *arg, struct peer_link *link)
 static int meta_received(struct broker *broker, struct peer_link *link, struct bytes frame)
 {
     int32_t peer = link_peer(link);
+    if (frame.len > 0 && frame.data[0] == META_VOTERS_FRAME) {
+        if (!link_dialled(link)) {
+            return receive_voters(broker, frame);
+        }
+        send_voters(broker, link, META_VOTERS_FRAME);
+        return 0;
+    }
     return frame.len > 0 && frame.data[0] >= LEASE_FRAMES
                ? lease_receive(broker, peer, frame)
                : meta_receive(broker->meta, peer, link_dialled(link) ? 0 : link_number(link),

@@ -158,6 +158,25 @@ def a_voter_that_was_away_is_left(test):
         raise Failed("a topic that the voter did not know is empty")
 
 
+def a_voter_finds_a_survivor_that_it_never_knew(test):
+    """The survivor has joined, and got its vote, while that voter was away."""
+    cluster = test.cluster
+    for broker in cluster.nodes.values():
+        broker.overrides.update({**SECRET, "chronik.voter.replace.ms": 500})
+    test.begin()
+    cluster[3].kill()
+    left = join(test, 1, members_of(cluster)[:2])[0]
+    wait_for_voters(cluster, [1, 2, left])
+    cluster_id = identity(cluster[3]).split("=")[1]
+    cluster.kill_all()
+    for node in (1, 2):
+        shutil.rmtree(cluster.nodes.pop(node).directory)
+    recover_voters(cluster[left], 0, "is the only voter now", "--cluster-id", cluster_id)
+    cluster.start()
+    remove(cluster, (1, 2))
+    test.check()
+
+
 def the_most_complete_copy_leads_however_late_it_comes(test):
     """The voter that is left had been away, and its metadata call its own replicas in sync."""
     cluster = test.cluster
@@ -381,6 +400,7 @@ ALL = [
     one_voter_of_three_is_left,
     the_most_complete_copy_leads_however_late_it_comes,
     a_voter_that_was_away_is_left,
+    a_voter_finds_a_survivor_that_it_never_knew,
     a_node_that_joined_since_is_let_in_again,
     two_voters_of_five_are_left,
     no_voter_is_left,
