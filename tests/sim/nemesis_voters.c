@@ -285,7 +285,11 @@ static void take_for_lost(struct event *event)
     if (life->healed) {
         return;
     }
-    if (watch_voters(life->watch, votes) < 3 || !votes[i]) {
+    /* --recover-voters refuses a directory that has no cluster id yet. */
+    const struct broker *broker = life->nodes[i].broker;
+    bool is_new = broker != NULL && broker->state == BROKER_JOINING &&
+                  store_identity(broker->store)->cluster_id[0] == '\0';
+    if (watch_voters(life->watch, votes) < 3 || !votes[i] || is_new) {
         event_in(event, LOOK_MS * NS_PER_MS);
         return;
     }

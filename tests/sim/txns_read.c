@@ -171,7 +171,8 @@ static void take_txn_partition(struct place *p, const struct fetch_response_part
         p->next = max_i64(p->next, batch_last_offset(&b) + 1);
         rest = bytes_part(rest, b.raw.len, rest.len - b.raw.len);
     }
-    p->high_watermark = in->high_watermark;
+    /* A former leader that fetches its log again answers with less. */
+    p->high_watermark = max_i64(p->reader->final ? p->high_watermark : -1, in->high_watermark);
     if (!p->reader->final && p->next >= p->high_watermark && once_in(50)) {
         p->next = 0; /* what was aborted stays so, whatever becomes of the log */
         p->again = true;
