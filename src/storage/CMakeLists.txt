@@ -28,6 +28,7 @@ chronik_layer(storage
     dump/dump_found.c
     dump/dump_load.c
     dump/dump_print.c
+    journal/depth.c
     journal/journal.c
     journal/journal_chunks.c
     journal/journal_format.c

@@ -18,9 +18,8 @@ static const struct io_rule {
 };
 
 enum {
-    SMALL_BYTES = 64 * 1024, /* shorter journal writes measure latency, longer ones throughput */
-    QUIET_WEIGHT = 16,       /* small writes in the moving average of the quiet latency */
-    DISK_WEIGHT = 64,        /* large writes in that of the throughput */
+    QUIET_WEIGHT = 16,             /* small writes in the moving average of the quiet latency */
+    DISK_WEIGHT = 64,              /* large writes in that of the throughput */
     SLOW_RATE = 100 * 1000 * 1000, /* bytes a second, of both copies: below it a disk is slow */
     FAST_RATE = 200 * 1000 * 1000, /* and stays so until it has exceeded this for FAST_NS */
     STEP_BYTES = 256 * 1024,       /* see governor_write_step() */
@@ -232,7 +231,7 @@ void governor_large_wrote(struct governor *g, uint64_t bytes, uint64_t ns, uint6
 
 void governor_journal_wrote(struct governor *g, uint64_t bytes, uint64_t ns, uint64_t now_ns)
 {
-    if (bytes >= SMALL_BYTES) {
+    if (bytes >= GOVERNOR_LARGE_BYTES) {
         governor_large_wrote(g, bytes, ns, now_ns);
         return;
     }

@@ -20,6 +20,9 @@ enum io_class {
     IO_CLASSES,
 };
 
+/* Shorter journal writes measure latency, longer ones throughput. */
+enum { GOVERNOR_LARGE_BYTES = 64 * 1024 };
+
 /* A count of small journal writes, and the sum of their latencies. */
 struct latency_sum {
     uint64_t n, ns;

@@ -72,9 +72,10 @@ static void store_io_progressed(void *arg)
     store_defer_work(arg);
 }
 
-static void journal_has_written(void *arg, uint64_t bytes, uint64_t ns)
+static void journal_has_written(void *arg, uint64_t bytes, uint64_t ns, unsigned n)
 {
     struct store *store = arg;
+    ns /= bytes >= GOVERNOR_LARGE_BYTES ? n : 1; /* writes in flight share the throughput */
     governor_journal_wrote(&store->governor, bytes, ns, loop_now_ns(store->loop));
 }
 
@@ -120,6 +121,7 @@ static void install_recovered_state(struct store *store, struct recovery *r)
 {
     struct journal_config config = r->journal_config;
     config.dir = r->journal_dir;
+    config.depth = store->config.journal_depth;
     config.directory_id = store->identity.directory_id;
     store->journal =
         journal_new(store->loop, &config, &store->slabs, &r->chunks, &JOURNAL_EVENTS, store);
@@ -219,8 +221,9 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     r->journal_config.bytes_max = store->config.journal_bytes_max;
     r->journal_config.chunk_bytes = store->config.journal_chunk_bytes;
     r->journal_config.group_bytes_max = store->config.group_bytes_max;
-    r->journal_config.version =
-        store->config.direct_writes ? JOURNAL_VERSION : JOURNAL_VERSION_NO_DIRECT;
+    r->journal_config.version = store->config.concurrent_writes ? JOURNAL_VERSION
+                                : store->config.direct_writes   ? JOURNAL_VERSION_SERIAL
+                                                                : JOURNAL_VERSION_NO_DIRECT;
     job_start(loop, &r->job, recovery_run, recovered);
     return store;
 }
@@ -228,7 +231,14 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
 void store_allow_direct_appends(struct store *store)
 {
     if (store->journal != NULL) {
-        journal_allow_direct(store->journal);
+        journal_upgrade(store->journal, JOURNAL_VERSION_SERIAL);
+    }
+}
+
+void store_allow_concurrent_writes(struct store *store)
+{
+    if (store->journal != NULL) {
+        journal_upgrade(store->journal, JOURNAL_VERSION);
     }
 }
 

@@ -103,6 +103,12 @@ static double journal_bytes(const void *arg)
     return store->journal ? (double)journal_stats(store->journal)->chunk_bytes : 0;
 }
 
+static double journal_depth_now(const void *arg)
+{
+    const struct store *store = arg;
+    return journal_depth(store->journal);
+}
+
 void store_memory(const struct store *store, struct store_memory *ret_memory)
 {
     *ret_memory = (struct store_memory){
@@ -165,6 +171,7 @@ void store_metrics(struct store *store, struct metrics *m)
           unwritten_bytes },
         { "chronikd_open_segment_files", "Segment files that are open", store_metrics_open_files },
         { "chronikd_journal_file_bytes", "Bytes of the journal's chunk files", journal_bytes },
+        { "chronikd_journal_depth", "Journal writes that may be in flight", journal_depth_now },
     };
     const struct {
         const char *name, *help;
@@ -198,6 +205,8 @@ void store_metrics(struct store *store, struct metrics *m)
           &store->stats.cleaned_bytes },
         { "chronikd_compaction_kept_bytes_total", "Bytes of segments that compaction has made",
           &store->stats.kept_bytes },
+        { "chronikd_journal_groups_total", "Writes to the journal", &journal->groups },
+        { "chronikd_journal_bytes_total", "Bytes written to the journal", &journal->bytes },
     };
     for (size_t i = 0; i < countof(GAUGES); i++) {
         metrics_gauge(m, GAUGES[i].name, GAUGES[i].help, "", GAUGES[i].read, store);
@@ -210,10 +219,6 @@ void store_metrics(struct store *store, struct metrics *m)
     cleaner_metrics(store, m);
     metrics_histogram(m, "chronikd_checkpoint_seconds", "Duration of checkpoints", "",
                       &store->stats.checkpoint_ns);
-    metrics_counter(m, "chronikd_journal_groups_total", "Writes to the journal", "",
-                    &journal->groups);
-    metrics_counter(m, "chronikd_journal_bytes_total", "Bytes written to the journal", "",
-                    &journal->bytes);
     metrics_histogram(m, "chronikd_journal_write_seconds", "Duration of the journal's writes", "",
                       &journal->write_ns);
     store_metrics_written(store, m);

@@ -81,7 +81,7 @@ static void step(struct timer *timer);
 
 static void go_on(void)
 {
-    timer_set_in(&life.timer, draw(0, 1) == 0 ? 0 : draw(1, 2 * NS_PER_MS));
+    timer_set_in(&life.timer, draw(0, 1) == 0 ? draw(0, 30000) : draw(1, 2 * NS_PER_MS));
 }
 
 static void moved(void *arg)
@@ -394,7 +394,8 @@ static void begin(struct world *w, uint64_t seed)
         .write_age_ns = draw(1, 20) * NS_PER_MS,
         .direct_bytes = draw(1, 250),
         .sync_batch_bytes = draw(1, 20000),
-        .direct_writes = true,
+        .concurrent_writes = true,
+        .journal_depth = 1u << draw(0, 3),
     };
     start(false);
 }

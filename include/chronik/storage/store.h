@@ -44,6 +44,8 @@ struct store_config {
     uint64_t direct_bytes;     /* minimum size of a direct append (direct_write.h); 0: 12 KiB */
     uint64_t sync_batch_bytes; /* shorter direct writes share a sync; 0: 256 KiB */
     bool direct_writes;        /* allow them from the start: see store_allow_direct_appends() */
+    bool concurrent_writes;    /* likewise: see store_allow_concurrent_writes() */
+    unsigned journal_depth;    /* concurrent journal writes; 0: as many as the disk gains from */
     uint64_t scrub_bytes;      /* a second, read to look for damage in old segments; 0: none */
     /* adopt Apache Kafka's logs even if older segments are in remote storage */
     bool without_remote;
@@ -110,6 +112,10 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
  * stop every release can. The store must be open. */
 void store_allow_direct_appends(struct store *store);
 
+/* Allows several journal writes in flight at a time, and direct appends. As for those, only newer
+ * releases can read the directory after a crash. */
+void store_allow_concurrent_writes(struct store *store);
+
 /* Stops cleanly: finishes the journal's writes, writes all segments, indexes and producer
  * snapshots, checkpoints, and marks the directory clean with the broker epoch (KIP-966). From now
  * on every change of a log is refused with -EIO. `closed` gets 0 or -errno; then call
@@ -154,7 +160,7 @@ uint64_t store_append_max(const struct store *store);
 /* Bytes of records in memory: the tails, and buffers that responses still refer to. */
 uint64_t store_held(const struct store *store);
 
-/* Returns the age of the journal write in flight, in ns, or 0. Used to detect a hanging disk. */
+/* Returns the age of the oldest journal write in flight, in ns, or 0. Detects a hanging disk. */
 uint64_t store_write_pending_ns(const struct store *store);
 
 /* Returns the rate, in bytes a second, at which replicas that are far behind may be copied from or

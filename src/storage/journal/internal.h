@@ -6,6 +6,7 @@
 #include <chronik/io/job.h>
 #include <chronik/io/timer.h>
 
+#include "depth.h"
 #include "journal.h"
 
 /* A part of a slab that belongs to a group: whole blocks once the group is closed. */
@@ -21,11 +22,21 @@ struct group {
     uint8_t *header; /* in the first piece */
     uint64_t len;    /* bytes of records so far */
     uint32_t n_records;
-    bool has_appends; /* a client waits for this group */
+    uint32_t n_appends;   /* records that a client waits for */
+    uint64_t arrivals_ns; /* the sum of their times, modulo 2^64 */
     struct piece *pieces;
     size_t n_pieces, cap_pieces;
     struct journal_mark *marks;
     size_t n_marks, cap_marks;
+
+    /* while in flight */
+    struct journal *journal;
+    struct disk_request write;
+    struct iovec *iov;
+    size_t cap_iov;
+    uint64_t began_ns;
+    unsigned pending; /* as in its header */
+    bool written;     /* the write has returned; earlier ones may not have */
 };
 
 struct chunk_maker; /* a chunk being made by jobs */
@@ -43,20 +54,20 @@ struct journal {
     /* collecting records */
     struct group *open;   /* NULL: nothing was added since the last one was closed */
     struct group *latest; /* the group that got the last record */
-    struct group *spare;  /* an empty group for reuse, or NULL */
-    struct slab *slab;    /* of the open group's last piece; NULL: that piece is complete */
-    struct list queue;    /* closed groups, oldest first */
-    uint64_t queued;      /* bytes in `queue` */
+    struct list spares;   /* empty groups for reuse */
+    unsigned n_spares;
+    struct slab *slab; /* of the open group's last piece; NULL: that piece is complete */
+    struct list queue; /* closed groups, oldest first */
+    uint64_t queued;   /* bytes in `queue` */
     uint64_t next_lsn, durable_lsn;
     struct loop_task submit;
 
     /* writing */
-    struct group *in_flight; /* taken off the queue */
-    struct iovec *iov;
-    size_t cap_iov;
-    struct disk_request write;
-    uint64_t write_began_ns;
-    bool writing; /* a group or a chunk's header */
+    struct list in_flight; /* taken off the queue and not yet reported, oldest first */
+    unsigned n_in_flight;
+    uint64_t in_flight_bytes;
+    struct depth_tuner tuner;
+    unsigned fixed_depth; /* 0: the tuner's */
     bool failed, stopped;
 
     /* chunks */
@@ -70,9 +81,11 @@ struct journal {
     bool expedited;                  /* `maker` does not pause */
     struct timer first;              /* starts making the first spare chunk */
     struct journal_chunk *beginning; /* its header is being written */
-    uint8_t *block;                  /* that header */
-    unsigned removing;               /* chunk files being removed */
-    bool no_space;                   /* making the last chunk failed for lack of space */
+    struct iovec header;             /* that header */
+    struct disk_request header_write;
+    uint64_t header_began_ns;
+    unsigned removing; /* chunk files being removed */
+    bool no_space;     /* making the last chunk failed for lack of space */
 
     struct journal_stats stats;
 };
@@ -82,6 +95,12 @@ static inline struct journal_chunk *current_chunk(const struct journal *j)
 {
     struct list *last = list_last(&j->used);
     return last ? container_of(last, struct journal_chunk, link) : NULL;
+}
+
+/* Returns true if a group or a chunk's header is being written. */
+static inline bool journal_is_writing(const struct journal *j)
+{
+    return j->n_in_flight > 0 || j->beginning != NULL;
 }
 
 /* Closes the open group and puts it into the queue. */
@@ -94,7 +113,8 @@ void group_recycle(struct journal *j, struct group *group);
 /* Puts a chunk of the usual size into the free list. */
 void journal_put_free(struct journal *j, struct journal_chunk *chunk);
 
-/* Begins the next chunk, or has one made; the submit task runs again when it is ready. */
+/* Begins the next chunk, or has one made; the submit task runs again when it is ready. Nothing may
+ * be in flight: a chunk's header proves all groups before it. */
 void journal_next_chunk(struct journal *j);
 
 /* Makes sure that a chunk is ready when the current one is full. */

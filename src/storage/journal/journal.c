@@ -19,8 +19,10 @@
 
 static struct group *group_new(struct journal *j)
 {
-    struct group *group = j->spare != NULL ? j->spare : mem_zalloc(sizeof *group);
-    j->spare = NULL;
+    struct list *spare = list_pop_front(&j->spares);
+    struct group *group =
+        spare ? container_of(spare, struct group, link) : mem_zalloc(sizeof *group);
+    j->n_spares -= spare != NULL;
     list_init(&group->link);
     group->lsn = j->next_lsn++;
     return group;
@@ -36,14 +38,15 @@ static void drop_pieces(struct group *group)
 
 void group_recycle(struct journal *j, struct group *group)
 {
-    if (j->spare != NULL) {
+    if (j->n_spares == DEPTH_MAX) {
         group_free(group);
         return;
     }
     drop_pieces(group);
-    group->len = group->n_marks = group->n_records = 0;
-    group->has_appends = false;
-    j->spare = group;
+    group->len = group->n_marks = group->n_records = group->n_appends = 0;
+    group->arrivals_ns = 0;
+    list_push_back(&j->spares, &group->link);
+    j->n_spares++;
 }
 
 void group_free(struct group *group)
@@ -52,6 +55,7 @@ void group_free(struct group *group)
         drop_pieces(group);
         free(group->pieces);
         free(group->marks);
+        free(group->iov);
         free(group);
     }
 }
@@ -214,7 +218,10 @@ void journal_add(struct journal *j, const struct journal_record *record,
     group->pieces[group->n_pieces - 1].len += size;
     group->len += size;
     group->n_records++;
-    group->has_appends |= record->kind == JOURNAL_APPEND;
+    if (record->kind == JOURNAL_APPEND) {
+        group->n_appends++;
+        group->arrivals_ns += loop_now_ns(j->loop);
+    }
     j->latest = group;
 }
 
@@ -247,6 +254,5 @@ uint64_t journal_durable_lsn(const struct journal *j)
 
 uint64_t journal_in_flight(const struct journal *j)
 {
-    return j->queued + (j->open != NULL ? j->open->len : 0) +
-           (j->in_flight != NULL ? j->in_flight->len : 0);
+    return j->queued + (j->open != NULL ? j->open->len : 0) + j->in_flight_bytes;
 }

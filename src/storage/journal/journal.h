@@ -1,9 +1,10 @@
 /* The journal makes appends durable (docs/develop/data-files.md).
  *
  * Records of all logs are collected into a group; the submit step of the turn closes the group and
- * writes it into the current chunk with one durable write. One group is in flight at a time while
- * the next one fills: that is the group commit. Groups are numbered by LSN, without gaps. Once a
- * checkpoint covers an LSN, chunks that end at or below it are reused.
+ * writes it into the current chunk with one durable write. A few groups are in flight at a time
+ * (depth.h) while the next one fills: that is the group commit. Groups are numbered by LSN, without
+ * gaps, and are reported durable in that order. Once a checkpoint covers an LSN, chunks that end at
+ * or below it are reused.
  *
  * A failed write is never repeated: the journal stops for good and reports the failure. */
 #ifndef CHRONIK_SRC_STORAGE_JOURNAL_JOURNAL_H
@@ -33,8 +34,8 @@ struct journal_events {
     /* Everything up to `lsn` is on stable storage; the marks are of the group `lsn`. */
     void (*durable)(void *arg, uint64_t lsn, const struct journal_mark *marks, size_t n);
 
-    /* A write of `bytes`, with batches among them, took `ns`. */
-    void (*wrote)(void *arg, uint64_t bytes, uint64_t ns);
+    /* A write of `bytes`, with batches among them, took `ns`. It began as one of `n` in flight. */
+    void (*wrote)(void *arg, uint64_t bytes, uint64_t ns, unsigned n);
 
     /* The journal has failed; called once. `what`: a static text that names the failed action. */
     void (*failed)(void *arg, int error, const char *what);
@@ -66,6 +67,7 @@ struct journal_config {
     struct uuid directory_id;
     uint64_t bytes_max, chunk_bytes, group_bytes_max; /* as set by journal_sizes() */
     uint64_t version;                                 /* of new chunks */
+    unsigned depth; /* groups in flight, where the version allows several; 0: tuned to the disk */
 };
 
 /* Fills in the sizes that are 0, so that they fit each other and a file system of `total` bytes. */
@@ -96,10 +98,11 @@ size_t journal_payload_max(const struct journal *journal);
 void journal_add(struct journal *journal, const struct journal_record *record,
                  struct journal_position *ret_position);
 
-/* Returns true if JOURNAL_DIRECT records may be added. They need a chunk of the newer version,
- * which is begun after journal_allow_direct(). */
+/* Raises the version of new chunks, and begins one as soon as a chunk is free. */
+void journal_upgrade(struct journal *journal, uint64_t version);
+
+/* Returns true if the current chunk's version allows JOURNAL_DIRECT records. */
 bool journal_takes_direct(const struct journal *journal);
-void journal_allow_direct(struct journal *journal);
 
 /* Ends the open group's piece of the current slab, so that other data can be put there. The group
  * continues in a new piece. */
@@ -164,7 +167,10 @@ struct journal_stats {
 
 const struct journal_stats *journal_stats(const struct journal *journal);
 
-/* Returns the age of the write in flight, or 0. */
+/* Returns how many groups may be in flight at present. */
+unsigned journal_depth(const struct journal *journal);
+
+/* Returns the age of the oldest write in flight, or 0. */
 uint64_t journal_write_pending_ns(const struct journal *journal);
 
 /* ---- chunk files, blocking: for jobs ----------------------------------------------------------*/

@@ -28,6 +28,7 @@ void journal_sizes(struct journal_config *c, uint64_t total)
     }
     c->group_bytes_max = min_u64(c->group_bytes_max, c->chunk_bytes / GROUPS_A_CHUNK);
     c->group_bytes_max = max_u64(c->group_bytes_max / JOURNAL_BLOCK, 4) * JOURNAL_BLOCK;
+    check(c->group_bytes_max < UINT64_C(1) << JOURNAL_LEN_BITS);
 }
 
 /* ---- blocking ---------------------------------------------------------------------------------*/
@@ -108,7 +109,7 @@ void journal_retry(struct journal *j)
 
 bool journal_is_stuck(const struct journal *j)
 {
-    return j->no_space && j->maker == NULL && !j->writing && list_empty(&j->free) &&
+    return j->no_space && j->maker == NULL && !journal_is_writing(j) && list_empty(&j->free) &&
            !list_empty(&j->queue);
 }
 
@@ -116,11 +117,10 @@ bool journal_is_stuck(const struct journal *j)
 
 static void began(struct disk_request *req, int64_t result)
 {
-    struct journal *j = container_of(req, struct journal, write);
+    struct journal *j = container_of(req, struct journal, header_write);
     struct journal_chunk *chunk = j->beginning;
 
     j->beginning = NULL;
-    j->writing = false;
     list_push_back(&j->used, &chunk->link);
     j->used_bytes += chunk->bytes;
     if (result < 0) {
@@ -150,14 +150,11 @@ void journal_next_chunk(struct journal *j)
     chunk->first_lsn = first->lsn;
     chunk->version = j->version;
     loop_random(j->loop, chunk->salt.bytes, sizeof chunk->salt.bytes);
-    encode_header(chunk, &j->directory_id, j->block);
+    encode_header(chunk, &j->directory_id, j->header.iov_base);
 
-    j->iov = mem_grow(j->iov, &j->cap_iov, 1, sizeof *j->iov);
-    j->iov[0] = (struct iovec){ j->block, JOURNAL_BLOCK };
     j->beginning = chunk;
-    j->writing = true;
-    j->write_began_ns = loop_clock_ns(j->loop);
-    disk_write(j->loop, &j->write, chunk->file, j->iov, 1, 0, began);
+    j->header_began_ns = loop_clock_ns(j->loop);
+    disk_write(j->loop, &j->header_write, chunk->file, &j->header, 1, 0, began);
 }
 
 /* ---- room -------------------------------------------------------------------------------------*/

@@ -2,7 +2,8 @@
  *
  * chunk header, at 0 and again at 2048:
  *     0 magic         8 bytes "CHRONIKJ"
- *     8 version       uint16   2 or 3; 1 had no JOURNAL_REPLACE, 2 has no JOURNAL_DIRECT
+ *     8 version       uint16   2 to 4; 1 had no JOURNAL_REPLACE, 2 has no JOURNAL_DIRECT, 3 has no
+ *                              pending groups
  *    10 (zero)        uint16
  *    12 crc           uint32   CRC-32C of the next 56 bytes
  *    16 directory id  16 bytes
@@ -17,7 +18,8 @@
  *     4 crc           uint32   CRC-32C of all that follows in the group
  *     8 salt          16 bytes
  *    24 LSN           uint64
- *    32 length        uint32   bytes of records
+ *    32 pending       4 bits   preceding groups that were still in flight
+ *       length        28 bits  bytes of records
  *    36 hash          uint32   highest bit set: XXH3 of the records; else their number
  *
  * record, padded to a multiple of 8 bytes:
@@ -116,7 +118,7 @@ void journal_group_encode(const struct journal_group_header *header,
     store_be32(to + 4, header->crc);
     memcpy(to + 8, header->salt.bytes, sizeof header->salt.bytes);
     store_be64(to + 24, header->lsn);
-    store_be32(to + 32, header->len);
+    store_be32(to + 32, header->pending << JOURNAL_LEN_BITS | header->len);
     store_be32(to + 36, header->hash);
 }
 
@@ -129,7 +131,8 @@ bool journal_group_decode(const uint8_t from[JOURNAL_GROUP_HEADER],
     ret_header->crc = load_be32(from + 4);
     memcpy(ret_header->salt.bytes, from + 8, sizeof ret_header->salt.bytes);
     ret_header->lsn = load_be64(from + 24);
-    ret_header->len = load_be32(from + 32);
+    ret_header->pending = load_be32(from + 32) >> JOURNAL_LEN_BITS;
+    ret_header->len = load_be32(from + 32) & ((UINT32_C(1) << JOURNAL_LEN_BITS) - 1);
     ret_header->hash = load_be32(from + 36);
     return true;
 }

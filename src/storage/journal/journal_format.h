@@ -10,14 +10,16 @@
 #include <chronik/io/file.h>
 
 enum {
-    JOURNAL_VERSION = 3,           /* the newest; 1 had no JOURNAL_REPLACE */
+    JOURNAL_VERSION = 4,           /* the newest; 1 had no JOURNAL_REPLACE */
+    JOURNAL_VERSION_SERIAL = 3,    /* up to version 3, one group is in flight at a time */
     JOURNAL_VERSION_NO_DIRECT = 2, /* version 2 has no JOURNAL_DIRECT */
     JOURNAL_BLOCK = FILE_BLOCK,    /* groups begin at multiples of it */
     JOURNAL_GROUP_HEADER = 40,     /* bytes */
     JOURNAL_RECORD_HEADER = 40,
     JOURNAL_PART_HEADER = 56,
     JOURNAL_DIRECT_HEADER = 76,
-    JOURNAL_ALIGN = 8, /* records begin at multiples of it */
+    JOURNAL_ALIGN = 8,     /* records begin at multiples of it */
+    JOURNAL_LEN_BITS = 28, /* of a group's length */
 };
 
 /* Every group of a chunk must carry the chunk's salt. It is renewed whenever the chunk is begun, so
@@ -45,7 +47,10 @@ int journal_chunk_decode(const uint8_t block[JOURNAL_BLOCK],
 struct journal_group_header {
     struct journal_salt salt;
     uint64_t lsn;
-    uint32_t len;  /* bytes of records after the header */
+    uint32_t len; /* bytes of records after the header */
+    /* the groups just before this one that were not known to be durable when its write began; all
+     * earlier ones were */
+    uint32_t pending;
     uint32_t hash; /* journal_hash_end() of the records; without the highest bit, their number */
     uint32_t crc;  /* CRC-32C of the header after this field, and of the records */
 };

@@ -190,7 +190,11 @@ static bool repair_group(struct journal_reader *r)
     uint8_t good[JOURNAL_GROUP_HEADER];
     for (int bit = -1; bit < 32; bit++) {
         struct journal_group_header other = header;
-        other.len ^= bit < 0 ? 0 : UINT32_C(1) << bit;
+        if (bit >= JOURNAL_LEN_BITS) {
+            other.pending ^= UINT32_C(1) << (bit - JOURNAL_LEN_BITS);
+        } else if (bit >= 0) {
+            other.len ^= UINT32_C(1) << bit;
+        }
         if (other.len == 0 || !read_here(r, JOURNAL_GROUP_HEADER + (uint64_t)other.len)) {
             continue;
         }
@@ -291,8 +295,8 @@ int journal_reader_next(struct journal_reader *r, uint64_t *ret_lsn, struct byte
 
 /* ---- the verdict ------------------------------------------------------------------------------*/
 
-/* Returns true if a valid group lies after the end, in the same chunk. Only one group is in flight
- * at a time, so the end cannot be a torn write then. */
+/* Returns true if a valid group after the end, in the same chunk, was begun when the missing group
+ * was already durable. The end cannot be a torn write then. */
 static bool later_group(struct journal_reader *r)
 {
     struct journal_group_header group;
@@ -302,7 +306,7 @@ static bool later_group(struct journal_reader *r)
     }
     for (r->at += JOURNAL_BLOCK; r->at < chunk->bytes; r->at += JOURNAL_BLOCK) {
         if (read_here(r, JOURNAL_GROUP_HEADER) && journal_group_decode(r->group.data, &group) &&
-            group.lsn >= r->next_lsn &&
+            (group.lsn == r->next_lsn || group.lsn > r->next_lsn + group.pending) &&
             memcmp(group.salt.bytes, chunk->header.salt.bytes, sizeof group.salt.bytes) == 0 &&
             journal_reader_verify(r, group.len, group.crc)) {
             return true;

@@ -2,8 +2,8 @@
  * of docs/develop/durability.md).
  *
  * A chunk is valid up to the first LSN of the next begun chunk. The journal ends at the first group
- * that does not verify. That is a torn write, unless something proves that more was written: then
- * it is damage. */
+ * that does not verify. That is a torn write, unless something proves that the group was durable:
+ * then it is damage. Valid groups after a torn one were never reported durable, and are ignored. */
 #ifndef CHRONIK_SRC_STORAGE_JOURNAL_JOURNAL_READ_H
 #define CHRONIK_SRC_STORAGE_JOURNAL_JOURNAL_READ_H
 

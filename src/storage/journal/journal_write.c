@@ -1,13 +1,13 @@
 /* Writing groups, and the journal's life cycle.
  *
- * The happy path, once a turn: journal_submit() takes the oldest closed group (the open one is
- * closed for it), computes the CRC and starts one durable write at the end of the current chunk.
- * When it returns, the group's marks are reported, and journal_submit() is deferred again for what
- * was collected meanwhile.
+ * The happy path, once a turn: while the depth allows, journal_submit() takes the oldest closed
+ * group (the open one is closed for it), computes the CRC and starts one durable write at the end
+ * of the current chunk. Writes may return in any order. When a group and all before it are written,
+ * its marks are reported, and journal_submit() is deferred again for what was collected since.
  *
- * What can go wrong: the group does not fit into the chunk (the next chunk is begun first; its
- * header is durable before its first group); no chunk is ready (groups wait); a write fails (the
- * journal stops, nothing after that is ever reported durable). */
+ * What can go wrong: the group does not fit into the chunk (the next chunk is begun, once all
+ * groups in flight are durable; its header is durable before its first group); no chunk is ready
+ * (groups wait); a write fails (the journal stops, nothing after that is ever reported durable). */
 #include "internal.h"
 
 #include <chronik/base/crc32c.h>
@@ -27,7 +27,7 @@ bool journal_stop(struct journal *j)
 {
     j->stopped = true;
     journal_expedite(j);
-    return !j->writing && j->maker == NULL && j->removing == 0;
+    return !journal_is_writing(j) && j->maker == NULL && j->removing == 0;
 }
 
 void journal_fail(struct journal *j, int error, const char *what)
@@ -58,6 +58,7 @@ static void seal_group(struct group *group, const struct journal_salt *salt)
         .salt = *salt,
         .lsn = group->lsn,
         .len = (uint32_t)group->len,
+        .pending = group->pending,
         .hash = hash_records(group),
     };
     uint64_t left = JOURNAL_GROUP_HEADER + group->len - JOURNAL_CRC_FROM;
@@ -72,27 +73,61 @@ static void seal_group(struct group *group, const struct journal_salt *salt)
     journal_group_encode(&header, group->header);
 }
 
+static struct group *first_group(const struct list *groups)
+{
+    struct list *first = list_first(groups);
+    return first != NULL ? container_of(first, struct group, link) : NULL;
+}
+
+/* Returns true if the current chunk can have several groups in flight. Without O_DIRECT each write
+ * is followed by a sync, and one sync may consume the error of another group's pages. */
+static bool journal_can_overlap(const struct journal *j)
+{
+    const struct journal_chunk *chunk = current_chunk(j);
+    return chunk != NULL && chunk->version > JOURNAL_VERSION_SERIAL && file_is_direct(chunk->file);
+}
+
+unsigned journal_depth(const struct journal *j)
+{
+    return !journal_can_overlap(j) ? 1 : j->fixed_depth > 0 ? j->fixed_depth : j->tuner.depth;
+}
+
+static void journal_report(struct journal *j, const struct group *group)
+{
+    if (group->n_appends > 0 && journal_can_overlap(j)) {
+        uint64_t wait_ns = group->n_appends * loop_now_ns(j->loop) - group->arrivals_ns;
+        depth_tuner_observe(&j->tuner, group->n_appends, wait_ns);
+    }
+    j->durable_lsn = group->lsn;
+    j->events->durable(j->arg, group->lsn, group->marks, group->n_marks);
+    if (!list_empty(&j->queue) || j->open != NULL) {
+        loop_defer(j->loop, LOOP_SUBMIT, &j->submit);
+    }
+}
+
 static void journal_wrote(struct disk_request *req, int64_t result)
 {
-    struct journal *j = container_of(req, struct journal, write);
-    struct group *group = j->in_flight;
-    j->in_flight = NULL;
-    j->writing = false;
+    struct group *group = container_of(req, struct group, write);
+    struct journal *j = group->journal;
+    group->written = true;
     if (result < 0) {
         journal_fail(j, (int)result, "write to the journal");
     } else if (!j->failed) {
-        uint64_t ns = loop_now_ns(j->loop) - j->write_began_ns;
+        uint64_t ns = loop_now_ns(j->loop) - group->began_ns;
         metric_observe(&j->stats.write_ns, ns);
-        if (group->has_appends) {
-            j->events->wrote(j->arg, group->len, ns);
-        }
-        j->durable_lsn = group->lsn;
-        j->events->durable(j->arg, group->lsn, group->marks, group->n_marks);
-        if (!list_empty(&j->queue) || j->open != NULL) {
-            loop_defer(j->loop, LOOP_SUBMIT, &j->submit);
+        if (group->n_appends > 0) {
+            j->events->wrote(j->arg, group->len, ns, group->pending + 1);
         }
     }
-    group_recycle(j, group);
+    while ((group = first_group(&j->in_flight)) != NULL && group->written) {
+        list_remove(&group->link);
+        j->n_in_flight--;
+        j->in_flight_bytes -= group->len;
+        if (!j->failed) {
+            journal_report(j, group);
+        }
+        group_recycle(j, group);
+    }
     journal_notify_idle(j);
 }
 
@@ -100,20 +135,23 @@ static void journal_write_group(struct journal *j, struct group *group, uint64_t
 {
     struct journal_chunk *chunk = current_chunk(j);
 
+    group->journal = j;
+    group->written = false;
+    group->pending = j->n_in_flight++;
     list_remove(&group->link);
+    list_push_back(&j->in_flight, &group->link);
     seal_group(group, &chunk->salt);
-    j->iov = mem_grow(j->iov, &j->cap_iov, group->n_pieces, sizeof *j->iov);
+    group->iov = mem_grow(group->iov, &group->cap_iov, group->n_pieces, sizeof *group->iov);
     for (size_t i = 0; i < group->n_pieces; i++) {
-        j->iov[i] = (struct iovec){ group->pieces[i].from, group->pieces[i].len };
+        group->iov[i] = (struct iovec){ group->pieces[i].from, group->pieces[i].len };
     }
-    j->in_flight = group;
-    j->writing = true;
+    j->in_flight_bytes += group->len;
     j->queued -= bytes;
     j->stats.groups++;
     j->stats.bytes += bytes;
     j->stats.records += group->n_records;
-    j->write_began_ns = loop_clock_ns(j->loop);
-    disk_write(j->loop, &j->write, chunk->file, j->iov, (unsigned)group->n_pieces, j->at,
+    group->began_ns = loop_clock_ns(j->loop);
+    disk_write(j->loop, &group->write, chunk->file, group->iov, (unsigned)group->n_pieces, j->at,
                journal_wrote);
     j->at += bytes;
     if (j->at > chunk->bytes / 4 * 3) {
@@ -124,27 +162,27 @@ static void journal_write_group(struct journal *j, struct group *group, uint64_t
 static void journal_submit(struct loop_task *task)
 {
     struct journal *j = container_of(task, struct journal, submit);
-    if (j->writing || j->failed || j->stopped) {
-        return;
-    }
-    if (list_empty(&j->queue) && j->open != NULL) {
-        group_close(j);
-        loop_task_cancel(&j->submit);
-    }
-    struct list *first = list_first(&j->queue);
-    if (first == NULL) {
-        return;
-    }
-    struct group *group = container_of(first, struct group, link);
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < group->n_pieces; i++) {
-        bytes += group->pieces[i].len;
-    }
-    struct journal_chunk *chunk = current_chunk(j);
-    bool outdated = chunk != NULL && chunk->version < j->version && !list_empty(&j->free);
-    if (chunk == NULL || j->at + bytes > chunk->bytes || outdated) {
-        journal_next_chunk(j);
-    } else {
+    while (j->beginning == NULL && j->n_in_flight < journal_depth(j) && !j->failed && !j->stopped) {
+        if (list_empty(&j->queue) && j->open != NULL) {
+            group_close(j);
+            loop_task_cancel(&j->submit);
+        }
+        struct group *group = first_group(&j->queue);
+        if (group == NULL) {
+            return;
+        }
+        uint64_t bytes = 0;
+        for (size_t i = 0; i < group->n_pieces; i++) {
+            bytes += group->pieces[i].len;
+        }
+        struct journal_chunk *chunk = current_chunk(j);
+        bool outdated = chunk != NULL && chunk->version < j->version && !list_empty(&j->free);
+        if (chunk == NULL || j->at + bytes > chunk->bytes || outdated) {
+            if (j->n_in_flight == 0) {
+                journal_next_chunk(j);
+            }
+            return;
+        }
         journal_write_group(j, group, bytes);
     }
 }
@@ -195,7 +233,11 @@ struct journal *journal_new(struct loop *loop, const struct journal_config *conf
     j->durable_lsn = chunks->next_lsn - 1;
     j->next_number = chunks->next_number;
     j->at = JOURNAL_BLOCK;
-    j->block = mem_alloc_aligned(FILE_BLOCK, JOURNAL_BLOCK);
+    j->header = (struct iovec){ mem_alloc_aligned(FILE_BLOCK, JOURNAL_BLOCK), JOURNAL_BLOCK };
+    j->fixed_depth = (unsigned)min_u64(config->depth, DEPTH_MAX);
+    depth_tuner_init(&j->tuner);
+    list_init(&j->spares);
+    list_init(&j->in_flight);
     list_init(&j->queue);
     list_init(&j->used);
     list_init(&j->free);
@@ -219,18 +261,17 @@ void journal_free(struct journal *j)
     if (j == NULL) {
         return;
     }
-    check(!j->writing && j->maker == NULL && j->removing == 0);
+    check(!journal_is_writing(j) && j->maker == NULL && j->removing == 0);
     loop_task_cancel(&j->submit);
     timer_cancel(&j->first);
+    list_splice_back(&j->queue, &j->spares);
     list_each (link, &j->queue) {
         group_free(container_of(link, struct group, link));
     }
     group_free(j->open);
-    group_free(j->spare);
     journal_free_chunks(&j->used);
     journal_free_chunks(&j->free);
-    free(j->iov);
-    free(j->block);
+    free(j->header.iov_base);
     free(j->dir);
     free(j);
 }
@@ -242,9 +283,9 @@ bool journal_takes_direct(const struct journal *j)
            chunk->version > JOURNAL_VERSION_NO_DIRECT; /* later chunks have the same version */
 }
 
-void journal_allow_direct(struct journal *j)
+void journal_upgrade(struct journal *j, uint64_t version)
 {
-    j->version = JOURNAL_VERSION;
+    j->version = max_u64(j->version, version);
 }
 
 const struct journal_stats *journal_stats(const struct journal *j)
@@ -254,5 +295,10 @@ const struct journal_stats *journal_stats(const struct journal *j)
 
 uint64_t journal_write_pending_ns(const struct journal *j)
 {
-    return j->writing ? max_u64(loop_clock_ns(j->loop) - j->write_began_ns, 1) : 0;
+    if (!journal_is_writing(j)) {
+        return 0;
+    }
+    uint64_t began_ns =
+        j->beginning != NULL ? j->header_began_ns : first_group(&j->in_flight)->began_ns;
+    return max_u64(loop_clock_ns(j->loop) - began_ns, 1);
 }

@@ -71,7 +71,8 @@ int store_session_run(struct store_session *session)
         .checkpoint_idle_ns = UINT64_C(100000000),
         .write_age_ns = UINT64_C(30000000),
         .direct_bytes = 1000,
-        .direct_writes = true,
+        .concurrent_writes = true,
+        .journal_depth = 4,
     };
     int error = loop_new(backend_of(session->options->io), &session->loop);
     if (error != 0) {

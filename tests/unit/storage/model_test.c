@@ -528,6 +528,8 @@ static void run(enum loop_backend backend, uint64_t seed, unsigned steps)
     w->fx.config.checkpoint_idle_ns = 1 + prng_below(&w->prng, 30) * NS_PER_MS;
     w->fx.config.open_files_max = 1 + (unsigned)prng_below(&w->prng, 10);
     w->fx.config.direct_writes = prng_percent(&w->prng, 80);
+    w->fx.config.concurrent_writes = w->fx.config.direct_writes;
+    w->fx.config.journal_depth = 4;
     w->fx.config.direct_bytes = 1 + prng_below(&w->prng, 400);
     w->next_topic = 1;
     if (fixture_try_open(&w->fx) != 0) {
