@@ -17,13 +17,17 @@ static void add_argument(struct node *node, char *argument)
 
 static void ended(struct machine *machine);
 
-/* Lives are too short for snapshots as rare as the broker's, and batches too small to be placed. */
+/* Lives are too short for snapshots as rare as the broker's and for the tuning of the journal's
+ * depth, and batches too small for direct writes. */
 static void make_more_happen(const struct node *node)
 {
     struct meta *meta = node->broker->meta;
     struct store *store = node->broker->store;
     if (store != NULL && node->direct_bytes > 0) {
         store->config.direct_bytes = node->direct_bytes;
+    }
+    if (store != NULL) {
+        store->config.journal_depth = node->journal_depth;
     }
     if (meta != NULL && meta->state == META_OPENING && node->raft_entries > 0) {
         meta->replica.config.snapshot_entries = meta->replica.config.trailing = node->raft_entries;

@@ -426,6 +426,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         faults->no_direct = maybe(20);
         node->raft_entries = plan->raft_entries;
         node->direct_bytes = plan->direct_bytes;
+        node->journal_depth = 2 * (unsigned)between(0, 4);
         node->level = plan->old_level;
         node->machine.manners.backend = maybe(50) ? LOOP_URING : LOOP_THREADS;
         node->machine.manners.turn_ns = between(5000, 60000);

@@ -9,7 +9,7 @@
  * written in the newest version up to the level that brought something (wire_version_at). Level 0
  * is all that the first release knew. */
 #define LEVEL_FEATURE "chronik.version"
-enum { LEVEL_MAX = 6 }; /* of this release */
+enum { LEVEL_MAX = 7 }; /* of this release */
 
 /* From this level on voters grant leases, and the metadata has one min.insync.replicas for all
  * nodes. */
@@ -64,6 +64,12 @@ enum { LEVEL_OF_SHARE = 6 };
 /* Kafka's feature for them, and its levels: the second adds dead-letter queues (KIP-1191). */
 #define SHARE_FEATURE "share.version"
 enum { SHARE_VERSION_GROUPS = 1, SHARE_VERSION_DLQ = 2 };
+
+/* From this level on the journal may have several writes in flight. */
+enum { LEVEL_OF_CONCURRENT_WRITES = 7 };
+
+/* From this level on a node may have several log directories. */
+enum { LEVEL_OF_DIRECTORIES = 7 };
 
 /* What the level adds, for the operator; NULL: a level of a newer release. */
 const char *meta_level_adds(int16_t level);

@@ -51,8 +51,11 @@ static void features_changed(void *arg)
     struct broker *broker = arg;
     first_user_start(broker);
     cluster_ca_notify(broker);
-    if (image_level(meta_image(broker->meta)) >= LEVEL_OF_DIRECT_APPENDS) {
-        for (size_t i = 0; i < broker->stores.n; i++) {
+    int16_t level = image_level(meta_image(broker->meta));
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        if (level >= LEVEL_OF_CONCURRENT_WRITES) {
+            store_allow_concurrent_writes(broker->stores.items[i]);
+        } else if (level >= LEVEL_OF_DIRECT_APPENDS) {
             store_allow_direct_appends(broker->stores.items[i]);
         }
     }
