@@ -48,13 +48,6 @@ static bool diverges(struct feed_writer *w, const struct partition *p, struct fe
     return true;
 }
 
-void feed_report_progress(struct feed_entry *entry, struct partition *p, int64_t end,
-                          int64_t durable_end)
-{
-    entry->reported = (struct isr_ends){ entry->log_start, end, durable_end };
-    isr_progress(p, entry->feed->follower, entry->feed->broker_epoch, &entry->reported);
-}
-
 /* Protects the tombstones from the slowest follower's end on. */
 static void feed_limit_purge(struct partition *p)
 {
@@ -108,7 +101,8 @@ bool feed_verify(struct feed_writer *w, struct feed_entry *entry, struct partiti
     }
     isr_follower_starts(p, feed->follower, feed->broker_epoch, entry->offset);
     if (entry->durable_end >= 0) {
-        feed_report_progress(entry, p, entry->offset, entry->durable_end);
+        entry->reported = (struct isr_ends){ entry->log_start, entry->offset, entry->durable_end };
+        isr_progress(p, feed->follower, feed->broker_epoch, &entry->reported);
     }
     return true;
 }

@@ -142,7 +142,4 @@ void feed_throttle_expired(struct timer *timer);
  * Otherwise adds a response for the follower. */
 bool feed_verify(struct feed_writer *w, struct feed_entry *entry, struct partition *p);
 
-void feed_report_progress(struct feed_entry *entry, struct partition *p, int64_t end,
-                          int64_t durable_end);
-
 #endif

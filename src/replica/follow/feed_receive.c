@@ -82,11 +82,18 @@ static void feed_note_progress(struct feed *feed, const struct uuid *topic_id, i
         entry->durable_end = from->durable_end;
         return;
     }
+    if (from->end > entry->offset) {
+        return;
+    }
+    feed_note_written(entry, from->end);
+    feed_release_held(feed);
+
+    /* Kept also while the replica is not assigned: it may be assigned back, and the follower does
+     * not repeat a report. */
+    entry->reported = (struct isr_ends){ from->log_start, from->end, from->durable_end };
     struct partition *p = feed_find_partition(entry, &error);
-    if (p != NULL && from->end <= entry->offset) {
-        feed_note_written(entry, from->end);
-        feed_release_held(feed);
-        feed_report_progress(entry, p, from->end, from->durable_end);
+    if (p != NULL) {
+        isr_progress(p, feed->follower, broker_epoch, &entry->reported);
         if (entry->offset < log_end(p->log)) {
             feed_mark_dirty(entry);
         }

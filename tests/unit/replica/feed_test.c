@@ -446,6 +446,23 @@ static void a_replica_that_is_given_back_may_have_said_nothing_yet(void **state)
 }
 
 /* Two small chunks are on the way, and the next ones come when those are written, or given up. */
+static void a_report_counts_that_came_while_the_replica_was_not_assigned(void **state)
+{
+    (void)state;
+    begin();
+    put_records(&fx, 1, 5);
+    run_durable(&fx, 1);
+    fetch((struct position){ .offset = 5, .last_epoch = 0 });
+    move_to(&fx, 1, "13");
+    tell(&fx, 1);
+    progress(5, 5, 0);
+    move_to(&fx, 1, "123");
+    tell(&fx, 1);
+    run_ms(&fx, 2);
+    assert_int_equal(p->isr.followers[0].durable_end, 5);
+    end();
+}
+
 static void a_follower_that_catches_up_gets_small_chunks(void **state)
 {
     (void)state;
@@ -509,6 +526,7 @@ int main(void)
         cmocka_unit_test(what_a_follower_says_on_its_present_stream_counts),
         cmocka_unit_test(a_replica_that_is_given_back_is_known_by_what_it_said),
         cmocka_unit_test(a_replica_that_is_given_back_may_have_said_nothing_yet),
+        cmocka_unit_test(a_report_counts_that_came_while_the_replica_was_not_assigned),
         cmocka_unit_test(a_follower_that_catches_up_gets_small_chunks),
         cmocka_unit_test(nonsense_ends_the_stream),
     };
