@@ -1,8 +1,11 @@
-/* For each producer and partition: the first refused batch, kept for a second; and the start of a
- * gap, kept for longer than any client waits before it retries. */
+/* For each producer and partition: the first refused batch, and the start of a gap. Both are kept
+ * for longer than any client waits before it retries. */
 #include <chronik/replica/refusals.h>
 
-enum { REFUSED_S = 1, GAP_S = 600 };
+enum {
+    KEPT_S = 600,
+    PIPELINED = 4, /* batches that a producer may send after one without a response */
+};
 
 struct refusal {
     struct map_node node;
@@ -10,6 +13,8 @@ struct refusal {
     int64_t producer_id;
     uint64_t at_ns;
     int32_t sequence;
+    int32_t last_sequence; /* of the batches that were refused after it */
+    uint8_t n_later;       /* their number, up to PIPELINED */
     int16_t producer_epoch;
     int16_t error; /* enum kafka_error */
 };
@@ -47,6 +52,7 @@ static struct refusal refusal_make(const struct refusal_partition *where, const 
                              .producer_id = b->producer_id,
                              .at_ns = now_ns,
                              .sequence = b->base_sequence,
+                             .last_sequence = b->base_sequence,
                              .producer_epoch = b->producer_epoch,
                              .error = (int16_t)error };
 }
@@ -57,16 +63,22 @@ static void refusal_drop(struct map *map, struct refusal *r)
     free(r);
 }
 
-/* Drops expired entries; then returns the one with the key's producer, epoch and partition, or
- * NULL. */
-static struct refusal *refusals_find(const struct refusals *refusals, struct map *map,
-                                     const struct refusal *key, uint64_t too_old_ns)
+/* Drops entries of at least that age. */
+static void refusals_expire(struct map *map, uint64_t now_ns, uint64_t age_ns)
 {
     struct map_node *node;
-    while ((node = map_first(map)) != NULL && refusal_of(node)->at_ns <= too_old_ns) {
+    while ((node = map_first(map)) != NULL && refusal_of(node)->at_ns + age_ns <= now_ns) {
         refusal_drop(map, refusal_of(node));
     }
-    node = map->n > 0 ? map_find(map, refusal_hash(refusals, key), refusal_is, key) : NULL;
+}
+
+/* Returns the entry with the key's producer, epoch and partition at the key's time, or NULL. */
+static struct refusal *refusals_find(const struct refusals *refusals, struct map *map,
+                                     const struct refusal *key)
+{
+    refusals_expire(map, key->at_ns, KEPT_S * NS_PER_S);
+    struct map_node *node =
+        map->n > 0 ? map_find(map, refusal_hash(refusals, key), refusal_is, key) : NULL;
     return node != NULL ? refusal_of(node) : NULL;
 }
 
@@ -80,9 +92,19 @@ static bool refusals_add(struct refusals *refusals, struct map *map, const struc
     return true;
 }
 
-static uint64_t seconds_before(uint64_t now_ns, uint64_t seconds)
+/* Returns true if the batch has to wait for the refused one. A batch that arrives for the first
+ * time may have been sent before the client saw the error, however late it is read. */
+static bool refusal_blocks(struct refusal *r, int32_t sequence, uint64_t now_ns)
 {
-    return now_ns > seconds * NS_PER_S ? now_ns - seconds * NS_PER_S : 0;
+    if (!is_behind(sequence, r->sequence)) {
+        return false;
+    }
+    if (is_behind(sequence, r->last_sequence) && r->n_later < PIPELINED) {
+        r->last_sequence = sequence;
+        r->n_later++;
+        return true;
+    }
+    return now_ns < r->at_ns + GAP_YOUNG_NS;
 }
 
 void refusals_note(struct refusals *refusals, const struct refusal_partition *where,
@@ -92,17 +114,20 @@ void refusals_note(struct refusals *refusals, const struct refusal_partition *wh
     if (b->producer_id < 0 || b->base_sequence < 0) {
         return;
     }
-    struct refusal *before =
-        refusals_find(refusals, &refusals->refused, &now, seconds_before(now_ns, REFUSED_S));
-    if (before != NULL && is_behind(now.sequence, before->sequence)) {
-        now.sequence = before->sequence;
-        now.error = before->error;
+    struct refusal *before = refusals_find(refusals, &refusals->refused, &now);
+    if (before != NULL && refusal_blocks(before, now.sequence, now_ns)) {
+        before->at_ns = now_ns;
+        map_move_to_back(&refusals->refused, &before->node);
+        return;
     }
     if (before != NULL) {
         refusal_drop(&refusals->refused, before);
     }
+    if (refusals->refused.n == REFUSALS_MAX) {
+        refusals_expire(&refusals->refused, now_ns, GAP_YOUNG_NS);
+    }
     if (!refusals_add(refusals, &refusals->refused, &now)) {
-        refusals->full_ns = now_ns;
+        refusals->full_until_ns = now_ns + GAP_YOUNG_NS;
     }
 }
 
@@ -110,12 +135,12 @@ enum kafka_error refusals_decide(struct refusals *refusals, const struct refusal
                                  const struct batch *b, uint64_t now_ns)
 {
     const struct refusal key = refusal_make(where, b, KAFKA_NONE, now_ns);
-    uint64_t too_old_ns = seconds_before(now_ns, REFUSED_S);
-    const struct refusal *r = refusals_find(refusals, &refusals->refused, &key, too_old_ns);
+    struct refusal *r = refusals_find(refusals, &refusals->refused, &key);
     if (r != NULL) {
-        return is_behind(b->base_sequence, r->sequence) ? (enum kafka_error)r->error : KAFKA_NONE;
+        return refusal_blocks(r, b->base_sequence, now_ns) ? (enum kafka_error)r->error
+                                                           : KAFKA_NONE;
     }
-    if (refusals->full_ns <= too_old_ns) {
+    if (now_ns >= refusals->full_until_ns) {
         return KAFKA_NONE;
     }
     refusals_note(refusals, where, b, KAFKA_NOT_LEADER_OR_FOLLOWER, now_ns);
@@ -126,8 +151,7 @@ bool refusals_gap_is_young(struct refusals *refusals, const struct refusal_parti
                            const struct batch *b, uint64_t now_ns)
 {
     const struct refusal now = refusal_make(where, b, KAFKA_NONE, now_ns);
-    const struct refusal *since =
-        refusals_find(refusals, &refusals->gaps, &now, seconds_before(now_ns, GAP_S));
+    const struct refusal *since = refusals_find(refusals, &refusals->gaps, &now);
     return since != NULL ? now_ns < since->at_ns + GAP_YOUNG_NS
                          : refusals_add(refusals, &refusals->gaps, &now);
 }
@@ -141,7 +165,7 @@ void refusals_forget(struct refusals *refusals, const struct refusal_partition *
     const struct refusal key = refusal_make(where, b, KAFKA_NONE, 0);
     struct map *maps[] = { &refusals->refused, &refusals->gaps };
     for (size_t i = 0; i < countof(maps); i++) {
-        struct refusal *r = refusals_find(refusals, maps[i], &key, 0);
+        struct refusal *r = refusals_find(refusals, maps[i], &key);
         if (r != NULL) {
             refusal_drop(maps[i], r);
         }

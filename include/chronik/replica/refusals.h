@@ -8,9 +8,10 @@
  * log does not know the producer: the first batch would be refused for good. So the rule is (11 in
  * docs/develop/durability.md):
  *
- *     Batches after a refused one get the same error, until that batch is retried or a second has
- *     passed. Any other gap gets NOT_LEADER_OR_FOLLOWER until it is a second old, since the
- *     previous leader may have refused the missing batch.
+ *     Batches after a refused one get the same error until that batch is retried: for a second,
+ *     and the next four once each, however late they are read. Any other gap gets
+ *     NOT_LEADER_OR_FOLLOWER until it is a second old, since the previous leader may have refused
+ *     the missing batch.
  *
  * After that the log decides, as in Kafka: a known producer has to bump its epoch, and an unknown
  * one may begin with any sequence, as after producer.id.expiration.ms. A gap cannot be detected for
@@ -32,7 +33,7 @@ enum {
 struct refusals {
     struct map refused, gaps; /* struct refusal, oldest first */
     uint64_t seed;
-    uint64_t full_ns; /* when `refused` was last full; 0: never */
+    uint64_t full_until_ns; /* a second after `refused` was last full */
 };
 
 struct refusal_partition {

@@ -138,6 +138,7 @@ static void a_producer_that_is_not_known_begins_anywhere(void **state)
     assert_int_equal(send_one(1, 7, 3), KAFKA_NOT_LEADER_OR_FOLLOWER);
     run_ms(&fx, 1000);
     assert_int_equal(send_one(1, 8, 100), KAFKA_NONE);
+    assert_int_equal(send_one(1, 7, 4), KAFKA_NOT_LEADER_OR_FOLLOWER); /* it may be pipelined */
     assert_int_equal(send_one(1, 7, 4), KAFKA_NONE);
     end();
 }

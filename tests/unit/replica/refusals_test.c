@@ -100,6 +100,22 @@ static void it_is_forgotten_a_second_after_the_last_refusal(void **state)
     assert_int_equal(decide(7, 0, 15, NOW + 2 * NS_PER_S), KAFKA_NONE);
 }
 
+/* The connection was not read meanwhile, or the network held the batches back. */
+static void pipelined_batches_are_refused_once_however_late(void **state)
+{
+    (void)state;
+    note(7, 0, NOW);
+    for (int32_t i = 1; i <= 4; i++) {
+        assert_int_equal(decide(7, 0, i, NOW + (uint64_t)i * 5 * NS_PER_S),
+                         KAFKA_NOT_ENOUGH_REPLICAS);
+    }
+    assert_int_equal(decide(7, 0, 5, NOW + 25 * NS_PER_S), KAFKA_NONE); /* no client has six */
+
+    note(8, 0, NOW + 30 * NS_PER_S);
+    assert_int_equal(decide(8, 0, 1, NOW + 35 * NS_PER_S), KAFKA_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(decide(8, 0, 1, NOW + 40 * NS_PER_S), KAFKA_NONE); /* the first is given up */
+}
+
 static void sequences_go_round(void **state)
 {
     (void)state;
@@ -155,6 +171,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_lowest_sequence_counts, begin, end),
         cmocka_unit_test_setup_teardown(it_is_forgotten_once_a_batch_is_in_the_log, begin, end),
         cmocka_unit_test_setup_teardown(it_is_forgotten_a_second_after_the_last_refusal, begin,
+                                        end),
+        cmocka_unit_test_setup_teardown(pipelined_batches_are_refused_once_however_late, begin,
                                         end),
         cmocka_unit_test_setup_teardown(sequences_go_round, begin, end),
         cmocka_unit_test_setup_teardown(more_than_are_remembered_come_again_one_after_the_other,
