@@ -91,6 +91,7 @@ def rebalance(members, partitions, rounds):
         broker.with_metrics = True
         broker.start()
         broker.load("create", "--topic", "shared", "--topics", 1, "--partitions", partitions)
+        broker.turns()  # the first scrape hashes the new metadata, in a turn of its own
         before = broker.turns()
         line = broker.tools.run("groups", "rebalance", broker.address, "shared", partitions,
                                 members, min(rounds, o.repeats))

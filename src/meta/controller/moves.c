@@ -92,15 +92,17 @@ static void note_replicas(struct planner *p, const struct image_partition *now)
 
 /* ---- needs ------------------------------------------------------------------------------------*/
 
-/* Returns the replication factor that the topic would get today, if it has the default one;
- * otherwise 0. */
+/* Returns the replication factor that the topic would get today, if it has the default one and
+ * the cluster has as many brokers; otherwise 0. */
 static int32_t wanted_replicas(const struct planner *p, const struct image_topic *topic)
 {
-    const struct internal_topic *internal = internal_topic(text_of(topic->name));
-    if (internal != NULL && topic->by_default) {
-        return (int32_t)config_number(&p->layers, internal->replication);
+    if (!topic->by_default) {
+        return 0;
     }
-    return topic->by_default ? p->c->default_replication : 0;
+    const struct internal_topic *internal = internal_topic(text_of(topic->name));
+    int32_t wanted = internal != NULL ? (int32_t)config_number(&p->layers, internal->replication)
+                                      : p->c->default_replication;
+    return (size_t)wanted <= p->brokers.n ? wanted : 0;
 }
 
 /* Returns a replica that the controller is moving away and that may stay after all; -1 if none.
@@ -121,8 +123,8 @@ static int32_t replica_to_keep(const struct planner *p, const struct image_parti
 }
 
 /* Returns the strongest reason why the partition needs a move; MOVE_NONE if it needs none. */
-static enum move_reason reason_to_move(const struct planner *p, const struct image_topic *topic,
-                                       const struct image_partition *now)
+static enum move_reason reason_to_move(const struct planner *p, const struct image_partition *now,
+                                       int32_t wanted)
 {
     enum move_reason reason = MOVE_NONE;
     if (replica_to_keep(p, now) >= 0) {
@@ -135,7 +137,7 @@ static enum move_reason reason_to_move(const struct planner *p, const struct ima
         }
     }
     bool moves = now->n_adding + now->n_removing > 0;
-    bool lacks = !moves && (int32_t)now->n_replicas < wanted_replicas(p, topic);
+    bool lacks = !moves && (int32_t)now->n_replicas < wanted;
     return reason == MOVE_NONE && lacks ? MOVE_GROWTH : reason;
 }
 
@@ -151,10 +153,11 @@ static enum urgency urgency_of(const struct planner *p, const struct image_topic
                                                                            : ORDINARY;
 }
 
-static void add_need(struct planner *p, const struct image_topic *topic, int32_t partition)
+static void add_need(struct planner *p, const struct image_topic *topic, int32_t partition,
+                     int32_t wanted)
 {
     const struct image_partition *now = &topic->partitions[partition];
-    enum move_reason reason = reason_to_move(p, topic, now);
+    enum move_reason reason = reason_to_move(p, now, wanted);
     if (reason == MOVE_NONE) {
         return;
     }
@@ -363,9 +366,10 @@ void moves_plan(const struct controller *c, const struct elector *e, struct move
     note_absent(&p);
     for (size_t t = 0; t < image_topic_count(c->image); t++) {
         const struct image_topic *topic = image_topic_at(c->image, t);
+        int32_t wanted = wanted_replicas(&p, topic);
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             note_replicas(&p, &topic->partitions[i]);
-            add_need(&p, topic, i);
+            add_need(&p, topic, i, wanted);
         }
     }
 

@@ -523,6 +523,14 @@ static void save_log(struct checkpoint *c, struct log *log)
     }
 }
 
+static void log_prefetch(const struct log *log)
+{
+    enum { CACHE_LINE = 64 };
+    for (size_t at = 0; at < sizeof *log; at += CACHE_LINE) {
+        __builtin_prefetch((const char *)log + at);
+    }
+}
+
 void checkpoint_start(struct store *store)
 {
     store->checkpoints.wanted = true;
@@ -547,6 +555,9 @@ void checkpoint_start(struct store *store)
 
     image_begin(&c->image);
     map_each (node, &store->logs) {
+        if (node_next != NULL) { /* cache misses dominate with thousands of idle logs */
+            log_prefetch(container_of(node_next, struct log, node));
+        }
         save_log(c, container_of(node, struct log, node));
     }
     image_add_removals(&c->image, store);
