@@ -1,7 +1,7 @@
 # What nodes ask of the controller, and what the Raft log holds.
-chronik_schemas(meta/request requests FILES schema/request.api)
-chronik_schemas(meta/command commands FILES schema/command.api)
-chronik_schemas(meta/state state FILES schema/state.api)
+chronik_schemas(meta/request requests FILES schema/fields.api schema/request.api)
+chronik_schemas(meta/command commands FILES schema/fields.api schema/command.api)
+chronik_schemas(meta/state state FILES schema/fields.api schema/state.api)
 
 # What Apache Kafka's metadata log holds.
 chronik_schemas(meta/kafka_record kafka_records FILES schema/kafka_record.rec)

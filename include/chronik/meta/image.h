@@ -11,7 +11,10 @@
  * whole, and decided again. Each command also checks its own preconditions.
  *
  * A pointer into an image is valid until an entry changes that object, so a caller that waits keeps
- * ids. The order of iteration is the same on every node. */
+ * ids. The order of iteration is the same on every node.
+ *
+ * Members have the names of their fields in src/meta/schema/fields.api, and are copied by these
+ * names; docs/develop/metadata.md says how to add one. */
 #ifndef CHRONIK_META_IMAGE_H
 #define CHRONIK_META_IMAGE_H
 

@@ -80,15 +80,15 @@ static struct image_directory *apply_directories_of(const struct image *image,
                                                     const struct command_register_broker *c)
 {
     struct image_directory *to = mem_zalloc_array((size_t)c->n_directories, sizeof *to);
+    const struct wire_struct *place =
+        message_field(meta_command_register_broker.request, "places")->of;
     bool replaces = before->epoch >= 0 && image_reserved_for(image, &c->raft_directory) == c->id;
     for (int32_t i = 0; i < c->n_directories; i++) {
         const struct image_directory *known = image_directory(before, &c->directories[i]);
         to[i] = (struct image_directory){ .id = c->directories[i],
                                           .known = replaces || (known != NULL && known->known) };
         if (i < c->n_places) {
-            to[i].path = text_dup(c->places[i].path);
-            to[i].mount = text_dup(c->places[i].mount);
-            to[i].bytes = c->places[i].bytes;
+            layout_import(&DIRECTORY_LAYOUT, &to[i], place, &c->places[i]);
         }
     }
     return to;

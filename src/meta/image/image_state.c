@@ -8,6 +8,7 @@
 #include "internal.h"
 
 #include <chronik/base/arena.h>
+#include <chronik/meta/features.h>
 #include <chronik/meta/state.h>
 #include <chronik/wire/codec.h>
 
@@ -20,6 +21,9 @@ static const struct wire_struct *state_schema(const char *array)
 {
     return message_field(meta_image_state.request, array)->of;
 }
+
+/* For PARTITION_FIELDS: partitions are too many to look up their names in a layout. */
+#define COPY_FIELD(m) to->m = from->m;
 
 /* ---- encoding ---------------------------------------------------------------------------------*/
 
@@ -37,27 +41,24 @@ static void put_broker(struct arena *arena, const struct broker_entry *entry,
     }
 }
 
-static void image_state_put_partition(const struct image_partition *p,
+static void image_state_put_partition(const struct image_partition *from,
                                       struct image_state_partition *to)
 {
-    *to = (struct image_state_partition){ .leader = p->leader,
-                                          .leader_epoch = p->leader_epoch,
-                                          .epoch = p->epoch,
-                                          .last_leader = p->last_leader,
-                                          .recovery = (int8_t)p->recovery,
-                                          .replicas = p->replicas,
-                                          .n_replicas = p->n_replicas,
-                                          .isr = p->isr,
-                                          .n_isr = p->n_isr,
-                                          .elr = p->elr,
-                                          .n_elr = p->n_elr,
-                                          .adding = p->adding,
-                                          .n_adding = p->n_adding,
-                                          .removing = p->removing,
-                                          .n_removing = p->n_removing,
-                                          .own_move = p->own_move,
-                                          .directories = p->directories,
-                                          .n_directories = p->directories ? p->n_replicas : -1 };
+    *to = (struct image_state_partition){
+        .replicas = from->replicas,
+        .n_replicas = from->n_replicas,
+        .isr = from->isr,
+        .n_isr = from->n_isr,
+        .elr = from->elr,
+        .n_elr = from->n_elr,
+        .adding = from->adding,
+        .n_adding = from->n_adding,
+        .removing = from->removing,
+        .n_removing = from->n_removing,
+        .directories = from->directories,
+        .n_directories = from->directories ? from->n_replicas : -1,
+    };
+    PARTITION_FIELDS(COPY_FIELD, NO_ARRAY)
 }
 
 static void image_state_put_topic(struct arena *arena, const struct image_topic *t,
@@ -139,13 +140,7 @@ static struct image_state_token *put_tokens(struct arena *arena, const struct im
 {
     struct image_state_token *to = arena_zalloc_array(arena, image->n_tokens, sizeof *to);
     for (size_t i = 0; i < image->n_tokens; i++) {
-        const struct image_token *t = image->tokens[i];
-        layout_export(&TOKEN_LAYOUT, t, state_schema("tokens"), &to[i], arena);
-        to[i].n_renewers = t->n_renewers;
-        to[i].renewers = arena_zalloc_array(arena, (size_t)t->n_renewers, sizeof *to[i].renewers);
-        for (int32_t r = 0; r < t->n_renewers; r++) {
-            to[i].renewers[r] = text_of(t->renewers[r]);
-        }
+        layout_export(&TOKEN_LAYOUT, image->tokens[i], state_schema("tokens"), &to[i], arena);
     }
     return to;
 }
@@ -201,7 +196,10 @@ static void image_state_put_all(struct arena *arena, const struct image *image,
 
 void image_encode(const struct image *image, struct buf *to)
 {
-    int16_t version = (int16_t)min_i64(image_level(image), meta_image_state.max_version);
+    /* Up to LEVEL_OF_KEYS each level has a version. A later level has one only if it added a field:
+     * the releases of the other levels would refuse a version with that number. */
+    int16_t level = image_level(image);
+    int16_t version = level <= LEVEL_OF_KEYS ? level : wire_version_at(&meta_image_state, level);
     struct image_state state;
     struct arena arena;
     struct chain chain = { 0 };
@@ -226,7 +224,7 @@ uint64_t image_hash(const struct image *image)
 
 /* ---- decoding ---------------------------------------------------------------------------------*/
 
-static bool get_partition(const struct image_state_partition *from, struct image_partition *p)
+static bool get_partition(const struct image_state_partition *from, struct image_partition *to)
 {
     bool valid = from->n_replicas > 0 && from->n_replicas <= IMAGE_REPLICAS_MAX &&
                  from->n_isr <= from->n_replicas && from->n_elr <= from->n_replicas &&
@@ -237,18 +235,13 @@ static bool get_partition(const struct image_state_partition *from, struct image
     if (!valid) {
         return false;
     }
-    p->leader = from->leader;
-    p->leader_epoch = from->leader_epoch;
-    p->epoch = from->epoch;
-    p->last_leader = from->last_leader;
-    p->recovery = (uint8_t)from->recovery;
-    p->own_move = from->own_move;
-    image_set_lists(p, id_list_of(from->replicas, from->n_replicas),
+    PARTITION_FIELDS(COPY_FIELD, NO_ARRAY)
+    image_set_lists(to, id_list_of(from->replicas, from->n_replicas),
                     id_list_of(from->isr, from->n_isr), id_list_of(from->elr, from->n_elr),
                     id_list_of(from->adding, from->n_adding),
                     id_list_of(from->removing, from->n_removing));
     if (from->n_directories > 0) {
-        image_set_directories(p, from->directories);
+        image_set_directories(to, from->directories);
     }
     return true;
 }

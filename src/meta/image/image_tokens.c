@@ -32,10 +32,6 @@ const struct image_token *image_token(const struct image *image, struct text id)
 
 static void free_token(struct image_token *token)
 {
-    for (int32_t i = 0; i < token->n_renewers; i++) {
-        free(token->renewers[i]);
-    }
-    free(token->renewers);
     layout_release(&TOKEN_LAYOUT, token);
     free(token);
 }
@@ -53,11 +49,6 @@ bool image_put_token(struct image *image, const struct command_set_token *from)
     }
     struct image_token *token = mem_zalloc(sizeof *token);
     layout_import(&TOKEN_LAYOUT, token, meta_command_set_token.request, from);
-    token->n_renewers = from->n_renewers;
-    token->renewers = mem_zalloc_array((size_t)from->n_renewers, sizeof(char *));
-    for (int32_t i = 0; i < from->n_renewers; i++) {
-        token->renewers[i] = text_dup(from->renewers[i]);
-    }
     if (image_token(image, from->id) != NULL) {
         free_token(image->tokens[at]);
     } else {

@@ -1,4 +1,5 @@
-/* The layouts of the image's structs, and the copies that they drive. */
+/* The layouts of the image's structs, and the copies that they drive. schemac generates a macro
+ * such as TOKEN_FIELDS from each set in schema/fields.api, here `fields token`. */
 #include "layout.h"
 
 #include "internal.h"
@@ -15,54 +16,56 @@ struct layout_member {
 
 struct image_layout {
     size_t size;
-    const struct layout_member *members;
+    const struct layout_member *members; /* NULL: a string instead of a struct */
 };
 
 /* clang-format off */
-#define LAYOUT(...) { sizeof(OWNER), (const struct layout_member[]){ __VA_ARGS__, { 0 } } }
-#define ARRAY(m, layout) { #m, offsetof(OWNER, m), 0, false, &(layout), offsetof(OWNER, n_##m) }
-#define FIELD(m) { #m, offsetof(OWNER, m), sizeof(((OWNER *)0)->m),                                \
-                   _Generic(((OWNER *)0)->m, char *: true, default: false), NULL, 0 }
+#define LAYOUT(...) { sizeof(OWNER), (const struct layout_member[]){ __VA_ARGS__ { 0 } } }
+#define MEMBER(m)   (((OWNER *)0)->m)
+#define FIELD(m)    { #m, offsetof(OWNER, m), sizeof MEMBER(m), IS_STRING(m), NULL, 0 },
+#define ARRAY(m)    { #m, offsetof(OWNER, m), 0, false, ELEMENT_LAYOUT(m), offsetof(OWNER, n_##m) },
+
+#define IS_STRING(m) _Generic(MEMBER(m), char *: true, default: false)
+#define ELEMENT_LAYOUT(m) _Generic(MEMBER(m),                                                      \
+    char **: &STRING_LAYOUT,                                                                       \
+    struct image_endpoint *: &ENDPOINT_LAYOUT,                                                     \
+    struct image_directory *: &DIRECTORY_LAYOUT)
 /* clang-format on */
 
+static const struct image_layout STRING_LAYOUT = { sizeof(char *), NULL };
+
 #define OWNER struct image_endpoint
-static const struct image_layout ENDPOINT_LAYOUT =
-    LAYOUT(FIELD(listener), FIELD(host), FIELD(port), FIELD(security));
+static const struct image_layout ENDPOINT_LAYOUT = LAYOUT(ENDPOINT_FIELDS(FIELD, ARRAY));
 #undef OWNER
 
 #define OWNER struct image_directory
-static const struct image_layout DIRECTORY_LAYOUT =
-    LAYOUT(FIELD(id), FIELD(known), FIELD(path), FIELD(mount), FIELD(bytes));
+const struct image_layout DIRECTORY_LAYOUT =
+    LAYOUT(DIRECTORY_FIELDS(FIELD, ARRAY) PLACE_FIELDS(FIELD, ARRAY));
 #undef OWNER
 
 #define OWNER struct image_broker
-const struct image_layout BROKER_LAYOUT = LAYOUT(
-    FIELD(id), FIELD(epoch), FIELD(incarnation), FIELD(raft_directory), FIELD(fenced),
-    FIELD(stopping), FIELD(rack), ARRAY(endpoints, ENDPOINT_LAYOUT),
-    ARRAY(directories, DIRECTORY_LAYOUT), FIELD(node_host), FIELD(node_port), FIELD(authorizes));
+const struct image_layout BROKER_LAYOUT =
+    LAYOUT(BROKER_FIELDS(FIELD, ARRAY) REGISTRATION_FIELDS(FIELD, ARRAY) ARRAY(directories));
 #undef OWNER
 
-/* Without id and name, by which a topic is found. */
 #define OWNER struct image_topic
-const struct image_layout TOPIC_LAYOUT = LAYOUT(FIELD(internal), FIELD(adopted), FIELD(by_default));
+const struct image_layout TOPIC_LAYOUT = LAYOUT(TOPIC_FIELDS(FIELD, ARRAY));
 #undef OWNER
 
 #define OWNER struct image_token
-const struct image_layout TOKEN_LAYOUT =
-    LAYOUT(FIELD(id), FIELD(owner), FIELD(requester), FIELD(issued_ms), FIELD(max_ms),
-           FIELD(expires_ms), FIELD(mark));
+const struct image_layout TOKEN_LAYOUT = LAYOUT(TOKEN_FIELDS(FIELD, ARRAY));
 #undef OWNER
 
 #define OWNER struct image_config
-const struct image_layout CONFIG_LAYOUT = LAYOUT(FIELD(name), FIELD(value));
+const struct image_layout CONFIG_LAYOUT = LAYOUT(FIELD(name) FIELD(value));
 #undef OWNER
 
 #define OWNER struct image_feature
-const struct image_layout FEATURE_LAYOUT = LAYOUT(FIELD(name), FIELD(level));
+const struct image_layout FEATURE_LAYOUT = LAYOUT(FIELD(name) FIELD(level));
 #undef OWNER
 
 #define OWNER struct reserved_id
-const struct image_layout RESERVED_LAYOUT = LAYOUT(FIELD(id), FIELD(directory));
+const struct image_layout RESERVED_LAYOUT = LAYOUT(FIELD(id) FIELD(directory));
 #undef OWNER
 
 void layout_export(const struct image_layout *layout, const void *from,
@@ -79,7 +82,7 @@ void layout_export(const struct image_layout *layout, const void *from,
         } else if (m->is_string) {
             MEMBER_AT(struct text, to, f->offset) = text_of(MEMBER_AT(char *, from, m->offset));
         } else {
-            check(m->size == message_kind_size(f->kind));
+            check(f->kind < WIRE_STRING && m->size == message_kind_size(f->kind));
             memcpy((char *)to + f->offset, (const char *)from + m->offset, m->size);
         }
     }
@@ -88,10 +91,32 @@ void layout_export(const struct image_layout *layout, const void *from,
 void *layout_export_array(const struct image_layout *layout, const void *from, size_t n,
                           const struct wire_struct *schema, struct arena *arena)
 {
+    if (layout == &STRING_LAYOUT) {
+        struct text *texts = arena_zalloc_array(arena, n, sizeof *texts);
+        for (size_t i = 0; i < n; i++) {
+            texts[i] = text_of(((char *const *)from)[i]);
+        }
+        return texts;
+    }
     char *to = arena_zalloc_array(arena, n, schema->size);
     for (size_t i = 0; i < n; i++) {
         layout_export(layout, (const char *)from + i * layout->size, schema, to + i * schema->size,
                       arena);
+    }
+    return to;
+}
+
+static void *layout_import_array(const struct image_layout *layout,
+                                 const struct wire_struct *schema, const void *from, size_t n)
+{
+    void *to = mem_zalloc_array(n, layout->size);
+    for (size_t i = 0; i < n; i++) {
+        if (layout == &STRING_LAYOUT) {
+            ((char **)to)[i] = text_dup(((const struct text *)from)[i]);
+        } else {
+            layout_import(layout, (char *)to + i * layout->size, schema,
+                          (const char *)from + i * schema->size);
+        }
     }
     return to;
 }
@@ -101,23 +126,20 @@ void layout_import(const struct image_layout *layout, void *to, const struct wir
 {
     for (const struct layout_member *m = layout->members; m->name != NULL; m++) {
         const struct wire_field *f = message_field(schema, m->name);
-        if (f == NULL || (m->of != NULL && f->of == NULL)) {
+        if (f == NULL || (m->of == &DIRECTORY_LAYOUT && f->of == NULL)) {
             continue; /* a registration lists its directories by id only */
         }
         if (m->of != NULL) {
             size_t n = (size_t)MEMBER_AT(int32_t, from, f->count_offset);
-            char *items = MEMBER_AT(void *, to, m->offset) = mem_zalloc_array(n, m->of->size);
             MEMBER_AT(unsigned, to, m->count_offset) = (unsigned)n;
-            for (size_t i = 0; i < n; i++) {
-                layout_import(m->of, items + i * m->of->size, f->of,
-                              (char *)MEMBER_AT(void *, from, f->offset) + i * f->of->size);
-            }
+            MEMBER_AT(void *, to, m->offset) =
+                layout_import_array(m->of, f->of, MEMBER_AT(void *, from, f->offset), n);
         } else if (m->is_string) {
             struct text text = MEMBER_AT(struct text, from, f->offset);
             bool is_null = text.data == NULL && f->nullable_since <= f->nullable_until;
             MEMBER_AT(char *, to, m->offset) = is_null ? NULL : text_dup(text);
         } else {
-            check(m->size == message_kind_size(f->kind));
+            check(f->kind < WIRE_STRING && m->size == message_kind_size(f->kind));
             memcpy((char *)to + m->offset, (const char *)from + f->offset, m->size);
         }
     }
@@ -125,6 +147,10 @@ void layout_import(const struct image_layout *layout, void *to, const struct wir
 
 void layout_release(const struct image_layout *layout, void *object)
 {
+    if (layout == &STRING_LAYOUT) {
+        free(*(char **)object);
+        return;
+    }
     for (const struct layout_member *m = layout->members; m->name != NULL; m++) {
         if (m->of == NULL && !m->is_string) {
             continue;

@@ -1,13 +1,7 @@
 /* Copies between the structs of an image and the generated structs of commands and snapshots.
  *
- * To add a field to a broker, a topic or a token:
- *
- *   1. give it one name in the schemas that carry it (request.api, command.api, state.api)
- *   2. add a member of that name to the struct in chronik/meta/image.h, and to its layout in
- *      layout.c
- *
- * Deciding, applying, snapshots and freeing then handle the field without further code. Partitions
- * are numerous and have a packed form, so they are copied by hand. */
+ * A layout lists the members of a struct that have the name of a field in schema/fields.api, so
+ * applying, snapshots and freeing need no code for a single field (docs/develop/metadata.md). */
 #ifndef CHRONIK_META_IMAGE_LAYOUT_H
 #define CHRONIK_META_IMAGE_LAYOUT_H
 
@@ -15,8 +9,8 @@
 
 /* The members of a struct of the image that are copied by name. */
 struct image_layout;
-extern const struct image_layout BROKER_LAYOUT, TOPIC_LAYOUT, TOKEN_LAYOUT, CONFIG_LAYOUT,
-    FEATURE_LAYOUT, RESERVED_LAYOUT;
+extern const struct image_layout BROKER_LAYOUT, DIRECTORY_LAYOUT, TOPIC_LAYOUT, TOKEN_LAYOUT,
+    CONFIG_LAYOUT, FEATURE_LAYOUT, RESERVED_LAYOUT;
 
 /* Sets the fields of the message `to`, which must have all members. Strings are borrowed. */
 void layout_export(const struct image_layout *layout, const void *from,
