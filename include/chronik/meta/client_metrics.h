@@ -11,6 +11,9 @@
 
 enum { CLIENT_METRICS_INTERVAL_MS = 5 * 60 * 1000 }; /* default of interval.ms */
 
+/* The key under which DescribeConfigs lists the clients that push metrics. */
+#define CLIENT_METRICS_ALL_CLIENTS "clients"
+
 struct client_metrics_setting {
     const char *name, *value; /* default */
     enum config_type type;

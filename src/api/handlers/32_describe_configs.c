@@ -2,8 +2,8 @@
  * what else would give it a value.
  *
  * A topic, this broker (by its id), all brokers together (the empty name: only what was set for
- * them), a subscription to metrics of clients (and, without a name, what they have pushed), or the
- * levels of this broker's messages (type 8; and, asked for by name, the last of these).
+ * them), a group, a subscription to metrics of clients, or this broker's log levels (type 8). Two
+ * names that Apache Kafka does not have give diagnostics instead: 32_describe_diagnostics.c.
  * All settings, or those of a list of names (an empty list means all; unknown names are left out).
  * Of a broker also what its file sets for one listener.
  * Secrets are listed without their value. Each resource has an error of its own:
@@ -222,29 +222,6 @@ static enum kafka_error describe_broker(struct describe *d)
     return KAFKA_NONE;
 }
 
-/* The broker's latest log lines, in parts, for remote administration. They name topics, groups and
- * users, so they need the right to describe the cluster as well. Apache Kafka and older releases
- * know no such logger, and leave it out. */
-static enum kafka_error describe_lines(struct describe *d)
-{
-    const struct diag_lines *lines = d->request->api->diag->lines;
-    struct arena *arena = &d->request->arena;
-    enum kafka_error refused = authorize_cluster(d->request, ACL_DESCRIBE);
-    struct text part;
-    if (refused != KAFKA_NONE) {
-        d->to->error_message = text_of(kafka_error_text(refused));
-        return refused;
-    }
-    d->to->configs = request_items(d->request, DIAG_BLOCKS, describe_configs_response_config);
-    for (size_t at = 0; lines != NULL && (part = diag_lines_next(lines, &at)).data != NULL;) {
-        struct describe_configs_response_config *to = &d->to->configs[d->to->n_configs++];
-        to->name = arena_printf(arena, DIAG_LINES_NAME ".%zu", at);
-        to->value = arena_text(arena, part);
-        to->read_only = true;
-    }
-    return KAFKA_NONE;
-}
-
 static enum kafka_error describe_loggers(struct describe *d)
 {
     enum { DYNAMIC_BROKER_LOGGER = 6 };
@@ -256,7 +233,7 @@ static enum kafka_error describe_loggers(struct describe *d)
     }
     if (d->from->n_configuration_keys == 1 &&
         text_is(d->from->configuration_keys[0], DIAG_LINES_NAME)) {
-        return describe_lines(d);
+        return describe_log_lines(d->request, d->to);
     }
     memset(wanted, d->from->n_configuration_keys <= 0, sizeof wanted);
     for (int32_t i = 0; i < d->from->n_configuration_keys; i++) {
@@ -277,35 +254,6 @@ static enum kafka_error describe_loggers(struct describe *d)
     return KAFKA_NONE;
 }
 
-/* What clients have pushed to this node (KIP-714), for consoles that reach nothing but the port of
- * clients: asked for by name where a subscription would have one, "clients" is all of them, and an
- * instance id the metrics of that one. Apache Kafka refuses the empty name. */
-static enum kafka_error describe_pushed(struct describe *d)
-{
-    const struct telemetry *telemetry = &d->request->api->telemetry;
-    struct arena *arena = &d->request->arena;
-    struct text what = d->from->configuration_keys[0];
-    struct telemetry_fact *facts;
-    struct uuid client;
-    size_t n;
-    if (text_is(what, "clients")) {
-        n = telemetry_clients(telemetry, arena, &facts);
-    } else if (uuid_parse(what, &client)) {
-        n = telemetry_metrics(telemetry, &client, arena, &facts);
-    } else {
-        d->to->error_message = text_of("There are \"clients\", or the metrics of an instance id.");
-        return KAFKA_INVALID_REQUEST;
-    }
-    d->to->configs = request_items(d->request, n, describe_configs_response_config);
-    for (size_t i = 0; i < n; i++) {
-        struct describe_configs_response_config *to = &d->to->configs[d->to->n_configs++];
-        to->name = facts[i].name;
-        to->value = facts[i].value;
-        to->read_only = true;
-    }
-    return KAFKA_NONE;
-}
-
 /* What is set, and the defaults of the rest. */
 static enum kafka_error describe_client_metrics(struct describe *d)
 {
@@ -313,7 +261,7 @@ static enum kafka_error describe_client_metrics(struct describe *d)
     const struct image_configs *own = image_configs(meta_image(d->request->api->meta),
                                                     IMAGE_CLIENT_METRICS, d->from->resource_name);
     if (d->from->resource_name.len == 0 && d->from->n_configuration_keys == 1) {
-        return describe_pushed(d);
+        return describe_telemetry(d->request, d->from->configuration_keys[0], d->to);
     }
     if (d->from->resource_name.len == 0) {
         d->to->error_message = text_of("The subscription needs a name.");
