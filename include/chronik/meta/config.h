@@ -155,8 +155,6 @@ bool config_parse(const struct config_def *def, struct text value, struct buf *o
 /* What is allowed, for people: "an int, at least -1", "one of a, b". */
 void config_allowed(const struct config_def *def, struct buf *out);
 
-const char *config_type_name(enum config_type type); /* "int" */
-
 /* Returns true if the list, in canonical form, has the word. */
 bool config_list_has(struct text list, const char *word);
 

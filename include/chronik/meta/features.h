@@ -61,9 +61,13 @@ enum { LEVEL_OF_GROUPS = 5 };
 /* From this level on there are share groups (KIP-932). */
 enum { LEVEL_OF_SHARE = 6 };
 
-/* Kafka's feature for them, and its levels: the second adds dead-letter queues (KIP-1191). */
+/* From this level on a node without metadata asks a voter that has dialled it for the list of
+ * voters. It depends on the release at the other end of the link, not on the cluster's level. */
+enum { LEVEL_OF_ASKING_FOR_VOTERS = 6 };
+
+/* Kafka's feature for share groups, whose second level adds dead-letter queues (KIP-1191). */
 #define SHARE_FEATURE "share.version"
-enum { SHARE_VERSION_GROUPS = 1, SHARE_VERSION_DLQ = 2 };
+enum { SHARE_VERSION_DLQ = 2 };
 
 /* What the level adds, for the operator; NULL: a level of a newer release. */
 const char *meta_level_adds(int16_t level);

@@ -15,11 +15,6 @@ static const char *const TYPE_NAMES[] = {
     [CONFIG_LIST] = "list",       [CONFIG_CLASS] = "class",   [CONFIG_PASSWORD] = "password",
 };
 
-const char *config_type_name(enum config_type type)
-{
-    return TYPE_NAMES[type];
-}
-
 /* The largest number of a type: the smallest one is -max - 1. */
 static int64_t type_max(enum config_type type)
 {
