@@ -37,6 +37,7 @@ chronik_layer(api
     handlers/27_write_txn_markers.c
     handlers/28_txn_offset_commit.c
     handlers/32_describe_configs.c
+    handlers/32_describe_diagnostics.c
     handlers/33_alter_configs.c
     handlers/35_describe_log_dirs.c
     handlers/37_create_partitions.c

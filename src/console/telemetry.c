@@ -12,6 +12,8 @@
  * user's rights apply. Apache Kafka hands such metrics to a plugin, and reports none. */
 #include "console.h"
 
+#include <chronik/meta/client_metrics.h>
+
 enum { CLIENT_METRICS = 16 /* a type of resources */ };
 
 static const char *const SUBSCRIPTION[] = { "metrics", "interval.ms", "match" };
@@ -52,7 +54,7 @@ static void pushed_put_clients(struct ctl *ctl, const struct describe_configs_re
 /* A node of an older release refuses as Apache Kafka does: then the others count. */
 void query_clients(struct ctl *ctl, size_t n_words, char *const *words)
 {
-    static char ALL[] = "clients";
+    static char ALL[] = CLIENT_METRICS_ALL_CLIENTS;
     char *const names[] = { ALL };
     const struct metadata_request brokers = { .n_topics = 0 };
     const struct metadata_response *metadata =

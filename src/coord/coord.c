@@ -131,13 +131,6 @@ struct coord_shard *coord_shard_of(const struct coord *coord, const struct parti
     return NULL;
 }
 
-uint64_t coord_hash(const struct coord *coord, enum coord_kind kind, int32_t partition)
-{
-    enum kafka_error error;
-    void *state = coord_state_at(coord, kind, partition, &error);
-    return state ? coord_machines[kind].hash(state) : 0;
-}
-
 /* ---- making a topic ---------------------------------------------------------------------------*/
 
 static void wake_wants(struct coord_topic *topic)

@@ -7,10 +7,14 @@
  *   record [KEY] NAME  versions A-B  flexible N+
  *   request | response                         the two messages of an api, at the left edge
  *     NAME TYPE [VERSIONS] [tag N] [= DEFAULT] [secret]   [# documentation]
+ *     SET.NAME                                 a field of a set
+ *     SET.*                                    those fields of a set that the struct lacks so far
+ *   fields SET                                 a set of fields that several structs share
  *
- * `flexible never` where no version is. Fields are indented by two spaces; a field of a struct type
- * is followed by the fields of the struct, indented by two more. A struct is defined where its name
- * is used first, and can be used again further down in the same message.
+ * `versions A+` ends with the newest version that a field names. `flexible never` where no version
+ * is flexible. Fields are indented by two spaces; a field of a struct type is followed by the
+ * fields of the struct, indented by two more. A struct is defined where its name is used first, and
+ * can be used again further down in the same message.
  *
  *   TYPE      bool int8 int16 int32 int64 uint16 uint32 float64 uuid string bytes records error,
  *             the name of a struct, or [] and one of these: an array
@@ -81,10 +85,18 @@ struct api {
     int line;
 };
 
+/* Fields that are declared once, and copied into the structs that name them. */
+struct field_set {
+    struct field_set *next;
+    struct text name;
+    struct message message;
+};
+
 struct schema {
     struct arena arena;
     struct text layer, unit; /* "wire", "api": of the header <chronik/wire/api.h> */
     struct api *apis;
+    struct field_set *sets;
 };
 
 /* Prints "file:line: message" and ends the program. */

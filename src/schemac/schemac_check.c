@@ -67,6 +67,18 @@ static void check_message(const struct api *api, struct message *message)
     }
 }
 
+/* Raises `version` to the newest one that a field of the message names. */
+static int16_t newest_version(const struct message *message, int16_t version)
+{
+    for (const struct shape *shape = message->shapes; shape != NULL; shape = shape->next) {
+        for (const struct field *f = shape->fields; f != NULL; f = f->next) {
+            version = (int16_t)max_i64(version, f->in.since);
+            version = (int16_t)max_i64(version, is_none(f->nullable) ? 0 : f->nullable.since);
+        }
+    }
+    return version;
+}
+
 void schema_check(struct schema *schema)
 {
     for (struct api *api = schema->apis; api != NULL; api = api->next) {
@@ -78,6 +90,11 @@ void schema_check(struct schema *schema)
                 fail(other->file, other->line, "name or key is also used at %s:%d", api->file,
                      api->line);
             }
+        }
+        if (api->in.until == WIRE_NEVER) {
+            api->in.until =
+                newest_version(&api->response, newest_version(&api->request, api->in.since));
+            api->advertised = overlap(api->advertised, api->in);
         }
         check_message(api, &api->request);
         if (!api->is_record) {

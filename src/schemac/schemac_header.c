@@ -181,6 +181,18 @@ static struct text upper(struct arena *arena, struct text t)
     return text_part(copy, t.len);
 }
 
+/* Lists the names of a set, for C code that has structs with the same members. */
+static void header_put_set(struct arena *arena, struct buf *out, const struct field_set *set)
+{
+    struct text name = upper(arena, set->name);
+    buf_printf(out, "#define %.*s_FIELDS(FIELD, ARRAY)", TEXT_ARG(name));
+    for (const struct field *f = set->message.root->fields; f != NULL; f = f->next) {
+        buf_printf(out, " \\\n    %s(%.*s)", f->kind == WIRE_ARRAY ? "ARRAY" : "FIELD",
+                   TEXT_ARG(f->name));
+    }
+    buf_printf(out, "\n\n");
+}
+
 void schema_write_header(const struct schema *schema, struct buf *out)
 {
     struct arena arena;
@@ -196,6 +208,9 @@ void schema_write_header(const struct schema *schema, struct buf *out)
                "#include <chronik/wire/schema.h>\n\n",
                TEXT_ARG(schema->layer), TEXT_ARG(layer), TEXT_ARG(unit), TEXT_ARG(layer),
                TEXT_ARG(unit));
+    for (const struct field_set *set = schema->sets; set != NULL; set = set->next) {
+        header_put_set(&arena, out, set);
+    }
     for (const struct api *api = schema->apis; api != NULL; api = api->next) {
         header_put_api(&arena, out, schema, api);
     }

@@ -249,23 +249,78 @@ static void parse_default(struct reader *r, struct field *field)
     }
 }
 
+static const struct field *find_field(const struct shape *shape, struct text name)
+{
+    const struct field *field = shape->fields;
+    while (field != NULL && !text_equal(field->name, name)) {
+        field = field->next;
+    }
+    return field;
+}
+
 /* Untagged fields keep their order; tagged ones follow, by tag. */
 static void add_field(struct reader *r, struct shape *shape, struct field *field)
 {
-    struct field **at = &shape->fields;
-    for (; *at != NULL; at = &(*at)->next) {
-        struct field *other = *at;
-        if (text_equal(other->name, field->name)) {
-            FAIL(r, "field '%.*s' is already defined at line %d", TEXT_ARG(field->name),
-                 other->line);
-        }
+    const struct field *other = find_field(shape, field->name);
+    if (other != NULL) {
+        FAIL(r, "field '%.*s' is already defined at line %d", TEXT_ARG(field->name), other->line);
     }
-    at = &shape->fields;
+    struct field **at = &shape->fields;
     while (*at != NULL && (field->tag < 0 ? (*at)->tag < 0 : (*at)->tag <= field->tag)) {
         at = &(*at)->next;
     }
     field->next = *at;
     *at = field;
+}
+
+static struct field_set *find_set(const struct reader *r, struct text name)
+{
+    struct field_set *set = r->schema->sets;
+    while (set != NULL && !text_equal(set->name, name)) {
+        set = set->next;
+    }
+    return set;
+}
+
+/* Adds a field of a set to the innermost open struct. The message gets its own copy of the field's
+ * struct, if the field has one. */
+static void copy_field(struct reader *r, const struct field *from)
+{
+    unsigned level = r->depth;
+    struct field *field = arena_dup(&r->schema->arena, from, sizeof *from);
+    field->line = r->line;
+    add_field(r, r->stack[level - 1], field);
+    if (from->of != NULL) {
+        parse_kind(r, field, from->of->name);
+        for (const struct field *f = from->of->fields; f != NULL && r->depth > level; f = f->next) {
+            copy_field(r, f);
+        }
+        pop_shapes(r, level);
+    }
+}
+
+/* SET.NAME or SET.* */
+static void parse_reference(struct reader *r)
+{
+    struct text name = expect(r, "a name");
+    struct text set_name = text_cut(&name, '.');
+    const struct field_set *set = find_set(r, set_name);
+    if (set == NULL || set->message.root == NULL) {
+        FAIL(r, "no 'fields %.*s' is defined above", TEXT_ARG(set_name));
+    }
+    if (text_is(name, "*")) {
+        for (const struct field *f = set->message.root->fields; f != NULL; f = f->next) {
+            if (find_field(r->stack[r->depth - 1], f->name) == NULL) {
+                copy_field(r, f);
+            }
+        }
+        return;
+    }
+    const struct field *field = find_field(set->message.root, name);
+    if (field == NULL) {
+        FAIL(r, "'fields %.*s' has no '%.*s'", TEXT_ARG(set_name), TEXT_ARG(name));
+    }
+    copy_field(r, field);
 }
 
 static void parse_field(struct reader *r, unsigned level)
@@ -275,6 +330,10 @@ static void parse_field(struct reader *r, unsigned level)
                 "and a struct that is defined above is not defined again");
     }
     pop_shapes(r, level);
+    if (memchr(peek(r).data, '.', peek(r).len) != NULL) {
+        parse_reference(r);
+        return;
+    }
     struct shape *shape = r->stack[level - 1];
     struct field *field = arena_zalloc(&r->schema->arena, sizeof *field);
 
@@ -368,6 +427,20 @@ static void parse_head(struct reader *r, bool is_record)
     }
 }
 
+static void parse_set(struct reader *r)
+{
+    struct field_set *set = arena_zalloc(&r->schema->arena, sizeof *set);
+    set->name = expect(r, "a name");
+    check_name(r, set->name);
+    if (find_set(r, set->name) != NULL) {
+        FAIL(r, "'fields %.*s' is already defined", TEXT_ARG(set->name));
+    }
+    set->next = r->schema->sets;
+    r->schema->sets = set;
+    r->api = NULL;
+    begin_message(r, &set->message, set->name);
+}
+
 static void parse_left_edge(struct reader *r)
 {
     struct text word = expect(r, "a word");
@@ -375,15 +448,18 @@ static void parse_left_edge(struct reader *r)
 
     if (text_is(word, "api") || text_is(word, "record")) {
         parse_head(r, text_is(word, "record"));
+    } else if (text_is(word, "fields")) {
+        parse_set(r);
     } else if ((request || text_is(word, "response")) && r->api != NULL && !r->api->is_record) {
         begin_message(
             r, request ? &r->api->request : &r->api->response,
             arena_printf(&r->schema->arena, "%.*s_%.*s", TEXT_ARG(r->api->name), TEXT_ARG(word)));
     } else {
-        FAIL(r,
-             "'%.*s' at the left edge: 'api' or 'record' begins a schema; within an api, "
-             "'request' and 'response' begin its messages; fields are indented by %d",
-             TEXT_ARG(word), INDENT);
+        FAIL(
+            r,
+            "'%.*s' at the left edge: 'api' or 'record' begins a schema, 'fields' a set; within an "
+            "api, 'request' and 'response' begin its messages; fields are indented by %d",
+            TEXT_ARG(word), INDENT);
     }
 }
 

@@ -141,9 +141,6 @@ bool coord_is_sure(const struct coord *coord);
 void *coord_state_if_sure(const struct coord *coord, enum coord_kind kind, struct text key,
                           enum kafka_error *ret_error);
 
-/* Hash of the state in a partition that is served here; 0: it is not. */
-uint64_t coord_hash(const struct coord *coord, enum coord_kind kind, int32_t partition);
-
 void coord_metrics(struct coord *coord, struct metrics *metrics);
 
 #endif

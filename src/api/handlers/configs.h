@@ -3,6 +3,7 @@
 #define CHRONIK_SRC_API_HANDLERS_CONFIGS_H
 
 #include <chronik/api/api.h>
+#include <chronik/wire/api.h>
 
 /* One more kind of resource than the metadata knows (enum image_resource): the levels of a broker's
  * messages. They are the process's own and gone with it. */
@@ -71,5 +72,12 @@ const char *logger_level(const struct api *api, enum diag_module module);
 enum kafka_error loggers_alter(struct request *request,
                                const struct meta_change_configs_request_resource *resource,
                                bool validate_only, struct text *ret_message);
+
+/* ---- diagnostics (32_describe_diagnostics.c) --------------------------------------------------*/
+
+enum kafka_error describe_log_lines(struct request *request,
+                                    struct describe_configs_response_result *result);
+enum kafka_error describe_telemetry(struct request *request, struct text key,
+                                    struct describe_configs_response_result *result);
 
 #endif

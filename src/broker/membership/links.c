@@ -23,9 +23,9 @@
  * metadata's own frames on that channel begin with lower values. */
 enum { VOTERS_FRAME = 16 };
 
-/* On PEER_META, between releases that know level 6: alone, this byte asks the dialler for the list
+/* On PEER_META, from LEVEL_OF_ASKING_FOR_VOTERS on: alone, this byte asks the dialler for the list
  * of voters; the list follows the same byte. */
-enum { META_VOTERS_FRAME = 255, LEVEL_OF_ASKING_FOR_VOTERS = 6 };
+enum { META_VOTERS_FRAME = 255 };
 
 static enum fetcher_kind kind_of(enum peer_channel channel)
 {
