@@ -37,92 +37,25 @@ static void share_fetch_fill_records(struct request *request, struct share_resul
     chain_append(out->records.chain, &result->batches);
 }
 
-/* Adds the next result; adjacent ones of a topic share its element. */
-static bool share_fetch_write(struct request *request)
+static void share_fetch_fill(struct request *request, struct share_result *result,
+                             struct share_fetch_response_leader leader, void *partition)
 {
-    struct share_call *call = request->state;
-    struct share_fetch_response *reply = request->reply;
-    struct share_fetch_response_partition *out = call->partitions;
-    struct share_result *result = call->result;
-    if (result == NULL) {
-        return false;
-    }
-    if (reply->n_topics == 0 ||
-        !uuid_equal(&reply->topics[reply->n_topics - 1].topic_id, &result->topic_id)) {
-        reply->topics[reply->n_topics++] =
-            (struct share_fetch_response_topic){ .topic_id = result->topic_id, .partitions = out };
-    }
-    reply->topics[reply->n_topics - 1].n_partitions++;
+    struct share_fetch_response_partition *out = partition;
     *out = share_fetch_response_partition_default;
     out->partition_index = result->partition;
     out->error = (int16_t)result->error;
     out->acknowledge_error = (int16_t)result->ack_error;
+    out->current_leader = leader;
     out->records.view = bytes_of("", 0);
-    const struct image_partition *now = share_call_leader(
-        call, result, result->error != KAFKA_NONE ? result->error : result->ack_error);
-    out->current_leader.leader_id = now != NULL ? now->leader : -1;
-    out->current_leader.leader_epoch = now != NULL ? now->leader_epoch : -1;
     if (result->n_acquired > 0) {
         share_fetch_fill_records(request, result, out);
     }
-    call->partitions = out + 1;
-    call->result = result->next;
-    return call->result != NULL;
 }
 
-static void share_fetch_end(struct request *request)
-{
-    struct share_call *call = request->state;
-    struct share_fetch_response *reply = request->reply;
-    reply->node_endpoints =
-        request_items(request, (size_t)call->n_leaders, share_fetch_response_node_endpoint);
-    reply->n_node_endpoints = call->n_leaders;
-    for (int32_t i = 0; i < call->n_leaders; i++) {
-        const struct api_node *at = &call->nodes[i];
-        reply->node_endpoints[i] = (struct share_fetch_response_node_endpoint){
-            .node_id = call->leaders[i], .host = at->host, .port = at->port, .rack = at->rack
-        };
-    }
-    share_request_end(&call->share);
-    request_reply(request);
-}
-
-static void share_fetch_done(struct share_request *share)
-{
-    struct share_call *call = container_of(share, struct share_call, share);
-    struct request *request = call->request;
-    struct share_fetch_response *reply = request->reply;
-    reply->error = (int16_t)share->error;
-    reply->acquisition_lock_timeout_ms = share->lock_duration_ms;
-    if (share->error == KAFKA_NONE && request->conn != NULL && share->n_results > 0) {
-        call->result = share->results;
-        reply->topics = arena_alloc_array(&request->arena, share->n_results, sizeof *reply->topics);
-        call->partitions = arena_alloc_array(&request->arena, share->n_results,
-                                             sizeof(struct share_fetch_response_partition));
-    }
-    api_while(request, share_fetch_write, share_fetch_end);
-}
+static const struct share_wire SHARE_FETCH_WIRE = { sizeof(struct share_fetch_response_partition),
+                                                    share_fetch_fill };
 
 /* ---- the request ------------------------------------------------------------------------------*/
-
-static void share_fetch_acknowledge(struct request *request, struct share_result *result,
-                                    const struct share_fetch_request_partition *from)
-{
-    size_t n = (size_t)from->n_acknowledgement_batches;
-    if (n > SHARE_ACKS_MAX) {
-        result->ack_error = KAFKA_INVALID_REQUEST;
-        return;
-    }
-    struct share_ack *acks = request_alloc(request, n, sizeof *acks);
-    for (size_t i = 0; i < n; i++) {
-        const struct share_fetch_request_acknowledgement_batch *b =
-            &from->acknowledgement_batches[i];
-        acks[i] = (struct share_ack){ b->first_offset, b->last_offset, b->acknowledge_types,
-                                      b->n_acknowledge_types };
-    }
-    const struct share_fetch_request *in = request->body;
-    share_request_acknowledge(result, &(const struct share_acks){ acks, n, in->is_renew_ack });
-}
 
 /* Applies the next item of the request: those of `topics`, then the forgotten ones. */
 static bool share_fetch_read(struct request *request)
@@ -136,7 +69,8 @@ static bool share_fetch_read(struct request *request)
             struct share_result *result =
                 share_request_add(&call->share, &topic->topic_id, from->partition_index, true);
             if (result != NULL && from->n_acknowledgement_batches > 0) {
-                share_fetch_acknowledge(request, result, from);
+                share_call_acknowledge(request, result, from->acknowledgement_batches,
+                                       from->n_acknowledgement_batches, in->is_renew_ack);
             }
         }
         share_call_step(call, topic->n_partitions);
@@ -198,8 +132,9 @@ void handle_share_fetch(struct request *request)
         request_reply(request);
         return;
     }
-    struct share_request *share =
-        &share_call_new(request, in->group_id, in->member_id, in->share_session_epoch)->share;
+    struct share_request *share = &share_call_new(request, &SHARE_FETCH_WIRE, in->group_id,
+                                                  in->member_id, in->share_session_epoch)
+                                       ->share;
     bool acquires = in->share_session_epoch != SHARE_EPOCH_CLOSE && in->max_bytes > 0;
     share->max_records = acquires ? in->max_records : 0;
     share->exact = in->share_acquire_mode == SHARE_MODE_RECORD_LIMIT;
@@ -216,7 +151,6 @@ void handle_share_fetch(struct request *request)
         share->wait_ns =
             min_u64(share->wait_ns, ends_ns - min_u64(loop_now_ns(api->loop), ends_ns));
     }
-    share->done = share_fetch_done;
     share_request_begin(api->coord, share);
     api_while(request, share_fetch_read, share_call_run);
 }
