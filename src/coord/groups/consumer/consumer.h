@@ -178,6 +178,28 @@ const struct assignor *consumer_assignor(struct groups *groups, const size_t n_v
 
 void consumer_apply(struct groups *groups, const struct coord_record *record);
 
+/* The layout of a record of a consumer or share group. */
+struct group_record_type {
+    bool has_name;                /* its key has a member id or a pattern behind the group id */
+    const struct wire_api *value; /* NULL: the value is not read */
+};
+
+struct group_record {
+    struct group *group;
+    struct text name;
+    record_hash hash; /* 0: a tombstone */
+};
+
+/* Decodes the record, and finds or creates its group; `value` has `size` bytes, which are zeroed
+ * for a tombstone. Returns false if there is nothing to apply. */
+bool group_record_decode(struct groups *groups, const struct group_kind *kind,
+                         const struct coord_record *record, const struct group_record_type *type,
+                         void *value, size_t size, struct group_record *ret_record);
+
+/* Convert between a set of partitions and the value of a target's record. */
+struct consumer_target_value target_to_value(const struct assignment *target, struct arena *arena);
+struct assignment target_from_value(const struct consumer_target_value *value, struct arena *arena);
+
 /* Each adds a record to the batch. */
 void consumer_put_epoch(struct coord_batch *batch, struct text group_id, int32_t epoch,
                         int64_t metadata_hash);

@@ -32,19 +32,24 @@ void consumer_put_metadata(struct coord_batch *batch, struct text group_id, stru
                     value);
 }
 
-void consumer_put_target(struct coord_batch *batch, struct text group_id, struct text member_id,
-                         const struct assignment *target)
+struct consumer_target_value target_to_value(const struct assignment *target, struct arena *arena)
 {
-    const struct consumer_target_key key = { group_id, member_id };
     struct consumer_target_value value = {
-        .topics =
-            arena_alloc_array(&batch->arena, assignment_count_topics(target), sizeof *value.topics),
+        .topics = arena_alloc_array(arena, assignment_count_topics(target), sizeof *value.topics),
     };
-    for (struct assigned_topic t = { 0 }; assignment_next_topic(target, &t, &batch->arena);) {
+    for (struct assigned_topic t = { 0 }; assignment_next_topic(target, &t, arena);) {
         value.topics[value.n_topics++] = (struct consumer_target_value_topic){
             .topic_id = t.id, .partitions = t.partitions, .n_partitions = t.n
         };
     }
+    return value;
+}
+
+void consumer_put_target(struct coord_batch *batch, struct text group_id, struct text member_id,
+                         const struct assignment *target)
+{
+    const struct consumer_target_key key = { group_id, member_id };
+    const struct consumer_target_value value = target_to_value(target, &batch->arena);
     coord_batch_add(batch, &coord_consumer_target_key, &key, &coord_consumer_target_value, 0,
                     &value);
 }
@@ -125,6 +130,34 @@ void consumer_put_tombstones(const struct group *base, struct coord_batch *batch
 
 /* ---- applying ---------------------------------------------------------------------------------*/
 
+bool group_record_decode(struct groups *groups, const struct group_kind *kind,
+                         const struct coord_record *record, const struct group_record_type *type,
+                         void *value, size_t size, struct group_record *ret_record)
+{
+    struct consumer_member_key key = { 0 };
+    struct consumer_epoch_key group_key;
+    record_hash hash = 0;
+    if (!coord_decode(&coord_consumer_epoch_key, 0, record->key, &groups->scratch, &group_key) ||
+        (type->has_name &&
+         !coord_decode(&coord_consumer_member_key, 0, record->key, &groups->scratch, &key))) {
+        return false;
+    }
+    if (record->value.data != NULL &&
+        (type->value == NULL || coord_decode(type->value, (int16_t)coord_record_kind(record->value),
+                                             record->value, &groups->scratch, value))) {
+        uint64_t seed = hash_bytes(0, record->key.data, record->key.len);
+        hash = hash_bytes(seed, record->value.data, record->value.len) | 1;
+    } else {
+        memset(value, 0, size);
+    }
+    struct group *group = hash != 0 ? groups_make_kind(groups, group_key.group, kind)
+                                    : groups_find_kind(groups, group_key.group, kind);
+    if (group != NULL) {
+        *ret_record = (struct group_record){ group, key.member, hash };
+    }
+    return group != NULL;
+}
+
 /* A decoded record. A tombstone has a zeroed value. */
 struct consumer_record {
     struct consumer_group *group;
@@ -137,14 +170,14 @@ struct consumer_record {
         struct consumer_target_value target;
         struct consumer_current_value current;
         struct consumer_regex_value regex;
-    };
+    } value;
 };
 
 static void consumer_apply_epoch(const struct consumer_record *r)
 {
     r->group->epoch_record = r->hash;
-    r->group->epoch = r->hash != 0 ? r->epoch.epoch : 1;
-    r->group->metadata_hash = r->epoch.metadata_hash;
+    r->group->epoch = r->hash != 0 ? r->value.epoch.epoch : 1;
+    r->group->metadata_hash = r->value.epoch.metadata_hash;
 }
 
 static void consumer_apply_topics(const struct consumer_record *r)
@@ -155,8 +188,8 @@ static void consumer_apply_topics(const struct consumer_record *r)
 static void consumer_apply_target_epoch(const struct consumer_record *r)
 {
     r->group->target_epoch_record = r->hash;
-    r->group->target_epoch = r->hash != 0 ? r->target_epoch.epoch : 1;
-    r->group->target_ms = r->target_epoch.timestamp;
+    r->group->target_epoch = r->hash != 0 ? r->value.target_epoch.epoch : 1;
+    r->group->target_ms = r->value.target_epoch.timestamp;
 }
 
 static void consumer_apply_regex(const struct consumer_record *r)
@@ -164,8 +197,8 @@ static void consumer_apply_regex(const struct consumer_record *r)
     struct consumer_regex *regex = consumer_regex_make(r->group, r->name);
     struct name_set *before = regex->topics;
     regex->record = r->hash;
-    regex->topics = r->hash != 0 ? name_set_get(&r->group->subscriptions, r->regex.topics,
-                                                (size_t)r->regex.n_topics)
+    regex->topics = r->hash != 0 ? name_set_get(&r->group->subscriptions, r->value.regex.topics,
+                                                (size_t)r->value.regex.n_topics)
                                  : NULL;
     name_set_unref(before);
     consumer_regex_drop_if_unused(r->group, regex);
@@ -187,7 +220,7 @@ static void consumer_member_drop_if_gone(struct consumer_member *member)
 static void consumer_apply_metadata(const struct consumer_record *r)
 {
     struct consumer_member *member = consumer_record_member(r);
-    struct consumer_member_value value = r->hash != 0 ? r->metadata : NO_METADATA;
+    struct consumer_member_value value = r->hash != 0 ? r->value.metadata : NO_METADATA;
     if (value.classic != NULL && value.classic->n_protocols == 0) {
         value.classic = NULL; /* the default of a record without the tag */
     }
@@ -205,22 +238,28 @@ static void consumer_read_partition(struct assignment *set, const struct uuid *t
     }
 }
 
-static void consumer_apply_target(const struct consumer_record *r)
+struct assignment target_from_value(const struct consumer_target_value *value, struct arena *arena)
 {
-    struct consumer_member *member = consumer_record_member(r);
     struct assignment set = { 0 };
     size_t n = 0;
-    for (int32_t t = 0; t < r->target.n_topics; t++) {
-        n += (size_t)r->target.topics[t].n_partitions;
+    for (int32_t t = 0; t < value->n_topics; t++) {
+        n += (size_t)value->topics[t].n_partitions;
     }
-    set.at = arena_alloc_array(&r->group->groups->scratch, n, sizeof *set.at);
-    for (int32_t t = 0; t < r->target.n_topics; t++) {
-        const struct consumer_target_value_topic *topic = &r->target.topics[t];
+    set.at = arena_alloc_array(arena, n, sizeof *set.at);
+    for (int32_t t = 0; t < value->n_topics; t++) {
+        const struct consumer_target_value_topic *topic = &value->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             consumer_read_partition(&set, &topic->topic_id, topic->partitions[i], 0);
         }
     }
     assignment_sort(&set);
+    return set;
+}
+
+static void consumer_apply_target(const struct consumer_record *r)
+{
+    struct consumer_member *member = consumer_record_member(r);
+    const struct assignment set = target_from_value(&r->value.target, &r->group->groups->scratch);
     member->target_record = r->hash;
     consumer_member_set_target(member, &set);
     consumer_member_drop_if_gone(member);
@@ -239,7 +278,7 @@ static struct assignment consumer_read_held(const struct consumer_record *r,
     for (int32_t t = 0; t < n_topics; t++) {
         for (int32_t i = 0; i < topics[t].n_partitions; i++) {
             int32_t epoch = i < topics[t].n_epochs ? topics[t].epochs[i]
-                                                   : (int32_t)max_i64(r->current.epoch, 0);
+                                                   : (int32_t)max_i64(r->value.current.epoch, 0);
             consumer_read_partition(&set, &topics[t].topic_id, topics[t].partitions[i], epoch);
         }
     }
@@ -250,7 +289,7 @@ static struct assignment consumer_read_held(const struct consumer_record *r,
 static void consumer_apply_current(const struct consumer_record *r)
 {
     struct consumer_member *member = consumer_record_member(r);
-    const struct consumer_current_value *value = &r->current;
+    const struct consumer_current_value *value = &r->value.current;
     const struct member_position position = {
         .epoch = value->epoch,
         .previous_epoch = value->previous_epoch,
@@ -268,51 +307,32 @@ static void consumer_apply_current(const struct consumer_record *r)
 
 void consumer_apply(struct groups *groups, const struct coord_record *record)
 {
-    /* Keys have one of two layouts: a group, or a group and a name. */
     static const struct {
-        bool has_name;
-        const struct wire_api *value;
+        struct group_record_type type;
         void (*apply)(const struct consumer_record *record);
     } KINDS[] = {
-        [3] = { false, &coord_consumer_epoch_value, consumer_apply_epoch },
-        [4] = { false, NULL, consumer_apply_topics },
-        [5] = { true, &coord_consumer_member_value, consumer_apply_metadata },
-        [6] = { false, &coord_consumer_target_epoch_value, consumer_apply_target_epoch },
-        [7] = { true, &coord_consumer_target_value, consumer_apply_target },
-        [8] = { true, &coord_consumer_current_value, consumer_apply_current },
-        [16] = { true, &coord_consumer_regex_value, consumer_apply_regex },
+        [3] = { { false, &coord_consumer_epoch_value }, consumer_apply_epoch },
+        [4] = { { false, NULL }, consumer_apply_topics },
+        [5] = { { true, &coord_consumer_member_value }, consumer_apply_metadata },
+        [6] = { { false, &coord_consumer_target_epoch_value }, consumer_apply_target_epoch },
+        [7] = { { true, &coord_consumer_target_value }, consumer_apply_target },
+        [8] = { { true, &coord_consumer_current_value }, consumer_apply_current },
+        [16] = { { true, &coord_consumer_regex_value }, consumer_apply_regex },
     };
     int32_t kind = coord_record_kind(record->key);
-    struct consumer_member_key key = { 0 };
-    struct consumer_epoch_key group_key;
-    struct consumer_record r, tombstone;
+    struct group_record head;
+    struct consumer_record r;
 
     check(kind >= 0 && (size_t)kind < countof(KINDS) && KINDS[kind].apply != NULL);
-    if (!coord_decode(&coord_consumer_epoch_key, 0, record->key, &groups->scratch, &group_key) ||
-        (KINDS[kind].has_name &&
-         !coord_decode(&coord_consumer_member_key, 0, record->key, &groups->scratch, &key))) {
+    if (!group_record_decode(groups, &CONSUMER_GROUP, record, &KINDS[kind].type, &r.value,
+                             sizeof r.value, &head)) {
         return;
     }
-    memset(&tombstone, 0, sizeof tombstone);
-    r = tombstone;
-    if (record->value.data != NULL &&
-        (KINDS[kind].value == NULL ||
-         coord_decode(KINDS[kind].value, (int16_t)coord_record_kind(record->value), record->value,
-                      &groups->scratch, &r.epoch))) {
-        uint64_t seed = hash_bytes(0, record->key.data, record->key.len);
-        r.hash = hash_bytes(seed, record->value.data, record->value.len) | 1;
-    } else {
-        r = tombstone;
-    }
-    struct group *base = r.hash != 0 ? groups_make_kind(groups, group_key.group, &CONSUMER_GROUP)
-                                     : groups_find_kind(groups, group_key.group, &CONSUMER_GROUP);
-    if (base == NULL) {
-        return;
-    }
-    r.group = base->consumer;
-    r.name = key.member;
+    r.group = head.group->consumer;
+    r.name = head.name;
+    r.hash = head.hash;
     KINDS[kind].apply(&r);
-    if (!base->kind->has_records(base)) {
-        group_revert(base);
+    if (!CONSUMER_GROUP.has_records(head.group)) {
+        group_revert(head.group);
     }
 }

@@ -9,8 +9,7 @@
  * The group goes on changing meanwhile; each such change raises its epoch, and the next computation
  * follows this one. After a failed append, or without memory, it is tried again. */
 #include "consumer.h"
-
-#include <chronik/io/job.h>
+#include "coord/groups/assign/assign_run.h"
 
 enum {
     TARGET_JOB_WORK = 2000,      /* partitions and subscriptions from which a job pays */
@@ -40,17 +39,13 @@ struct target_member {
     struct assignment result;
 };
 
-enum target_phase { TARGET_LOOKING_UP, TARGET_ASSIGNING, TARGET_WRITING };
-
 struct target {
-    struct consumer_group *group; /* NULL: cancelled while the job runs */
-    enum target_phase phase;
-    struct job job;
+    struct assign_run run;
+    struct consumer_group *group;
     struct arena arena;
     int32_t epoch;
     bool is_due; /* the group epoch was ahead at the start */
     const struct assignor *assignor;
-    size_t reserved; /* bytes charged to the group */
 
     struct target_member *members;
     size_t n_members;
@@ -64,8 +59,9 @@ struct target {
 
 /* ---- life -------------------------------------------------------------------------------------*/
 
-static void target_free(struct target *target)
+static void target_free(struct assign_run *run)
 {
+    struct target *target = container_of(run, struct target, run);
     map_release(&target->subscriptions);
     map_release(&target->topics);
     arena_release(&target->arena);
@@ -82,13 +78,8 @@ static void target_end(struct consumer_group *group)
         name_set_unref(s->sets[0]);
         name_set_unref(s->sets[1]);
     }
-    account_refund(&group->base->joined, target->reserved);
     group->target = NULL;
-    if (target->phase == TARGET_ASSIGNING) {
-        target->group = NULL;
-    } else {
-        target_free(target);
-    }
+    assign_run_end(&target->run);
 }
 
 static void target_finish(struct consumer_group *group, enum kafka_error error)
@@ -100,19 +91,6 @@ static void target_finish(struct consumer_group *group, enum kafka_error error)
         consumer_target_schedule(group);
     }
     group->assign_again = false;
-}
-
-/* Admits memory before it is allocated, as a small request can subscribe to a whole cluster. */
-static enum kafka_error target_reserve(struct target *target, size_t bytes)
-{
-    struct group *base = target->group->base;
-    if (bytes > 0 && !account_admits(base->joined.account, bytes, true)) {
-        const struct account_refusal refusal = { .name = base->id };
-        return coord_refuse(base->groups->log, ACCOUNT_MEMBERS, &refusal);
-    }
-    account_charge(&base->joined, bytes);
-    target->reserved += bytes;
-    return KAFKA_NONE;
 }
 
 /* ---- begin ------------------------------------------------------------------------------------*/
@@ -140,10 +118,16 @@ static const struct target_subscription *target_subscribe(struct target *target,
     return s;
 }
 
+static void target_assign(struct assign_run *run);
+
 static void target_begin(struct consumer_group *group)
 {
     struct target *target = group->target = mem_zalloc(sizeof *target);
     struct arena *arena = &target->arena;
+    target->run = (struct assign_run){ .group = group->base,
+                                       .assign = target_assign,
+                                       .free = target_free,
+                                       .write = &group->assign_step };
     target->group = group;
     target->epoch = group->epoch;
     target->is_due = group->epoch > group->target_epoch;
@@ -178,7 +162,8 @@ static enum kafka_error target_add_topic(struct target *target, const struct ima
 {
     const struct topic_holding *holding = consumer_holding(target->group, &from->id);
     size_t n = (size_t)from->n_partitions, n_held = holding != NULL ? min_u64(holding->n, n) : 0;
-    enum kafka_error error = target_reserve(target, (n - n_held) * TARGET_PARTITION_BYTES);
+    enum kafka_error error =
+        assign_run_reserve(&target->run, (n - n_held) * TARGET_PARTITION_BYTES);
     if (error != KAFKA_NONE) {
         return error;
     }
@@ -230,7 +215,7 @@ static enum kafka_error target_look_up(struct target *target)
         if (s->topics == NULL) {
             /* The first subscription is smaller than its sets; many of them may not be. */
             bool is_first = target->subscription == map_first(&target->subscriptions);
-            error = target_reserve(target, is_first ? 0 : n * sizeof *s->topics);
+            error = assign_run_reserve(&target->run, is_first ? 0 : n * sizeof *s->topics);
             s->topics = error == KAFKA_NONE
                             ? arena_alloc_array(&target->arena, n + 1, sizeof *s->topics)
                             : NULL;
@@ -314,9 +299,9 @@ static void target_collect(const struct assign *assign, struct target_topic *con
     }
 }
 
-static void target_assign(struct job *job)
+static void target_assign(struct assign_run *run)
 {
-    struct target *target = container_of(job, struct target, job);
+    struct target *target = container_of(run, struct target, run);
     struct arena *arena = &target->arena;
     size_t n = target->n_members;
     if (target->topics.n == 0) {
@@ -357,17 +342,6 @@ static void target_assign(struct job *job)
     target_collect(&assign, topics, members);
 }
 
-static void target_assigned(struct job *job)
-{
-    struct target *target = container_of(job, struct target, job);
-    if (target->group == NULL) {
-        target_free(target);
-        return;
-    }
-    target->phase = TARGET_WRITING;
-    loop_defer(target->group->groups->log->loop, LOOP_NEXT, &target->group->assign_step);
-}
-
 /* Changed topics raise the group epoch, unless it is ahead of the target anyway. */
 static void target_start_assigning(struct target *target)
 {
@@ -392,14 +366,8 @@ static void target_start_assigning(struct target *target)
     for (size_t i = 0; i < target->n_members; i++) {
         work += 1 + target->members[i].subscription->n_topics;
     }
-    target->phase = TARGET_ASSIGNING;
-    if (work >= TARGET_JOB_WORK) {
-        job_start(loop, &target->job, target_assign, target_assigned);
-    } else {
-        loop_spend(loop, work);
-        target_assign(&target->job);
-        target_assigned(&target->job);
-    }
+    loop_spend(loop, work < TARGET_JOB_WORK ? work : 0);
+    assign_run_start(&target->run, work >= TARGET_JOB_WORK);
 }
 
 /* ---- write ------------------------------------------------------------------------------------*/
@@ -463,7 +431,7 @@ static void target_step(struct loop_task *task)
         }
         target_begin(group);
     }
-    if (group->target->phase == TARGET_WRITING) {
+    if (group->target->run.is_assigned) {
         target_write(group->target);
         return;
     }

@@ -1,8 +1,5 @@
-/* The records of share groups (src/coord/schema/share.rec): writing and applying them.
- *
- * After compaction records come in any order, so each one creates the group and the member that it
- * is about, and each of those goes with its last record. A value that cannot be decoded is applied
- * as a tombstone, since compaction removes what stood before it. */
+/* The records of share groups (src/coord/schema/share.rec): writing and applying them, by the
+ * rules of consumer_records.c. */
 #include "share_group.h"
 
 /* ---- writing ----------------------------------------------------------------------------------*/
@@ -44,15 +41,7 @@ void share_put_target(struct coord_batch *batch, const struct share_member *memb
                       const struct assignment *target)
 {
     const struct share_target_key key = { member->group->base->id, member->id };
-    struct consumer_target_value value = {
-        .topics =
-            arena_alloc_array(&batch->arena, assignment_count_topics(target), sizeof *value.topics),
-    };
-    for (struct assigned_topic t = { 0 }; assignment_next_topic(target, &t, &batch->arena);) {
-        value.topics[value.n_topics++] = (struct consumer_target_value_topic){
-            .topic_id = t.id, .partitions = t.partitions, .n_partitions = t.n
-        };
-    }
+    const struct consumer_target_value value = target_to_value(target, &batch->arena);
     coord_batch_add(batch, &coord_share_target_key, &key, &coord_consumer_target_value, 0, &value);
 }
 
@@ -116,29 +105,20 @@ union share_value {
     struct share_topics_value topics;
 };
 
-static void share_read_partitions(struct assignment *set, size_t *cap, const struct uuid *topic_id,
-                                  const int32_t *partitions, int32_t n)
+/* Replaces the set by the partitions of a record. */
+static void share_set_partitions(struct assignment *set, const struct consumer_target_value *value,
+                                 struct arena *scratch)
 {
-    for (int32_t i = 0; i < n; i++) {
-        set->at = mem_grow(set->at, cap, set->n + (size_t)(n - i), sizeof *set->at);
-        set->at[set->n++] = (struct assigned){ *topic_id, partitions[i], 0 };
-    }
-}
-
-/* Replaces the set by one without spare room. */
-static void share_set_partitions(struct assignment *set, struct assignment read)
-{
-    assignment_sort(&read);
+    const struct assignment read = target_from_value(value, scratch);
     free(set->at);
-    set->at = read.n > 0 ? mem_realloc_array(read.at, read.n, sizeof *read.at) : NULL;
+    set->at = read.n > 0 ? mem_dup(read.at, read.n * sizeof *read.at) : NULL;
     set->n = read.n;
 }
 
 static void share_apply_to_member(struct share_member *member, enum share_record_kind kind,
                                   const union share_value *value, record_hash hash)
 {
-    struct assignment read = { 0 };
-    size_t cap = 0;
+    struct arena *scratch = &member->group->groups->scratch;
     if (kind == SHARE_RECORD_MEMBER) {
         struct name_set *before = member->names;
         member->metadata_record = hash;
@@ -152,21 +132,22 @@ static void share_apply_to_member(struct share_member *member, enum share_record
         member->client_id = text_keep(value->metadata.client_id);
         member->client_host = text_keep(value->metadata.client_host);
     } else if (kind == SHARE_RECORD_TARGET) {
-        for (int32_t i = 0; i < value->target.n_topics; i++) {
-            const struct consumer_target_value_topic *t = &value->target.topics[i];
-            share_read_partitions(&read, &cap, &t->topic_id, t->partitions, t->n_partitions);
-        }
         member->target_record = hash;
-        share_set_partitions(&member->target, read);
+        share_set_partitions(&member->target, &value->target, scratch);
     } else {
+        struct consumer_target_value assigned = {
+            .topics = arena_alloc_array(scratch, (size_t)value->current.n_assigned,
+                                        sizeof *assigned.topics),
+        };
         for (int32_t i = 0; i < value->current.n_assigned; i++) {
             const struct share_current_value_topic *t = &value->current.assigned[i];
-            share_read_partitions(&read, &cap, &t->topic_id, t->partitions, t->n_partitions);
+            assigned.topics[assigned.n_topics++] =
+                (struct consumer_target_value_topic){ t->topic_id, t->partitions, t->n_partitions };
         }
         member->current_record = hash;
         member->epoch = value->current.epoch;
         member->previous_epoch = value->current.previous_epoch;
-        share_set_partitions(&member->assigned, read);
+        share_set_partitions(&member->assigned, &assigned, scratch);
     }
     share_member_recharge(member);
     if ((member->metadata_record | member->target_record | member->current_record) == 0) {
@@ -192,10 +173,7 @@ static void share_apply_to_group(struct share_group *group, enum share_record_ki
 
 void share_apply(struct groups *groups, const struct coord_record *record)
 {
-    static const struct {
-        bool of_member;
-        const struct wire_api *value;
-    } KINDS[] = {
+    static const struct group_record_type TYPES[] = {
         [SHARE_RECORD_MEMBER] = { true, &coord_share_member_value },
         [SHARE_RECORD_EPOCH] = { false, &coord_share_epoch_value },
         [SHARE_RECORD_TARGET_EPOCH] = { false, &coord_consumer_target_epoch_value },
@@ -204,37 +182,23 @@ void share_apply(struct groups *groups, const struct coord_record *record)
         [SHARE_RECORD_TOPICS] = { false, &coord_share_topics_value },
     };
     enum share_record_kind kind = (enum share_record_kind)coord_record_kind(record->key);
-    struct share_epoch_key group_key;
-    struct share_member_key member_key;
+    struct group_record r;
     union share_value value;
-    record_hash hash = 0;
 
     check(kind >= SHARE_RECORD_MEMBER && kind <= SHARE_RECORD_TOPICS);
-    if (!coord_decode(&coord_share_epoch_key, 0, record->key, &groups->scratch, &group_key) ||
-        (KINDS[kind].of_member &&
-         !coord_decode(&coord_share_member_key, 0, record->key, &groups->scratch, &member_key))) {
+    if (!group_record_decode(groups, &SHARE_GROUP, record, &TYPES[kind], &value, sizeof value,
+                             &r)) {
         return;
     }
-    if (coord_decode(KINDS[kind].value, (int16_t)coord_record_kind(record->value), record->value,
-                     &groups->scratch, &value)) {
-        uint64_t seed = hash_bytes(0, record->key.data, record->key.len);
-        hash = hash_bytes(seed, record->value.data, record->value.len) | 1;
+    struct share_group *group = r.group->share;
+    if (TYPES[kind].has_name) {
+        struct share_member *member = share_member_find(group, r.name);
+        share_apply_to_member(member != NULL ? member : share_member_new(group, r.name), kind,
+                              &value, r.hash);
     } else {
-        memset(&value, 0, sizeof value);
+        share_apply_to_group(group, kind, &value, r.hash);
     }
-    struct group *base = hash != 0 ? groups_make_kind(groups, group_key.group, &SHARE_GROUP)
-                                   : groups_find_kind(groups, group_key.group, &SHARE_GROUP);
-    if (base == NULL) {
-        return;
-    }
-    if (KINDS[kind].of_member) {
-        struct share_member *member = share_member_find(base->share, member_key.member);
-        share_apply_to_member(member ? member : share_member_new(base->share, member_key.member),
-                              kind, &value, hash);
-    } else {
-        share_apply_to_group(base->share, kind, &value, hash);
-    }
-    if (!base->kind->has_records(base)) {
-        group_revert(base);
+    if (!SHARE_GROUP.has_records(r.group)) {
+        group_revert(r.group);
     }
 }

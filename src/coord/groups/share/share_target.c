@@ -8,9 +8,8 @@
  * The group goes on changing meanwhile; each such change raises its epoch, and the next computation
  * follows this one. After a failed append, or without memory, it is tried again. */
 #include "assign_simple.h"
+#include "coord/groups/assign/assign_run.h"
 #include "share_group.h"
-
-#include <chronik/io/job.h>
 
 enum {
     SHARE_JOB_SEATS = 1000, /* from which a job pays */
@@ -38,23 +37,20 @@ struct share_assignee {
     struct simple_member simple;
 };
 
-enum share_target_phase { SHARE_COLLECTING, SHARE_ASSIGNING, SHARE_WRITING };
-
 struct share_target {
-    struct share_group *group; /* NULL: cancelled while the job runs */
-    enum share_target_phase phase;
-    struct job job;
+    struct assign_run run;
+    struct share_group *group;
     struct arena arena;
     int32_t epoch;
     struct share_assignee *members;
     size_t n_members, next;
     struct map subscriptions, pools;
     size_t n_partitions, n_old_seats;
-    size_t reserved; /* bytes charged to the group */
 };
 
-static void share_target_free(struct share_target *target)
+static void share_target_free(struct assign_run *run)
 {
+    struct share_target *target = container_of(run, struct share_target, run);
     for (size_t i = 0; i < target->n_members; i++) {
         free(target->members[i].simple.result.at);
     }
@@ -64,21 +60,10 @@ static void share_target_free(struct share_target *target)
     free(target);
 }
 
-static void share_target_end(struct share_group *group)
-{
-    struct share_target *target = group->target;
-    account_refund(&group->base->joined, target->reserved);
-    group->target = NULL;
-    if (target->phase == SHARE_ASSIGNING) {
-        target->group = NULL;
-    } else {
-        share_target_free(target);
-    }
-}
-
 static void share_target_finish(struct share_group *group, enum kafka_error error)
 {
-    share_target_end(group);
+    assign_run_end(&group->target->run);
+    group->target = NULL;
     if (error != KAFKA_NONE) {
         timer_set_in(&group->assign.timer, ms_to_ns(CONSUMER_RETRY_MS));
     } else {
@@ -212,9 +197,9 @@ static void share_target_assign_by_topic(struct share_target *target, struct sha
     }
 }
 
-static void share_target_assign(struct job *job)
+static void share_target_assign(struct assign_run *run)
 {
-    struct share_target *target = container_of(job, struct share_target, job);
+    struct share_target *target = container_of(run, struct share_target, run);
     struct share_pool **pools =
         arena_alloc_array(&target->arena, target->pools.n, sizeof(struct share_pool *));
     size_t n = 0;
@@ -232,43 +217,23 @@ static void share_target_assign(struct job *job)
     }
 }
 
-static void share_target_assigned(struct job *job)
-{
-    struct share_target *target = container_of(job, struct share_target, job);
-    if (target->group == NULL) {
-        share_target_free(target);
-        return;
-    }
-    target->phase = SHARE_WRITING;
-    target->next = 0;
-    loop_defer(target->group->groups->log->loop, LOOP_NEXT, &target->group->assign_step);
-}
-
 /* Admits the memory of the seats first: a pool has fewer than its partitions and members. */
 static void share_target_start_assigning(struct share_target *target)
 {
-    struct group *base = target->group->base;
-    struct coord_log *log = base->groups->log;
     size_t n_seats = target->n_partitions;
     map_each (node, &target->subscriptions) {
         const struct share_subscription *s = container_of(node, struct share_subscription, node);
         n_seats += s->n_members * (target->subscriptions.n > 1 ? s->n_pools : 1);
     }
     size_t bytes = (n_seats - min_u64(n_seats, target->n_old_seats)) * SHARE_SEAT_BYTES;
-    if (!account_admits(base->joined.account, bytes, true)) {
-        const struct account_refusal refusal = { .name = base->id };
-        share_target_finish(target->group, coord_refuse(log, ACCOUNT_MEMBERS, &refusal));
+    enum kafka_error error = assign_run_reserve(&target->run, bytes);
+    if (error != KAFKA_NONE) {
+        share_target_finish(target->group, error);
         return;
     }
-    account_charge(&base->joined, target->reserved = bytes);
-    target->phase = SHARE_ASSIGNING;
-    if (n_seats >= SHARE_JOB_SEATS) {
-        job_start(log->loop, &target->job, share_target_assign, share_target_assigned);
-    } else {
-        loop_spend(log->loop, n_seats);
-        share_target_assign(&target->job);
-        share_target_assigned(&target->job);
-    }
+    target->next = 0;
+    loop_spend(target->group->groups->log->loop, n_seats < SHARE_JOB_SEATS ? n_seats : 0);
+    assign_run_start(&target->run, n_seats >= SHARE_JOB_SEATS);
 }
 
 /* ---- write ------------------------------------------------------------------------------------*/
@@ -315,7 +280,7 @@ static void share_target_step(struct loop_task *task)
     struct share_group *group = container_of(task, struct share_group, assign_step);
     struct share_target *target = group->target;
     struct loop *loop = group->groups->log->loop;
-    if (target->phase == SHARE_WRITING) {
+    if (target->run.is_assigned) {
         share_target_write(target);
         return;
     }
@@ -336,6 +301,10 @@ static void share_target_begin(struct timer *timer)
         return;
     }
     struct share_target *target = group->target = mem_zalloc(sizeof *target);
+    target->run = (struct assign_run){ .group = group->base,
+                                       .assign = share_target_assign,
+                                       .free = share_target_free,
+                                       .write = &group->assign_step };
     target->group = group;
     target->epoch = group->epoch;
     map_init(&target->subscriptions);
@@ -366,6 +335,6 @@ void share_target_release(struct share_group *group)
     timer_cancel(&group->assign.timer);
     loop_task_cancel(&group->assign_step);
     if (group->target != NULL) {
-        share_target_end(group);
+        assign_run_end(&group->target->run);
     }
 }
