@@ -88,6 +88,9 @@ struct share_admin {
     struct text client_id, user;  /* for messages; null: unknown */
     struct share_offset *offsets; /* UNKNOWN_TOPIC_OR_PARTITION: there is nothing to change */
     size_t n;
+    /* Optional, for a change in several parts. The link is put into a list of the group, which
+     * refuses joins until the caller has removed it. */
+    struct list *reservation;
     void *arg; /* for `done` */
     /* Called once, perhaps at once; without an error the change is committed. The error applies to
      * all offsets: GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, or one of a coordinator. */

@@ -141,11 +141,21 @@ static void share_offsets_next_group(struct share_offsets_query *query)
     request_reply(request);
 }
 
+/* The connection has closed, or the node stops: the client then asks the next coordinator. */
 static void share_offsets_cancel(struct request *request)
 {
-    share_fanout_cancel(&((struct share_offsets_query *)request->state)->fanout);
+    const struct describe_share_group_offsets_request *in = request->body;
+    struct describe_share_group_offsets_response *out = request->reply;
+    struct share_offsets_query *query = request->state;
+    share_fanout_cancel(&query->fanout);
+    for (int32_t i = query->group; i < in->n_groups; i++) {
+        out->groups[i] = (struct describe_share_group_offsets_response_group){
+            .group_id = in->groups[i].group_id,
+            .error = KAFKA_NOT_COORDINATOR,
+        };
+    }
     request_hold(request, false);
-    request_finish(request, REQUEST_CLOSE);
+    request_reply(request);
 }
 
 void handle_describe_share_group_offsets(struct request *request)

@@ -36,7 +36,11 @@ void handle_delete_share_group_offsets(struct request *request)
     struct groups *groups =
         api_share_groups(request, in->group_id, ACL_DELETE, &error, &out->error_message);
     request_hold(request, true); /* the parts of a long request run one at a time */
-    if (groups == NULL) {
+    if (request->whole != NULL && groups != NULL) { /* no part follows one that has failed */
+        const struct delete_share_group_offsets_response *so_far = request->whole->reply;
+        error = (enum kafka_error)so_far->error;
+    }
+    if (error != KAFKA_NONE) {
         delete_share_offsets_done(admin, error);
         return;
     }

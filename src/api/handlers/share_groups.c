@@ -1,4 +1,5 @@
 /* What the handlers that administer share groups have in common. */
+#include "api/long.h"
 #include "handlers.h"
 
 struct groups *api_share_groups(struct request *request, struct text group,
@@ -31,6 +32,8 @@ struct share_admin *api_share_admin(struct request *request, enum share_admin_op
                                     struct text group, size_t n_offsets,
                                     void (*done)(struct share_admin *admin, enum kafka_error error))
 {
+    /* The parts of a long DeleteGroups are about different groups. */
+    bool reserves = request->whole != NULL && op != SHARE_DELETE_GROUP;
     struct share_admin *admin = request_alloc(request, 1, sizeof *admin);
     *admin = (struct share_admin){
         .op = op,
@@ -38,6 +41,7 @@ struct share_admin *api_share_admin(struct request *request, enum share_admin_op
         .client_id = request->header.client_id,
         .user = request->principal.name,
         .offsets = request_alloc(request, n_offsets, sizeof *admin->offsets),
+        .reservation = reserves ? long_reservation(request) : NULL,
         .arg = request,
         .done = done,
     };

@@ -266,6 +266,65 @@ static void a_long_request_is_answered_in_its_order(void **state)
     client_close(&client);
 }
 
+/* The request has ten parts, and its first one creates the group. */
+static void no_member_joins_in_the_middle_of_a_long_alteration(void **state)
+{
+    enum { N = 2500 };
+    static struct alter_share_group_offsets_request_partition starts[N];
+    struct alter_share_group_offsets_request_topic changed = { text_of("whole"), starts, N };
+    const struct alter_share_group_offsets_request change = { text_of("whole"), &changed, 1 };
+    struct client admin, member;
+    client_open(&admin, *state);
+    client_open(&member, *state);
+    make_topic(&admin, "whole", 1, NULL);
+    describe(&admin, "whole");
+    int32_t id = client_send(&admin, &wire_alter_share_group_offsets, 0, &change);
+    while (describe(&member, "whole")->error == KAFKA_GROUP_ID_NOT_FOUND) {
+    }
+    int16_t error;
+    do {
+        error = heartbeat(&member, "whole", 0, "whole")->error;
+    } while (error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_error(error, KAFKA_NONE);
+    const struct alter_share_group_offsets_response *out =
+        client_receive(&admin, &wire_alter_share_group_offsets, 0, id);
+    assert_error(out->error, KAFKA_NONE);
+    assert_error(out->topics[0].partitions[N - 1].error, KAFKA_NONE);
+    assert_error(CALL(&admin, alter_share_group_offsets, 0, &change)->error, KAFKA_NON_EMPTY_GROUP);
+    client_close(&admin);
+    client_close(&member);
+}
+
+/* One node cannot create the topic of the states with three replicas, so the request waits. */
+static void a_node_that_stops_answers_a_request_for_offsets(void **state)
+{
+    static const char *const NO_STATES[] = { "offsets.topic.num.partitions=1",
+                                             "share.coordinator.state.topic.replication.factor=3",
+                                             "share.coordinator.write.timeout.ms=600000", NULL };
+    struct describe_share_group_offsets_request_topic topic = { text_of("t"), &(int32_t){ 0 }, 1 };
+    struct describe_share_group_offsets_request_group group = { text_of("g"), &topic, 1 };
+    const struct describe_share_group_offsets_request ask = { .groups = &group, .n_groups = 1 };
+    struct daemon daemon;
+    struct client client, other;
+    (void)state;
+    daemon_init(&daemon);
+    daemon_start(&daemon, NO_STATES);
+    client_open(&client, &daemon);
+    client_open(&other, &daemon);
+    make_topic(&client, "t", 1, NULL);
+    assert_error(heartbeat(&client, "g", 0, "missing")->error, KAFKA_NONE);
+    int32_t id = client_send(&client, &wire_describe_share_group_offsets, 1, &ask);
+    describe(&other, "g"); /* the request has arrived before this one */
+    client_close(&other);
+    daemon_stop(&daemon);
+    const struct describe_share_group_offsets_response *out =
+        client_receive(&client, &wire_describe_share_group_offsets, 1, id);
+    assert_text(out->groups[0].group_id, "g");
+    assert_error(out->groups[0].error, KAFKA_NOT_COORDINATOR);
+    client_close(&client);
+    daemon_release(&daemon);
+}
+
 static void the_share_coordinator_is_found_by_its_key(void **state)
 {
     struct text keys[] = { text_of("a:b:AAAAAAAAAAAAAAAAAAAAAQ:0"), text_of("g:topic:0") };
@@ -311,6 +370,8 @@ int main(void)
         cmocka_unit_test(a_group_follows_a_topic_that_grows_and_goes),
         cmocka_unit_test(the_topic_of_states_is_pruned_and_loses_nothing),
         cmocka_unit_test(a_long_request_is_answered_in_its_order),
+        cmocka_unit_test(no_member_joins_in_the_middle_of_a_long_alteration),
+        cmocka_unit_test(a_node_that_stops_answers_a_request_for_offsets),
         cmocka_unit_test(the_share_coordinator_is_found_by_its_key),
         cmocka_unit_test(the_feature_turns_share_groups_off_and_on),
     };

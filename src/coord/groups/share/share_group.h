@@ -56,6 +56,7 @@ struct share_sync {
     enum share_sync_phase phase;
     bool is_due;               /* subscriptions or topics have changed since the last scan began */
     struct list admins;        /* struct share_admin that wait */
+    struct list reservations;  /* of administrators between the parts of a change */
     struct share_admin *admin; /* of the change under way; NULL: the group's own */
     struct share_topics edit;  /* the next record 15 */
     bool is_edited;
@@ -196,6 +197,12 @@ void share_sync_release(struct share_group *group);
 
 /* Subscriptions or topics have changed. */
 void share_sync_schedule(struct share_group *group);
+
+/* Returns true if an administrator's change has begun and not ended. */
+static inline bool share_sync_has_admin(const struct share_sync *sync)
+{
+    return sync->admin != NULL || !list_empty(&sync->admins) || !list_empty(&sync->reservations);
+}
 
 /* ---- share_target.c ---------------------------------------------------------------------------*/
 

@@ -216,7 +216,7 @@ static enum kafka_error share_decide(struct groups *groups, struct share_heartbe
                             epoch > member->epoch ? "greater" : "smaller", (int)epoch,
                             (int)member->epoch);
     }
-    if (group != NULL && (group->sync.admin != NULL || !list_empty(&group->sync.admins))) {
+    if (group != NULL && share_sync_has_admin(&group->sync)) {
         return SHARE_REFUSE(heartbeat, KAFKA_COORDINATOR_LOAD_IN_PROGRESS,
                             "The offsets of the group are being changed.");
     }

@@ -396,6 +396,9 @@ void share_admin_start(struct groups *groups, struct share_admin *admin)
     } else if (group == NULL || group->members.n > 0) {
         admin->done(admin, group == NULL ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_NON_EMPTY_GROUP);
     } else {
+        if (admin->reservation != NULL && list_empty(admin->reservation)) {
+            list_push_back(&group->sync.reservations, admin->reservation);
+        }
         list_push_back(&group->sync.admins, &admin->link);
         loop_defer(groups->log->loop, LOOP_NEXT, &group->sync.step);
     }
@@ -405,6 +408,7 @@ void share_sync_init(struct share_group *group)
 {
     struct share_sync *sync = &group->sync;
     list_init(&sync->admins);
+    list_init(&sync->reservations);
     share_topics_init(&sync->edit);
     loop_task_init(&sync->step, share_sync_step);
     timer_init(&sync->retry, group->groups->log->loop, share_sync_retry);
@@ -421,6 +425,9 @@ void share_sync_release(struct share_group *group)
     coord_wait_cancel(&sync->wait);
     share_fanout_cancel(&sync->fanout);
     share_topics_release(&sync->edit);
+    list_each (reservation, &sync->reservations) {
+        list_remove(reservation);
+    }
     if (sync->admin != NULL) {
         list_push_front(&sync->admins, &sync->admin->link);
     }
