@@ -19,6 +19,7 @@ struct long_request {
     struct list begun; /* struct long_part in their order, until their replies are joined */
     bool all_begun;    /* no further part follows */
     unsigned n_holds;  /* parts that hold the connection */
+    struct list reservation;
     enum request_outcome outcome;
 };
 
@@ -50,6 +51,7 @@ static void long_advance(struct long_request *all)
         list_remove(it);
     }
     if (all->all_begun) {
+        list_remove(&all->reservation);
         request_finish(whole, all->outcome);
     }
 }
@@ -156,10 +158,16 @@ bool long_begin(struct request *request)
     struct long_request *all = request->state = request_alloc(request, 1, sizeof *all);
     *all = (struct long_request){ .whole = request, .parts = parts, .outcome = REQUEST_REPLY };
     list_init(&all->begun);
+    list_init(&all->reservation);
     loop_task_init(&all->next, long_next_turn);
     request->n_asked = parts.n > API_BATCH_MAX ? parts.n : 0;
     request->cancel = long_cancel;
     request_hold(request, true);
     long_begin_part(request);
     return true;
+}
+
+struct list *long_reservation(const struct request *part)
+{
+    return &((struct long_request *)part->whole->state)->reservation;
 }

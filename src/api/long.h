@@ -8,4 +8,8 @@
  * handled whole. */
 bool long_begin(struct request *request);
 
+/* Returns a link that all parts of a long request have in common, and that leaves its list when the
+ * whole request ends: with it a handler keeps a reservation from one part to the next. */
+struct list *long_reservation(const struct request *part);
+
 #endif

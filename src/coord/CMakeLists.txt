@@ -15,6 +15,7 @@ chronik_layer(coord
     producer_ids.c
     shard.c
     groups/assign/assign_range.c
+    groups/assign/assign_run.c
     groups/assign/assign_uniform.c
     groups/classic/classic.c
     groups/classic/join.c

@@ -4,10 +4,9 @@
  * slices, a record for each member whose target differs, and the epoch last: only then do members
  * move. The group may change meanwhile; its epoch is then higher, and another run follows. After an
  * append is refused the run starts over. */
+#include "coord/groups/assign/assign_run.h"
 #include "sticky.h"
 #include "streams.h"
-
-#include <chronik/io/job.h>
 
 enum {
     INLINE_ITEMS_MAX = 200, /* members, tasks and offsets of a run without a job */
@@ -15,13 +14,11 @@ enum {
 };
 
 struct streams_run {
-    struct streams_group *group; /* NULL: gone, while the job ran */
+    struct assign_run base;
+    struct streams_group *group;
     int32_t epoch;
     struct sticky sticky;
     struct arena arena;
-    size_t charged; /* bytes, for the tasks that it hands out */
-    struct job job;
-    bool in_job;
     struct loop_task write;
     size_t n_written; /* members */
 };
@@ -49,8 +46,9 @@ bool streams_is_delayed(const struct streams_group *group)
             (group->assign.last_ns != 0 && now_ns < group->assign.last_ns + interval_ns));
 }
 
-static void streams_run_free(struct streams_run *run)
+static void streams_run_free(struct assign_run *base)
 {
+    struct streams_run *run = container_of(base, struct streams_run, base);
     loop_task_cancel(&run->write);
     arena_release(&run->arena);
     free(run);
@@ -58,15 +56,9 @@ static void streams_run_free(struct streams_run *run)
 
 void streams_cancel_run(struct streams_group *group)
 {
-    struct streams_run *run = group->run;
-    if (run == NULL) {
-        return;
-    }
-    account_refund(&group->base->joined, run->charged);
-    group->run = NULL;
-    run->group = NULL;
-    if (!run->in_job) {
-        streams_run_free(run);
+    if (group->run != NULL) {
+        assign_run_end(&group->run->base);
+        group->run = NULL;
     }
 }
 
@@ -118,20 +110,9 @@ static void streams_write(struct loop_task *task)
 
 /* ---- computing --------------------------------------------------------------------------------*/
 
-static void streams_job_run(struct job *job)
+static void streams_run_assign(struct assign_run *base)
 {
-    sticky_assign(&container_of(job, struct streams_run, job)->sticky);
-}
-
-static void streams_job_done(struct job *job)
-{
-    struct streams_run *run = container_of(job, struct streams_run, job);
-    run->in_job = false;
-    if (run->group == NULL) {
-        streams_run_free(run);
-    } else {
-        loop_defer(run->group->groups->log->loop, LOOP_NEXT, &run->write);
-    }
+    sticky_assign(&container_of(base, struct streams_run, base)->sticky);
 }
 
 static struct tasks streams_copy_tasks(struct arena *arena, const struct tasks *set)
@@ -197,26 +178,21 @@ static size_t streams_target_growth(const struct streams_group *group)
 
 static enum kafka_error streams_start_run(struct streams_group *group)
 {
-    struct coord_log *log = group->groups->log;
-    size_t growth = streams_target_growth(group);
-    if (growth > 0 && !account_admits(group->base->joined.account, growth, true)) {
-        const struct account_refusal refusal = { .name = group->base->id };
-        return coord_refuse(log, ACCOUNT_MEMBERS, &refusal);
-    }
     struct streams_run *run = group->run = mem_zalloc(sizeof *run);
+    run->base = (struct assign_run){ .group = group->base,
+                                     .assign = streams_run_assign,
+                                     .free = streams_run_free,
+                                     .write = &run->write };
     run->group = group;
     run->epoch = group->epoch;
-    run->charged = growth;
-    account_charge(&group->base->joined, growth);
     loop_task_init(&run->write, streams_write);
-    run->in_job = streams_copy_group(run) > INLINE_ITEMS_MAX;
-    if (run->in_job) {
-        job_start(log->loop, &run->job, streams_job_run, streams_job_done);
+    enum kafka_error error = assign_run_reserve(&run->base, streams_target_growth(group));
+    if (error == KAFKA_NONE) {
+        assign_run_start(&run->base, streams_copy_group(run) > INLINE_ITEMS_MAX);
     } else {
-        sticky_assign(&run->sticky);
-        loop_defer(log->loop, LOOP_NEXT, &run->write);
+        streams_cancel_run(group);
     }
-    return KAFKA_NONE;
+    return error;
 }
 
 void streams_assign(struct timer *timer)
