@@ -93,7 +93,7 @@ static bool rack_is_new(struct placement *p, const struct placement_broker *b,
 /* The cost of a broker as the next replica; the members are compared in order. */
 struct cost {
     bool unusable, resting, rack_taken;
-    uint64_t first, second;
+    uint64_t first, chosen, second;
 };
 
 static bool is_less(const struct cost *a, const struct cost *b)
@@ -107,7 +107,10 @@ static bool is_less(const struct cost *a, const struct cost *b)
     if (a->rack_taken != b->rack_taken) {
         return b->rack_taken;
     }
-    return a->first != b->first ? a->first < b->first : a->second < b->second;
+    if (a->first != b->first) {
+        return a->first < b->first;
+    }
+    return a->chosen != b->chosen ? a->chosen < b->chosen : a->second < b->second;
 }
 
 static struct placement_broker *cheapest(struct placement *p, const int32_t *chosen, unsigned n)
@@ -120,6 +123,7 @@ static struct placement_broker *cheapest(struct placement *p, const int32_t *cho
                              .resting = b->resting,
                              .rack_taken = !rack_is_new(p, b, chosen, n),
                              .first = n == 0 ? b->n_preferred : b->n_replicas,
+                             .chosen = n == 0 ? b->n_chosen : 0,
                              .second = n == 0 ? b->n_replicas : b->n_preferred };
         if (!image_has(chosen, n, b->id) && (best == NULL || is_less(&cost, &least))) {
             best = b;
@@ -138,6 +142,7 @@ bool placement_choose(struct placement *p, unsigned n, int32_t to[IMAGE_REPLICAS
         to[i] = cheapest(p, to, i)->id;
     }
     placement_count(p, to, n);
+    placement_find(p, to[0])->n_chosen++;
     p->turn = (p->turn + 1) % p->n;
     return true;
 }

@@ -1,10 +1,11 @@
 /* Replica placement: evenly over brokers and over racks.
  *
  * A partition's first replica, its preferred leader, goes to the broker that is preferred by the
- * fewest partitions. Each further replica goes to a rack that the partition does not use yet, if
- * there is one, and there to the broker with the fewest replicas. Ties are broken round-robin from
- * a random start. Resting brokers get replicas only when there are not enough others, and fenced
- * brokers follower replicas only after that; draining brokers get none (meta/duty.h). */
+ * fewest partitions; among equals, by the fewest of the same request. Each further replica goes to
+ * a rack that the partition does not use yet, if there is one, and there to the broker with the
+ * fewest replicas. Ties are broken round-robin from a random start. Resting brokers get replicas
+ * only when there are not enough others, and fenced brokers follower replicas only after that;
+ * draining brokers get none (meta/duty.h). */
 #ifndef CHRONIK_SRC_META_CONTROLLER_PLACEMENT_H
 #define CHRONIK_SRC_META_CONTROLLER_PLACEMENT_H
 
@@ -22,7 +23,8 @@ struct placement_broker {
     bool resting;  /* used only if there are not enough other brokers */
     unsigned rack; /* as from placement_rack_of() */
     uint64_t n_preferred,
-        n_replicas; /* partitions that prefer it as leader, and all its replicas */
+        n_replicas;    /* partitions that prefer it as leader, and all its replicas */
+    uint64_t n_chosen; /* of `n_preferred`, by this placement */
 };
 
 struct placement {

@@ -891,6 +891,24 @@ static void what_is_there_already_counts(void **state)
     placed(&t);
 }
 
+/* Broker 1 is one partition behind the others, and has the fewest replicas. */
+static void the_partitions_of_a_new_topic_get_different_leaders(void **state)
+{
+    (void)state;
+    struct placement_case t;
+    int32_t ids[IMAGE_REPLICAS_MAX], leaders[3];
+    place_on(&t, 3, NULL, 1);
+    apply_topic(t.image, "a", 1, 1, (int32_t[]){ 2, 3 }, 2);
+    apply_topic(t.image, "b", 2, 1, (int32_t[]){ 3, 2 }, 2);
+    placement_init(&t.p, t.image, &t.prng, &t.arena);
+    for (unsigned i = 0; i < 3; i++) {
+        assert_true(placement_choose(&t.p, 1, ids));
+        assert_false(image_has(leaders, i, ids[0]));
+        leaders[i] = ids[0];
+    }
+    placed(&t);
+}
+
 static void fenced_brokers_are_the_last_resort(void **state)
 {
     (void)state;
@@ -948,6 +966,7 @@ int main(void)
         cmocka_unit_test(leaders_and_replicas_are_spread_evenly),
         cmocka_unit_test(replicas_go_to_different_racks),
         cmocka_unit_test(what_is_there_already_counts),
+        cmocka_unit_test(the_partitions_of_a_new_topic_get_different_leaders),
         cmocka_unit_test(fenced_brokers_are_the_last_resort),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
