@@ -11,6 +11,9 @@ chronik_layer(replica
     strays.c
     consume/fetch.c
     consume/session.c
+    dirs/balance.c
+    dirs/log_dirs.c
+    dirs/log_move.c
     follow/feed.c
     follow/feed_compare.c
     follow/feed_entries.c

@@ -124,12 +124,14 @@ bool isr_is_large_enough(const struct partition *p)
 }
 
 /* Returns true if the follower's broker is active, in the broker epoch in which it fetched (rule 4,
- * KIP-903). */
+ * KIP-903), and its directory is online. */
 static bool follower_is_current(const struct partition *p, const struct follower *f)
 {
     const struct image_broker *broker = image_broker(meta_image(p->replicas->meta), f->broker);
+    const struct image_partition *state = partition_metadata(p);
     return broker != NULL && !broker->fenced && !broker->stopping &&
-           broker->epoch == f->broker_epoch;
+           broker->epoch == f->broker_epoch &&
+           (state == NULL || image_replica_is_online(broker, state));
 }
 
 static bool may_join(const struct partition *p, const struct follower *f)

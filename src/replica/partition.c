@@ -7,10 +7,9 @@
  * A waiting produce's records are in the log, and the next leader may have them. So it does not
  * fail while there is no other leader: a client takes NOT_LEADER_OR_FOLLOWER for "not written", and
  * if it bumps its producer epoch meanwhile, it resends the records as new ones. */
-#include <chronik/replica/replicas.h>
+#include "replica/dirs/internal.h"
 
 #include <chronik/base/states.h>
-#include <chronik/meta/meta.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -206,20 +205,49 @@ static void log_moved(void *arg)
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
+/* Compaction waits during a move: it could purge a tombstone whose key the copy already has. */
+void partition_configure_log(struct partition *p)
+{
+    struct log_config config = p->topic->config.log;
+    const struct log *copy;
+    log_move_target(p, &copy);
+    config.compact &= copy == NULL;
+    log_configure(p->log, &config);
+}
+
 static void open_log(struct partition *p)
 {
-    const struct stores *stores = p->replicas->stores;
     const struct topic_replicas *topic = p->topic;
-    p->log = stores_find(stores, &topic->id, p->index);
+    struct store *store = p->dir.store != NULL ? p->dir.store : replica_choose_store(p);
+    if (store == NULL) {
+        return;
+    }
+    p->dir.store = store;
+    stray_claim(p->replicas, store, &topic->id, p->index);
+    p->log = replica_log_in(p, store);
     if (p->log == NULL) {
-        p->log = store_create(stores_choose(stores), &topic->id, text_of(topic->name), p->index,
-                              &topic->config.log);
+        p->log =
+            store_create(store, &topic->id, text_of(topic->name), p->index, &topic->config.log);
     }
     if (p->log != NULL) {
-        log_configure(p->log, &topic->config.log);
+        partition_configure_log(p);
         log_listen(p->log, log_moved, p);
         p->high_watermark = log_high_watermark(p->log);
     }
+}
+
+/* Stops all work on the log, which stays in its store. */
+static void close_log(struct partition *p)
+{
+    log_move_release(p);
+    if (p->log != NULL) {
+        log_discard_cancel(&p->following.discard);
+        log_listen(p->log, NULL, NULL);
+    }
+    fetcher_unfollow(p);
+    following_release(&p->following);
+    p->following.truncation = NULL;
+    p->log = NULL;
 }
 
 struct partition *partition_new(struct replicas *replicas, struct topic_replicas *topic,
@@ -233,6 +261,7 @@ struct partition *partition_new(struct replicas *replicas, struct topic_replicas
     list_init(&p->committed_waits);
     list_init(&p->durable_waits);
     list_init(&p->watches);
+    list_init(&p->dir.link);
     isr_init(&p->isr);
     following_init(&p->following);
     loop_task_init(&p->advance, partition_advance);
@@ -267,16 +296,14 @@ void partition_free(struct partition *p, enum partition_end end)
         watch->partition = NULL;
         watch->changed(watch);
     }
-    if (p->log != NULL) {
-        log_discard_cancel(&p->following.discard);
-        log_listen(p->log, NULL, NULL);
-        struct log *log = stores_find(p->replicas->stores, &p->topic->id, p->index);
-        if (end == PARTITION_DELETED && log != NULL) { /* a discard may have removed it */
+    close_log(p);
+    list_remove(&p->dir.link);
+    for (size_t i = 0; end == PARTITION_DELETED && i < p->replicas->stores->n; i++) {
+        struct log *log = replica_log_in(p, p->replicas->stores->items[i]);
+        if (log != NULL) {
             log_delete(log);
         }
     }
-    fetcher_unfollow(p);
-    following_release(&p->following);
     isr_release(&p->isr);
     replica_status_end(p);
     loop_task_cancel(&p->advance);
@@ -284,6 +311,23 @@ void partition_free(struct partition *p, enum partition_end end)
         refusals_release(&p->replicas->refusals);
     }
     free(p);
+}
+
+/* Changes to the log in the directory that the metadata names, if that is another one. */
+static void follow_directory(struct partition *p, const struct image_partition *state)
+{
+    log_move_follow(p, state);
+    struct store *assigned = replica_assigned_store(p, state);
+    if (p->dir.store == NULL) {
+        open_log(p);
+    } else if (assigned != NULL && assigned != p->dir.store &&
+               replica_log_in(p, assigned) != NULL) {
+        leave_role(p, PARTITION_OFFLINE);
+        close_log(p);
+        p->dir.store = assigned;
+        open_log(p);
+    }
+    replica_check_assignment(p, state);
 }
 
 static void partition_lead(struct partition *p, const struct image_partition *state, bool new_epoch)
@@ -362,8 +406,11 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
     p->leader_epoch = state->leader_epoch;
     p->partition_epoch = state->epoch;
     p->recovering = state->recovery == IMAGE_RECOVERING;
+    if (p->replicas->log_dirs.several) {
+        follow_directory(p, state);
+    }
     replica_status_update(p, state, new_epoch);
-    if (p->log == NULL ||
+    if (p->log == NULL || store_is_offline(p->dir.store) ||
         !partition_keeps_log(p, state->leader == p->replicas->node_id, new_epoch)) {
         return;
     }
@@ -387,6 +434,7 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
 
 void partition_truncated(struct partition *p)
 {
+    log_move_truncated(p);
     p->high_watermark = min_i64(p->high_watermark, log_end(p->log));
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }

@@ -102,16 +102,17 @@ static void follow_partition(struct replicas *r, struct topic_replicas *topic, i
     bool ours = image_has(state->replicas, state->n_replicas, r->node_id);
     if (ours) {
         if (p == NULL) {
-            stray_claim(r, &topic->id, index);
             p = topic->partitions[index] = partition_new(r, topic, index);
         }
         partition_apply_metadata(p, state);
     } else if (p != NULL) {
         topic->partitions[index] = NULL;
         partition_free(p, PARTITION_MOVED);
-        const struct log *log = stores_find(r->stores, &topic->id, index);
-        if (log != NULL) {
-            stray_add(r, log, DISCARD_MOVED, false);
+        for (size_t i = 0; i < r->stores->n; i++) {
+            const struct log *log = store_find(r->stores->items[i], &topic->id, index);
+            if (log != NULL) {
+                stray_add(r, log, DISCARD_MOVED, false);
+            }
         }
     }
 }
@@ -168,7 +169,7 @@ static void replicas_configure(struct replicas *r, struct topic_replicas *topic,
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         struct partition *p = topic->partitions[i];
         if (p != NULL && p->log != NULL) {
-            log_configure(p->log, &topic->config.log);
+            partition_configure_log(p);
             replica_status_recount(p);
         }
     }
@@ -223,6 +224,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
     loop_task_init(&r->send_proposals, send_proposals);
     timer_init(&r->lag, loop, check_lag);
     strays_init(r);
+    log_dirs_init(r);
     replica_stats_init(r);
     catch_up_init(r);
     full_disk_init(r);
@@ -230,6 +232,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
 
 void replicas_release(struct replicas *r)
 {
+    log_dirs_stop(r);
     map_each (node, &r->by_id) {
         topic_free(r, container_of(node, struct topic_replicas, by_id), PARTITION_STOPS);
     }
@@ -275,6 +278,7 @@ void replicas_start(struct replicas *r, const struct stores *stores, struct meta
     r->meta = meta;
     r->started = true;
     r->rack_aware = selects_by_rack(r);
+    log_dirs_start(r);
     stores_each(stores, drop_if_foreign, r);
     for (size_t i = 0; i < image_topic_count(image); i++) {
         replicas_topic_changed(r, image_topic_at(image, i));
@@ -323,15 +327,17 @@ void replicas_log_damaged(struct replicas *r, const struct log *log)
     }
 }
 
-static void fail_partition(struct partition *p, void *arg)
+static void fail_partition(struct partition *p, void *store)
 {
-    (void)arg;
-    partition_fail(p);
+    if (p->dir.store == store) {
+        partition_fail(p);
+    }
 }
 
-void replicas_fail(struct replicas *r)
+void replicas_fail(struct replicas *r, const struct store *store)
 {
-    replicas_each(r, fail_partition, NULL);
+    replicas_each(r, fail_partition, (void *)store);
+    log_dirs_changed(r);
 }
 
 /* ---- metrics ----------------------------------------------------------------------------------*/

@@ -13,6 +13,7 @@ enum { STRAY_S = 30 };
 struct stray {
     struct list link;
     struct replicas *replicas;
+    struct store *store;
     struct uuid topic_id;
     int32_t index;
     uint64_t at_ns; /* the next attempt to discard it */
@@ -49,10 +50,11 @@ static bool stray_discard(struct stray *stray, struct log *log)
     static const char *const REASONS[] = {
         [DISCARD_DELETED] = "its topic was deleted",
         [DISCARD_MOVED] = "the partition has moved to other nodes",
+        [DISCARD_DUPLICATE] = "the replica is in another log directory",
         [DISCARD_EMPTY] = "it holds no record",
         [DISCARD_REFETCH] = "it is fetched again",
         [DISCARD_DIVERGED] = "an operator has chosen another history",
-        [DISCARD_UNASSIGNED] = "the metadata has no replica of it on this node",
+        [DISCARD_UNASSIGNED] = "the metadata has no replica of it in this directory",
     };
     struct discard *discard = &stray->discard;
     struct text topic = log_topic(log);
@@ -77,8 +79,7 @@ static bool stray_discard(struct stray *stray, struct log *log)
 
 static void stray_try_discard(struct stray *stray)
 {
-    struct replicas *r = stray->replicas;
-    struct log *log = stores_find(r->stores, &stray->topic_id, stray->index);
+    struct log *log = store_find(stray->store, &stray->topic_id, stray->index);
     if (log != NULL && !stray_discard(stray, log)) {
         stray_wait(stray);
     } else if (stray->discard.op == NULL) {
@@ -103,14 +104,38 @@ static void strays_expire(struct timer *timer)
 
 /* ---- adding and removing ----------------------------------------------------------------------*/
 
+static struct stray *stray_find(const struct replicas *r, const struct store *store,
+                                const struct uuid *topic_id, int32_t index)
+{
+    list_each (it, &r->strays.logs) {
+        struct stray *stray = container_of(it, struct stray, link);
+        if (stray->index == index && stray->store == store &&
+            uuid_equal(&stray->topic_id, topic_id)) {
+            return stray;
+        }
+    }
+    return NULL;
+}
+
+bool stray_is_pending(const struct replicas *r, const struct store *store,
+                      const struct uuid *topic_id, int32_t index)
+{
+    return stray_find(r, store, topic_id, index) != NULL;
+}
+
 void stray_add(struct replicas *r, const struct log *log, enum discard_reason reason, bool at_once)
 {
+    if (r->log_dirs.several &&
+        stray_is_pending(r, log_store(log), log_topic_id(log), log_partition(log))) {
+        return;
+    }
     struct stray *stray = mem_zalloc(sizeof *stray);
     stray->replicas = r;
+    stray->store = log_store(log);
     stray->topic_id = *log_topic_id(log);
     stray->index = log_partition(log);
     stray->discard = (struct discard){ .reason = reason, .done = stray_discarded };
-    list_init(&stray->link);
+    list_push_front(&r->strays.logs, &stray->link);
     if (at_once) {
         stray_try_discard(stray);
     } else {
@@ -118,14 +143,12 @@ void stray_add(struct replicas *r, const struct log *log, enum discard_reason re
     }
 }
 
-void stray_claim(struct replicas *r, const struct uuid *topic_id, int32_t index)
+void stray_claim(struct replicas *r, const struct store *store, const struct uuid *topic_id,
+                 int32_t index)
 {
-    list_each (it, &r->strays.logs) {
-        struct stray *stray = container_of(it, struct stray, link);
-        if (stray->index == index && uuid_equal(&stray->topic_id, topic_id)) {
-            stray_forget(stray);
-            return;
-        }
+    struct stray *stray = stray_find(r, store, topic_id, index);
+    if (stray != NULL) {
+        stray_forget(stray);
     }
 }
 
@@ -134,7 +157,7 @@ void strays_delete(struct replicas *r, const struct uuid *topic_id)
     list_each (it, &r->strays.logs) {
         struct stray *stray = container_of(it, struct stray, link);
         if (uuid_equal(&stray->topic_id, topic_id)) {
-            struct log *log = stores_find(r->stores, topic_id, stray->index);
+            struct log *log = store_find(stray->store, topic_id, stray->index);
             stray_forget(stray);
             if (log != NULL) {
                 log_delete(log);

@@ -170,6 +170,10 @@ static int append_admit(struct log *log, struct log_append *append)
     if (error != 0) {
         return error;
     }
+    if (log->frozen && store_takes_changes(store)) {
+        append->yields = true;
+        return -EAGAIN;
+    }
     if (append->batches.len > store_append_max(store) && store_takes_changes(store)) {
         if (append->as_leader) {
             return -EFBIG; /* there will never be room for it */
@@ -196,6 +200,15 @@ static int append_admit(struct log *log, struct log_append *append)
         store->space.want_bytes = max_u64(store->space.want_bytes, append->batches.len);
     }
     return error;
+}
+
+void log_freeze(struct log *log, bool frozen)
+{
+    if (log->frozen && !frozen && store_takes_changes(log->store)) {
+        log->store->space.want_room = true;
+        store_defer_work(log->store);
+    }
+    log->frozen = frozen;
 }
 
 int log_append(struct log *log, struct log_append *append)

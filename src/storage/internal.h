@@ -127,6 +127,9 @@ struct log {
 
     bool deleted; /* not in the map any more */
     bool has_dir;
+    bool frozen;            /* see log_freeze() */
+    bool vanished;          /* its directory was removed after a clean stop */
+    bool appeared;          /* its directory was added after a clean stop */
     bool flush_pending;     /* the running checkpoint waits for its unwritten entries */
     bool epochs_new;        /* the epochs changed since their file was written */
     bool producers_new;     /* the producers changed since their last snapshot */
@@ -150,6 +153,7 @@ struct store {
     struct loop *loop;
     struct metric_recent writes; /* of the journal, for /metrics */
     char *path;
+    char *mount; /* of its file system, if it has siblings; or NULL */
     struct store_config config;
     const struct store_events *events;
     void *arg;

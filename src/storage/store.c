@@ -273,6 +273,7 @@ void store_free(struct store *store)
     file_close(store->lock);
     loop_task_cancel(&store->work);
     free(store->path);
+    free(store->mount);
     free(store);
 }
 
@@ -304,6 +305,11 @@ void store_each(struct store *store, void (*visit)(struct log *log, void *arg), 
 struct store *log_store(const struct log *log)
 {
     return log->store;
+}
+
+bool store_is_offline(const struct store *store)
+{
+    return store_offline(store);
 }
 
 const char *store_path(const struct store *store)

@@ -1,7 +1,7 @@
 /* The metrics of a store. */
 #include "internal.h"
 
-#include <chronik/storage/stats.h>
+#include <chronik/storage/stores.h>
 
 static double logs(const void *arg)
 {
@@ -73,26 +73,40 @@ static char *directory_label(const struct store *store, const char *name)
     return (char *)label.data;
 }
 
-static void write_of_directory(struct buf *out, const char *name, const char *help,
-                               const char *label, double value)
+static double disk_free_bytes(const void *arg)
 {
-    metrics_write_head(out, name, "gauge", help);
-    metrics_write_value(out, name, label, value);
+    struct store_space space;
+    store_space((struct store *)arg, &space);
+    return (double)space.available;
 }
 
-static void collect_directory(struct buf *out, void *arg)
+static double disk_total_bytes(const void *arg)
 {
-    struct store *store = arg;
-    struct store_space space;
+    const struct store *store = arg;
+    return (double)store->space.total;
+}
+
+static double count_offline(const void *arg)
+{
+    const struct stores *stores = arg;
+    size_t n = stores->n_missing;
+    for (size_t i = 0; i < stores->n; i++) {
+        n += store_offline(stores->items[i]);
+    }
+    return (double)n;
+}
+
+/* These series have a label even if there is one directory. */
+static void store_metrics_disk(const struct store *store, struct metrics *m)
+{
     char *ours = directory_label(store, "directory");
     char *kafka = directory_label(store, "logdirectory");
-    store_space(store, &space);
-    write_of_directory(out, "chronikd_disk_free_bytes", "Space for this process on the disk.", ours,
-                       (double)space.available);
-    write_of_directory(out, "chronikd_disk_total_bytes", "Size of the file system.", ours,
-                       (double)space.total);
-    write_of_directory(out, "kafka_log_logmanager_logdirectoryoffline",
-                       "1: a journal write or a sync has failed.", kafka, store_offline(store));
+    metrics_gauge(m, "chronikd_disk_free_bytes", "Space for this process on the disk.", ours,
+                  disk_free_bytes, store);
+    metrics_gauge(m, "chronikd_disk_total_bytes", "Size of the file system.", ours,
+                  disk_total_bytes, store);
+    metrics_gauge(m, "kafka_log_logmanager_logdirectoryoffline",
+                  "1: a journal write or a sync has failed.", kafka, offline, store);
     free(ours);
     free(kafka);
 }
@@ -122,19 +136,30 @@ void store_memory(const struct store *store, struct store_memory *ret_memory)
 /* Kafka's flush metrics correspond to the journal's writes. */
 static void collect_writes(struct buf *out, void *arg)
 {
-    struct store *store = arg;
-    const struct metric_histogram *all = &journal_stats(store->journal)->write_ns;
-    struct metric_histogram lately = metric_recently(&store->writes, loop_now_ns(store->loop), all);
+    const struct stores *stores = arg;
+    struct metric_histogram lately = { .sum_ns = 0 };
+    uint64_t n = 0;
+    for (size_t i = 0; i < stores->n; i++) {
+        struct store *store = stores->items[i];
+        const struct metric_histogram *all = &journal_stats(store->journal)->write_ns;
+        struct metric_histogram own =
+            metric_recently(&store->writes, loop_now_ns(store->loop), all);
+        for (unsigned k = 0; k < METRIC_BUCKETS; k++) {
+            lately.count[k] += own.count[k];
+        }
+        lately.sum_ns += own.sum_ns;
+        n += metric_count(all);
+    }
     const char *name = "kafka_log_logflushstats_logflushrateandtimems";
     const char *count = "kafka_log_logflushstats_logflushrateandtimems_count";
     metrics_write_head(out, name, "gauge", "Duration of the journal's writes lately, ms.");
     metrics_write_quantiles(out, name, "", &lately);
     metrics_write_head(out, count, "counter", "Writes to the journal.");
-    metrics_write_value(out, count, "", (double)metric_count(all));
+    metrics_write_value(out, count, "", (double)n);
 }
 
 /* Bytes written by cause, which shows the write amplification. */
-static void store_metrics_written(const struct store *store, struct metrics *m)
+static void store_metrics_written(const struct store *store, const char *labels, struct metrics *m)
 {
     const struct journal_stats *journal = journal_stats(store->journal);
     const struct {
@@ -148,12 +173,14 @@ static void store_metrics_written(const struct store *store, struct metrics *m)
         { "cause=\"compaction\"", &store->stats.kept_bytes },
     };
     for (size_t i = 0; i < countof(causes); i++) {
+        char *all = mem_sprintf("%s%s%s", causes[i].label, labels[0] ? "," : "", labels);
         metrics_counter(m, "chronikd_written_bytes_total", "Bytes written to the log directory",
-                        causes[i].label, causes[i].value);
+                        all, causes[i].value);
+        free(all);
     }
 }
 
-void store_metrics(struct store *store, struct metrics *m)
+static void store_metrics(struct store *store, const char *labels, struct metrics *m)
 {
     const struct journal_stats *journal = journal_stats(store->journal);
     static const struct {
@@ -164,8 +191,6 @@ void store_metrics(struct store *store, struct metrics *m)
         { "chronikd_damaged_logs", "Partitions that must not lead until they are fetched again",
           store_metrics_damaged },
         { "chronikd_log_directory_offline", "1: a journal write or a sync has failed", offline },
-        { "kafka_log_logmanager_offlinelogdirectorycount", "Log directories that have failed",
-          offline },
         { "chronikd_tail_bytes", "Memory for the newest batches of all partitions", tail_bytes },
         { "chronikd_unwritten_bytes", "Bytes that only the journal and memory have",
           unwritten_bytes },
@@ -209,17 +234,28 @@ void store_metrics(struct store *store, struct metrics *m)
         { "chronikd_journal_bytes_total", "Bytes written to the journal", &journal->bytes },
     };
     for (size_t i = 0; i < countof(GAUGES); i++) {
-        metrics_gauge(m, GAUGES[i].name, GAUGES[i].help, "", GAUGES[i].read, store);
+        metrics_gauge(m, GAUGES[i].name, GAUGES[i].help, labels, GAUGES[i].read, store);
     }
     for (size_t i = 0; i < countof(counters); i++) {
-        metrics_counter(m, counters[i].name, counters[i].help, "", counters[i].value);
+        metrics_counter(m, counters[i].name, counters[i].help, labels, counters[i].value);
     }
-    metrics_collector(m, collect_directory, store);
-    metrics_collector(m, collect_writes, store);
-    cleaner_metrics(store, m);
-    metrics_histogram(m, "chronikd_checkpoint_seconds", "Duration of checkpoints", "",
+    store_metrics_disk(store, m);
+    cleaner_metrics(store, labels, m);
+    metrics_histogram(m, "chronikd_checkpoint_seconds", "Duration of checkpoints", labels,
                       &store->stats.checkpoint_ns);
-    metrics_histogram(m, "chronikd_journal_write_seconds", "Duration of the journal's writes", "",
-                      &journal->write_ns);
-    store_metrics_written(store, m);
+    metrics_histogram(m, "chronikd_journal_write_seconds", "Duration of the journal's writes",
+                      labels, &journal->write_ns);
+    store_metrics_written(store, labels, m);
+}
+
+void stores_metrics(const struct stores *stores, struct metrics *m)
+{
+    for (size_t i = 0; i < stores->n; i++) {
+        char *label = directory_label(stores->items[i], "directory");
+        store_metrics(stores->items[i], stores->n + stores->n_missing > 1 ? label : "", m);
+        free(label);
+    }
+    metrics_gauge(m, "kafka_log_logmanager_offlinelogdirectorycount",
+                  "Log directories that have failed", "", count_offline, stores);
+    metrics_collector(m, collect_writes, (void *)stores);
 }

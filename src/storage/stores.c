@@ -3,26 +3,81 @@
 
 #include "internal.h"
 
+#include <chronik/storage/discard.h>
 #include <errno.h>
+
+struct store *stores_by_id(const struct stores *stores, const struct uuid *directory_id)
+{
+    for (size_t i = 0; i < stores->n; i++) {
+        if (uuid_equal(&stores->items[i]->identity.directory_id, directory_id)) {
+            return stores->items[i];
+        }
+    }
+    return NULL;
+}
+
+struct store *stores_same_disk(const struct stores *stores, size_t i)
+{
+    const char *mount = stores->items[i]->mount;
+    for (size_t k = 0; mount != NULL && k < i; k++) {
+        if (stores->items[k]->mount != NULL && strcmp(stores->items[k]->mount, mount) == 0) {
+            return stores->items[k];
+        }
+    }
+    return NULL;
+}
+
+static bool log_is_further(const struct log *a, const struct log *b)
+{
+    if ((a->damage == NULL) != (b->damage == NULL)) {
+        return a->damage == NULL;
+    }
+    int32_t epoch_a = log_epoch_at(a, a->end - 1), epoch_b = log_epoch_at(b, b->end - 1);
+    return epoch_a != epoch_b ? epoch_a > epoch_b : a->end > b->end;
+}
 
 struct log *stores_find(const struct stores *stores, const struct uuid *topic_id, int32_t partition)
 {
-    struct log *log = NULL;
-    for (size_t i = 0; i < stores->n && log == NULL; i++) {
-        log = store_find(stores->items[i], topic_id, partition);
-    }
-    return log;
-}
-
-struct store *stores_choose(const struct stores *stores)
-{
-    struct store *best = stores->items[0];
-    for (size_t i = 1; i < stores->n; i++) {
-        if (stores->items[i]->space.available > best->space.available) {
-            best = stores->items[i];
-        }
+    struct log *best = NULL;
+    for (size_t i = 0; i < stores->n; i++) {
+        struct log *log = store_find(stores->items[i], topic_id, partition);
+        best = log != NULL && (best == NULL || log_is_further(log, best)) ? log : best;
     }
     return best;
+}
+
+size_t stores_accept_moves(const struct stores *stores)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < stores->n; i++) {
+        map_each (node, &stores->items[i]->logs) {
+            struct log *from = container_of(node, struct log, node);
+            const struct log *to =
+                from->vanished ? stores_find(stores, &from->topic_id, from->partition) : NULL;
+            if (to != NULL && to->appeared && to->damage == NULL && to->end >= from->end) {
+                n += log_discard(from, &(struct discard){ .reason = DISCARD_DUPLICATE }) == 0;
+            }
+        }
+    }
+    return n;
+}
+
+struct store *stores_choose(const struct stores *stores, uint64_t excluded, size_t *turn)
+{
+    uint64_t most = 0;
+    for (size_t i = 0; i < stores->n; i++) {
+        struct store_space space;
+        store_space(stores->items[i], &space);
+        excluded |= (uint64_t)store_offline(stores->items[i]) << i;
+        most = excluded >> i & 1 ? most : max_u64(most, space.available);
+    }
+    for (size_t tries = 0; tries < stores->n; tries++) {
+        size_t i = (*turn)++ % stores->n;
+        if ((excluded >> i & 1) == 0 && stores->items[i]->space.available >= most - most / 5) {
+            return stores->items[i];
+        }
+    }
+    return NULL;
 }
 
 void stores_each(const struct stores *stores, void (*visit)(struct log *log, void *arg), void *arg)
@@ -64,9 +119,11 @@ struct store_space stores_space(const struct stores *stores)
 {
     struct store_space sum = { 0 }, one;
     for (size_t i = 0; i < stores->n; i++) {
-        store_space(stores->items[i], &one);
-        sum.total += one.total;
-        sum.available += one.available;
+        if (!store_offline(stores->items[i]) && stores_same_disk(stores, i) == NULL) {
+            store_space(stores->items[i], &one);
+            sum.total += one.total;
+            sum.available += one.available;
+        }
     }
     return sum;
 }

@@ -52,6 +52,21 @@ struct drive_faults {
     bool dead;           /* every request fails */
 };
 
+/* A machine's further disks are the directories /disk1 and /disk2 of its drive. They share its
+ * space and its faults, and have these of their own. Mount 0 is everything else. */
+enum { DRIVE_MOUNTS = 3 };
+
+struct drive_mount {
+    bool dead;      /* every request fails */
+    bool unmounted; /* what is seen is a directory of mount 0 */
+    uint64_t hangs_until_ns;
+};
+
+static inline unsigned drive_mount_of(const char *path)
+{
+    return strncmp(path, "/disk", 5) == 0 ? (unsigned)(path[5] - '0') : 0;
+}
+
 struct drive {
     struct inode *root;
     struct list inodes;
@@ -60,6 +75,7 @@ struct drive {
     uint64_t used, capacity; /* bytes */
     uint64_t taken;          /* of the capacity, by something else */
     struct drive_faults faults;
+    struct drive_mount mounts[DRIVE_MOUNTS];
     uint64_t written;        /* bytes, ever */
     uint64_t n_faults;       /* that have happened */
     bool harmed;             /* a request has failed, or what is stored has changed by itself, */
@@ -67,6 +83,7 @@ struct drive {
     bool crammed;            /* something else has taken the broker's reserve since it began */
     bool unmounted;          /* what is seen is a directory of another one */
     uint64_t sync_failed_ns; /* when the running process was told that a sync had; 0: never */
+    unsigned sync_failed_mount;
 };
 
 static inline uint64_t drive_room(const struct drive *drive)

@@ -102,6 +102,7 @@ static void spoil(struct disk_op *op)
     } else if (op->kind == DISK_SYNC) {
         file_sync_now(op->file, op->seq, op->error);
         op->loop->machine->drive.sync_failed_ns = world->now_ns;
+        op->loop->machine->drive.sync_failed_mount = op->file->mount;
     }
 }
 
@@ -182,7 +183,9 @@ static void start_some(struct machine *machine)
             return;
         }
         if (!op->started && machine->running[op->lane] < cap(op->loop, op->lane)) {
-            struct drive_verdict verdict = drive_decide(machine, WORK[op->kind], length_of(op));
+            unsigned mount = op->file != NULL ? op->file->mount : drive_mount_of(op->path);
+            struct drive_verdict verdict =
+                drive_decide(machine, mount, WORK[op->kind], length_of(op));
             op->started = true;
             op->error = verdict.error;
             op->seq = machine->drive.seq;

@@ -9,7 +9,8 @@
 
 /* ---- time and errors --------------------------------------------------------------------------*/
 
-struct drive_verdict drive_decide(struct machine *machine, enum drive_work work, size_t len)
+struct drive_verdict drive_decide(struct machine *machine, unsigned mount, enum drive_work work,
+                                  size_t len)
 {
     struct drive_faults *f = &machine->drive.faults;
     const uint64_t typical[] = {
@@ -33,7 +34,9 @@ struct drive_verdict drive_decide(struct machine *machine, enum drive_work work,
         note("%s: the drive hangs for %.3f s", machine->name, (double)verdict.ns / 1e9);
         machine->drive.n_faults++;
     }
-    if (f->dead || once_in(error[work])) {
+    const struct drive_mount *own = &machine->drive.mounts[mount];
+    verdict.ns += max_u64(own->hangs_until_ns, world->now_ns) - world->now_ns;
+    if (f->dead || own->dead || once_in(error[work])) {
         verdict.error = -EIO;
         machine->drive.harmed = true;
         note("%s: an error of the drive, kind %d", machine->name, (int)work);
@@ -43,12 +46,12 @@ struct drive_verdict drive_decide(struct machine *machine, enum drive_work work,
 }
 
 /* Waits as long as the call takes. Returns its error. */
-static int wait_for_drive(struct machine *machine, enum drive_work work, size_t len)
+static int wait_for_drive(struct machine *machine, unsigned mount, enum drive_work work, size_t len)
 {
     if (fiber_current() == NULL) {
         return machine->drive.faults.dead ? -EIO : 0;
     }
-    struct drive_verdict verdict = drive_decide(machine, work, len);
+    struct drive_verdict verdict = drive_decide(machine, mount, work, len);
     job_sleep(verdict.ns);
     return verdict.error;
 }
@@ -77,6 +80,7 @@ int file_open_now(struct machine *machine, const char *path, unsigned flags, str
     *file = (struct file){
         .machine = machine,
         .inode = inode,
+        .mount = drive_mount_of(path),
         .durable = flags & FILE_DURABLE,
         .direct = (flags & FILE_DURABLE) && !machine->drive.faults.no_direct,
     };
@@ -90,7 +94,7 @@ int file_open(const char *path, unsigned flags, struct file **ret_file)
 {
     enum { LOOK_MS = 20 };
     struct machine *machine = world->running;
-    int err = wait_for_drive(machine, DRIVE_NAMES, 0);
+    int err = wait_for_drive(machine, drive_mount_of(path), DRIVE_NAMES, 0);
     while (machine->out_of_files && fiber_current() != NULL) {
         job_sleep(LOOK_MS * NS_PER_MS);
     }
@@ -139,7 +143,7 @@ int file_lock(const char *path, unsigned wait_ms, struct file **ret_file)
 
 int64_t file_read_at(struct file *file, void *to, size_t len, uint64_t at)
 {
-    int err = wait_for_drive(file->machine, DRIVE_READ, len);
+    int err = wait_for_drive(file->machine, file->mount, DRIVE_READ, len);
     return err ? err : (int64_t)inode_read(file->inode, to, len, at);
 }
 
@@ -183,7 +187,7 @@ int file_write_at(struct file *file, const void *data, size_t len, uint64_t at)
     enum { STEP = 64 * 1024 };
     for (size_t done = 0; done < len;) {
         size_t part = min_u64(len - done, STEP);
-        int err = wait_for_drive(file->machine, DRIVE_WRITE, part);
+        int err = wait_for_drive(file->machine, file->mount, DRIVE_WRITE, part);
         err = err ? err
                   : file_write_now(file, (const char *)data + done, part, at + done, file->durable);
         if (err != 0) {
@@ -209,13 +213,13 @@ int file_sync_now(struct file *file, uint64_t seq, int error)
 int file_sync(struct file *file)
 {
     uint64_t seq = file->machine->drive.seq;
-    int err = wait_for_drive(file->machine, DRIVE_SYNC, 0);
+    int err = wait_for_drive(file->machine, file->mount, DRIVE_SYNC, 0);
     return file_sync_now(file, seq, err);
 }
 
 int file_truncate(struct file *file, uint64_t len)
 {
-    int err = wait_for_drive(file->machine, DRIVE_NAMES, 0);
+    int err = wait_for_drive(file->machine, file->mount, DRIVE_NAMES, 0);
     struct memory *was = memory_enter(NULL);
     err = err ? err : drive_truncate(&file->machine->drive, file->inode, len);
     memory_enter(was);
@@ -304,7 +308,7 @@ int64_t file_length(const char *path)
 int file_rename(const char *from, const char *to)
 {
     struct machine *machine = world->running;
-    int err = wait_for_drive(machine, DRIVE_NAMES, 0);
+    int err = wait_for_drive(machine, drive_mount_of(from), DRIVE_NAMES, 0);
     struct memory *was = memory_enter(NULL);
     err = err ? err : drive_rename(&machine->drive, from, to);
     memory_enter(was);
@@ -314,7 +318,7 @@ int file_rename(const char *from, const char *to)
 static int remove_name(const char *path, bool is_dir)
 {
     struct machine *machine = world->running;
-    int err = wait_for_drive(machine, DRIVE_NAMES, 0);
+    int err = wait_for_drive(machine, drive_mount_of(path), DRIVE_NAMES, 0);
     struct memory *was = memory_enter(NULL);
     err = err ? err : drive_remove(&machine->drive, path, is_dir);
     memory_enter(was);
@@ -352,7 +356,7 @@ int dir_sync(const char *path)
 {
     struct machine *machine = world->running;
     uint64_t seq = machine->drive.seq;
-    int err = wait_for_drive(machine, DRIVE_SYNC, 0);
+    int err = wait_for_drive(machine, drive_mount_of(path), DRIVE_SYNC, 0);
     struct inode *dir = drive_find(&machine->drive, path);
     if (err != 0 || dir == NULL) {
         return err ? err : -ENOENT;
@@ -366,7 +370,7 @@ int dir_sync(const char *path)
 int dir_make(const char *path)
 {
     struct machine *machine = world->running;
-    int err = wait_for_drive(machine, DRIVE_NAMES, 0);
+    int err = wait_for_drive(machine, drive_mount_of(path), DRIVE_NAMES, 0);
     struct memory *was = memory_enter(NULL);
     err = err ? err : drive_create(&machine->drive, path, true, NULL);
     memory_enter(was);
@@ -398,7 +402,7 @@ int dir_sync_parents(const char *path)
 int dir_list(const char *path, struct dir_entry **ret_entries, size_t *ret_n)
 {
     struct machine *machine = world->running;
-    int err = wait_for_drive(machine, DRIVE_NAMES, 0);
+    int err = wait_for_drive(machine, drive_mount_of(path), DRIVE_NAMES, 0);
     const struct inode *dir = drive_find(&machine->drive, path);
     if (err != 0 || dir == NULL || !dir->is_dir) {
         return err ? err : dir == NULL ? -ENOENT : -ENOTDIR;
@@ -437,7 +441,8 @@ int dir_locate(const char *path, struct dir_location *ret_place)
     const struct drive *drive = &world->running->drive;
     *ret_place = (struct dir_location){
         .path = mem_strdup(path),
-        .mount = mem_strdup(drive->unmounted ? "/" : path),
+        .mount = mem_strdup(
+            drive->unmounted || drive->mounts[drive_mount_of(path)].unmounted ? "/" : path),
         .bytes = drive->capacity,
     };
     return 0;

@@ -42,6 +42,7 @@ struct file {
     struct list link; /* in machine->files */
     struct machine *machine;
     struct inode *inode;
+    unsigned mount;
     bool durable, direct, lock;
 };
 
@@ -53,7 +54,8 @@ struct drive_verdict {
 
 enum drive_work { DRIVE_READ, DRIVE_WRITE, DRIVE_SYNC, DRIVE_NAMES };
 
-struct drive_verdict drive_decide(struct machine *machine, enum drive_work work, size_t len);
+struct drive_verdict drive_decide(struct machine *machine, unsigned mount, enum drive_work work,
+                                  size_t len);
 
 /* The same blocking calls as in io/file.h, but at once and without errors of the drive. */
 int file_open_now(struct machine *machine, const char *path, unsigned flags,

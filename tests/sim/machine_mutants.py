@@ -1,4 +1,4 @@
-"""Planted bugs of concurrent journal writes, for tests/sim/mutants, which explains the format."""
+"""Planted bugs of the journal and of log directories; tests/sim/mutants explains the format."""
 
 MUTANTS = {
     "a-later-group-is-reported-first (20)": (
@@ -42,5 +42,39 @@ MUTANTS = {
         "    return j->durable_lsn;",
         "    return j->durable_lsn + j->n_in_flight;",
         "storage-depth_test",
+    ),
+    "a-failed-directory-stays-in-sync (26)": (
+        "src/meta/controller/elector_directories.c",
+        "    if (!online) {",
+        "    if (!online && plan->now->n_replicas == 1) {",
+        "meta-directories_test",
+    ),
+    "a-mount-point-is-filled (26)": (
+        "src/meta/controller/controller_directories.c",
+        "at > 0 && (is_unmounted || loses) &&",
+        "at > 0 && loses &&",
+        "meta-directories_test",
+    ),
+    "a-stale-assignment-counts (27)": (
+        "src/meta/controller/controller_directories.c",
+        "p->epoch == a->partition_epoch &&",
+        "p->epoch >= a->partition_epoch &&",
+        "meta-directories_test",
+    ),
+    "a-move-keeps-its-leader-epoch (27)": (
+        "src/meta/controller/elector_directories.c",
+        "before != NULL && before != directory;",
+        "before != NULL && before == directory;",
+        "meta-directories_test",
+    ),
+    "a-copy-is-assigned-before-it-is-durable (27)": (
+        "src/replica/dirs/log_move.c",
+        "} else if (durable_end < end || !log_start_is_durable(move->copy)) {",
+        "} else if (!log_start_is_durable(move->copy)) {",
+    ),
+    "a-log-grows-while-its-copy-is-assigned (27)": (
+        "src/replica/dirs/log_move.c",
+        "            log_freeze(p->log, true);",
+        "            log_freeze(p->log, false);",
     ),
 }

@@ -15,6 +15,7 @@
 #include <chronik/io/loop.h>
 #include <chronik/replica/fetcher.h>
 #include <chronik/replica/isr.h>
+#include <chronik/replica/log_dirs.h>
 #include <chronik/replica/replica_status.h>
 #include <chronik/storage/log.h>
 
@@ -35,6 +36,7 @@ struct partition {
     int32_t index;
     unsigned role;   /* enum partition_role, moved along PARTITION_STATES */
     struct log *log; /* NULL: the directory is offline */
+    struct replica_dir dir;
 
     int32_t leader; /* node id, -1: none */
     int32_t leader_epoch;
@@ -75,6 +77,9 @@ void partition_free(struct partition *p, enum partition_end end);
  * NOT_LEADER_OR_FOLLOWER. While no node leads, or this node leads in a new epoch, they keep
  * waiting, since their records are in the log. */
 void partition_apply_metadata(struct partition *p, const struct image_partition *state);
+
+/* Gives the log its topic's settings. */
+void partition_configure_log(struct partition *p);
 
 /* Returns the partition in the current metadata, or NULL. */
 const struct image_partition *partition_metadata(const struct partition *p);

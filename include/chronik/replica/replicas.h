@@ -57,6 +57,7 @@ struct replicas {
     struct replica_stats stats;
     struct catch_up catch_up;
     struct full_disk full_disk;
+    struct log_dirs log_dirs;
 
     /* Replication; all of it empty in a cluster of one. */
     const struct fetcher_transport *transport; /* NULL: no other nodes */
@@ -102,8 +103,8 @@ void replicas_trust(struct replicas *r, uint64_t until_ns);
  * again, as soon as there are other replicas. */
 void replicas_log_damaged(struct replicas *r, const struct log *log);
 
-/* The store has gone offline. */
-void replicas_fail(struct replicas *r);
+/* Call when a store has gone offline. */
+void replicas_fail(struct replicas *r, const struct store *store);
 
 /* This broker in the metadata; NULL: it is not registered yet. */
 const struct image_broker *replicas_self(const struct replicas *r);

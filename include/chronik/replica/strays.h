@@ -1,6 +1,7 @@
 /* Stray logs, as Kafka calls them: logs for which this node has no replica.
  *
- * The partition has moved to other nodes, its topic was deleted, or the metadata does not know it.
+ * The partition has moved to other nodes, its topic was deleted, or the metadata does not know it;
+ * or the replica's log is in another directory.
  * Each such log is discarded (chronik/storage/discard.h) once the precondition of its reason holds:
  * a moved one stays until other replicas are in sync. A replica that is assigned back reuses its
  * log. */
@@ -23,8 +24,13 @@ void strays_release(struct replicas *r);
 /* Discards a log that no partition uses: `at_once` if the reason holds, else after a delay. */
 void stray_add(struct replicas *r, const struct log *log, enum discard_reason reason, bool at_once);
 
-/* Cancels the discard, because the partition has a replica on this node again. */
-void stray_claim(struct replicas *r, const struct uuid *topic_id, int32_t index);
+/* Cancels the discard of the log in that store, because a replica uses it again. */
+void stray_claim(struct replicas *r, const struct store *store, const struct uuid *topic_id,
+                 int32_t index);
+
+/* Returns true while a log of the partition in that store is about to be discarded. */
+bool stray_is_pending(const struct replicas *r, const struct store *store,
+                      const struct uuid *topic_id, int32_t index);
 
 /* Deletes a deleted topic's stray logs at once, since a new topic may need their directory
  * names. */

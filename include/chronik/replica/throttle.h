@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 struct partition;
+struct store;
 
 struct throttle {
     uint64_t until_ns;
@@ -49,5 +50,10 @@ struct copy_piece {
  * acks=all. */
 void throttle_charge_copy(struct throttle *throttle, const struct partition *p,
                           enum throttle_side side, const struct copy_piece *piece);
+
+/* Likewise for a chunk that is copied to another log directory of this node. Its quota is
+ * replica.alter.log.dirs.io.max.bytes.per.second. */
+void throttle_charge_move(struct throttle *throttle, const struct partition *p,
+                          struct store *target, const struct copy_piece *piece);
 
 #endif

@@ -9,6 +9,8 @@
  *
  *     DISCARD_DELETED     the topic was deleted                      removed
  *     DISCARD_MOVED       other replicas are in sync: `n_in_sync`    removed
+ *     DISCARD_DUPLICATE   the replica's log is in another directory  removed
+ *                         of this node, and is no shorter
  *     DISCARD_EMPTY       the log holds no record                    removed
  *     DISCARD_REFETCH     the log is fetched again from a leader     kept until the copy is whole
  *     DISCARD_DIVERGED    an operator has chosen another history     kept for the operator
@@ -30,6 +32,7 @@
 enum discard_reason {
     DISCARD_DELETED,
     DISCARD_MOVED,
+    DISCARD_DUPLICATE,
     DISCARD_EMPTY,
     DISCARD_REFETCH,
     DISCARD_DIVERGED,

@@ -100,6 +100,10 @@ struct log_append {
  * since the leader's log may start in the middle of a batch. */
 int log_append(struct log *log, struct log_append *append);
 
+/* While a log is frozen, appends, truncations and changes of its start get -EAGAIN, so that a copy
+ * stays equal to it. The store's `room` follows the thaw. */
+void log_freeze(struct log *log, bool frozen);
+
 /* Returns true if these are whole batches with valid CRCs and rising offsets, none below `next`.
  * `begins`: the log is empty, so the first batch only has to end at or above `next`. */
 bool batches_continue(struct bytes batches, int64_t next, bool begins);

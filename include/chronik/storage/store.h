@@ -49,6 +49,7 @@ struct store_config {
     uint64_t scrub_bytes;      /* a second, read to look for damage in old segments; 0: none */
     /* adopt Apache Kafka's logs even if older segments are in remote storage */
     bool without_remote;
+    bool has_siblings; /* the node has other directories, between which logs may be moved by hand */
 
     struct account *producers; /* charged for producer state; NULL: no limit */
 };
@@ -131,6 +132,9 @@ void store_abandon(struct store *store, void (*closed)(void *arg, int error), vo
 /* Frees the memory. Only after `closed`, or after `opened` reported an error. */
 void store_free(struct store *store);
 
+/* Returns true once the directory has failed. */
+bool store_is_offline(const struct store *store);
+
 const char *store_path(const struct store *store);
 const struct store_recovery *store_recovery(const struct store *store);
 const struct store_identity *store_identity(const struct store *store);
@@ -189,9 +193,6 @@ struct store_cleaning {
  * the background. Called every log.cleaner.backoff.ms; a call during a compaction only updates the
  * limits. */
 void store_clean(struct store *store, const struct store_cleaning *config);
-
-/* Registers the metrics of a store that is open. */
-void store_metrics(struct store *store, struct metrics *metrics);
 
 /* Bytes in memory and in the journal's files. */
 struct store_memory {

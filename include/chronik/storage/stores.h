@@ -9,17 +9,33 @@
 #include <chronik/storage/stats.h>
 #include <chronik/storage/store.h>
 
+enum { STORES_MAX = 64 }; /* so that a subset is a mask of 64 bits */
+
 struct stores {
     struct store **items;
     size_t n;
+    size_t n_missing; /* configured directories that are not in the set, since they are unusable */
 };
 
-/* Returns the log of a partition, or NULL if no store has it. */
+/* Returns the store with this directory id, or NULL. */
+struct store *stores_by_id(const struct stores *stores, const struct uuid *directory_id);
+
+/* Returns an earlier store of the set that is on the same file system as store `i`, or NULL. */
+struct store *stores_same_disk(const struct stores *stores, size_t i);
+
+/* Accepts logs that were moved between directories by hand after a clean stop: the log that has
+ * lost its files is dropped, if the one that has them is whole. Returns their number. */
+size_t stores_accept_moves(const struct stores *stores);
+
+/* Returns the log of a partition, or NULL if no store has it. Of several it is the most complete
+ * one: without damage, with the highest epoch and end. */
 struct log *stores_find(const struct stores *stores, const struct uuid *topic_id,
                         int32_t partition);
 
-/* Returns the store for a new log: the one with the most free space. The set must not be empty. */
-struct store *stores_choose(const struct stores *stores);
+/* Returns the store for a new log: the one with the most free space. Stores with nearly as much
+ * take turns, counted by `*turn`, so that a topic is spread over them. Offline stores, and those in
+ * the mask `excluded`, are never chosen; NULL if none is left. */
+struct store *stores_choose(const struct stores *stores, uint64_t excluded, size_t *turn);
 
 /* Calls store_each() for every store. */
 void stores_each(const struct stores *stores, void (*visit)(struct log *log, void *arg), void *arg);
@@ -33,7 +49,10 @@ uint64_t stores_held(const struct stores *stores);
 /* Returns the sum of store_log_bytes(). */
 uint64_t stores_log_bytes(const struct stores *stores);
 
-/* Returns the sums of store_space(). */
+/* Returns the sums of store_space() over the online stores; a file system counts once. */
 struct store_space stores_space(const struct stores *stores);
+
+/* Registers the stores' metrics. If there are several, each series has the label `directory`. */
+void stores_metrics(const struct stores *stores, struct metrics *metrics);
 
 #endif

@@ -46,6 +46,9 @@ void options_read_env(struct options *o, char *const *env);
  * precedence. */
 void options_read_image(struct options *o, char *const *env);
 
+/* Sets the data directories and the Raft directory (options_dirs.c). */
+void options_derive_directories(struct options *o, char *const *env);
+
 /* Validates all raw settings, and stores them in `settings`. */
 void options_validate(struct options *o, char *const *env);
 

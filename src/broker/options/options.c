@@ -44,7 +44,8 @@ struct flag {
 
 static const struct flag FLAGS[] = {
     { "--node-id", "N", FLAG_SETTING, "node.id", 0, "this node's number in the cluster" },
-    { "--data-dir", "DIR", FLAG_SETTING, "log.dirs", 0, "where the data lies" },
+    { "--data-dir", "DIR", FLAG_SETTING, "log.dirs", 0,
+      "where the data lies; several with commas" },
     { "--listen", "HOST:PORT", FLAG_SETTING, "listeners", 0, "where to listen for clients" },
     { "--peers", "ID@HOST:PORT,...", FLAG_SETTING, "controller.quorum.voters", 0,
       "all nodes of the cluster, this one too" },
@@ -337,7 +338,10 @@ void options_release(struct options *o)
     free(o->messages);
     free(o->cluster_id);
     free(o->hostname);
-    free(o->data_dir);
+    for (unsigned i = 0; i < o->n_data_dirs; i++) {
+        free(o->data_dirs[i]);
+    }
+    free(o->data_dirs);
     free(o->raft_dir);
     free(o->secret);
     free(o->previous_secret);

@@ -24,52 +24,6 @@ static void derive_node_id(struct options *o)
     }
 }
 
-/* Returns the problem with a directory name that probably does not mean what was intended, or
- * NULL. */
-static const char *directory_name_problem(struct text dir)
-{
-    char first = dir.len > 0 ? dir.data[0] : '/';
-    bool letter = (first >= 'A' && first <= 'Z') || (first >= 'a' && first <= 'z');
-    if (first == '"' || first == '\'') {
-        return "the quotes count as a part of the name: leave them out";
-    }
-    if (letter && dir.len > 1 && dir.data[1] == ':') {
-        return "this is a path of Windows: name a directory of this machine";
-    }
-    return text_equal(text_visible(dir), text_trim(dir))
-               ? NULL
-               : "there are invisible characters around the name: type it again";
-}
-
-/* There is one directory per daemon; several disks take several daemons, or RAID. */
-static void derive_directories(struct options *o, char *const *env)
-{
-    const char *name = "log.dirs";
-    struct text dirs = options_get(o, SETTING_LOG_DIRS),
-                raft = options_get(o, SETTING_METADATA_LOG_DIR);
-    const char *state = options_env(env, "STATE_DIRECTORY");
-    if (dirs.len == 0) {
-        name = "log.dir";
-        dirs = options_get(o, SETTING_LOG_DIR);
-    }
-    if (dirs.len == 0) {
-        struct text state_dirs = text_of(state != NULL && *state != '\0' ? state : "data");
-        dirs = text_cut(&state_dirs, ':');
-    } else if (memchr(dirs.data, ',', dirs.len) != NULL) {
-        options_refuse(o, name,
-                       "there is one data directory per daemon: name one, and run a "
-                       "daemon for each further disk");
-    }
-    o->data_dir = text_dup(dirs);
-    o->raft_dir = mem_sprintf("%.*s/raft", TEXT_ARG(raft.len > 0 ? raft : dirs));
-
-    /* An existing directory is accepted; a new one would be created in the wrong place. */
-    const char *problem = directory_name_problem(dirs);
-    if (problem != NULL && !options_have_served(o)) {
-        options_refuse(o, name, "%s", problem);
-    }
-}
-
 /* "info", "info,raft=debug" */
 static void derive_log_levels(struct options *o)
 {
@@ -231,7 +185,7 @@ void options_derive(struct options *o, const struct options_source *source)
 {
     o->hostname = mem_strdup(source->hostname);
     derive_node_id(o);
-    derive_directories(o, source->env);
+    options_derive_directories(o, source->env);
 
     struct text id = options_get(o, SETTING_CLUSTER_ID);
     if (id.len >= 64) {

@@ -101,7 +101,7 @@ void replica_status_recount(struct partition *p)
 {
     const struct replica_status *s = &p->status;
     unsigned conditions = 0;
-    if (p->log == NULL || s->failed) {
+    if (p->log == NULL || s->failed || store_is_offline(p->dir.store)) {
         conditions = 1u << REPLICA_OFFLINE;
     } else if (p->leader == p->replicas->node_id) {
         int32_t need = topic_config_need(&p->topic->config, s->n_replicas, s->n_adding);

@@ -433,17 +433,18 @@ static double count_uncleanable(const void *arg)
     return n;
 }
 
-void cleaner_metrics(struct store *store, struct metrics *metrics)
+void cleaner_metrics(struct store *store, const char *labels, struct metrics *metrics)
 {
     metrics_gauge(metrics, "kafka_log_logcleaner_cleaner_recopy_percent",
-                  "What the last compaction left, of what it read.", "", recopy_percent, store);
+                  "What the last compaction left, of what it read.", labels, recopy_percent, store);
     metrics_gauge(metrics, "kafka_log_logcleaner_max_clean_time_secs",
-                  "Duration of the last compaction.", "", clean_seconds, store);
+                  "Duration of the last compaction.", labels, clean_seconds, store);
     metrics_gauge(metrics, "kafka_log_logcleaner_max_buffer_utilization_percent",
-                  "How full the last compaction's table of keys was.", "", buffer_percent, store);
+                  "How full the last compaction's table of keys was.", labels, buffer_percent,
+                  store);
     metrics_gauge(metrics, "kafka_log_logcleanermanager_max_dirty_percent",
-                  "What compaction has not seen yet of the partition that needs it most.", "",
+                  "What compaction has not seen yet of the partition that needs it most.", labels,
                   dirty_percent, store);
     metrics_gauge(metrics, "kafka_log_logcleanermanager_uncleanable_partitions_count",
-                  "Partitions that cannot be compacted.", "", count_uncleanable, store);
+                  "Partitions that cannot be compacted.", labels, count_uncleanable, store);
 }

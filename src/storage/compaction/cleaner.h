@@ -5,7 +5,7 @@
 struct store;
 struct metrics;
 
-void cleaner_metrics(struct store *store, struct metrics *metrics);
+void cleaner_metrics(struct store *store, const char *labels, struct metrics *metrics);
 
 /* Aborts the current compaction and starts no other. */
 void cleaner_stop(struct store *store);

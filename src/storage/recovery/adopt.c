@@ -378,8 +378,8 @@ static int adopt_refuse_remote(struct adoption *a, const struct dir_entry *entri
     unsigned n_remote = 0;
     for (size_t i = 0; i < n && r->damage == NULL && !r->store->config.without_remote; i++) {
         struct log_dir_name name;
-        int64_t end =
-            recovery_is_log(&entries[i], &name) ? adopt_remote_end(a, entries[i].name, &name) : -1;
+        bool is_kafkas = !r->store->recovery.clean && recovery_is_log(&entries[i], &name);
+        int64_t end = is_kafkas ? adopt_remote_end(a, entries[i].name, &name) : -1;
         if (end >= 0 && n_remote++ < NAMED) {
             buf_printf(&named, "%s%s before offset %lld", named.len > 0 ? ", " : "",
                        entries[i].name, (long long)end);

@@ -75,6 +75,24 @@ static int recover_old_formats(struct recovery *r, bool *ret_some)
     return *ret_some ? recovery_adopt(r) : 0;
 }
 
+/* Finds the logs that were moved here, or away, by hand: see stores_accept_moves(). */
+static int recover_moved_logs(struct recovery *r, bool *ret_some)
+{
+    size_t n_known = r->store->logs.n, i = 0;
+    int error = recovery_adopt(r);
+    map_each (node, &r->store->logs) {
+        struct log *log = container_of(node, struct log, node);
+        log->appeared = i++ >= n_known;
+        *ret_some |= log->appeared;
+        if (log->damage != NULL) {
+            char *dir = log_dir_path(log);
+            log->vanished = !file_exists(dir);
+            free(dir);
+        }
+    }
+    return error;
+}
+
 /* After a clean stop the files hold everything, and are only compared with the checkpoint.
  * `*ret_needs_checkpoint`: some logs were adopted again. */
 static int recover_clean(struct recovery *r, bool *ret_needs_checkpoint)
@@ -89,7 +107,9 @@ static int recover_clean(struct recovery *r, bool *ret_needs_checkpoint)
             return error;
         }
     }
-    return recover_old_formats(r, ret_needs_checkpoint);
+    int error = recover_old_formats(r, ret_needs_checkpoint);
+    return error == 0 && r->store->config.has_siblings ? recover_moved_logs(r, ret_needs_checkpoint)
+                                                       : error;
 }
 
 static int recover_by_scan(struct recovery *r)
@@ -208,6 +228,11 @@ static int prepare(struct recovery *r)
     if (error != 0) {
         recovery_fail(r, error, "the size of the file system of %s cannot be read", store->path);
         return error;
+    }
+    struct dir_location location;
+    if (store->config.has_siblings && dir_locate(store->path, &location) == 0) {
+        store->mount = mem_strdup(location.mount);
+        dir_location_release(&location);
     }
     journal_sizes(&r->journal_config, space.total);
     store->space.total = space.total;

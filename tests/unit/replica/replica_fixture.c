@@ -410,7 +410,7 @@ static void start_node(struct replica_fixture *fx, int32_t id)
     while (!node->opened) {
         loop_run(fx->loop);
     }
-    node->stores = (struct stores){ &node->store, 1 };
+    node->stores = (struct stores){ .items = &node->store, .n = 1 };
     replicas_start(&node->replicas, &node->stores, &node->meta);
 }
 

@@ -1,6 +1,8 @@
 /* Compaction of a log in files: what stays and where it is found, also after a crash at any time;
  * what may be compacted, and when. What stays of single batches is compaction_test.c's. */
 #include "store_fixture.h"
+
+#include <chronik/storage/stores.h>
 #include "storage/internal.h"
 
 #include <chronik/storage/kafka_files.h>
@@ -65,7 +67,8 @@ static double metric(const struct fixture *fx, const char *name)
     struct buf text = { 0 };
     double value = -1;
     metrics_init(&metrics);
-    store_metrics(fx->store, &metrics);
+    const struct stores stores = { .items = (struct store **)&fx->store, .n = 1 };
+    stores_metrics(&stores, &metrics);
     metrics_render(&metrics, &text);
     buf_put_u8(&text, 0);
     for (const char *at = (const char *)text.data; (at = strstr(at, name)) != NULL; at++) {

@@ -127,7 +127,8 @@ static void a_set_of_stores_finds_and_sums_the_logs_of_all(void **state)
     fixture_init(&second, first->backend);
     fixture_open(first);
     fixture_open(&second);
-    const struct stores stores = { (struct store *[]){ first->store, second.store }, 2 };
+    const struct stores stores = { .items = (struct store *[]){ first->store, second.store },
+                                   .n = 2 };
     struct log *log = store_create(second.store, &second.topic, text_of("t"), 1, &config);
     assert_int_equal(fixture_append(first, first->log, 0, 3, 20), 0);
     assert_int_equal(fixture_append(&second, log, 0, 5, 20), 0);

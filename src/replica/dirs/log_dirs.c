@@ -1,0 +1,338 @@
+/* Keeps the metadata in step with the node's log directories: which are offline, and where each
+ * replica is.
+ *
+ * One request is in flight at a time, and its response is ignored. An assignment is conditional on
+ * the partition epoch and raises it, so the result shows in the metadata; whatever still differs is
+ * requested again. */
+#include "internal.h"
+
+#include <inttypes.h>
+
+enum { ASSIGNMENTS_MAX = 1000, UPDATE_TIMEOUT_S = 5, TICK_MS = 1000 };
+
+/* ---- directories ------------------------------------------------------------------------------*/
+
+static const struct image_directory *directory_of(const struct replicas *r,
+                                                  const struct store *store)
+{
+    const struct image_broker *self = replicas_self(r);
+    return self != NULL ? image_directory(self, &store_identity(store)->directory_id) : NULL;
+}
+
+static bool store_has_path(const struct replicas *r, const struct store *store, struct text path)
+{
+    const struct image_directory *directory = directory_of(r, store);
+    while (path.len > 1 && path.data[path.len - 1] == '/') {
+        path.len--;
+    }
+    return path.len > 0 && (text_is(path, store_path(store)) ||
+                            (directory != NULL && text_is(path, directory->path)));
+}
+
+struct store *log_dirs_by_path(const struct replicas *r, struct text path)
+{
+    for (size_t i = 0; i < r->stores->n; i++) {
+        if (store_has_path(r, r->stores->items[i], path)) {
+            return r->stores->items[i];
+        }
+    }
+    return NULL;
+}
+
+bool log_dirs_is_listed(const struct replicas *r, enum broker_setting list,
+                        const struct store *store)
+{
+    struct config_layers config = log_dirs_config(r);
+    for (struct text rest = config_text(&config, list); rest.len > 0;) {
+        struct text path = text_trim(text_cut(&rest, ','));
+        if (text_is(path, "*") || store_has_path(r, store, path)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool log_dirs_is_cordoned(const struct replicas *r, const struct store *store)
+{
+    return log_dirs_is_listed(r, SETTING_CORDONED_LOG_DIRS, store) ||
+           log_dirs_is_listed(r, SETTING_CHRONIK_DRAINED_LOG_DIRS, store);
+}
+
+bool log_dirs_is_offline(const struct replicas *r, const struct store *store)
+{
+    for (size_t i = 0; i < r->stores->n; i++) {
+        if (r->stores->items[i] == store) {
+            return store_is_offline(store) || (r->log_dirs.hanging >> i & 1) != 0;
+        }
+    }
+    return true;
+}
+
+struct store *log_dirs_choose(struct replicas *r)
+{
+    uint64_t excluded = r->log_dirs.hanging;
+    for (size_t i = 0; i < r->stores->n; i++) {
+        excluded |= (uint64_t)log_dirs_is_cordoned(r, r->stores->items[i]) << i;
+    }
+    return stores_choose(r->stores, excluded, &r->log_dirs.turn);
+}
+
+/* ---- the log of a replica ---------------------------------------------------------------------*/
+
+/* The assigned directory may lack the log: it was moved by hand, or the metadata is an older
+ * copy. */
+struct log *log_dirs_find(const struct stores *stores, const struct image_broker *self,
+                          const struct image_partition *state, const struct uuid *topic_id,
+                          int32_t index)
+{
+    const struct image_directory *assigned =
+        self != NULL && self->n_directories > 1 && state != NULL
+            ? image_replica_directory(self, state)
+            : NULL;
+    struct store *store = assigned != NULL ? stores_by_id(stores, &assigned->id) : NULL;
+    if (assigned != NULL && store == NULL) {
+        return NULL;
+    }
+    struct log *log = store != NULL ? store_find(store, topic_id, index) : NULL;
+    return log != NULL ? log : stores_find(stores, topic_id, index);
+}
+
+struct store *replica_assigned_store(const struct partition *p, const struct image_partition *state)
+{
+    const struct image_broker *self = replicas_self(p->replicas);
+    const struct image_directory *assigned = self ? image_replica_directory(self, state) : NULL;
+    return assigned != NULL ? stores_by_id(p->replicas->stores, &assigned->id) : NULL;
+}
+
+struct store *replica_choose_store(const struct partition *p)
+{
+    struct replicas *r = p->replicas;
+    if (!r->log_dirs.several) {
+        return r->stores->items[0];
+    }
+    const struct image_broker *self = replicas_self(r);
+    const struct image_partition *state = partition_metadata(p);
+    if (self == NULL || state == NULL) {
+        return NULL;
+    }
+    const struct log *log = log_dirs_find(r->stores, self, state, &p->topic->id, p->index);
+    if (log != NULL) {
+        return log_store(log);
+    }
+    if (image_replica_directory(self, state) != NULL) {
+        return replica_assigned_store(p, state);
+    }
+    if (!image_replica_is_online(self, state) && image_has(state->elr, state->n_elr, self->id)) {
+        return NULL; /* an offline directory may have its log */
+    }
+    struct store *store = log_dirs_choose(r);
+    return store != NULL ? store : stores_choose(r->stores, 0, &r->log_dirs.turn);
+}
+
+/* A duplicate that is longer than the replica's log, or better than a damaged one, is kept for the
+ * operator. */
+static void discard_duplicates(struct partition *p)
+{
+    const struct stores *stores = p->replicas->stores;
+    const struct log *own = replica_log_in(p, p->dir.store), *copy;
+    const struct store *target = log_move_target(p, &copy);
+    for (size_t i = 0; i < stores->n && own != NULL; i++) {
+        const struct log *log = replica_log_in(p, stores->items[i]);
+        if (log != NULL && log != own && !(log_store(log) == target && copy != NULL)) {
+            bool is_covered = log_damage(own) == NULL && log_end(log) <= log_end(own);
+            stray_add(p->replicas, log, is_covered ? DISCARD_DUPLICATE : DISCARD_UNASSIGNED, true);
+        }
+    }
+}
+
+void replica_request_assignment(struct partition *p, bool urgent)
+{
+    struct list *unassigned = &p->replicas->log_dirs.unassigned;
+    list_remove(&p->dir.link);
+    (urgent ? list_push_front : list_push_back)(unassigned, &p->dir.link);
+    log_dirs_changed(p->replicas);
+}
+
+void replica_check_assignment(struct partition *p, const struct image_partition *state)
+{
+    struct replicas *r = p->replicas;
+    p->dir.replacement = NULL;
+    list_remove(&p->dir.link);
+    if (log_move_destination(p) != NULL) {
+        replica_request_assignment(p, true);
+    } else if (p->dir.store != NULL && p->dir.store != replica_assigned_store(p, state)) {
+        replica_request_assignment(p, false);
+    } else if (p->dir.store != NULL && !log_dirs_is_offline(r, p->dir.store)) {
+        discard_duplicates(p);
+    }
+    if (!list_empty(&r->log_dirs.unassigned)) {
+        log_dirs_changed(r); /* the last request may have been too short for all */
+    }
+}
+
+/* ---- requests ---------------------------------------------------------------------------------*/
+
+static void log_dirs_answered(void *arg, enum kafka_error error, const void *response)
+{
+    struct replicas *r = arg;
+    (void)error, (void)response;
+    r->log_dirs.asking = false;
+    if (r->log_dirs.outdated) {
+        log_dirs_changed(r);
+    }
+}
+
+static struct meta_update_directories_request_assignment assignment_of(const struct partition *p)
+{
+    const struct store *store = log_move_destination(p);
+    store = store != NULL ? store : p->dir.replacement != NULL ? p->dir.replacement : p->dir.store;
+    return (struct meta_update_directories_request_assignment){
+        .topic_id = p->topic->id,
+        .partition = p->index,
+        .partition_epoch = p->partition_epoch,
+        .directory = store_identity(store)->directory_id,
+        .is_empty = store == p->dir.replacement,
+    };
+}
+
+static void log_dirs_update(struct loop_task *task)
+{
+    struct replicas *r = container_of(task, struct replicas, log_dirs.update);
+    const struct image_broker *self = replicas_self(r);
+    if (r->log_dirs.asking || self == NULL) {
+        return;
+    }
+    struct meta_update_directories_request request = {
+        .epoch = self->epoch,
+        .offline = mem_zalloc_array(self->n_directories, sizeof *request.offline),
+        .assignments = mem_zalloc_array(ASSIGNMENTS_MAX, sizeof *request.assignments),
+    };
+    bool differs = false;
+    for (unsigned i = 0; i < self->n_directories; i++) {
+        const struct image_directory *directory = &self->directories[i];
+        bool offline = log_dirs_is_offline(r, stores_by_id(r->stores, &directory->id));
+        differs |= offline != directory->offline;
+        if (offline) {
+            request.offline[request.n_offline++] = directory->id;
+        }
+    }
+    list_each (it, &r->log_dirs.unassigned) {
+        if (differs || request.n_assignments == ASSIGNMENTS_MAX) {
+            break;
+        }
+        request.assignments[request.n_assignments++] =
+            assignment_of(container_of(it, struct partition, dir.link));
+    }
+    r->log_dirs.outdated = false;
+    if (differs || request.n_assignments > 0) {
+        r->log_dirs.asking = true;
+        meta_update_directories(r->meta, &request,
+                                loop_now_ns(r->loop) + UPDATE_TIMEOUT_S * NS_PER_S,
+                                log_dirs_answered, r);
+    }
+    free(request.offline);
+    free(request.assignments);
+}
+
+void log_dirs_changed(struct replicas *r)
+{
+    r->log_dirs.outdated = true;
+    if (r->log_dirs.running) {
+        loop_defer(r->loop, LOOP_FLUSH, &r->log_dirs.update);
+    }
+}
+
+void log_dirs_set_hanging(struct replicas *r, size_t i, bool hangs)
+{
+    if ((r->log_dirs.hanging >> i & 1) != hangs) {
+        r->log_dirs.hanging ^= UINT64_C(1) << i;
+        diag_warn(r->diag, DIAG_STORE,
+                  hangs ? "the journal's write does not return: the directory is offline data=%s"
+                        : "the disk works again data=%s",
+                  store_path(r->stores->items[i]));
+        log_dirs_changed(r);
+    }
+}
+
+/* ---- replacing the replicas of an offline directory -------------------------------------------*/
+
+/* The log is made before the assignment, so that a replica only ever changes to a log that
+ * exists. */
+static void replace_replica(struct partition *p, void *arg)
+{
+    struct replicas *r = p->replicas;
+    const struct image_broker *self = arg;
+    const struct image_partition *state = partition_metadata(p);
+    const struct image_directory *assigned = state ? image_replica_directory(self, state) : NULL;
+    if (assigned == NULL || !assigned->offline || state->leader < 0 || state->leader == self->id ||
+        !list_empty(&p->dir.link) || !log_move_cancel(p)) {
+        return;
+    }
+    struct store *store = log_dirs_choose(r);
+    if (store == NULL || uuid_equal(&store_identity(store)->directory_id, &assigned->id) ||
+        stray_is_pending(r, store, &p->topic->id, p->index)) {
+        return;
+    }
+    if (replica_log_in(p, store) == NULL) {
+        store_create(store, &p->topic->id, text_of(p->topic->name), p->index,
+                     &p->topic->config.log);
+    }
+    p->dir.replacement = store;
+    replica_request_assignment(p, false);
+}
+
+static void replace_overdue(struct replicas *r, const struct image_broker *self)
+{
+    struct log_dirs *dirs = &r->log_dirs;
+    struct config_layers config = log_dirs_config(r);
+    uint64_t now_ns = loop_now_ns(r->loop);
+    uint64_t limit_ns = ms_to_ns(config_number(&config, SETTING_CHRONIK_REPLICA_REPLACE_MS));
+    unsigned n_offline = 0;
+    for (unsigned i = 0; i < self->n_directories; i++) {
+        n_offline += self->directories[i].offline;
+    }
+    dirs->offline_since_ns = n_offline > dirs->n_offline ? now_ns : dirs->offline_since_ns;
+    dirs->n_offline = n_offline;
+    if (n_offline > 0 && limit_ns > 0 && now_ns - dirs->offline_since_ns >= limit_ns) {
+        replicas_each(r, replace_replica, (void *)self);
+    }
+}
+
+/* ---- life cycle -------------------------------------------------------------------------------*/
+
+static void log_dirs_tick(struct timer *timer)
+{
+    struct replicas *r = container_of(timer, struct replicas, log_dirs.tick);
+    const struct image_broker *self = replicas_self(r);
+    if (self != NULL) {
+        replace_overdue(r, self);
+        log_dirs_balance(r);
+        log_dirs_changed(r);
+    }
+    timer_set_in(timer, TICK_MS * NS_PER_MS);
+}
+
+void log_dirs_init(struct replicas *r)
+{
+    list_init(&r->log_dirs.unassigned);
+    list_init(&r->log_dirs.moves);
+    loop_task_init(&r->log_dirs.update, log_dirs_update);
+    timer_init(&r->log_dirs.tick, r->loop, log_dirs_tick);
+}
+
+void log_dirs_start(struct replicas *r)
+{
+    if (r->stores->n + r->stores->n_missing > 1) {
+        r->log_dirs.several = r->log_dirs.running = true;
+        log_dirs_moved(r, false);
+        timer_set_in(&r->log_dirs.tick, TICK_MS * NS_PER_MS);
+    }
+}
+
+void log_dirs_stop(struct replicas *r)
+{
+    r->log_dirs.running = false;
+    log_moves_stop(r);
+    timer_cancel(&r->log_dirs.tick);
+    loop_task_cancel(&r->log_dirs.update);
+}
