@@ -39,6 +39,7 @@ chronik_layer(api
     handlers/32_describe_configs.c
     handlers/32_describe_diagnostics.c
     handlers/33_alter_configs.c
+    handlers/34_alter_replica_log_dirs.c
     handlers/35_describe_log_dirs.c
     handlers/37_create_partitions.c
     handlers/42_delete_groups.c

@@ -299,7 +299,7 @@ void api_replicas(struct request *request, const struct image_partition *partiti
     memcpy(sets.isr, partition->isr, partition->n_isr * sizeof(int32_t));
     for (size_t i = 0; i < n; i++) {
         const struct image_broker *broker = image_broker(image, partition->replicas[i]);
-        if (broker == NULL || broker->fenced) {
+        if (broker == NULL || broker->fenced || !image_replica_is_online(broker, partition)) {
             sets.offline[sets.n_offline++] = partition->replicas[i];
         }
     }

@@ -88,6 +88,8 @@ const struct api_entry api_table[] = {
     { &wire_alter_configs, handle_alter_configs, 0,
       NEEDS(TOPIC(ALTER_CONFIGS), GROUP(ALTER_CONFIGS), CLUSTER(ALTER_CONFIGS)),
       PARTS(10, { "resources", "responses" }) },
+    { &wire_alter_replica_log_dirs, handle_alter_replica_log_dirs, 0, NEEDS(CLUSTER(ALTER)),
+      SHORT },
     { &wire_describe_log_dirs, handle_describe_log_dirs, 0, WHOLE(DESCRIBE), SHORT },
     { &wire_sasl_authenticate, handle_sasl_authenticate, 0, NOTHING, SHORT },
     { &wire_create_partitions, handle_create_partitions, 0, NEEDS(TOPIC(ALTER)),

@@ -4,6 +4,7 @@ chronik_layer(options
     options/options.c
     options/options_cluster.c
     options/options_derive.c
+    options/options_dirs.c
     options/options_endpoints.c
     options/options_env.c
     options/options_file.c
@@ -31,6 +32,7 @@ chronik_layer(broker
     admin/scrape.c
     admin/state_dump.c
     lifecycle/broker.c
+    lifecycle/directories.c
     lifecycle/report.c
     lifecycle/shutdown.c
     lifecycle/startup.c

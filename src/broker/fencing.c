@@ -124,12 +124,17 @@ void fencing_contact_changed(struct broker *broker, bool lost)
     }
 }
 
-/* The metadata is usually on the same disk, so this node also resigns as controller. */
+/* A disk that the node can do without only takes its own directory offline. Otherwise the metadata
+ * is usually on the same disk, so this node also resigns as controller. */
 static void watch_disk(struct broker *broker)
 {
     bool hangs = false;
     for (size_t i = 0; i < broker->stores.n; i++) {
-        hangs = hangs || store_write_pending_ns(broker->stores.items[i]) > session_ns(broker);
+        const struct store *store = broker->stores.items[i];
+        bool is_late = store_write_pending_ns(store) > session_ns(broker);
+        bool is_vital = directory_is_vital(broker, store);
+        hangs = hangs || (is_late && is_vital);
+        log_dirs_set_hanging(&broker->replicas, i, is_late && !is_vital);
     }
     if (hangs != broker->fencing.disk_hangs) {
         broker->fencing.disk_hangs = hangs;

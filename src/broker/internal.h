@@ -14,6 +14,15 @@ static inline const struct image_broker *broker_self(const struct broker *broker
     return image_broker(meta_image(broker->meta), broker->node_id);
 }
 
+/* Returns true if no other log of the same partition counts instead of this one. */
+static inline bool broker_log_counts(const struct broker *broker, const struct log *log)
+{
+    const struct uuid *id = log_topic_id(log);
+    const struct image_partition *p =
+        image_partition(meta_image(broker->meta), id, log_partition(log));
+    return log_dirs_find(&broker->stores, broker_self(broker), p, id, log_partition(log)) == log;
+}
+
 /* The value of a static numeric setting. */
 int64_t broker_setting(const struct broker *broker, enum broker_setting which);
 
@@ -88,6 +97,12 @@ void scrapes_end(struct broker *broker);
  * begins to serve when they are adopted. report_note_adopted() marks Kafka's metadata log as used
  * up. report_name_missing() appends the voters that have not registered yet, such as "2, 3". */
 void report_start(struct broker *broker);
+
+/* Returns the path of Apache Kafka's metadata log, beside raft/; the caller frees it. */
+char *report_kafka_dir(const struct broker *broker);
+
+/* Returns the mask of the stores whose directories the cluster does not know. */
+uint64_t report_unknown_stores(const struct broker *broker);
 void report_note_adopted(struct broker *broker);
 void report_name_missing(const struct broker *broker, struct buf *to);
 

@@ -33,7 +33,8 @@ static void ends_add(struct log *log, void *arg)
     struct meta_broker_state_request *to = g->to;
     const struct image_partition *p =
         image_partition(meta_image(g->broker->meta), log_topic_id(log), log_partition(log));
-    if (p == NULL || !is_wanted(p, g->broker->node_id, g->is_first) || log_damage(log) != NULL) {
+    if (p == NULL || !is_wanted(p, g->broker->node_id, g->is_first) || log_damage(log) != NULL ||
+        !broker_log_counts(g->broker, log)) {
         return;
     }
     to->ends = mem_grow(to->ends, &g->cap, (size_t)to->n_ends + 1, sizeof *to->ends);

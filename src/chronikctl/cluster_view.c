@@ -172,7 +172,9 @@ static void cluster_view_read_disk(struct node_view *node,
         }
         for (int32_t t = 0; t < dir->n_topics; t++) {
             for (int32_t p = 0; p < dir->topics[t].n_partitions; p++) {
-                node->behind = max_i64(node->behind, dir->topics[t].partitions[p].offset_lag);
+                if (!dir->topics[t].partitions[p].is_future_key) {
+                    node->behind = max_i64(node->behind, dir->topics[t].partitions[p].offset_lag);
+                }
             }
         }
     }

@@ -97,6 +97,8 @@ int preflight(struct options *options, struct process_log *log)
         return EXIT_STORAGE;
     }
     wait_for_ports(options, log);
-    wait_for_lock(options->data_dir, log);
+    for (unsigned i = 0; i < options->n_data_dirs; i++) {
+        wait_for_lock(options->data_dirs[i], log);
+    }
     return 0;
 }

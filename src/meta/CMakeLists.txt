@@ -29,6 +29,7 @@ chronik_layer(meta
     controller/controller_adopt.c
     controller/controller_brokers.c
     controller/controller_configs.c
+    controller/controller_directories.c
     controller/controller_drain.c
     controller/controller_duties.c
     controller/controller_keys.c
@@ -45,6 +46,7 @@ chronik_layer(meta
     controller/controller_take_over.c
     controller/controller_users.c
     controller/elector.c
+    controller/elector_directories.c
     controller/elector_moves.c
     controller/move_brokers.c
     controller/moves.c

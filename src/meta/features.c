@@ -43,7 +43,7 @@ const char *meta_level_adds(int16_t level)
         [5] = "consumer groups and streams groups (group.protocol=consumer, streams); settings of "
               "groups",
         [6] = "share groups (queues), with dead-letter queues",
-        [7] = "several journal writes in flight",
+        [7] = "several log directories on a node; several journal writes in flight",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }

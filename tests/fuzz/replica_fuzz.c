@@ -176,7 +176,7 @@ static struct bench *bench_new(void)
     bench->replicas.transport = &TO_LEADER;
     bench->replicas.transport_arg = bench;
     bench->replicas.fetch_max_bytes = 4096;
-    bench->stores = (struct stores){ &bench->store, 1 };
+    bench->stores = (struct stores){ .items = &bench->store, .n = 1 };
     replicas_start(&bench->replicas, &bench->stores, (struct meta *)bench->image);
     return bench;
 }

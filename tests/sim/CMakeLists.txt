@@ -11,7 +11,8 @@ foreach(function malloc calloc realloc free posix_memalign aligned_alloc)
 endforeach()
 
 add_executable(sim
-  offset_client.c consumer.c deleter.c drainer.c groups.c groups_classic.c groups_consumer.c
+  offset_client.c consumer.c deleter.c drainer.c drive_faults.c groups.c
+  groups_classic.c groups_consumer.c
   groups_offsets.c groups_streams.c leaders.c legacy.c life.c main.c mover.c nemesis.c
   nemesis_disks.c nemesis_loss.c nemesis_rot.c nemesis_voters.c operator.c topic_churn.c producer.c
   queue.c rules.c swarm.c swarm_rare.c topics.c txns.c txns_plain.c txns_read.c upgrader.c)
@@ -44,11 +45,12 @@ chronik_run(sim/power power --seeds ${cuts})
 chronik_run(sim/work work)
 chronik_run(sim/replay sim --seed 1 --seeds ${replayed} --twice)
 chronik_run(sim/rules sim --seed 1000000 --seeds ${ruled})
+chronik_run(sim/drives sim --seed 500000 --seeds ${queued})
 chronik_run(sim/queue sim --seed 2000000 --seeds ${queued})
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/work PROPERTIES LABELS release)
-set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/queue
+set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/drives sim/queue
   PROPERTIES LABELS "release;sanitized")
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first
 set_tests_properties(sim/lives PROPERTIES PROCESSORS 2)

@@ -63,8 +63,8 @@ void node_explain(const struct node *node)
     note("%s is in state %u; controller n%" PRId32 ", image at %" PRIu64, node->machine.name,
          node->broker->state, meta ? meta_controller(meta) : -1,
          meta ? image_index(meta->image) : 0);
-    if (node->broker->store != NULL) {
-        explain_store(node, node->broker->store);
+    for (size_t i = 0; i < node->broker->stores.n; i++) {
+        explain_store(node, node->broker->stores.items[i]);
     }
     map_each (it, &node->broker->replicas.by_id) {
         const struct topic_replicas *topic = container_of(it, struct topic_replicas, by_id);

@@ -489,6 +489,9 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
         life->plan = (struct life_plan){ 0 };
         plan_draw(&life->plan, seed);
         plan_draw_rare(&life->plan);
+        if (seed >= LIFE_SEEDS_WITH_DRIVES && seed < LIFE_SEEDS_WITH_RULES) {
+            plan_draw_drives(&life->plan);
+        }
         life->plan.has_queue = seed >= LIFE_SEEDS_WITH_QUEUE;
     } while (life->plan.has_queue && !suits_queue(&life->plan));
     const struct life_plan *plan = &life->plan;

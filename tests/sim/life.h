@@ -24,11 +24,21 @@ enum { LIFE_TOPICS_MAX = 4, LIFE_PRODUCERS_MAX = 60, LIFE_GROUPS_MAX = 2, LIFE_C
 
 enum { LIFE_RESERVE_BYTES = 1 << 20 }; /* chronik.disk.reserve.bytes */
 
+/* Seeds from here on, up to the next kind, have nodes with several drives. */
+enum { LIFE_SEEDS_WITH_DRIVES = 500000 };
+
 /* Seeds from here on have access rules. All others mean what they meant before there were any. */
 enum { LIFE_SEEDS_WITH_RULES = 1000000 };
 
 /* Seeds from here on have a share group, too (queue.h). */
 enum { LIFE_SEEDS_WITH_QUEUE = 2000000 };
+
+/* Mean times between faults of nodes with several drives; 0: none. */
+struct drives_plan {
+    bool several;
+    uint64_t death_ns, hang_ns, unmount_ns, loss_ns;
+    uint64_t move_ns; /* between moves of replicas to another drive */
+};
 
 /* What a seed draws. */
 struct life_plan {
@@ -100,6 +110,7 @@ struct life_plan {
     uint64_t upgrade_ns; /* between steps of its upgrade */
     uint64_t rules_ns;   /* between changes of access rules; 0: there is no authorizer */
     bool has_queue;
+    struct drives_plan drives;
     uint64_t raft_entries; /* between snapshots of the metadata; 0: as ever */
 };
 
@@ -158,7 +169,8 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
 
 /* Draws what this life is like (swarm.c). */
 void plan_draw(struct life_plan *plan, uint64_t seed);
-void plan_draw_rare(struct life_plan *plan); /* swarm_rare.c */
+void plan_draw_rare(struct life_plan *plan);   /* swarm_rare.c */
+void plan_draw_drives(struct life_plan *plan); /* drive_faults.c */
 void plan_describe(const struct life_plan *plan, struct buf *to);
 void plan_apply(const struct life_plan *plan, struct life *life);
 

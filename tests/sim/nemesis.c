@@ -399,7 +399,7 @@ static void struck(struct event *event)
     event_in(event, between(fault->mean_ns / 4, fault->mean_ns * 2));
 }
 
-enum { FAULTS = 21 };
+enum { FAULTS = 27 };
 
 static void spoil_drive(const struct life_plan *plan, struct drive_faults *faults)
 {
@@ -436,6 +436,12 @@ void nemesis_start(struct life *life)
         { plan->unmount_ns, strike_unmount },
         { plan->join_ns, strike_join },
         { plan->scatter_ns, strike_scatter },
+        { plan->drives.death_ns, strike_drive_death },
+        { plan->drives.hang_ns, strike_drive_hang },
+        { plan->drives.unmount_ns, strike_drive_unmount },
+        { plan->drives.loss_ns, strike_drive_loss },
+        { plan->drives.move_ns, strike_drive_move },
+        { plan->drives.several ? 2 * NS_PER_S : 0, strike_drive_repair },
     };
     if (plan->bad_drive >= 0) {
         spoil_drive(plan, &life->nodes[plan->bad_drive].machine.drive.faults);
@@ -455,6 +461,8 @@ void nemesis_start(struct life *life)
 void nemesis_stop(struct life *life)
 {
     for (unsigned i = 0; i < FAULTS; i++) {
-        event_cancel(&life->faults[i].event);
+        if (life->faults[i].strike != strike_drive_repair) { /* that one is part of the healing */
+            event_cancel(&life->faults[i].event);
+        }
     }
 }

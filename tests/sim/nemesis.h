@@ -30,4 +30,14 @@ void strike_loss(struct life *life);
 void strike_replace(struct life *life);
 void strike_unmount(struct life *life);
 
+/* Of nodes with several drives (drive_faults.c). */
+void strike_drive_death(struct life *life);
+void strike_drive_hang(struct life *life);
+void strike_drive_unmount(struct life *life);
+void strike_drive_loss(struct life *life);
+void strike_drive_move(struct life *life);
+
+/* Restarts a node that serves with a directory offline, although its drives work. */
+void strike_drive_repair(struct life *life);
+
 #endif

@@ -22,12 +22,12 @@ static void ended(struct machine *machine);
 static void make_more_happen(const struct node *node)
 {
     struct meta *meta = node->broker->meta;
-    struct store *store = node->broker->store;
-    if (store != NULL && node->direct_bytes > 0) {
-        store->config.direct_bytes = node->direct_bytes;
-    }
-    if (store != NULL) {
+    for (unsigned i = 0; i < node->options->n_data_dirs; i++) {
+        struct store *store = node->broker->directories.items[i].store;
         store->config.journal_depth = node->journal_depth;
+        if (node->direct_bytes > 0) {
+            store->config.direct_bytes = node->direct_bytes;
+        }
     }
     if (meta != NULL && meta->state == META_OPENING && node->raft_entries > 0) {
         meta->replica.config.snapshot_entries = meta->replica.config.trailing = node->raft_entries;
@@ -47,7 +47,7 @@ static void turned(struct machine *machine)
 void node_init(struct node *node, int32_t id, const char *peers, uint64_t drive_bytes)
 {
     char name[16];
-    *node = (struct node){ .id = id };
+    *node = (struct node){ .id = id, .n_drives = 1 };
     snprintf(name, sizeof name, "n%d", (int)id);
     machine_init(&node->machine, name, drive_bytes);
     node->machine.program = node;
@@ -64,6 +64,16 @@ void node_init(struct node *node, int32_t id, const char *peers, uint64_t drive_
         add_argument(node, mem_strdup("--peers"));
         add_argument(node, mem_strdup(peers));
     }
+}
+
+void node_set_drives(struct node *node, unsigned n)
+{
+    static const char *const LOG_DIRS[DRIVE_MOUNTS] = { "/data", "/data,/disk1",
+                                                        "/data,/disk2,/disk1" };
+    enum { DATA_DIR_AT = 4 };
+    node->n_drives = n;
+    free(node->argv[DATA_DIR_AT]);
+    node->argv[DATA_DIR_AT] = mem_strdup(LOG_DIRS[n - 1]);
 }
 
 void node_joins(struct node *node, const char *members)

@@ -18,19 +18,20 @@ struct node {
     struct broker *broker; /* of the process; NULL: it does not run */
     struct options *options;
     struct process_log *log;
-    int join_at;            /* where --join stands among the arguments; 0: it is a voter */
-    bool unborn;            /* has yet to join: nobody starts it */
-    bool away;              /* its operator has yet to start it again */
-    bool accepts_loss;      /* --accept-loss, for one start */
-    bool joins_again;       /* the cluster may have forgotten that it joined: it needs the flag */
-    unsigned lives;         /* starts */
-    int exit_code;          /* of the last one that ended by itself */
-    bool stopping;          /* asked to stop */
-    bool ended;             /* by itself, and not started again */
-    bool served;            /* the process has, at some time */
-    int16_t level;          /* highest that its release knows (meta/features.h) */
-    uint64_t raft_entries;  /* after so many a snapshot is taken, and so many are kept */
-    uint64_t direct_bytes;  /* appends from this size on are placed */
+    int join_at;           /* where --join stands among the arguments; 0: it is a voter */
+    bool unborn;           /* has yet to join: nobody starts it */
+    bool away;             /* its operator has yet to start it again */
+    bool accepts_loss;     /* --accept-loss, for one start */
+    bool joins_again;      /* the cluster may have forgotten that it joined: it needs the flag */
+    unsigned lives;        /* starts */
+    int exit_code;         /* of the last one that ended by itself */
+    bool stopping;         /* asked to stop */
+    bool ended;            /* by itself, and not started again */
+    bool served;           /* the process has, at some time */
+    int16_t level;         /* highest that its release knows (meta/features.h) */
+    uint64_t raft_entries; /* after so many a snapshot is taken, and so many are kept */
+    uint64_t direct_bytes; /* appends from this size on are placed */
+    unsigned n_drives;
     unsigned journal_depth; /* 0: tuned */
     struct watch *watch;    /* NULL: none */
 };
@@ -38,6 +39,9 @@ struct node {
 /* `others`: what --peers says, NULL: alone. */
 void node_init(struct node *node, int32_t id, const char *peers, uint64_t drive_bytes);
 void node_release(struct node *node);
+
+/* Gives it that many log directories: /data, /disk1 and /disk2. */
+void node_set_drives(struct node *node, unsigned n);
 
 /* It is none of the cluster yet: it joins these members when it is born. */
 void node_joins(struct node *node, const char *members);

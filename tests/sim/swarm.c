@@ -428,6 +428,9 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         node->direct_bytes = plan->direct_bytes;
         node->journal_depth = 2 * (unsigned)between(0, 4);
         node->level = plan->old_level;
+        if (plan->drives.several) {
+            node_set_drives(node, chance(15) ? 1 : (unsigned)between(2, DRIVE_MOUNTS));
+        }
         node->machine.manners.backend = maybe(50) ? LOOP_URING : LOOP_THREADS;
         node->machine.manners.turn_ns = between(5000, 60000);
         node->machine.manners.stall = maybe(20) ? between(100, 2000) : 0;
@@ -438,7 +441,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         node_set(node, "chronik.disk.reserve.bytes=%d", LIFE_RESERVE_BYTES);
         node_set(node, "default.replication.factor=%d", plan->replication);
         node_set(node, "log.message.timestamp.after.max.ms=9223372036854775807");
-        node_set(node, "chronik.tail.bytes=%u", plan->tail_bytes);
+        node_set(node, "chronik.tail.bytes=%u", plan->tail_bytes * node->n_drives);
         node_set(node, "quota.window.num=2"); /* one second's worth may be used at once */
         node_set(node, "replica.fetch.max.bytes=%u", plan->fetch_bytes);
         node_set(node, "replica.lag.time.max.ms=%d", plan->lag_ms);

@@ -586,6 +586,24 @@ static void follow_moves(const struct watch *watch, struct watched *w, const str
 
 /* ---- turns ------------------------------------------------------------------------------------*/
 
+/* A replica that is neither in sync nor eligible may go on with an empty log in another directory.
+ * Any other one has all that it had. */
+static void follow_directory(const struct node *node, struct replica_seen *r,
+                             const struct partition *p)
+{
+    const struct uuid *directory = &store_identity(p->dir.store)->directory_id;
+    const struct image_partition *state = partition_metadata(p);
+    if (node->n_drives > 1 && !uuid_equal(directory, &r->directory) && state != NULL) {
+        r->directory = *directory;
+        r->producers_end = r->coordinator_end = -1;
+        if (!image_has(state->isr, state->n_isr, node->id) &&
+            !image_has(state->elr, state->n_elr, node->id)) {
+            r->forgiven = true;
+            r->mirror.n = 0;
+        }
+    }
+}
+
 static void look_at_partition(struct watch *watch, struct node *node, struct partition *p)
 {
     struct watched *w = find_partition(watch, p);
@@ -598,6 +616,7 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
         return;
     }
     follow_moves(watch, w, node);
+    follow_directory(node, r, p);
     follow_log(watch, node, w, r, p->log);
     if (!is_thinned(watch, p->log)) { /* followers of compacted logs learn of fewer batches */
         watch_producers(w, node, r, p->log);
@@ -609,13 +628,23 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
 }
 
 /* What a failed sync should have made durable is lost, and the next one says nothing of it: the
- * broker has to end (rule 19). */
-static void check_failed_sync(const struct node *node)
+ * directory has to go offline (rule 19). A disk that is not mounted is not used. */
+static void check_directories(const struct node *node)
 {
-    uint64_t failed_ns = node->machine.drive.sync_failed_ns;
-    if (failed_ns != 0 && world->now_ns > failed_ns + NS_PER_S &&
-        node->broker->state == BROKER_SERVING) {
-        world_fail("failed sync: n%" PRId32 " goes on as if it had not been", node->id);
+    const struct drive *drive = &node->machine.drive;
+    const struct stores *stores = &node->broker->stores;
+    bool is_overdue =
+        drive->sync_failed_ns != 0 && world->now_ns > drive->sync_failed_ns + NS_PER_S;
+    for (size_t i = 0; node_serves(node) && i < stores->n; i++) {
+        const struct store *store = stores->items[i];
+        unsigned mount = drive_mount_of(store->path);
+        if (is_overdue && mount == drive->sync_failed_mount &&
+            (mount == 0 || !store_offline(store))) {
+            world_fail("failed sync: n%" PRId32 " goes on as if it had not been", node->id);
+        }
+        if (drive->unmounted || drive->mounts[mount].unmounted) {
+            world_fail("disk: n%" PRId32 " uses %s, which is not mounted", node->id, store->path);
+        }
     }
 }
 
@@ -626,10 +655,7 @@ void watch_turn(struct watch *watch, struct node *node)
     }
     struct machine *was = machine_enter(NULL);
     struct replicas *replicas = &node->broker->replicas;
-    check_failed_sync(node);
-    if (node->machine.drive.unmounted && node_serves(node)) {
-        world_fail("disk: n%" PRId32 " serves, and its disk is not mounted", node->id);
-    }
+    check_directories(node);
     const uint64_t *applied = &watch->raft[node->id - 1].applied, before = *applied;
     watch_raft_turn(watch, node);
     bool changed = *applied != before && node->broker->meta != NULL;

@@ -158,14 +158,17 @@ bool watch_is_compacted(const struct watch *watch, bool explain)
     bool all = true;
     for (unsigned i = 0; i < watch->n_nodes; i++) {
         const struct broker *broker = watch->nodes[i].broker;
-        map_each (node, &broker->store->logs) {
-            struct log *log = container_of(node, struct log, node);
-            bool done = log_is_compacted(log);
-            if (!done && explain) {
-                note("%s-%" PRId32 " on n%" PRId32 " ends at %" PRId64 ", compacted up to %" PRId64,
-                     log->topic, log->partition, watch->nodes[i].id, log->end, log->compacted);
+        for (size_t k = 0; k < broker->stores.n; k++) {
+            map_each (node, &broker->stores.items[k]->logs) {
+                struct log *log = container_of(node, struct log, node);
+                bool done = log_is_compacted(log);
+                if (!done && explain) {
+                    note("%s-%" PRId32 " on n%" PRId32 " ends at %" PRId64
+                         ", compacted up to %" PRId64,
+                         log->topic, log->partition, watch->nodes[i].id, log->end, log->compacted);
+                }
+                all = all && done;
             }
-            all = all && done;
         }
     }
     return all;

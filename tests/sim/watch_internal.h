@@ -45,7 +45,8 @@ struct replica_seen {
     bool alive;                /* seen in this life of its process */
     int32_t sound_from;        /* in older partition epochs its membership means nothing */
     bool forgiven;             /* its store knows that it is damaged */
-    size_t lost_epochs; /* what it had as the leader of one of the first epochs was damaged */
+    size_t lost_epochs;    /* what it had as the leader of one of the first epochs was damaged */
+    struct uuid directory; /* of its log, as last seen */
     struct denial denial;
 };
 

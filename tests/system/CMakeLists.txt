@@ -1,11 +1,11 @@
 # With real daemons, of the release build. The tests wait for most of their time, so that four and
 # more run at once.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(kind api daemon chaos chronikctl clients cluster console crash install monitoring packaging
-        turns upgrade)
+foreach(kind api daemon chaos chronikctl clients cluster console crash disks install monitoring
+        packaging turns upgrade)
   add_subdirectory(${kind})
 endforeach()
-foreach(kind daemon chaos chronikctl clients cluster console crash monitoring packaging
+foreach(kind daemon chaos chronikctl clients cluster console crash disks monitoring packaging
         turns upgrade)
   set_property(DIRECTORY ${kind} PROPERTY LABELS release)
 endforeach()

@@ -2,11 +2,11 @@
  *
  * Its states, in order:
  *
- *   RECOVERING   listeners are open; the store recovers its directory
+ *   RECOVERING   listeners are open; the stores recover their directories
  *   JOINING      the metadata's Raft replica runs; the broker's registration waits for a leader
  *   REPORTING    a directory that the cluster does not know reports its topics for adoption
  *   SERVING      requests are answered
- *   STOPPING     connections, then the store, then the metadata are closed
+ *   STOPPING     connections, then the stores, then the metadata are closed
  *
  * Nothing is proposed before there is a Raft leader; requests that need metadata wait until the
  * broker is SERVING. */
@@ -16,6 +16,7 @@
 #include <chronik/api/api.h>
 #include <chronik/broker/health.h>
 #include <chronik/broker/cluster_ca.h>
+#include <chronik/broker/directories.h>
 #include <chronik/broker/fencing.h>
 #include <chronik/broker/lease.h>
 #include <chronik/broker/log_ends.h>
@@ -50,8 +51,8 @@ struct broker {
     uint64_t started_ns;
 
     /* The layers. */
-    struct store *store;  /* of the log directory; used to open, identify and close it */
-    struct stores stores; /* for all other uses; empty until the directory is open */
+    struct store *store;  /* of the first log directory, which identifies the node */
+    struct stores stores; /* those in use; empty until all are open */
     struct meta *meta;
     struct replicas replicas;
     struct coord coord;
@@ -62,6 +63,7 @@ struct broker {
     struct login_rules *login_rules; /* of each of options->listeners */
 
     /* The broker's own parts, each with a header of its name. */
+    struct broker_directories directories;
     struct membership membership;
     struct lease lease;
     struct fencing fencing;
@@ -84,11 +86,8 @@ struct broker {
     /* Start and stop (lifecycle/). */
     struct timer watchdog; /* logs what a start waits for; limits the duration of a stop */
     struct meta_request *state_request; /* to register, be fenced or be unfenced; or NULL */
-                                        /* the store has to be closed */
-    bool store_failed;
-    bool store_closed; /* or could not be opened: the store may be freed */
-    bool restarts;     /* after this stop the same process starts the broker again */
-    bool stays_down;   /* a stop was requested during that restart */
+    bool restarts;   /* after this stop the same process starts the broker again */
+    bool stays_down; /* a stop was requested during that restart */
     int exit_code;
 };
 

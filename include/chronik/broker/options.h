@@ -107,11 +107,14 @@ struct options {
     struct options_given *given;   /* the raw entries of all sources, while they are read */
     size_t n_given;
 
-    int16_t level;             /* the highest supported; upgrade tests lower it */
-    int32_t node_id;           /* -1: the directory's, else 1 */
-    char *cluster_id;          /* "": the directory's, else a random one */
-    char *hostname;            /* this machine's host name */
-    char *data_dir, *raft_dir; /* raft_dir is inside data_dir, or inside metadata.log.dir */
+    int16_t level;    /* the highest supported; upgrade tests lower it */
+    int32_t node_id;  /* -1: the directory's, else 1 */
+    char *cluster_id; /* "": the directory's, else a random one */
+    char *hostname;   /* this machine's host name */
+    char **data_dirs; /* log.dirs; the one with the node's own files is put first */
+    unsigned n_data_dirs;
+    char *data_dir;                     /* that first one */
+    char *raft_dir;                     /* inside data_dir, or inside metadata.log.dir */
     struct options_listener *listeners; /* for clients; at least one */
     unsigned n_listeners;
     struct options_listener *nodes; /* for the other nodes */

@@ -74,6 +74,10 @@ enum { LEVEL_OF_CONCURRENT_WRITES = 7 };
 
 /* From this level on a node may have several log directories. */
 enum { LEVEL_OF_DIRECTORIES = 7 };
+#define SEVERAL_DIRECTORIES_NEED_LEVEL                                                             \
+    "several log directories need " LEVEL_FEATURE " 7, since an older release could not take "     \
+    "this node back: start with the first directory alone, and raise the level (chronikctl "       \
+    "upgrade)"
 
 /* What the level adds, for the operator; NULL: a level of a newer release. */
 const char *meta_level_adds(int16_t level);

@@ -69,6 +69,7 @@ struct image_endpoint {
 struct image_directory {
     struct uuid id;
     bool known;    /* its topics have been adopted or rejected (docs/develop/architecture.md) */
+    bool offline;  /* it has failed, hangs, or was missing at the start; so are its replicas */
     char *path;    /* at the broker's last registration; NULL if unknown, as below level 3 */
     char *mount;   /* mount point of its file system */
     int64_t bytes; /* size of that file system */
@@ -113,7 +114,7 @@ struct image_partition {
      * eligible leader replicas (KIP-966), which left the in-sync set while it was below
      * min.insync.replicas. `adding` and `removing` describe a reassignment in progress. */
     int32_t *replicas, *isr, *elr, *adding, *removing;
-    struct uuid *directories; /* of each replica; NULL: unassigned, i.e. the broker's only one */
+    struct uuid *directories; /* of each replica, or NULL: see image_replica_directory() */
 };
 
 struct image_topic {
@@ -207,6 +208,15 @@ const struct image_broker *image_broker(const struct image *image, int32_t id);
 const struct image_directory *image_directory(const struct image_broker *broker,
                                               const struct uuid *id);
 
+/* Returns the log directory of a broker's replica. NULL: the replica is unassigned, because the
+ * broker has several directories and has not yet said which one it has chosen. */
+const struct image_directory *image_replica_directory(const struct image_broker *broker,
+                                                      const struct image_partition *p);
+
+/* Returns false if the replica's directory is offline. An unassigned replica may be in any of the
+ * broker's directories, unless it is in sync. */
+bool image_replica_is_online(const struct image_broker *broker, const struct image_partition *p);
+
 /* image_reserved_for() returns the id that was assigned to the node with this log directory, which
  * has yet to register; -1 if none. image_reserves() returns true if the id is reserved, for such a
  * node or for a removed broker. */
@@ -290,6 +300,16 @@ int64_t image_next_producer_id(const struct image *image);
 static inline int32_t image_replication(const struct image_topic *topic)
 {
     return topic->partitions[0].n_replicas - topic->partitions[0].n_removing;
+}
+
+static inline bool uuid_is_among(const struct uuid *id, const struct uuid *ids, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (uuid_equal(&ids[i], id)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static inline bool image_has(const int32_t *ids, unsigned n, int32_t id)

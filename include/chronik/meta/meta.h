@@ -212,6 +212,7 @@ enum meta_request_kind {
     META_SET_AUTHORITIES,
     META_CHANGE_QUOTAS,
     META_CHANGE_TOKENS,
+    META_UPDATE_DIRECTORIES,
 };
 
 /* The untyped form of the functions below. */
@@ -371,6 +372,13 @@ meta_change_tokens(struct meta *meta, const struct meta_change_tokens_request *r
                    uint64_t deadline_ns, meta_done *done, void *arg)
 {
     return meta_ask(meta, META_CHANGE_TOKENS, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *
+meta_update_directories(struct meta *meta, const struct meta_update_directories_request *request,
+                        uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_UPDATE_DIRECTORIES, request, deadline_ns, done, arg);
 }
 
 /* ---- other nodes ------------------------------------------------------------------------------*/

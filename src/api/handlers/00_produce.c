@@ -412,11 +412,13 @@ static struct list *append_rest(struct produce_state *state)
 
 /* Later requests queue behind those that wait, on the connection and for room. A request never
  * gives up waiting for room: the next batch of an idempotent producer could then be taken for its
- * first one. A client that gives up closes the connection. */
+ * first one. A client that gives up closes the connection. With several log directories no request
+ * waits for another connection's, which may be for a disk that hangs. */
 static void produce_append_all(struct produce_state *state)
 {
     struct api *api = state->request->api;
-    struct list *queue = list_empty(&api->no_room) ? append_rest(state) : &api->no_room;
+    bool goes = list_empty(&api->no_room) || api->replicas->log_dirs.several;
+    struct list *queue = goes ? append_rest(state) : &api->no_room;
     if (queue != NULL) {
         request_hold(state->request, true);
         list_push_back(queue, &state->link);
@@ -472,11 +474,11 @@ void produce_has_room(struct api *api)
             continue;
         }
         request_hold(request, true);
-        if (queue == &api->no_room) {
+        if (queue == &api->no_room && !api->replicas->log_dirs.several) {
             list_push_front(queue, &state->link);
             return;
         }
-        list_push_back(queue, &state->link);
+        list_push_back(&api->yields, &state->link);
     }
 }
 

@@ -2,11 +2,11 @@
  * interfaces use it to decide whether a cluster is online.
  *
  * Lists all partitions (null) or the named ones, omitting those without a log here. A failed
- * directory gets KAFKA_STORAGE_ERROR. Nothing ever moves between directories.
+ * directory gets KAFKA_STORAGE_ERROR. A replica that is moving is also listed in its target, as a
+ * future replica.
  *
  * Version notes: a top-level error from 3 on; total and usable bytes of the file system from 4 on
- * (KIP-827), read in a job since that may block; cordoned directories from 5 on (KIP-1066):
- * never. */
+ * (KIP-827), read in a job since that may block; cordoned directories from 5 on (KIP-1066). */
 #include "handlers.h"
 
 #include <chronik/io/file.h>
@@ -52,7 +52,8 @@ static bool log_dirs_next_topic(struct dirs_state *state)
 }
 
 /* The topic's entry is created with its first partition that has a log here. */
-static void log_dirs_put_partition(struct dirs_state *state, const struct partition *p)
+static void log_dirs_put_partition(struct dirs_state *state,
+                                   struct describe_log_dirs_response_partition partition)
 {
     struct describe_log_dirs_response_result *result = state->result;
     if (!state->is_listed) {
@@ -66,11 +67,7 @@ static void log_dirs_put_partition(struct dirs_state *state, const struct partit
         };
     }
     struct describe_log_dirs_response_topic *to = &result->topics[result->n_topics - 1];
-    to->partitions[to->n_partitions++] = (struct describe_log_dirs_response_partition){
-        .partition_index = p->index,
-        .partition_size = (int64_t)log_size(p->log),
-        .offset_lag = max_i64(0, p->high_watermark - log_end(p->log)),
-    };
+    to->partitions[to->n_partitions++] = partition;
 }
 
 /* Handles one partition, or moves to the next topic. */
@@ -85,8 +82,20 @@ static bool log_dirs_more(struct request *request)
     const struct partition *p =
         topic != NULL ? topic_partition(topic, state->asked ? state->asked->partitions[i] : i)
                       : NULL;
-    if (p != NULL && p->log != NULL && log_store(p->log) == state->store) {
-        log_dirs_put_partition(state, p);
+    if (p == NULL || p->log == NULL) {
+        return true;
+    }
+    struct describe_log_dirs_response_partition entry = { .partition_index = p->index };
+    const struct log *copy;
+    if (p->dir.store == state->store) {
+        entry.partition_size = (int64_t)log_size(p->log);
+        entry.offset_lag = max_i64(0, p->high_watermark - log_end(p->log));
+        log_dirs_put_partition(state, entry);
+    } else if (log_move_target(p, &copy) == state->store) {
+        entry.partition_size = copy != NULL ? (int64_t)log_size(copy) : 0;
+        entry.offset_lag = log_end(p->log) - (copy ? log_end(copy) : log_start_offset(p->log));
+        entry.is_future_key = true;
+        log_dirs_put_partition(state, entry);
     }
     return true;
 }
@@ -125,11 +134,21 @@ static void log_dirs_next(struct request *request)
 {
     const struct api *api = request->api;
     struct describe_log_dirs_response *out = request->reply;
-    if ((size_t)out->n_results == api->replicas->stores->n) {
+    const struct image_broker *self = image_broker(meta_image(api->meta), api->node_id);
+    const struct stores *stores = api->replicas->stores;
+    if ((size_t)out->n_results == stores->n) {
+        for (unsigned i = 0; self != NULL && i < self->n_directories; i++) {
+            if (stores_by_id(stores, &self->directories[i].id) == NULL &&
+                (size_t)out->n_results < stores->n + stores->n_missing) {
+                struct describe_log_dirs_response_result *missing = &out->results[out->n_results++];
+                missing->error = KAFKA_KAFKA_STORAGE_ERROR;
+                missing->log_dir = request_text(request, self->directories[i].path);
+            }
+        }
         request_reply(request);
         return;
     }
-    struct store *store = api->replicas->stores->items[out->n_results];
+    struct store *store = stores->items[out->n_results];
     struct dirs_state *state = request->state = request_alloc(request, 1, sizeof *state);
     const char *path = store_path(store);
     state->request = request;
@@ -138,12 +157,13 @@ static void log_dirs_next(struct request *request)
     state->result = &out->results[out->n_results++];
 
     /* A relative path means nothing to a client; the metadata has the absolute one. */
-    const struct image_broker *self = image_broker(meta_image(api->meta), api->node_id);
     const struct image_directory *dir =
         self != NULL ? image_directory(self, &store_identity(store)->directory_id) : NULL;
     bool has_absolute = path[0] != '/' && dir != NULL && dir->path != NULL;
     state->result->log_dir = request_text(request, has_absolute ? dir->path : path);
-    if (request->header.api_version >= 4) {
+    state->result->is_cordoned = log_dirs_is_cordoned(api->replicas, store);
+    state->error = dir != NULL && dir->offline ? -EIO : 0; /* it may hang */
+    if (request->header.api_version >= 4 && state->error == 0) {
         job_start(request->api->loop, &state->job, log_dirs_read_space, log_dirs_space_read);
     } else {
         log_dirs_answer(request);
@@ -153,7 +173,8 @@ static void log_dirs_next(struct request *request)
 void handle_describe_log_dirs(struct request *request)
 {
     struct describe_log_dirs_response *out = request->reply;
-    out->results = request_items(request, request->api->replicas->stores->n,
-                                 describe_log_dirs_response_result);
+    const struct stores *stores = request->api->replicas->stores;
+    out->results =
+        request_items(request, stores->n + stores->n_missing, describe_log_dirs_response_result);
     log_dirs_next(request);
 }

@@ -43,6 +43,7 @@ void handle_create_acls(struct request *request);
 void handle_delete_acls(struct request *request);
 void handle_describe_configs(struct request *request);
 void handle_alter_configs(struct request *request);
+void handle_alter_replica_log_dirs(struct request *request);
 void handle_describe_log_dirs(struct request *request);
 void handle_sasl_authenticate(struct request *request);
 void handle_create_partitions(struct request *request);

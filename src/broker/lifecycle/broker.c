@@ -27,8 +27,8 @@ static const struct state BROKER_STATES[] = {
 
 enum { COMPLAIN_S = 5 };
 
-/* The default memory for log tails. Reused memory stays in the CPU caches, while touching a page
- * for the first time costs more than everything else that is done with a record. */
+/* The default memory for one directory's log tails. Reused memory stays in the CPU caches, while
+ * touching a page for the first time costs more than everything else that is done with a record. */
 enum { TAIL_BYTES = 128 * 1024 * 1024 };
 
 /* The default memory for requests in flight. */
@@ -57,131 +57,6 @@ int64_t broker_setting(const struct broker *broker, enum broker_setting which)
     struct config_layers layers = options_layers(broker->options);
     return config_number(&layers, which);
 }
-
-/* ---- recovering ------------------------------------------------------------------------------*/
-
-static bool identity_matches(struct broker *broker)
-{
-    const struct store_identity *identity = store_identity(broker->store);
-    const struct options *options = broker->options;
-    if (options->node_id >= 0 && identity->node_id >= 0 && options->node_id != identity->node_id) {
-        diag_error(broker->diag, DIAG_BROKER,
-                   "the directory belongs to another node; use --node-id %" PRId32
-                   " or another --data-dir data=%s node.id=%" PRId32,
-                   identity->node_id, options->data_dir, options->node_id);
-        return false;
-    }
-    if (options->cluster_id[0] != '\0' && identity->cluster_id[0] != '\0' &&
-        strcmp(options->cluster_id, identity->cluster_id) != 0) {
-        diag_error(broker->diag, DIAG_BROKER,
-                   "the directory belongs to another cluster; use its cluster.id or another "
-                   "--data-dir data=%s cluster.id=%s directory=%s",
-                   options->data_dir, options->cluster_id, identity->cluster_id);
-        return false;
-    }
-    broker->node_id = options->node_id >= 0    ? options->node_id
-                      : identity->node_id >= 0 ? identity->node_id
-                                               : 1;
-    return true;
-}
-
-struct damage_list {
-    struct diag *diag;
-    unsigned n;
-};
-
-static void log_damaged_partition(struct log *log, void *arg)
-{
-    enum { LINES_MAX = 20 };
-    struct damage_list *list = arg;
-    if (log_damage(log) != NULL && list->n++ < LINES_MAX) {
-        diag_error(list->diag, DIAG_STORE, "damaged: %s topic=%.*s partition=%" PRId32,
-                   log_damage(log), TEXT_ARG(log_topic(log)), log_partition(log));
-    }
-}
-
-static void log_recovery(struct broker *broker)
-{
-    struct damage_list damaged = { .diag = broker->diag };
-    const struct store_recovery *r = store_recovery(broker->store);
-    diag_info(broker->diag, DIAG_STORE,
-              "directory open data=%s state=%s logs=%" PRIu64 " replayed_bytes=%" PRIu64
-              " damaged=%" PRIu64,
-              broker->options->data_dir,
-              r->fresh     ? "new"
-              : r->adopted ? "adopted"
-              : r->clean   ? "clean"
-                           : "recovered",
-              r->logs, r->replayed_bytes, r->damaged_logs);
-    store_each(broker->store, log_damaged_partition, &damaged);
-    if (damaged.n > 0) {
-        diag_error(broker->diag, DIAG_STORE,
-                   "acknowledged records may be missing: they are restored from other replicas; a "
-                   "partition without another replica waits for an unclean election "
-                   "(docs/operate/troubleshooting.md) partitions=%u",
-                   damaged.n);
-    }
-}
-
-static void broker_store_opened(void *arg, int error, const char *message)
-{
-    struct broker *broker = arg;
-    if (error != 0) {
-        diag_error(broker->diag, DIAG_STORE, "cannot open the log directory: %s", message);
-        broker->store_failed = broker->store_closed = true;
-        broker_fail(broker, EXIT_STORAGE);
-        return;
-    }
-    if (broker->state != BROKER_RECOVERING) {
-        return;
-    }
-    broker->stores = (struct stores){ &broker->store, 1 };
-    store_metrics(broker->store, &broker->metrics);
-    log_recovery(broker);
-    if (!identity_matches(broker)) {
-        broker_fail(broker, EXIT_CONFIG);
-        return;
-    }
-    broker->api.node_id = broker->replicas.node_id = broker->node_id;
-    broker_join(broker);
-}
-
-/* The only log directory can no longer acknowledge writes. Waiting requests fail; a restart
- * recovers. */
-static void broker_store_failed(void *arg, int error, const char *message)
-{
-    struct broker *broker = arg;
-    diag_error(broker->diag, DIAG_STORE,
-               "the log directory is offline: %s (%s); check the disk, then start again", message,
-               strerror(-error));
-    broker->store_failed = true;
-    replicas_fail(&broker->replicas);
-    broker_fail(broker, EXIT_STORAGE);
-}
-
-static void store_has_room(void *arg)
-{
-    struct broker *broker = arg;
-    full_disk_changed(&broker->replicas);
-    produce_has_room(&broker->api);
-    fetchers_resume(&broker->replicas);
-}
-
-static void log_damaged(void *arg, const struct log *log)
-{
-    struct broker *broker = arg;
-    replicas_log_damaged(&broker->replicas, log);
-}
-
-static const struct store_events STORE_EVENTS = {
-    .opened = broker_store_opened,
-    .failed = broker_store_failed,
-    .room = store_has_room,
-    .damaged = log_damaged,
-    .uncleanable = broker_log_uncleanable,
-    .retains = broker_retention_may_delete,
-    .retired = broker_retention_deleted,
-};
 
 static void watchdog_expired(struct timer *timer)
 {
@@ -294,12 +169,14 @@ static void warn_open_listeners(struct broker *broker)
     }
 }
 
-static void open_store(struct broker *broker)
+static void open_stores(struct broker *broker)
 {
     uint64_t tail = (uint64_t)broker_setting(broker, SETTING_CHRONIK_TAIL_BYTES);
     int64_t reserve = broker_setting(broker, SETTING_CHRONIK_DISK_RESERVE_BYTES);
     const struct store_config config = {
-        .tail_bytes = tail != 0 ? tail : min_u64(memory_bytes(broker) / 2, TAIL_BYTES),
+        .tail_bytes = tail != 0 ? tail
+                                : min_u64(memory_bytes(broker) / 2,
+                                          (uint64_t)TAIL_BYTES * broker->options->n_data_dirs),
         .journal_bytes_max = (uint64_t)broker_setting(broker, SETTING_CHRONIK_JOURNAL_BYTES),
         .journal_chunk_bytes =
             (uint64_t)broker_setting(broker, SETTING_CHRONIK_JOURNAL_CHUNK_BYTES),
@@ -310,8 +187,7 @@ static void open_store(struct broker *broker)
         .without_remote = broker->options->without_remote,
     };
     broker->replicas.memory_max = config.tail_bytes + memory_bytes(broker) / 2;
-    broker->store =
-        store_open(broker->loop, broker->options->data_dir, &config, &STORE_EVENTS, broker);
+    directories_open(broker, &config);
 }
 
 int broker_start(struct broker *broker, struct loop *loop, struct process_log *log,
@@ -353,7 +229,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     coord_metrics(&broker->coord, &broker->metrics);
     api_metrics(&broker->api, &broker->metrics);
     timer_set_in(&broker->watchdog, COMPLAIN_S * NS_PER_S);
-    open_store(broker);
+    open_stores(broker);
     return 0;
 }
 
@@ -370,9 +246,7 @@ int broker_finish(struct broker *broker)
         /* Completes the requests that still wait in partitions. */
         replicas_release(&broker->replicas);
         server_free(broker->server);
-        if (broker->store_closed) {
-            store_free(broker->store);
-        }
+        directories_free(broker);
         meta_free(broker->meta);
     }
     metrics_release(&broker->metrics);

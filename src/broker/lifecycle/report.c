@@ -1,4 +1,4 @@
-/* Reports the topics of a directory that the cluster does not know, and waits until they are
+/* Reports the topics of directories that the cluster does not know, and waits until they are
  * adopted or rejected.
  *
  * A job first reads Apache Kafka's metadata log, which has the topics' settings and in-sync sets.
@@ -24,16 +24,39 @@ enum { NAMES_BYTES = 200 }; /* approximate length of each list of names in the l
 struct report {
     struct broker *broker;
     struct job job;
+    uint64_t stores; /* the mask of those that are reported */
+    bool has_logs;   /* in these */
     char *kafka_dir;
     struct kafka_metadata kafka; /* has no image if there is no usable log */
     int error;                   /* from reading Kafka's log */
     int unmarked;                /* from writing the stray marker */
 };
 
+uint64_t report_unknown_stores(const struct broker *broker)
+{
+    const struct image_broker *self = broker_self(broker);
+    uint64_t unknown = 0;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        const struct uuid *id = &store_identity(broker->stores.items[i])->directory_id;
+        const struct image_directory *directory = self ? image_directory(self, id) : NULL;
+        unknown |= (uint64_t)(directory == NULL || !directory->known) << i;
+    }
+    return unknown;
+}
+
+static void report_each_log(const struct report *report, void (*visit)(struct log *log, void *arg),
+                            void *arg)
+{
+    for (size_t i = 0; i < report->broker->stores.n; i++) {
+        if (report->stores >> i & 1) {
+            store_each(report->broker->stores.items[i], visit, arg);
+        }
+    }
+}
+
 /* ---- Kafka's metadata -------------------------------------------------------------------------*/
 
-/* Kafka's metadata log lies beside raft/. */
-static char *kafka_dir(const struct broker *broker)
+char *report_kafka_dir(const struct broker *broker)
 {
     const char *raft = broker->options->raft_dir, *slash = strrchr(raft, '/');
     return mem_sprintf("%.*s/%s", (int)(slash - raft), raft, KRAFT_LOG_DIR);
@@ -55,7 +78,7 @@ static bool is_taken_over(const char *dir)
 
 void report_note_adopted(struct broker *broker)
 {
-    char *dir = kafka_dir(broker), *path = mem_sprintf("%s/%s", dir, TAKEN_OVER);
+    char *dir = report_kafka_dir(broker), *path = mem_sprintf("%s/%s", dir, TAKEN_OVER);
     struct buf now = { 0 };
     kraft_log_fingerprint(dir, &now);
     int error = now.len > 0 && !is_taken_over(dir) ? file_replace(path, buf_bytes(&now)) : 0;
@@ -74,7 +97,7 @@ void report_note_adopted(struct broker *broker)
 static void load_kafka(struct job *job)
 {
     struct report *report = container_of(job, struct report, job);
-    report->unmarked = stray_logs_expect(report->broker);
+    report->unmarked = report->has_logs ? stray_logs_expect(report->broker) : 0;
     report->error = is_taken_over(report->kafka_dir)
                         ? -ENOENT
                         : kafka_metadata_load(report->kafka_dir, &report->kafka);
@@ -208,7 +231,7 @@ static void log_adoption(const struct report *report)
     struct broker *broker = report->broker;
     struct summary s = { .image = meta_image(broker->meta) };
     struct buf text = { 0 };
-    store_each(broker->store, summarize_log, &s);
+    report_each_log(report, summarize_log, &s);
     put_names(&s.taken, "topics were taken over with their settings", &text);
     put_names(&s.unknown,
               "topics were taken over without their settings, and keep everything until their "
@@ -263,8 +286,8 @@ static void report_reported(void *arg, enum kafka_error error, const void *respo
 }
 
 struct filling {
+    const struct broker *broker;
     const struct image *image;
-    int32_t node_id;
     struct meta_report_directory_request *request;
     size_t cap_topics;
 };
@@ -305,8 +328,8 @@ static bool is_decided(const struct filling *f, const struct log *log)
 {
     const struct image_partition *p =
         image_partition(f->image, log_topic_id(log), log_partition(log));
-    return p != NULL &&
-           (p->recovery != IMAGE_UNDECIDED || image_has(p->replicas, p->n_replicas, f->node_id));
+    return p != NULL && (p->recovery != IMAGE_UNDECIDED ||
+                         image_has(p->replicas, p->n_replicas, f->broker->node_id));
 }
 
 static void add_log(struct log *log, void *arg)
@@ -314,7 +337,7 @@ static void add_log(struct log *log, void *arg)
     struct filling *f = arg;
     f->request->highest_producer_id =
         max_i64(f->request->highest_producer_id, highest_producer_id(log));
-    if (is_decided(f, log)) {
+    if (is_decided(f, log) || !broker_log_counts(f->broker, log)) {
         return;
     }
     struct meta_report_directory_request_topic *topic = topic_of(f, log);
@@ -335,13 +358,14 @@ static void report_send(struct report *report)
                                                          .end_offset = report->kafka.end.offset };
     struct meta_report_directory_request request = {
         .epoch = meta_broker_epoch(broker->meta),
-        .directory = store_identity(broker->store)->directory_id,
+        .directory =
+            store_identity(broker->stores.items[__builtin_ctzll(report->stores)])->directory_id,
         .highest_producer_id = -1,
     };
     struct filling filling = { .image = meta_image(broker->meta),
-                               .node_id = broker->node_id,
+                               .broker = broker,
                                .request = &request };
-    store_each(broker->store, add_log, &filling);
+    report_each_log(report, add_log, &filling);
     if (report->kafka.image != NULL) {
         kafka_metadata_encode(&report->kafka, image_level(filling.image), &image);
         kafka.image = buf_bytes(&image);
@@ -380,7 +404,12 @@ void report_start(struct broker *broker)
 {
     struct report *report = mem_zalloc(sizeof *report);
     report->broker = broker;
-    report->kafka_dir = kafka_dir(broker);
+    report->kafka_dir = report_kafka_dir(broker);
+    report->stores = report_unknown_stores(broker);
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        report->has_logs |=
+            (report->stores >> i & 1) && store_recovery(broker->stores.items[i])->logs > 0;
+    }
     job_start(broker->loop, &report->job, load_kafka, report_loaded);
 }
 

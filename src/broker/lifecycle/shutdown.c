@@ -1,4 +1,4 @@
-/* Controlled shutdown: leadership is handed over, clients are redirected, then server, store and
+/* Controlled shutdown: leadership is handed over, clients are redirected, then server, stores and
  * metadata are closed, in that order. */
 #include "broker/internal.h"
 
@@ -36,34 +36,9 @@ void shutdown_cluster(struct broker *broker)
     }
 }
 
-static void broker_store_closed(void *arg, int error)
-{
-    struct broker *broker = arg;
-    broker->store_closed = true;
-    if (error != 0 && !broker->store_failed) {
-        diag_error(broker->diag, DIAG_STORE,
-                   "the log directory could not be closed cleanly: %s; the next start recovers it",
-                   strerror(-error));
-    }
-    if (error != 0) {
-        broker->exit_code = EXIT_STORAGE;
-    }
-    shutdown_cluster(broker);
-}
-
 static void server_stopped(void *arg)
 {
-    struct broker *broker = arg;
-    if (broker->stores.n > 0) {
-        /* A clean shutdown records a broker epoch: the current one or, before the
-         * registration, the previous one if that ended cleanly. */
-        const struct store_recovery *recovery = store_recovery(broker->store);
-        int64_t epoch = broker->meta != NULL ? meta_broker_epoch(broker->meta) : -1;
-        epoch = epoch < 0 && recovery->clean ? recovery->broker_epoch : epoch;
-        store_close(broker->store, epoch, broker_store_closed, broker);
-    } else {
-        shutdown_cluster(broker); /* recovery is not awaited: the next start repeats it */
-    }
+    directories_close(arg);
 }
 
 static void stop_server(struct broker *broker)
@@ -72,6 +47,7 @@ static void stop_server(struct broker *broker)
     timer_cancel(&broker->shutdown.poll);
     timer_cancel(&broker->shutdown.linger);
     coord_stop(&broker->coord);
+    log_dirs_stop(&broker->replicas);
     server_stop(broker->server, limit_ns / 4, server_stopped, broker);
 }
 

@@ -33,7 +33,7 @@ static void log_serving(struct broker *broker)
               "serving cluster=%s node=%" PRId32 " data=%s logs=%" PRIu64 " start_ms=%" PRIu64
               " recovery_ms=%" PRIu64 " io=%s",
               image_cluster_id(meta_image(broker->meta)), broker->node_id,
-              broker->options->data_dir, recovery->logs,
+              broker->options->data_dir, directories_count_logs(broker),
               (loop_clock_ns(broker->loop) - broker->started_ns) / NS_PER_MS,
               recovery->duration_ns / NS_PER_MS,
               loop_backend(broker->loop) == LOOP_URING ? "io_uring" : "threads");
@@ -107,11 +107,8 @@ void broker_serve(struct broker *broker)
  * log was deleted or moved while the node was down. */
 static void report_or_serve(struct broker *broker)
 {
-    const struct image_broker *self = broker_self(broker);
-    const struct image_directory *directory =
-        self ? image_directory(self, &store_identity(broker->store)->directory_id) : NULL;
     broker_move(broker, BROKER_REPORTING);
-    if (directory != NULL && directory->known) {
+    if (report_unknown_stores(broker) == 0) {
         report_note_adopted(broker);
         stray_logs_move(broker, NULL);
     } else {
@@ -178,10 +175,17 @@ static void registered(void *arg, enum kafka_error error, const void *response)
         diag_error(broker->diag, DIAG_BROKER, "cannot join the cluster: %s %.*s",
                    kafka_error_name(error != KAFKA_NONE ? error : (enum kafka_error)answer->error),
                    TEXT_ARG(error == KAFKA_NONE ? answer->message : TEXT_NULL));
-        broker_fail(broker, EXIT_FATAL);
+        enum kafka_error refusal =
+            error == KAFKA_NONE ? (enum kafka_error)answer->error : KAFKA_NONE;
+        broker_fail(broker, refusal == KAFKA_KAFKA_STORAGE_ERROR   ? EXIT_STORAGE
+                            : refusal == KAFKA_UNSUPPORTED_VERSION ? EXIT_CONFIG
+                                                                   : EXIT_FATAL);
         return;
     }
-    const struct store_identity *identity = store_identity(broker->store);
+    if (!directories_registered(broker)) {
+        broker_fail(broker, EXIT_CONFIG);
+        return;
+    }
     char *cluster_id = text_dup(answer->cluster_id);
     if (broker->peers != NULL) {
         peers_set_cluster(broker->peers, cluster_id);
@@ -200,11 +204,7 @@ static void registered(void *arg, enum kafka_error error, const void *response)
         return;
     }
     cluster_ca_notify(broker);
-    if (strcmp(cluster_id, identity->cluster_id) == 0 && identity->node_id == broker->node_id) {
-        report_or_serve(broker);
-    } else {
-        store_set_identity(broker->store, cluster_id, broker->node_id, identity_written, broker);
-    }
+    directories_set_identity(broker, cluster_id, identity_written);
     free(cluster_id);
 }
 
@@ -225,11 +225,41 @@ static void add_damaged(struct log *log, void *arg)
     }
 }
 
+/* Adds the directories after the first, and the damaged logs of all. In a directory that is damaged
+ * as a whole, every log counts as damaged. */
+static void add_directories(const struct broker *broker,
+                            struct meta_register_broker_request *request, struct arena *arena)
+{
+    const struct stores *stores = &broker->stores;
+    request->unopened = (int32_t)stores->n_missing;
+    request->further = arena_zalloc_array(arena, stores->n, sizeof *request->further);
+    request->damaged_logs =
+        arena_zalloc_array(arena, directories_count_logs(broker), sizeof *request->damaged_logs);
+    for (size_t i = 0; i < stores->n; i++) {
+        struct store *store = stores->items[i];
+        struct dir_location place = { 0 };
+        if (!store_recovery(store)->damaged) {
+            store_each(store, add_damaged, request);
+        }
+        if (i > 0) {
+            bool placed = dir_locate(store_path(store), &place) == 0;
+            request->further[request->n_further++] = (struct meta_register_broker_request_further){
+                .id = store_identity(store)->directory_id,
+                .damaged = store_recovery(store)->damaged,
+                .path = arena_text(arena, text_of(placed ? place.path : store_path(store))),
+                .mount = arena_text(arena, text_of(placed ? place.mount : "")),
+                .bytes = (int64_t)place.bytes,
+            };
+        }
+        dir_location_release(&place);
+    }
+}
+
 static void register_self(struct broker *broker)
 {
     const struct options *options = broker->options;
-    const struct store_recovery *recovery = store_recovery(broker->store);
-    struct uuid directory = store_identity(broker->store)->directory_id;
+    struct store_identity identity = directories_identity(broker);
+    struct arena arena;
     struct options_address address = cluster_address(broker);
     struct dir_location place = { 0 };
     bool placed = dir_locate(options->data_dir, &place) == 0;
@@ -249,14 +279,13 @@ static void register_self(struct broker *broker)
     struct meta_register_broker_request request = {
         .incarnation = broker->incarnation,
         .raft_directory = meta_directory_id(broker->meta),
-        .cluster_id = text_of(store_identity(broker->store)->cluster_id),
-        .previous_epoch = recovery->clean ? recovery->broker_epoch : -1,
-        .damaged = recovery->damaged,
-        .damaged_logs = mem_zalloc_array(recovery->logs, sizeof *request.damaged_logs),
+        .cluster_id = text_of(identity.cluster_id),
+        .previous_epoch = directories_clean_epoch(broker),
+        .damaged = store_recovery(broker->store)->damaged,
         .rack = broker_rack_of(broker),
         .endpoints = endpoints,
         .n_endpoints = (int32_t)options->n_listeners,
-        .directories = &directory,
+        .directories = &identity.directory_id,
         .n_directories = 1,
         .node_host = text_of(address.host),
         .node_port = address.port,
@@ -265,12 +294,11 @@ static void register_self(struct broker *broker)
         .accept_loss = options->accept_loss,
         .authorizes = broker->api.authorizer.is_on,
     };
-    if (!request.damaged) { /* else all logs count as damaged */
-        stores_each(&broker->stores, add_damaged, &request);
-    }
+    arena_init(&arena, 0);
+    add_directories(broker, &request, &arena);
     broker->state_request =
         meta_register_broker(broker->meta, &request, far_deadline(broker), registered, broker);
-    free(request.damaged_logs);
+    arena_release(&arena);
     free(endpoints);
     dir_location_release(&place);
 }
@@ -342,6 +370,10 @@ static void broker_changed(void *arg, const struct image_broker *changed)
     api_broker_changed(&broker->api, changed);
     if (broker->replicas.started) {
         isr_broker_changed(&broker->replicas, changed->id);
+    }
+    if (broker->replicas.log_dirs.running && changed->id == broker->node_id) {
+        log_dirs_changed(&broker->replicas);
+        produce_has_room(&broker->api); /* requests may wait for a directory that is offline now */
     }
 }
 

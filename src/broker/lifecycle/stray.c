@@ -33,8 +33,7 @@ static char *stray_marker_path(const struct broker *broker)
 int stray_logs_expect(const struct broker *broker)
 {
     char *path = stray_marker_path(broker);
-    bool some = store_recovery(broker->store)->logs > 0;
-    int error = some ? file_replace(path, bytes_of(NULL, 0)) : 0;
+    int error = file_replace(path, bytes_of(NULL, 0));
     free(path);
     return error;
 }

@@ -28,7 +28,7 @@ static bool has_own_topics(const struct image *image)
 static bool cluster_is_unused(const struct broker *broker)
 {
     const struct image *image = meta_image(broker->meta);
-    return !has_own_topics(image) && store_recovery(broker->store)->logs == 0 &&
+    return !has_own_topics(image) && directories_count_logs(broker) == 0 &&
            acl_count(image_acl(image)) == 0 && quotas_count(image_quotas(image)) == 0 &&
            image_credential_count(image) <= 1; /* the cluster creates the first user itself */
 }
@@ -65,7 +65,7 @@ bool abandon_cluster_for(struct broker *broker, int32_t voter)
               "and start them again cluster=%s",
               (int)voter, image_cluster_id(meta_image(broker->meta)));
     broker->membership.abandons = true;
-    store_set_identity(broker->store, "", broker->node_id, abandon_identity_cleared, broker);
+    directories_set_identity(broker, "", abandon_identity_cleared);
     return true;
 }
 

@@ -49,7 +49,8 @@ static void join_client_add_seed(struct join_client *a, const char *host, uint16
 void join_client_start(struct broker *broker)
 {
     struct join_client *a = broker->membership.join_client = mem_zalloc(sizeof *a);
-    const char *known = store_identity(broker->store)->cluster_id;
+    const struct store_identity identity = directories_identity(broker);
+    const char *known = identity.cluster_id;
     a->broker = broker;
     peers_set_cluster(broker->peers, known[0] != '\0' ? known : broker->options->cluster_id);
     for (unsigned i = 0; i < broker->options->n_seeds; i++) {
@@ -99,11 +100,11 @@ void join_client_opened(struct broker *broker, struct peer_link *link)
         link_close(link);
         return;
     }
-    const struct store_identity *identity = store_identity(broker->store);
+    const struct store_identity identity = directories_identity(broker);
     struct options_address own = cluster_address(broker);
     const struct peer_join_request request = {
-        .directory = identity->directory_id,
-        .node_id = broker->options->node_id >= 0 ? broker->options->node_id : identity->node_id,
+        .directory = identity.directory_id,
+        .node_id = broker->options->node_id >= 0 ? broker->options->node_id : identity.node_id,
         .path = text_of(a->place.path),
         .mount = text_of(a->place.mount),
         .bytes = (int64_t)a->place.bytes,

@@ -28,7 +28,7 @@ static void rejoin_disconnected(void *arg)
         } else {
             join_client_start(broker);
         }
-    } else if (broker->store_closed) {
+    } else if (broker->directories.are_closed) {
         shutdown_cluster(broker); /* a shutdown was waiting for this */
     }
 }

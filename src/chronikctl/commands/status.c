@@ -431,6 +431,7 @@ static const struct {
     { "clocks", "the nodes agree" },
     { "cluster-size", "one node, or at least three" },
     { "disk-growth", "no disk fills up within a week" },
+    { "log-directories", "all are online" },
     { "certificates", "none expires soon" },
     { "tokens", "none expires soon" },
     { "clients", "none floods the cluster with requests" },

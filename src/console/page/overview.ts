@@ -38,6 +38,7 @@ const TITLES: { [check: string]: string } = {
     clocks: "Clocks",
     "cluster-size": "Size of the cluster",
     "disk-growth": "Growth of the logs",
+    "log-directories": "Log directories",
     certificates: "Certificates",
     tokens: "Tokens",
     clients: "Clients",

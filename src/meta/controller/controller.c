@@ -76,6 +76,8 @@ static const struct request_row {
                              "quotas" },
     [META_CHANGE_TOKENS] = { decide_change_tokens, "tokens", "tokens", .level = LEVEL_OF_KEYS,
                              "tokens" },
+    [META_UPDATE_DIRECTORIES] = { decide_update_directories, .level = LEVEL_OF_DIRECTORIES,
+                                  "several log directories" },
 };
 
 const struct wire_api *meta_request_schema(enum meta_request_kind kind)

@@ -13,6 +13,7 @@
  *   controller_brokers.c     registration, fencing on request, controlled shutdown
  *   controller_admit.c       ids for nodes that want to join
  *   controller_rejoin.c      nodes that return with another disk
+ *   controller_directories.c brokers with several log directories
  *   controller_adopt.c       adoption of the topics in log directories
  *   controller_take_over.c   users, ACLs and quotas from Apache Kafka's metadata
  *   controller_topics.c      creating and deleting topics, adding partitions
@@ -33,6 +34,7 @@
  *   moves.c                  which replicas move next, and why
  *   move_brokers.c           the view of brokers that moves.c uses
  *   elector.c                leader election
+ *   elector_directories.c    elections when log directories fail or are lost
  *   elector_moves.c          the steps of a reassignment */
 #ifndef CHRONIK_SRC_META_CONTROLLER_CONTROLLER_H
 #define CHRONIK_SRC_META_CONTROLLER_CONTROLLER_H
@@ -261,6 +263,18 @@ bool controller_may_rejoin(const struct controller *c,
                            const struct meta_admit_node_request *request, struct decision *d,
                            struct meta_admit_node_response *r);
 
+/* Returns true if the registering broker has, or had, more than one log directory. */
+bool controller_has_several_directories(const struct controller *c, const struct decision *d,
+                                        const struct meta_register_broker_request *request);
+
+/* Fills in the directories of such a broker's command. Returns the fates of those that it has in
+ * the image; or NULL, with the reason for a refusal in the response. */
+const enum directory_fate *
+controller_register_directories(const struct controller *c,
+                                const struct meta_register_broker_request *request,
+                                struct decision *d, struct meta_register_broker_response *r,
+                                struct command_register_broker *command);
+
 /* Returns true if the broker's registered process has ended, or has been silent for a session. */
 bool controller_broker_is_gone(const struct controller *c, const struct image_broker *broker);
 
@@ -313,6 +327,8 @@ enum decide_result decide_broker_state(struct controller *c, const void *request
                                        struct decision *d, void *response);
 enum decide_result decide_report_directory(struct controller *c, const void *request,
                                            struct decision *d, void *response);
+enum decide_result decide_update_directories(struct controller *c, const void *request,
+                                             struct decision *d, void *response);
 enum decide_result decide_create_topics(struct controller *c, const void *request,
                                         struct decision *d, void *response);
 enum decide_result decide_delete_topics(struct controller *c, const void *request,

@@ -24,22 +24,18 @@ typedef const struct meta_report_directory_request report_request;
 
 /* ---- waiting for reports ----------------------------------------------------------------------*/
 
-static bool has_reported(const struct controller *c, int32_t node, const struct uuid *directory)
+/* Returns true if the broker has no directory left to report. One report covers all its unknown
+ * directories that are online. */
+static bool has_reported_all(const struct controller *c, const struct image_broker *b)
 {
     for (size_t i = 0; i < c->n_reports; i++) {
-        if (c->reports[i].node == node &&
-            uuid_equal(&c->reports[i].request->directory, directory)) {
+        if (c->reports[i].node == b->id &&
+            image_directory(b, &c->reports[i].request->directory) != NULL) {
             return true;
         }
     }
-    return false;
-}
-
-/* Returns true if the broker has reported all its unknown directories. */
-static bool has_reported_all(const struct controller *c, const struct image_broker *b)
-{
     for (unsigned i = 0; i < b->n_directories; i++) {
-        if (!b->directories[i].known && !has_reported(c, b->id, &b->directories[i].id)) {
+        if (!b->directories[i].known && !b->directories[i].offline) {
             return false;
         }
     }
@@ -163,6 +159,10 @@ find_reported(report_request *request, const struct uuid *topic_id, int32_t hint
 static void note_reported_replicas(struct adoption *a, const struct controller_report *report,
                                    const struct meta_report_directory_request_topic *topic)
 {
+    /* A broker with several directories assigns its replicas later. */
+    const struct image_broker *b = image_broker(a->c->image, report->node);
+    const struct uuid *directory =
+        b != NULL && b->n_directories > 1 ? &UUID_ZERO : &report->request->directory;
     for (int32_t k = 0; k < topic->n_logs; k++) {
         const struct meta_report_directory_request_log *log = &topic->logs[k];
         if (log->partition < 0 || log->partition >= a->n_partitions ||
@@ -173,7 +173,7 @@ static void note_reported_replicas(struct adoption *a, const struct controller_r
         a->reported[at] = (struct reported_replica){ .node = report->node,
                                                      .last_epoch = log->last_epoch,
                                                      .end_offset = log->end_offset,
-                                                     .directory = &report->request->directory };
+                                                     .directory = directory };
     }
 }
 
@@ -639,9 +639,15 @@ enum decide_result decide_report_directory(struct controller *c, const void *in,
         return DECIDE_LATER;
     }
     adoption_decide(c, d, request, r);
-    const struct command_settle_directory command = { .broker = b->id,
-                                                      .epoch = b->epoch,
-                                                      .directory = request->directory };
+    struct command_settle_directory command = { .broker = b->id, .epoch = b->epoch };
+    for (const struct image_directory *other = b->directories;
+         other < b->directories + b->n_directories; other++) {
+        if (other != directory && !other->known && !other->offline) {
+            command.directory = other->id;
+            decision_add(d, COMMAND_SETTLE_DIRECTORY, -1, &command);
+        }
+    }
+    command.directory = request->directory;
     decision_add(d, COMMAND_SETTLE_DIRECTORY, (int)d->n_items - 1, &command);
     c->election_due = true; /* undecided partitions may have waited for this report */
     return DECIDE_DONE;

@@ -178,28 +178,29 @@ static struct log_end *damaged_logs(const struct meta_register_broker_request *r
     return logs;
 }
 
+/* `fates` is NULL if the broker has one log directory, and had one. */
 static void leave_partitions(struct controller *c,
-                             const struct meta_register_broker_request *request, struct decision *d)
+                             const struct meta_register_broker_request *request, struct decision *d,
+                             const enum directory_fate *fates)
 {
     const struct image_broker *b = image_broker(c->image, d->id.node);
     struct elector e;
     if (b == NULL) {
         return;
     }
-    bool proven = true;
-    for (unsigned i = 0; i < b->n_directories; i++) {
-        bool there = false;
-        for (int32_t k = 0; k < request->n_directories; k++) {
-            there = there || uuid_equal(&b->directories[i].id, &request->directories[k]);
-        }
-        proven = proven && there;
+    bool lost = false;
+    for (unsigned i = 0; fates == NULL && i < b->n_directories; i++) {
+        lost |= !uuid_is_among(&b->directories[i].id, request->directories,
+                               (size_t)request->n_directories);
     }
     controller_elector(c, d, &e);
-    e.lost = !proven;
-    e.accepts_loss = !proven && request->accept_loss;
+    e.directories = (struct elector_directories){ fates != NULL ? b : NULL, fates };
+    e.lost = lost;
+    e.accepts_loss = request->accept_loss;
     e.damaged = damaged_logs(request, d->arena);
     e.n_damaged = (size_t)request->n_damaged_logs;
-    elector_restart(&e, b->id, request->previous_epoch == b->epoch, proven && !request->damaged);
+    elector_restart(&e, b->id, request->previous_epoch == b->epoch,
+                    fates != NULL || (!lost && !request->damaged));
     controller_add_changes(c, d, &e);
 }
 
@@ -219,12 +220,26 @@ enum decide_result decide_register_broker(struct controller *c, const void *in, 
     if (registration_conflicts(c, d)) {
         return DECIDE_LATER;
     }
-    if (image_cluster_id(c->image)[0] == '\0' && !decide_form_cluster(c, request, d, r)) {
-        return r->error != KAFKA_NONE ? DECIDE_DONE : DECIDE_LATER;
-    }
-    leave_partitions(c, request, d);
     struct command_register_broker *command =
         decision_command_of(d, COMMAND_REGISTER_BROKER, request);
+    const enum directory_fate *fates = NULL;
+    bool forms = image_cluster_id(c->image)[0] == '\0';
+    bool several = controller_has_several_directories(c, d, request);
+    if (several && !forms && d->level < LEVEL_OF_DIRECTORIES) {
+        REFUSE_ITEM(d, r, KAFKA_UNSUPPORTED_VERSION, SEVERAL_DIRECTORIES_NEED_LEVEL);
+        return DECIDE_DONE;
+    }
+    if (several) {
+        fates = controller_register_directories(c, request, d, r, command);
+    }
+    if (r->error != KAFKA_NONE || (forms && !decide_form_cluster(c, request, d, r))) {
+        return r->error != KAFKA_NONE ? DECIDE_DONE : DECIDE_LATER;
+    }
+    if (several && d->level < LEVEL_OF_DIRECTORIES) {
+        /* The cluster has just formed at a lower level. The broker sees that, and ends. */
+        command = decision_command_of(d, COMMAND_REGISTER_BROKER, request);
+    }
+    leave_partitions(c, request, d, fates);
     command->id = d->id.node;
     decision_add(d, COMMAND_REGISTER_BROKER, 0, command);
     return DECIDE_DONE;

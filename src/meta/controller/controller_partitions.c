@@ -26,13 +26,14 @@ static enum kafka_error check_epochs(const struct image_partition *p,
     return asked->partition_epoch < p->epoch ? KAFKA_INVALID_UPDATE_VERSION : KAFKA_NONE;
 }
 
-static enum kafka_error check_members(const struct image *image,
+static enum kafka_error check_members(const struct image *image, const struct image_partition *p,
                                       const struct meta_change_isr_request_partition *asked,
                                       int32_t sender)
 {
     for (int32_t i = 0; i < asked->n_isr; i++) {
         const struct image_broker *b = image_broker(image, asked->isr[i].broker);
         if (b == NULL || b->fenced || (b->stopping && b->id != sender) ||
+            !image_replica_is_online(b, p) ||
             (asked->isr[i].epoch != -1 && asked->isr[i].epoch != b->epoch)) {
             return KAFKA_INELIGIBLE_REPLICA;
         }
@@ -77,7 +78,7 @@ static enum kafka_error change_one(struct controller *c, struct decision *d, str
         (recovers && p->recovery == IMAGE_RECOVERED)) {
         return KAFKA_INVALID_REQUEST;
     }
-    error = check_members(c->image, asked, d->id.node);
+    error = check_members(c->image, p, asked, d->id.node);
     if (error == KAFKA_NONE) {
         c->balance_soon = c->balance_soon || asked->n_isr > p->n_isr;
         elector_set_isr(e, topic, asked->partition, isr, asked->n_isr, asked->recovery);

@@ -124,15 +124,19 @@ static struct text other_copies(const struct controller *c, const struct image_p
     return copies;
 }
 
-static void weigh_loss(const struct controller *c, int32_t broker, struct arena *arena,
-                       struct disk_loss *loss)
+/* Of several directories only the one at `path` is lost; the registration judges the others. */
+static void weigh_loss(const struct controller *c, const struct image_broker *b, struct text path,
+                       struct arena *arena, struct disk_loss *loss)
 {
+    int32_t broker = b->id;
     *loss = (struct disk_loss){ 0 };
     for (size_t t = 0; t < image_topic_count(c->image); t++) {
         const struct image_topic *topic = image_topic_at(c->image, t);
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             const struct image_partition *p = &topic->partitions[i];
-            if (!image_has(p->replicas, p->n_replicas, broker)) {
+            const struct image_directory *own = image_replica_directory(b, p);
+            bool is_elsewhere = b->n_directories > 1 && own != NULL && !text_is(path, own->path);
+            if (!image_has(p->replicas, p->n_replicas, broker) || is_elsewhere) {
                 continue;
             }
             if (controller_is_last_copy(c, p, broker)) {
@@ -170,7 +174,7 @@ bool controller_may_rejoin(const struct controller *c,
     const struct image_broker *b = image_broker(c->image, request->node_id);
     const struct image_directory *unmounted = find_unmounted(b, request);
     struct disk_loss loss;
-    weigh_loss(c, b->id, d->arena, &loss);
+    weigh_loss(c, b, request->path, d->arena, &loss);
     bool is_alive = !b->fenced || !controller_broker_is_gone(c, b);
     if (is_alive && has_address_of(b, request)) {
         REFUSE_ITEM(d, r, KAFKA_DUPLICATE_BROKER_REGISTRATION,

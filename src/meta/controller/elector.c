@@ -1,4 +1,5 @@
-/* Leader election: elector.h has the rules, elector_moves.c the reassignments.
+/* Leader election: elector.h has the rules, elector_moves.c the reassignments, and
+ * elector_directories.c what concerns brokers with several log directories.
  *
  * For each affected partition a plan is built from the image: the new sets, and the leader that
  * follows from them. A plan that differs from the current state becomes a change, conditional on
@@ -141,7 +142,7 @@ int32_t plan_first_serving(const struct elector *e, const struct plan *plan,
     const int32_t *replicas = replicas_of(plan, &n);
     for (unsigned i = 0; i < n; i++) {
         int32_t id = replicas[i];
-        bool fits = (set == NULL || has(set, id)) && elector_serves(e, id);
+        bool fits = (set == NULL || has(set, id)) && plan_serves(e, plan, id);
         if (fits && !is_among(&e->resting, id)) {
             return id;
         }
@@ -215,8 +216,8 @@ static void note_stall(struct elector *e, const struct plan *plan)
     for (size_t i = 0; i < image_broker_count(e->image); i++) {
         const struct image_broker *b = image_broker_at(e->image, i);
         bool eligible = has(&plan->elr, b->id);
-        if (!directories_are_known(b) ||
-            (eligible && (!elector_serves(e, b->id) || find_present_end(e, plan, b->id) == NULL))) {
+        if (!directories_are_known(b) || (eligible && (!plan_serves(e, plan, b->id) ||
+                                                       find_present_end(e, plan, b->id) == NULL))) {
             elector_put(&s->brokers, b->id);
         }
     }
@@ -241,7 +242,7 @@ static int32_t first_eligible(struct elector *e, const struct plan *plan)
     const int32_t *replicas = replicas_of(plan, &n);
     for (unsigned i = 0; i < n; i++) {
         int32_t id = replicas[i];
-        if (!has(&plan->elr, id) || !elector_serves(e, id)) {
+        if (!has(&plan->elr, id) || !plan_serves(e, plan, id)) {
             continue;
         }
         const struct log_end *end =
@@ -294,7 +295,7 @@ static int32_t furthest_serving(const struct elector *e, const struct plan *plan
     const int32_t *replicas = replicas_of(plan, &n);
     for (unsigned i = 0; i < n; i++) {
         const struct log_end *end = find_present_end(e, plan, replicas[i]);
-        if (end != NULL && elector_serves(e, replicas[i]) && is_longer_log(end, best_end)) {
+        if (end != NULL && plan_serves(e, plan, replicas[i]) && is_longer_log(end, best_end)) {
             best = replicas[i];
             best_end = end;
         }
@@ -305,7 +306,7 @@ static int32_t furthest_serving(const struct elector *e, const struct plan *plan
 void plan_elect(struct elector *e, struct plan *plan)
 {
     if (plan->leader != NO_LEADER && has(&plan->isr, plan->leader) &&
-        elector_serves(e, plan->leader)) {
+        plan_serves(e, plan, plan->leader)) {
         return;
     }
     plan->leader = plan_first_serving(e, plan, &plan->isr);
@@ -346,7 +347,8 @@ void elector_propose(struct elector *e, const struct plan *plan)
         plan->recovery != RECOVERY_STAYS && plan->recovery != (int8_t)now->recovery;
     bool taken_over = plan->own_move == 0 && now->own_move;
     if (!isr_differs && !elr_differs && !leader_differs && !recovery_differs &&
-        !elector_moves(plan) && !plan->bump_partition_epoch && !taken_over) {
+        !elector_moves(plan) && !plan->bump_partition_epoch && !taken_over &&
+        plan->directories == NULL) {
         return;
     }
     struct command_change_partitions_change change = command_change_partitions_change_default;
@@ -374,6 +376,10 @@ void elector_propose(struct elector *e, const struct plan *plan)
         change.n_adding = (int32_t)plan->move->adding.n;
         change.removing = elector_copy_ids(e, &plan->move->removing);
         change.n_removing = (int32_t)plan->move->removing.n;
+    }
+    if (plan->directories != NULL) {
+        change.directories = plan->directories;
+        change.n_directories = now->n_replicas;
     }
     e->changes = mem_grow(e->changes, &e->cap, e->n + 1, sizeof *e->changes);
     e->changes[e->n++] = change;
@@ -440,6 +446,11 @@ static void plan_fence(struct elector *e, struct plan *plan, const struct electo
     plan_elect(e, plan);
 }
 
+void plan_drop_replica(struct elector *e, struct plan *plan, int32_t id)
+{
+    plan_fence(e, plan, &(struct elector_brokers){ .ids = &id, .n = 1 });
+}
+
 void elector_fence(struct elector *e)
 {
     each_replica(e, &e->down, plan_fence);
@@ -450,7 +461,7 @@ static bool other_replica_is_up(const struct elector *e, const struct plan *plan
 {
     for (unsigned i = 0; i < plan->now->n_replicas; i++) {
         int32_t id = plan->now->replicas[i];
-        if (id != broker && elector_serves(e, id) && !is_among(&e->suspect, id) &&
+        if (id != broker && plan_serves(e, plan, id) && !is_among(&e->suspect, id) &&
             (has(&plan->isr, id) || has(&plan->elr, id))) {
             return true;
         }
@@ -482,13 +493,14 @@ static void plan_accept_loss(const struct elector *e, struct plan *plan, int32_t
 static void plan_unproven(struct elector *e, struct plan *plan,
                           const struct elector_brokers *broker)
 {
-    if (plan->now->recovery == IMAGE_UNDECIDED && !e->lost) {
+    bool lost = e->lost || plan_fate(e, plan) == DIRECTORY_LOST;
+    if (plan->now->recovery == IMAGE_UNDECIDED && !lost) {
         return;
     }
     elector_drop(&plan->isr, broker->ids[0]);
     update_eligible(e, plan);
     elector_drop(&plan->elr, broker->ids[0]);
-    if (e->accepts_loss && plan->isr.n + plan->elr.n == 0) {
+    if (lost && e->accepts_loss && plan->isr.n + plan->elr.n == 0) {
         plan_accept_loss(e, plan, broker->ids[0]);
     } else {
         plan_elect(e, plan);
@@ -498,12 +510,14 @@ static void plan_unproven(struct elector *e, struct plan *plan,
 static bool is_damaged(const struct elector *e, const struct plan *plan)
 {
     const struct log_end key = { .topic_id = plan->topic->id, .partition = plan->partition };
-    return e->n_damaged > 0 &&
-           bsearch(&key, e->damaged, e->n_damaged, sizeof key, log_end_compare) != NULL;
+    return plan_fate(e, plan) >= DIRECTORY_DAMAGED ||
+           (e->n_damaged > 0 &&
+            bsearch(&key, e->damaged, e->n_damaged, sizeof key, log_end_compare) != NULL);
 }
 
 static void plan_clean(struct elector *e, struct plan *plan, const struct elector_brokers *broker)
 {
+    plan_register_directory(e, plan);
     if (is_damaged(e, plan)) {
         plan_unproven(e, plan, broker);
     } else {
@@ -513,6 +527,7 @@ static void plan_clean(struct elector *e, struct plan *plan, const struct electo
 
 static void plan_unclean(struct elector *e, struct plan *plan, const struct elector_brokers *broker)
 {
+    plan_register_directory(e, plan);
     if (is_damaged(e, plan) || other_replica_is_up(e, plan, broker->ids[0])) {
         plan_unproven(e, plan, broker);
     } else {
@@ -649,7 +664,7 @@ static enum kafka_error elect_preferred(struct elector *e, struct plan *plan)
     if (plan->now->leader == preferred) {
         return KAFKA_ELECTION_NOT_NEEDED;
     }
-    if (!has(&plan->isr, preferred) || !elector_serves(e, preferred) ||
+    if (!has(&plan->isr, preferred) || !plan_serves(e, plan, preferred) ||
         is_among(&e->resting, preferred)) {
         return KAFKA_PREFERRED_LEADER_NOT_AVAILABLE;
     }

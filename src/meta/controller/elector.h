@@ -72,6 +72,20 @@ struct elector_stall {
     struct elector_brokers brokers;
 };
 
+/* What becomes of a broker's log directory in an event; later values are worse. */
+enum directory_fate {
+    DIRECTORY_ONLINE,
+    DIRECTORY_OFFLINE, /* its replicas do not serve, but have all that they had */
+    DIRECTORY_DAMAGED, /* they may lack acknowledged records */
+    DIRECTORY_LOST,    /* they are made anew in other directories */
+};
+
+/* The fates of the directories that a broker has in the image, in their order. */
+struct elector_directories {
+    const struct image_broker *broker; /* NULL: the event changes no directory */
+    const enum directory_fate *fates;
+};
+
 /* Collects the partition changes of one event. */
 struct elector {
     const struct image *image;
@@ -88,6 +102,7 @@ struct elector {
     size_t n_ends;
     const struct log_end *damaged; /* logs of the restarting broker; sorted */
     size_t n_damaged;
+    struct elector_directories directories;
     bool ends_timed_out; /* elections no longer wait for missing reports */
     bool waits;          /* out: an election waits for reports of log ends */
     bool hands_over;     /* out: a move waits for a broker to learn that it no longer leads */
@@ -117,8 +132,20 @@ void elector_fence(struct elector *e);
 /* A broker registers a new incarnation. `clean`: the previous one shut down cleanly. `proven`: the
  * broker has all that it ever acknowledged (rule 17), except in the `damaged` logs; where it has
  * not, it is no longer in sync or eligible. A partition with no other complete replica stays
- * without a leader, unless the loss is accepted: then another replica leads, or else this one. */
+ * without a leader, unless the loss is accepted: then another replica leads, or else this one. With
+ * `directories`, replicas in damaged and lost ones are not proven either. */
 void elector_restart(struct elector *e, int32_t broker, bool clean, bool proven);
+
+/* Directories of a serving broker go offline or come back, as `directories` says. Replicas in
+ * offline ones are treated as those of a fenced broker. */
+void elector_change_directories(struct elector *e);
+
+/* Assigns a broker's replica to one of its directories. The partition epoch rises in any case; so
+ * does the leader epoch if the replica was in another directory, since its log is another one.
+ * With `is_empty` that log has no records, and the replica is no longer eligible. */
+void elector_assign(struct elector *e, const struct image_topic *topic, int32_t partition,
+                    const struct image_broker *broker, const struct image_directory *directory,
+                    bool is_empty);
 
 /* A serving broker has found its log of this partition damaged. If another replica is in sync, or
  * failing that eligible, the partition drops the damaged one and begins a new leader epoch. */

@@ -1,4 +1,4 @@
-/* The planned state of a partition; private to elector.c and elector_moves.c.
+/* The planned state of a partition; private to the elector's files.
  *
  * A plan starts as a copy of the image's state, and is passed to elector_propose() after it has
  * been changed. */
@@ -19,7 +19,8 @@ struct plan {
     int32_t partition;
     const struct image_partition *now;
     struct elector_set isr, elr;
-    struct move *move; /* NULL if the replicas do not change */
+    struct move *move;        /* NULL if the replicas do not change */
+    struct uuid *directories; /* of the replicas; NULL if they do not change */
     int32_t leader;
     int8_t recovery;
     int8_t own_move; /* 1 if the controller started the move, 0 if an operator did */
@@ -39,6 +40,20 @@ unsigned plan_need(const struct elector *e, const struct plan *plan, unsigned n,
 
 /* Returns true if the broker serves, as far as the elector knows. */
 bool elector_serves(const struct elector *e, int32_t id);
+
+/* Returns true if the broker serves, and its replica's directory is online. */
+bool plan_serves(const struct elector *e, const struct plan *plan, int32_t id);
+
+/* Returns the fate of the directory of the replica that the event is about. For an unassigned
+ * replica that is the worst fate of any of the broker's directories. */
+enum directory_fate plan_fate(const struct elector *e, const struct plan *plan);
+
+/* At a registration: pins a replica to the broker's only directory, now that there may be others,
+ * or unassigns it if its directory is lost. */
+void plan_register_directory(const struct elector *e, struct plan *plan);
+
+/* Removes a replica from the in-sync set, and elects another leader if necessary. */
+void plan_drop_replica(struct elector *e, struct plan *plan, int32_t id);
 
 /* Returns the first serving replica in `set` (NULL: of all replicas), in order of preference; a
  * resting one only if there is no other. */

@@ -22,6 +22,7 @@ enum command_kind {
     COMMAND_SET_QUOTAS = 17,
     COMMAND_SET_TOKEN = 18,
     COMMAND_REMOVE_TOKEN = 19,
+    COMMAND_SET_DIRECTORIES = 20,
 };
 
 /* Values of command_change_partitions that leave a field unchanged. */

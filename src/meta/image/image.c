@@ -177,6 +177,33 @@ const struct image_directory *image_directory(const struct image_broker *broker,
     return NULL;
 }
 
+const struct image_directory *image_replica_directory(const struct image_broker *broker,
+                                                      const struct image_partition *p)
+{
+    if (broker->n_directories == 1) {
+        return &broker->directories[0];
+    }
+    for (unsigned i = 0; p->directories != NULL && i < p->n_replicas; i++) {
+        if (p->replicas[i] == broker->id) {
+            return image_directory(broker, &p->directories[i]);
+        }
+    }
+    return NULL;
+}
+
+bool image_replica_is_online(const struct image_broker *broker, const struct image_partition *p)
+{
+    bool any_offline = false;
+    for (unsigned i = 0; i < broker->n_directories; i++) {
+        any_offline |= broker->directories[i].offline;
+    }
+    if (!any_offline) {
+        return true;
+    }
+    const struct image_directory *directory = image_replica_directory(broker, p);
+    return directory != NULL ? !directory->offline : image_has(p->isr, p->n_isr, broker->id);
+}
+
 /* ---- ids of nodes -----------------------------------------------------------------------------*/
 
 /* Returns the index of the first reserved id that is not below `id`. */

@@ -94,6 +94,13 @@ static struct image_directory *apply_directories_of(const struct image *image,
     return to;
 }
 
+static void apply_offline(struct image_broker *b, const struct uuid *offline, int32_t n)
+{
+    for (unsigned i = 0; i < b->n_directories; i++) {
+        b->directories[i].offline = uuid_is_among(&b->directories[i].id, offline, (size_t)n);
+    }
+}
+
 static struct apply_result register_broker(struct image *image, const void *body)
 {
     const struct command_register_broker *c = body;
@@ -113,6 +120,7 @@ static struct apply_result register_broker(struct image *image, const void *body
                                 .directories = directories,
                                 .n_directories = (unsigned)c->n_directories };
     layout_import(&BROKER_LAYOUT, b, meta_command_register_broker.request, c);
+    apply_offline(b, c->offline, c->n_offline);
     image_unreserve_id(image, c->id);
     depose(image, c->id);
     NOTIFY(image, broker_changed, b);
@@ -162,6 +170,18 @@ static struct apply_result settle_directory(struct image *image, const void *bod
         return refused(b ? KAFKA_LOG_DIR_NOT_FOUND : KAFKA_STALE_BROKER_EPOCH);
     }
     b->directories[found - b->directories].known = true;
+    NOTIFY(image, broker_changed, b);
+    return APPLIED;
+}
+
+static struct apply_result set_directories(struct image *image, const void *body)
+{
+    const struct command_set_directories *c = body;
+    struct image_broker *b = broker_in_epoch(image, c->broker, c->epoch);
+    if (b == NULL) {
+        return refused(KAFKA_STALE_BROKER_EPOCH);
+    }
+    apply_offline(b, c->offline, c->n_offline);
     NOTIFY(image, broker_changed, b);
     return APPLIED;
 }
@@ -318,6 +338,24 @@ static struct apply_result apply_delete_topic(struct image *image, const void *b
 
 /* ---- partitions -------------------------------------------------------------------------------*/
 
+/* Carries the directories of a partition's replicas over to a new list of replicas, in `to`.
+ * Returns `to`, or NULL if all are unassigned afterwards. */
+static const struct uuid *kept_directories(const struct image *image,
+                                           const struct image_partition *p, struct id_list replicas,
+                                           struct uuid to[IMAGE_REPLICAS_MAX])
+{
+    if (p->directories == NULL || image_level(image) < LEVEL_OF_DIRECTORIES) {
+        return NULL;
+    }
+    for (int32_t i = 0; i < replicas.n; i++) {
+        to[i] = UUID_ZERO;
+        for (unsigned k = 0; k < p->n_replicas; k++) {
+            to[i] = p->replicas[k] == replicas.ids[i] ? p->directories[k] : to[i];
+        }
+    }
+    return to;
+}
+
 static bool change_partition(struct image *image, const struct command_change_partitions_change *c)
 {
     struct image_topic *topic = image_find_topic(image, &c->topic_id);
@@ -347,9 +385,11 @@ static bool change_partition(struct image *image, const struct command_change_pa
     if (c->own_move >= 0 || adding.n + removing.n == 0) {
         p->own_move = c->own_move == 1 && adding.n + removing.n > 0;
     }
+    struct uuid room[IMAGE_REPLICAS_MAX];
+    const struct uuid *kept = moved ? kept_directories(image, p, replicas, room) : NULL;
     image_set_lists(p, replicas, isr, elr, adding, removing);
     if (c->n_directories >= 0 || moved) {
-        image_set_directories(p, c->n_directories >= 0 ? c->directories : NULL);
+        image_set_directories(p, c->n_directories >= 0 ? c->directories : kept);
     }
     if (c->recovery != RECOVERY_STAYS) {
         p->recovery = (uint8_t)c->recovery;
@@ -549,6 +589,7 @@ static struct apply_result (*const APPLY[])(struct image *image, const void *bod
     [COMMAND_SET_QUOTAS] = set_quotas,
     [COMMAND_SET_TOKEN] = set_token,
     [COMMAND_REMOVE_TOKEN] = remove_token,
+    [COMMAND_SET_DIRECTORIES] = set_directories,
 };
 
 /* Returns true for a duplicate of a command, or one that its sender has given up; neither is

@@ -7,7 +7,8 @@
  * records: those are kept for the operator. */
 #include <chronik/replica/feed.h>
 
-#include <chronik/meta/meta.h>
+#include "replica/dirs/internal.h"
+
 #include <chronik/storage/backup.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -28,7 +29,7 @@ bool partition_refetch(struct partition *p, enum discard_reason reason, const ch
     const struct image_partition *state = partition_metadata(p);
     int32_t self = p->replicas->node_id;
     if (state == NULL || log_is_truncating(p->log) || image_has(state->isr, state->n_isr, self) ||
-        image_has(state->elr, state->n_elr, self)) {
+        image_has(state->elr, state->n_elr, self) || !log_move_cancel(p)) {
         return false;
     }
     *discard = (struct discard){ .reason = reason, .done = log_discarded };

@@ -97,6 +97,18 @@ void throttle_charge_copy(struct throttle *throttle, const struct partition *p,
     throttle_hold(throttle, now_ns, max_u64(paced_ns, quota_ns));
 }
 
+void throttle_charge_move(struct throttle *throttle, const struct partition *p,
+                          struct store *target, const struct copy_piece *piece)
+{
+    const struct replicas *r = p->replicas;
+    struct config_layers config = config_layers_of(meta_image(r->meta), r->node_id, r->file);
+    int64_t quota = config_number(&config, SETTING_REPLICA_ALTER_LOG_DIRS_IO_MAX_BYTES_PER_SECOND);
+    uint64_t pace = min_u64(store_copy_rate(log_store(p->log)), store_copy_rate(target));
+    throttle_hold(
+        throttle, loop_now_ns(r->loop),
+        max_u64(cost_ns(paced_bytes(piece), pace), cost_ns(piece->bytes, (uint64_t)quota)));
+}
+
 void throttle_charge(struct throttle *throttle, uint64_t now_ns, uint64_t bytes, uint64_t rate)
 {
     throttle_hold(throttle, now_ns, cost_ns(bytes, rate));

@@ -16,6 +16,7 @@ static const struct discard_rule {
 } DISCARD_RULES[] = {
     [DISCARD_DELETED] = { .is_last = true },
     [DISCARD_MOVED] = { .needs_copy = true, .is_last = true },
+    [DISCARD_DUPLICATE] = { .keeps = false },
     [DISCARD_EMPTY] = { .needs_empty = true },
     [DISCARD_REFETCH] = { .keeps = true },
     [DISCARD_DIVERGED] = { .keeps = true },

@@ -401,6 +401,9 @@ int log_truncate(struct log *log, int64_t offset, void (*done)(void *arg, int er
     if (!store_takes_changes(store)) {
         return -EIO;
     }
+    if (log->frozen) {
+        return -EAGAIN;
+    }
     direct_fall_back(log);
     offset = max_i64(log->start, min_i64(offset, log->end));
     bool in_tail = offset >= tail_start(&log->tail) || offset == log->end;
@@ -499,6 +502,9 @@ int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int 
 {
     if (!store_takes_changes(log->store)) {
         return -EIO;
+    }
+    if (log->frozen) {
+        return -EAGAIN;
     }
     check(!log->deleted);
     offset = max_i64(offset, log->start);

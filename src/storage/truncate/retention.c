@@ -65,7 +65,7 @@ static void retain_check(struct log *log, const struct retention_run *retention)
 {
     int64_t now_ms = retention->now_ms;
     const struct store *store = log->store;
-    if (log->config.delete_old && list_empty(&log->ops) &&
+    if (log->config.delete_old && !log->frozen && list_empty(&log->ops) &&
         (store->events->retains == NULL || store->events->retains(store->arg, log))) {
         delete_old(log, now_ms);
     }

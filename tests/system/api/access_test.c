@@ -129,6 +129,7 @@ static const struct access_case CASES[] = {
     { &wire_alter_configs, 2, "alter-configs topic", T, "resource_type", 2 },
     { &wire_alter_configs, 2, "alter-configs cluster", C, "resource_type", 4 },
     { &wire_alter_configs, 2, "alter-configs group", G, "resource_type", 32 },
+    { &wire_alter_replica_log_dirs, 2, "alter cluster", C, NULL, 0 },
     { &wire_describe_log_dirs, 4, "describe cluster", C, NULL, 0 },
     { &wire_create_partitions, 3, "alter topic", T, NULL, 0 },
     { &wire_elect_leaders, 0, "alter cluster", C, NULL, 0 },

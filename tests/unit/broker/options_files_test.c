@@ -19,7 +19,7 @@ static const struct {
       NULL },
     { "kafka-3.3-kraft.properties", "PLAINTEXT *:9092 localhost:9092, nodes *:9093", NULL },
     { "kafka-3.7-broker.properties", NULL, "any other one joins them with --join" },
-    { "kafka-3.9-disks.properties", NULL, "run a daemon for each further disk" },
+    { "kafka-3.9-disks.properties", "PLAINTEXT *:9092 myhost:9092, nodes *:9093", NULL },
     { "kafka-4.1-scram.properties",
       "CLIENTS *:9092 kafka.example.com:9092, INTERNAL *:9094 10.1.2.3:9094, nodes *:9093", NULL },
     { "confluent-7.properties", "PLAINTEXT *:9092 10.20.0.5:9092, nodes *:9093", NULL },

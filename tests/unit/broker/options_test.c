@@ -307,11 +307,30 @@ static void the_vote_of_a_broker_is_no_matter_of_files(void **state)
     refused(s, "ask the running cluster");
 }
 
-static void several_data_directories_are_refused(void **state)
+static void several_data_directories_are_listed_with_commas(void **state)
 {
     struct fixture *s = *state;
-    arg(s, "--data-dir=/a,/b");
-    refused(s, "one data directory per daemon");
+    arg(s, "--data-dir=/a/, /ab");
+    assert_int_equal(run(s), 0);
+    assert_int_equal(s->options.n_data_dirs, 2);
+    assert_string_equal(s->options.data_dirs[1], "/ab");
+    assert_string_equal(s->options.raft_dir, "/a/raft");
+}
+
+static void data_directories_must_be_separate_and_have_names(void **state)
+{
+    static const char *const CASES[][2] = {
+        { "--data-dir=/a,/b,/a/", "/a and /a are the same directory" },
+        { "--data-dir=/a/b,/a", "of /a/b and /a one is inside the other" },
+        { "--data-dir=/a,,/b", "a directory has no name" },
+    };
+    struct fixture *s = *state;
+    arg(s, "");
+    for (size_t i = 0; i < countof(CASES); i++) {
+        free(s->argv[1]);
+        s->argv[1] = mem_strdup(CASES[i][0]);
+        refused(s, CASES[i][1]);
+    }
 }
 
 static void levels_and_modules_must_exist(void **state)
@@ -607,7 +626,8 @@ int main(void)
         FIXTURE_TEST(kafkas_heartbeat_interval_may_be_written_out),
         FIXTURE_TEST(the_duty_of_a_broker_is_no_matter_of_files),
         FIXTURE_TEST(the_vote_of_a_broker_is_no_matter_of_files),
-        FIXTURE_TEST(several_data_directories_are_refused),
+        FIXTURE_TEST(several_data_directories_are_listed_with_commas),
+        FIXTURE_TEST(data_directories_must_be_separate_and_have_names),
         FIXTURE_TEST(levels_and_modules_must_exist),
         FIXTURE_TEST(both_names_of_the_node_id_must_agree),
         FIXTURE_TEST(a_printed_configuration_gives_the_same_one),

@@ -1,0 +1,253 @@
+/* Brokers with several log directories (KIP-858).
+ *
+ * A broker chooses the directory of each replica, and assigns the replica to it here. It also says
+ * which directories have failed; their replicas are treated as those of a fenced broker.
+ *
+ * A directory that a registration no longer lists is one of two things:
+ *
+ *   offline   it could not be opened; or another directory is at its path, but the disk seems not
+ *             to be mounted, or had the only copy of a partition. That other one is not used.
+ *   lost      another directory has replaced it, or its path was removed from log.dirs. Its
+ *             replicas leave the in-sync and eligible sets, and are fetched again.
+ *
+ * A registration that would lose records, or drop a working directory with replicas, is refused
+ * unless the operator accepts the loss. */
+#include "controller.h"
+
+/* ---- registration -----------------------------------------------------------------------------*/
+
+struct directory_registration {
+    const struct controller *c;
+    const struct meta_register_broker_request *request;
+    const struct image_broker *before;
+    struct decision *d;
+    struct meta_register_broker_response *r;
+    struct meta_register_broker_request_further *open; /* the first one, then the further ones */
+    bool *unused;                                      /* of each of these */
+    size_t n_open;
+};
+
+static void registration_list_open(struct directory_registration *g)
+{
+    const struct meta_register_broker_request *request = g->request;
+    g->n_open = 1 + (size_t)request->n_further;
+    g->open = arena_zalloc_array(g->d->arena, g->n_open, sizeof *g->open);
+    g->unused = arena_zalloc_array(g->d->arena, g->n_open, sizeof *g->unused);
+    g->open[0] = (struct meta_register_broker_request_further){ .id = request->directories[0],
+                                                                .damaged = request->damaged };
+    if (request->n_places > 0) {
+        g->open[0].path = request->places[0].path;
+        g->open[0].mount = request->places[0].mount;
+        g->open[0].bytes = request->places[0].bytes;
+    }
+    for (size_t i = 1; i < g->n_open; i++) {
+        g->open[i] = request->further[i - 1];
+    }
+}
+
+/* Counts the replicas that a directory has or, if unassigned, may have; and of these the last
+ * copies. */
+static size_t count_replicas(const struct directory_registration *g,
+                             const struct image_directory *directory, size_t *ret_last_copies)
+{
+    const struct image *image = g->c->image;
+    int32_t id = g->before->id;
+    size_t n = 0;
+    *ret_last_copies = 0;
+    for (size_t t = 0; t < image_topic_count(image); t++) {
+        const struct image_topic *topic = image_topic_at(image, t);
+        for (const struct image_partition *p = topic->partitions;
+             p < topic->partitions + topic->n_partitions; p++) {
+            const struct image_directory *own = image_replica_directory(g->before, p);
+            bool counts = image_has(p->isr, p->n_isr, id) || image_has(p->elr, p->n_elr, id);
+            if (image_has(p->replicas, p->n_replicas, id) && (own ? own == directory : counts)) {
+                n++;
+                *ret_last_copies += controller_is_last_copy(g->c, p, id) ||
+                                    (counts && p->recovery == IMAGE_UNDECIDED);
+            }
+        }
+    }
+    return n;
+}
+
+/* Decides about a directory that the broker had and no longer lists. May refuse the
+ * registration. */
+static enum directory_fate judge_missing(struct directory_registration *g,
+                                         const struct image_directory *directory)
+{
+    const char *path = directory->path != NULL ? directory->path : "";
+    size_t at = 0, last_copies, n = count_replicas(g, directory, &last_copies);
+    while (at < g->n_open && !text_is(g->open[at].path, path)) {
+        at++;
+    }
+    bool is_replaced = at < g->n_open;
+    bool loses = last_copies > 0 && !g->request->accept_loss;
+    bool is_unmounted =
+        is_replaced && directory->mount != NULL && g->open[at].mount.len < strlen(directory->mount);
+
+    if (is_replaced && at > 0 && (is_unmounted || loses) &&
+        image_directory(g->before, &g->open[at].id) == NULL) {
+        g->unused[at] = true;
+        return DIRECTORY_OFFLINE;
+    }
+    if (!is_replaced && g->request->unopened > 0) {
+        return DIRECTORY_OFFLINE;
+    }
+    if (is_unmounted) {
+        REFUSE_ITEM(g->d, g->r, KAFKA_KAFKA_STORAGE_ERROR,
+                    "%s was a file system of its own: is the disk mounted?", directory->mount);
+    } else if (loses) {
+        REFUSE_ITEM(g->d, g->r, KAFKA_KAFKA_STORAGE_ERROR,
+                    "the log directory %s is gone, and has the only copy of %zu partition%s: bring "
+                    "it back, or give them up with --accept-loss",
+                    path, last_copies, last_copies > 1 ? "s" : "");
+    } else if (n > 0 && !is_replaced && !directory->offline && !g->request->accept_loss) {
+        REFUSE_ITEM(g->d, g->r, KAFKA_KAFKA_STORAGE_ERROR,
+                    "%s is no longer in log.dirs, and has %zu replica%s: put it back, and drain it "
+                    "first (kafka-configs.sh --alter --broker %d --add-config "
+                    "chronik.drained.log.dirs=%s); or start once with --accept-loss, and they are "
+                    "fetched from other nodes",
+                    path, n, n > 1 ? "s" : "", (int)g->before->id, path);
+    }
+    return DIRECTORY_LOST;
+}
+
+static void command_add_directory(struct command_register_broker *command,
+                                  const struct meta_register_broker_request_further *directory)
+{
+    command->directories[command->n_directories++] = directory->id;
+    command->places[command->n_places++] = (struct command_register_broker_place){
+        .path = directory->path.data != NULL ? directory->path : text_of(""),
+        .mount = directory->mount.data != NULL ? directory->mount : text_of(""),
+        .bytes = directory->bytes,
+    };
+}
+
+/* Lists the open directories that are used, then those that stay registered as offline. */
+static void command_list_directories(struct command_register_broker *command,
+                                     const struct directory_registration *g,
+                                     const enum directory_fate *fates)
+{
+    size_t n_before = g->before != NULL ? g->before->n_directories : 0, n = g->n_open + n_before;
+    command->directories = arena_zalloc_array(g->d->arena, n, sizeof *command->directories);
+    command->places = arena_zalloc_array(g->d->arena, n, sizeof *command->places);
+    command->offline = arena_zalloc_array(g->d->arena, n, sizeof *command->offline);
+    command->n_directories = command->n_places = command->n_offline = 0;
+    for (size_t i = 0; i < g->n_open; i++) {
+        if (!g->unused[i]) {
+            command_add_directory(command, &g->open[i]);
+        }
+    }
+    for (size_t i = 0; i < n_before; i++) {
+        const struct image_directory *old = &g->before->directories[i];
+        if (fates[i] == DIRECTORY_OFFLINE) {
+            command->offline[command->n_offline++] = old->id;
+            command_add_directory(command, &(struct meta_register_broker_request_further){
+                                               .id = old->id,
+                                               .path = text_of(old->path),
+                                               .mount = text_of(old->mount),
+                                               .bytes = old->bytes });
+        }
+    }
+}
+
+bool controller_has_several_directories(const struct controller *c, const struct decision *d,
+                                        const struct meta_register_broker_request *request)
+{
+    const struct image_broker *b = image_broker(c->image, d->id.node);
+    return request->n_directories == 1 &&
+           (request->n_further > 0 || request->unopened > 0 || (b != NULL && b->n_directories > 1));
+}
+
+const enum directory_fate *
+controller_register_directories(const struct controller *c,
+                                const struct meta_register_broker_request *request,
+                                struct decision *d, struct meta_register_broker_response *r,
+                                struct command_register_broker *command)
+{
+    const struct image_broker *before = image_broker(c->image, d->id.node);
+    struct directory_registration g = {
+        .c = c, .request = request, .before = before, .d = d, .r = r
+    };
+    size_t n_before = before != NULL ? before->n_directories : 0;
+    enum directory_fate *fates = arena_zalloc_array(d->arena, n_before, sizeof *fates);
+
+    registration_list_open(&g);
+    for (size_t i = 0; i < n_before; i++) {
+        const struct meta_register_broker_request_further *open = g.open;
+        while (open < g.open + g.n_open && !uuid_equal(&open->id, &before->directories[i].id)) {
+            open++;
+        }
+        fates[i] = open == g.open + g.n_open ? judge_missing(&g, &before->directories[i])
+                   : open->damaged           ? DIRECTORY_DAMAGED
+                                             : DIRECTORY_ONLINE;
+    }
+    command_list_directories(command, &g, fates);
+    if (command->n_offline < request->unopened) {
+        REFUSE_ITEM(d, r, KAFKA_KAFKA_STORAGE_ERROR,
+                    "a log directory cannot be opened, and this node has never used it: repair it, "
+                    "or remove it from log.dirs");
+    }
+    return r->error == KAFKA_NONE ? fates : NULL;
+}
+
+/* ---- while the broker runs --------------------------------------------------------------------*/
+
+/* Adds the commands for directories that go offline or come back. Returns false if none does. */
+static bool change_offline(struct controller *c, struct decision *d, const struct image_broker *b,
+                           const struct meta_update_directories_request *request)
+{
+    enum directory_fate *fates = arena_zalloc_array(d->arena, b->n_directories, sizeof *fates);
+    bool differs = false;
+    for (unsigned i = 0; i < b->n_directories; i++) {
+        bool offline =
+            uuid_is_among(&b->directories[i].id, request->offline, (size_t)request->n_offline);
+        fates[i] = offline ? DIRECTORY_OFFLINE : DIRECTORY_ONLINE;
+        differs |= offline != b->directories[i].offline;
+    }
+    if (differs) {
+        const struct command_set_directories command = { .broker = b->id,
+                                                         .epoch = b->epoch,
+                                                         .offline = request->offline,
+                                                         .n_offline = request->n_offline };
+        struct elector e;
+        controller_elector(c, d, &e);
+        e.directories = (struct elector_directories){ b, fates };
+        elector_change_directories(&e);
+        controller_add_changes(c, d, &e);
+        decision_add(d, COMMAND_SET_DIRECTORIES, 0, &command);
+    }
+    return differs;
+}
+
+enum decide_result decide_update_directories(struct controller *c, const void *in,
+                                             struct decision *d, void *out)
+{
+    const struct meta_update_directories_request *request = in;
+    struct meta_update_directories_response *r = out;
+    const struct image_broker *b = image_broker(c->image, d->id.node);
+    if (!controller_epoch_is(c, d, request->epoch)) {
+        r->error = KAFKA_STALE_BROKER_EPOCH;
+        return DECIDE_DONE;
+    }
+    if (decision_is_duplicate(c, d, 0) || b->n_directories < 2 ||
+        change_offline(c, d, b, request)) {
+        return DECIDE_DONE;
+    }
+    struct elector e;
+    controller_elector(c, d, &e);
+    for (int32_t i = 0; i < request->n_assignments; i++) {
+        const struct meta_update_directories_request_assignment *a = &request->assignments[i];
+        const struct image_partition *p = image_partition(c->image, &a->topic_id, a->partition);
+        const struct image_directory *directory = image_directory(b, &a->directory);
+        if (p != NULL && p->epoch == a->partition_epoch && directory != NULL &&
+            image_has(p->replicas, p->n_replicas, b->id) &&
+            !(a->is_empty && (p->leader < 0 || p->leader == b->id))) {
+            elector_assign(&e, image_topic_by_id(c->image, &a->topic_id), a->partition, b,
+                           directory, a->is_empty);
+        }
+    }
+    c->election_due |= e.waits;
+    decision_add_changes(d, 0, &e);
+    return DECIDE_DONE;
+}
