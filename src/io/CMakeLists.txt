@@ -17,12 +17,14 @@ chronik_layer(io
     disk/ring.c
     loop/job.c
     loop/loop.c
+    loop/offload.c
     loop/pool.c
     loop/process.c
     loop/process_log.c
     loop/timer.c
     net/address.c
     net/dial.c
+    net/handover.c
     net/http.c
     net/listener.c
     net/host_locality.c

@@ -5,7 +5,7 @@
 #include <chronik/base/heap.h>
 #include <chronik/base/text.h>
 #include <chronik/io/file.h>
-#include <chronik/io/loop.h>
+#include <chronik/io/offload.h>
 #include <sys/uio.h>
 #include <uv.h>
 
@@ -23,6 +23,7 @@ enum lane {
     LANE_HANDSHAKES, /* TLS handshakes with clients */
     LANE_PASSWORDS,  /* password hashing and token checks */
     LANE_JOB,
+    LANE_NETWORK, /* chronik/io/offload.h */
     LANE_DISK,
     LANE_DURABLE,
     LANES
@@ -48,12 +49,14 @@ enum pool_priority {
 };
 
 struct pool {
+    unsigned caps[LANES];     /* the threads that a lane may hold at a time */
+    unsigned network_threads; /* the highest cap of LANE_NETWORK */
     unsigned running[LANES];
     unsigned n_waiting[LANES];
     struct list waiting[LANES][POOL_PRIORITIES];
 };
 
-void pool_init(struct pool *pool);
+void pool_init(struct loop *loop);
 void pool_start(struct loop *loop, struct work *work, enum lane lane,
                 void (*run)(struct work *work), void (*done)(struct work *work));
 void pool_start_with_priority(struct loop *loop, struct work *work, enum lane lane,
@@ -69,6 +72,23 @@ enum {
     LOOP_STEPS = LOOP_SUBMIT + 1, /* the steps that repeat until no task is left */
     LOOP_BUDGET = 3000,           /* units, about a millisecond */
 };
+
+/* The loop's load, measured in short windows (offload.c). */
+struct offload {
+    struct offload_stats stats;
+    bool always;
+    bool is_due;                 /* by the last window */
+    uint64_t window_ns, busy_ns; /* the start of this one, and the duration of its turns */
+    const void *client;          /* the last one with large work in it, or NULL */
+    bool has_several_clients;
+    struct list spare_handovers; /* net/handover.c */
+    unsigned n_spare_handovers;
+};
+
+void offload_turn_ended(struct loop *loop, uint64_t began_ns, uint64_t ended_ns);
+
+/* Frees the spare ones. */
+void handovers_release(struct loop *loop);
 
 struct loop {
     uv_loop_t uv;
@@ -88,6 +108,7 @@ struct loop {
 
     struct list signals;
     struct pool pool;
+    struct offload offload;
     struct ring *ring;    /* NULL: disk requests go through the pool */
     uint8_t *read_buffer; /* shared by all streams; NULL before the first read */
 

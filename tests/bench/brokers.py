@@ -122,6 +122,10 @@ class Broker:
         """Seconds -> how many turns of its loop took longer; empty where that is not known."""
         return {}
 
+    def cpu_ticks(self):
+        """The CPU time of its event loop's thread and of all threads; zeros without a loop."""
+        return 0, 0
+
     def is_there(self):
         try:
             with open(f"/proc/{self.pid}/stat", encoding="ascii") as f:
@@ -182,6 +186,12 @@ class Chronikd(Broker):
                           f"log.dirs={self.folder / 'data'}\nchronik.admin.listener={self.admin}\n",
                           encoding="ascii")
         return [str(self.program), str(config)]
+
+    def cpu_ticks(self):
+        files = (f"/proc/{self.pid}/task/{self.pid}/stat", f"/proc/{self.pid}/stat")
+        lines = (pathlib.Path(name).read_text(encoding="ascii") for name in files)
+        fields = (line.rsplit(")", 1)[1].split() for line in lines)
+        return [int(f[11]) + int(f[12]) for f in fields]
 
     def turns(self):
         if not self.admin:

@@ -51,6 +51,29 @@ def hot_fetch(broker, o):
                        "--warmup-ms", o.warmup_ms)
 
 
+def with_loop_share(broker, *load):
+    """Runs a load; adds the CPU time of the event loop's thread, which limits a node."""
+    before = broker.cpu_ticks()
+    line = broker.load(*load)
+    loop, everything = (after - first for first, after in zip(before, broker.cpu_ticks()))
+    if everything > 0:
+        line["loop_s_gb"] = line["cpu_s_gb"] * loop / everything
+    return line
+
+
+def fifty_consumers(broker, o):
+    broker.load("produce", "--topic", "row30", "--size", 1024, "--records", 1000, "--rate", 50,
+                "--ms", 1000, "--warmup-ms", 0)
+    return with_loop_share(broker, "fetch", "--topic", "row30", "--loop", 1, "--ids", 0,
+                           "--connections", 50, "--ms", o.ms, "--warmup-ms", o.warmup_ms)
+
+
+def fifty_producers(broker, o):
+    return with_loop_share(broker, "produce", "--topic", "row31", "--size", 1024, "--records", 256,
+                           "--connections", 50, "--inflight", 2, "--partitions", 10, "--ms", o.ms,
+                           "--warmup-ms", o.warmup_ms)
+
+
 def connections(broker, o):
     """A broker of its own: memory that an earlier load gave back would hide what these take."""
     broker.fresh()
@@ -152,6 +175,8 @@ ROWS = [
      False, False),
     (28, "consumer group: one of three is replaced", rebalance(3, 12, 3), False, False),
     (29, "share group: 100 consumers, one partition, 1 KiB", share_group, True, False),
+    (30, "hot fetch of 1 MiB, 50 conns", fifty_consumers, True, False),
+    (31, "produce 1 KiB x 256, 50 conns x 2", fifty_producers, True, False),
 ]
 
 # row: (number, unit, factor, more is better, first mark or None)
@@ -188,4 +213,6 @@ COLUMNS = {
          ("kept_ms", "ms unowned, stays", 1, False, 0)],
     29: [("records_s", "k records/s", 1e-3, True, None), ("cpu_s_m", "CPU-s/M", 1, False, None),
          ("p50_us", "p50 us, at 2 k/s", 1, False, None), ("p99_us", "p99 us", 1, False, None)],
+    **{row: [("mb_s", "MB/s", 1, True, None), ("cpu_s_gb", "CPU-s/GB", 1, False, None),
+             ("loop_s_gb", "of these, the loop's", 1, False, None)] for row in (30, 31)},
 }

@@ -1,5 +1,7 @@
 /* Jobs run on fibers: a job begins a little later, and goes on whenever a blocking call of its has
  * taken its time. A few run at once, like the threads of the pool. */
+#include <chronik/io/offload.h>
+
 #include "io_internal.h"
 
 enum { AT_ONCE = 4 };
@@ -96,4 +98,38 @@ void job_start_crypto(struct loop *loop, struct job *job, void (*job_run)(struct
                       void (*job_done)(struct job *job))
 {
     job_start(loop, job, job_run, job_done);
+}
+
+/* ---- network threads --------------------------------------------------------------------------*/
+
+/* Only checksums go there: what a stream sends takes its time in the network anyway. Whether the
+ * loop is short of time is drawn, and sizes do not count, since batches are small here. */
+
+void loop_reserve_threads(struct loop *loop, unsigned disks, unsigned network_threads)
+{
+    (void)loop, (void)disks, (void)network_threads;
+}
+
+void offload_configure(struct loop *loop, unsigned threads, bool always)
+{
+    loop->offloads = always && threads > 0;
+}
+
+bool offload_is_due(struct loop *loop, const void *client, size_t bytes)
+{
+    (void)client;
+    return loop->offloads && bytes > 0 && chance(50);
+}
+
+void offload_start(struct loop *loop, struct job *job, void (*job_run)(struct job *job),
+                   void (*job_done)(struct job *job))
+{
+    job_start(loop, job, job_run, job_done);
+}
+
+const struct offload_stats *offload_stats(const struct loop *loop)
+{
+    static const struct offload_stats NONE;
+    (void)loop;
+    return &NONE;
 }

@@ -18,6 +18,11 @@ void process_usage(struct process_usage *ret_usage)
     *ret_usage = (struct process_usage){ 0 };
 }
 
+unsigned process_processors(void)
+{
+    return 1;
+}
+
 uint64_t process_memory_total(void)
 {
     return world->running->manners.memory_bytes;

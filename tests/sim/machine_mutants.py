@@ -1,4 +1,4 @@
-"""Planted bugs of the journal and of log directories; tests/sim/mutants explains the format."""
+"""Planted bugs of the journal, log directories and network threads, for tests/sim/mutants."""
 
 MUTANTS = {
     "a-later-group-is-reported-first (20)": (
@@ -76,5 +76,41 @@ MUTANTS = {
         "src/replica/dirs/log_move.c",
         "            log_freeze(p->log, true);",
         "            log_freeze(p->log, false);",
+    ),
+    "a-second-send-begins-beside-the-first (network threads)": (
+        "src/io/net/stream.c",
+        "if (stream->blocked || stream->handover != NULL) {",
+        "if (stream->blocked) {",
+        "io-handover_test",
+    ),
+    "a-socket-is-closed-under-its-thread (network threads)": (
+        "src/io/net/stream.c",
+        "    if (stream->handover == NULL) {\n        stream_release",
+        "    if (stream->fd >= 0) {\n        stream_release",
+        "io-handover_test",
+    ),
+    "the-loop-reads-beside-a-thread (network threads)": (
+        "src/io/net/stream.c",
+        "stream_is_handed_over(stream)) {",
+        "stream->received != NULL) {",
+        "io-handover_test",
+    ),
+    "what-was-not-sent-is-dropped (network threads)": (
+        "src/io/net/handover.c",
+        "stream_drop_sent(stream, h->len);",
+        "stream_drop_sent(stream, stream->tls != NULL ? h->len : h->gather.len);",
+        "io-handover_test",
+    ),
+    "encrypted-bytes-are-sent-twice (network threads)": (
+        "src/io/net/handover.c",
+        "h->cipher.data + sent, h->cipher.len - sent);",
+        "h->cipher.data, h->cipher.len);",
+        "io-handover_test",
+    ),
+    "a-paused-stream-delivers (network threads)": (
+        "src/io/net/handover.c",
+        "if (stream->paused || stream->state != STREAM_OPEN) {",
+        "if (stream->state != STREAM_OPEN) {",
+        "io-handover_test",
     ),
 }

@@ -39,9 +39,16 @@ struct process_usage {
 void process_usage(struct process_usage *ret_usage);
 uint64_t process_memory_total(void); /* bytes of the machine or of the cgroup */
 
+/* Returns the processors that this process may keep busy, by its affinity and its cgroup's
+ * quota. */
+unsigned process_processors(void);
+
 /* Returns the lowest memory limit of the cgroups in `groups` (the text of /proc/self/cgroup) and
  * their ancestors, or UINT64_MAX. `root` is their mount point. Handles cgroup v1 and v2. */
 uint64_t process_group_limit(const char *groups, const char *root);
+
+/* Like process_group_limit(), for the quota of CPU time in whole processors. */
+uint64_t process_group_processors(const char *groups, const char *root);
 
 /* For -EACCES and -EPERM, appends the users of this process and of `path`, worded to follow the
  * error text. Appends nothing for other errors. */

@@ -6,18 +6,22 @@
 struct job_work {
     struct work work;
     struct job *job;
+    uint64_t ns; /* that it ran for */
 };
 
 static void job_perform(struct work *work)
 {
-    struct job *job = container_of(work, struct job_work, work)->job;
-    job->run(job);
+    struct job_work *holder = container_of(work, struct job_work, work);
+    uint64_t began_ns = loop_clock_ns(work->loop);
+    holder->job->run(holder->job);
+    holder->ns = loop_clock_ns(work->loop) - began_ns;
 }
 
 static void job_finished(struct work *work)
 {
     struct job_work *holder = container_of(work, struct job_work, work);
     struct job *job = holder->job;
+    work->loop->offload.stats.busy_ns += work->lane == LANE_NETWORK ? holder->ns : 0;
     free(holder);
     job->done(job);
 }
@@ -42,4 +46,10 @@ void job_start_crypto(struct loop *loop, struct job *job, void (*job_run)(struct
                       void (*job_done)(struct job *job))
 {
     job_begin(loop, job, LANE_PASSWORDS, job_run, job_done);
+}
+
+void offload_start(struct loop *loop, struct job *job, void (*job_run)(struct job *job),
+                   void (*job_done)(struct job *job))
+{
+    job_begin(loop, job, LANE_NETWORK, job_run, job_done);
 }

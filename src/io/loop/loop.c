@@ -91,8 +91,12 @@ static void before_sleep(uv_prepare_t *prepare)
         uv_idle_start(&loop->next, run_next);
     }
     timers_arm(loop);
-    if (loop->turn_ended != NULL) {
-        loop->turn_ended(loop->turn_arg, loop_clock_ns(loop) - loop_now_ns(loop));
+    if (loop->turn_ended != NULL || loop->offload.stats.threads > 0) {
+        uint64_t began_ns = loop_now_ns(loop), ended_ns = loop_clock_ns(loop);
+        offload_turn_ended(loop, began_ns, ended_ns);
+        if (loop->turn_ended != NULL) {
+            loop->turn_ended(loop->turn_arg, ended_ns - began_ns);
+        }
     }
     loop->now_ns = 0;
     loop->left = loop->budget;
@@ -157,7 +161,8 @@ int loop_new(enum loop_backend backend, struct loop **ret_loop)
     }
     list_init(&loop->signals);
     timers_open(loop);
-    pool_init(&loop->pool);
+    pool_init(loop);
+    list_init(&loop->offload.spare_handovers);
     if (backend != LOOP_THREADS) {
         int err = ring_open(loop);
         if (err != 0 && backend == LOOP_URING) {
@@ -288,6 +293,7 @@ void loop_free(struct loop *loop)
     }
     check(!tasks_left(loop) && list_empty(&loop->steps[LOOP_NEXT]));
     check(uv_loop_close(&loop->uv) == 0);
+    handovers_release(loop);
     free(loop->read_buffer);
     free(loop->plain_buffer);
     buf_release(&loop->cipher_buffer);

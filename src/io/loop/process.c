@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <malloc.h>
 #include <openssl/crypto.h>
+#include <sched.h>
 #include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -154,9 +155,10 @@ void process_usage(struct process_usage *ret_usage)
     buf_release(&buf);
 }
 
-/* ---- memory -----------------------------------------------------------------------------------*/
+/* ---- memory and processors --------------------------------------------------------------------*/
 
-/* Returns the lowest limit of a cgroup and its ancestors. */
+/* Returns the lowest limit of a cgroup and its ancestors. A second number in the file divides the
+ * first, as in cpu.max. */
 static uint64_t process_limit_of(const char *root, struct text group, const char *file)
 {
     struct buf buf = { 0 };
@@ -167,7 +169,9 @@ static uint64_t process_limit_of(const char *root, struct text group, const char
         char *name = mem_sprintf("%s%s/%s", root, path, file);
         const char *text = process_load(name, &buf);
         if (*text >= '0' && *text <= '9') { /* else "max", or no such file */
-            limit = min_u64(limit, strtoull(text, NULL, 10));
+            char *rest;
+            uint64_t value = strtoull(text, &rest, 10);
+            limit = min_u64(limit, value / max_u64(strtoull(rest, NULL, 10), 1));
         }
         free(name);
     }
@@ -176,26 +180,54 @@ static uint64_t process_limit_of(const char *root, struct text group, const char
     return limit;
 }
 
-uint64_t process_group_limit(const char *groups, const char *root)
+/* Reads `file` in version 2, and the controller's `older_file` in version 1. */
+static uint64_t process_controller_limit(const char *groups, const char *root,
+                                         const char *controller, const char *file,
+                                         const char *older_file)
 {
     struct text rest = text_of(groups);
     uint64_t limit = UINT64_MAX;
-    char *older = mem_sprintf("%s/memory", root);
+    char *older = mem_sprintf("%s/%s", root, controller);
     while (rest.data != NULL) { /* "0::/path", or in version 1 "4:cpu,memory:/path" */
         struct text group = text_cut(&rest, '\n');
         text_cut(&group, ':');
         struct text kinds = text_cut(&group, ':');
         if (group.data != NULL && kinds.len == 0) {
-            limit = min_u64(limit, process_limit_of(root, group, "memory.max"));
+            limit = min_u64(limit, process_limit_of(root, group, file));
         }
         while (group.data != NULL && kinds.data != NULL) {
-            if (text_is(text_cut(&kinds, ','), "memory")) {
-                limit = min_u64(limit, process_limit_of(older, group, "memory.limit_in_bytes"));
+            if (text_is(text_cut(&kinds, ','), controller)) {
+                limit = min_u64(limit, process_limit_of(older, group, older_file));
             }
         }
     }
     free(older);
     return limit;
+}
+
+uint64_t process_group_limit(const char *groups, const char *root)
+{
+    return process_controller_limit(groups, root, "memory", "memory.max", "memory.limit_in_bytes");
+}
+
+uint64_t process_group_processors(const char *groups, const char *root)
+{
+    uint64_t quota = process_controller_limit(groups, root, "cpu", "cpu.max", "cpu.cfs_quota_us");
+    uint64_t period =
+        process_controller_limit(groups, root, "cpu", "cpu.cfs_period_us", "cpu.cfs_period_us");
+    return quota == UINT64_MAX || period == UINT64_MAX ? quota : quota / max_u64(period, 1);
+}
+
+unsigned process_processors(void)
+{
+    struct buf buf = { 0 };
+    cpu_set_t set;
+    long n = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set)
+                                                         : sysconf(_SC_NPROCESSORS_ONLN);
+    uint64_t quota =
+        process_group_processors(process_load("/proc/self/cgroup", &buf), "/sys/fs/cgroup");
+    buf_release(&buf);
+    return (unsigned)max_u64(min_u64((uint64_t)n, quota), 1);
 }
 
 uint64_t process_memory_total(void)

@@ -42,16 +42,19 @@ enum stream_state {
 };
 
 struct tls_link;
+struct handover;
 
 struct stream {
     uv_poll_t poll; /* of `fd`, while `polled` */
     struct loop *loop;
     const struct stream_handler *handler; /* NULL: accepted, not started */
     void *owner;
-    struct dial *dial;    /* while connecting */
-    struct tls_link *tls; /* io/tls/internal.h; NULL: plain */
-    struct chain out;     /* the send queue; sent bytes are trimmed or skipped */
-    size_t out_first;     /* index of the first unsent slice in `out` */
+    struct dial *dial;         /* while connecting */
+    struct tls_link *tls;      /* io/tls/internal.h; NULL: plain */
+    struct chain out;          /* the send queue; sent bytes are trimmed or skipped */
+    size_t out_first;          /* index of the first unsent slice in `out` */
+    struct handover *handover; /* a network thread has the socket and its TLS; or NULL */
+    struct handover *received; /* one whose bytes wait until reading resumes; or NULL */
     struct loop_task flush;
     struct net_address peer;
     int fd;
@@ -63,6 +66,7 @@ struct stream {
     bool blocked;       /* the socket buffer is full: wait until writable */
     bool above_high;    /* `drained` is due */
     bool send_deferred; /* `flush` is queued in LOOP_SEND */
+    bool read_deferred; /* input is not polled until the hand-over is finished */
 };
 
 struct stream *stream_new(struct loop *loop, enum stream_state state);
@@ -89,6 +93,24 @@ void stream_flush_soon(struct stream *stream);
 void stream_drop_sent(struct stream *stream, size_t len);
 ssize_t stream_send_now(struct stream *stream, struct bytes data);
 
+/* The head of the send queue, in a form that any thread may use while the queue keeps the bytes. */
+enum { GATHER_SLICES = 64 };
+
+struct gather {
+    struct iovec iov[GATHER_SLICES];
+    unsigned first, n; /* the pieces [first, n) are left */
+    size_t len;        /* their bytes */
+};
+
+void stream_gather(const struct stream *stream, size_t max_len, struct gather *ret_gather);
+void gather_drop(struct gather *gather, size_t len);
+
+/* Sends what is gathered with one system call: the bytes sent, or -1 and errno. */
+ssize_t gather_send(struct gather *gather, int fd);
+
+/* Closes the socket of a stream that has ended, and has `closed` called. */
+void stream_release(struct stream *stream);
+
 /* Calls `closed` and frees the stream. */
 void stream_finish(struct stream *stream);
 
@@ -98,5 +120,21 @@ const char *dial_host(const struct dial *dial);
 void dial_abandon(struct dial *dial);
 
 int socket_error(int fd);
+
+/* ---- hand-overs to network threads (handover.c) -----------------------------------------------*/
+
+/* Hand the head of the send queue, or the reading of a large frame, to a network thread if that is
+ * due. They return false if the loop has to do it. */
+bool handover_send(struct stream *stream);
+bool handover_receive(struct stream *stream);
+
+/* Call when reading resumes, or the stream is released, while `received` is set. */
+void handover_resume(struct stream *stream);
+void handover_drop(struct stream *stream);
+
+static inline bool stream_is_handed_over(const struct stream *stream)
+{
+    return stream->handover != NULL || stream->received != NULL;
+}
 
 #endif

@@ -14,6 +14,7 @@
  * - One peer sends without pause: a stream reads a bounded number of bytes per turn.
  * - Many clients ask for much at the same time: a turn sends about 1 MiB, with TLS 256 KiB. The
  *   rest is deferred to later turns (LOOP_SEND); small responses never are.
+ * - The loop is short of time: network threads move large responses and frames (handover.c).
  * - With TLS (io/tls/tls_link.c) what goes to the socket and comes from it is cipher text; the rest
  *   is as above.
  * - Closing while the peer still sends makes the kernel reset the connection, which may destroy our
@@ -28,7 +29,6 @@
 enum {
     READ_BUFFER = 256 * 1024,   /* bytes, one per loop */
     READ_PER_TURN = 512 * 1024, /* bytes per stream */
-    SEND_SLICES = 64,           /* per system call */
     SEND_BYTES = 1024 * 1024,   /* per system call; for all clients, per turn */
     SEND_FEW = 16 * 1024,       /* bytes that are sent regardless of the turn's budget */
     CLOSE_UNITS = 100,          /* of that budget: a thousand clients may leave at once */
@@ -72,7 +72,8 @@ void stream_poll(struct stream *stream, uv_poll_cb callback)
     if (stream->state == STREAM_OPEN) {
         /* A paused stream still notices a reset. It notices the peer's shutdown only once, since
          * the kernel would report that endlessly. */
-        events |= !stream->paused ? UV_READABLE : !stream->peer_ended ? UV_DISCONNECT : 0;
+        events |= stream->paused && !stream->peer_ended ? UV_DISCONNECT : 0;
+        events |= !stream->paused && !stream->read_deferred ? UV_READABLE : 0;
     }
     if (stream->state == STREAM_HANDSHAKING && tls_handshake_wants_input(stream)) {
         events |= UV_READABLE;
@@ -115,8 +116,22 @@ void stream_end(struct stream *stream, int error)
 {
     state_move(STREAM_STATES, &stream->state, STREAM_CLOSED);
     stream->error = error;
-    chain_release(&stream->out);
     loop_task_cancel(&stream->flush);
+    if (stream->handover == NULL) {
+        stream_release(stream);
+    } else {
+        /* The thread still uses the queue, the owner's buffer, and the descriptor, whose number the
+         * next client would get. */
+        uv_poll_stop(&stream->poll);
+    }
+}
+
+void stream_release(struct stream *stream)
+{
+    chain_release(&stream->out);
+    if (stream->received != NULL) {
+        handover_drop(stream);
+    }
     if (stream->tls != NULL) {
         tls_ended(stream);
     }
@@ -209,10 +224,14 @@ static void read_some(struct stream *stream)
 {
     size_t left = READ_PER_TURN;
     while (stream->state == STREAM_OPEN && !stream->paused && left > 0) {
+        if (handover_receive(stream)) {
+            return;
+        }
         size_t room_len;
         uint8_t *room = read_buffer_for(stream, &room_len);
         ssize_t len = recv(stream->fd, room, room_len, 0);
         if (len > 0) {
+            stream->loop->offload.stats.loop_bytes += (size_t)len;
             if (stream->tls != NULL) {
                 tls_received(stream, bytes_of(room, (size_t)len));
             } else {
@@ -254,6 +273,10 @@ static void stream_polled(uv_poll_t *poll, int status, int events)
     }
     if ((events & UV_READABLE) && stream->state == STREAM_HANDSHAKING) {
         tls_handshake_receive(stream);
+    } else if ((events & UV_READABLE) && stream->state == STREAM_OPEN &&
+               stream_is_handed_over(stream)) {
+        stream->read_deferred = true;
+        stream_update(stream);
     } else if ((events & UV_READABLE) && (stream->tls == NULL || !stream->tls->more)) {
         read_some(stream);
     }
@@ -272,7 +295,9 @@ void stream_resume(struct stream *stream)
     stream->paused = false;
     if (stream->state == STREAM_OPEN) {
         stream_update(stream);
-        if (stream->tls != NULL) {
+        if (stream->received != NULL) {
+            handover_resume(stream);
+        } else if (stream->tls != NULL) {
             tls_resume(stream);
         }
     }
@@ -330,6 +355,7 @@ static ssize_t stream_sent(struct stream *stream, ssize_t len)
         stream_end(stream, -errno);
         return -1;
     }
+    stream->loop->offload.stats.loop_bytes += len < 0 ? 0 : (size_t)len;
     return len < 0 ? 0 : len;
 }
 
@@ -345,26 +371,51 @@ void stream_flush_soon(struct stream *stream)
     }
 }
 
-/* Sends up to SEND_SLICES slices. Returns true if the kernel took all of them. */
+void stream_gather(const struct stream *stream, size_t max_len, struct gather *ret_gather)
+{
+    const struct chain *out = &stream->out;
+    struct gather *g = ret_gather;
+    g->first = g->n = 0;
+    g->len = 0;
+    for (size_t i = stream->out_first; i < out->n && g->n < GATHER_SLICES && g->len < max_len;
+         i++) {
+        size_t len = min_u64(out->slices[i].bytes.len, max_len - g->len);
+        if (len > 0) {
+            g->iov[g->n++] = (struct iovec){ (void *)out->slices[i].bytes.data, len };
+            g->len += len;
+        }
+    }
+}
+
+void gather_drop(struct gather *g, size_t len)
+{
+    g->len -= len;
+    for (; g->first < g->n && len >= g->iov[g->first].iov_len; g->first++) {
+        len -= g->iov[g->first].iov_len;
+    }
+    if (len > 0) {
+        struct iovec *piece = &g->iov[g->first];
+        *piece = (struct iovec){ (uint8_t *)piece->iov_base + len, piece->iov_len - len };
+    }
+}
+
+ssize_t gather_send(struct gather *g, int fd)
+{
+    const struct msghdr message = { .msg_iov = g->iov + g->first, .msg_iovlen = g->n - g->first };
+    return sendmsg(fd, &message, MSG_NOSIGNAL);
+}
+
+/* Returns true if the kernel took all that it was offered. */
 static bool send_some(struct stream *stream)
 {
-    struct iovec iov[SEND_SLICES];
-    struct msghdr message = { .msg_iov = iov };
-    struct chain *out = &stream->out;
-    size_t offered = 0;
-    for (size_t i = stream->out_first;
-         i < out->n && message.msg_iovlen < SEND_SLICES && offered < SEND_BYTES; i++) {
-        struct bytes part = out->slices[i].bytes;
-        part.len = min_u64(part.len, SEND_BYTES - offered);
-        iov[message.msg_iovlen++] = (struct iovec){ (void *)part.data, part.len };
-        offered += part.len;
-    }
-    ssize_t len = stream_sent(stream, sendmsg(stream->fd, &message, MSG_NOSIGNAL));
+    struct gather gather;
+    stream_gather(stream, SEND_BYTES, &gather);
+    ssize_t len = stream_sent(stream, gather_send(&gather, stream->fd));
     if (len < 0) {
         return false;
     }
     stream_drop_sent(stream, (size_t)len);
-    return (size_t)len == offered;
+    return (size_t)len == gather.len;
 }
 
 /* Returns the bytes that may be sent now: during the TLS handshake, only the handshake's own. */
@@ -380,10 +431,15 @@ static void stream_flush(struct loop_task *task)
     struct stream *stream = container_of(task, struct stream, flush);
     size_t at_once = stream->handler->is_budgeted ? SEND_FEW : SIZE_MAX;
     bool sends = stream->send_deferred || sendable(stream) <= at_once, takes = true;
-    if (stream->blocked) {
+    if (stream->blocked || stream->handover != NULL) {
         return;
     }
     while (sends && takes && sendable(stream) > 0) {
+        if (handover_send(stream)) {
+            stream->send_deferred = false;
+            stream_update(stream);
+            return;
+        }
         takes = stream->tls != NULL ? tls_send_some(stream) : send_some(stream);
         sends = !loop_is_spent(stream->loop) || sendable(stream) <= at_once;
     }

@@ -115,6 +115,22 @@ size_t tls_unsent(const struct tls_link *link);
 /* Encrypts and sends a batch of queued bytes. Returns true if the kernel took all of it. */
 bool tls_send_some(struct stream *stream);
 
+/* Encrypts a batch of what is gathered into `cipher`, which is cleared first, and drops it there.
+ * Returns false after an error. On the thread that has the link. */
+bool tls_encrypt(struct tls_link *link, struct gather *plain, struct buf *cipher);
+
+/* On a network thread: decrypts `cipher` into `room`, and appends OpenSSL's own messages to
+ * `output`. Returns true if more input is wanted; else the room is full, or there is an error,
+ * which the loop will meet again. `cipher` must stay until tls_keep_input(). */
+bool tls_decrypt(struct tls_link *link, struct bytes cipher, uint8_t *room, size_t room_len,
+                 struct buf *output, size_t *ret_len);
+
+/* Call when a network thread is back. Takes its unsent `output`, and its `problem` or NULL. */
+void tls_take_back(struct tls_link *link, struct buf *output, char *problem);
+
+/* After tls_decrypt(): keeps the input that is left, for tls_resume(). */
+void tls_keep_input(struct stream *stream);
+
 /* Sends close_notify. */
 void tls_send_close_notify(struct stream *stream);
 

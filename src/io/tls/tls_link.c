@@ -178,11 +178,39 @@ void tls_received(struct stream *stream, struct bytes cipher)
     link_end_read(stream->tls);
 }
 
+bool tls_decrypt(struct tls_link *link, struct bytes cipher, uint8_t *room, size_t room_len,
+                 struct buf *output, size_t *ret_len)
+{
+    link->in = cipher;
+    link->out = output;
+    int error = link_read(link, room, room_len, ret_len);
+    link->out = &link->unsent;
+    return error == SSL_ERROR_WANT_READ;
+}
+
+void tls_keep_input(struct stream *stream)
+{
+    stream->tls->more = true;
+    link_end_read(stream->tls);
+}
+
+void tls_take_back(struct tls_link *link, struct buf *output, char *problem)
+{
+    if (output->len > 0) {
+        buf_put(&link->unsent, output->data, output->len);
+    }
+    buf_release(output);
+    link->problem = problem != NULL ? problem : link->problem;
+}
+
+/* The end of a hand-over calls tls_resume() again. */
 static void link_resume_delivery(struct loop_task *task)
 {
     struct tls_link *link = container_of(task, struct tls_link, resume);
-    link_deliver(link->stream);
-    link_end_read(link);
+    if (!stream_is_handed_over(link->stream)) {
+        link_deliver(link->stream);
+        link_end_read(link);
+    }
 }
 
 void tls_resume(struct stream *stream)
@@ -194,42 +222,37 @@ void tls_resume(struct stream *stream)
 
 /* ---- sending ----------------------------------------------------------------------------------*/
 
-/* Returns the plaintext of the next record: part of one slice, or several small ones copied to
+/* Returns the plaintext of the next record: part of one piece, or several small ones copied to
  * `room`. */
-static struct bytes next_record(const struct stream *stream, uint8_t room[RECORD])
+static struct bytes next_record(const struct gather *plain, uint8_t room[RECORD])
 {
-    const struct chain *out = &stream->out;
-    struct bytes first = out->slices[stream->out_first].bytes;
+    const struct iovec *piece = &plain->iov[plain->first];
     size_t have = 0;
-    if (first.len >= RECORD) {
-        return bytes_part(first, 0, RECORD);
+    if (piece->iov_len >= RECORD) {
+        return bytes_of(piece->iov_base, RECORD);
     }
-    for (size_t i = stream->out_first; i < out->n && have < RECORD; i++) {
-        struct bytes part = out->slices[i].bytes;
-        size_t len = min_u64(part.len, RECORD - have);
-        if (len > 0) {
-            memcpy(room + have, part.data, len);
-        }
+    for (; piece < plain->iov + plain->n && have < RECORD; piece++) {
+        size_t len = min_u64(piece->iov_len, RECORD - have);
+        memcpy(room + have, piece->iov_base, len);
         have += len;
     }
     return bytes_of(room, have);
 }
 
-static bool encrypt_some(struct stream *stream)
+bool tls_encrypt(struct tls_link *link, struct gather *plain, struct buf *cipher)
 {
     uint8_t room[RECORD];
+    bool ok = true;
     ERR_clear_error();
-    for (size_t done = 0; stream->out.len > 0 && done < BATCH;) {
-        struct bytes plain = next_record(stream, room);
-        size_t len;
-        if (SSL_write_ex(stream->tls->ssl, plain.data, plain.len, &len) != 1) {
-            return false;
-        }
-        stream_drop_sent(stream, len);
-        loop_spend(stream->loop, len / (BATCH / LOOP_BUDGET));
-        done += len;
+    buf_clear(cipher);
+    link->out = cipher;
+    for (size_t done = 0, len = 0; ok && plain->len > 0 && done < BATCH; done += len) {
+        struct bytes record = next_record(plain, room);
+        ok = SSL_write_ex(link->ssl, record.data, record.len, &len) == 1;
+        gather_drop(plain, ok ? len : 0);
     }
-    return true;
+    link->out = &link->unsent;
+    return ok;
 }
 
 size_t tls_unsent(const struct tls_link *link)
@@ -259,14 +282,15 @@ bool tls_send_some(struct stream *stream)
     if (tls_unsent(link) > 0) {
         return send_rest(stream);
     }
-    buf_clear(cipher);
-    link->out = cipher;
-    bool ok = encrypt_some(stream);
-    link->out = &link->unsent;
-    if (!ok) {
+    struct gather plain;
+    stream_gather(stream, BATCH, &plain);
+    size_t plain_len = plain.len;
+    if (!tls_encrypt(link, &plain, cipher)) {
         link_failed(stream);
         return false;
     }
+    stream_drop_sent(stream, plain_len);
+    loop_spend(stream->loop, plain_len / (BATCH / LOOP_BUDGET));
     ssize_t len = stream_send_now(stream, buf_bytes(cipher));
     if (len >= 0 && (size_t)len < cipher->len) {
         buf_put(&link->unsent, cipher->data + len, cipher->len - (size_t)len);

@@ -36,6 +36,19 @@ static void a_service_of_version_1_has_its_limit_in_its_own_group(void **state)
     assert_true(process_group_limit("4:cpu:/system.slice/b.service\n", root) == UINT64_MAX);
 }
 
+static void a_quota_of_cpu_time_counts_in_whole_processors(void **state)
+{
+    (void)state;
+    put("pod", "cpu.max", "450000 100000\n");
+    put("pod/c", "cpu.max", "max 100000\n");
+    put("cpu/pod", "cpu.cfs_quota_us", "300000\n");
+    put("cpu/pod", "cpu.cfs_period_us", "50000\n");
+    put("cpu", "cpu.cfs_quota_us", "-1\n");
+    assert_int_equal(process_group_processors("0::/pod/c\n", root), 4);
+    assert_int_equal(process_group_processors("3:cpu,cpuacct:/pod\n", root), 6);
+    assert_true(process_group_processors("3:cpu,cpuacct:/\n", root) == UINT64_MAX);
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -52,6 +65,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_tightest_group_counts),
+        cmocka_unit_test(a_quota_of_cpu_time_counts_in_whole_processors),
         cmocka_unit_test(a_service_of_version_1_has_its_limit_in_its_own_group),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);

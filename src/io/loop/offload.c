@@ -1,0 +1,48 @@
+/* When work goes to the network threads (chronik/io/offload.h). */
+#include "io/internal.h"
+
+#include <chronik/io/timer.h>
+
+enum { QUEUED_PER_THREAD = 4 }; /* with more waiting, the loop does the work itself */
+
+#define WINDOW_NS (5 * NS_PER_MS)
+
+void offload_configure(struct loop *loop, unsigned threads, bool always)
+{
+    struct offload *o = &loop->offload;
+    o->stats.threads = (unsigned)min_u64(threads, loop->pool.network_threads);
+    o->always = always;
+    loop->pool.caps[LANE_NETWORK] = o->stats.threads;
+}
+
+void offload_turn_ended(struct loop *loop, uint64_t began_ns, uint64_t ended_ns)
+{
+    struct offload *o = &loop->offload;
+    o->busy_ns += ended_ns - began_ns;
+    if (ended_ns - o->window_ns >= WINDOW_NS) {
+        o->is_due = o->has_several_clients && o->busy_ns > (ended_ns - o->window_ns) / 2;
+        o->window_ns = ended_ns;
+        o->busy_ns = 0;
+        o->client = NULL;
+        o->has_several_clients = false;
+    }
+}
+
+bool offload_is_due(struct loop *loop, const void *client, size_t bytes)
+{
+    struct offload *o = &loop->offload;
+    if (o->stats.threads == 0 || bytes < OFFLOAD_BYTES_MIN) {
+        return false;
+    }
+    if (client != NULL) {
+        o->has_several_clients |= o->client != NULL && o->client != client;
+        o->client = client;
+    }
+    return o->always ||
+           (o->is_due && loop->pool.n_waiting[LANE_NETWORK] < QUEUED_PER_THREAD * o->stats.threads);
+}
+
+const struct offload_stats *offload_stats(const struct loop *loop)
+{
+    return &loop->offload.stats;
+}
