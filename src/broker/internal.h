@@ -26,6 +26,9 @@ static inline bool broker_log_counts(const struct broker *broker, const struct l
 /* The value of a static numeric setting. */
 int64_t broker_setting(const struct broker *broker, enum broker_setting which);
 
+/* Applies num.network.threads. */
+void broker_configure_threads(struct broker *broker, const struct config_layers *layers);
+
 /* Continues the startup after recovery: opens the metadata, registers, and leads to serving. */
 void broker_join(struct broker *broker);
 

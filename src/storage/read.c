@@ -10,6 +10,7 @@
  * before the wanted one is skipped, since other replicas may have lost the wanted one. */
 #include "internal.h"
 
+#include <chronik/io/offload.h>
 #include <errno.h>
 
 enum {
@@ -33,6 +34,9 @@ struct read_op {
     struct blob *blob;
     struct list turn; /* in store->queued_reads */
     struct disk_request req;
+    struct job job;  /* checks CRCs off the loop */
+    size_t got;      /* bytes in `blob` */
+    size_t verified; /* of these, the leading batches whose CRCs that job has found right */
     struct file_wait file;
     struct index_wait index;
     struct log_op_wait truncation;
@@ -282,8 +286,8 @@ static bool read_verify(const struct read_op *op, struct bytes piece, struct fou
         f->need = len > 0 ? (uint64_t)len : BATCH_HEADER;
         return false;
     }
-    f->bad = len < 0 || batch_parse(rest, b) != KAFKA_NONE || !batch_crc_ok(b) ||
-             !batch_fits_position(op, f, b);
+    f->bad = len < 0 || batch_parse(rest, b) != KAFKA_NONE ||
+             (f->at >= op->verified && !batch_crc_ok(b)) || !batch_fits_position(op, f, b);
     if (f->bad) {
         return false;
     }
@@ -389,6 +393,54 @@ static bool read_has_no_records(const struct read_op *op, const struct found *f)
 
 static void read_pump(struct store *store);
 
+/* Answers from the piece that was read, or reads on. */
+static void read_use_piece(struct read_op *op)
+{
+    struct found f = read_check(op, bytes_of(op->blob->data, op->got));
+    if (f.skipped != SIZE_MAX) {
+        log_set_damage_at(op->log, op->segment, op->position + f.skipped);
+    }
+    bool short_file = op->got < op->len;
+    if (read_has_no_records(op, &f)) {
+        read_save_hint(op->log, op->segment->base, f.next, op->position + f.to);
+        op->read->offset = f.next;
+        read_restart(op);
+    } else if (f.to > f.from || f.full) {
+        read_answer(op, &f);
+    } else if (f.bad || (short_file && (f.at == op->got || f.need > 0)) ||
+               (f.need > 0 && op->position + f.at + f.need > op->segment->written)) {
+        read_damaged(op, op->position + f.at);
+    } else if (f.need > 0 && !op->read->at_least_one && f.need > op->read->max_bytes) {
+        read_answer(op, &f);
+    } else {
+        op->position += f.at;
+        op->base_min = f.base_min;
+        op->first_last = f.first_last;
+        op->need = f.need;
+        op->len = max_u64(f.need, op->len);
+        start_read(op);
+    }
+}
+
+static void read_verify_crcs(struct job *job)
+{
+    struct read_op *op = container_of(job, struct read_op, job);
+    struct batch b;
+    while (batch_parse(bytes_of(op->blob->data + op->verified, op->got - op->verified), &b) ==
+               KAFKA_NONE &&
+           batch_crc_ok(&b)) {
+        op->verified += b.raw.len;
+    }
+}
+
+static void read_verified_crcs(struct job *job)
+{
+    struct read_op *op = container_of(job, struct read_op, job);
+    if (read_is_valid(op, 0)) {
+        read_use_piece(op);
+    }
+}
+
 static void read_done(struct disk_request *req, int64_t result)
 {
     struct read_op *op = container_of(req, struct read_op, req);
@@ -402,29 +454,12 @@ static void read_done(struct disk_request *req, int64_t result)
         read_damaged(op, op->position);
         return;
     }
-    struct found f = read_check(op, bytes_of(op->blob->data, (size_t)result));
-    if (f.skipped != SIZE_MAX) {
-        log_set_damage_at(op->log, op->segment, op->position + f.skipped);
-    }
-    bool short_file = (uint64_t)result < op->len;
-    if (read_has_no_records(op, &f)) {
-        read_save_hint(op->log, op->segment->base, f.next, op->position + f.to);
-        op->read->offset = f.next;
-        read_restart(op);
-    } else if (f.to > f.from || f.full) {
-        read_answer(op, &f);
-    } else if (f.bad || (short_file && (f.at == (size_t)result || f.need > 0)) ||
-               (f.need > 0 && op->position + f.at + f.need > op->segment->written)) {
-        read_damaged(op, op->position + f.at);
-    } else if (f.need > 0 && !op->read->at_least_one && f.need > op->read->max_bytes) {
-        read_answer(op, &f);
+    op->got = (size_t)result;
+    op->verified = 0;
+    if (offload_is_due(store->loop, NULL, op->got)) {
+        offload_start(store->loop, &op->job, read_verify_crcs, read_verified_crcs);
     } else {
-        op->position += f.at;
-        op->base_min = f.base_min;
-        op->first_last = f.first_last;
-        op->need = f.need;
-        op->len = max_u64(f.need, op->len);
-        start_read(op);
+        read_use_piece(op);
     }
 }
 

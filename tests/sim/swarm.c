@@ -430,6 +430,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         node->level = plan->old_level;
         if (plan->drives.several) {
             node_set_drives(node, chance(15) ? 1 : (unsigned)between(2, DRIVE_MOUNTS));
+            node_set(node, "chronik.network.offload=%s", chance(50) ? "always" : "auto");
         }
         node->machine.manners.backend = maybe(50) ? LOOP_URING : LOOP_THREADS;
         node->machine.manners.turn_ns = between(5000, 60000);

@@ -79,9 +79,10 @@ struct broker {
     struct meta_metrics_cache meta_metrics;
     struct health health;
     struct http_server *http;
-    struct timer http_retry;   /* while the default port is in use */
-    struct list scrapes;       /* responses to /metrics that are being written */
-    struct metric_window work; /* CPU time of the loop's thread, in seconds */
+    struct timer http_retry;           /* while the default port is in use */
+    struct list scrapes;               /* responses to /metrics that are being written */
+    struct metric_window work;         /* CPU time of the loop's thread, in seconds */
+    struct metric_window network_work; /* busy time of the network threads, in seconds */
 
     /* Start and stop (lifecycle/). */
     struct timer watchdog; /* logs what a start waits for; limits the duration of a stop */

@@ -14,7 +14,7 @@
  * its first batch (KIP-890); before, it has to be one (AddPartitionsToTxn). */
 #include "handlers.h"
 
-#include <chronik/io/job.h>
+#include <chronik/io/offload.h>
 #include <chronik/wire/api.h>
 #include <inttypes.h>
 
@@ -201,6 +201,21 @@ static bool validate_on_loop(struct produce_state *state, struct part *part)
     }
     produce_find_faults(part, scratch);
     return true;
+}
+
+/* Returns true if a network thread should validate all parts. Compressed batches are not for those
+ * threads, since they may take long. */
+static bool produce_may_offload(const struct produce_state *state)
+{
+    size_t bytes = 0;
+    for (const struct part *part = state->parts; part < state->parts + state->n_parts; part++) {
+        if (part->error != KAFKA_NONE || part->recompress ||
+            batch_codec(&part->batch) != CODEC_NONE) {
+            return false;
+        }
+        bytes += part->batch.raw.len;
+    }
+    return offload_is_due(state->request->api->loop, NULL, bytes);
 }
 
 /* ---- the answer -------------------------------------------------------------------------------*/
@@ -694,16 +709,18 @@ void handle_produce(struct request *request)
         refuse_all(state, refused);
         return;
     }
+    bool offloads = produce_may_offload(state);
     for (size_t i = 0; i < state->n_parts; i++) {
         struct part *part = &state->parts[i];
-        if (part->error == KAFKA_NONE && !validate_on_loop(state, part)) {
+        if (part->error == KAFKA_NONE && (offloads || !validate_on_loop(state, part))) {
             part->in_job = needs_job = true;
         }
     }
     loop_spend(request->api->loop, state->n_parts * PART_UNITS + state->n_inflated / UNIT_BYTES);
     if (needs_job) {
         request_hold(request, true);
-        job_start(request->api->loop, &state->job, run_job, produce_job_done);
+        (offloads ? offload_start : job_start)(request->api->loop, &state->job, run_job,
+                                               produce_job_done);
     } else {
         produce_append_all(state);
     }

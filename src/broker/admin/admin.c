@@ -2,6 +2,7 @@
 #include "broker/internal.h"
 
 #include <chronik/base/version.h>
+#include <chronik/io/offload.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -136,6 +137,10 @@ static void admin_collect_process(struct buf *out, void *arg)
     process_usage(&usage);
     double busy = metric_rate(&broker->work, loop_now_ns(broker->loop), usage.thread_cpu_s);
     double idle = busy < 1 ? 1 - busy : 0;
+    const struct offload_stats *network = offload_stats(broker->loop);
+    double network_s = (double)network->busy_ns / NS_PER_S;
+    double network_busy = metric_rate(&broker->network_work, loop_now_ns(broker->loop), network_s);
+    double network_idle = network_busy < network->threads ? 1 - network_busy / network->threads : 0;
     const struct {
         const char *name, *type, *help;
         double value;
@@ -153,7 +158,15 @@ static void admin_collect_process(struct buf *out, void *arg)
         { "kafka_server_kafkaserver_brokerstate", "gauge",
           "1 starting, 2 recovering, 3 serving, 6 stopping.", admin_state_number(broker) },
         { "kafka_network_socketserver_networkprocessoravgidle_percent", "gauge",
-          "Part of the time, 0 to 1, in which the event loop was idle in the last minutes.", idle },
+          "Part of the time, 0 to 1, in which the network threads were idle in the last minutes; "
+          "without any, the event loop.",
+          network->threads > 0 ? network_idle : idle },
+        { "chronikd_loop_cpu_seconds_total", "counter", "CPU time of the event loop's thread.",
+          usage.thread_cpu_s },
+        { "chronikd_network_threads", "gauge", "Threads that may help the event loop with bytes.",
+          network->threads },
+        { "chronikd_network_thread_seconds_total", "counter",
+          "Time for which the network threads were busy.", network_s },
         { "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", "gauge",
           "Part of the time, 0 to 1, in which the event loop was idle: it handles requests, too.",
           idle },
@@ -162,6 +175,11 @@ static void admin_collect_process(struct buf *out, void *arg)
         metrics_write_head(out, numbers[i].name, numbers[i].type, numbers[i].help);
         metrics_write_value(out, numbers[i].name, "", numbers[i].value);
     }
+    const char *bytes = "chronikd_socket_bytes_total";
+    metrics_write_head(out, bytes, "counter",
+                       "Bytes sent and received, by the event loop or by network threads.");
+    metrics_write_value(out, bytes, "by=\"loop\"", (double)network->loop_bytes);
+    metrics_write_value(out, bytes, "by=\"threads\"", (double)network->thread_bytes);
 }
 
 static void admin_collect_build(struct buf *out, void *arg)
@@ -213,6 +231,7 @@ int admin_open(struct broker *broker)
     health_start(broker);
     timer_init(&broker->http_retry, broker->loop, admin_retry_listen);
     metric_window_init(&broker->work, loop_now_ns(broker->loop));
+    metric_window_init(&broker->network_work, loop_now_ns(broker->loop));
     metrics_collector(&broker->metrics, admin_collect_process, broker);
     metrics_counter(&broker->metrics, "chronikd_log_lines_dropped_total",
                     "Messages that stderr did not take, because it was not being read.", "",

@@ -3,6 +3,7 @@
 #include "broker/internal.h"
 
 #include <chronik/base/states.h>
+#include <chronik/io/offload.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -91,6 +92,30 @@ static void watchdog_expired(struct timer *timer)
 }
 
 /* ---- start -----------------------------------------------------------------------------------*/
+
+static bool always_offloads(const struct broker *broker)
+{
+    struct config_layers layers = options_layers(broker->options);
+    return text_is(config_text(&layers, SETTING_CHRONIK_NETWORK_OFFLOAD), "always");
+}
+
+void broker_configure_threads(struct broker *broker, const struct config_layers *layers)
+{
+    offload_configure(broker->loop, (unsigned)config_number(layers, SETTING_NUM_NETWORK_THREADS),
+                      always_offloads(broker));
+}
+
+/* One processor is the loop's, and one is left to the kernel's network and disk work. */
+static void reserve_threads(struct broker *broker)
+{
+    enum { NETWORK_THREADS_MAX = 32 };
+    struct config_layers layers = options_layers(broker->options);
+    int64_t spare = always_offloads(broker) ? config_number(&layers, SETTING_NUM_NETWORK_THREADS)
+                                            : (int64_t)process_processors() - 2;
+    loop_reserve_threads(broker->loop, broker->options->n_data_dirs,
+                         (unsigned)min_i64(max_i64(spare, 0), NETWORK_THREADS_MAX));
+    broker_configure_threads(broker, &layers);
+}
 
 static uint64_t memory_bytes(const struct broker *broker)
 {
@@ -200,6 +225,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     broker->incarnation = uuid_from_random(random);
     state_start(BROKER_STATES, &broker->state, BROKER_RECOVERING);
     timer_init(&broker->watchdog, loop, watchdog_expired);
+    reserve_threads(broker);
     shutdown_init(broker);
     cluster_ca_init(broker);
     list_init(&broker->membership.writes);

@@ -77,6 +77,8 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
     }
     broker_move(broker, BROKER_SERVING);
     timer_cancel(&broker->watchdog);
+    struct config_layers config = api_config(&broker->api);
+    broker_configure_threads(broker, &config);
     api_start(&broker->api);
     broker_retention_start(broker);
     log_serving(broker);
@@ -457,6 +459,7 @@ static void configs_changed(void *arg, enum image_resource type, struct text nam
         server_limit_connections(broker->server,
                                  (unsigned)config_number(&config, SETTING_MAX_CONNECTIONS),
                                  (unsigned)config_number(&config, SETTING_MAX_CONNECTIONS_PER_IP));
+        broker_configure_threads(broker, &config);
         cluster_ca_notify(broker);
     }
 }
