@@ -27,6 +27,13 @@ MUTANTS = {
         ".state = DELIVERY_ACQUIRED, .write = RUN_DIRTY });",
         "coord-in_flight_test",
     ),
+    "a-fenced-write-counts-as-committed (queues)": (
+        "src/coord/share/share_partition.c",
+        "    if (error != KAFKA_NONE && error != KAFKA_COORDINATOR_NOT_AVAILABLE) {",
+        "    error = error == KAFKA_FENCED_LEADER_EPOCH ? KAFKA_NONE : error;\n"
+        "    if (error != KAFKA_NONE && error != KAFKA_COORDINATOR_NOT_AVAILABLE) {",
+        "coord-share_partition_test",
+    ),
     "a-lock-outlives-its-session (queues)": (
         "src/coord/share/share_session.c",
         "in_flight_unlock(&sp->records, session->owner,",

@@ -4,6 +4,8 @@
 
 #include <chronik/wire/records.h>
 #include <inttypes.h>
+#include <signal.h>
+#include <sys/wait.h>
 #include <time.h>
 
 enum { GAP, ACCEPT, RELEASE, REJECT, RENEW };
@@ -685,7 +687,20 @@ static void bad_fetches_are_refused(void **state)
     close_all(&q, &a, NULL);
 }
 
-/* Also shows that no session has outlived the restart, and reads the records from disk. */
+/* Returns the committed number of unfinished records. */
+static int64_t queue_lag(struct queue *q)
+{
+    struct describe_share_group_offsets_request_group group = { text_of(q->name), .n_topics = -1 };
+    const struct describe_share_group_offsets_request in = { .groups = &group, .n_groups = 1 };
+    return CALL(&q->admin, describe_share_group_offsets, 1, &in)
+        ->groups[0]
+        .topics[0]
+        .partitions[0]
+        .lag;
+}
+
+/* The kill finds acknowledgements at each step: answered, committed, and not yet read. Also shows
+ * that no session has outlived the restart, and reads the records from disk. */
 static void a_new_leader_knows_what_was_accepted(void **state)
 {
     struct queue q;
@@ -698,12 +713,20 @@ static void a_new_leader_knows_what_was_accepted(void **state)
     assert_error(ack(&a, 8, 9, RELEASE), KAFKA_NONE);
     assert_error(ack(&a, 10, 14, REJECT), KAFKA_NONE);
     assert_error(ack(&a, 20, 24, ACCEPT), KAFKA_NONE);
+    assert_int_equal(queue_lag(&q), 25);
+    send_ack(&a, a.epoch++, 25, 26, ACCEPT);
+    while (queue_lag(&q) != 23) {
+        sleep_ms(1);
+    }
+    assert_int_equal(kill(q.daemon->pid, SIGSTOP), 0);
+    assert_int_equal(waitpid(q.daemon->pid, NULL, WUNTRACED), q.daemon->pid);
+    send_ack(&a, a.epoch++, 27, 29, ACCEPT);
     daemon_kill(q.daemon);
     client_close(&a.client);
     daemon_start(q.daemon, SETTINGS);
     member_open(&a, &q, "a");
     assert_gets(&a, 7, EXACT, "5-7 8-9x2 15-16"); /* KAFKA-19954 */
-    assert_gets(&a, 500, EXACT, "17-19 25-39");
+    assert_gets(&a, 500, EXACT, "17-19 27-39");
 
     for (int i = 1; i <= 10; i++) {
         a.id = arena_printf(&a.client.arena, "m%d%c", i, 0).data;

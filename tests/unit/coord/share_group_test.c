@@ -125,7 +125,7 @@ static void beat_done(struct group_heartbeat *base, enum kafka_error error)
     beat->out.error = (int16_t)error;
 }
 
-static struct beat *send_beat(const char *id, int32_t epoch, bool may_park)
+static struct beat *make_beat(const char *id, int32_t epoch, bool may_park)
 {
     struct beat *b = arena_zalloc(&bed.arena, sizeof *b);
     b->name = text_of("t");
@@ -146,6 +146,12 @@ static struct beat *send_beat(const char *id, int32_t epoch, bool may_park)
         .request = &b->in,
         .reply = &b->out,
     };
+    return b;
+}
+
+static struct beat *send_beat(const char *id, int32_t epoch, bool may_park)
+{
+    struct beat *b = make_beat(id, epoch, may_park);
     assert_error(share_heartbeat_check(&b->call), KAFKA_NONE);
     share_heartbeat(bed.groups, &b->call);
     return b;
@@ -189,7 +195,7 @@ static void change_done(struct share_admin *admin, enum kafka_error error)
     change->is_done = true;
 }
 
-static struct change *send_change(enum share_admin_op op, int32_t partition, int64_t start)
+static struct change *make_change(enum share_admin_op op, int32_t partition, int64_t start)
 {
     struct change *c = arena_zalloc(&bed.arena, sizeof *c);
     c->offset = (struct share_offset){ TOPIC, partition, .start_offset = start };
@@ -199,6 +205,12 @@ static struct change *send_change(enum share_admin_op op, int32_t partition, int
                                      .n = op != SHARE_DELETE_GROUP,
                                      .arg = c,
                                      .done = change_done };
+    return c;
+}
+
+static struct change *send_change(enum share_admin_op op, int32_t partition, int64_t start)
+{
+    struct change *c = make_change(op, partition, start);
     share_admin_start(bed.groups, &c->admin);
     return c;
 }
@@ -343,6 +355,50 @@ static void members_are_bounded_by_number_and_memory(void **state)
     close_bed();
 }
 
+/* Returns the most names that a member may have, in their order, of `len` bytes each. */
+static struct text *many_names(int len)
+{
+    struct text *names = arena_alloc_array(&bed.arena, SHARE_TOPICS_MAX, sizeof *names);
+    for (int i = 0; i < SHARE_TOPICS_MAX; i++) {
+        names[i] = arena_printf(&bed.arena, "%0*d", len, i);
+    }
+    return names;
+}
+
+static void the_names_of_a_member_fit_into_one_record(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    struct beat *b = make_beat("a", 0, false);
+    b->in.n_subscribed_topic_names = SHARE_TOPICS_MAX;
+    b->in.subscribed_topic_names = many_names(NAMES_BYTES_MAX / SHARE_TOPICS_MAX);
+    assert_error(share_heartbeat_check(&b->call), KAFKA_NONE);
+    b->in.subscribed_topic_names = many_names(NAMES_BYTES_MAX / SHARE_TOPICS_MAX + 1);
+    assert_error(share_heartbeat_check(&b->call), KAFKA_INVALID_REQUEST);
+    close_bed();
+}
+
+static void a_description_has_at_most_100000_names(void **state)
+{
+    enum { N = 100000 / SHARE_TOPICS_MAX };
+    (void)state;
+    open_with(NULL);
+    struct text *names = many_names(4);
+    for (int i = 1; i <= N + 1; i++) {
+        struct share_group_describe_response_group out = { 0 };
+        struct beat *b = make_beat(arena_printf(&bed.arena, "m%d%c", i, 0).data, 0, false);
+        b->in.subscribed_topic_names = names;
+        b->in.n_subscribed_topic_names = SHARE_TOPICS_MAX;
+        share_heartbeat(bed.groups, &b->call);
+        assert_error(await(b)->error, KAFKA_NONE);
+        if (i >= N) {
+            assert_error(share_group_describe(bed.groups, text_of("g"), &bed.arena, &out),
+                         i == N ? KAFKA_NONE : KAFKA_POLICY_VIOLATION);
+        }
+    }
+    close_bed();
+}
+
 static void a_share_group_and_other_kinds_exclude_each_other(void **state)
 {
     (void)state;
@@ -401,6 +457,28 @@ static void only_new_partitions_of_a_known_topic_begin_at_zero(void **state)
     close_bed();
 }
 
+static bool has_fifth_state(void *arg)
+{
+    (void)arg;
+    return states.starts[4] != NO_STATE;
+}
+
+static void new_partitions_wait_for_memory(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    struct account *kept = &bed.accounts.of[ACCOUNT_GROUPS], before = *kept;
+    assert_int_equal(told(beat("a", 0)), ALL);
+    kept->max = kept->known_max = kept->used;
+    add_partitions(1);
+    bed_run_until(&bed, is_settled, NULL);
+    assert_false(has_fifth_state(NULL));
+    kept->max = before.max;
+    kept->known_max = before.known_max;
+    bed_run_until(&bed, has_fifth_state, NULL);
+    close_bed();
+}
+
 /* KAFKA-20910 */
 static void each_alteration_has_a_higher_state_epoch_and_excludes_joins(void **state)
 {
@@ -415,6 +493,26 @@ static void each_alteration_has_a_higher_state_epoch_and_excludes_joins(void **s
     states.failing = 0;
     assert_int_equal(told(beat("a", 0)), ALL);
     assert_int_equal(states.starts[1], 3);
+    close_bed();
+}
+
+static void a_reservation_excludes_joins_between_the_parts_of_a_change(void **state)
+{
+    struct list reservation;
+    (void)state;
+    open_with(NULL);
+    list_init(&reservation);
+    for (int i = 0; i < 2; i++) {
+        struct change *part = make_change(SHARE_ALTER_OFFSETS, i, 7);
+        part->admin.reservation = &reservation;
+        share_admin_start(bed.groups, &part->admin);
+        bed_run_until(&bed, is_set, &part->is_done);
+        assert_error(part->error, KAFKA_NONE);
+        assert_error(beat("a", 0)->error, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    }
+    bed_reload(&bed);
+    assert_true(list_empty(&reservation));
+    assert_int_equal(told(beat("a", 0)), ALL);
     close_bed();
 }
 
@@ -463,10 +561,14 @@ int main(void)
         cmocka_unit_test(a_parked_heartbeat_brings_the_new_target),
         cmocka_unit_test(a_silent_member_is_removed_and_the_group_stays),
         cmocka_unit_test(members_are_bounded_by_number_and_memory),
+        cmocka_unit_test(the_names_of_a_member_fit_into_one_record),
+        cmocka_unit_test(a_description_has_at_most_100000_names),
         cmocka_unit_test(a_share_group_and_other_kinds_exclude_each_other),
         cmocka_unit_test(no_state_is_made_before_the_intention_is_committed),
         cmocka_unit_test(only_new_partitions_of_a_known_topic_begin_at_zero),
+        cmocka_unit_test(new_partitions_wait_for_memory),
         cmocka_unit_test(each_alteration_has_a_higher_state_epoch_and_excludes_joins),
+        cmocka_unit_test(a_reservation_excludes_joins_between_the_parts_of_a_change),
         cmocka_unit_test(a_deletion_is_finished_by_the_next_coordinator),
         cmocka_unit_test(the_partitions_of_a_group_fit_into_one_record),
     };

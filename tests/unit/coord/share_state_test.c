@@ -117,6 +117,19 @@ static void start_reading(const struct share_key *key)
     assert_error(decide(SHARE_READ, key, 0, 0, 0), KAFKA_NONE);
 }
 
+/* A former group coordinator's call arrives after the group has begun to read the topic anew. */
+static void a_late_deletion_leaves_a_newer_state_alone(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, 5, 0, 7), KAFKA_NONE);
+    assert_error(decide(SHARE_DELETE, &KEY, 4, 0, 0), KAFKA_NONE);
+    assert_non_null(found(&KEY));
+    assert_error(decide(SHARE_DELETE, &KEY, 5, 0, 0), KAFKA_NONE);
+    assert_null(found(&KEY));
+    close_bed();
+}
+
 static void a_late_or_refused_write_lowers_nothing(void **state)
 {
     (void)state;
@@ -205,6 +218,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(merging_agrees_with_a_model_of_single_offsets),
         cmocka_unit_test(old_leaders_and_old_states_are_fenced),
+        cmocka_unit_test(a_late_deletion_leaves_a_newer_state_alone),
         cmocka_unit_test(a_late_or_refused_write_lowers_nothing),
         cmocka_unit_test(a_snapshot_follows_so_many_updates),
         cmocka_unit_test(a_long_log_is_pruned_when_its_new_snapshots_are_committed),
