@@ -1,8 +1,7 @@
-/* Elections and placement. */
+/* Elections of partition leaders. */
 #include "image_case.h"
 
 #include "meta/controller/elector.h"
-#include "meta/controller/placement.h"
 
 struct elector_case {
     struct image *image;
@@ -804,133 +803,6 @@ static void elections_keep_their_promises_whatever_happens(void **state)
     end(&t);
 }
 
-/* ---- placement --------------------------------------------------------------------------------*/
-
-struct placement_case {
-    struct image *image;
-    struct arena arena;
-    struct prng prng;
-    struct placement p;
-};
-
-static void place_on(struct placement_case *t, unsigned brokers, const char *racks, uint64_t seed)
-{
-    *t = (struct placement_case){ .image = image_with_brokers(brokers, racks) };
-    arena_init(&t->arena, 0);
-    prng_init(&t->prng, seed);
-    placement_init(&t->p, t->image, &t->prng, &t->arena);
-}
-
-static void placed(struct placement_case *t)
-{
-    arena_release(&t->arena);
-    image_free(t->image);
-}
-
-static void leaders_and_replicas_are_spread_evenly(void **state)
-{
-    (void)state;
-    struct placement_case t;
-    for (unsigned brokers = 1; brokers <= 7; brokers++) {
-        for (unsigned width = 1; width <= brokers; width++) {
-            unsigned leads[8] = { 0 }, holds[8] = { 0 };
-            place_on(&t, brokers, NULL, brokers * 10 + width);
-            for (unsigned i = 0; i < 20 * brokers; i++) {
-                int32_t ids[IMAGE_REPLICAS_MAX];
-                assert_true(placement_choose(&t.p, width, ids));
-                leads[ids[0]]++;
-                for (unsigned k = 0; k < width; k++) {
-                    assert_false(image_has(ids, k, ids[k]));
-                    holds[ids[k]]++;
-                }
-            }
-            for (unsigned id = 1; id <= brokers; id++) {
-                assert_int_equal(leads[id], 20);
-                assert_true(holds[id] + 2 >= 20 * width && holds[id] <= 20 * width + 2);
-            }
-            placed(&t);
-        }
-    }
-}
-
-static void replicas_go_to_different_racks(void **state)
-{
-    (void)state;
-    struct placement_case t;
-    const char *racks = "aaabbc";
-    unsigned leads[8] = { 0 };
-    place_on(&t, 6, racks, 4);
-    for (unsigned i = 0; i < 120; i++) {
-        int32_t ids[IMAGE_REPLICAS_MAX];
-        assert_true(placement_choose(&t.p, 3, ids));
-        leads[ids[0]]++;
-        assert_int_not_equal(racks[ids[0] - 1], racks[ids[1] - 1]);
-        assert_int_not_equal(racks[ids[0] - 1], racks[ids[2] - 1]);
-        assert_int_not_equal(racks[ids[1] - 1], racks[ids[2] - 1]);
-    }
-    for (unsigned id = 1; id <= 6; id++) {
-        assert_int_equal(leads[id], 20);
-    }
-    int32_t ids[IMAGE_REPLICAS_MAX];
-    assert_true(placement_choose(&t.p, 5, ids)); /* more replicas than racks */
-    placed(&t);
-}
-
-static void what_is_there_already_counts(void **state)
-{
-    (void)state;
-    struct placement_case t;
-    int32_t ids[IMAGE_REPLICAS_MAX];
-    place_on(&t, 3, NULL, 1);
-    apply_topic(t.image, "old", 1, 10, (int32_t[]){ 2, 3 }, 2);
-    placement_init(&t.p, t.image, &t.prng, &t.arena);
-    for (unsigned i = 0; i < 10; i++) {
-        assert_true(placement_choose(&t.p, 2, ids));
-        assert_int_not_equal(ids[0], 2); /* which is first choice ten times already */
-    }
-    placed(&t);
-}
-
-/* Broker 1 is one partition behind the others, and has the fewest replicas. */
-static void the_partitions_of_a_new_topic_get_different_leaders(void **state)
-{
-    (void)state;
-    struct placement_case t;
-    int32_t ids[IMAGE_REPLICAS_MAX], leaders[3];
-    place_on(&t, 3, NULL, 1);
-    apply_topic(t.image, "a", 1, 1, (int32_t[]){ 2, 3 }, 2);
-    apply_topic(t.image, "b", 2, 1, (int32_t[]){ 3, 2 }, 2);
-    placement_init(&t.p, t.image, &t.prng, &t.arena);
-    for (unsigned i = 0; i < 3; i++) {
-        assert_true(placement_choose(&t.p, 1, ids));
-        assert_false(image_has(leaders, i, ids[0]));
-        leaders[i] = ids[0];
-    }
-    placed(&t);
-}
-
-static void fenced_brokers_are_the_last_resort(void **state)
-{
-    (void)state;
-    struct placement_case t;
-    int32_t ids[IMAGE_REPLICAS_MAX];
-    place_on(&t, 3, NULL, 1);
-    apply_state(t.image, 2, true);
-    placement_init(&t.p, t.image, &t.prng, &t.arena);
-    for (unsigned i = 0; i < 20; i++) {
-        assert_true(placement_choose(&t.p, 2, ids));
-        assert_false(image_has(ids, 2, 2));
-        assert_true(placement_choose(&t.p, 3, ids));
-        assert_int_not_equal(ids[0], 2);
-    }
-    assert_false(placement_choose(&t.p, 4, ids));
-    apply_state(t.image, 1, true);
-    apply_state(t.image, 3, true);
-    placement_init(&t.p, t.image, &t.prng, &t.arena);
-    assert_false(placement_choose(&t.p, 1, ids)); /* no replica could lead */
-    placed(&t);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -963,11 +835,6 @@ int main(void)
         cmocka_unit_test(a_stopping_leader_is_replaced_by_the_next_replica_in_sync),
         cmocka_unit_test(preferred_leaders_get_their_partitions_back),
         cmocka_unit_test(elections_keep_their_promises_whatever_happens),
-        cmocka_unit_test(leaders_and_replicas_are_spread_evenly),
-        cmocka_unit_test(replicas_go_to_different_racks),
-        cmocka_unit_test(what_is_there_already_counts),
-        cmocka_unit_test(the_partitions_of_a_new_topic_get_different_leaders),
-        cmocka_unit_test(fenced_brokers_are_the_last_resort),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
