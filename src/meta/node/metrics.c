@@ -159,7 +159,7 @@ static void collect_cluster(struct buf *out, void *arg)
 /* ---- the table --------------------------------------------------------------------------------*/
 
 #define READ(name, expression)                                                                     \
-    static double read_##name(const void *arg)                                                     \
+    static double name(const void *arg)                                                            \
     {                                                                                              \
         const struct meta_metrics_cache *f = arg;                                                  \
         return (double)(expression);                                                               \
@@ -168,18 +168,18 @@ static void collect_cluster(struct buf *out, void *arg)
 #define READ_CLUSTER(name, expression)                                                             \
     READ(name, exports_cluster_metrics(f->meta) ? (expression) : NAN)
 
-READ_CLUSTER(offline, metrics_refresh(f)->offline)
-READ_CLUSTER(not_preferred, metrics_refresh(f)->not_preferred)
-READ_CLUSTER(fenced, count_brokers(f->meta, false))
-READ_CLUSTER(serving, count_brokers(f->meta, true))
-READ_CLUSTER(topics, (double)image_topic_count(f->meta->image))
-READ_CLUSTER(partitions, (double)image_partition_count(f->meta->image))
-READ(heard, !f->meta->liveness.lost)
-READ(vote, vote(f->meta))
-READ(log_end, f->meta->replica.node ? raft_node_last(f->meta->replica.node) + 1 : 0)
-READ(log_end_epoch, log_end_epoch(f->meta))
-READ(appended, entries(f, true))
-READ(fetched, entries(f, false))
+READ_CLUSTER(read_offline, metrics_refresh(f)->offline)
+READ_CLUSTER(read_not_preferred, metrics_refresh(f)->not_preferred)
+READ_CLUSTER(read_fenced, count_brokers(f->meta, false))
+READ_CLUSTER(read_serving, count_brokers(f->meta, true))
+READ_CLUSTER(read_topics, (double)image_topic_count(f->meta->image))
+READ_CLUSTER(read_partitions, (double)image_partition_count(f->meta->image))
+READ(read_heard, !f->meta->liveness.lost)
+READ(read_vote, vote(f->meta))
+READ(read_log_end, f->meta->replica.node ? raft_node_last(f->meta->replica.node) + 1 : 0)
+READ(read_log_end_epoch, log_end_epoch(f->meta))
+READ(read_appended, entries(f, true))
+READ(read_fetched, entries(f, false))
 
 static double read_commit_average(const void *arg)
 {

@@ -156,26 +156,26 @@ uint64_t meta_image_hash(const struct meta *meta)
 /* ---- metrics ----------------------------------------------------------------------------------*/
 
 #define READ_STATUS(name, expression)                                                              \
-    static double read_##name(const void *arg)                                                     \
+    static double name(const void *arg)                                                            \
     {                                                                                              \
         const struct meta *meta = arg;                                                             \
         return (double)(expression);                                                               \
     }
 
-READ_STATUS(term, meta->replica.node ? raft_node_term(meta->replica.node) : meta->role.term)
-READ_STATUS(committed,
+READ_STATUS(read_term, meta->replica.node ? raft_node_term(meta->replica.node) : meta->role.term)
+READ_STATUS(read_committed,
             meta->replica.node ? raft_node_committed(meta->replica.node) : image_index(meta->image))
-READ_STATUS(applied,
+READ_STATUS(read_applied,
             meta->replica.node ? raft_node_applied(meta->replica.node) : image_index(meta->image))
-READ_STATUS(snapshot, meta->replica.node ? raft_node_snapshot_index(meta->replica.node) : 0)
-READ_STATUS(disk_bytes, meta->replica.store ? raft_store_bytes(meta->replica.store) : 0)
-READ_STATUS(controller, meta_controller(meta))
-READ_STATUS(is_controller, meta->role.ready)
-READ_STATUS(hash, meta_image_hash(meta) & 0xffffffffffff) /* fits a double exactly */
+READ_STATUS(read_snapshot, meta->replica.node ? raft_node_snapshot_index(meta->replica.node) : 0)
+READ_STATUS(read_disk_bytes, meta->replica.store ? raft_store_bytes(meta->replica.store) : 0)
+READ_STATUS(read_controller, meta_controller(meta))
+READ_STATUS(read_is_controller, meta->role.ready)
+READ_STATUS(read_hash, meta_image_hash(meta) & 0xffffffffffff) /* fits a double exactly */
 
-READ_STATUS(moves_waiting, meta->auto_reassign.n_waiting)
-READ_STATUS(moves_stuck, meta->auto_reassign.n_stuck)
-READ_STATUS(too_many_absent, meta->auto_reassign.too_many_absent)
+READ_STATUS(read_moves_waiting, meta->auto_reassign.n_waiting)
+READ_STATUS(read_moves_stuck, meta->auto_reassign.n_stuck)
+READ_STATUS(read_too_many_absent, meta->auto_reassign.too_many_absent)
 
 static const struct {
     const char *name, *help;
