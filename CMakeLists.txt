@@ -87,9 +87,10 @@ function(chronik_layer layer)
   target_link_libraries(chronik_${layer} PUBLIC ${ARG_USES} PRIVATE ${ARG_LIBRARIES})
 endfunction()
 
-# Tests. The label says in which of its two builds scripts/test runs one, `release` or `sanitized`,
-# or both; one without a label needs scripts/test --all. A time limit ends what hangs, not what is
-# slow because the machine is busy.
+# Tests. The label says in which build one runs: `sanitized` in scripts/test, `release` only with
+# its --ci, or both; one without a label needs --all. A time limit ends what hangs, not what is slow
+# because the machine is busy.
+include(tests/system/sanitized.cmake)
 
 # `ninja check` builds and runs what a change reaches: that a test has passed is a file, which
 # depends on what its programs are: many are linked anew and come out the same.
@@ -141,6 +142,10 @@ function(chronik_run path command)
   endif()
   add_test(NAME ${path} COMMAND ${chronik_emulated} ${command} ${ARGN})
   set_tests_properties(${path} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800)
+  if(path IN_LIST chronik_sanitized_tests)
+    set_tests_properties(${path} PROPERTIES LABELS sanitized)
+    set_property(GLOBAL APPEND PROPERTY chronik_sanitized_found ${path})
+  endif()
 endfunction()
 
 # Each scenario of a program, which names them with --list: chronik_scenarios(crash run …) makes a
@@ -166,3 +171,9 @@ endforeach()
 add_subdirectory(chaos)
 add_subdirectory(packaging)
 add_subdirectory(tests)
+
+get_property(found GLOBAL PROPERTY chronik_sanitized_found)
+list(REMOVE_ITEM chronik_sanitized_tests ${found})
+if(chronik_sanitized_tests)
+  message(FATAL_ERROR "tests/system/sanitized.cmake names no test: ${chronik_sanitized_tests}")
+endif()
