@@ -12,6 +12,6 @@ chronik_run(chaos/power ${chaos_run} --work ${CMAKE_CURRENT_BINARY_DIR}/power
             power-cut-all --rounds 2)
 chronik_run(chaos/life ${chaos_run} --work ${CMAKE_CURRENT_BINARY_DIR}/life --life --seed 1)
 set_tests_properties(chaos/power PROPERTIES SKIP_RETURN_CODE 2) # no mounts here
-set_tests_properties(chaos/steps chaos/rounds chaos/power chaos/life PROPERTIES LABELS release)
+set_property(TEST chaos/steps chaos/rounds chaos/power chaos/life APPEND PROPERTY LABELS release)
 chronik_run(chaos/queue ${CMAKE_CURRENT_SOURCE_DIR}/queue --binary $<TARGET_FILE:chronikd>
             --records 8000 --consumers 3 --seeds 1 --kill-s 1)

@@ -150,6 +150,7 @@ static void session_run_command(struct session *session, size_t n_words, char *c
 void session_answer(struct session *session, struct bytes query, struct buf *ret_answer)
 {
     struct ctl *ctl = &session->ctl;
+    const struct args of_console = ctl->args;
     size_t n_words;
     char **words = session_split(ctl, query, &n_words);
     const struct query *own = query_find(n_words > 0 ? words[0] : "");
@@ -168,6 +169,7 @@ void session_answer(struct session *session, struct bytes query, struct buf *ret
     buf_put(&ctl->out, "}\n", 2);
     *ret_answer = ctl->out;
     ctl->out = (struct buf){ 0 };
+    ctl->args = of_console; /* a command's arguments are in the arena */
     arena_release(&ctl->arena);
     arena_release(&ctl->responses);
 }

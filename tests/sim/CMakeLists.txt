@@ -24,15 +24,15 @@ add_executable(work work.c)
 target_link_libraries(work PRIVATE sim_world)
 
 # Nothing of the world outside may be linked; a few seeds must come out the same twice; and all of a
-# fixed set must hold; sanitizers make them ten times slower. More: tests/sim/run --minutes M, which
-# some of the planted bugs (docs/develop/simulator.md) need to be noticed.
+# fixed set must hold; sanitizers make them ten times slower. More: tests/sim/run --minutes M. Some
+# of the planted bugs (docs/develop/simulator.md) need more than 800 lives to be noticed.
 set(outside "uv_|io_uring|fsync|fdatasync|recv|sendmsg|epoll|getrandom|SSL_|RAND_")
 chronik_run(sim/linked sh -c "! nm -D $<TARGET_FILE:sim> | grep -E ' U (${outside})'")
-set(replayed 10)
-set(lives 300)
+set(replayed 20)
+set(lives 900)
 set(ruled 20)
 set(queued 40)
-set(cuts 3)
+set(cuts 8)
 if(CHRONIK_SANITIZE)
   set(replayed 4)
   set(lives 15)
@@ -51,5 +51,5 @@ set_tests_properties(sim/power sim/work PROPERTIES LABELS release)
 set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/queue
   PROPERTIES LABELS "release;sanitized")
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first
-set_tests_properties(sim/lives PROPERTIES PROCESSORS 2)
+set_tests_properties(sim/lives PROPERTIES PROCESSORS 2 TIMEOUT 3600)
 chronik_check(sim $<TARGET_FILE:sim> --seed 1 --seeds 60 DEPENDS sim)

@@ -1,5 +1,5 @@
-# With real daemons, of the release build. The tests wait for most of their time, so that four and
-# more run at once.
+# With real daemons, of the release build; those in sanitized.cmake also of the other one. The tests
+# wait for most of their time, so that four and more run at once.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 foreach(kind api daemon chaos chronikctl clients cluster console crash install monitoring packaging
         turns upgrade)

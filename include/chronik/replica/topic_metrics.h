@@ -22,6 +22,7 @@ struct topic_metrics {
     bool each;                    /* every partition has series of its own */
     unsigned singles;             /* unhealthy partitions with series of their own so far */
     char *last;                   /* the topic that was written last; NULL: none was */
+    bool is_complete;             /* all topics are written */
     struct buf *families;         /* the lines of each metric family */
     struct topic_traffic traffic; /* of all topics, including deleted ones */
     uint64_t late_ns;             /* a transaction open since this time is late */
@@ -31,7 +32,7 @@ struct topic_metrics {
 void topic_metrics_init(struct topic_metrics *page, const struct replicas *replicas, bool each);
 void topic_metrics_release(struct topic_metrics *page);
 
-/* Writes topics for about `limit_ns`. Returns true after the last one. */
+/* Writes topics for about `limit_ns`. Returns true after the last one, and in later calls. */
 bool topic_metrics_write(struct topic_metrics *page, uint64_t limit_ns);
 
 /* Appends what was written. */

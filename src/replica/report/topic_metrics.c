@@ -56,24 +56,24 @@ static void traffic_add(struct topic_traffic *to, const struct topic_traffic *fr
 /* ---- partitions -------------------------------------------------------------------------------*/
 
 #define READ(name, expression)                                                                     \
-    static uint64_t read_##name(const struct partition *p)                                         \
+    static uint64_t name(const struct partition *p)                                                \
     {                                                                                              \
         return (uint64_t)(expression);                                                             \
     }
 
-READ(under_replicated, p->status.conditions >> REPLICA_UNDER_REPLICATED & 1)
-READ(under_min_isr, p->status.conditions >> REPLICA_UNDER_MIN_ISR & 1)
-READ(at_min_isr, p->status.conditions >> REPLICA_AT_MIN_ISR & 1)
-READ(replicas, p->status.n_replicas)
-READ(in_sync, p->status.n_isr)
-READ(not_stable, log_end(p->log) - partition_visible_end(p, true))
-READ(leader, p->leader)
-READ(preferred, p->status.is_preferred)
-READ(committed, p->high_watermark)
-READ(size, log_size(p->log))
-READ(start, log_start_offset(p->log))
-READ(end, log_end(p->log))
-READ(segments, log_segments(p->log))
+READ(read_under_replicated, p->status.conditions >> REPLICA_UNDER_REPLICATED & 1)
+READ(read_under_min_isr, p->status.conditions >> REPLICA_UNDER_MIN_ISR & 1)
+READ(read_at_min_isr, p->status.conditions >> REPLICA_AT_MIN_ISR & 1)
+READ(read_replicas, p->status.n_replicas)
+READ(read_in_sync, p->status.n_isr)
+READ(read_not_stable, log_end(p->log) - partition_visible_end(p, true))
+READ(read_leader, p->leader)
+READ(read_preferred, p->status.is_preferred)
+READ(read_committed, p->high_watermark)
+READ(read_size, log_size(p->log))
+READ(read_start, log_start_offset(p->log))
+READ(read_end, log_end(p->log))
+READ(read_segments, log_segments(p->log))
 
 enum series_owner {
     OF_LEADER,        /* exported by the leader */
@@ -193,7 +193,7 @@ bool topic_metrics_write(struct topic_metrics *page, uint64_t limit_ns)
 {
     const struct replicas *r = page->replicas;
     uint64_t begun_ns = loop_clock_ns(r->loop);
-    if (!r->started) {
+    if (!r->started || page->is_complete) {
         return true;
     }
     const struct image *image = meta_image(r->meta);
@@ -209,6 +209,7 @@ bool topic_metrics_write(struct topic_metrics *page, uint64_t limit_ns)
             return false;
         }
     }
+    page->is_complete = true;
     return true;
 }
 

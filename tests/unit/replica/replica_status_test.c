@@ -189,6 +189,22 @@ static bool shows(const char *line)
     return found;
 }
 
+/* A scrape calls again in each turn that the metrics of groups need. */
+static void a_complete_page_gets_no_topic_twice(void **state)
+{
+    (void)state;
+    struct topic_metrics topics;
+    begin();
+    topic_metrics_init(&topics, &fx.nodes[1].replicas, false);
+    assert_true(topic_metrics_write(&topics, UINT64_MAX));
+    size_t len = topics.families[0].len;
+    assert_true(len > 0);
+    assert_true(topic_metrics_write(&topics, UINT64_MAX));
+    assert_int_equal(topics.families[0].len, len);
+    topic_metrics_release(&topics);
+    end();
+}
+
 static void each_partition_has_its_series(void **state)
 {
     (void)state;
@@ -245,6 +261,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_reports_an_unclean_election),
         cmocka_unit_test(a_node_is_behind_until_its_replicas_are_in_sync),
         cmocka_unit_test(a_throttled_copy_is_not_waited_for),
+        cmocka_unit_test(a_complete_page_gets_no_topic_twice),
         cmocka_unit_test(each_partition_has_its_series),
         cmocka_unit_test(many_partitions_are_added_up),
     };

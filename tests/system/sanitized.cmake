@@ -1,0 +1,27 @@
+# Tests of whole brokers that run with the sanitizers as well, and so in the quick pass of
+# scripts/test: some of each kind, none above six seconds of processor time.
+set(chronik_sanitized_tests
+  chaos/steps
+  chronikctl/a_node_joins_and_leaves
+  chronikctl/a_queue_is_counted_replayed_and_reset
+  chronikctl/page
+  chronikctl/records_are_produced_and_consumed
+  clients/access
+  clients/kcat
+  clients/transactions
+  cluster/a_broker_that_is_not_the_leader_names_the_leader
+  cluster/a_drained_broker_has_no_replicas_left
+  cluster/a_wiped_joiner_comes_back
+  cluster/all_are_killed_and_start_again
+  cluster/groups_outlive_their_coordinator
+  cluster/the_controller_is_killed
+  cluster/transactions_end_in_topics_that_are_made_anew_meanwhile
+  console/answers
+  crash/journal_torn
+  crash/kill9
+  crash/power_cut
+  daemon/compaction
+  daemon/dump_log
+  daemon/exposure
+  daemon/signals
+  monitoring/page)
