@@ -37,7 +37,7 @@ struct cluster_view {
 };
 
 /* Returns false if no broker responds. */
-bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_survey);
+bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_view);
 
 /* "offline", "unreachable", "disk failed", "draining", "resting", "catching up" or "online". */
 const char *cluster_view_state(const struct node_view *node);

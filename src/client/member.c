@@ -4,7 +4,7 @@
  *     ↑      ↑                                                               │
  *     └──────┴──────────── the group is shared out anew: commit ─────────────┘
  *
- * What can go wrong: the coordinator moves or is away: it is looked for again, for PATIENCE_MS at
+ * What can go wrong: the coordinator moves or is away: it is looked for again, for MEMBER_TIMEOUT_MS at
  * most while nothing is read; the group has forgotten the member, which then joins as a new one;
  * another program has joined with the instance id of this static member, which ends this one. */
 #include "member.h"
@@ -150,7 +150,7 @@ static void member_commit(struct member *member, void (*then)(struct member *mem
     struct offset_commit_request request = offset_commit_request_default;
     struct arena *arena = &member->commit.arena;
     size_t n = member->n_partitions;
-    bool is_news = false;
+    bool has_changed = false;
     member->committed = then;
     if (member->commit.is_under_way) {
         return; /* the other call continues */
@@ -163,7 +163,7 @@ static void member_commit(struct member *member, void (*then)(struct member *mem
     for (size_t i = 0; i < n; i++) {
         const struct member_partition *p = &member->partitions[i];
         if (p->next >= 0 && p->next != member->told[i]) {
-            is_news = true;
+            has_changed = true;
             parts[i] = (struct offset_commit_request_partition){
                 .partition_index = p->partition,
                 .committed_offset = p->next,
@@ -175,7 +175,7 @@ static void member_commit(struct member *member, void (*then)(struct member *mem
             };
         }
     }
-    if (!is_news) {
+    if (!has_changed) {
         member->committed = NULL;
         if (then != NULL) {
             then(member);

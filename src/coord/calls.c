@@ -65,7 +65,7 @@ static bool is_any(const struct coord_call *call, uint64_t now_ns)
 
 static void calls_look(struct timer *timer)
 {
-    struct coord_calls *calls = container_of(timer, struct coord_calls, patience);
+    struct coord_calls *calls = container_of(timer, struct coord_calls, expiry);
     end_calls(calls, -1, is_late_call);
     if (calls->calls.n > 0) {
         timer_set_in(timer, LOOK_MS * NS_PER_MS);
@@ -99,8 +99,8 @@ void coord_call(struct coord_calls *calls, struct coord_call *call, int32_t node
     wire_encode(api->request, 0, true, question, &call->question);
     map_insert(&calls->calls, &call->by_number, hash_u64(0, call->number));
     list_push_back(node == calls->node_id ? &calls->to_self : &calls->others, &call->link);
-    if (!timer_is_set(&calls->patience)) {
-        timer_set_in(&calls->patience, LOOK_MS * NS_PER_MS);
+    if (!timer_is_set(&calls->expiry)) {
+        timer_set_in(&calls->expiry, LOOK_MS * NS_PER_MS);
     }
     if (node == calls->node_id) {
         loop_defer(calls->loop, LOOP_ADVANCE, &calls->ask_self);
@@ -251,7 +251,7 @@ void coord_calls_init(struct coord_calls *calls, struct loop *loop)
     map_init(&calls->calls);
     list_init(&calls->to_self);
     list_init(&calls->others);
-    timer_init(&calls->patience, loop, calls_look);
+    timer_init(&calls->expiry, loop, calls_look);
     loop_task_init(&calls->ask_self, ask_self);
 }
 
@@ -262,6 +262,6 @@ void coord_calls_stop(struct coord_calls *calls)
     }
     map_release(&calls->calls);
     calls->transport = NULL; /* markers may complete after the links have closed */
-    timer_cancel(&calls->patience);
+    timer_cancel(&calls->expiry);
     loop_task_cancel(&calls->ask_self);
 }

@@ -364,7 +364,7 @@ static void encode_group(struct raft_store *store)
 }
 
 /* Accounts for the group in the last segment. */
-static void group_placed(struct raft_store *store)
+static void store_account_group(struct raft_store *store)
 {
     struct raft_segment *segment = last_segment(store);
     const struct raft_group_head *group = &store->group;
@@ -400,7 +400,7 @@ static void raft_store_write_group(struct raft_store *store)
     store->iov[0] = store->iov[1] = (struct iovec){ store->buffer, len };
     disk_write(store->loop, &store->write, store->load.segment_file, store->iov, 2, segment->end,
                group_written);
-    group_placed(store);
+    store_account_group(store);
 }
 
 /* ---- segments ---------------------------------------------------------------------------------*/
@@ -445,7 +445,7 @@ static void segment_made(struct job *job)
         raft_store_trim(store, UINT64_MAX);
         load->restart = false;
     }
-    group_placed(store);
+    store_account_group(store);
     finish_group(store);
     raft_store_finish_write(store);
 }

@@ -11,7 +11,7 @@
  *
  * The client connects when it has to, learns the versions of each broker, and the nodes of the
  * cluster. A broker that cannot be reached is skipped where another one will do. Requests that only
- * read are sent again after a connection has broken; a change is sent once. Errors that go by soon
+ * read are sent again after a connection has broken; a change is sent once. Transient errors
  * (no controller yet, a coordinator that loads) are retried, others are the caller's.
  *
  * Everything runs on the loop that the client was made with. */

@@ -62,7 +62,7 @@ struct coord_calls {
     struct map calls;            /* struct coord_call, by number, oldest first */
     struct list to_self, others; /* the same: unsent ones to this node, and all others */
     uint32_t last_number;
-    struct timer patience;
+    struct timer expiry;
     struct loop_task ask_self;
 };
 

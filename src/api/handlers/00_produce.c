@@ -45,7 +45,7 @@ struct part {
     size_t n_faults;
     const char *message; /* static */
     bool in_job;         /* it is validated there */
-    bool waits, asks, settled;
+    bool waits, asks, has_result;
 };
 
 struct produce_state {
@@ -281,10 +281,10 @@ static int64_t produce_log_start(const struct part *part)
 }
 
 /* The part has its result. Called once, while topic and partition are there. */
-static void produce_settle(struct produce_state *state, struct part *part)
+static void produce_set_result(struct produce_state *state, struct part *part)
 {
     struct produce_response_partition *reply = part->reply;
-    part->settled = true;
+    part->has_result = true;
     state->failed = state->failed || part->error != KAFKA_NONE;
     reply->error = (int16_t)part->error;
     reply->base_offset = reply->log_append_time_ms = -1;
@@ -342,7 +342,7 @@ static void part_done(struct produce *produce)
     part->error = produce->error;
     part->message = produce->message;
     part->waits = false;
-    produce_settle(state, part);
+    produce_set_result(state, part);
     if (--state->n_waiting == 0 && state->next == state->n_parts && state->n_asking == 0) {
         produce_answer(state);
     }
@@ -389,7 +389,7 @@ static struct list *append_rest(struct produce_state *state)
 {
     for (; state->next < state->n_parts; state->next++) {
         struct part *part = &state->parts[state->next];
-        if (part->settled || part->waits) {
+        if (part->has_result || part->waits) {
             continue;
         }
         struct list *queue = part->error == KAFKA_NONE ? produce_append(state, part) : NULL;
@@ -397,7 +397,7 @@ static struct list *append_rest(struct produce_state *state)
             return queue;
         }
         if (!part->waits && !part->asks) {
-            produce_settle(state, part);
+            produce_set_result(state, part);
         }
     }
     if (state->n_asking > 0) {
@@ -442,7 +442,7 @@ static void produce_check_again(struct produce_state *state)
                 : KAFKA_NONE;
         for (int32_t p = 0; p < asked->n_partitions; p++, i++) {
             struct part *part = &state->parts[i];
-            if (part->settled || part->waits) {
+            if (part->has_result || part->waits) {
                 continue;
             }
             enum kafka_error missing = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -572,7 +572,7 @@ static void produce_timed_out(struct timer *timer)
         struct part *part = &state->parts[i];
         if (part->waits) {
             part->error = partition_produce_cancel(part->partition, &part->produce);
-            produce_settle(state, part);
+            produce_set_result(state, part);
         }
     }
     produce_answer(state);
@@ -660,7 +660,7 @@ static void refuse_all(struct produce_state *state, enum kafka_error error)
     for (size_t i = 0; i < state->n_parts; i++) {
         state->parts[i].error = error;
         state->parts[i].partition = NULL; /* which has not been looked at */
-        produce_settle(state, &state->parts[i]);
+        produce_set_result(state, &state->parts[i]);
     }
     produce_answer(state);
 }

@@ -240,7 +240,7 @@ static void offset_fetch_answer(struct fetch_groups *all)
     }
 }
 
-static void settled(struct coord_wait *wait, enum kafka_error error)
+static void offset_fetch_waited(struct coord_wait *wait, enum kafka_error error)
 {
     struct group_state_wait *group = container_of(wait, struct group_state_wait, wait);
     if (error != KAFKA_NONE) {
@@ -314,7 +314,7 @@ void handle_offset_fetch(struct request *request)
         request_items(request, n, offset_fetch_response_group);
     for (size_t i = 0; i < n; i++) {
         all->waits[i] = (struct group_state_wait){ .all = all, .reply = &replies[i] };
-        all->waits[i].wait.done = settled;
+        all->waits[i].wait.done = offset_fetch_waited;
         list_init(&all->waits[i].wait.link);
     }
     if (!older) {

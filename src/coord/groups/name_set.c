@@ -85,7 +85,7 @@ static bool subscribed_name_is(const struct map_node *node, const void *text)
 
 bool name_sets_have(const struct name_sets *sets, struct text name)
 {
-    list_each (it, &sets->unsettled) {
+    list_each (it, &sets->pending) {
         const struct name_set *set = container_of(it, struct name_set, link);
         if (set->refs > 0 && name_set_has(set, name)) {
             return true;
@@ -156,7 +156,7 @@ struct name_set *name_set_find(const struct name_sets *sets, const struct text *
 }
 
 /* Shares or gives back a slice of names, and frees an unused set after the last one. */
-static void name_set_settle(struct name_set *set)
+static void name_set_step(struct name_set *set)
 {
     struct name_sets *sets = set->owner;
     size_t goal = set->refs > 0 ? set->n : 0;
@@ -170,9 +170,9 @@ static void name_set_settle(struct name_set *set)
     }
     if (set->n_shared != goal) {
         if (list_empty(&set->link)) {
-            list_push_back(&sets->unsettled, &set->link);
+            list_push_back(&sets->pending, &set->link);
         }
-        loop_defer(sets->group->groups->log->loop, LOOP_NEXT, &sets->settle);
+        loop_defer(sets->group->groups->log->loop, LOOP_NEXT, &sets->work);
         return;
     }
     list_remove(&set->link);
@@ -186,12 +186,12 @@ static void name_set_settle(struct name_set *set)
     }
 }
 
-static void name_sets_settle(struct loop_task *task)
+static void name_sets_work(struct loop_task *task)
 {
-    struct name_sets *sets = container_of(task, struct name_sets, settle);
+    struct name_sets *sets = container_of(task, struct name_sets, work);
     struct loop *loop = sets->group->groups->log->loop;
-    for (struct list *it; (it = list_first(&sets->unsettled)) != NULL;) {
-        name_set_settle(container_of(it, struct name_set, link));
+    for (struct list *it; (it = list_first(&sets->pending)) != NULL;) {
+        name_set_step(container_of(it, struct name_set, link));
         if (!loop_spend(loop, SLICE_UNITS)) {
             loop_defer(loop, LOOP_NEXT, task);
             return;
@@ -204,17 +204,17 @@ void name_sets_init(struct name_sets *sets, struct group *group)
     *sets = (struct name_sets){ .group = group };
     map_init(&sets->sets);
     map_init(&sets->names);
-    list_init(&sets->unsettled);
-    loop_task_init(&sets->settle, name_sets_settle);
+    list_init(&sets->pending);
+    loop_task_init(&sets->work, name_sets_work);
 }
 
 void name_sets_release(struct name_sets *sets)
 {
-    for (struct list *it; (it = list_first(&sets->unsettled)) != NULL;) {
-        name_set_settle(container_of(it, struct name_set, link));
+    for (struct list *it; (it = list_first(&sets->pending)) != NULL;) {
+        name_set_step(container_of(it, struct name_set, link));
     }
     check(sets->bytes == 0);
-    loop_task_cancel(&sets->settle);
+    loop_task_cancel(&sets->work);
     map_release(&sets->sets);
     map_release(&sets->names);
 }
@@ -234,7 +234,7 @@ static struct name_set *name_set_new(struct name_sets *sets, const struct text *
     list_init(&set->link);
     map_insert(&sets->sets, &set->node, hash);
     name_sets_charge(sets, name_set_cost(n) + set->copied_bytes);
-    name_set_settle(set);
+    name_set_step(set);
     return set;
 }
 
@@ -266,7 +266,7 @@ void name_set_unref(struct name_set *set)
 {
     if (set != NULL && --set->refs == 0) {
         map_remove(&set->owner->sets, &set->node);
-        name_set_settle(set);
+        name_set_step(set);
     }
 }
 

@@ -11,9 +11,9 @@ struct name_sets {
     struct map sets;  /* struct name_set, by content */
     struct map names; /* of the topics in those sets: subscribed_name() */
     size_t bytes;
-    bool may_lag;          /* set by the owner: `names` may follow large sets over some turns */
-    struct list unsettled; /* struct name_set, with names yet to share or to give back */
-    struct loop_task settle;
+    bool may_lag;        /* set by the owner: `names` may follow large sets over some turns */
+    struct list pending; /* struct name_set, with names yet to share or to give back */
+    struct loop_task work;
 };
 
 /* Topic names, sorted and distinct. They never change, but their addresses may, between turns. */

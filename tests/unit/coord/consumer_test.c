@@ -378,7 +378,7 @@ static struct beat *name_topics(struct beat *b, int32_t n, int digits)
 static bool has_settled_names(void *arg)
 {
     (void)arg;
-    return list_empty(&group()->subscriptions.unsettled);
+    return list_empty(&group()->subscriptions.pending);
 }
 
 static void thousands_of_names_count_at_once_and_are_shared_later(void **state)
