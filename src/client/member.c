@@ -4,8 +4,8 @@
  *     ↑      ↑                                                               │
  *     └──────┴──────────── the group is shared out anew: commit ─────────────┘
  *
- * What can go wrong: the coordinator moves or is away: it is looked for again, for MEMBER_TIMEOUT_MS at
- * most while nothing is read; the group has forgotten the member, which then joins as a new one;
+ * What can go wrong: the coordinator moves or is away, and is looked for during MEMBER_TIMEOUT_MS
+ * while nothing is read; the group has forgotten the member, which then joins as a new one;
  * another program has joined with the instance id of this static member, which ends this one. */
 #include "member.h"
 
