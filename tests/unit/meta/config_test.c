@@ -37,7 +37,7 @@ static const char *refusal(const struct config_def *def, const char *value)
     return result;
 }
 
-struct scene {
+struct fixture {
     struct image_configs topic, broker, cluster, file;
     struct config_layers layers;
     struct arena arena;
@@ -45,7 +45,7 @@ struct scene {
 
 static int set_up(void **state)
 {
-    struct scene *s = mem_zalloc(sizeof *s);
+    struct fixture *s = mem_zalloc(sizeof *s);
     s->layers = (struct config_layers){
         .topic = &s->topic, .broker = &s->broker, .cluster = &s->cluster, .file = &s->file
     };
@@ -56,7 +56,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     config_set_release(&s->topic);
     config_set_release(&s->broker);
     config_set_release(&s->cluster);
@@ -66,14 +66,14 @@ static int tear_down(void **state)
     return 0;
 }
 
-static struct topic_config resolved(const struct scene *s)
+static struct topic_config resolved(const struct fixture *s)
 {
     struct topic_config config;
     topic_config_resolve(&s->layers, &config);
     return config;
 }
 
-static struct config_description described(struct scene *s, const struct config_def *def)
+static struct config_description described(struct fixture *s, const struct config_def *def)
 {
     struct config_description d;
     config_describe(def, &s->layers, &s->arena, &d);
@@ -151,7 +151,7 @@ static void every_synonym_is_a_broker_config(void **state)
 
 static void a_topic_inherits_the_defaults_that_the_table_shows(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     size_t n;
     const struct config_def *table = config_table(CONFIG_TOPIC, &n);
     for (size_t i = 0; i < n; i++) {
@@ -322,7 +322,7 @@ static void sets_keep_their_names_sorted(void **state)
 
 static void nearer_layers_win(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->file, "log.retention.hours", "1");
     assert_int_equal(resolved(s).log.retention_ms, 3600000);
     put(&s->file, "log.retention.minutes", "2");
@@ -339,14 +339,14 @@ static void nearer_layers_win(void **state)
 
 static void no_limit_means_the_same_in_every_unit(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->file, "log.retention.hours", "-1");
     assert_int_equal(resolved(s).log.retention_ms, -1);
 }
 
 static void a_value_that_is_no_longer_allowed_is_passed_over(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->topic, "retention.ms", "-77");
     put(&s->file, "log.retention.ms", "8");
     assert_int_equal(resolved(s).log.retention_ms, 8);
@@ -354,7 +354,7 @@ static void a_value_that_is_no_longer_allowed_is_passed_over(void **state)
 
 static void every_honoured_topic_setting_changes_what_the_broker_acts_on(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     size_t n;
     const struct config_def *table = config_table(CONFIG_TOPIC, &n);
     for (size_t i = 0; i < n; i++) {
@@ -382,7 +382,7 @@ static void every_honoured_topic_setting_changes_what_the_broker_acts_on(void **
 
 static void codecs_and_policies_are_understood(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->topic, "compression.type", "zstd");
     put(&s->topic, "cleanup.policy", "compact,delete");
     put(&s->topic, "message.timestamp.type", "LogAppendTime");
@@ -411,7 +411,7 @@ static void min_insync_replicas_never_asks_for_more_than_there_are(void **state)
 
 static void what_all_agree_on_comes_before_what_a_node_says(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     struct image_configs agreed = { 0 };
     struct topic_config config;
     put(&s->file, "min.insync.replicas", "3");
@@ -431,7 +431,7 @@ static void what_all_agree_on_comes_before_what_a_node_says(void **state)
 
 static void replicas_that_are_being_added_do_not_raise_the_number(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     const struct image_configs agreed = { 0 };
     struct topic_config config;
     topic_config_resolve(&s->layers, &config);
@@ -444,7 +444,7 @@ static void replicas_that_are_being_added_do_not_raise_the_number(void **state)
 
 static void broker_values_are_read_by_name(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     assert_true(config_bool(&s->layers, SETTING_AUTO_CREATE_TOPICS_ENABLE));
     assert_int_equal(config_number(&s->layers, SETTING_NUM_PARTITIONS), 1);
     assert_true(config_double(&s->layers, SETTING_LOG_CLEANER_MIN_CLEANABLE_RATIO) == 0.5);
@@ -459,7 +459,7 @@ static void broker_values_are_read_by_name(void **state)
 
 static void replication_factors_are_bounded_by_the_cluster(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     assert_int_equal(config_number(&s->layers, SETTING_DEFAULT_REPLICATION_FACTOR), 3);
     s->layers.n_brokers = 1;
     assert_int_equal(config_number(&s->layers, SETTING_DEFAULT_REPLICATION_FACTOR), 1);
@@ -471,7 +471,7 @@ static void replication_factors_are_bounded_by_the_cluster(void **state)
 /* Tools take a topic with fewer in-sync replicas than that for endangered. */
 static void an_inherited_min_isr_is_bounded_by_the_replicas(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     s->layers.n_replicas = 1;
     assert_true(text_is(described(s, TOPIC_DEF("min.insync.replicas")).value, "1"));
     s->layers.n_replicas = 3;
@@ -484,7 +484,7 @@ static void an_inherited_min_isr_is_bounded_by_the_replicas(void **state)
 
 static void a_description_names_every_origin_in_order(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->file, "log.retention.hours", "24");
     put(&s->cluster, "log.retention.ms", "5000");
     put(&s->topic, "retention.ms", "77");
@@ -511,7 +511,7 @@ static void a_description_names_every_origin_in_order(void **state)
 
 static void an_inherited_value_is_described_in_the_unit_of_the_topic(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->file, "log.retention.hours", "1");
     struct config_description d = described(s, TOPIC_DEF("retention.ms"));
     assert_true(text_is(d.value, "3600000"));
@@ -521,7 +521,7 @@ static void an_inherited_value_is_described_in_the_unit_of_the_topic(void **stat
 
 static void secrets_are_never_described(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->file, "chronik.cluster.secret", "hush");
     struct config_description d = described(s, BROKER_DEF("chronik.cluster.secret"));
     assert_true(d.sensitive);
@@ -533,7 +533,7 @@ static void secrets_are_never_described(void **state)
 
 static void an_empty_list_is_described_as_empty_not_as_missing(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->topic, "cleanup.policy", "");
     struct config_description d = described(s, TOPIC_DEF("cleanup.policy"));
     assert_non_null(d.value.data);
@@ -542,7 +542,7 @@ static void an_empty_list_is_described_as_empty_not_as_missing(void **state)
 
 static void settings_that_need_a_restart_are_read_only(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     assert_true(described(s, BROKER_DEF("num.partitions")).read_only);
     assert_false(described(s, BROKER_DEF("log.retention.ms")).read_only);
 }
@@ -555,7 +555,7 @@ struct outcome {
     struct text message;
 };
 
-static struct outcome alter(struct scene *s, bool replace, const struct config_op *ops, size_t n)
+static struct outcome alter(struct fixture *s, bool replace, const struct config_op *ops, size_t n)
 {
     const struct config_target target = { CONFIG_TOPIC, false, &s->topic, &s->layers };
     struct outcome o = { 0 };
@@ -569,7 +569,7 @@ static struct config_op op(int kind, const char *name, const char *value)
     return (struct config_op){ (int8_t)kind, text_of(name), text_of(value) };
 }
 
-static struct outcome alter_one(struct scene *s, int kind, const char *name, const char *value)
+static struct outcome alter_one(struct fixture *s, int kind, const char *name, const char *value)
 {
     struct config_op o = op(kind, name, value);
     return alter(s, false, &o, 1);
@@ -577,7 +577,7 @@ static struct outcome alter_one(struct scene *s, int kind, const char *name, con
 
 static void changes_hold_only_what_differs_sorted(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->topic, "retention.ms", "5");
     put(&s->topic, "segment.ms", "7");
     const struct config_op ops[] = {
@@ -597,7 +597,7 @@ static void changes_hold_only_what_differs_sorted(void **state)
 
 static void lists_can_be_added_to_and_taken_from(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     struct outcome o = alter_one(s, CONFIG_APPEND, "cleanup.policy", "compact");
     assert_int_equal(o.error, KAFKA_NONE);
     assert_true(text_is(o.changes.items[0].value, "delete,compact"));
@@ -625,7 +625,7 @@ static void lists_can_be_added_to_and_taken_from(void **state)
 /* Every reply that shows a value must be able to carry it. */
 static void values_and_messages_do_not_get_too_long(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     struct buf list = { 0 };
     for (int i = 0; list.len < CONFIG_VALUE_MAX; i++) {
         buf_printf(&list, "%s%d:1", i > 0 ? "," : "", i);
@@ -646,7 +646,7 @@ static void values_and_messages_do_not_get_too_long(void **state)
 
 static void one_bad_change_refuses_them_all(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     const struct config_op ops[] = {
         op(CONFIG_SET, "retention.ms", "5"),
         op(CONFIG_SET, "segment.bytes", "1"),
@@ -660,7 +660,7 @@ static void one_bad_change_refuses_them_all(void **state)
 
 static void malformed_changes_are_invalid_requests(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     const struct config_op twice[] = {
         op(CONFIG_SET, "retention.ms", "5"),
         op(CONFIG_DELETE, "retention.ms", NULL),
@@ -673,7 +673,7 @@ static void malformed_changes_are_invalid_requests(void **state)
 
 static void unknown_names_can_be_removed_but_not_set(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->topic, "from.an.older.version", "1");
     struct outcome o = alter_one(s, CONFIG_SET, "foo", "1");
     assert_int_equal(o.error, KAFKA_INVALID_CONFIG);
@@ -686,7 +686,7 @@ static void unknown_names_can_be_removed_but_not_set(void **state)
 
 static void settings_that_contradict_each_other_are_refused(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->topic, "min.compaction.lag.ms", "10");
     assert_int_equal(alter_one(s, CONFIG_SET, "max.compaction.lag.ms", "5").error,
                      KAFKA_INVALID_CONFIG);
@@ -695,7 +695,7 @@ static void settings_that_contradict_each_other_are_refused(void **state)
 
 static void replacing_removes_what_is_not_named(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     put(&s->topic, "retention.ms", "5");
     put(&s->topic, "segment.ms", "7");
     const struct config_op ops[] = {
@@ -711,8 +711,8 @@ static void replacing_removes_what_is_not_named(void **state)
     assert_int_equal(alter(s, true, NULL, 0).changes.n, 2);
 }
 
-static enum kafka_error alter_broker(struct scene *s, bool all, const char *name, const char *value,
-                                     struct text *ret_message)
+static enum kafka_error alter_broker(struct fixture *s, bool all, const char *name,
+                                     const char *value, struct text *ret_message)
 {
     const struct config_target target = { CONFIG_BROKER, all, all ? &s->cluster : &s->broker,
                                           &s->layers };
@@ -723,7 +723,7 @@ static enum kafka_error alter_broker(struct scene *s, bool all, const char *name
 
 static void broker_settings_change_only_where_they_can(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     struct text message = TEXT_NULL;
     assert_int_equal(alter_broker(s, true, "log.retention.ms", "5", &message), KAFKA_NONE);
     assert_int_equal(alter_broker(s, false, "log.retention.ms", "5", &message), KAFKA_NONE);
@@ -737,7 +737,7 @@ static void broker_settings_change_only_where_they_can(void **state)
                      KAFKA_INVALID_CONFIG);
 }
 
-#define SCENE_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+#define FIXTURE_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
 {
@@ -745,39 +745,39 @@ int main(void)
         cmocka_unit_test(the_table_is_sorted_and_every_row_is_found),
         cmocka_unit_test(every_default_is_allowed_and_written_in_the_one_way),
         cmocka_unit_test(every_synonym_is_a_broker_config),
-        SCENE_TEST(a_topic_inherits_the_defaults_that_the_table_shows),
-        SCENE_TEST(an_empty_table_of_layers_gives_the_defaults_of_the_storage_layer),
+        FIXTURE_TEST(a_topic_inherits_the_defaults_that_the_table_shows),
+        FIXTURE_TEST(an_empty_table_of_layers_gives_the_defaults_of_the_storage_layer),
         cmocka_unit_test(values_are_written_in_one_way),
         cmocka_unit_test(values_that_are_not_allowed_are_refused),
         cmocka_unit_test(a_refusal_says_what_is_allowed),
         cmocka_unit_test(names_of_kafka_are_told_from_typing_errors),
         cmocka_unit_test(no_name_is_both_known_and_ignored),
         cmocka_unit_test(sets_keep_their_names_sorted),
-        SCENE_TEST(nearer_layers_win),
-        SCENE_TEST(no_limit_means_the_same_in_every_unit),
-        SCENE_TEST(a_value_that_is_no_longer_allowed_is_passed_over),
-        SCENE_TEST(every_honoured_topic_setting_changes_what_the_broker_acts_on),
-        SCENE_TEST(codecs_and_policies_are_understood),
-        SCENE_TEST(min_insync_replicas_never_asks_for_more_than_there_are),
-        SCENE_TEST(what_all_agree_on_comes_before_what_a_node_says),
-        SCENE_TEST(replicas_that_are_being_added_do_not_raise_the_number),
-        SCENE_TEST(broker_values_are_read_by_name),
-        SCENE_TEST(replication_factors_are_bounded_by_the_cluster),
-        SCENE_TEST(an_inherited_min_isr_is_bounded_by_the_replicas),
-        SCENE_TEST(a_description_names_every_origin_in_order),
-        SCENE_TEST(an_inherited_value_is_described_in_the_unit_of_the_topic),
-        SCENE_TEST(secrets_are_never_described),
-        SCENE_TEST(an_empty_list_is_described_as_empty_not_as_missing),
-        SCENE_TEST(settings_that_need_a_restart_are_read_only),
-        SCENE_TEST(changes_hold_only_what_differs_sorted),
-        SCENE_TEST(lists_can_be_added_to_and_taken_from),
-        SCENE_TEST(values_and_messages_do_not_get_too_long),
-        SCENE_TEST(one_bad_change_refuses_them_all),
-        SCENE_TEST(malformed_changes_are_invalid_requests),
-        SCENE_TEST(unknown_names_can_be_removed_but_not_set),
-        SCENE_TEST(settings_that_contradict_each_other_are_refused),
-        SCENE_TEST(replacing_removes_what_is_not_named),
-        SCENE_TEST(broker_settings_change_only_where_they_can),
+        FIXTURE_TEST(nearer_layers_win),
+        FIXTURE_TEST(no_limit_means_the_same_in_every_unit),
+        FIXTURE_TEST(a_value_that_is_no_longer_allowed_is_passed_over),
+        FIXTURE_TEST(every_honoured_topic_setting_changes_what_the_broker_acts_on),
+        FIXTURE_TEST(codecs_and_policies_are_understood),
+        FIXTURE_TEST(min_insync_replicas_never_asks_for_more_than_there_are),
+        FIXTURE_TEST(what_all_agree_on_comes_before_what_a_node_says),
+        FIXTURE_TEST(replicas_that_are_being_added_do_not_raise_the_number),
+        FIXTURE_TEST(broker_values_are_read_by_name),
+        FIXTURE_TEST(replication_factors_are_bounded_by_the_cluster),
+        FIXTURE_TEST(an_inherited_min_isr_is_bounded_by_the_replicas),
+        FIXTURE_TEST(a_description_names_every_origin_in_order),
+        FIXTURE_TEST(an_inherited_value_is_described_in_the_unit_of_the_topic),
+        FIXTURE_TEST(secrets_are_never_described),
+        FIXTURE_TEST(an_empty_list_is_described_as_empty_not_as_missing),
+        FIXTURE_TEST(settings_that_need_a_restart_are_read_only),
+        FIXTURE_TEST(changes_hold_only_what_differs_sorted),
+        FIXTURE_TEST(lists_can_be_added_to_and_taken_from),
+        FIXTURE_TEST(values_and_messages_do_not_get_too_long),
+        FIXTURE_TEST(one_bad_change_refuses_them_all),
+        FIXTURE_TEST(malformed_changes_are_invalid_requests),
+        FIXTURE_TEST(unknown_names_can_be_removed_but_not_set),
+        FIXTURE_TEST(settings_that_contradict_each_other_are_refused),
+        FIXTURE_TEST(replacing_removes_what_is_not_named),
+        FIXTURE_TEST(broker_settings_change_only_where_they_can),
     };
     return cmocka_run_group_tests_name("config", tests, NULL, NULL);
 }
