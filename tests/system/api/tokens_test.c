@@ -6,14 +6,14 @@
 #include <time.h>
 #include <unistd.h>
 
-struct scene {
+struct fixture {
     struct daemon daemon;
     struct arena arena;
     struct signer signer, next;
     char path[300];
 };
 
-static void publish(const struct scene *s, const struct signer *signer)
+static void publish(const struct fixture *s, const struct signer *signer)
 {
     struct arena arena;
     arena_init(&arena, 0);
@@ -27,7 +27,7 @@ static void publish(const struct scene *s, const struct signer *signer)
 
 static int start(void **state)
 {
-    static struct scene s;
+    static struct fixture s;
     daemon_init(&s.daemon);
     arena_init(&s.arena, 0);
     s.signer = signer_new("one", "ES256");
@@ -53,7 +53,7 @@ static int start(void **state)
 
 static int stop(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     daemon_stop(&s->daemon);
     daemon_release(&s->daemon);
     arena_release(&s->arena);
@@ -63,7 +63,7 @@ static int stop(void **state)
 }
 
 /* A token for the audience, that ends in so many seconds. */
-static struct text token_for(struct scene *s, const struct signer *signer, const char *audience,
+static struct text token_for(struct fixture *s, const struct signer *signer, const char *audience,
                              long left_s)
 {
     long now = (long)time(NULL);
@@ -94,7 +94,7 @@ static enum kafka_error log_in(struct client *client, const char *as, struct tex
     return error;
 }
 
-static enum kafka_error try_once(struct scene *s, const char *as, struct text token)
+static enum kafka_error try_once(struct fixture *s, const char *as, struct text token)
 {
     struct client client;
     int64_t lifetime_ms;
@@ -108,7 +108,7 @@ static enum kafka_error try_once(struct scene *s, const char *as, struct text to
 
 static void who_has_a_token_logs_in(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     struct client client;
     int64_t lifetime_ms;
     client_open(&client, &s->daemon);
@@ -121,7 +121,7 @@ static void who_has_a_token_logs_in(void **state)
 
 static void wrong_tokens_are_refused(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     const struct signer forger = signer_new("one", "ES256");
     const struct text tokens[] = {
         token_for(s, &forger, "kafka", 60),
@@ -151,7 +151,7 @@ static void wrong_tokens_are_refused(void **state)
 
 static void sessions_end_with_their_tokens(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     struct client client;
     int64_t lifetime_ms;
     const struct metadata_request metadata = { .n_topics = 0 };
@@ -170,7 +170,7 @@ static void sessions_end_with_their_tokens(void **state)
 /* First of all, as a key that is unknown causes one reading in ten seconds. */
 static void the_first_token_of_a_new_key_logs_in(void **state)
 {
-    struct scene *s = *state;
+    struct fixture *s = *state;
     publish(s, &s->next);
     assert_error(try_once(s, "", token_for(s, &s->next, "kafka", 60)), KAFKA_NONE);
     assert_error(try_once(s, "", token_for(s, &s->signer, "kafka", 60)),

@@ -136,21 +136,21 @@ def compare_nodes(c, clusters, messages):
     leaders = [Side(cluster[3], messages) for cluster in clusters]
     for side in leaders:
         prepare(side)
-    for node, c.scene in ((1, "at a follower, "), (2, "at no replica, ")):
+    for node, c.prefix in ((1, "at a follower, "), (2, "at no replica, ")):
         c.sides = look_at(clusters, node, messages)
         compare_partition(c, "two")
         c.ask("of two", "DeleteRecords", {"TimeoutMs": 5000, "Topics": [
             {"Name": "two", "Partitions": [{"PartitionIndex": 0, "Offset": 1}]}]})
         compare_other_coordinator(c)
-    c.sides, c.scene = leaders, ""
+    c.sides, c.prefix = leaders, ""
     compare_stories(c, compare_events.STORIES, failover(clusters, leaders), EVERYWHERE)
     for cluster in clusters:
         cluster[3].kill()  # also if no story was chosen
     for node in (2, 1):
-        c.sides, c.scene = look_at(clusters, node, messages), "at node %d of two, " % node
+        c.sides, c.prefix = look_at(clusters, node, messages), "at node %d of two, " % node
         for side in c.sides:
             wait_until(lambda side=side: partition(side, "alone")["leader"] < 0, 30, "no leader")
         for name in ("alone", "strict", "everywhere"):
             compare_partition(c, name)
     compare_administration(c)
-    c.scene = ""
+    c.prefix = ""

@@ -93,7 +93,7 @@ class Comparison:
         self.intended = intended
         self.words = words
         self.sides = []  # Kafka's, then ours
-        self.scene = ""  # stands before the name of each request
+        self.prefix = ""  # stands before the name of each request
         self.n = self.n_different = 0
         self.not_seen = set(intended)
 
@@ -102,7 +102,7 @@ class Comparison:
 
     def ask(self, name, api, body, versions=None):
         """`body` may be a function of the version; {v} in its strings is the version."""
-        if not self.wants("%s%s %s" % (self.scene, api, name)):
+        if not self.wants("%s%s %s" % (self.prefix, api, name)):
             return
         request = self.sides[0].messages[api][0]
         for version in versions or request.versions:
@@ -117,7 +117,7 @@ class Comparison:
         self.n += 1
         for path in sorted(set(theirs) | set(ours)):
             if theirs.get(path) != ours.get(path):
-                self.report("%s%s: %s" % (self.scene, where, path), version, theirs.get(path),
+                self.report("%s%s: %s" % (self.prefix, where, path), version, theirs.get(path),
                             ours.get(path))
 
     def report(self, where, version, theirs, ours):

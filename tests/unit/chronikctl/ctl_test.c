@@ -8,7 +8,7 @@
 
 enum { ARGS_MAX = 8 };
 
-struct scene {
+struct fixture {
     struct fakes fakes;
     char *brokers;
     const char *args[ARGS_MAX];
@@ -18,21 +18,21 @@ struct scene {
 };
 
 /* The functions of struct outside have no argument for it. */
-static struct scene *the_scene;
+static struct fixture *the_fixture;
 
 static void keep_printed(struct bytes bytes)
 {
-    buf_put(&the_scene->printed, bytes.data, bytes.len);
+    buf_put(&the_fixture->printed, bytes.data, bytes.len);
 }
 
 static void keep_said(struct bytes bytes)
 {
-    buf_put(&the_scene->said, bytes.data, bytes.len);
+    buf_put(&the_fixture->said, bytes.data, bytes.len);
 }
 
 static const char *the_brokers(const char *name)
 {
-    return strcmp(name, "CHRONIK_BROKERS") == 0 ? the_scene->brokers : NULL;
+    return strcmp(name, "CHRONIK_BROKERS") == 0 ? the_fixture->brokers : NULL;
 }
 
 static void *run_command(void *arg)
@@ -42,20 +42,20 @@ static void *run_command(void *arg)
         .print_error = keep_said,
         .variable = the_brokers,
     };
-    struct scene *s = arg;
+    struct fixture *s = arg;
     s->code = ctl_run(&OUTSIDE, s->n_args, (char *const *)s->args);
     return NULL;
 }
 
-static void begin(struct scene *s, unsigned n_brokers)
+static void begin(struct fixture *s, unsigned n_brokers)
 {
-    *s = (struct scene){ .code = 0 };
+    *s = (struct fixture){ .code = 0 };
     fakes_init(&s->fakes, n_brokers);
     s->brokers = mem_sprintf("127.0.0.1:%u", fake_port(s->fakes.of));
-    the_scene = s;
+    the_fixture = s;
 }
 
-static void end(struct scene *s)
+static void end(struct fixture *s)
 {
     fakes_release(&s->fakes);
     buf_release(&s->printed);
@@ -64,7 +64,7 @@ static void end(struct scene *s)
 }
 
 /* Runs the command, and the brokers until it has closed its last connection. */
-static void type(struct scene *s, const char *args)
+static void type(struct fixture *s, const char *args)
 {
     pthread_t thread;
     char *line = mem_strdup(args), *rest = line;
@@ -85,7 +85,7 @@ static void type(struct scene *s, const char *args)
     free(line);
 }
 
-static void expect(const struct scene *s, int code, const struct buf *where, const char *text)
+static void expect(const struct fixture *s, int code, const struct buf *where, const char *text)
 {
     if (s->code != code || strstr((char *)where->data, text) == NULL) {
         fail_msg("code %d\n%s\n%s", s->code, (char *)s->printed.data, (char *)s->said.data);
@@ -95,7 +95,7 @@ static void expect(const struct scene *s, int code, const struct buf *where, con
 static void the_node_that_hinders_an_upgrade_is_named(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 3);
     s.fakes.level = 1;
     s.fakes.of[0].level = s.fakes.of[1].level = 2;
@@ -111,7 +111,7 @@ static void the_node_that_hinders_an_upgrade_is_named(void **state)
 static void a_level_is_raised_only_on_demand(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 2);
     s.fakes.level = 0;
     s.fakes.of[0].level = s.fakes.of[1].level = 1;
@@ -127,7 +127,7 @@ static void a_level_is_raised_only_on_demand(void **state)
 static void a_denial_has_its_own_exit_code(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1);
     s.fakes.of->refusal = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     s.fakes.of->n_refusals = 1;
@@ -142,7 +142,7 @@ static void a_denial_has_its_own_exit_code(void **state)
 static void a_denied_read_is_reported(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1);
     s.fakes.logs.of->leader = 1;
     s.fakes.logs.topic_error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
@@ -165,7 +165,7 @@ static void expect_none(const struct buf *where, const char *text)
 static void a_refused_item_has_no_row(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1);
     s.fakes.logs.of->leader = 1;
     s.fakes.logs.of->end = 3;
@@ -189,7 +189,7 @@ static void a_refused_item_has_no_row(void **state)
 static void a_plan_names_nodes_that_do_not_exist(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 2);
     s.fakes.logs.of->leader = 1;
     type(&s, "partition move orders-0=1,9 --plan");
@@ -203,7 +203,7 @@ static void a_plan_names_nodes_that_do_not_exist(void **state)
 static void a_voter_that_was_removed_is_not_missed(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 2);
     s.fakes.level = s.fakes.of[0].level = s.fakes.of[1].level = 3;
     s.fakes.removed_voter = 3;

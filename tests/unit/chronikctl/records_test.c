@@ -6,23 +6,23 @@
 #include "chronikctl/records/latencies.h"
 #include "chronikctl/records/span.h"
 
-struct scene {
+struct fixture {
     struct arena arena;
     struct buf headers, bytes, out, why;
     struct format format;
     struct format_fields fields;
 };
 
-static void begin(struct scene *s, const char *format)
+static void begin(struct fixture *s, const char *format)
 {
-    *s = (struct scene){ .format = { .null = text_of("NULL") } };
+    *s = (struct fixture){ .format = { .null = text_of("NULL") } };
     arena_init(&s->arena, 0);
     if (format != NULL) {
         assert_true(format_read(&s->format, format, &s->arena, &s->why));
     }
 }
 
-static void end(struct scene *s)
+static void end(struct fixture *s)
 {
     arena_release(&s->arena);
     buf_release(&s->headers);
@@ -31,7 +31,7 @@ static void end(struct scene *s)
     buf_release(&s->why);
 }
 
-static bool take(struct scene *s, const char *line, bool is_json)
+static bool take(struct fixture *s, const char *line, bool is_json)
 {
     const char *why;
     buf_clear(&s->headers);
@@ -44,7 +44,7 @@ static bool take(struct scene *s, const char *line, bool is_json)
 }
 
 /* What was taken, as a record. */
-static struct record taken(const struct scene *s)
+static struct record taken(const struct fixture *s)
 {
     return (struct record){
         .offset = 5,
@@ -56,7 +56,7 @@ static struct record taken(const struct scene *s)
     };
 }
 
-static const char *printed(struct scene *s)
+static const char *printed(struct fixture *s)
 {
     buf_put_u8(&s->out, '\0');
     return (const char *)s->out.data;
@@ -83,7 +83,7 @@ static void formatted_records_round_trip(void **state)
         { "100%% \\x2d%s", "100% -x" },
     };
     for (size_t i = 0; i < countof(CASES); i++) {
-        struct scene s;
+        struct fixture s;
         begin(&s, CASES[i].format);
         assert_true(format_is_readable(&s.format, &s.why));
         assert_true(take(&s, CASES[i].line, false));
@@ -99,7 +99,7 @@ static void formatted_records_round_trip(void **state)
 static void a_null_is_no_text(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, "%k:%v");
     assert_true(take(&s, "NULL:null", false));
     assert_null(s.fields.key.data);
@@ -119,7 +119,7 @@ static void formats_choose_what_ends_a_record(void **state)
         int end;
     } CASES[] = { { "%v", '\n' }, { "%v\\n", '\n' }, { "%v\\0", '\0' }, { "%v\\c", -1 } };
     for (size_t i = 0; i < countof(CASES); i++) {
-        struct scene s;
+        struct fixture s;
         begin(&s, CASES[i].format);
         assert_int_equal(s.format.end, CASES[i].end);
         assert_int_equal(s.format.n_parts, 1);
@@ -130,7 +130,7 @@ static void formats_choose_what_ends_a_record(void **state)
 static void lines_that_do_not_fit_the_format_are_refused(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     static const char *const WRONG[] = { "%x", "%", "%v{rot13}", "%o{hex}", "\\q", "\\x1" };
     static const char *const ONLY_PRINTED[] = { "%o %v", "%k%v", "%t" };
     for (size_t i = 0; i < countof(WRONG); i++) {
@@ -156,7 +156,7 @@ static void lines_that_do_not_fit_the_format_are_refused(void **state)
 static void a_terminal_gets_no_control_characters(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, "%v");
     struct record record = { .value = bytes_of("\x1b[31mred\t\x7f", 10) };
     s.format.is_screen = true;
@@ -178,7 +178,7 @@ static void json_that_is_printed_can_be_read(void **state)
         "{\"key\":\"a\",\"value\":null}]}\n",
     };
     for (size_t i = 0; i < countof(LINES); i++) {
-        struct scene s;
+        struct fixture s;
         begin(&s, NULL);
         char *line = mem_strdup(LINES[i]);
         line[strlen(line) - 1] = '\0';
@@ -194,7 +194,7 @@ static void json_that_is_printed_can_be_read(void **state)
 static void handwritten_json_is_accepted(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, NULL);
     assert_true(take(&s,
                      " { \"value\" : {\"a\": [1, \"}\"]}, \"key\": 17, \"x\": [{}, null, -1e3],"

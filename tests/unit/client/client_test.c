@@ -9,44 +9,44 @@
 
 enum { PATIENT_MS = 60000, SHORT_MS = 30 };
 
-struct scene {
+struct fixture {
     struct fakes fakes;
     struct client *client;
     struct arena arena;
 };
 
 /* The client begins with the brokers, or with `bootstrap`, in which %u is the first one's port. */
-static void begin(struct scene *scene, unsigned n, const char *bootstrap, unsigned timeout_ms)
+static void begin(struct fixture *fx, unsigned n, const char *bootstrap, unsigned timeout_ms)
 {
-    fakes_init(&scene->fakes, n);
-    arena_init(&scene->arena, MIB(1));
-    char *text = mem_sprintf(bootstrap ? bootstrap : "127.0.0.1:%u", fake_port(scene->fakes.of));
+    fakes_init(&fx->fakes, n);
+    arena_init(&fx->arena, MIB(1));
+    char *text = mem_sprintf(bootstrap ? bootstrap : "127.0.0.1:%u", fake_port(fx->fakes.of));
     const struct client_options options = {
         .bootstrap = text_of(text),
         .name = "test",
         .timeout_ms = timeout_ms,
     };
-    assert_int_equal(client_new(scene->fakes.loop, &options, &scene->client), 0);
+    assert_int_equal(client_new(fx->fakes.loop, &options, &fx->client), 0);
     free(text);
 }
 
-static void end(struct scene *scene)
+static void end(struct fixture *fx)
 {
-    client_free(scene->client);
-    fakes_release(&scene->fakes);
-    arena_release(&scene->arena);
+    client_free(fx->client);
+    fakes_release(&fx->fakes);
+    arena_release(&fx->arena);
 }
 
-static struct client_call ask(struct scene *scene, const struct wire_api *api, int32_t node)
+static struct client_call ask(struct fixture *fx, const struct wire_api *api, int32_t node)
 {
     struct client_call call = {
         .api = api,
         .request = api->request->defaults,
         .node = node,
-        .arena = &scene->arena,
+        .arena = &fx->arena,
     };
-    client_begin(scene->client, &call);
-    client_wait(scene->client);
+    client_begin(fx->client, &call);
+    client_wait(fx->client);
     return call;
 }
 
@@ -55,7 +55,7 @@ static struct client_call ask(struct scene *scene, const struct wire_api *api, i
 static void the_newest_version_that_both_know_is_used(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1, NULL, PATIENT_MS);
     s.fakes.of->newest[wire_metadata.key] = 7;
     struct client_call call = ask(&s, &wire_metadata, CLIENT_ANY);
@@ -71,7 +71,7 @@ static void the_newest_version_that_both_know_is_used(void **state)
 static void an_old_broker_gets_its_own_version(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1, NULL, PATIENT_MS);
     s.fakes.of->is_old = true;
     assert_int_equal(ask(&s, &wire_metadata, CLIENT_ANY).error, 0);
@@ -83,7 +83,7 @@ static void an_old_broker_gets_its_own_version(void **state)
 static void an_unsupported_request_is_not_sent(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1, NULL, PATIENT_MS);
     s.fakes.of->newest[wire_update_features.key] = -1;
     s.fakes.of->newest[wire_create_topics.key] = 3;
@@ -120,7 +120,7 @@ static int refusing_port(uint16_t *ret_port)
 static void a_broker_that_refuses_is_passed_over(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     uint16_t port;
     int fd = refusing_port(&port);
     char *both = mem_sprintf("127.0.0.1:%u, PLAINTEXT://127.0.0.1:%%u", port);
@@ -135,7 +135,7 @@ static void a_broker_that_refuses_is_passed_over(void **state)
 static void a_call_fails_at_once_if_every_broker_refuses(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     uint16_t port;
     int fd = refusing_port(&port);
     char *one = mem_sprintf("127.0.0.1:%u", port);
@@ -150,7 +150,7 @@ static void a_call_fails_at_once_if_every_broker_refuses(void **state)
 static void a_certain_node_is_found_by_its_id(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 3, NULL, PATIENT_MS);
     struct client_call call = ask(&s, &wire_describe_log_dirs, 3);
     assert_int_equal(call.error, 0);
@@ -166,7 +166,7 @@ static void a_certain_node_is_found_by_its_id(void **state)
 static void a_change_follows_the_controller(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 3, NULL, PATIENT_MS);
     s.fakes.controller = 2;
     s.fakes.of[0].refusal = s.fakes.of[1].refusal = KAFKA_NOT_CONTROLLER;
@@ -185,7 +185,7 @@ static void a_change_follows_the_controller(void **state)
 static void reads_are_retried_and_changes_are_not(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1, NULL, PATIENT_MS);
     s.fakes.of->hangs_up[wire_list_groups.key] = 1;
     s.fakes.of->hangs_up[wire_create_topics.key] = 1;
@@ -202,7 +202,7 @@ static void reads_are_retried_and_changes_are_not(void **state)
 static void another_protocol_is_recognised(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1, NULL, PATIENT_MS);
     s.fakes.of->speaks_http = true;
     assert_int_equal(ask(&s, &wire_metadata, CLIENT_ANY).error, -EPROTO);
@@ -216,7 +216,7 @@ static void another_protocol_is_recognised(void **state)
 static void a_silent_broker_times_out(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1, NULL, SHORT_MS);
     s.fakes.of->is_silent = true;
     assert_int_equal(ask(&s, &wire_metadata, CLIENT_ANY).error, -ETIMEDOUT);
@@ -226,7 +226,7 @@ static void a_silent_broker_times_out(void **state)
 static void a_response_stays_within_its_budget(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1, NULL, PATIENT_MS);
     struct arena small;
     arena_init(&small, 100);
@@ -251,7 +251,7 @@ static void count_ends(struct client_call *call)
 static void many_calls_share_a_connection(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     struct client_call calls[20];
     unsigned ended = 0;
     begin(&s, 1, NULL, PATIENT_MS);

@@ -7,7 +7,7 @@
 
 enum { PATIENT_MS = 60000, RECORDS = 1000 };
 
-struct scene {
+struct fixture {
     struct fakes fakes;
     struct client *client;
     uint64_t n_written, refused; /* `refused`: the tag of the last one */
@@ -16,16 +16,16 @@ struct scene {
     int error;
 };
 
-static void begin(struct scene *s, unsigned n_brokers)
+static void begin(struct fixture *s, unsigned n_brokers)
 {
-    *s = (struct scene){ .skipped = -1 };
+    *s = (struct fixture){ .skipped = -1 };
     fakes_init(&s->fakes, n_brokers);
     for (unsigned i = 0; i < FAKE_PARTITIONS; i++) {
         s->fakes.logs.of[i].leader = 1;
     }
 }
 
-static struct client *connect_client(struct scene *s)
+static struct client *connect_client(struct fixture *s)
 {
     char *text = mem_sprintf("127.0.0.1:%u", fake_port(s->fakes.of));
     const struct client_options options = { .bootstrap = text_of(text),
@@ -36,7 +36,7 @@ static struct client *connect_client(struct scene *s)
     return s->client;
 }
 
-static void end(struct scene *s)
+static void end(struct fixture *s)
 {
     fakes_release(&s->fakes);
     fake_logs_release(&s->fakes.logs);
@@ -47,34 +47,34 @@ static void end(struct scene *s)
 
 static void note_written(void *owner, const uint64_t *tags, size_t n)
 {
-    struct scene *s = owner;
+    struct fixture *s = owner;
     (void)tags;
     s->n_written += n;
 }
 
 static void note_refused(void *owner, uint64_t tag, enum kafka_error error, struct text message)
 {
-    struct scene *s = owner;
+    struct fixture *s = owner;
     (void)error, (void)message;
     s->refused = tag;
 }
 
 static void stop(void *owner)
 {
-    struct scene *s = owner;
+    struct fixture *s = owner;
     loop_stop(s->fakes.loop);
 }
 
 static void note_failed(void *owner, int32_t partition, enum kafka_error error, int problem)
 {
-    struct scene *s = owner;
+    struct fixture *s = owner;
     (void)partition;
     s->error = error != KAFKA_NONE ? (int)error : problem;
     loop_stop(s->fakes.loop);
 }
 
 /* Writes the numbers from 0 on to one partition; `large` is longer than the others. */
-static void produce(struct scene *s, enum codec codec, uint32_t large)
+static void produce(struct fixture *s, enum codec codec, uint32_t large)
 {
     static const struct producer_handler HANDLER = {
         .written = note_written,
@@ -114,7 +114,7 @@ static void produce(struct scene *s, enum codec codec, uint32_t large)
 static bool note_record(void *owner, const struct reader_partition *from, const struct batch *batch,
                         const struct record *record)
 {
-    struct scene *s = owner;
+    struct fixture *s = owner;
     (void)batch;
     assert_int_equal(from->partition, 1);
     buf_put(&s->values, record->value.data, sizeof(uint32_t));
@@ -128,7 +128,7 @@ static void note_nothing(void *owner)
 
 static void note_skipped(void *owner, const struct reader_partition *at, int64_t from)
 {
-    struct scene *s = owner;
+    struct fixture *s = owner;
     (void)from;
     s->skipped = at->next;
 }
@@ -138,7 +138,7 @@ static void note_reader_failed(void *owner, const struct reader_failure *failure
     note_failed(owner, 0, failure->error, failure->problem);
 }
 
-static void read_all(struct scene *s)
+static void read_all(struct fixture *s)
 {
     static const struct reader_handler HANDLER = {
         .record = note_record,
@@ -162,7 +162,7 @@ static void read_all(struct scene *s)
 }
 
 /* All numbers are there once, in their order, from `first` on; without `missing`. */
-static void expect_values(const struct scene *s, uint32_t first, uint32_t missing)
+static void expect_values(const struct fixture *s, uint32_t first, uint32_t missing)
 {
     uint32_t wanted = first;
     for (size_t at = 0; at < s->values.len; at += sizeof wanted, wanted++) {
@@ -180,7 +180,7 @@ static void expect_values(const struct scene *s, uint32_t first, uint32_t missin
 static void a_lost_response_duplicates_nothing(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1);
     s.fakes.of->loses_answers[wire_produce.key] = 2;
     produce(&s, CODEC_ZSTD, RECORDS);
@@ -195,7 +195,7 @@ static void a_lost_response_duplicates_nothing(void **state)
 static void a_partition_is_followed_to_its_leader(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 2);
     s.fakes.logs.of[1].leader = 2;
     s.fakes.of->n_stale = 1; /* it says first that it leads itself */
@@ -211,7 +211,7 @@ static void a_partition_is_followed_to_its_leader(void **state)
 static void a_refused_record_is_found_in_its_batch(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1);
     s.fakes.logs.record_max = 8;
     produce(&s, CODEC_LZ4, 357);
@@ -225,7 +225,7 @@ static void a_refused_record_is_found_in_its_batch(void **state)
 static void a_reader_resumes_at_the_log_start(void **state)
 {
     (void)state;
-    struct scene s;
+    struct fixture s;
     begin(&s, 1);
     produce(&s, CODEC_NONE, RECORDS);
     s.fakes.logs.of[1].start = 100;

@@ -1,5 +1,5 @@
 /* Committed offsets: commits that are refused, retention, deletion. */
-#include "group_bed.h"
+#include "group_fixture.h"
 
 #include <chronik/coord/record.h>
 
@@ -7,67 +7,67 @@
 
 static void a_simple_group_outlives_its_offsets_until_it_is_deleted(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    assert_error(bed_commit_offset(&bed, "s", NOBODY, -1, "t", 7), KAFKA_NONE);
-    assert_int_equal(bed_offset(&bed, "s", "t"), 7);
-    assert_string_equal(bed_state(&bed, "s"), "Empty");
-    assert_error(bed_commit_offset(&bed, "s", NOBODY, -1, "t", 5), KAFKA_NONE);
-    assert_int_equal(bed_offset(&bed, "s", "t"), 5);
+    fixture_open(&fx, NULL);
+    assert_error(fixture_commit_offset(&fx, "s", NOBODY, -1, "t", 7), KAFKA_NONE);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 7);
+    assert_string_equal(fixture_state(&fx, "s"), "Empty");
+    assert_error(fixture_commit_offset(&fx, "s", NOBODY, -1, "t", 5), KAFKA_NONE);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 5);
     const struct group_offset which = { .topic = text_of("t") };
     int16_t error;
-    assert_error(groups_delete_offsets(bed.groups, text_of("s"), &which, &error, 1), KAFKA_NONE);
+    assert_error(groups_delete_offsets(fx.groups, text_of("s"), &which, &error, 1), KAFKA_NONE);
     assert_error(error, KAFKA_NONE);
-    assert_int_equal(bed_offset(&bed, "s", "t"), -1);
-    assert_string_equal(bed_state(&bed, "s"), "Empty");
-    assert_error(groups_delete(bed.groups, text_of("s")), KAFKA_NONE);
-    assert_null(bed_state(&bed, "s"));
-    bed_close(&bed);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), -1);
+    assert_string_equal(fixture_state(&fx, "s"), "Empty");
+    assert_error(groups_delete(fx.groups, text_of("s")), KAFKA_NONE);
+    assert_null(fixture_state(&fx, "s"));
+    fixture_close(&fx);
 }
 
 static void what_was_committed_comes_back_as_it_was(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     struct group_offset found;
     (void)state;
-    bed_open(&bed, NULL);
-    bed_commit_offset(&bed, "s", NOBODY, -1, "t", INT64_MAX);
-    bed_reload(&bed);
-    assert_true(groups_offset(bed.groups, text_of("s"), text_of("t"), 0, &found));
+    fixture_open(&fx, NULL);
+    fixture_commit_offset(&fx, "s", NOBODY, -1, "t", INT64_MAX);
+    fixture_reload(&fx);
+    assert_true(groups_offset(fx.groups, text_of("s"), text_of("t"), 0, &found));
     assert_true(found.offset == INT64_MAX);
     assert_int_equal(found.leader_epoch, 3);
     assert_true(text_is(found.metadata, "note"));
-    assert_false(groups_offset(bed.groups, text_of("s"), text_of("t"), 1, &found));
-    assert_false(groups_offset(bed.groups, text_of("s"), text_of("u"), 0, &found));
-    bed_close(&bed);
+    assert_false(groups_offset(fx.groups, text_of("s"), text_of("t"), 1, &found));
+    assert_false(groups_offset(fx.groups, text_of("s"), text_of("u"), 0, &found));
+    fixture_close(&fx);
 }
 
 static void only_members_of_the_generation_commit_to_a_group_with_members(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    struct bed_join *join = bed_joined(&bed, bed_join(&bed, "g", NOBODY, NULL, 3));
+    fixture_open(&fx, NULL);
+    struct fixture_join *join = fixture_joined(&fx, fixture_join(&fx, "g", NOBODY, NULL, 3));
     struct text id = join->out.member_id;
-    assert_error(bed_commit_offset(&bed, "g", id, 1, "t", 1), KAFKA_REBALANCE_IN_PROGRESS);
-    bed_sync(&bed, "g", &join->out, true);
-    assert_error(bed_commit_offset(&bed, "g", id, 1, "t", 1), KAFKA_NONE);
-    assert_error(bed_commit_offset(&bed, "g", id, 0, "t", 2), KAFKA_ILLEGAL_GENERATION);
-    assert_error(bed_commit_offset(&bed, "g", text_of("x"), 1, "t", 2), KAFKA_UNKNOWN_MEMBER_ID);
-    assert_error(bed_commit_offset(&bed, "g", NOBODY, -1, "t", 2), KAFKA_UNKNOWN_MEMBER_ID);
-    assert_error(bed_commit_offset(&bed, "none", id, 1, "t", 2), KAFKA_ILLEGAL_GENERATION);
-    assert_int_equal(bed_offset(&bed, "g", "t"), 1);
-    bed_leave(&bed, "g", id);
-    assert_error(bed_commit_offset(&bed, "g", NOBODY, -1, "t", 3), KAFKA_NONE);
-    bed_close(&bed);
+    assert_error(fixture_commit_offset(&fx, "g", id, 1, "t", 1), KAFKA_REBALANCE_IN_PROGRESS);
+    fixture_sync(&fx, "g", &join->out, true);
+    assert_error(fixture_commit_offset(&fx, "g", id, 1, "t", 1), KAFKA_NONE);
+    assert_error(fixture_commit_offset(&fx, "g", id, 0, "t", 2), KAFKA_ILLEGAL_GENERATION);
+    assert_error(fixture_commit_offset(&fx, "g", text_of("x"), 1, "t", 2), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_error(fixture_commit_offset(&fx, "g", NOBODY, -1, "t", 2), KAFKA_UNKNOWN_MEMBER_ID);
+    assert_error(fixture_commit_offset(&fx, "none", id, 1, "t", 2), KAFKA_ILLEGAL_GENERATION);
+    assert_int_equal(fixture_offset(&fx, "g", "t"), 1);
+    fixture_leave(&fx, "g", id);
+    assert_error(fixture_commit_offset(&fx, "g", NOBODY, -1, "t", 3), KAFKA_NONE);
+    fixture_close(&fx);
 }
 
 static void metadata_that_is_too_long_is_refused_and_the_rest_is_kept(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, (const char *[]){ "offset.metadata.max.bytes=3", NULL });
+    fixture_open(&fx, (const char *[]){ "offset.metadata.max.bytes=3", NULL });
     const struct group_offset two[] = {
         { .topic = text_of("t"), .partition = 0, .metadata = text_of("four") },
         /* three characters in nine bytes */
@@ -86,175 +86,176 @@ static void metadata_that_is_too_long_is_refused_and_the_rest_is_kept(void **sta
         .errors = errors,
         .n = 2,
     };
-    assert_error(groups_commit(bed.groups, &commit), KAFKA_NONE);
+    assert_error(groups_commit(fx.groups, &commit), KAFKA_NONE);
     assert_error(errors[0], KAFKA_OFFSET_METADATA_TOO_LARGE);
     assert_error(errors[1], KAFKA_NONE);
     struct group_offset found;
-    assert_false(groups_offset(bed.groups, text_of("s"), text_of("t"), 0, &found));
-    assert_true(groups_offset(bed.groups, text_of("s"), text_of("t"), 1, &found));
-    bed_close(&bed);
+    assert_false(groups_offset(fx.groups, text_of("s"), text_of("t"), 0, &found));
+    assert_true(groups_offset(fx.groups, text_of("s"), text_of("t"), 1, &found));
+    fixture_close(&fx);
 }
 
 /* Commits for new groups "n-0", "n-1", … until one is refused; how many were taken. */
-static unsigned commit_until_refused(struct bed *bed, enum kafka_error *ret_error)
+static unsigned commit_until_refused(struct group_fixture *fx, enum kafka_error *ret_error)
 {
     unsigned n = 0;
     char group[16];
     do {
         snprintf(group, sizeof group, "n-%u", n);
-        *ret_error = bed_commit_offset(bed, group, NOBODY, -1, "t", 1);
+        *ret_error = fixture_commit_offset(fx, group, NOBODY, -1, "t", 1);
     } while (*ret_error == KAFKA_NONE && ++n < 10000);
     return n;
 }
 
 static void without_memory_only_new_groups_are_refused(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     enum kafka_error error;
     (void)state;
-    bed_open(&bed, NULL);
-    struct account *account = &bed.accounts.of[ACCOUNT_GROUPS];
+    fixture_open(&fx, NULL);
+    struct account *account = &fx.accounts.of[ACCOUNT_GROUPS];
     account->max = 100000;
-    unsigned n = commit_until_refused(&bed, &error);
+    unsigned n = commit_until_refused(&fx, &error);
     assert_error(error, KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_in_range(n, 50, 500);
     assert_true(account->used <= account->max);
     assert_int_equal(account->refused_total, 1);
     account->max = account->used;
-    assert_error(bed_join(&bed, "new", NOBODY, NULL, 3)->out.error,
+    assert_error(fixture_join(&fx, "new", NOBODY, NULL, 3)->out.error,
                  KAFKA_COORDINATOR_NOT_AVAILABLE);
-    assert_error(bed_commit_offset(&bed, "n-0", NOBODY, -1, "t", 2), KAFKA_NONE);
-    assert_error(bed_commit_offset(&bed, "n-0", NOBODY, -1, "other", 2), KAFKA_NONE);
-    struct bed_join *join = bed_stable(&bed, "n-1");
-    assert_error(bed_commit_offset(&bed, "n-1", join->out.member_id, 1, "t", 3), KAFKA_NONE);
-    assert_error(groups_delete(bed.groups, text_of("n-2")), KAFKA_NONE);
-    assert_error(groups_delete(bed.groups, text_of("n-3")), KAFKA_NONE);
-    assert_error(groups_delete(bed.groups, text_of("n-4")), KAFKA_NONE);
-    assert_error(bed_commit_offset(&bed, "new", NOBODY, -1, "t", 2), KAFKA_NONE);
-    bed_close(&bed);
+    assert_error(fixture_commit_offset(&fx, "n-0", NOBODY, -1, "t", 2), KAFKA_NONE);
+    assert_error(fixture_commit_offset(&fx, "n-0", NOBODY, -1, "other", 2), KAFKA_NONE);
+    struct fixture_join *join = fixture_stable(&fx, "n-1");
+    assert_error(fixture_commit_offset(&fx, "n-1", join->out.member_id, 1, "t", 3), KAFKA_NONE);
+    assert_error(groups_delete(fx.groups, text_of("n-2")), KAFKA_NONE);
+    assert_error(groups_delete(fx.groups, text_of("n-3")), KAFKA_NONE);
+    assert_error(groups_delete(fx.groups, text_of("n-4")), KAFKA_NONE);
+    assert_error(fixture_commit_offset(&fx, "new", NOBODY, -1, "t", 2), KAFKA_NONE);
+    fixture_close(&fx);
 }
 
 static void what_was_committed_is_loaded_whatever_the_limit(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     enum kafka_error error;
     (void)state;
-    bed_open(&bed, NULL);
-    struct account *account = &bed.accounts.of[ACCOUNT_GROUPS];
+    fixture_open(&fx, NULL);
+    struct account *account = &fx.accounts.of[ACCOUNT_GROUPS];
     account->max = 100000;
-    unsigned n = commit_until_refused(&bed, &error);
+    unsigned n = commit_until_refused(&fx, &error);
     account->max = 10000;
-    bed_reload(&bed);
+    fixture_reload(&fx);
     for (unsigned i = 0; i < n; i++) {
         char group[16];
         snprintf(group, sizeof group, "n-%u", i);
-        assert_int_equal(bed_offset(&bed, group, "t"), 1);
-        assert_error(bed_commit_offset(&bed, group, NOBODY, -1, "t", 2), KAFKA_NONE);
+        assert_int_equal(fixture_offset(&fx, group, "t"), 1);
+        assert_error(fixture_commit_offset(&fx, group, NOBODY, -1, "t", 2), KAFKA_NONE);
     }
-    assert_error(bed_commit_offset(&bed, "n-0", NOBODY, -1, "u", 2), KAFKA_NONE);
-    assert_error(bed_commit_offset(&bed, "c", NOBODY, -1, "t", 2), KAFKA_COORDINATOR_NOT_AVAILABLE);
-    bed_close(&bed);
+    assert_error(fixture_commit_offset(&fx, "n-0", NOBODY, -1, "u", 2), KAFKA_NONE);
+    assert_error(fixture_commit_offset(&fx, "c", NOBODY, -1, "t", 2),
+                 KAFKA_COORDINATOR_NOT_AVAILABLE);
+    fixture_close(&fx);
 }
 
 static void a_new_group_has_a_name_of_sane_length(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     char name[GROUP_ID_MAX + 2];
     (void)state;
-    bed_open(&bed, NULL);
+    fixture_open(&fx, NULL);
     memset(name, 'g', sizeof name);
     name[GROUP_ID_MAX + 1] = '\0';
-    assert_error(bed_commit_offset(&bed, name, NOBODY, -1, "t", 1), KAFKA_INVALID_GROUP_ID);
-    assert_error(bed_join(&bed, name, NOBODY, NULL, 4)->out.error, KAFKA_INVALID_GROUP_ID);
+    assert_error(fixture_commit_offset(&fx, name, NOBODY, -1, "t", 1), KAFKA_INVALID_GROUP_ID);
+    assert_error(fixture_join(&fx, name, NOBODY, NULL, 4)->out.error, KAFKA_INVALID_GROUP_ID);
     name[GROUP_ID_MAX] = '\0';
-    assert_error(bed_commit_offset(&bed, name, NOBODY, -1, "t", 1), KAFKA_NONE);
-    bed_close(&bed);
+    assert_error(fixture_commit_offset(&fx, name, NOBODY, -1, "t", 1), KAFKA_NONE);
+    fixture_close(&fx);
 }
 
 static void a_refused_append_changes_nothing(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    bed_commit_offset(&bed, "s", NOBODY, -1, "t", 1);
-    uint64_t hash = groups_hash(bed.groups);
-    bed.refuse = KAFKA_NOT_COORDINATOR;
-    assert_error(bed_commit_offset(&bed, "s", NOBODY, -1, "t", 2), KAFKA_NOT_COORDINATOR);
-    assert_error(bed_commit_offset(&bed, "u", NOBODY, -1, "t", 2), KAFKA_NOT_COORDINATOR);
-    assert_error(groups_delete(bed.groups, text_of("s")), KAFKA_NOT_COORDINATOR);
-    assert_true(groups_hash(bed.groups) == hash);
-    assert_int_equal(bed_offset(&bed, "s", "t"), 1);
-    assert_null(bed_state(&bed, "u"));
-    bed_close(&bed);
+    fixture_open(&fx, NULL);
+    fixture_commit_offset(&fx, "s", NOBODY, -1, "t", 1);
+    uint64_t hash = groups_hash(fx.groups);
+    fx.refuse = KAFKA_NOT_COORDINATOR;
+    assert_error(fixture_commit_offset(&fx, "s", NOBODY, -1, "t", 2), KAFKA_NOT_COORDINATOR);
+    assert_error(fixture_commit_offset(&fx, "u", NOBODY, -1, "t", 2), KAFKA_NOT_COORDINATOR);
+    assert_error(groups_delete(fx.groups, text_of("s")), KAFKA_NOT_COORDINATOR);
+    assert_true(groups_hash(fx.groups) == hash);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 1);
+    assert_null(fixture_state(&fx, "u"));
+    fixture_close(&fx);
 }
 
 static void a_deleted_group_forgets_who_was_about_to_join(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    struct bed_join *first = bed_join(&bed, "g", text_of(""), NULL, 4);
+    fixture_open(&fx, NULL);
+    struct fixture_join *first = fixture_join(&fx, "g", text_of(""), NULL, 4);
     assert_error(first->out.error, KAFKA_MEMBER_ID_REQUIRED);
-    assert_error(groups_delete(bed.groups, text_of("g")), KAFKA_NONE);
-    assert_null(bed_state(&bed, "g"));
-    struct bed_join *second = bed_join(&bed, "g", first->out.member_id, NULL, 4);
+    assert_error(groups_delete(fx.groups, text_of("g")), KAFKA_NONE);
+    assert_null(fixture_state(&fx, "g"));
+    struct fixture_join *second = fixture_join(&fx, "g", first->out.member_id, NULL, 4);
     assert_error(second->out.error, KAFKA_UNKNOWN_MEMBER_ID);
-    bed_close(&bed);
+    fixture_close(&fx);
 }
 
 static void only_empty_groups_can_be_deleted(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    struct bed_join *join = bed_stable(&bed, "g");
-    bed_commit_offset(&bed, "g", join->out.member_id, 1, "t", 1);
-    assert_error(groups_delete(bed.groups, text_of("g")), KAFKA_NON_EMPTY_GROUP);
-    assert_error(groups_delete(bed.groups, text_of("x")), KAFKA_GROUP_ID_NOT_FOUND);
-    bed_leave(&bed, "g", join->out.member_id);
-    assert_error(groups_delete(bed.groups, text_of("g")), KAFKA_NONE);
-    assert_null(bed_state(&bed, "g"));
-    assert_int_equal(bed_offset(&bed, "g", "t"), -1);
-    bed_reload(&bed);
-    assert_null(bed_state(&bed, "g"));
-    bed_close(&bed);
+    fixture_open(&fx, NULL);
+    struct fixture_join *join = fixture_stable(&fx, "g");
+    fixture_commit_offset(&fx, "g", join->out.member_id, 1, "t", 1);
+    assert_error(groups_delete(fx.groups, text_of("g")), KAFKA_NON_EMPTY_GROUP);
+    assert_error(groups_delete(fx.groups, text_of("x")), KAFKA_GROUP_ID_NOT_FOUND);
+    fixture_leave(&fx, "g", join->out.member_id);
+    assert_error(groups_delete(fx.groups, text_of("g")), KAFKA_NONE);
+    assert_null(fixture_state(&fx, "g"));
+    assert_int_equal(fixture_offset(&fx, "g", "t"), -1);
+    fixture_reload(&fx);
+    assert_null(fixture_state(&fx, "g"));
+    fixture_close(&fx);
 }
 
 static void offsets_of_subscribed_topics_are_not_deleted(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    struct bed_join *join = bed_stable(&bed, "g");
-    bed_commit_offset(&bed, "g", join->out.member_id, 1, "t", 1);
-    bed_commit_offset(&bed, "g", join->out.member_id, 1, "u", 1);
+    fixture_open(&fx, NULL);
+    struct fixture_join *join = fixture_stable(&fx, "g");
+    fixture_commit_offset(&fx, "g", join->out.member_id, 1, "t", 1);
+    fixture_commit_offset(&fx, "g", join->out.member_id, 1, "u", 1);
     const struct group_offset which[] = { { .topic = text_of("t") }, { .topic = text_of("u") } };
     int16_t errors[2];
     for (int reloaded = 0; reloaded < 2; reloaded++) {
-        assert_error(groups_delete_offsets(bed.groups, text_of("g"), which, errors, 2), KAFKA_NONE);
+        assert_error(groups_delete_offsets(fx.groups, text_of("g"), which, errors, 2), KAFKA_NONE);
         assert_error(errors[0], KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
         assert_error(errors[1], KAFKA_NONE);
-        assert_int_equal(bed_offset(&bed, "g", "t"), 1);
-        assert_int_equal(bed_offset(&bed, "g", "u"), -1);
-        bed_reload(&bed);
+        assert_int_equal(fixture_offset(&fx, "g", "t"), 1);
+        assert_int_equal(fixture_offset(&fx, "g", "u"), -1);
+        fixture_reload(&fx);
     }
-    assert_error(groups_delete_offsets(bed.groups, text_of("x"), which, errors, 2),
+    assert_error(groups_delete_offsets(fx.groups, text_of("x"), which, errors, 2),
                  KAFKA_GROUP_ID_NOT_FOUND);
-    bed_close(&bed);
+    fixture_close(&fx);
 }
 
 /* ---- expiry -----------------------------------------------------------------------------------*/
 
 static bool is_gone(void *arg)
 {
-    return bed_state(arg, "s") == NULL;
+    return fixture_state(arg, "s") == NULL;
 }
 
 static void an_offset_expires_when_its_commit_said_so(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
+    fixture_open(&fx, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
     const struct group_offset one = { .topic = text_of("t"), .metadata = text_of("") };
     int16_t error;
     struct group_commit commit = {
@@ -267,28 +268,28 @@ static void an_offset_expires_when_its_commit_said_so(void **state)
         .errors = &error,
         .n = 1,
     };
-    assert_error(groups_commit(bed.groups, &commit), KAFKA_NONE);
+    assert_error(groups_commit(fx.groups, &commit), KAFKA_NONE);
     commit.group_id = text_of("stays");
     commit.retention_ms = 3600000;
-    assert_error(groups_commit(bed.groups, &commit), KAFKA_NONE);
-    bed_run_until(&bed, is_gone, &bed);
-    assert_non_null(bed_state(&bed, "stays"));
-    bed_reload(&bed);
-    assert_null(bed_state(&bed, "s"));
-    assert_non_null(bed_state(&bed, "stays"));
-    bed_close(&bed);
+    assert_error(groups_commit(fx.groups, &commit), KAFKA_NONE);
+    fixture_run_until(&fx, is_gone, &fx);
+    assert_non_null(fixture_state(&fx, "stays"));
+    fixture_reload(&fx);
+    assert_null(fixture_state(&fx, "s"));
+    assert_non_null(fixture_state(&fx, "stays"));
+    fixture_close(&fx);
 }
 
 /* By the clock of this machine all would be expired. */
 static void nothing_expires_by_a_clock_that_has_jumped_ahead(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     struct trusted_clock trusted_clock;
     (void)state;
-    bed_open(&bed, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
-    trusted_clock_init(&trusted_clock, bed.loop);
+    fixture_open(&fx, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
+    trusted_clock_init(&trusted_clock, fx.loop);
     trusted_clock.known.wall_ms -= INT64_C(30) * 86400000;
-    bed.log.trusted_clock = &trusted_clock;
+    fx.log.trusted_clock = &trusted_clock;
     const struct group_offset one = { .topic = text_of("t"), .metadata = text_of("") };
     int16_t error;
     const struct group_commit commit = {
@@ -301,17 +302,17 @@ static void nothing_expires_by_a_clock_that_has_jumped_ahead(void **state)
         .errors = &error,
         .n = 1,
     };
-    assert_error(groups_commit(bed.groups, &commit), KAFKA_NONE);
-    bed_run_ms(&bed, 50);
-    assert_non_null(bed_state(&bed, "s"));
+    assert_error(groups_commit(fx.groups, &commit), KAFKA_NONE);
+    fixture_run_ms(&fx, 50);
+    assert_non_null(fixture_state(&fx, "s"));
     trusted_clock_update_peer(&trusted_clock, 2,
-                              loop_wall_ms(bed.loop)); /* another node confirms it */
-    bed_run_until(&bed, is_gone, &bed);
-    bed_close(&bed);
+                              loop_wall_ms(fx.loop)); /* another node confirms it */
+    fixture_run_until(&fx, is_gone, &fx);
+    fixture_close(&fx);
 }
 
 /* As if the last member had left in 1970. */
-static void apply_empty_group(struct bed *bed, const char *name)
+static void apply_empty_group(struct group_fixture *fx, const char *name)
 {
     struct coord_batch batch = { 0 };
     const struct group_metadata_key key = { .group = text_of(name) };
@@ -322,70 +323,70 @@ static void apply_empty_group(struct bed *bed, const char *name)
     };
     coord_batch_add(&batch, &coord_group_metadata_key, &key, &coord_group_metadata_value, 3,
                     &value);
-    assert_error(coord_append(groups_log(bed->groups), &batch), KAFKA_NONE);
+    assert_error(coord_append(groups_log(fx->groups), &batch), KAFKA_NONE);
     coord_batch_release(&batch);
 }
 
 static void what_is_committed_to_a_group_that_has_long_been_empty_stays(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
-    apply_empty_group(&bed, "s");
-    apply_empty_group(&bed, "reset");
-    assert_error(bed_commit_offset(&bed, "reset", NOBODY, -1, "t", 7), KAFKA_NONE);
-    bed_reload(&bed);
-    bed_run_until(&bed, is_gone, &bed);
-    bed_run_ms(&bed, 20); /* another pass */
-    assert_int_equal(bed_offset(&bed, "reset", "t"), 7);
-    bed_close(&bed);
+    fixture_open(&fx, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
+    apply_empty_group(&fx, "s");
+    apply_empty_group(&fx, "reset");
+    assert_error(fixture_commit_offset(&fx, "reset", NOBODY, -1, "t", 7), KAFKA_NONE);
+    fixture_reload(&fx);
+    fixture_run_until(&fx, is_gone, &fx);
+    fixture_run_ms(&fx, 20); /* another pass */
+    assert_int_equal(fixture_offset(&fx, "reset", "t"), 7);
+    fixture_close(&fx);
 }
 
 static void an_offset_that_was_deleted_takes_its_simple_group_along_in_the_end(void **state)
 {
     const struct group_offset which = { .topic = text_of("t") };
-    struct bed bed;
+    struct group_fixture fx;
     int16_t error;
     (void)state;
-    bed_open(&bed, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
-    bed_commit_offset(&bed, "s", NOBODY, -1, "t", 1);
-    assert_error(groups_delete_offsets(bed.groups, text_of("s"), &which, &error, 1), KAFKA_NONE);
-    assert_non_null(bed_state(&bed, "s"));
-    bed_run_until(&bed, is_gone, &bed);
-    bed_close(&bed);
+    fixture_open(&fx, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
+    fixture_commit_offset(&fx, "s", NOBODY, -1, "t", 1);
+    assert_error(groups_delete_offsets(fx.groups, text_of("s"), &which, &error, 1), KAFKA_NONE);
+    assert_non_null(fixture_state(&fx, "s"));
+    fixture_run_until(&fx, is_gone, &fx);
+    fixture_close(&fx);
 }
 
 static void an_empty_group_without_offsets_goes(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
-    struct bed_join *join = bed_stable(&bed, "s");
-    bed_run_ms(&bed, 20);
-    assert_string_equal(bed_state(&bed, "s"), "Stable");
-    bed_leave(&bed, "s", join->out.member_id);
-    bed_run_until(&bed, is_gone, &bed);
-    bed_close(&bed);
+    fixture_open(&fx, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
+    struct fixture_join *join = fixture_stable(&fx, "s");
+    fixture_run_ms(&fx, 20);
+    assert_string_equal(fixture_state(&fx, "s"), "Stable");
+    fixture_leave(&fx, "s", join->out.member_id);
+    fixture_run_until(&fx, is_gone, &fx);
+    fixture_close(&fx);
 }
 
 static void offsets_of_a_deleted_topic_go(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
+    fixture_open(&fx, NULL);
     char name[] = "t";
     const struct image_topic topic = { .id = { { 1 } }, .name = name };
-    bed_commit_offset(&bed, "s", NOBODY, -1, "t", 1);
-    bed_commit_offset(&bed, "other", NOBODY, -1, "u", 1);
-    groups_topic_deleted(bed.groups, &topic);
-    bed_run_until(&bed, is_gone, &bed);
-    assert_int_equal(bed_offset(&bed, "other", "u"), 1);
-    bed_close(&bed);
+    fixture_commit_offset(&fx, "s", NOBODY, -1, "t", 1);
+    fixture_commit_offset(&fx, "other", NOBODY, -1, "u", 1);
+    groups_topic_deleted(fx.groups, &topic);
+    fixture_run_until(&fx, is_gone, &fx);
+    assert_int_equal(fixture_offset(&fx, "other", "u"), 1);
+    fixture_close(&fx);
 }
 
 /* ---- transactions in the log ------------------------------------------------------------------*/
 
-static void apply_commit_of(struct bed *bed, uint8_t topic_id, int64_t offset, int64_t at,
+static void apply_commit_of(struct group_fixture *fx, uint8_t topic_id, int64_t offset, int64_t at,
                             int64_t producer)
 {
     struct coord_batch batch = { 0 };
@@ -398,16 +399,16 @@ static void apply_commit_of(struct bed *bed, uint8_t topic_id, int64_t offset, i
     batch.records[0].offset = offset;
     batch.records[0].producer_id = producer;
     batch.records[0].transactional = producer >= 0;
-    groups_apply(bed->groups, &batch.records[0]);
+    groups_apply(fx->groups, &batch.records[0]);
     coord_batch_release(&batch);
 }
 
-static void apply_commit(struct bed *bed, int64_t offset, int64_t at, int64_t producer)
+static void apply_commit(struct group_fixture *fx, int64_t offset, int64_t at, int64_t producer)
 {
-    apply_commit_of(bed, 0, offset, at, producer);
+    apply_commit_of(fx, 0, offset, at, producer);
 }
 
-static void apply_marker(struct bed *bed, int64_t offset, int64_t producer, bool commit)
+static void apply_marker(struct group_fixture *fx, int64_t offset, int64_t producer, bool commit)
 {
     const uint8_t key[] = { 0, 0, 0, commit };
     const struct coord_record marker = {
@@ -418,93 +419,93 @@ static void apply_marker(struct bed *bed, int64_t offset, int64_t producer, bool
         .key = bytes_of(key, sizeof key),
         .value = bytes_of("", 0),
     };
-    groups_apply(bed->groups, &marker);
+    groups_apply(fx->groups, &marker);
 }
 
 static void an_offset_in_a_transaction_counts_when_it_is_committed(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    apply_commit(&bed, 0, 10, -1);
-    apply_commit(&bed, 1, 20, 1);
-    assert_int_equal(bed_offset(&bed, "s", "t"), 10);
-    assert_true(groups_offset_is_pending(bed.groups, text_of("s"), text_of("t"), 0));
-    apply_marker(&bed, 2, 1, true);
-    assert_int_equal(bed_offset(&bed, "s", "t"), 20);
-    assert_false(groups_offset_is_pending(bed.groups, text_of("s"), text_of("t"), 0));
+    fixture_open(&fx, NULL);
+    apply_commit(&fx, 0, 10, -1);
+    apply_commit(&fx, 1, 20, 1);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 10);
+    assert_true(groups_offset_is_pending(fx.groups, text_of("s"), text_of("t"), 0));
+    apply_marker(&fx, 2, 1, true);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 20);
+    assert_false(groups_offset_is_pending(fx.groups, text_of("s"), text_of("t"), 0));
 
-    apply_commit(&bed, 3, 30, 1);
-    apply_marker(&bed, 4, 1, false);
-    assert_int_equal(bed_offset(&bed, "s", "t"), 20);
-    bed_close(&bed);
+    apply_commit(&fx, 3, 30, 1);
+    apply_marker(&fx, 4, 1, false);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 20);
+    fixture_close(&fx);
 }
 
 static void an_offset_waits_for_every_transaction_that_brings_it(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    apply_commit(&bed, 0, 10, 1);
-    apply_commit(&bed, 1, 20, 2);
-    apply_commit(&bed, 2, 30, 1);
-    apply_marker(&bed, 3, 1, false);
-    assert_true(groups_offset_is_pending(bed.groups, text_of("s"), text_of("t"), 0));
-    assert_false(groups_offset_is_pending(bed.groups, text_of("s"), text_of("t"), 1));
-    assert_false(groups_offset_is_pending(bed.groups, text_of("s"), text_of("u"), 0));
-    apply_marker(&bed, 4, 2, true);
-    assert_false(groups_offset_is_pending(bed.groups, text_of("s"), text_of("t"), 0));
-    assert_int_equal(bed_offset(&bed, "s", "t"), 20);
-    bed_close(&bed);
+    fixture_open(&fx, NULL);
+    apply_commit(&fx, 0, 10, 1);
+    apply_commit(&fx, 1, 20, 2);
+    apply_commit(&fx, 2, 30, 1);
+    apply_marker(&fx, 3, 1, false);
+    assert_true(groups_offset_is_pending(fx.groups, text_of("s"), text_of("t"), 0));
+    assert_false(groups_offset_is_pending(fx.groups, text_of("s"), text_of("t"), 1));
+    assert_false(groups_offset_is_pending(fx.groups, text_of("s"), text_of("u"), 0));
+    apply_marker(&fx, 4, 2, true);
+    assert_false(groups_offset_is_pending(fx.groups, text_of("s"), text_of("t"), 0));
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 20);
+    fixture_close(&fx);
 }
 
 static void a_later_commit_wins_over_a_transaction_that_ends_behind_it(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
-    apply_commit(&bed, 0, 10, 1);
-    apply_commit(&bed, 1, 20, -1);
-    apply_marker(&bed, 2, 1, true);
-    assert_int_equal(bed_offset(&bed, "s", "t"), 20);
-    bed_close(&bed);
+    fixture_open(&fx, NULL);
+    apply_commit(&fx, 0, 10, 1);
+    apply_commit(&fx, 1, 20, -1);
+    apply_marker(&fx, 2, 1, true);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 20);
+    fixture_close(&fx);
 }
 
 /* The topic was deleted and made again; what is under way is of the new one. */
 static void what_a_transaction_brings_outlives_the_topic_of_before(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     char name[] = "t";
     const struct image_topic topic = { .id = { { 1 } }, .name = name };
     (void)state;
-    bed_open(&bed, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
-    apply_commit_of(&bed, 1, 0, 10, -1);
-    apply_commit_of(&bed, 2, 1, 20, 1);
-    groups_topic_deleted(bed.groups, &topic);
-    bed_run_ms(&bed, 20);
-    apply_marker(&bed, 2, 1, true);
-    assert_int_equal(bed_offset(&bed, "s", "t"), 20);
-    bed_close(&bed);
+    fixture_open(&fx, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
+    apply_commit_of(&fx, 1, 0, 10, -1);
+    apply_commit_of(&fx, 2, 1, 20, 1);
+    groups_topic_deleted(fx.groups, &topic);
+    fixture_run_ms(&fx, 20);
+    apply_marker(&fx, 2, 1, true);
+    assert_int_equal(fixture_offset(&fx, "s", "t"), 20);
+    fixture_close(&fx);
 }
 
 static void what_a_transaction_brings_for_a_deleted_topic_goes_with_it(void **state)
 {
-    struct bed bed;
+    struct group_fixture fx;
     char name[] = "t";
     const struct image_topic topic = { .id = { { 1 } }, .name = name };
     (void)state;
-    bed_open(&bed, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
+    fixture_open(&fx, (const char *[]){ "offsets.retention.check.interval.ms=5", NULL });
     for (int n_committed = 0; n_committed <= 1; n_committed++) {
         if (n_committed > 0) {
-            apply_commit_of(&bed, 1, 0, 10, -1);
+            apply_commit_of(&fx, 1, 0, 10, -1);
         }
-        apply_commit_of(&bed, 1, 1, 20, 1);
-        groups_topic_deleted(bed.groups, &topic);
-        bed_run_until(&bed, is_gone, &bed);
-        apply_marker(&bed, 2, 1, true);
-        assert_null(bed_state(&bed, "s"));
+        apply_commit_of(&fx, 1, 1, 20, 1);
+        groups_topic_deleted(fx.groups, &topic);
+        fixture_run_until(&fx, is_gone, &fx);
+        apply_marker(&fx, 2, 1, true);
+        assert_null(fixture_state(&fx, "s"));
     }
-    bed_close(&bed);
+    fixture_close(&fx);
 }
 
 static void damaged_and_foreign_records_are_passed_over(void **state)
@@ -512,19 +513,19 @@ static void damaged_and_foreign_records_are_passed_over(void **state)
     static const uint8_t FOREIGN[] = { 0, 99, 1 }, SHORT[] = { 0 }, CUT[] = { 0, 1, 0, 9, 'x' };
     const struct bytes keys[] = { bytes_of(FOREIGN, 3), bytes_of(SHORT, 1), bytes_of(CUT, 5),
                                   bytes_of("", 0), bytes_of(NULL, 0) };
-    struct bed bed;
+    struct group_fixture fx;
     (void)state;
-    bed_open(&bed, NULL);
+    fixture_open(&fx, NULL);
     for (size_t i = 0; i < countof(keys); i++) {
         for (size_t k = 0; k < countof(keys); k++) {
             const struct coord_record record = { .producer_id = -1,
                                                  .key = keys[i],
                                                  .value = keys[k] };
-            groups_apply(bed.groups, &record);
+            groups_apply(fx.groups, &record);
         }
     }
-    assert_true(groups_hash(bed.groups) == 0);
-    bed_close(&bed);
+    assert_true(groups_hash(fx.groups) == 0);
+    fixture_close(&fx);
 }
 
 int main(void)

@@ -1,13 +1,13 @@
 /* Consumer groups over a log in memory. Sets of partitions are bit masks: topic number k has the
  * bits from 16 k on. Unless a test says otherwise there is one topic "t" with four partitions. */
-#include "group_bed.h"
+#include "group_fixture.h"
 
 #include "coord/groups/consumer/consumer.h"
 #include "meta/image/internal.h"
 
 enum { UNSAID = -1, ALL = 0xf };
 
-static struct bed bed;
+static struct group_fixture fx;
 
 /* ---- steps ------------------------------------------------------------------------------------*/
 
@@ -19,36 +19,36 @@ static struct uuid topic_id(int number)
 static void add_partitions(const char *name, int number, int32_t n)
 {
     const struct uuid id = topic_id(number);
-    bed.image->index++;
-    struct image_topic *topic = image_find_topic(bed.image, &id);
-    image_add_partitions(bed.image, topic ? topic : image_add_topic(bed.image, &id, text_of(name)),
+    fx.image->index++;
+    struct image_topic *topic = image_find_topic(fx.image, &id);
+    image_add_partitions(fx.image, topic ? topic : image_add_topic(fx.image, &id, text_of(name)),
                          n);
-    groups_topics_changed(bed.groups);
+    groups_topics_changed(fx.groups);
 }
 
 static void open_with(int32_t n_partitions, const char *setting)
 {
-    bed_open(&bed, (const char *[]){ setting, NULL });
+    fixture_open(&fx, (const char *[]){ setting, NULL });
     add_partitions("t", 0, n_partitions);
 }
 
 /* Every test ends with a log that replays to the same state, compacted or not. */
-static void close_bed(void)
+static void close_fixture(void)
 {
-    assert_int_equal(bed_replay_hash(&bed, false), groups_hash(bed.groups));
-    assert_true(bed.n_records > 1000 || bed_replay_hash(&bed, true) == groups_hash(bed.groups));
-    bed_close(&bed);
-    assert_int_equal(bed.work.members + bed.work.parked, 0);
+    assert_int_equal(fixture_replay_hash(&fx, false), groups_hash(fx.groups));
+    assert_true(fx.n_records > 1000 || fixture_replay_hash(&fx, true) == groups_hash(fx.groups));
+    fixture_close(&fx);
+    assert_int_equal(fx.work.members + fx.work.parked, 0);
 }
 
 static struct consumer_group *group(void)
 {
-    return consumer_find(bed.groups, text_of("g"));
+    return consumer_find(fx.groups, text_of("g"));
 }
 
 static const char *group_state(void)
 {
-    const struct group *base = groups_find(bed.groups, text_of("g"));
+    const struct group *base = groups_find(fx.groups, text_of("g"));
     return GROUP_STATES[base->kind->state(base)].name;
 }
 
@@ -78,7 +78,7 @@ static void beat_done(struct group_heartbeat *base, enum kafka_error error)
 static struct beat *prepare(const char *id, int32_t epoch, int64_t owned)
 {
     static const struct net_address ADDRESS;
-    struct beat *b = arena_zalloc(&bed.arena, sizeof *b);
+    struct beat *b = arena_zalloc(&fx.arena, sizeof *b);
     b->in = consumer_group_heartbeat_request_default;
     b->out = consumer_group_heartbeat_response_default;
     b->in.group_id = text_of("g");
@@ -90,14 +90,14 @@ static struct beat *prepare(const char *id, int32_t epoch, int64_t owned)
         b->in.n_subscribed_topic_names = 1;
         b->in.rebalance_timeout_ms = 60000;
     }
-    b->in.topic_partitions = arena_zalloc_array(&bed.arena, 48, sizeof *b->in.topic_partitions);
+    b->in.topic_partitions = arena_zalloc_array(&fx.arena, 48, sizeof *b->in.topic_partitions);
     b->in.n_topic_partitions = owned == UNSAID ? -1 : 0;
     for (int32_t bit = 0; owned != UNSAID && bit < 48; bit++) {
         if ((owned >> bit & 1) != 0) {
             b->in.topic_partitions[b->in.n_topic_partitions++] =
                 (struct consumer_group_heartbeat_request_topic){
                     .topic_id = topic_id(bit / 16),
-                    .partitions = arena_dup(&bed.arena, &(int32_t){ bit % 16 }, sizeof bit),
+                    .partitions = arena_dup(&fx.arena, &(int32_t){ bit % 16 }, sizeof bit),
                     .n_partitions = 1,
                 };
         }
@@ -105,7 +105,7 @@ static struct beat *prepare(const char *id, int32_t epoch, int64_t owned)
     b->call = (struct consumer_heartbeat){
         .base = { .version = 1,
                   .client = { text_of("user"), &ADDRESS },
-                  .arena = &bed.arena,
+                  .arena = &fx.arena,
                   .arg = b,
                   .done = beat_done },
         .request = &b->in,
@@ -117,11 +117,11 @@ static struct beat *prepare(const char *id, int32_t epoch, int64_t owned)
 static struct beat *post(struct beat *b)
 {
     enum kafka_error error = consumer_heartbeat_check(&b->call);
-    b->call.base.received_ns = loop_now_ns(bed.loop);
+    b->call.base.received_ns = loop_now_ns(fx.loop);
     if (error != KAFKA_NONE) {
         beat_done(&b->call.base, error);
     } else {
-        consumer_heartbeat(bed.groups, &b->call);
+        consumer_heartbeat(fx.groups, &b->call);
     }
     return b;
 }
@@ -133,7 +133,7 @@ static bool is_answered(void *arg)
 
 static struct beat *answered(struct beat *b)
 {
-    bed_run_until(&bed, is_answered, b);
+    fixture_run_until(&fx, is_answered, b);
     return b;
 }
 
@@ -142,7 +142,7 @@ static struct beat *ask(struct beat *b)
 {
     b->call.base.is_hurried = b->in.member_epoch != 0;
     if (!post(b)->is_done) {
-        bed_run_until(&bed, is_assigned, NULL);
+        fixture_run_until(&fx, is_assigned, NULL);
         group_heartbeat_hurry(&b->call.base);
     }
     return answered(b);
@@ -214,7 +214,7 @@ static enum kafka_error commit(const char *id, int32_t epoch, int16_t version, b
                 (struct group_offset){ text_of("t"), topic_id(0), i, epoch, -1, TEXT_NULL };
         }
     }
-    return groups_commit(bed.groups, &c);
+    return groups_commit(fx.groups, &c);
 }
 
 /* ---- reconciliation ---------------------------------------------------------------------------*/
@@ -230,7 +230,7 @@ static void a_lone_member_gets_everything(void **state)
     assert_reply(beat("a", -1, UNSAID), -1, UNSAID);
     assert_string_equal(group_state(), "Empty");
     assert_int_equal(group()->epoch, group()->target_epoch);
-    close_bed();
+    close_fixture();
 }
 
 static void a_partition_moves_only_after_it_is_given_up(void **state)
@@ -242,13 +242,13 @@ static void a_partition_moves_only_after_it_is_given_up(void **state)
     assert_reply(beat("a", 2, UNSAID), 2, 0x3);
     assert_reply(beat("a", 2, UNSAID), 2, UNSAID);
     assert_reply(beat("a", 2, 0x7), 2, UNSAID);
-    bed_reload(&bed);
+    fixture_reload(&fx);
     assert_reply(beat("b", 3, 0), 3, UNSAID);
     assert_string_equal(group_state(), "Reconciling");
     assert_reply(beat("a", 2, 0x3), 3, UNSAID);
     assert_reply(beat("b", 3, UNSAID), 3, 0xc);
     assert_string_equal(group_state(), "Stable");
-    close_bed();
+    close_fixture();
 }
 
 static void partitions_are_given_up_while_a_target_is_pending(void **state)
@@ -259,10 +259,10 @@ static void partitions_are_given_up_while_a_target_is_pending(void **state)
     assert_reply(beat("b", 0, 0), 3, 0);
     assert_reply(beat("a", 2, ALL), 2, 0x3);
     post(prepare("c", 0, 0));
-    bed_reload(&bed);
+    fixture_reload(&fx);
     assert_string_equal(group_state(), "Assigning");
     assert_reply(beat("a", 2, 0x3), 3, UNSAID); /* later heartbeats do not repeat it */
-    close_bed();
+    close_fixture();
 }
 
 static void a_lost_reply_does_no_harm(void **state)
@@ -278,7 +278,7 @@ static void a_lost_reply_does_no_harm(void **state)
     struct beat *greedy = prepare("a", 3, 0x1);
     greedy->in.topic_partitions[0].n_partitions = 100000; /* refused by their number alone */
     assert_error(ask(greedy)->out.error, KAFKA_FENCED_MEMBER_EPOCH);
-    close_bed();
+    close_fixture();
 }
 
 static void a_member_that_joins_again_keeps_its_place(void **state)
@@ -288,7 +288,7 @@ static void a_member_that_joins_again_keeps_its_place(void **state)
     make_pair(NULL);
     assert_reply(beat("b", 0, 0), 3, 0xc);
     assert_int_equal(group()->epoch, 3);
-    close_bed();
+    close_fixture();
 }
 
 static bool is_gone(void *id)
@@ -305,11 +305,11 @@ static void a_member_that_refuses_to_give_up_is_fenced(void **state)
     assert_reply(ask(a), 2, ALL);
     assert_reply(beat("b", 0, 0), 3, 0);
     assert_reply(beat("a", 2, ALL), 2, 0x3);
-    bed_run_until(&bed, is_gone, (char[]){ "a" });
+    fixture_run_until(&fx, is_gone, (char[]){ "a" });
     assert_error(beat("a", 2, ALL)->out.error, KAFKA_UNKNOWN_MEMBER_ID);
-    bed_run_until(&bed, is_assigned, NULL);
+    fixture_run_until(&fx, is_assigned, NULL);
     assert_reply(beat("b", 3, 0), 4, ALL);
-    close_bed();
+    close_fixture();
 }
 
 static void a_silent_member_is_removed_also_if_the_log_refuses_at_first(void **state)
@@ -317,14 +317,14 @@ static void a_silent_member_is_removed_also_if_the_log_refuses_at_first(void **s
     (void)state;
     open_with(4, NULL);
     assert_reply(beat("a", 0, 0), 2, ALL);
-    config_set_put(&bed.settings, text_of("group.consumer.session.timeout.ms"), text_of("1"));
-    bed_reload(&bed);
-    bed.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    bed_run_ms(&bed, 5);
+    config_set_put(&fx.settings, text_of("group.consumer.session.timeout.ms"), text_of("1"));
+    fixture_reload(&fx);
+    fx.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    fixture_run_ms(&fx, 5);
     assert_int_equal(group()->members.n, 1);
-    bed.refuse = KAFKA_NONE;
-    bed_run_until(&bed, is_gone, (char[]){ "a" });
-    close_bed();
+    fx.refuse = KAFKA_NONE;
+    fixture_run_until(&fx, is_gone, (char[]){ "a" });
+    close_fixture();
 }
 
 static void a_static_member_comes_back_to_its_partitions(void **state)
@@ -343,10 +343,10 @@ static void a_static_member_comes_back_to_its_partitions(void **state)
 
     const struct leave_group_request_member leaver = { text_of(""), text_of("i"), TEXT_NULL };
     struct leave_group_response_member result = { 0 };
-    assert_error(groups_leave(bed.groups, text_of("g"), &leaver, 1, &result), KAFKA_NONE);
+    assert_error(groups_leave(fx.groups, text_of("g"), &leaver, 1, &result), KAFKA_NONE);
     assert_error(result.error, KAFKA_NONE);
     assert_int_equal(group()->members.n, 1);
-    close_bed();
+    close_fixture();
 }
 
 static void the_assignor_with_most_votes_is_used(void **state)
@@ -360,17 +360,17 @@ static void the_assignor_with_most_votes_is_used(void **state)
     assert_error(ask(other)->out.error, KAFKA_UNSUPPORTED_ASSIGNOR);
     assert_reply(ask(range), 3, UNSAID);
     assert_int_equal(group()->epoch, 4);
-    assert_string_equal(consumer_assignor(bed.groups, group()->n_votes)->name, "range");
-    close_bed();
+    assert_string_equal(consumer_assignor(fx.groups, group()->n_votes)->name, "range");
+    close_fixture();
 }
 
 /* The names are numbers of at least `digits` digits. */
 static struct beat *name_topics(struct beat *b, int32_t n, int digits)
 {
-    b->in.subscribed_topic_names = arena_alloc_array(&bed.arena, (size_t)n, sizeof(struct text));
+    b->in.subscribed_topic_names = arena_alloc_array(&fx.arena, (size_t)n, sizeof(struct text));
     b->in.n_subscribed_topic_names = n;
     for (int32_t i = 0; i < n; i++) {
-        b->in.subscribed_topic_names[i] = arena_printf(&bed.arena, "%0*d", digits, i);
+        b->in.subscribed_topic_names[i] = arena_printf(&fx.arena, "%0*d", digits, i);
     }
     return b;
 }
@@ -388,15 +388,15 @@ static void thousands_of_names_count_at_once_and_are_shared_later(void **state)
     post(name_topics(prepare("a", 0, 0), CONSUMER_TOPICS_MAX, 4));
     assert_true(group()->subscriptions.names.n < 1000 &&
                 name_sets_have(&group()->subscriptions, text_of("3999")));
-    bed_run_until(&bed, has_settled_names, NULL);
+    fixture_run_until(&fx, has_settled_names, NULL);
     assert_int_equal(group()->subscriptions.names.n, CONSUMER_TOPICS_MAX);
     post(name_topics(prepare("a", 0, 0), 2000, 4));
-    bed_run_until(&bed, has_settled_names, NULL);
+    fixture_run_until(&fx, has_settled_names, NULL);
     assert_int_equal(group()->subscriptions.names.n, 2000);
     assert_true(name_sets_have(&group()->subscriptions, text_of("1999")));
     assert_false(name_sets_have(&group()->subscriptions, text_of("2000")));
     post(name_topics(prepare("a", 0, 0), 3000, 5)); /* the group goes in the middle of it */
-    close_bed();
+    close_fixture();
 }
 
 static void malformed_heartbeats_are_refused(void **state)
@@ -416,10 +416,10 @@ static void malformed_heartbeats_are_refused(void **state)
         assert_error(ask(bad[i])->out.error, KAFKA_INVALID_REQUEST);
     }
     assert_error(beat("a", 1, 0)->out.error, KAFKA_GROUP_ID_NOT_FOUND);
-    assert_int_equal(bed.n_records, 0);
+    assert_int_equal(fx.n_records, 0);
     assert_reply(beat("a", 0, 0), 2, ALL);
     assert_error(beat("b", 0, 0)->out.error, KAFKA_GROUP_MAX_SIZE_REACHED);
-    close_bed();
+    close_fixture();
 }
 
 /* Apache Kafka takes a member without the tag for a classic one. */
@@ -428,26 +428,26 @@ static void a_member_record_ends_with_a_null_tag(void **state)
     (void)state;
     open_with(4, NULL);
     assert_reply(beat("a", 0, 0), 2, ALL);
-    const struct coord_record *record = &bed.records[1].record;
+    const struct coord_record *record = &fx.records[1].record;
     assert_int_equal(coord_record_kind(record->key), 5);
     assert_memory_equal(record->value.data + record->value.len - 4, "\1\0\1\0", 4);
     assert_false(member_is_classic(consumer_member(group(), text_of("a"))));
-    close_bed();
+    close_fixture();
 }
 
 static void invented_members_are_bounded(void **state)
 {
     (void)state;
     open_with(4, NULL);
-    struct account *account = &bed.accounts.of[ACCOUNT_MEMBERS];
+    struct account *account = &fx.accounts.of[ACCOUNT_MEMBERS];
     struct beat *b;
     account->max = account->known_max = 20000;
     do {
-        b = post(prepare(arena_printf(&bed.arena, "m%zu", bed.n_records).data, 0, 0));
+        b = post(prepare(arena_printf(&fx.arena, "m%zu", fx.n_records).data, 0, 0));
     } while (!b->is_done);
     assert_error(b->out.error, KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_in_range(account->used, 15000, 2 * 20000);
-    close_bed();
+    close_fixture();
 }
 
 /* ---- offsets ----------------------------------------------------------------------------------*/
@@ -458,11 +458,11 @@ static void old_epochs_commit_what_was_theirs(void **state)
     open_with(4, NULL);
     make_pair(NULL);
     assert_reply(beat("b", -1, UNSAID), -1, UNSAID);
-    bed_run_until(&bed, is_assigned, NULL);
+    fixture_run_until(&fx, is_assigned, NULL);
     assert_reply(beat("a", 3, 0x3), 4, ALL);
-    bed_reload(&bed);
+    fixture_reload(&fx);
     assert_error(commit("a", 3, 9, false, 0x1), KAFKA_NONE);
-    size_t n_records = bed.n_records;
+    size_t n_records = fx.n_records;
     assert_error(commit("a", 3, 9, false, 0x5), KAFKA_STALE_MEMBER_EPOCH);
     assert_error(commit("a", 5, 9, false, 0x1), KAFKA_STALE_MEMBER_EPOCH);
     assert_error(commit("a", 4, 8, false, 0x1), KAFKA_UNSUPPORTED_VERSION);
@@ -470,14 +470,14 @@ static void old_epochs_commit_what_was_theirs(void **state)
     assert_error(commit("", -1, 9, false, 0x1), KAFKA_UNKNOWN_MEMBER_ID);
     assert_error(commit("a", 3, 5, true, 0x4), KAFKA_ILLEGAL_GENERATION);
     assert_error(commit("a", 3, 6, true, 0x4), KAFKA_STALE_MEMBER_EPOCH);
-    assert_int_equal(bed.n_records, n_records);
+    assert_int_equal(fx.n_records, n_records);
     assert_error(commit("a", 4, 5, true, 0x4), KAFKA_NONE);
     assert_error(commit("", -1, 2, true, 0x8), KAFKA_NONE);
-    assert_error(groups_check_fetch(bed.groups, text_of("g"), text_of("a"), 4), KAFKA_NONE);
-    assert_error(groups_check_fetch(bed.groups, text_of("g"), TEXT_NULL, -1), KAFKA_NONE);
-    assert_error(groups_check_fetch(bed.groups, text_of("g"), text_of("a"), 3),
+    assert_error(groups_check_fetch(fx.groups, text_of("g"), text_of("a"), 4), KAFKA_NONE);
+    assert_error(groups_check_fetch(fx.groups, text_of("g"), TEXT_NULL, -1), KAFKA_NONE);
+    assert_error(groups_check_fetch(fx.groups, text_of("g"), text_of("a"), 3),
                  KAFKA_STALE_MEMBER_EPOCH);
-    close_bed();
+    close_fixture();
 }
 
 static void only_an_empty_group_is_deleted(void **state)
@@ -488,19 +488,19 @@ static void only_an_empty_group_is_deleted(void **state)
     open_with(4, NULL);
     assert_reply(beat("a", 0, 0), 2, ALL);
     assert_error(commit("a", 2, 9, false, ALL), KAFKA_NONE);
-    assert_error(groups_delete_offsets(bed.groups, text_of("g"), &which, &error, 1), KAFKA_NONE);
+    assert_error(groups_delete_offsets(fx.groups, text_of("g"), &which, &error, 1), KAFKA_NONE);
     assert_error(error, KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
-    assert_error(groups_delete(bed.groups, text_of("g")), KAFKA_NON_EMPTY_GROUP);
+    assert_error(groups_delete(fx.groups, text_of("g")), KAFKA_NON_EMPTY_GROUP);
     assert_reply(beat("a", -1, UNSAID), -1, UNSAID);
-    assert_error(groups_delete(bed.groups, text_of("g")), KAFKA_NONE);
-    assert_int_equal(groups_count(bed.groups), 0);
-    close_bed();
+    assert_error(groups_delete(fx.groups, text_of("g")), KAFKA_NONE);
+    assert_int_equal(groups_count(fx.groups), 0);
+    close_fixture();
 }
 
 static bool has_no_groups(void *arg)
 {
     (void)arg;
-    return groups_count(bed.groups) == 0;
+    return groups_count(fx.groups) == 0;
 }
 
 static void an_empty_group_without_offsets_expires(void **state)
@@ -509,8 +509,8 @@ static void an_empty_group_without_offsets_expires(void **state)
     open_with(4, "offsets.retention.check.interval.ms=1");
     assert_reply(beat("a", 0, 0), 2, ALL);
     assert_reply(beat("a", -1, UNSAID), -1, UNSAID);
-    bed_run_until(&bed, has_no_groups, NULL);
-    close_bed();
+    fixture_run_until(&fx, has_no_groups, NULL);
+    close_fixture();
 }
 
 /* ---- topics -----------------------------------------------------------------------------------*/
@@ -534,18 +534,18 @@ static void patterns_follow_the_topics(void **state)
     assert_reply(answered(post(a)), 2, 1 << 16);
 
     add_partitions("t-7", 2, 2);
-    bed_run_until(&bed, has_target_beyond, &(int32_t){ 2 });
+    fixture_run_until(&fx, has_target_beyond, &(int32_t){ 2 });
     struct beat *b = beat("a", 2, 1 << 16);
     assert_int_equal(told(b), 1 << 16 | INT64_C(3) << 32);
 
-    struct image_topic *gone = image_find_topic(bed.image, &(struct uuid){ { 2 } });
-    groups_topic_deleted(bed.groups, gone);
-    image_remove_topic(bed.image, gone);
-    bed_run_until(&bed, has_target_beyond, &b->out.member_epoch);
+    struct image_topic *gone = image_find_topic(fx.image, &(struct uuid){ { 2 } });
+    groups_topic_deleted(fx.groups, gone);
+    image_remove_topic(fx.image, gone);
+    fixture_run_until(&fx, has_target_beyond, &b->out.member_epoch);
     assert_int_equal(told(beat("a", b->out.member_epoch, told(b))), INT64_C(3) << 32);
     assert_reply(beat("a", -1, UNSAID), -1, UNSAID);
     assert_int_equal(group()->regexes.n, 0);
-    close_bed();
+    close_fixture();
 }
 
 static void a_topic_that_grows_moves_no_other_partition(void **state)
@@ -554,15 +554,15 @@ static void a_topic_that_grows_moves_no_other_partition(void **state)
     open_with(4, NULL);
     make_pair(NULL);
     add_partitions("unrelated", 1, 1);
-    bed_run_ms(&bed, 2);
-    bed_run_until(&bed, is_assigned, NULL);
+    fixture_run_ms(&fx, 2);
+    fixture_run_until(&fx, is_assigned, NULL);
     assert_int_equal(group()->epoch, 3);
     add_partitions("t", 0, 1);
-    bed_reload(&bed); /* a new coordinator notices it, too */
-    bed_run_until(&bed, has_target_beyond, &(int32_t){ 3 });
+    fixture_reload(&fx); /* a new coordinator notices it, too */
+    fixture_run_until(&fx, has_target_beyond, &(int32_t){ 3 });
     assert_reply(beat("a", 3, 0x3), 4, 0x13);
     assert_reply(beat("b", 3, 0xc), 4, UNSAID);
-    close_bed();
+    close_fixture();
 }
 
 /* ---- parking ----------------------------------------------------------------------------------*/
@@ -574,20 +574,20 @@ static void a_parked_heartbeat_brings_news_once_it_is_committed(void **state)
     make_pair(NULL);
     struct beat *a = post(prepare("a", 3, 0x3));
     assert_false(a->is_done);
-    bed.commits_at_once = false;
+    fx.commits_at_once = false;
     struct beat *b = post(prepare("b", -1, UNSAID));
-    bed_run_until(&bed, is_assigned, NULL);
-    bed_run_ms(&bed, 2);
+    fixture_run_until(&fx, is_assigned, NULL);
+    fixture_run_ms(&fx, 2);
     assert_false(a->is_done || b->is_done);
-    bed_commit(&bed);
-    bed.commits_at_once = true;
+    fixture_commit(&fx);
+    fx.commits_at_once = true;
     assert_reply(answered(a), 4, ALL);
     assert_reply(post(prepare("a", 4, UNSAID)), 4, UNSAID); /* unacknowledged: not parked */
     a = post(prepare("a", 4, ALL));
     assert_false(a->is_done);
-    bed_reload(&bed);
+    fixture_reload(&fx);
     assert_error(a->out.error, KAFKA_NOT_COORDINATOR);
-    close_bed();
+    close_fixture();
 }
 
 static void the_epoch_of_a_parked_member_stays_good_for_the_request_behind_it(void **state)
@@ -601,13 +601,13 @@ static void the_epoch_of_a_parked_member_stays_good_for_the_request_behind_it(vo
     assert_false(a->is_done);
     group_heartbeat_hurry(&a->call.base);
     assert_reply(answered(a), 3, UNSAID);
-    assert_error(groups_check_fetch(bed.groups, text_of("g"), text_of("a"), 2), KAFKA_NONE);
+    assert_error(groups_check_fetch(fx.groups, text_of("g"), text_of("a"), 2), KAFKA_NONE);
     assert_error(commit("a", 2, 9, false, 0x3), KAFKA_NONE);
     for (int i = 0; i < 2; i++) {
         group_heartbeat_cancel(&post(prepare("a", 3, 0x3))->call.base);
     }
     assert_true(post(prepare("a", 3, 0x3))->is_done); /* its client does not wait so long */
-    close_bed();
+    close_fixture();
 }
 
 static void a_joiner_is_answered_when_all_its_partitions_are_free(void **state)
@@ -622,14 +622,14 @@ static void a_joiner_is_answered_when_all_its_partitions_are_free(void **state)
     struct beat *c = prepare("c", 0, 0);
     c->call.base.pauses_after_reply = true;
     post(c)->call.base.received_ns += ms_to_ns(60000); /* however slow this machine is */
-    bed_run_until(&bed, is_assigned, NULL);
+    fixture_run_until(&fx, is_assigned, NULL);
     assert_reply(beat("a", 3, told(beat("a", 3, 0x07))), 4, UNSAID);
-    bed_run_ms(&bed, 2);
+    fixture_run_ms(&fx, 2);
     assert_false(c->is_done);
     assert_reply(beat("b", 3, told(beat("b", 3, 0x38))), 4, UNSAID);
     assert_reply(answered(c), 4, 0x24);
     assert_int_equal(c->out.heartbeat_interval_ms, 500);
-    close_bed();
+    close_fixture();
 }
 
 /* No heartbeat comes meanwhile: a timer brings the target. */
@@ -642,7 +642,7 @@ static void a_configured_assignment_interval_is_kept(void **state)
     assert_error(beat("first", 0, 0)->out.error, KAFKA_NONE);
     uint64_t first_ns = group()->assign.last_ns;
     for (int i = 0; i < N; i++) {
-        joins[i] = post(prepare(arena_printf(&bed.arena, "m%d", i).data, 0, 0));
+        joins[i] = post(prepare(arena_printf(&fx.arena, "m%d", i).data, 0, 0));
     }
     assert_error(post(prepare("first", -1, UNSAID))->out.error, KAFKA_NONE);
     for (int i = 0; i < N; i++) {
@@ -650,8 +650,8 @@ static void a_configured_assignment_interval_is_kept(void **state)
         assert_int_equal(b->out.assignment->topic_partitions[0].n_partitions, 1);
     }
     assert_true(group()->assign.last_ns - first_ns >= ms_to_ns(150));
-    assert_int_equal(bed.work.rebalances, 2);
-    close_bed();
+    assert_int_equal(fx.work.rebalances, 2);
+    close_fixture();
 }
 
 /* A new coordinator cannot tell how much of a pending target was written. */
@@ -661,16 +661,16 @@ static void a_target_that_may_be_written_in_part_is_not_used(void **state)
     open_with(4, NULL);
     make_pair(NULL);
     post(prepare("c", 0, 0));
-    bed_reload(&bed);
-    bed.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    fixture_reload(&fx);
+    fx.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
     timer_set_in(&group()->assign.timer, 0);
-    bed_run_ms(&bed, 10);
+    fixture_run_ms(&fx, 10);
     assert_true(group()->target_is_partial);
-    bed.refuse = KAFKA_NONE;
+    fx.refuse = KAFKA_NONE;
     consumer_target_schedule(group());
-    bed_run_until(&bed, is_assigned, NULL);
+    fixture_run_until(&fx, is_assigned, NULL);
     assert_false(group()->target_is_partial);
-    close_bed();
+    close_fixture();
 }
 
 static void a_thousand_members_that_join_at_once_share_one_target(void **state)
@@ -680,7 +680,7 @@ static void a_thousand_members_that_join_at_once_share_one_target(void **state)
     (void)state;
     open_with(10 * N, NULL);
     for (int i = 0; i < N; i++) {
-        joins[i] = post(prepare(arena_printf(&bed.arena, "m%d", i).data, 0, 0));
+        joins[i] = post(prepare(arena_printf(&fx.arena, "m%d", i).data, 0, 0));
     }
     for (int i = 0; i < N; i++) {
         const struct consumer_group_heartbeat_response *out =
@@ -688,9 +688,9 @@ static void a_thousand_members_that_join_at_once_share_one_target(void **state)
         assert_int_equal(out->member_epoch, N + 1);
         assert_int_equal(out->assignment->topic_partitions[0].n_partitions, 10);
     }
-    assert_int_equal(bed.work.rebalances, 1);
+    assert_int_equal(fx.work.rebalances, 1);
     assert_string_equal(group_state(), "Stable");
-    close_bed();
+    close_fixture();
 }
 
 /* ---- conversion -------------------------------------------------------------------------------*/
@@ -713,18 +713,18 @@ static struct bytes classic_bytes(const struct wire_api *type, int mask)
         .topics = &name, .n_topics = 1, .owned = &owned, .n_owned = 1
     };
     const struct classic_assignment assignment = { .topics = &given, .n_topics = 1 };
-    return coord_encode(&bed.arena, 1, type, 1,
+    return coord_encode(&fx.arena, 1, type, 1,
                         type == &coord_classic_assignment ? (const void *)&assignment
                                                           : &subscription);
 }
 
 static const struct join_group_response *classic_join(struct text id, int owned)
 {
-    struct bed_join *join = bed_prepare_join(&bed, "g", id, NULL, 3);
+    struct fixture_join *join = fixture_prepare_join(&fx, "g", id, NULL, 3);
     join->protocols[0].metadata = join->protocols[1].metadata =
         classic_bytes(&coord_classic_subscription, owned);
-    bed_send_join(&bed, join);
-    return &bed_joined(&bed, join)->out;
+    fixture_send_join(&fx, join);
+    return &fixture_joined(&fx, join)->out;
 }
 
 static void classic_synced(struct group_sync *sync)
@@ -745,7 +745,7 @@ static void classic_sync(const struct join_group_response *me, int mask)
     in.generation = me->generation;
     in.assignments = &mine;
     in.n_assignments = me->n_members;
-    groups_sync(bed.groups, &(struct group_sync){ &in, &out, &bed.arena, classic_synced });
+    groups_sync(fx.groups, &(struct group_sync){ &in, &out, &fx.arena, classic_synced });
     assert_true(bytes_equal(out.assignment, bytes));
 }
 
@@ -755,30 +755,30 @@ static void a_group_changes_its_protocol_while_it_works(void **state)
     open_with(4, NULL);
     const struct join_group_response *old = classic_join(text_of(""), 0);
     classic_sync(old, ALL);
-    const char *id = arena_printf(&bed.arena, "%.*s", TEXT_ARG(old->member_id)).data;
+    const char *id = arena_printf(&fx.arena, "%.*s", TEXT_ARG(old->member_id)).data;
     assert_error(commit(id, 1, 8, false, 0x1), KAFKA_NONE);
 
     assert_reply(beat("z", 0, 0), 2, 0);
-    assert_error(groups_check_fetch(bed.groups, text_of("g"), old->member_id, -1), KAFKA_NONE);
-    assert_error(bed_heartbeat(&bed, "g", old->member_id, 1), KAFKA_REBALANCE_IN_PROGRESS);
+    assert_error(groups_check_fetch(fx.groups, text_of("g"), old->member_id, -1), KAFKA_NONE);
+    assert_error(fixture_heartbeat(&fx, "g", old->member_id, 1), KAFKA_REBALANCE_IN_PROGRESS);
     classic_sync(classic_join(old->member_id, ALL), 0x3);
     assert_reply(beat("z", 2, 0), 2, UNSAID);
     old = classic_join(old->member_id, 0x3);
     classic_sync(old, 0x3);
-    assert_error(bed_heartbeat(&bed, "g", old->member_id, 2), KAFKA_NONE);
+    assert_error(fixture_heartbeat(&fx, "g", old->member_id, 2), KAFKA_NONE);
     assert_reply(beat("z", 2, 0), 2, 0xc);
     assert_string_equal(group_state(), "Stable");
 
     assert_reply(beat("z", -1, UNSAID), -1, UNSAID);
     assert_null(group());
-    assert_int_equal(bed_offset(&bed, "g", "t"), 1);
+    assert_int_equal(fixture_offset(&fx, "g", "t"), 1);
     assert_error(commit(id, 2, 8, false, 0x1), KAFKA_NONE);
-    assert_error(bed_heartbeat(&bed, "g", old->member_id, 2), KAFKA_REBALANCE_IN_PROGRESS);
-    bed_reload(&bed); /* the rebalance is lost, and the member has to join all the same */
-    assert_error(bed_heartbeat(&bed, "g", old->member_id, 2), KAFKA_ILLEGAL_GENERATION);
+    assert_error(fixture_heartbeat(&fx, "g", old->member_id, 2), KAFKA_REBALANCE_IN_PROGRESS);
+    fixture_reload(&fx); /* the rebalance is lost, and the member has to join all the same */
+    assert_error(fixture_heartbeat(&fx, "g", old->member_id, 2), KAFKA_ILLEGAL_GENERATION);
     classic_sync(classic_join(old->member_id, 0x3), ALL);
     assert_string_equal(group_state(), "Stable");
-    close_bed();
+    close_fixture();
 }
 
 static void partitions_being_revoked_stay_with_a_converted_member(void **state)
@@ -787,7 +787,7 @@ static void partitions_being_revoked_stay_with_a_converted_member(void **state)
     open_with(4, NULL);
     classic_sync(classic_join(text_of(""), ALL), 0x3);
     assert_reply(beat("z", 0, 0), 2, 0);
-    close_bed();
+    close_fixture();
 }
 
 static void the_migration_policy_is_kept(void **state)
@@ -797,12 +797,12 @@ static void the_migration_policy_is_kept(void **state)
     const struct join_group_response *old = classic_join(text_of(""), 0);
     classic_sync(old, ALL);
     assert_error(beat("a", 0, 0)->out.error, KAFKA_GROUP_ID_NOT_FOUND);
-    assert_error(bed_leave(&bed, "g", old->member_id), KAFKA_NONE);
+    assert_error(fixture_leave(&fx, "g", old->member_id), KAFKA_NONE);
     assert_reply(beat("a", 0, 0), 2, ALL); /* an empty group takes either protocol */
     assert_error(classic_join(text_of(""), 0)->error, KAFKA_INCONSISTENT_GROUP_PROTOCOL);
     assert_reply(beat("a", -1, UNSAID), -1, UNSAID);
     classic_sync(classic_join(text_of(""), 0), ALL);
-    close_bed();
+    close_fixture();
 }
 
 /* Returns true if a record before `end` has a value for a key of that kind, and no later tombstone.
@@ -810,11 +810,11 @@ static void the_migration_policy_is_kept(void **state)
 static bool is_left_before(size_t end, int32_t kind, struct bytes rest)
 {
     for (size_t i = 0; i < end; i++) {
-        struct bytes key = bed.records[i].record.key;
-        bool is_left = coord_record_kind(key) == kind && bed.records[i].record.value.data != NULL &&
+        struct bytes key = fx.records[i].record.key;
+        bool is_left = coord_record_kind(key) == kind && fx.records[i].record.value.data != NULL &&
                        (rest.data == NULL || bytes_equal(bytes_part(key, 2, key.len - 2), rest));
         for (size_t k = i + 1; is_left && k < end; k++) {
-            is_left = !bytes_equal(bed.records[k].record.key, key);
+            is_left = !bytes_equal(fx.records[k].record.key, key);
         }
         if (is_left) {
             return true;
@@ -837,17 +837,17 @@ static void tombstones_come_in_the_order_that_kafka_needs(void **state)
     assert_reply(beat("z", 0, 0), 3, 0);
     assert_reply(beat("y", -1, UNSAID), -1, UNSAID);
     assert_reply(beat("z", -1, UNSAID), -1, UNSAID);
-    for (size_t i = 0; i < bed.n_records; i++) {
-        struct bytes key = bed.records[i].record.key;
+    for (size_t i = 0; i < fx.n_records; i++) {
+        struct bytes key = fx.records[i].record.key;
         int32_t kind = coord_record_kind(key);
         struct bytes member = kind == 5 ? bytes_part(key, 2, key.len - 2) : bytes_of(NULL, 0);
-        for (size_t r = 0; bed.records[i].record.value.data == NULL && r < countof(RULES); r++) {
+        for (size_t r = 0; fx.records[i].record.value.data == NULL && r < countof(RULES); r++) {
             assert_false(RULES[r].kind == kind && is_left_before(i, RULES[r].dependent, member));
             n_checked += RULES[r].kind == kind;
         }
     }
     assert_int_equal(n_checked, 3 * 2 + 1 + 2); /* three members, the target, the group */
-    close_bed();
+    close_fixture();
 }
 
 /* Both conversions, with the log cut behind each record: a new member always gets its share. */
@@ -859,14 +859,14 @@ static void every_prefix_of_a_conversion_loads(void **state)
         classic_sync(classic_join(text_of(""), 0), ALL);
         assert_reply(beat("z", 0, 0), 2, 0);
         assert_reply(beat("z", -1, UNSAID), -1, UNSAID);
-        for (n_records = bed.n_records; bed.n_records > cut; bed.n_committed = --bed.n_records) {
-            free((uint8_t *)bed.records[bed.n_records - 1].record.key.data);
-            free((uint8_t *)bed.records[bed.n_records - 1].record.value.data);
+        for (n_records = fx.n_records; fx.n_records > cut; fx.n_committed = --fx.n_records) {
+            free((uint8_t *)fx.records[fx.n_records - 1].record.key.data);
+            free((uint8_t *)fx.records[fx.n_records - 1].record.value.data);
         }
-        bed_reload(&bed);
+        fixture_reload(&fx);
         assert_error(beat("y", 0, 0)->out.error, KAFKA_NONE);
         assert_in_range(consumer_member(group(), text_of("y"))->target.n, 1, 4);
-        close_bed();
+        close_fixture();
     }
 }
 

@@ -12,7 +12,7 @@ static struct {
     unsigned n_records, n_loaded;
 } turn;
 
-/* ---- the metadata is that of the bed ----------------------------------------------------------*/
+/* ---- the metadata is that of the fixture ------------------------------------------------------*/
 
 void meta_quorum(struct meta *meta, struct meta_quorum *ret_quorum)
 {
@@ -71,44 +71,44 @@ static const struct coord_machine COUNTS = { .topic = "t",
                                              .apply = count_apply,
                                              .loaded = count_loaded };
 
-static bool all_are_loaded(struct replica_fixture *bed)
+static bool all_are_loaded(struct replica_fixture *fx)
 {
-    (void)bed;
+    (void)fx;
     return turn.n_loaded == SHARDS;
 }
 
 /* Others are served between the turns, also while one large batch is applied. */
 static void a_turn_applies_no_more_when_many_load(void **state)
 {
-    struct replica_fixture bed;
+    struct replica_fixture fx;
     struct coord coord;
     struct coord_shard *shards[SHARDS];
     (void)state;
-    replica_fixture_init(&bed, 1);
-    make_topic(&bed, 1, true);
+    replica_fixture_init(&fx, 1);
+    make_topic(&fx, 1, true);
     for (unsigned i = 0; i < BATCHES; i++) {
-        put_batch(&bed, 1, RECORDS, RECORD_BYTES);
+        put_batch(&fx, 1, RECORDS, RECORD_BYTES);
     }
-    run_durable(&bed, 1);
+    run_durable(&fx, 1);
     loop_task_init(&turn.end, turn_ended);
-    coord_init(&coord, bed.loop, &bed.diag, &bed.nodes[1].replicas, &bed.file, MIB(1));
-    coord.meta = &bed.nodes[1].meta;
+    coord_init(&coord, fx.loop, &fx.diag, &fx.nodes[1].replicas, &fx.file, MIB(1));
+    coord.meta = &fx.nodes[1].meta;
     struct coord_topic topic = { .coord = &coord, .machine = &COUNTS };
     for (unsigned i = 0; i < SHARDS; i++) {
-        shards[i] = shard_new(&topic, partition_at(&bed, 1));
+        shards[i] = shard_new(&topic, partition_at(&fx, 1));
     }
-    run_until(&bed, all_are_loaded);
+    run_until(&fx, all_are_loaded);
     assert_int_equal(turn.n_records, SHARDS * BATCHES * RECORDS);
     assert_in_range(turn.most, 1, RECORDS / 2);
 
     shard_free(shards[0]);
-    shards[0] = shard_new(&topic, partition_at(&bed, 1)); /* and goes before it is loaded */
-    run_ms(&bed, 0);
+    shards[0] = shard_new(&topic, partition_at(&fx, 1)); /* and goes before it is loaded */
+    run_ms(&fx, 0);
     for (unsigned i = 0; i < SHARDS; i++) {
         shard_free(shards[i]);
     }
     coord_stop(&coord);
-    replica_fixture_release(&bed);
+    replica_fixture_release(&fx);
 }
 
 int main(void)

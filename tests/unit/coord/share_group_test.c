@@ -1,6 +1,6 @@
 /* Share groups over a log in memory, with a persister that the test controls. There is one topic
  * "t" with four partitions unless a test says otherwise; sets of partitions are bit masks. */
-#include "group_bed.h"
+#include "group_fixture.h"
 
 #include "coord/groups/share/assign_simple.h"
 #include "coord/groups/share/share_group.h"
@@ -8,7 +8,7 @@
 
 enum { N_MAX = 16, NO_STATE = -9, ALL = 0xf };
 
-static struct bed bed;
+static struct group_fixture fx;
 static const struct uuid TOPIC = { { 1 } };
 
 /* ---- in place of the persister ----------------------------------------------------------------*/
@@ -59,18 +59,18 @@ void share_state_call(struct share_persister *persister, struct share_state_call
         states.epochs[i] = state->state_epoch;
     }
     loop_task_init(&call->pending->task, persisted);
-    loop_defer(bed.loop, LOOP_NEXT, &call->pending->task);
+    loop_defer(fx.loop, LOOP_NEXT, &call->pending->task);
 }
 
 /* ---- steps ------------------------------------------------------------------------------------*/
 
 static void add_partitions(int32_t n)
 {
-    struct image_topic *topic = image_find_topic(bed.image, &TOPIC);
-    bed.image->index++;
-    image_add_partitions(bed.image,
-                         topic ? topic : image_add_topic(bed.image, &TOPIC, text_of("t")), n);
-    groups_topics_changed(bed.groups);
+    struct image_topic *topic = image_find_topic(fx.image, &TOPIC);
+    fx.image->index++;
+    image_add_partitions(fx.image, topic ? topic : image_add_topic(fx.image, &TOPIC, text_of("t")),
+                         n);
+    groups_topics_changed(fx.groups);
 }
 
 static void open_with(const char *setting)
@@ -79,28 +79,28 @@ static void open_with(const char *setting)
     for (int i = 0; i < N_MAX; i++) {
         states.starts[i] = NO_STATE;
     }
-    bed_open(&bed, (const char *[]){ setting, NULL });
+    fixture_open(&fx, (const char *[]){ setting, NULL });
     add_partitions(4);
 }
 
 /* Every test ends with a log that replays to the same state, compacted or not. */
-static void close_bed(void)
+static void close_fixture(void)
 {
-    assert_int_equal(bed_replay_hash(&bed, false), groups_hash(bed.groups));
-    assert_int_equal(bed_replay_hash(&bed, true), groups_hash(bed.groups));
-    bed_close(&bed);
-    assert_int_equal(bed.work.members + bed.work.parked, 0);
+    assert_int_equal(fixture_replay_hash(&fx, false), groups_hash(fx.groups));
+    assert_int_equal(fixture_replay_hash(&fx, true), groups_hash(fx.groups));
+    fixture_close(&fx);
+    assert_int_equal(fx.work.members + fx.work.parked, 0);
 }
 
 static struct share_group *group(void)
 {
-    return share_group_find(bed.groups, text_of("g"));
+    return share_group_find(fx.groups, text_of("g"));
 }
 
 static bool is_settled(void *arg)
 {
     (void)arg;
-    return list_empty(&bed.groups->notify.link) && !group()->sync.is_due &&
+    return list_empty(&fx.groups->notify.link) && !group()->sync.is_due &&
            group()->sync.phase == SYNC_IDLE && group()->epoch == group()->target_epoch;
 }
 
@@ -127,7 +127,7 @@ static void beat_done(struct group_heartbeat *base, enum kafka_error error)
 
 static struct beat *make_beat(const char *id, int32_t epoch, bool may_park)
 {
-    struct beat *b = arena_zalloc(&bed.arena, sizeof *b);
+    struct beat *b = arena_zalloc(&fx.arena, sizeof *b);
     b->name = text_of("t");
     b->in = (struct share_group_heartbeat_request){
         .group_id = text_of("g"),
@@ -137,10 +137,10 @@ static struct beat *make_beat(const char *id, int32_t epoch, bool may_park)
         .n_subscribed_topic_names = epoch == 0 ? 1 : -1,
     };
     b->call = (struct share_heartbeat){
-        .base = { .received_ns = loop_now_ns(bed.loop),
+        .base = { .received_ns = loop_now_ns(fx.loop),
                   .is_hurried = !may_park,
                   .waits_long = true,
-                  .arena = &bed.arena,
+                  .arena = &fx.arena,
                   .arg = b,
                   .done = beat_done },
         .request = &b->in,
@@ -153,13 +153,13 @@ static struct beat *send_beat(const char *id, int32_t epoch, bool may_park)
 {
     struct beat *b = make_beat(id, epoch, may_park);
     assert_error(share_heartbeat_check(&b->call), KAFKA_NONE);
-    share_heartbeat(bed.groups, &b->call);
+    share_heartbeat(fx.groups, &b->call);
     return b;
 }
 
 static const struct share_group_heartbeat_response *await(struct beat *b)
 {
-    bed_run_until(&bed, is_set, &b->is_done);
+    fixture_run_until(&fx, is_set, &b->is_done);
     return &b->out;
 }
 
@@ -197,7 +197,7 @@ static void change_done(struct share_admin *admin, enum kafka_error error)
 
 static struct change *make_change(enum share_admin_op op, int32_t partition, int64_t start)
 {
-    struct change *c = arena_zalloc(&bed.arena, sizeof *c);
+    struct change *c = arena_zalloc(&fx.arena, sizeof *c);
     c->offset = (struct share_offset){ TOPIC, partition, .start_offset = start };
     c->admin = (struct share_admin){ .op = op,
                                      .group_id = text_of("g"),
@@ -211,14 +211,14 @@ static struct change *make_change(enum share_admin_op op, int32_t partition, int
 static struct change *send_change(enum share_admin_op op, int32_t partition, int64_t start)
 {
     struct change *c = make_change(op, partition, start);
-    share_admin_start(bed.groups, &c->admin);
+    share_admin_start(fx.groups, &c->admin);
     return c;
 }
 
 static enum kafka_error change(enum share_admin_op op, int32_t partition, int64_t start)
 {
     struct change *c = send_change(op, partition, start);
-    bed_run_until(&bed, is_set, &c->is_done);
+    fixture_run_until(&fx, is_set, &c->is_done);
     return c->error;
 }
 
@@ -294,11 +294,11 @@ static void a_join_is_answered_with_initialised_partitions(void **state)
     assert_int_equal(out->member_epoch, 3);
     assert_true(states.starts[3] == -1 && states.epochs[3] == 2);
     assert_null(beat("a", 3)->assignment);
-    bed_reload(&bed);
-    bed_run_until(&bed, is_settled, NULL);
+    fixture_reload(&fx);
+    fixture_run_until(&fx, is_settled, NULL);
     assert_int_equal(told(beat("a", 0)), ALL);
     assert_int_equal(group()->epoch, 3);
-    close_bed();
+    close_fixture();
 }
 
 static void a_parked_heartbeat_brings_the_new_target(void **state)
@@ -317,9 +317,9 @@ static void a_parked_heartbeat_brings_the_new_target(void **state)
     assert_error(beat("a", 5)->error, KAFKA_FENCED_MEMBER_EPOCH);
     assert_error(beat("c", 4)->error, KAFKA_UNKNOWN_MEMBER_ID);
     parked = send_beat("a", 4, true);
-    bed_reload(&bed);
+    fixture_reload(&fx);
     assert_error(await(parked)->error, KAFKA_NOT_COORDINATOR);
-    close_bed();
+    close_fixture();
 }
 
 static bool is_empty(void *arg)
@@ -333,17 +333,17 @@ static void a_silent_member_is_removed_and_the_group_stays(void **state)
     (void)state;
     open_with("group.share.session.timeout.ms=50");
     send_beat("a", 0, false);
-    bed_run_until(&bed, is_empty, NULL);
+    fixture_run_until(&fx, is_empty, NULL);
     assert_int_equal(group()->epoch, group()->target_epoch);
     assert_false(SHARE_GROUP.is_unused(group()->base));
-    close_bed();
+    close_fixture();
 }
 
 static void members_are_bounded_by_number_and_memory(void **state)
 {
     (void)state;
     open_with("group.share.max.size=2");
-    struct account *members = &bed.accounts.of[ACCOUNT_MEMBERS], before = *members;
+    struct account *members = &fx.accounts.of[ACCOUNT_MEMBERS], before = *members;
     assert_int_equal(told(beat("a", 0)), ALL);
     members->max = members->known_max = members->used;
     assert_error(beat("b", 0)->error, KAFKA_COORDINATOR_NOT_AVAILABLE);
@@ -352,15 +352,15 @@ static void members_are_bounded_by_number_and_memory(void **state)
     assert_error(beat("b", 0)->error, KAFKA_NONE);
     assert_error(beat("c", 0)->error, KAFKA_GROUP_MAX_SIZE_REACHED);
     assert_error(beat("b", 0)->error, KAFKA_NONE);
-    close_bed();
+    close_fixture();
 }
 
 /* Returns the most names that a member may have, in their order, of `len` bytes each. */
 static struct text *many_names(int len)
 {
-    struct text *names = arena_alloc_array(&bed.arena, SHARE_TOPICS_MAX, sizeof *names);
+    struct text *names = arena_alloc_array(&fx.arena, SHARE_TOPICS_MAX, sizeof *names);
     for (int i = 0; i < SHARE_TOPICS_MAX; i++) {
-        names[i] = arena_printf(&bed.arena, "%0*d", len, i);
+        names[i] = arena_printf(&fx.arena, "%0*d", len, i);
     }
     return names;
 }
@@ -375,7 +375,7 @@ static void the_names_of_a_member_fit_into_one_record(void **state)
     assert_error(share_heartbeat_check(&b->call), KAFKA_NONE);
     b->in.subscribed_topic_names = many_names(NAMES_BYTES_MAX / SHARE_TOPICS_MAX + 1);
     assert_error(share_heartbeat_check(&b->call), KAFKA_INVALID_REQUEST);
-    close_bed();
+    close_fixture();
 }
 
 static void a_description_has_at_most_100000_names(void **state)
@@ -386,32 +386,33 @@ static void a_description_has_at_most_100000_names(void **state)
     struct text *names = many_names(4);
     for (int i = 1; i <= N + 1; i++) {
         struct share_group_describe_response_group out = { 0 };
-        struct beat *b = make_beat(arena_printf(&bed.arena, "m%d%c", i, 0).data, 0, false);
+        struct beat *b = make_beat(arena_printf(&fx.arena, "m%d%c", i, 0).data, 0, false);
         b->in.subscribed_topic_names = names;
         b->in.n_subscribed_topic_names = SHARE_TOPICS_MAX;
-        share_heartbeat(bed.groups, &b->call);
+        share_heartbeat(fx.groups, &b->call);
         assert_error(await(b)->error, KAFKA_NONE);
         if (i >= N) {
-            assert_error(share_group_describe(bed.groups, text_of("g"), &bed.arena, &out),
+            assert_error(share_group_describe(fx.groups, text_of("g"), &fx.arena, &out),
                          i == N ? KAFKA_NONE : KAFKA_POLICY_VIOLATION);
         }
     }
-    close_bed();
+    close_fixture();
 }
 
 static void a_share_group_and_other_kinds_exclude_each_other(void **state)
 {
     (void)state;
     open_with(NULL);
-    assert_error(bed_commit_offset(&bed, "g", text_of(""), -1, "t", 1), KAFKA_NONE);
+    assert_error(fixture_commit_offset(&fx, "g", text_of(""), -1, "t", 1), KAFKA_NONE);
     assert_error(beat("a", 0)->error, KAFKA_GROUP_ID_NOT_FOUND);
     assert_error(change(SHARE_ALTER_OFFSETS, 0, 0), KAFKA_GROUP_ID_NOT_FOUND);
-    assert_error(groups_delete(bed.groups, text_of("g")), KAFKA_NONE);
+    assert_error(groups_delete(fx.groups, text_of("g")), KAFKA_NONE);
     assert_error(change(SHARE_ALTER_OFFSETS, 0, 0), KAFKA_NONE);
-    assert_error(bed_commit_offset(&bed, "g", text_of(""), -1, "t", 1), KAFKA_GROUP_ID_NOT_FOUND);
-    assert_error(bed_join(&bed, "g", text_of(""), NULL, 3)->out.error,
+    assert_error(fixture_commit_offset(&fx, "g", text_of(""), -1, "t", 1),
+                 KAFKA_GROUP_ID_NOT_FOUND);
+    assert_error(fixture_join(&fx, "g", text_of(""), NULL, 3)->out.error,
                  KAFKA_INCONSISTENT_GROUP_PROTOCOL);
-    close_bed();
+    close_fixture();
 }
 
 /* ---- states -----------------------------------------------------------------------------------*/
@@ -426,17 +427,17 @@ static void no_state_is_made_before_the_intention_is_committed(void **state)
 {
     (void)state;
     open_with(NULL);
-    bed.commits_at_once = false;
+    fx.commits_at_once = false;
     send_beat("a", 0, false);
-    bed_run_until(&bed, is_waiting, NULL);
-    bed_run_ms(&bed, 2);
+    fixture_run_until(&fx, is_waiting, NULL);
+    fixture_run_ms(&fx, 2);
     assert_int_equal(states.starts[0], NO_STATE);
-    bed.commits_at_once = true;
-    bed_reload(&bed);
-    bed_commit(&bed);
-    bed_run_until(&bed, is_settled, NULL);
+    fx.commits_at_once = true;
+    fixture_reload(&fx);
+    fixture_commit(&fx);
+    fixture_run_until(&fx, is_settled, NULL);
     assert_int_equal(states.starts[0], -1);
-    close_bed();
+    close_fixture();
 }
 
 /* KAFKA-20742. A partition whose first attempt has failed is no new partition. */
@@ -448,13 +449,13 @@ static void only_new_partitions_of_a_known_topic_begin_at_zero(void **state)
     assert_int_equal(told(beat("a", 0)), 0);
     states.failing = 0;
     add_partitions(1);
-    bed_run_until(&bed, is_settled, NULL);
+    fixture_run_until(&fx, is_settled, NULL);
     assert_true(states.starts[2] == -1 && states.starts[4] == -1);
     add_partitions(1);
-    bed_run_until(&bed, is_settled, NULL);
+    fixture_run_until(&fx, is_settled, NULL);
     assert_int_equal(states.starts[5], 0);
     assert_int_equal(told(beat("a", 0)), 0x3f);
-    close_bed();
+    close_fixture();
 }
 
 static bool has_fifth_state(void *arg)
@@ -467,16 +468,16 @@ static void new_partitions_wait_for_memory(void **state)
 {
     (void)state;
     open_with(NULL);
-    struct account *kept = &bed.accounts.of[ACCOUNT_GROUPS], before = *kept;
+    struct account *kept = &fx.accounts.of[ACCOUNT_GROUPS], before = *kept;
     assert_int_equal(told(beat("a", 0)), ALL);
     kept->max = kept->known_max = kept->used;
     add_partitions(1);
-    bed_run_until(&bed, is_settled, NULL);
+    fixture_run_until(&fx, is_settled, NULL);
     assert_false(has_fifth_state(NULL));
     kept->max = before.max;
     kept->known_max = before.known_max;
-    bed_run_until(&bed, has_fifth_state, NULL);
-    close_bed();
+    fixture_run_until(&fx, has_fifth_state, NULL);
+    close_fixture();
 }
 
 /* KAFKA-20910 */
@@ -493,7 +494,7 @@ static void each_alteration_has_a_higher_state_epoch_and_excludes_joins(void **s
     states.failing = 0;
     assert_int_equal(told(beat("a", 0)), ALL);
     assert_int_equal(states.starts[1], 3);
-    close_bed();
+    close_fixture();
 }
 
 static void a_reservation_excludes_joins_between_the_parts_of_a_change(void **state)
@@ -505,15 +506,15 @@ static void a_reservation_excludes_joins_between_the_parts_of_a_change(void **st
     for (int i = 0; i < 2; i++) {
         struct change *part = make_change(SHARE_ALTER_OFFSETS, i, 7);
         part->admin.reservation = &reservation;
-        share_admin_start(bed.groups, &part->admin);
-        bed_run_until(&bed, is_set, &part->is_done);
+        share_admin_start(fx.groups, &part->admin);
+        fixture_run_until(&fx, is_set, &part->is_done);
         assert_error(part->error, KAFKA_NONE);
         assert_error(beat("a", 0)->error, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     }
-    bed_reload(&bed);
+    fixture_reload(&fx);
     assert_true(list_empty(&reservation));
     assert_int_equal(told(beat("a", 0)), ALL);
-    close_bed();
+    close_fixture();
 }
 
 static void a_deletion_is_finished_by_the_next_coordinator(void **state)
@@ -526,18 +527,18 @@ static void a_deletion_is_finished_by_the_next_coordinator(void **state)
     assert_error(change(SHARE_DELETE_GROUP, 0, 0), KAFKA_COORDINATOR_NOT_AVAILABLE);
     states.failing = 0;
     struct change *unlucky = send_change(SHARE_DELETE_GROUP, 0, 0);
-    bed_reload(&bed);
+    fixture_reload(&fx);
     assert_error(unlucky->error, KAFKA_NOT_COORDINATOR);
-    bed_run_until(&bed, is_settled, NULL);
+    fixture_run_until(&fx, is_settled, NULL);
     assert_int_equal(states.starts[1], NO_STATE);
     assert_error(change(SHARE_DELETE_OFFSETS, 0, 0), KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     assert_error(change(SHARE_DELETE_GROUP, 0, 0), KAFKA_NONE);
-    assert_int_equal(groups_count(bed.groups), 0);
+    assert_int_equal(groups_count(fx.groups), 0);
     for (size_t i = 0; i < countof(TOMBSTONES); i++) {
-        const struct coord_record *record = &bed.records[bed.n_records - 3 + i].record;
+        const struct coord_record *record = &fx.records[fx.n_records - 3 + i].record;
         assert_true(coord_record_kind(record->key) == TOMBSTONES[i] && record->value.data == NULL);
     }
-    close_bed();
+    close_fixture();
 }
 
 static void the_partitions_of_a_group_fit_into_one_record(void **state)

@@ -1,27 +1,27 @@
 /* The share coordinator over a log in memory: merging, fences, snapshots and pruning. */
-#include "group_bed.h"
+#include "group_fixture.h"
 
 #include "coord/share_state/share_coordinator.h"
 #include "meta/image/internal.h"
 
 #include <chronik/meta/features.h>
 
-static struct bed bed;
+static struct group_fixture fx;
 static const struct share_key KEY = { { "g", 1 }, { { 1 } }, 0 };
 static const struct share_key OTHER = { { "g", 1 }, { { 2 } }, 0 };
 
 static void open_with(const char *setting)
 {
-    bed_open_kind(&bed, COORD_SHARE, (const char *[]){ setting, NULL });
-    image_put_feature(bed.image, text_of(LEVEL_FEATURE), LEVEL_OF_SHARE);
-    image_add_partitions(bed.image, image_add_topic(bed.image, &KEY.topic_id, text_of("t")), 1);
-    image_add_partitions(bed.image, image_add_topic(bed.image, &OTHER.topic_id, text_of("u")), 1);
+    fixture_open_kind(&fx, COORD_SHARE, (const char *[]){ setting, NULL });
+    image_put_feature(fx.image, text_of(LEVEL_FEATURE), LEVEL_OF_SHARE);
+    image_add_partitions(fx.image, image_add_topic(fx.image, &KEY.topic_id, text_of("t")), 1);
+    image_add_partitions(fx.image, image_add_topic(fx.image, &OTHER.topic_id, text_of("u")), 1);
 }
 
-static void close_bed(void)
+static void close_fixture(void)
 {
-    assert_int_equal(bed_replay_hash(&bed, false), share_coordinator_hash(bed.machine));
-    bed_close(&bed);
+    assert_int_equal(fixture_replay_hash(&fx, false), share_coordinator_hash(fx.machine));
+    fixture_close(&fx);
 }
 
 static enum kafka_error decide(enum share_op op, const struct share_key *key, int32_t state_epoch,
@@ -29,12 +29,12 @@ static enum kafka_error decide(enum share_op op, const struct share_key *key, in
 {
     const struct state_batch batch = { start + 1, start + 1, DELIVERY_ACKNOWLEDGED, 1 };
     const struct share_state state = { state_epoch, leader_epoch, start, 1, &batch, 1, -1 };
-    return share_coordinator_decide(bed.machine, op, key, &state);
+    return share_coordinator_decide(fx.machine, op, key, &state);
 }
 
 static const struct share_state *found(const struct share_key *key)
 {
-    return share_coordinator_find(bed.machine, key);
+    return share_coordinator_find(fx.machine, key);
 }
 
 /* The model has a rank for each offset: 0 if no batch has it, else by count and state. */
@@ -91,7 +91,7 @@ static void old_leaders_and_old_states_are_fenced(void **state)
     assert_error(decide(SHARE_READ, &KEY, 0, 5, 0), KAFKA_NONE);
     assert_error(decide(SHARE_WRITE, &KEY, 2, 5, 10), KAFKA_NONE);
     assert_error(decide(SHARE_READ, &KEY, 0, 6, 0), KAFKA_NONE);
-    bed_reload(&bed);
+    fixture_reload(&fx);
     assert_int_equal(found(&KEY)->n_completed, 1);
     assert_error(decide(SHARE_READ, &KEY, 0, 5, 0), KAFKA_FENCED_LEADER_EPOCH);
     assert_error(decide(SHARE_WRITE, &KEY, 2, 5, 20), KAFKA_FENCED_LEADER_EPOCH);
@@ -108,7 +108,7 @@ static void old_leaders_and_old_states_are_fenced(void **state)
     }
     assert_error(decide(SHARE_WRITE, &KEY, 3, 6, 20), KAFKA_FENCED_STATE_EPOCH);
     assert_null(found(&KEY));
-    close_bed();
+    close_fixture();
 }
 
 static void start_reading(const struct share_key *key)
@@ -127,7 +127,7 @@ static void a_late_deletion_leaves_a_newer_state_alone(void **state)
     assert_non_null(found(&KEY));
     assert_error(decide(SHARE_DELETE, &KEY, 5, 0, 0), KAFKA_NONE);
     assert_null(found(&KEY));
-    close_bed();
+    close_fixture();
 }
 
 static void a_late_or_refused_write_lowers_nothing(void **state)
@@ -136,12 +136,12 @@ static void a_late_or_refused_write_lowers_nothing(void **state)
     open_with(NULL);
     start_reading(&KEY);
     assert_error(decide(SHARE_WRITE, &KEY, 1, 0, 10), KAFKA_NONE);
-    uint64_t hash = share_coordinator_hash(bed.machine);
+    uint64_t hash = share_coordinator_hash(fx.machine);
     assert_error(decide(SHARE_WRITE, &KEY, 1, 0, 5), KAFKA_NONE);
-    bed.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    fx.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
     assert_error(decide(SHARE_WRITE, &KEY, 1, 0, 20), KAFKA_COORDINATOR_NOT_AVAILABLE);
-    assert_int_equal(share_coordinator_hash(bed.machine), hash);
-    close_bed();
+    assert_int_equal(share_coordinator_hash(fx.machine), hash);
+    close_fixture();
 }
 
 static void a_snapshot_follows_so_many_updates(void **state)
@@ -152,17 +152,17 @@ static void a_snapshot_follows_so_many_updates(void **state)
     for (int64_t start = 1; start <= 8; start++) {
         assert_error(decide(SHARE_WRITE, &KEY, 1, 0, start), KAFKA_NONE);
     }
-    assert_int_equal(bed.n_records, 13);
-    for (size_t i = 0; i < bed.n_records; i++) {
-        assert_int_equal(coord_record_kind(bed.records[i].record.key), i % 4 != 0);
+    assert_int_equal(fx.n_records, 13);
+    for (size_t i = 0; i < fx.n_records; i++) {
+        assert_int_equal(coord_record_kind(fx.records[i].record.key), i % 4 != 0);
     }
-    close_bed();
+    close_fixture();
 }
 
 static bool is_waiting(void *arg)
 {
     (void)arg;
-    return !list_empty(&bed.waits);
+    return !list_empty(&fx.waits);
 }
 
 /* The quiet state would otherwise hold the log's start. */
@@ -172,17 +172,17 @@ static void a_long_log_is_pruned_when_its_new_snapshots_are_committed(void **sta
     open_with(NULL);
     start_reading(&OTHER);
     start_reading(&KEY);
-    bed.commits_at_once = false;
+    fx.commits_at_once = false;
     for (int64_t start = 1; start <= 20100; start++) {
         assert_error(decide(SHARE_WRITE, &KEY, 1, 0, start), KAFKA_NONE);
     }
-    bed_run_until(&bed, is_waiting, NULL);
-    assert_int_equal(bed.start, 0);
-    bed_commit(&bed);
-    assert_true(bed.n_records - bed.start < 300);
-    bed_reload(&bed);
+    fixture_run_until(&fx, is_waiting, NULL);
+    assert_int_equal(fx.start, 0);
+    fixture_commit(&fx);
+    assert_true(fx.n_records - fx.start < 300);
+    fixture_reload(&fx);
     assert_true(found(&OTHER)->leader_epoch == 0 && found(&KEY)->start_offset == 20100);
-    close_bed();
+    close_fixture();
 }
 
 /* KAFKA-19695 */
@@ -192,14 +192,14 @@ static void the_states_of_a_deleted_topic_are_deleted(void **state)
     open_with(NULL);
     start_reading(&OTHER);
     start_reading(&KEY);
-    bed.commits_at_once = false;
-    struct image_topic *topic = image_find_topic(bed.image, &OTHER.topic_id);
-    share_coordinator_topic_deleted(bed.machine, topic);
-    image_remove_topic(bed.image, topic);
-    bed_run_until(&bed, is_waiting, NULL);
-    bed_commit(&bed);
-    assert_true(found(&OTHER) == NULL && found(&KEY) != NULL && bed.start == 2);
-    close_bed();
+    fx.commits_at_once = false;
+    struct image_topic *topic = image_find_topic(fx.image, &OTHER.topic_id);
+    share_coordinator_topic_deleted(fx.machine, topic);
+    image_remove_topic(fx.image, topic);
+    fixture_run_until(&fx, is_waiting, NULL);
+    fixture_commit(&fx);
+    assert_true(found(&OTHER) == NULL && found(&KEY) != NULL && fx.start == 2);
+    close_fixture();
 }
 
 static void new_states_are_refused_without_memory(void **state)
@@ -207,10 +207,10 @@ static void new_states_are_refused_without_memory(void **state)
     (void)state;
     open_with(NULL);
     start_reading(&KEY);
-    bed.accounts.of[ACCOUNT_GROUPS].max = bed.accounts.of[ACCOUNT_GROUPS].used;
+    fx.accounts.of[ACCOUNT_GROUPS].max = fx.accounts.of[ACCOUNT_GROUPS].used;
     assert_error(decide(SHARE_INITIALIZE, &OTHER, 1, 0, 0), KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_error(decide(SHARE_WRITE, &KEY, 1, 0, 1), KAFKA_NONE);
-    close_bed();
+    close_fixture();
 }
 
 int main(void)

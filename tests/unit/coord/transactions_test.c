@@ -1,6 +1,6 @@
 /* A coordinator of transactions: how it ends them, while its log and the leaders answer when the
  * test says so, and how another one goes on. */
-#include "group_bed.h"
+#include "group_fixture.h"
 
 #include "../meta/image_case.h"
 #include "coord/transactions/internal.h"
@@ -17,8 +17,8 @@ struct told {
     struct txn_end_request question;
 };
 
-struct scene {
-    struct bed bed;
+struct fixture {
+    struct group_fixture fx;
     struct coord_calls calls;
     struct producer_ids ids;
     struct told told[TOLD_MAX];
@@ -27,14 +27,14 @@ struct scene {
 
 static const char ID[] = "id";
 
-/* ---- the scene --------------------------------------------------------------------------------*/
+/* ---- the fixture ------------------------------------------------------------------------------*/
 
 static bool take_question(void *arg, int32_t node, struct chain *frame)
 {
-    struct scene *s = arg;
+    struct fixture *s = arg;
     struct told *told = &s->told[s->n_told++];
     assert_true(s->n_told <= TOLD_MAX);
-    uint8_t *bytes = arena_alloc(&s->bed.arena, frame->len);
+    uint8_t *bytes = arena_alloc(&s->fx.arena, frame->len);
     size_t len = frame->len;
     chain_copy(frame, bytes);
     chain_release(frame);
@@ -42,7 +42,7 @@ static bool take_question(void *arg, int32_t node, struct chain *frame)
     told->number = load_be32(bytes);
     assert_int_equal(bytes[4], coord_txn_end.key);
     assert_int_equal(wire_decode(coord_txn_end.request, 0, true, bytes_of(bytes + 5, len - 5),
-                                 &s->bed.arena, &told->question, NULL)
+                                 &s->fx.arena, &told->question, NULL)
                          .result,
                      WIRE_OK);
     return true;
@@ -51,7 +51,7 @@ static bool take_question(void *arg, int32_t node, struct chain *frame)
 static const struct coord_transport TRANSPORT = { .ask = take_question };
 
 /* The leader's answer, for all of its partitions. */
-static void answer(struct scene *s, unsigned i, enum kafka_error error)
+static void answer(struct fixture *s, unsigned i, enum kafka_error error)
 {
     const struct told *told = &s->told[i];
     int16_t errors[8];
@@ -64,36 +64,36 @@ static void answer(struct scene *s, unsigned i, enum kafka_error error)
     store_be32(chain_reserve(&frame, 4), told->number);
     wire_encode(coord_txn_end.response, 0, true, &response, &frame);
     size_t len = frame.len;
-    uint8_t *bytes = arena_alloc(&s->bed.arena, len);
+    uint8_t *bytes = arena_alloc(&s->fx.arena, len);
     chain_copy(&frame, bytes);
     chain_release(&frame);
     assert_int_equal(coord_calls_answered(&s->calls, told->node, bytes_of(bytes, len)), 0);
 }
 
-static void open_scene(struct scene *s, const char *const *settings)
+static void open_fixture(struct fixture *s, const char *const *settings)
 {
     static const int32_t TWO[] = { 2 }, THREE[] = { 3 };
-    *s = (struct scene){ .n_told = 0 };
-    bed_open_kind(&s->bed, COORD_TRANSACTIONS, settings);
-    image_free(s->bed.image);
-    s->bed.image = image_with_brokers(3, NULL);
-    assert_int_equal(apply_topic(s->bed.image, "on-two", 2, 2, TWO, 1).error, KAFKA_NONE);
-    assert_int_equal(apply_topic(s->bed.image, "on-three", 3, 1, THREE, 1).error, KAFKA_NONE);
-    coord_calls_init(&s->calls, s->bed.loop);
+    *s = (struct fixture){ .n_told = 0 };
+    fixture_open_kind(&s->fx, COORD_TRANSACTIONS, settings);
+    image_free(s->fx.image);
+    s->fx.image = image_with_brokers(3, NULL);
+    assert_int_equal(apply_topic(s->fx.image, "on-two", 2, 2, TWO, 1).error, KAFKA_NONE);
+    assert_int_equal(apply_topic(s->fx.image, "on-three", 3, 1, THREE, 1).error, KAFKA_NONE);
+    coord_calls_init(&s->calls, s->fx.loop);
     s->calls.node_id = SELF;
     s->calls.transport = &TRANSPORT;
     s->calls.transport_arg = s;
-    producer_ids_init(&s->ids, s->bed.loop);
+    producer_ids_init(&s->ids, s->fx.loop);
     s->ids.next = 100;
     s->ids.end = 200;
-    s->bed.log.calls = &s->calls;
-    s->bed.log.producer_ids = &s->ids;
+    s->fx.log.calls = &s->calls;
+    s->fx.log.producer_ids = &s->ids;
 }
 
-static void close_scene(struct scene *s)
+static void close_fixture(struct fixture *s)
 {
     coord_calls_stop(&s->calls);
-    bed_close(&s->bed);
+    fixture_close(&s->fx);
 }
 
 /* ---- producers --------------------------------------------------------------------------------*/
@@ -113,22 +113,22 @@ static void was_answered(struct txn_call *call, enum kafka_error error)
     a->error = error;
 }
 
-static struct asked *ask(struct scene *s, const struct txn_call *call)
+static struct asked *ask(struct fixture *s, const struct txn_call *call)
 {
-    struct asked *a = arena_zalloc(&s->bed.arena, sizeof *a);
+    struct asked *a = arena_zalloc(&s->fx.arena, sizeof *a);
     a->call = *call;
     a->call.id = call->id.data != NULL ? call->id : text_of(ID);
     a->call.done = was_answered;
-    a->call.errors = arena_zalloc_array(&s->bed.arena, 1, sizeof(int16_t));
+    a->call.errors = arena_zalloc_array(&s->fx.arena, 1, sizeof(int16_t));
     if (call->n_places > 0) {
         a->place = *call->places;
         a->call.places = &a->place;
     }
-    transactions_call(s->bed.transactions, &a->call);
+    transactions_call(s->fx.transactions, &a->call);
     return a;
 }
 
-static struct asked *ask_begin(struct scene *s, struct txn_caller who, int32_t timeout_ms)
+static struct asked *ask_begin(struct fixture *s, struct txn_caller who, int32_t timeout_ms)
 {
     return ask(s, &(struct txn_call){ .kind = TXN_CALL_INIT,
                                       .producer_id = who.producer_id,
@@ -144,7 +144,7 @@ static struct txn_caller told_as(const struct asked *a)
 }
 
 /* A producer with another id than the others. */
-static enum kafka_error begin_other(struct scene *s, const char *id)
+static enum kafka_error begin_other(struct fixture *s, const char *id)
 {
     const struct asked *a = ask(s, &(struct txn_call){ .kind = TXN_CALL_INIT,
                                                        .id = text_of(id),
@@ -155,13 +155,13 @@ static enum kafka_error begin_other(struct scene *s, const char *id)
     return a->error;
 }
 
-static struct txn_caller begin(struct scene *s)
+static struct txn_caller begin(struct fixture *s)
 {
     return told_as(ask_begin(s, (struct txn_caller){ -1, -1 }, MINUTE_MS));
 }
 
 /* A leader asks about its partition. */
-static struct asked *ask_about(struct scene *s, struct txn_caller who, enum txn_call_kind kind,
+static struct asked *ask_about(struct fixture *s, struct txn_caller who, enum txn_call_kind kind,
                                const char *topic, int32_t partition, uint64_t image_index)
 {
     const struct txn_place place = { .topic = text_of(topic), .partition = partition };
@@ -173,18 +173,18 @@ static struct asked *ask_about(struct scene *s, struct txn_caller who, enum txn_
                                       .image_index = image_index });
 }
 
-static struct asked *ask_add(struct scene *s, struct txn_caller who, const char *topic,
+static struct asked *ask_add(struct fixture *s, struct txn_caller who, const char *topic,
                              int32_t partition)
 {
-    return ask_about(s, who, TXN_CALL_ADD, topic, partition, image_index(s->bed.image));
+    return ask_about(s, who, TXN_CALL_ADD, topic, partition, image_index(s->fx.image));
 }
 
-static void add(struct scene *s, struct txn_caller who, const char *topic, int32_t partition)
+static void add(struct fixture *s, struct txn_caller who, const char *topic, int32_t partition)
 {
     told_as(ask_add(s, who, topic, partition));
 }
 
-static struct asked *ask_end(struct scene *s, struct txn_caller who, int committed)
+static struct asked *ask_end(struct fixture *s, struct txn_caller who, int committed)
 {
     return ask(s, &(struct txn_call){ .kind = TXN_CALL_END,
                                       .producer_id = who.producer_id,
@@ -193,21 +193,21 @@ static struct asked *ask_end(struct scene *s, struct txn_caller who, int committ
                                       .renews = true });
 }
 
-static struct txn *the_txn(const struct scene *s)
+static struct txn *the_txn(const struct fixture *s)
 {
-    return txn_find(s->bed.transactions, text_of(ID));
+    return txn_find(s->fx.transactions, text_of(ID));
 }
 
 #define assert_state(s, expected) assert_int_equal(the_txn(s)->facts.state, expected)
 
 static bool was_told(void *arg)
 {
-    return ((struct scene *)arg)->n_told > 0;
+    return ((struct fixture *)arg)->n_told > 0;
 }
 
 static bool was_told_more(void *arg)
 {
-    return ((struct scene *)arg)->n_told > 1;
+    return ((struct fixture *)arg)->n_told > 1;
 }
 
 static bool has_ended(void *arg)
@@ -220,19 +220,19 @@ static bool has_ended(void *arg)
 
 static void markers_follow_the_decision_and_the_next_transaction_follows_them(void **state)
 {
-    struct scene s;
+    struct fixture s;
     (void)state;
-    open_scene(&s, NULL);
+    open_fixture(&s, NULL);
     struct txn_caller who = begin(&s);
     add(&s, who, "on-two", 0);
     add(&s, who, "on-two", 1);
     add(&s, who, "on-three", 0);
-    s.bed.commits_at_once = false;
+    s.fx.commits_at_once = false;
     struct asked *end = ask_end(&s, who, COMMITTED);
     assert_false(end->done);
     assert_int_equal(s.n_told, 0); /* the decision is not committed */
-    bed_commit(&s.bed);
-    s.bed.commits_at_once = true;
+    fixture_commit(&s.fx);
+    s.fx.commits_at_once = true;
     struct txn_caller next = told_as(end);
     assert_int_equal(next.epoch, who.epoch + 1);
     assert_int_equal(s.n_told, 2);
@@ -250,7 +250,7 @@ static void markers_follow_the_decision_and_the_next_transaction_follows_them(vo
     told_as(held);
     assert_state(&s, TXN_ONGOING);
     assert_int_equal(the_txn(&s)->n_partitions, 1);
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 static void a_marker_is_sent_until_it_is_there(void **state)
@@ -260,8 +260,8 @@ static void a_marker_is_sent_until_it_is_there(void **state)
                                                 KAFKA_TRANSACTION_COORDINATOR_FENCED, KAFKA_NONE };
     (void)state;
     for (size_t i = 0; i < countof(FOR_NOW); i++) {
-        struct scene s;
-        open_scene(&s, NULL);
+        struct fixture s;
+        open_fixture(&s, NULL);
         struct txn_caller who = begin(&s);
         add(&s, who, "on-two", 0);
         told_as(ask_end(&s, who, ABORTED));
@@ -271,10 +271,10 @@ static void a_marker_is_sent_until_it_is_there(void **state)
             coord_calls_closed(&s.calls, 2); /* the link broke */
         }
         assert_state(&s, TXN_PREPARE_ABORT);
-        bed_run_until(&s.bed, was_told_more, &s);
+        fixture_run_until(&s.fx, was_told_more, &s);
         answer(&s, 1, KAFKA_NONE);
         assert_state(&s, TXN_COMPLETE_ABORT);
-        close_scene(&s);
+        close_fixture(&s);
     }
 }
 
@@ -283,28 +283,28 @@ static void only_a_topic_that_is_deleted_needs_no_marker(void **state)
 {
     static const int32_t TWO[] = { 2 };
     static const struct command_delete_topic GONE = { .topic_id = { { 4 } } };
-    struct scene s;
+    struct fixture s;
     (void)state;
-    open_scene(&s, NULL);
+    open_fixture(&s, NULL);
     struct txn_caller who = begin(&s);
-    uint64_t later = image_index(s.bed.image) + 1;
+    uint64_t later = image_index(s.fx.image) + 1;
     told_as(ask_about(&s, who, TXN_CALL_ADD, "new", 0, later));
     who = told_as(ask_end(&s, who, COMMITTED));
-    bed_run_ms(&s.bed, 30);
+    fixture_run_ms(&s.fx, 30);
     assert_state(&s, TXN_PREPARE_COMMIT);
-    assert_int_equal(apply_topic(s.bed.image, "new", 4, 1, TWO, 1).error, KAFKA_NONE);
+    assert_int_equal(apply_topic(s.fx.image, "new", 4, 1, TWO, 1).error, KAFKA_NONE);
     s.n_told = 1; /* of which nothing is wanted */
-    bed_run_until(&s.bed, was_told_more, &s);
+    fixture_run_until(&s.fx, was_told_more, &s);
     answer(&s, 1, KAFKA_NONE);
     assert_state(&s, TXN_COMPLETE_COMMIT);
 
     add(&s, who, "new", 0);
-    assert_int_equal(apply_one(s.bed.image, COMMAND_DELETE_TOPIC, &GONE).error, KAFKA_NONE);
+    assert_int_equal(apply_one(s.fx.image, COMMAND_DELETE_TOPIC, &GONE).error, KAFKA_NONE);
     s.n_told = 0;
     told_as(ask_end(&s, who, COMMITTED));
     assert_state(&s, TXN_COMPLETE_COMMIT);
     assert_int_equal(s.n_told, 0);
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 /* The leader of the new topic asks: an older client has added the partition before, for a newer one
@@ -319,43 +319,43 @@ static void a_topic_that_is_made_anew_gets_its_marker(void **state)
     for (int i = 0; i < 2 * HEARD_ALL; i++) {
         enum txn_call_kind kind = i % 2 == 0 ? TXN_CALL_VERIFY : TXN_CALL_ADD;
         int heard = i / 2;
-        struct scene s;
-        open_scene(&s, NULL);
-        assert_int_equal(apply_topic(s.bed.image, "anew", 4, 1, TWO, 1).error, KAFKA_NONE);
+        struct fixture s;
+        open_fixture(&s, NULL);
+        assert_int_equal(apply_topic(s.fx.image, "anew", 4, 1, TWO, 1).error, KAFKA_NONE);
         struct txn_caller who = begin(&s);
         add(&s, who, "anew", 0);
-        uint64_t then = image_index(s.bed.image) + 2;
+        uint64_t then = image_index(s.fx.image) + 2;
         if (heard == AFTER) {
             told_as(ask_about(&s, who, kind, "anew", 0, then));
             who = told_as(ask_end(&s, who, COMMITTED));
-            bed_run_ms(&s.bed, 30);
+            fixture_run_ms(&s.fx, 30);
             assert_int_equal(s.n_told, 0);
         }
-        assert_int_equal(apply_one(s.bed.image, COMMAND_DELETE_TOPIC, &GONE).error, KAFKA_NONE);
-        assert_int_equal(apply_topic(s.bed.image, "anew", 5, 1, THREE, 1).error, KAFKA_NONE);
-        assert_int_equal(image_index(s.bed.image), then);
+        assert_int_equal(apply_one(s.fx.image, COMMAND_DELETE_TOPIC, &GONE).error, KAFKA_NONE);
+        assert_int_equal(apply_topic(s.fx.image, "anew", 5, 1, THREE, 1).error, KAFKA_NONE);
+        assert_int_equal(image_index(s.fx.image), then);
         if (heard != AFTER) {
             told_as(ask_about(&s, who, kind, "anew", 0, then));
             if (heard == RELOADED) {
-                bed_reload(&s.bed);
+                fixture_reload(&s.fx);
             }
             told_as(ask_end(&s, who, COMMITTED));
         }
-        bed_run_until(&s.bed, was_told, &s);
+        fixture_run_until(&s.fx, was_told, &s);
         assert_int_equal(s.told->node, 3);
         assert_int_equal(s.told->question.partitions->topic_id.bytes[0], 5);
         answer(&s, 0, KAFKA_NONE);
         assert_state(&s, TXN_COMPLETE_COMMIT);
-        close_scene(&s);
+        close_fixture(&s);
     }
 }
 
 /* As after a takeover, when a topic with fewer partitions has the name. */
 static void a_partition_that_is_not_there_holds_up_nobody(void **state)
 {
-    struct scene s;
+    struct fixture s;
     (void)state;
-    open_scene(&s, NULL);
+    open_fixture(&s, NULL);
     struct txn_caller who = begin(&s);
     add(&s, who, "on-two", 2);
     add(&s, who, "on-two", 1);
@@ -364,48 +364,48 @@ static void a_partition_that_is_not_there_holds_up_nobody(void **state)
     assert_int_equal(s.told->question.n_partitions, 1);
     answer(&s, 0, KAFKA_NONE);
     assert_state(&s, TXN_COMPLETE_COMMIT);
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 /* ---- another coordinator ----------------------------------------------------------------------*/
 
 static void another_coordinator_goes_on_from_each_record(void **state)
 {
-    struct scene s;
+    struct fixture s;
     (void)state;
-    open_scene(&s, NULL);
+    open_fixture(&s, NULL);
     struct txn_caller who = begin(&s);
     add(&s, who, "on-two", 0);
     add(&s, who, "on-three", 0);
-    bed_reload(&s.bed);
+    fixture_reload(&s.fx);
     assert_state(&s, TXN_ONGOING);
     struct txn_caller next = told_as(ask_end(&s, who, COMMITTED));
     answer(&s, 0, KAFKA_NONE);
-    bed_reload(&s.bed); /* what it had heard is gone: both are told again */
+    fixture_reload(&s.fx); /* what it had heard is gone: both are told again */
     assert_state(&s, TXN_PREPARE_COMMIT);
     assert_int_equal(s.n_told, 4);
     answer(&s, 2, KAFKA_NONE);
     assert_state(&s, TXN_PREPARE_COMMIT);
     answer(&s, 3, KAFKA_NONE);
     assert_state(&s, TXN_COMPLETE_COMMIT);
-    bed_reload(&s.bed);
+    fixture_reload(&s.fx);
     struct txn_caller again = told_as(ask_end(&s, who, COMMITTED)); /* the answer was lost */
     assert_int_equal(again.epoch, next.epoch);
     assert_int_equal(s.n_told, 4);
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 static void a_producer_that_began_gets_the_same_epoch_from_the_next_coordinator(void **state)
 {
-    struct scene s;
+    struct fixture s;
     (void)state;
-    open_scene(&s, NULL);
+    open_fixture(&s, NULL);
     struct txn_caller who = begin(&s);
     struct txn_caller next = told_as(ask_begin(&s, who, MINUTE_MS));
     assert_int_equal(next.epoch, who.epoch + 1);
-    bed_reload(&s.bed);
+    fixture_reload(&s.fx);
     assert_int_equal(told_as(ask_begin(&s, who, MINUTE_MS)).epoch, next.epoch);
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 /* Its id is used up: the next transaction has another one, whoever coordinates by then. */
@@ -413,30 +413,30 @@ static void the_last_epoch_brings_a_new_id(void **state)
 {
     (void)state;
     for (unsigned killed = 0; killed < 3; killed++) {
-        struct scene s;
-        open_scene(&s, NULL);
+        struct fixture s;
+        open_fixture(&s, NULL);
         struct txn_caller who = begin(&s);
         struct txn_facts last = the_txn(&s)->facts;
         last.epoch = who.epoch = TXN_EPOCH_LAST;
-        assert_error(txn_append(s.bed.transactions, text_of(ID), &last, NULL, 0), KAFKA_NONE);
+        assert_error(txn_append(s.fx.transactions, text_of(ID), &last, NULL, 0), KAFKA_NONE);
         add(&s, who, "on-two", 0);
         struct txn_caller next = told_as(ask_end(&s, who, COMMITTED));
         assert_int_not_equal(next.producer_id, who.producer_id);
         assert_int_equal(next.epoch, 0);
         if (killed == 1) {
-            bed_reload(&s.bed);
+            fixture_reload(&s.fx);
         }
         const struct told *told = &s.told[s.n_told - 1];
         assert_int_equal(told->question.producer_id, who.producer_id);
         assert_int_equal(told->question.producer_epoch, TXN_EPOCH_MARKERS);
         answer(&s, s.n_told - 1, KAFKA_NONE);
         if (killed == 2) {
-            bed_reload(&s.bed);
+            fixture_reload(&s.fx);
         }
         struct txn_caller again = told_as(ask_end(&s, who, COMMITTED));
         assert_int_equal(again.producer_id, next.producer_id);
         add(&s, next, "on-two", 0);
-        close_scene(&s);
+        close_fixture(&s);
     }
 }
 
@@ -444,60 +444,60 @@ static void the_last_epoch_brings_a_new_id(void **state)
 
 static void without_memory_only_new_ids_are_refused(void **state)
 {
-    struct scene s;
+    struct fixture s;
     (void)state;
-    open_scene(&s, NULL);
-    struct account *account = &s.bed.accounts.of[ACCOUNT_TRANSACTIONS];
+    open_fixture(&s, NULL);
+    struct account *account = &s.fx.accounts.of[ACCOUNT_TRANSACTIONS];
     assert_error(begin_other(&s, "a"), KAFKA_NONE);
     struct txn_caller who = begin(&s);
     account->max = 1;
-    bed_reload(&s.bed);
+    fixture_reload(&s.fx);
     assert_error(begin_other(&s, "b"), KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_error(begin_other(&s, "a"), KAFKA_NONE);
     account->max = 1000; /* and as much again for what is known */
-    bed_reload(&s.bed);
+    fixture_reload(&s.fx);
     add(&s, who, "on-two", 0);
     told_as(ask_end(&s, who, COMMITTED));
     answer(&s, 0, KAFKA_NONE);
     assert_error(begin_other(&s, "b"), KAFKA_COORDINATOR_NOT_AVAILABLE);
     account->max = account->used + 1000;
     assert_error(begin_other(&s, "b"), KAFKA_NONE);
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 static void a_new_id_has_a_sane_length(void **state)
 {
-    struct scene s;
+    struct fixture s;
     char id[TRANSACTIONAL_ID_MAX + 2];
     (void)state;
-    open_scene(&s, NULL);
+    open_fixture(&s, NULL);
     memset(id, 'i', sizeof id);
     id[TRANSACTIONAL_ID_MAX + 1] = '\0';
     assert_error(begin_other(&s, id), KAFKA_INVALID_REQUEST);
     id[TRANSACTIONAL_ID_MAX] = '\0';
     assert_error(begin_other(&s, id), KAFKA_NONE);
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 /* ---- what comes by itself ---------------------------------------------------------------------*/
 
 static void what_takes_too_long_is_aborted_under_another_epoch(void **state)
 {
-    struct scene s;
+    struct fixture s;
     (void)state;
-    open_scene(&s, NULL);
+    open_fixture(&s, NULL);
     struct txn_caller who = told_as(ask_begin(&s, (struct txn_caller){ -1, -1 }, 20));
     add(&s, who, "on-two", 0);
     s.n_told = 1;
-    bed_run_until(&s.bed, was_told_more, &s);
+    fixture_run_until(&s.fx, was_told_more, &s);
     assert_state(&s, TXN_PREPARE_ABORT);
     assert_int_equal(s.told[1].question.producer_epoch, who.epoch + 1);
     assert_false(s.told[1].question.committed);
     answer(&s, 1, KAFKA_NONE);
-    bed_run_until(&s.bed, has_ended, &s);
+    fixture_run_until(&s.fx, has_ended, &s);
     assert_error(ask_end(&s, who, COMMITTED)->error, KAFKA_PRODUCER_FENCED);
     assert_int_equal(told_as(ask_end(&s, who, ABORTED)).epoch, who.epoch + 1);
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 static bool is_forgotten(void *arg)
@@ -508,20 +508,20 @@ static bool is_forgotten(void *arg)
 static void an_id_that_nobody_uses_is_forgotten(void **state)
 {
     static const char *const SHORT[] = { "transactional.id.expiration.ms=50", NULL };
-    struct scene s;
+    struct fixture s;
     (void)state;
-    open_scene(&s, SHORT);
+    open_fixture(&s, SHORT);
     struct txn_caller who = begin(&s);
     add(&s, who, "on-two", 0);
-    bed_run_ms(&s.bed, 120);
+    fixture_run_ms(&s.fx, 120);
     assert_state(&s, TXN_ONGOING); /* as long as it has a transaction it is used */
     who = told_as(ask_end(&s, who, COMMITTED));
     answer(&s, 0, KAFKA_NONE);
-    bed_run_until(&s.bed, is_forgotten, &s);
+    fixture_run_until(&s.fx, is_forgotten, &s);
     assert_error(ask_end(&s, who, COMMITTED)->error, KAFKA_INVALID_PRODUCER_ID_MAPPING);
-    bed_reload(&s.bed);
+    fixture_reload(&s.fx);
     assert_null(the_txn(&s));
-    close_scene(&s);
+    close_fixture(&s);
 }
 
 int main(void)

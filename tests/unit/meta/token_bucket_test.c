@@ -206,17 +206,17 @@ static void addresses_connect_at_their_rate(void **state)
 
 int main(void)
 {
-#define BED(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+#define FIXTURE_TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        BED(a_window_may_be_used_at_once_and_then_the_rate),
-        BED(the_smallest_rate_bounds_the_largest_use),
-        BED(those_under_one_name_share_and_those_of_a_default_do_not),
-        BED(a_logged_in_client_uses_the_bucket_of_its_user),
-        BED(a_new_rate_begins_anew_and_others_go_on),
-        BED(client_ids_without_end_take_no_memory_without_end),
-        BED(long_client_ids_are_told_apart_by_their_beginning),
-        BED(what_is_foreseen_is_not_used),
-        BED(addresses_connect_at_their_rate),
+        FIXTURE_TEST(a_window_may_be_used_at_once_and_then_the_rate),
+        FIXTURE_TEST(the_smallest_rate_bounds_the_largest_use),
+        FIXTURE_TEST(those_under_one_name_share_and_those_of_a_default_do_not),
+        FIXTURE_TEST(a_logged_in_client_uses_the_bucket_of_its_user),
+        FIXTURE_TEST(a_new_rate_begins_anew_and_others_go_on),
+        FIXTURE_TEST(client_ids_without_end_take_no_memory_without_end),
+        FIXTURE_TEST(long_client_ids_are_told_apart_by_their_beginning),
+        FIXTURE_TEST(what_is_foreseen_is_not_used),
+        FIXTURE_TEST(addresses_connect_at_their_rate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

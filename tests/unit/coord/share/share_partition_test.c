@@ -22,7 +22,7 @@ static struct {
     struct share_state stored;    /* what every read returns */
     enum kafka_error write_error; /* of the next write */
     unsigned n_reads, n_writes;
-} bed;
+} fixture;
 
 /* ---- in place of the metadata and the persister -----------------------------------------------*/
 
@@ -62,7 +62,7 @@ static void persisted(struct loop_task *task)
 {
     const struct persist p = *container_of(task, struct persist, task);
     share_state_cancel(p.call);
-    p.call->done(p.call, p.error, p.error == KAFKA_NONE ? &bed.stored : NULL);
+    p.call->done(p.call, p.error, p.error == KAFKA_NONE ? &fixture.stored : NULL);
 }
 
 void share_state_call(struct share_persister *persister, struct share_state_call *call,
@@ -73,105 +73,105 @@ void share_state_call(struct share_persister *persister, struct share_state_call
     call->pending = mem_zalloc(sizeof *call->pending);
     call->pending->call = call;
     if (op == SHARE_WRITE) {
-        call->pending->error = bed.write_error;
-        bed.write_error = KAFKA_NONE;
+        call->pending->error = fixture.write_error;
+        fixture.write_error = KAFKA_NONE;
     }
-    bed.n_reads += op == SHARE_READ;
-    bed.n_writes += op == SHARE_WRITE;
+    fixture.n_reads += op == SHARE_READ;
+    fixture.n_writes += op == SHARE_WRITE;
     loop_task_init(&call->pending->task, persisted);
-    loop_defer(bed.fx.loop, LOOP_NEXT, &call->pending->task);
+    loop_defer(fixture.fx.loop, LOOP_NEXT, &call->pending->task);
 }
 
 /* ---- steps ------------------------------------------------------------------------------------*/
 
-static int open_bed(void **state)
+static int open_fixture(void **state)
 {
     (void)state;
-    memset(&bed, 0, sizeof bed);
-    replica_fixture_init(&bed.fx, 1);
-    make_topic(&bed.fx, 1, true);
-    coord_init(&bed.coord, bed.fx.loop, &bed.fx.diag, &bed.fx.nodes[1].replicas, &bed.fx.file,
-               MIB(64));
-    coord_start(&bed.coord, &bed.fx.nodes[1].meta);
-    list_init(&bed.sessions);
-    bed.topic_id = image_topic(bed.fx.image, text_of("t"))->id;
-    bed.group_id = text_of("g");
+    memset(&fixture, 0, sizeof fixture);
+    replica_fixture_init(&fixture.fx, 1);
+    make_topic(&fixture.fx, 1, true);
+    coord_init(&fixture.coord, fixture.fx.loop, &fixture.fx.diag, &fixture.fx.nodes[1].replicas,
+               &fixture.fx.file, MIB(64));
+    coord_start(&fixture.coord, &fixture.fx.nodes[1].meta);
+    list_init(&fixture.sessions);
+    fixture.topic_id = image_topic(fixture.fx.image, text_of("t"))->id;
+    fixture.group_id = text_of("g");
     return 0;
 }
 
-static int close_bed(void **state)
+static int close_fixture(void **state)
 {
     (void)state;
-    coord_stop(&bed.coord);
-    assert_int_equal(bed.coord.accounts.of[ACCOUNT_FETCH_SESSIONS].used, 0);
-    replica_fixture_release(&bed.fx);
-    arena_release(&bed.arena);
+    coord_stop(&fixture.coord);
+    assert_int_equal(fixture.coord.accounts.of[ACCOUNT_FETCH_SESSIONS].used, 0);
+    replica_fixture_release(&fixture.fx);
+    arena_release(&fixture.arena);
     return 0;
 }
 
 static void put(unsigned n_batches, unsigned n_records, size_t value_len)
 {
     for (unsigned i = 0; i < n_batches; i++) {
-        put_batch(&bed.fx, 1, n_records, value_len);
+        put_batch(&fixture.fx, 1, n_records, value_len);
     }
-    run_durable(&bed.fx, 1);
+    run_durable(&fixture.fx, 1);
 }
 
 /* Stores a state in which every `step`th record is available, `n` in all, and those between are
  * accepted. */
 static void store_scattered(size_t n, int64_t step)
 {
-    struct state_batch *batches = arena_alloc_array(&bed.arena, n, sizeof *batches);
+    struct state_batch *batches = arena_alloc_array(&fixture.arena, n, sizeof *batches);
     for (size_t i = 0; i < n; i++) {
         int64_t available = (int64_t)i * step;
         batches[i] =
             (struct state_batch){ available + 1, available + step - 1, DELIVERY_ACKNOWLEDGED, 1 };
     }
-    bed.stored = (struct share_state){ .batches = batches, .n_batches = n };
+    fixture.stored = (struct share_state){ .batches = batches, .n_batches = n };
 }
 
 static enum kafka_error admits(struct share_request *request, struct text topic)
 {
     (void)request, (void)topic;
-    return bed.topic_error;
+    return fixture.topic_error;
 }
 
 static void note_done(struct share_request *request)
 {
     (void)request;
-    bed.is_done = true;
+    fixture.is_done = true;
 }
 
 static bool is_done(struct replica_fixture *fx)
 {
     (void)fx;
-    return bed.is_done;
+    return fixture.is_done;
 }
 
 /* Begins the session's next request, and returns the result of the partition. */
 static struct share_result *begin(int64_t max_records, int64_t wait_ms)
 {
-    bed.is_done = false;
-    bed.request = (struct share_request){ .arena = &bed.arena,
-                                          .group_id = bed.group_id,
-                                          .member_id = text_of("a"),
-                                          .epoch = bed.epoch++,
-                                          .sessions = &bed.sessions,
-                                          .max_records = max_records,
-                                          .exact = true,
-                                          .max_bytes = MIB(4),
-                                          .wait_ns = ms_to_ns(wait_ms),
-                                          .admits = admits,
-                                          .done = note_done };
-    share_request_begin(&bed.coord, &bed.request);
-    return share_request_add(&bed.request, &bed.topic_id, 0, true);
+    fixture.is_done = false;
+    fixture.request = (struct share_request){ .arena = &fixture.arena,
+                                              .group_id = fixture.group_id,
+                                              .member_id = text_of("a"),
+                                              .epoch = fixture.epoch++,
+                                              .sessions = &fixture.sessions,
+                                              .max_records = max_records,
+                                              .exact = true,
+                                              .max_bytes = MIB(4),
+                                              .wait_ns = ms_to_ns(wait_ms),
+                                              .admits = admits,
+                                              .done = note_done };
+    share_request_begin(&fixture.coord, &fixture.request);
+    return share_request_add(&fixture.request, &fixture.topic_id, 0, true);
 }
 
 static void finish(void)
 {
-    share_request_run(&bed.request);
-    run_until(&bed.fx, is_done);
-    share_request_end(&bed.request);
+    share_request_run(&fixture.request);
+    run_until(&fixture.fx, is_done);
+    share_request_end(&fixture.request);
 }
 
 /* Returns the number of records that were acquired. */
@@ -204,7 +204,7 @@ static void a_renewed_lock_outlasts_the_others(void **state)
     (void)state;
     put(1, 10, 32);
     assert_int_equal(fetch(10, 1000), 10);
-    run_ms(&bed.fx, 20000);
+    run_ms(&fixture.fx, 20000);
     assert_int_equal(acknowledge(0, 2, SHARE_ACK_RENEW), KAFKA_NONE);
     assert_int_equal(fetch(10, 9000), 0);
     assert_int_equal(fetch(10, 2000), 7);
@@ -223,12 +223,12 @@ static void a_fenced_write_confirms_nothing_and_drops_the_state(void **state)
     put(1, 10, 32);
     assert_int_equal(fetch(10, 1000), 10);
     for (unsigned i = 0; i < countof(FENCES); i++) {
-        bed.write_error = FENCES[i];
+        fixture.write_error = FENCES[i];
         assert_int_equal(acknowledge(0, 4, SHARE_ACK_ACCEPT), KAFKA_NOT_LEADER_OR_FOLLOWER);
         assert_int_equal(acknowledge(5, 9, SHARE_ACK_ACCEPT), KAFKA_INVALID_RECORD_STATE);
-        run_ms(&bed.fx, 1000);
+        run_ms(&fixture.fx, 1000);
         assert_int_equal(fetch(10, 1000), 10);
-        assert_int_equal(bed.n_reads, 2 + i);
+        assert_int_equal(fixture.n_reads, 2 + i);
     }
 }
 
@@ -237,10 +237,10 @@ static void a_write_without_a_response_confirms_nothing_and_is_repeated(void **s
     (void)state;
     put(1, 10, 32);
     assert_int_equal(fetch(10, 1000), 10);
-    bed.write_error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    fixture.write_error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     assert_int_equal(acknowledge(0, 4, SHARE_ACK_ACCEPT), KAFKA_COORDINATOR_NOT_AVAILABLE);
     assert_int_equal(fetch(10, 1000), 0);
-    assert_int_equal(bed.n_writes, 2);
+    assert_int_equal(fixture.n_writes, 2);
     assert_int_equal(acknowledge(5, 9, SHARE_ACK_ACCEPT), KAFKA_NONE);
 }
 
@@ -249,15 +249,15 @@ static void records_are_withheld_if_the_lease_ends_while_they_wait(void **state)
     (void)state;
     put(1, 5, 32);
     const struct share_result *result = begin(10, 1000);
-    bed.request.min_bytes = MIB(1);
-    share_request_run(&bed.request);
-    run_ms(&bed.fx, 100);
-    assert_true(!bed.is_done && result->n_acquired == 1);
-    bed.fx.nodes[1].replicas.trusted_until_ns = loop_now_ns(bed.fx.loop);
-    run_until(&bed.fx, is_done);
+    fixture.request.min_bytes = MIB(1);
+    share_request_run(&fixture.request);
+    run_ms(&fixture.fx, 100);
+    assert_true(!fixture.is_done && result->n_acquired == 1);
+    fixture.fx.nodes[1].replicas.trusted_until_ns = loop_now_ns(fixture.fx.loop);
+    run_until(&fixture.fx, is_done);
     assert_int_equal(result->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     assert_true(result->n_acquired == 0 && result->batches.len == 0);
-    share_request_end(&bed.request);
+    share_request_end(&fixture.request);
 }
 
 /* ---- bounds -----------------------------------------------------------------------------------*/
@@ -290,7 +290,7 @@ static void a_fetch_stops_skipping_when_its_wait_is_over(void **state)
         const struct txn_marker marker = { .producer_id = i };
         produces[i] = (struct produce){ .done = ignore_produce };
         list_init(&produces[i].link);
-        partition_end_txn(partition_at(&bed.fx, 1), &marker, &produces[i]);
+        partition_end_txn(partition_at(&fixture.fx, 1), &marker, &produces[i]);
     }
     put(1, 1, 32);
     assert_int_equal(fetch(1, 0), 0);
@@ -307,10 +307,10 @@ static void acknowledging_among_many_runs_spends_the_budget(void **state)
     store_scattered(N, 2);
     assert_int_equal(fetch(1, 1000), 1);
     struct share_result *result = begin(0, 0);
-    for (uint64_t i = 0; i < loop_budget(bed.fx.loop) / 10; i++) {
+    for (uint64_t i = 0; i < loop_budget(fixture.fx.loop) / 10; i++) {
         share_request_acknowledge(result, &(const struct share_acks){ &ack, 1, false });
     }
-    assert_true(loop_is_spent(bed.fx.loop));
+    assert_true(loop_is_spent(fixture.fx.loop));
     finish();
 }
 
@@ -318,13 +318,14 @@ static void reserved_memory_is_only_for_partitions_that_the_client_may_read(void
 {
     const struct uuid invented = { { 9 } };
     (void)state;
-    bed.coord.accounts.of[ACCOUNT_FETCH_SESSIONS].max = 0;
-    for (int i = 0; i < 3; i++, bed.epoch = 0) {
-        bed.topic_error = i == 0 ? KAFKA_TOPIC_AUTHORIZATION_FAILED : KAFKA_NONE;
+    fixture.coord.accounts.of[ACCOUNT_FETCH_SESSIONS].max = 0;
+    for (int i = 0; i < 3; i++, fixture.epoch = 0) {
+        fixture.topic_error = i == 0 ? KAFKA_TOPIC_AUTHORIZATION_FAILED : KAFKA_NONE;
         assert_int_equal(begin(0, 0) != NULL, i > 0);
-        assert_null(share_request_add(&bed.request, i == 1 ? &invented : &bed.topic_id, 1, true));
+        assert_null(
+            share_request_add(&fixture.request, i == 1 ? &invented : &fixture.topic_id, 1, true));
         finish();
-        assert_int_equal(bed.request.error, KAFKA_SHARE_SESSION_LIMIT_REACHED);
+        assert_int_equal(fixture.request.error, KAFKA_SHARE_SESSION_LIMIT_REACHED);
     }
 }
 
@@ -335,7 +336,7 @@ static void assert_metric(const char *series, int value)
     struct metrics metrics;
     struct buf page = { 0 };
     metrics_init(&metrics);
-    share_metrics(&bed.coord, &metrics);
+    share_metrics(&fixture.coord, &metrics);
     metrics_render(&metrics, &page);
     buf_put_u8(&page, 0);
     char *line = mem_sprintf("\nchronikd_share_%s %d\n", series, value);
@@ -367,8 +368,8 @@ static void the_metrics_count_records_by_their_state(void **state)
     assert_metric("partitions", 1);
     assert_metric("sessions", 1);
 
-    share_sessions_close(&bed.sessions);
-    run_ms(&bed.fx, 1);
+    share_sessions_close(&fixture.sessions);
+    run_ms(&fixture.fx, 1);
     assert_metric("waiting_records" OF_G, 91);
     assert_metric("acquired_records" OF_G, 0);
     assert_metric("released_records_total" OF_G, 11);
@@ -380,8 +381,8 @@ static void groups_with_long_names_are_added_up_without_labels(void **state)
     static const char NAME[300];
     (void)state;
     put(1, 100, 32);
-    for (size_t i = 0; i < 2; i++, bed.epoch = 0) {
-        bed.group_id = text_part(NAME, sizeof NAME - i);
+    for (size_t i = 0; i < 2; i++, fixture.epoch = 0) {
+        fixture.group_id = text_part(NAME, sizeof NAME - i);
         assert_int_equal(fetch(20, 1000), 20);
     }
     assert_metric("waiting_records", 160);
@@ -389,21 +390,21 @@ static void groups_with_long_names_are_added_up_without_labels(void **state)
     assert_metric("partitions", 2);
 }
 
-#define BED(test) cmocka_unit_test_setup_teardown(test, open_bed, close_bed)
+#define FIXTURE_TEST(test) cmocka_unit_test_setup_teardown(test, open_fixture, close_fixture)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BED(a_renewed_lock_outlasts_the_others),
-        BED(a_fenced_write_confirms_nothing_and_drops_the_state),
-        BED(a_write_without_a_response_confirms_nothing_and_is_repeated),
-        BED(records_are_withheld_if_the_lease_ends_while_they_wait),
-        BED(a_response_refers_to_about_16_mib_of_reads),
-        BED(a_fetch_stops_skipping_when_its_wait_is_over),
-        BED(acknowledging_among_many_runs_spends_the_budget),
-        BED(reserved_memory_is_only_for_partitions_that_the_client_may_read),
-        BED(the_metrics_count_records_by_their_state),
-        BED(groups_with_long_names_are_added_up_without_labels),
+        FIXTURE_TEST(a_renewed_lock_outlasts_the_others),
+        FIXTURE_TEST(a_fenced_write_confirms_nothing_and_drops_the_state),
+        FIXTURE_TEST(a_write_without_a_response_confirms_nothing_and_is_repeated),
+        FIXTURE_TEST(records_are_withheld_if_the_lease_ends_while_they_wait),
+        FIXTURE_TEST(a_response_refers_to_about_16_mib_of_reads),
+        FIXTURE_TEST(a_fetch_stops_skipping_when_its_wait_is_over),
+        FIXTURE_TEST(acknowledging_among_many_runs_spends_the_budget),
+        FIXTURE_TEST(reserved_memory_is_only_for_partitions_that_the_client_may_read),
+        FIXTURE_TEST(the_metrics_count_records_by_their_state),
+        FIXTURE_TEST(groups_with_long_names_are_added_up_without_labels),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

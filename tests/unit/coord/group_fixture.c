@@ -1,0 +1,383 @@
+/* The fixture: a log in memory that applies what is appended. */
+#include "group_fixture.h"
+
+#include <chronik/base/random.h>
+
+/* ---- the log ----------------------------------------------------------------------------------*/
+
+static struct bytes keep(struct bytes b)
+{
+    return b.data != NULL ? bytes_of(mem_dup(b.data, b.len), b.len) : b;
+}
+
+static enum kafka_error append(struct coord_log *log, const struct coord_batch *batch)
+{
+    struct group_fixture *fx = container_of(log, struct group_fixture, log);
+    if (fx->refuse != KAFKA_NONE) {
+        return fx->refuse;
+    }
+    for (size_t i = 0; i < batch->n; i++) {
+        fx->records = mem_grow(fx->records, &fx->cap, fx->n_records + 1, sizeof *fx->records);
+        struct coord_record *record = &fx->records[fx->n_records].record;
+        *record = batch->records[i];
+        record->key = keep(record->key);
+        record->value = keep(record->value);
+        record->offset = (int64_t)fx->n_records++;
+        struct coord_record copy = *record;
+        coord_machines[fx->kind].apply(fx->machine, &copy);
+    }
+    if (fx->commits_at_once) {
+        fx->n_committed = fx->n_records;
+    }
+    return KAFKA_NONE;
+}
+
+static bool wait_for(struct coord_log *log, struct coord_wait *wait)
+{
+    struct group_fixture *fx = container_of(log, struct group_fixture, log);
+    wait->end = (int64_t)fx->n_records;
+    if (fx->n_committed == fx->n_records) {
+        return true;
+    }
+    list_push_back(&fx->waits, &wait->link);
+    return false;
+}
+
+static bool prune(struct coord_log *log, int64_t offset)
+{
+    struct group_fixture *fx = container_of(log, struct group_fixture, log);
+    assert_in_range(offset, fx->start, fx->n_committed);
+    fx->start = (size_t)offset;
+    return true;
+}
+
+static struct config_layers config(struct coord_log *log)
+{
+    struct group_fixture *fx = container_of(log, struct group_fixture, log);
+    return config_layers_of(fx->image, 1, &fx->settings);
+}
+
+static const struct image *image(struct coord_log *log)
+{
+    return container_of(log, struct group_fixture, log)->image;
+}
+
+static const struct coord_log_ops OPS = {
+    .append = append, .wait = wait_for, .prune = prune, .config = config, .image = image
+};
+
+void fixture_fail_waits(struct group_fixture *fx, enum kafka_error error)
+{
+    struct list *it;
+    while ((it = list_pop_front(&fx->waits)) != NULL) {
+        struct coord_wait *wait = container_of(it, struct coord_wait, link);
+        wait->done(wait, error);
+    }
+}
+
+void fixture_commit(struct group_fixture *fx)
+{
+    fx->n_committed = fx->n_records;
+    fixture_fail_waits(fx, KAFKA_NONE);
+}
+
+/* ---- life -------------------------------------------------------------------------------------*/
+
+static void quiet(struct diag *diag, enum diag_level level, enum diag_module module,
+                  const char *message)
+{
+    (void)diag, (void)level, (void)module, (void)message;
+}
+
+static void set(struct group_fixture *fx, const char *setting)
+{
+    struct text value = text_of(setting);
+    struct text name = text_cut(&value, '=');
+    config_set_put(&fx->settings, name, value);
+}
+
+void fixture_open_kind(struct group_fixture *fx, enum coord_kind kind, const char *const *settings)
+{
+    *fx = (struct group_fixture){ .kind = kind, .commits_at_once = true };
+    assert_int_equal(loop_new(LOOP_THREADS, &fx->loop), 0);
+    diag_init(&fx->diag, DIAG_ERROR, quiet);
+    accounts_init(&fx->accounts, MIB(512));
+    fx->log = (struct coord_log){ .loop = fx->loop,
+                                  .diag = &fx->diag,
+                                  .accounts = &fx->accounts,
+                                  .work = &fx->work,
+                                  .ops = &OPS };
+    fx->image = image_new();
+    list_init(&fx->waits);
+    arena_init(&fx->arena, 0);
+    set(fx, "group.initial.rebalance.delay.ms=0");
+    set(fx, "group.min.session.timeout.ms=1");
+    for (size_t i = 0; settings != NULL && settings[i] != NULL; i++) {
+        set(fx, settings[i]);
+    }
+    fx->machine = coord_machines[kind].state_new(&fx->log);
+    coord_machines[kind].loaded(fx->machine);
+}
+
+void fixture_open(struct group_fixture *fx, const char *const *settings)
+{
+    fixture_open_kind(fx, COORD_GROUPS, settings);
+}
+
+static void *replay(struct group_fixture *fx, bool compacted)
+{
+    void *machine = coord_machines[fx->kind].state_new(&fx->log);
+    for (size_t i = fx->start; i < fx->n_records; i++) {
+        bool is_last = true;
+        for (size_t k = i + 1; compacted && is_last && k < fx->n_records; k++) {
+            is_last = !bytes_equal(fx->records[i].record.key, fx->records[k].record.key);
+        }
+        if (is_last) {
+            coord_machines[fx->kind].apply(machine, &fx->records[i].record);
+        }
+    }
+    return machine;
+}
+
+uint64_t fixture_replay_hash(struct group_fixture *fx, bool compacted)
+{
+    void *machine = replay(fx, compacted);
+    uint64_t hash = coord_machines[fx->kind].hash(machine);
+    coord_machines[fx->kind].state_free(machine);
+    return hash;
+}
+
+void fixture_reload(struct group_fixture *fx)
+{
+    fixture_fail_waits(fx, KAFKA_NOT_COORDINATOR);
+    coord_machines[fx->kind].state_free(fx->machine);
+    fx->machine = replay(fx, false);
+    coord_machines[fx->kind].loaded(fx->machine);
+}
+
+void fixture_close(struct group_fixture *fx)
+{
+    fixture_fail_waits(fx, KAFKA_NOT_COORDINATOR);
+    coord_machines[fx->kind].state_free(fx->machine);
+    for (unsigned kind = 0; kind < ACCOUNT_KIND_COUNT; kind++) {
+        assert_int_equal(fx->accounts.of[kind].used, 0);
+    }
+    for (size_t i = 0; i < fx->n_records; i++) {
+        free((uint8_t *)fx->records[i].record.key.data);
+        free((uint8_t *)fx->records[i].record.value.data);
+    }
+    free(fx->records);
+    config_set_release(&fx->settings);
+    image_free(fx->image);
+    arena_release(&fx->arena);
+    fixture_run_ms(fx, 1);
+    loop_free(fx->loop);
+}
+
+/* ---- the loop ---------------------------------------------------------------------------------*/
+
+struct run {
+    struct timer timer;
+    bool (*is_true)(void *arg);
+    void *arg;
+};
+
+static void look(struct timer *timer)
+{
+    struct run *run = container_of(timer, struct run, timer);
+    if (run->is_true(run->arg)) {
+        loop_stop(timer->loop);
+    } else {
+        timer_set_in(timer, NS_PER_MS);
+    }
+}
+
+void fixture_run_until(struct group_fixture *fx, bool (*is_true)(void *arg), void *arg)
+{
+    struct run run = { .is_true = is_true, .arg = arg };
+    timer_init(&run.timer, fx->loop, look);
+    timer_set_in(&run.timer, 0);
+    loop_run(fx->loop);
+}
+
+struct pause {
+    struct loop *loop;
+    uint64_t until_ns;
+};
+
+static bool is_over(void *arg)
+{
+    const struct pause *pause = arg;
+    return loop_now_ns(pause->loop) >= pause->until_ns;
+}
+
+void fixture_run_ms(struct group_fixture *fx, unsigned ms)
+{
+    struct pause pause = { fx->loop, loop_now_ns(fx->loop) + ms * NS_PER_MS };
+    fixture_run_until(fx, is_over, &pause);
+}
+
+/* ---- joining ----------------------------------------------------------------------------------*/
+
+static void joined(struct group_join *join)
+{
+    struct fixture_join *mine = container_of(join, struct fixture_join, join);
+    assert_false(mine->done);
+    mine->done = true;
+}
+
+struct fixture_join *fixture_prepare_join(struct group_fixture *fx, const char *group,
+                                          struct text member, const char *instance, int16_t version)
+{
+    /* version 0, one topic "t", no user data */
+    static const uint8_t SUBSCRIPTION[] = { 0, 0, 0, 0, 0, 1, 0, 1, 't', 0xff, 0xff, 0xff, 0xff };
+    struct fixture_join *join = arena_zalloc(&fx->arena, sizeof *join);
+    join->in = join_group_request_default;
+    join->out = join_group_response_default;
+    join->in.group_id = text_of(group);
+    join->in.member_id = arena_text(&fx->arena, member);
+    join->in.group_instance_id = text_of(instance);
+    join->in.session_timeout_ms = 30000;
+    join->in.rebalance_timeout_ms = 30000;
+    join->in.protocol_type = text_of("consumer");
+    join->in.protocols = join->protocols;
+    join->in.n_protocols = 2;
+    join->protocols[0].name = text_of("range");
+    join->protocols[1].name = text_of("roundrobin");
+    join->protocols[0].metadata = join->protocols[1].metadata =
+        bytes_of(SUBSCRIPTION, sizeof SUBSCRIPTION);
+    join->join = (struct group_join){
+        .request = &join->in,
+        .reply = &join->out,
+        .version = version,
+        .client_id = text_of("client"),
+        .client_host = text_of("/127.0.0.1"),
+        .arena = &fx->arena,
+        .done = joined,
+    };
+    return join;
+}
+
+void fixture_send_join(struct group_fixture *fx, struct fixture_join *join)
+{
+    groups_join(fx->groups, &join->join);
+}
+
+struct fixture_join *fixture_join(struct group_fixture *fx, const char *group, struct text member,
+                                  const char *instance, int16_t version)
+{
+    struct fixture_join *join = fixture_prepare_join(fx, group, member, instance, version);
+    fixture_send_join(fx, join);
+    return join;
+}
+
+static bool is_joined(void *arg)
+{
+    return ((struct fixture_join *)arg)->done;
+}
+
+struct fixture_join *fixture_joined(struct group_fixture *fx, struct fixture_join *join)
+{
+    fixture_run_until(fx, is_joined, join);
+    return join;
+}
+
+/* ---- the others -------------------------------------------------------------------------------*/
+
+static void synced(struct group_sync *sync)
+{
+    struct fixture_sync *mine = container_of(sync, struct fixture_sync, sync);
+    assert_false(mine->done);
+    mine->done = true;
+}
+
+struct fixture_sync *fixture_sync(struct group_fixture *fx, const char *group,
+                                  const struct join_group_response *me, bool leads)
+{
+    struct fixture_sync *sync = arena_zalloc(&fx->arena, sizeof *sync);
+    sync->in = sync_group_request_default;
+    sync->out = sync_group_response_default;
+    sync->in.group_id = text_of(group);
+    sync->in.generation = me->generation;
+    sync->in.member_id = me->member_id;
+    if (leads) {
+        sync->in.n_assignments = me->n_members;
+        sync->in.assignments =
+            arena_zalloc_array(&fx->arena, (size_t)me->n_members, sizeof *sync->in.assignments);
+        for (int32_t i = 0; i < me->n_members; i++) { /* each member gets its own name */
+            struct text id = me->members[i].member_id;
+            sync->in.assignments[i].member_id = id;
+            sync->in.assignments[i].assignment = bytes_of(id.data, id.len);
+        }
+    }
+    sync->sync = (struct group_sync){
+        .request = &sync->in, .reply = &sync->out, .arena = &fx->arena, .done = synced
+    };
+    groups_sync(fx->groups, &sync->sync);
+    return sync;
+}
+
+struct fixture_join *fixture_stable(struct group_fixture *fx, const char *group)
+{
+    struct fixture_join *join = fixture_joined(fx, fixture_join(fx, group, text_of(""), NULL, 3));
+    assert_error(join->out.error, KAFKA_NONE);
+    struct fixture_sync *sync = fixture_sync(fx, group, &join->out, true);
+    assert_true(sync->done);
+    assert_error(sync->out.error, KAFKA_NONE);
+    return join;
+}
+
+enum kafka_error fixture_heartbeat(struct group_fixture *fx, const char *group, struct text member,
+                                   int32_t generation)
+{
+    struct heartbeat_request in = heartbeat_request_default;
+    in.group_id = text_of(group);
+    in.member_id = member;
+    in.generation = generation;
+    return groups_heartbeat(fx->groups, &in);
+}
+
+enum kafka_error fixture_leave(struct group_fixture *fx, const char *group, struct text member)
+{
+    struct leave_group_request_member who = { .member_id = member };
+    struct leave_group_response_member result = leave_group_response_member_default;
+    enum kafka_error error = groups_leave(fx->groups, text_of(group), &who, 1, &result);
+    return error != KAFKA_NONE ? error : (enum kafka_error)result.error;
+}
+
+enum kafka_error fixture_commit_offset(struct group_fixture *fx, const char *group,
+                                       struct text member, int32_t generation, const char *topic,
+                                       int64_t offset)
+{
+    const struct group_offset one = {
+        .topic = text_of(topic), .offset = offset, .leader_epoch = 3, .metadata = text_of("note")
+    };
+    int16_t error = KAFKA_NONE;
+    const struct group_commit commit = {
+        .group_id = text_of(group),
+        .member_id = member,
+        .generation = generation,
+        .version = 8,
+        .retention_ms = -1,
+        .offsets = &one,
+        .errors = &error,
+        .n = 1,
+    };
+    enum kafka_error all = groups_commit(fx->groups, &commit);
+    return all != KAFKA_NONE ? all : (enum kafka_error)error;
+}
+
+int64_t fixture_offset(struct group_fixture *fx, const char *group, const char *topic)
+{
+    struct group_offset found;
+    return groups_offset(fx->groups, text_of(group), text_of(topic), 0, &found) ? found.offset : -1;
+}
+
+const char *fixture_state(struct group_fixture *fx, const char *group)
+{
+    struct describe_groups_response_group described = describe_groups_response_group_default;
+    if (!groups_describe(fx->groups, text_of(group), &fx->arena, &described)) {
+        return NULL;
+    }
+    return described.group_state.data;
+}
