@@ -58,6 +58,7 @@ chronik_layer(coord
     groups/streams/streams_request.c
     groups/streams/streams_target.c
     groups/streams/task_reconcile.c
+    groups/streams/task_report.c
     groups/streams/tasks.c
     groups/streams/topology.c
     groups/txn_offsets.c

@@ -20,6 +20,7 @@ enum streams_status {
     STREAMS_STATUS_COUNT,
 };
 
+struct task_report;
 struct tasks;
 struct topology;
 
@@ -33,14 +34,20 @@ struct streams_heartbeat {
     struct text *topics;
     size_t n_topics;
 
+    /* Out, likewise: the memory of that topology, unless a new group takes it over. The caller
+     * releases it after the reply, whose message may point into it. */
+    struct arena topology_arena;
+
     /* Out, with STREAMS_MISSING_INTERNAL_TOPICS: some of those, for the caller to create. */
     struct meta_create_topics_request_topic *missing;
     int32_t n_missing;
 
     /* private */
     struct topology *topology; /* of the request */
-    struct tasks *owned;       /* NULL: the request does not say */
-    int32_t awaited_epoch;     /* of the target that a joining member waits for */
+    int64_t topics_hash;       /* of the topics that it was configured for, for a new group */
+    struct task_report *report;
+    struct tasks *owned;   /* NULL: the request does not say */
+    int32_t awaited_epoch; /* of the target that a joining member waits for */
 };
 
 /* Checks all of the request that can be checked without its group, and may run in a job. An error

@@ -15,7 +15,8 @@
 enum {
     CREATE_AT_ONCE = 10, /* topics in one request to the controller */
     CREATE_TIMEOUT_MS = 5000,
-    BYTES_PER_UNIT = 4, /* of a topology that is parsed, or of tasks that are sorted */
+    BYTES_PER_UNIT = 4,   /* of a topology that is parsed, or of tasks that are sorted */
+    ROUTINE_BYTES = 2048, /* of a heartbeat that never waits for a job */
 };
 
 struct streams_state {
@@ -129,7 +130,8 @@ static void streams_create(struct request *request)
 static void streams_answered(struct group_heartbeat *base, enum kafka_error error)
 {
     struct request *request = base->arg;
-    const struct streams_heartbeat *heartbeat = container_of(base, struct streams_heartbeat, base);
+    struct streams_heartbeat *heartbeat = container_of(base, struct streams_heartbeat, base);
+    arena_take(&request->arena, &heartbeat->topology_arena);
     error = api_heartbeat_result(base, heartbeat->request->group_id, error);
     if (error != KAFKA_NONE) {
         streams_refuse(request, error, base->message);
@@ -153,6 +155,7 @@ static void streams_submit(struct request *request)
                              &state->error);
     }
     if (groups == NULL) {
+        arena_take(&request->arena, &heartbeat->topology_arena);
         streams_refuse(request, state->error, heartbeat->base.message);
         return;
     }
@@ -198,6 +201,7 @@ void handle_streams_group_heartbeat(struct request *request)
     state->heartbeat.request = in;
     state->heartbeat.reply = request->reply;
     uint64_t units = request->frame_bytes / BYTES_PER_UNIT;
-    loop_spend(request->api->loop, in->topology == NULL ? units : 0);
-    api_offload(request, in->topology != NULL ? units : 0, streams_check, streams_authorize);
+    bool is_routine = in->topology == NULL && request->frame_bytes <= ROUTINE_BYTES;
+    loop_spend(request->api->loop, is_routine ? units : 0);
+    api_offload(request, is_routine ? 0 : units, streams_check, streams_authorize);
 }

@@ -22,6 +22,9 @@ struct groups {
     struct diag_limit silent; /* lines about silent members */
     bool is_serving;          /* loaded, and not being freed: timers run */
 
+    /* The heartbeat whose topology is being appended for a new streams group, or NULL. */
+    struct streams_heartbeat *streams_founder;
+
     /* The pass that tells every group of changed topics (groups.c). */
     struct loop_task notify;
     uint64_t notify_place; /* map_scan() */

@@ -31,6 +31,7 @@ struct wide {
     struct init_producer_id_response producer; /* of the first transactional id */
     struct join_group_response member;
     char member_id[100];
+    int32_t n_asked;
 };
 
 /* ---- the lists of a schema --------------------------------------------------------------------*/
@@ -112,11 +113,11 @@ static const struct {
     { "sync_group_request", "protocol_name", 0, "name-0" },
     { NULL, "protocol_type", 0, "consumer" },
     { "leave_group_request", "group_id", 0, "joined" },
-    { "consumer_group_heartbeat_request", "group_id", 0, "consuming" },
     { "consumer_group_heartbeat_request", "member_id", 0, "member" },
     { "consumer_group_heartbeat_request", "server_assignor", 0, "uniform" },
-    { "share_group_heartbeat_request", "group_id", 0, "sharing" },
     { "share_group_heartbeat_request", "member_id", 0, "member" },
+    { "streams_group_heartbeat_request", "member_id", 0, "member" },
+    { "streams_group_heartbeat_request_task", "subtopology_id", 0, "name-0" },
     { "alter_share_group_offsets_request", "group_id", 0, "altered" },
     { "delete_share_group_offsets_request", "group_id", 0, "altered" },
     { "create_topics_request", "num_partitions", -1, NULL },
@@ -155,11 +156,28 @@ static struct text wide_name(struct wide *wide, int32_t i)
                       : arena_printf(&wide->arena, "other-%d", i);
 }
 
+/* Returns true for the heartbeats of consumer, share and streams groups. */
+static bool has_members(const struct wire_api *api)
+{
+    return api == &wire_consumer_group_heartbeat || api == &wire_share_group_heartbeat ||
+           api == &wire_streams_group_heartbeat;
+}
+
+/* Each heartbeat has a group of its own, whose epochs no earlier request has moved. */
+static struct text wide_group(struct wide *wide)
+{
+    return arena_printf(&wide->arena, "members-%d", wide->n_asked);
+}
+
 static void wide_text(struct wide *wide, const struct wire_struct *s, const struct wire_field *f,
                       int32_t i, struct text *to)
 {
     int value = wide_find_value(s, f);
-    if (wide->list == NULL && field_can_be_null(f, wide->version)) {
+    if (has_members(wide->api) && strcmp(f->name, "group_id") == 0) {
+        *to = wide_group(wide);
+    } else if (wide->api == &wire_streams_group_heartbeat && strcmp(f->name, "name") == 0) {
+        *to = arena_printf(&wide->arena, "internal-%d", i);
+    } else if (wide->list == NULL && field_can_be_null(f, wide->version)) {
         *to = TEXT_NULL;
     } else if (value >= 0 && VALUES[value].text != NULL) {
         *to = text_of(VALUES[value].text);
@@ -183,9 +201,11 @@ static void wide_number(struct wide *wide, const struct wire_struct *s, const st
         n = wide->producer.producer_id;
     } else if (strstr(f->name, "producer_epoch") != NULL) {
         n = wide->producer.producer_epoch;
-    } else if (strcmp(f->name, "generation") == 0 || (wide->api == &wire_consumer_group_heartbeat &&
-                                                      strcmp(f->name, "member_epoch") == 0)) {
+    } else if (strcmp(f->name, "generation") == 0 ||
+               (has_members(wide->api) && strcmp(f->name, "member_epoch") == 0)) {
         n = wide->member.generation;
+    } else if (is_partition && wide->api == &wire_streams_group_heartbeat) {
+        n = i % FILLED_PARTITIONS;
     } else if (is_partition && wide_known(i) >= 0) {
         n = is_listed ? i / 2 % FILLED_PARTITIONS : 0;
     } else if (!is_partition && f->kind != WIRE_ARRAY) {
@@ -231,8 +251,15 @@ static int32_t wide_count(const struct wide *wide, const struct wire_field *f)
 {
     bool is_free =
         wide->list != NULL && strcmp(f->name, "assignments") == 0 && !has_list(f, wide->list);
+    if (wide->list == f && strcmp(f->name, "copartition_groups") == 0) {
+        return (int32_t)min_i64(wide->count, 200); /* more need too much memory for their bytes */
+    }
     if (wide->list == f) {
         return f != NULL && f->max != 0 ? (int32_t)min_i64(wide->count, f->max) : wide->count;
+    }
+    if (wide->api == &wire_streams_group_heartbeat) { /* a topology needs no more than a source */
+        return has_list(f, wide->list) || strcmp(f->name, "subtopologies") == 0 ||
+               (strcmp(f->name, "source_topics") == 0 && f->element == WIRE_STRING);
     }
     if (wide->list != NULL && !is_free) {
         return 1;
@@ -294,7 +321,7 @@ static void wide_join(struct wide *wide)
 static void wide_join_consumer(struct wide *wide)
 {
     struct consumer_group_heartbeat_request in = consumer_group_heartbeat_request_default;
-    in.group_id = text_of("consuming");
+    in.group_id = wide_group(wide);
     in.member_id = text_of("member");
     in.instance_id = wide_name(wide, 0);
     in.rebalance_timeout_ms = 10000;
@@ -303,6 +330,30 @@ static void wide_join_consumer(struct wide *wide)
         CALL(&wide->client, consumer_group_heartbeat, 1, &in);
     assert_int_equal(out->error, KAFKA_NONE);
     wide->member.generation = out->member_epoch;
+}
+
+/* A member of a streams group sends its topology when it joins, and its tasks afterwards. */
+static void wide_join_streams(struct wide *wide, struct streams_group_heartbeat_request *in)
+{
+    struct streams_group_heartbeat_request join = *in;
+    struct streams_group_heartbeat_request_topology *topology =
+        arena_zalloc(&wide->arena, sizeof *topology);
+    const struct wire_field *field = wide->api->request->fields;
+    while (strcmp(field->name, "topology") != 0) {
+        field++;
+    }
+    wide_struct(wide, field->of, 0, topology);
+    join.topology = topology;
+    join.member_epoch = join.n_active_tasks = join.n_standby_tasks = join.n_warmup_tasks = 0;
+    if (wide->list == NULL || has_list(field, wide->list)) {
+        *in = join;
+        return;
+    }
+    join.n_client_tags = join.n_task_offsets = join.n_task_end_offsets = 0;
+    struct streams_group_heartbeat_response *out =
+        CALL(&wide->client, streams_group_heartbeat, 1, &join);
+    assert_int_equal(out->error, KAFKA_NONE);
+    in->member_epoch = out->member_epoch;
 }
 
 /* Asks for the ids that the broker has given to what exists. */
@@ -344,12 +395,17 @@ static void wide_ask(struct wide *wide)
 {
     bool seen[UINT8_MAX + 1] = { false };
     void *in = arena_alloc(&wide->arena, wide->api->request->size);
+    wide->n_asked++;
+    wide->member.generation = 0;
     if (wide->api == &wire_sync_group) {
         wide_join(wide);
     } else if (wide->api == &wire_consumer_group_heartbeat) {
         wide_join_consumer(wide);
     }
     wide_struct(wide, wide->api->request, 0, in);
+    if (wide->api == &wire_streams_group_heartbeat) {
+        wide_join_streams(wide, in);
+    }
     void *out = client_call(&wide->client, wide->api, wide->version, in);
     wide_ask_another(&wide->client);
     walk(wide->api->response, wide->version, out, wide_note_error, seen);

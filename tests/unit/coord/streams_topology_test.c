@@ -1,7 +1,7 @@
 /* What follows from a topology: partitions of internal topics, tasks, and what is wrong with it. */
 #include "../../support/test.h"
 
-#include "coord/groups/streams/topology.h"
+#include "coord/groups/streams/task_report.h"
 #include "streams_topology.h"
 
 #include <chronik/wire/codec.h>
@@ -124,12 +124,57 @@ static void whatever_is_parsed_can_be_configured(void **state)
     arena_release(&arena);
 }
 
+static void reported_tasks_get_the_numbers_of_the_topology(void **state)
+{
+    int32_t partitions[] = { 3, 1 };
+    struct streams_group_heartbeat_request_task_set active[] = {
+        { text_of("2"), partitions, 2 },
+        { text_of("-"), partitions, 1 },
+    };
+    struct streams_group_heartbeat_request_task_set standby = { text_of("1"), partitions, 1 };
+    struct streams_group_heartbeat_request_task_offset offsets[] = { { text_of("old"), 0, 5 },
+                                                                     { text_of("2"), 1, 6 },
+                                                                     { text_of("+"), 0, 7 },
+                                                                     { text_of("1"), 3, 8 } };
+    struct streams_group_heartbeat_request in = streams_group_heartbeat_request_default;
+    struct arena arena = { 0 };
+    struct text fault;
+    (void)state;
+    in.active_tasks = active;
+    in.n_active_tasks = countof(active);
+    in.standby_tasks = &standby;
+    in.n_standby_tasks = 1;
+    in.task_offsets = offsets;
+    in.n_task_offsets = countof(offsets);
+    struct bytes value = topology_encode(write_topology("<a; <b; <c", &arena), &arena);
+    struct task_report *report = task_report_parse(&in, &arena);
+    task_report_resolve(report, topology_parse(value, &arena, &fault));
+
+    struct task owned[] = { { 1, TASK_STANDBY, 3, 0 },
+                            { 2, TASK_ACTIVE, 1, 0 },
+                            { 2, TASK_ACTIVE, 3, 0 } };
+    assert_true(tasks_equal(&report->owned, &(struct tasks){ owned, countof(owned) }));
+    assert_true(text_is(report->unknown_id, "-"));
+    assert_int_equal(report->offsets.n, 2);
+    assert_int_equal(task_offsets_get(&report->offsets, &owned[0]), 8);
+    assert_int_equal(task_offsets_get(&report->offsets, &owned[1]), 6);
+
+    in.n_task_offsets = TASK_REPORT_IDS_MAX;
+    in.task_offsets = arena_zalloc_array(&arena, TASK_REPORT_IDS_MAX, sizeof *offsets);
+    for (int32_t i = 0; i < in.n_task_offsets; i++) {
+        in.task_offsets[i].subtopology_id = arena_printf(&arena, "%d", i);
+    }
+    assert_null(task_report_parse(&in, &arena)); /* with "-", one too many */
+    arena_release(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_topology_has_its_outcome),
         cmocka_unit_test(the_order_of_subtopologies_makes_no_other_topology),
         cmocka_unit_test(whatever_is_parsed_can_be_configured),
+        cmocka_unit_test(reported_tasks_get_the_numbers_of_the_topology),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -133,7 +133,7 @@ void streams_refresh(struct streams_group *group);
 void streams_read_settings(struct streams_settings *settings, const struct group *group);
 
 /* Configures the topology for the topics that exist; returns their hash. */
-int64_t streams_configure(struct topology *topology, const struct image *image);
+int64_t streams_configure(struct topology *topology, struct coord_log *log);
 
 /* Returns true if topics or settings are not those that the group's epoch was raised for. */
 bool streams_is_outdated(const struct streams_group *group);

@@ -228,11 +228,20 @@ void streams_read_settings(struct streams_settings *settings, const struct group
         config_group_number(&layers, GROUP_SETTING_STREAMS_ACCEPTABLE_RECOVERY_LAG);
 }
 
-int64_t streams_configure(struct topology *topology, const struct image *image)
+int64_t streams_configure(struct topology *topology, struct coord_log *log)
 {
+    const struct image *image = coord_image(log);
     uint64_t hash = 0;
+    size_t at = 0, n = image_topic_count(image);
+    loop_spend(log->loop, topology->n_topics);
     for (size_t i = 0; i < topology->n_topics; i++) {
-        const struct image_topic *topic = image_topic(image, topology->topics[i].name);
+        /* Both lists are sorted, and an application's topics are mostly neighbours. */
+        struct text name = topology->topics[i].name;
+        if (at < n && text_compare(text_of(image_topic_at(image, at)->name), name) < 0) {
+            at = image_topic_from(image, name);
+        }
+        bool exists = at < n && text_is(name, image_topic_at(image, at)->name);
+        const struct image_topic *topic = exists ? image_topic_at(image, at++) : NULL;
         topology->topics[i].n_partitions = topic != NULL ? topic->n_partitions : 0;
         if (topic != NULL) {
             hash = hash_bytes(hash + (uint64_t)topic->n_partitions, &topic->id, sizeof topic->id);
@@ -246,10 +255,8 @@ void streams_refresh(struct streams_group *group)
 {
     streams_read_settings(&group->settings, group->base);
     if (group->topics_changed && group->topology != NULL) {
-        struct coord_log *log = group->groups->log;
         group->topics_changed = false;
-        group->topics_hash = streams_configure(group->topology, coord_image(log));
-        loop_spend(log->loop, group->topology->n_topics);
+        group->topics_hash = streams_configure(group->topology, group->groups->log);
     }
 }
 

@@ -7,6 +7,7 @@
  * A joining member is parked until a target has it, any other one while there is no news for it.
  * Nothing is recorded for a request that is refused. */
 #include "streams.h"
+#include "task_report.h"
 
 #include <chronik/wire/codec.h>
 
@@ -81,13 +82,9 @@ static enum kafka_error streams_read_owned(const struct streams_member *member,
 {
     const struct topology *topology = member->group->topology;
     const struct task_position *at = &member->position;
-    const struct task_lists lists[] = TASK_LISTS_BY_ROLE(heartbeat->request, );
-    struct text unknown = TEXT_NULL;
-    struct tasks *owned = NULL;
-    if (lists[TASK_ACTIVE].n >= 0) {
-        owned = arena_alloc(heartbeat->base.arena, sizeof *owned);
-        *owned = topology_get_tasks(topology, lists, 0, heartbeat->base.arena, &unknown);
-    }
+    struct text unknown = heartbeat->report->unknown_id;
+    struct tasks *owned =
+        heartbeat->request->n_active_tasks >= 0 ? &heartbeat->report->owned : NULL;
     heartbeat->owned = owned;
     int32_t epoch = heartbeat->request->member_epoch;
     if (!task_position_accepts(at, epoch, owned)) {
@@ -115,25 +112,11 @@ static enum kafka_error streams_read_owned(const struct streams_member *member,
     return KAFKA_NONE;
 }
 
-/* Offsets of other subtopologies are left out: a state directory may be of an older topology. */
-static enum kafka_error
-streams_read_offsets(const struct topology *topology, struct streams_heartbeat *heartbeat,
-                     const struct streams_group_heartbeat_request_task_offset *from, int32_t n,
-                     struct task_offsets *ret_set)
+static enum kafka_error streams_check_offsets(const struct topology *topology,
+                                              struct streams_heartbeat *heartbeat,
+                                              const struct task_offsets *set)
 {
-    struct task_offsets set = {
-        .at = arena_alloc_array(heartbeat->base.arena, (size_t)max_i64(n, 0), sizeof *set.at),
-    };
-    for (int32_t i = 0; i < n; i++) {
-        int32_t index = topology_find_subtopology(topology, from[i].subtopology_id);
-        if (index >= 0) {
-            set.at[set.n++] = (struct task_offset){
-                .task = { .subtopology = (uint16_t)index, .partition = from[i].partition },
-                .offset = from[i].offset,
-            };
-        }
-    }
-    const struct task_offset *twice = task_offsets_sort(&set);
+    const struct task_offset *twice = task_offsets_find_duplicate(set);
     if (twice != NULL) {
         const struct subtopology *sub = &topology->subtopologies[twice->task.subtopology];
         return REFUSE(
@@ -141,7 +124,6 @@ streams_read_offsets(const struct topology *topology, struct streams_heartbeat *
             "Task offsets contain a duplicate entry for subtopology %.*s and partition %d.",
             TEXT_ARG(sub->spec->subtopology_id), twice->task.partition);
     }
-    *ret_set = set;
     return KAFKA_NONE;
 }
 
@@ -333,12 +315,12 @@ static enum kafka_error streams_update(struct streams_update *update,
         update->end_offsets = update->member->end_offsets;
     }
     if (in->n_task_offsets >= 0) {
-        error = streams_read_offsets(topology, heartbeat, in->task_offsets, in->n_task_offsets,
-                                     &update->offsets);
+        update->offsets = heartbeat->report->offsets;
+        error = streams_check_offsets(topology, heartbeat, &update->offsets);
     }
     if (in->n_task_end_offsets >= 0 && error == KAFKA_NONE) {
-        error = streams_read_offsets(topology, heartbeat, in->task_end_offsets,
-                                     in->n_task_end_offsets, &update->end_offsets);
+        update->end_offsets = heartbeat->report->end_offsets;
+        error = streams_check_offsets(topology, heartbeat, &update->end_offsets);
     }
     if (update->member != NULL) {
         streams_close_idle_warmups(update->member, update);
@@ -399,9 +381,13 @@ static enum kafka_error streams_found_group(struct groups *groups,
         old->kind->put_tombstones(old, &update.batch);
     }
     streams_read_settings(&group.settings, &base);
-    group.topics_hash = streams_configure(topology, coord_image(groups->log));
+    group.topics_hash = heartbeat->topics_hash = streams_configure(topology, groups->log);
     streams_put_topology(&update.batch, base.id, topology);
-    return streams_update(&update, heartbeat, ret_member);
+    task_report_resolve(heartbeat->report, topology);
+    groups->streams_founder = heartbeat;
+    error = streams_update(&update, heartbeat, ret_member);
+    groups->streams_founder = NULL;
+    return error;
 }
 
 static enum kafka_error streams_join(struct groups *groups, struct streams_group *group,
@@ -421,6 +407,7 @@ static enum kafka_error streams_join(struct groups *groups, struct streams_group
             .former = streams_instance(group, in->instance_id),
         };
         update.former = update.former != update.member ? update.former : NULL;
+        task_report_resolve(heartbeat->report, group->topology);
         error = streams_update(&update, heartbeat, ret_member);
     }
     group = streams_find(groups, in->group_id); /* some records may be in, despite an error */
@@ -545,6 +532,7 @@ void streams_heartbeat(struct groups *groups, struct streams_heartbeat *heartbea
     }
     if (error == KAFKA_NONE && in->member_epoch > 0) {
         struct streams_update update = { .group = group, .member = member };
+        task_report_resolve(heartbeat->report, group->topology);
         error = streams_read_owned(member, heartbeat);
         error = error == KAFKA_NONE ? streams_update(&update, heartbeat, &member) : error;
     }

@@ -85,7 +85,7 @@ static struct tasks streams_decode_tasks(const struct streams_group *group,
     struct tasks tasks = { 0 };
     size_t n = 0;
     if (group->topology != NULL) {
-        tasks = topology_get_tasks(group->topology, lists, epoch, arena, NULL);
+        tasks = topology_get_tasks(group->topology, lists, epoch, arena);
     }
     for (size_t i = 0; i < tasks.n; i++) {
         if (n == 0 || task_id(&tasks.at[n - 1]) != task_id(&tasks.at[i])) {
@@ -166,12 +166,23 @@ void streams_member_unlist(struct streams_member *member)
 void streams_decode(struct streams_group *group)
 {
     struct arena *scratch = &group->groups->scratch;
+    struct streams_heartbeat *founder = group->groups->streams_founder;
+    struct bytes value = group->saved[SAVED_TOPOLOGY];
     struct text fault = TEXT_NULL;
     account_refund(&group->base->kept, group->arena.used);
     arena_release(&group->arena);
-    group->topology = group->saved[SAVED_TOPOLOGY].data != NULL
-                          ? topology_parse(group->saved[SAVED_TOPOLOGY], &group->arena, &fault)
-                          : NULL;
+    group->topics_changed = true;
+    if (value.data == NULL) {
+        group->topology = NULL;
+    } else if (founder != NULL && bytes_equal(founder->topology->value, value)) {
+        group->topology = founder->topology; /* a large one was parsed in a job */
+        arena_take(&group->arena, &founder->topology_arena);
+        group->groups->streams_founder = NULL;
+        group->topics_hash = founder->topics_hash;
+        group->topics_changed = false;
+    } else {
+        group->topology = topology_parse(value, &group->arena, &fault);
+    }
     account_charge(&group->base->kept, group->arena.used);
     if (fault.data != NULL) {
         diag_warn(group->groups->log->diag, DIAG_COORD,
@@ -179,7 +190,6 @@ void streams_decode(struct streams_group *group)
                   "reason=\"%.*s\"",
                   TEXT_ARG(group->base->id), TEXT_ARG(fault));
     }
-    group->topics_changed = true;
     streams_decode_epochs(group, scratch);
     map_each (node, &group->members) {
         struct streams_member *member = container_of(node, struct streams_member, node);

@@ -1,5 +1,6 @@
 /* What a StreamsGroupHeartbeat must look like, whatever its group. The messages are Kafka's. */
 #include "streams.h"
+#include "task_report.h"
 
 enum {
     ID_BYTES_MAX = 1000, /* of a member, an instance, a rack, a process or a host */
@@ -102,14 +103,18 @@ enum kafka_error streams_check_request(struct streams_heartbeat *heartbeat, stru
     if (message->data == NULL) {
         *message = streams_size_fault(in, arena);
     }
+    if (message->data == NULL && (heartbeat->report = task_report_parse(in, arena)) == NULL) {
+        *message = arena_printf(arena, "A member may name tasks and offsets of %d subtopologies.",
+                                TASK_REPORT_IDS_MAX);
+    }
     if (message->data != NULL) {
         return KAFKA_INVALID_REQUEST;
     }
     if (in->topology == NULL) {
         return KAFKA_NONE;
     }
-    struct topology *topology =
-        topology_parse(topology_encode(in->topology, arena), arena, message);
+    struct arena *own = &heartbeat->topology_arena;
+    struct topology *topology = topology_parse(topology_encode(in->topology, own), own, message);
     if (topology == NULL) {
         return KAFKA_STREAMS_INVALID_TOPOLOGY;
     }

@@ -52,11 +52,15 @@ void tasks_sort(struct tasks *set)
     set->n = kept;
 }
 
-const struct task_offset *task_offsets_sort(struct task_offsets *set)
+void task_offsets_sort(struct task_offsets *set)
 {
     if (set->n > 0) {
         qsort(set->at, set->n, sizeof *set->at, tasks_by_id);
     }
+}
+
+const struct task_offset *task_offsets_find_duplicate(const struct task_offsets *set)
+{
     for (size_t i = 1; i < set->n; i++) {
         if (task_id(&set->at[i - 1].task) == task_id(&set->at[i].task)) {
             return &set->at[i];

@@ -67,8 +67,10 @@ struct task_offsets {
     size_t n;
 };
 
+void task_offsets_sort(struct task_offsets *set);
+
 /* Returns the second entry of a task that comes twice, or NULL. */
-const struct task_offset *task_offsets_sort(struct task_offsets *set);
+const struct task_offset *task_offsets_find_duplicate(const struct task_offsets *set);
 
 /* The task's entry, or NULL; and its offset, 0 unless that is known. */
 struct task_offset *task_offsets_find(const struct task_offsets *set, const struct task *task);

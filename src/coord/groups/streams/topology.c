@@ -18,7 +18,7 @@ enum {
 
 /* ---- finding ----------------------------------------------------------------------------------*/
 
-static int subtopology_id_compare(struct text a, struct text b)
+int subtopology_id_compare(struct text a, struct text b)
 {
     return a.len != b.len ? (a.len > b.len) - (a.len < b.len) : text_compare(a, b);
 }
@@ -550,7 +550,7 @@ size_t task_lists_count(const struct task_lists lists[TASK_ROLES])
 
 struct tasks topology_get_tasks(const struct topology *topology,
                                 const struct task_lists lists[TASK_ROLES], int32_t epoch,
-                                struct arena *arena, struct text *ret_unknown)
+                                struct arena *arena)
 {
     struct tasks tasks = tasks_alloc(arena, task_lists_count(lists));
     for (int role = 0; role < TASK_ROLES; role++) {
@@ -558,9 +558,6 @@ struct tasks topology_get_tasks(const struct topology *topology,
             const struct streams_current_value_task_set list = task_lists_at(&lists[role], i);
             int32_t index = topology_find_subtopology(topology, list.subtopology_id);
             bool has_epochs = list.n_assignment_epochs == list.n_partitions;
-            if (index < 0 && ret_unknown != NULL) {
-                *ret_unknown = list.subtopology_id;
-            }
             for (int32_t k = 0; index >= 0 && k < list.n_partitions; k++) {
                 tasks.at[tasks.n++] = (struct task){
                     .subtopology = (uint16_t)index,

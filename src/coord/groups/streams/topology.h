@@ -72,6 +72,9 @@ static inline bool topology_topic_is_missing(const struct topology_topic *topic)
     return topic->info != NULL && topic->n_partitions == 0;
 }
 
+/* The order of subtopologies. */
+int subtopology_id_compare(struct text a, struct text b);
+
 /* NULL, and -1: there is none of that name. */
 struct topology_topic *topology_find_topic(const struct topology *topology, struct text name);
 int32_t topology_find_subtopology(const struct topology *topology, struct text id);
@@ -99,10 +102,10 @@ struct task_lists {
 size_t task_lists_count(const struct task_lists lists[TASK_ROLES]);
 
 /* The tasks of the lists; `epoch` for those without their own. Those of unknown subtopologies are
- * left out, and `*ret_unknown`, which may be NULL, is set to the id of one. */
+ * left out. */
 struct tasks topology_get_tasks(const struct topology *topology,
                                 const struct task_lists lists[TASK_ROLES], int32_t epoch,
-                                struct arena *arena, struct text *ret_unknown);
+                                struct arena *arena);
 
 /* The lists of a role, as `*ret_n` elements of `size` bytes. */
 void *topology_list_tasks(const struct topology *topology, const struct tasks *tasks,
