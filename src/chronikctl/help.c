@@ -17,7 +17,7 @@ enum {
 
 const char HELP_POSITIONS[] =
     "A position is earliest, latest or now; an offset; a time ago, as in -1h; or a date, as in "
-    "2026-12-20T10:00 (UTC) or @1797760800.";
+    "2026-12-20T10:00 (UTC) or @1797760800000 (milliseconds since 1970).";
 
 struct help {
     struct buf *out;

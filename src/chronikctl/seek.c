@@ -21,6 +21,14 @@ bool seek_read_target(struct text t, int64_t now_ms, struct seek_target *ret_tar
     return true;
 }
 
+void seek_warn_of_seconds(struct ctl *ctl, struct text t)
+{
+    if (time_arg_looks_like_seconds(t)) {
+        ctl_note(ctl, "warning: %.*s is in milliseconds, a time in 1970; for seconds use %.*s000",
+                 TEXT_ARG(t), TEXT_ARG(t));
+    }
+}
+
 void seek_init(struct ctl *ctl, struct seek *seek, const struct topics *topics)
 {
     size_t n = 0;

@@ -35,6 +35,9 @@ struct seek {
  * these. */
 bool seek_read_target(struct text t, int64_t now_ms, struct seek_target *ret_target);
 
+/* Prints a warning if the position was probably meant as a Unix time in seconds. */
+void seek_warn_of_seconds(struct ctl *ctl, struct text t);
+
 struct seek_line {
     const struct topic *topic; /* NULL: the line is empty, or another group's */
     int32_t partition;

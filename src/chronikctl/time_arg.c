@@ -113,6 +113,12 @@ bool time_arg_parse(struct text t, int64_t now_ms, int64_t *ret_ms)
     return time_arg_parse_date(t, ret_ms);
 }
 
+bool time_arg_looks_like_seconds(struct text t)
+{
+    int64_t n;
+    return t.len == 11 && t.data[0] == '@' && text_to_i64(text_part(t.data + 1, 10), &n) && n > 0;
+}
+
 enum position_kind time_arg_parse_position(struct text t, int64_t now_ms, int64_t *ret_ms)
 {
     bool has_mark = text_starts_with(t, "@");
@@ -124,9 +130,9 @@ enum position_kind time_arg_parse_position(struct text t, int64_t now_ms, int64_
     if (word_match(text_of("latest"), time) <= WORD_SYNONYM) {
         return POSITION_LATEST;
     }
-    /* Ten digits are seconds and nineteen are nanoseconds, as date(1) and rpk have them. */
-    if (has_mark && (time.len == 10 || time.len == 19) && text_to_i64(time, &n) && n > 0) {
-        *ret_ms = time.len == 10 ? n * 1000 : n / 1000000;
+    /* Nineteen digits are nanoseconds; as milliseconds they would lie after every record. */
+    if (has_mark && time.len == 19 && text_to_i64(time, &n) && n > 0) {
+        *ret_ms = n / 1000000;
         return POSITION_TIME;
     }
     return (has_mark || !text_to_i64(t, &n)) && time_arg_parse(time, now_ms, ret_ms)

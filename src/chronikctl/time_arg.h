@@ -15,6 +15,10 @@ enum position_kind { POSITION_NONE, POSITION_EARLIEST, POSITION_LATEST, POSITION
  * synonyms, and times, with or without an '@' in front. `*ret_ms` is set for a time. */
 enum position_kind time_arg_parse_position(struct text t, int64_t now_ms, int64_t *ret_ms);
 
+/* Returns true for '@' and ten digits, as date(1) prints them. They are parsed as milliseconds like
+ * any other number: scripts for earlier releases must not delete or skip more records. */
+bool time_arg_looks_like_seconds(struct text t);
+
 /* Appends "2026-12-20T10:00:00.000Z". */
 void time_arg_put(int64_t ms, struct buf *out);
 

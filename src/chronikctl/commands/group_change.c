@@ -125,6 +125,7 @@ void run_group_seek(struct ctl *ctl)
     }
     const struct group *group = groups.items;
     seek_init(ctl, &seek, &topics);
+    seek_warn_of_seconds(ctl, text_of(where));
     if (seek_read_target(text_of(where), loop_wall_ms(ctl->loop), &to)) {
         group_add_targets(ctl, &topics, group, to, &seek);
     } else if (!group_add_targets_from_file(ctl, &topics, group, where, &seek)) {
@@ -141,7 +142,8 @@ void run_group_seek(struct ctl *ctl)
     const struct seek_item *first = seek.items;
     if (first->to.kind == SEEK_OFFSET && first->then < first->to.n && strlen(where) >= 10 &&
         strspn(where, "0123456789") == strlen(where)) {
-        ctl_note(ctl, "Offset %s is beyond the end. For a Unix time: --to @%s", where, where);
+        ctl_note(ctl, "Offset %s is beyond the end. For a Unix time: --to @%s%s", where, where,
+                 strlen(where) == 10 ? "000" : "");
     }
     for (size_t i = 0; i < seek.n; i++) {
         output_text(&ctl->output, text_of(seek.items[i].topic->name));

@@ -46,6 +46,7 @@ static bool trim_check_targets(struct ctl *ctl)
                 ctl->args.flags[i].value);
             return false;
         }
+        seek_warn_of_seconds(ctl, where);
     }
     if (!args_has(&ctl->args, FLAG_BEFORE)) {
         ctl_fail(ctl, CTL_USAGE,

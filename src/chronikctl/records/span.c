@@ -10,6 +10,7 @@ static bool span_read_position(struct text t, int64_t now_ms, struct span_positi
     int64_t n = 0;
     enum position_kind kind = time_arg_parse_position(t, now_ms, &n);
     if (kind != POSITION_NONE) {
+        n *= time_arg_looks_like_seconds(t) ? 1000 : 1; /* as in rpk; reading loses nothing */
         *ret = (struct span_position){ kind == POSITION_TIME       ? SPAN_TIME
                                        : kind == POSITION_EARLIEST ? SPAN_FROM_START
                                                                    : SPAN_FROM_END,
@@ -48,7 +49,8 @@ bool span_read(struct text t, int64_t now_ms, struct span *ret_span)
         struct text end = text_part(t.data + i + 1, t.len - i - 1);
         ret_span->from = (struct span_position){ SPAN_FROM_START, 0 };
         if (t.data[i] == ':' && t.len > 1 &&
-            (i == 0 || span_read_position(text_part(t.data, i), now_ms, &ret_span->from)) &&
+            (i == (t.data[0] == '@') ||
+             span_read_position(text_part(t.data, i), now_ms, &ret_span->from)) &&
             span_read_end(end, now_ms, ret_span)) {
             return true;
         }

@@ -254,6 +254,8 @@ static void offsets_have_many_forms(void **state)
         { "@2025-12-20T10:00:@2025-12-20T10:00:01",
           { { SPAN_TIME, NOW }, { SPAN_TIME, NOW + 1000 }, true } },
         { "@-1h:-30m", { { SPAN_TIME, NOW - 3600000 }, { SPAN_TIME, NOW - 1800000 }, true } },
+        { "@1766224800", { .from = { SPAN_TIME, NOW } } },
+        { "@:-1h", { { SPAN_FROM_START, 0 }, { SPAN_TIME, NOW - 3600000 }, true } },
         { "@1766224800000:end", { { SPAN_TIME, NOW }, { SPAN_FROM_END, 0 }, true } },
     };
     static const char *const WRONG[] = {

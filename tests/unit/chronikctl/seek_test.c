@@ -62,11 +62,29 @@ static void an_invalid_line_is_explained(void **state)
     arena_release(&arena);
 }
 
+static void ten_digits_are_milliseconds_where_records_are_deleted_or_skipped(void **state)
+{
+    static const struct {
+        const char *text;
+        int64_t ms;
+    } CASES[] = { { "@1797760800", 1797760800 },
+                  { "@1797760800000", 1797760800000 },
+                  { "@1797760800000000000", 1797760800000 } };
+    struct seek_target to;
+    (void)state;
+    for (size_t i = 0; i < countof(CASES); i++) {
+        assert_true(seek_read_target(text_of(CASES[i].text), 0, &to));
+        assert_int_equal(to.kind, SEEK_TIME);
+        assert_int_equal(to.n, CASES[i].ms);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lines_are_read_as_they_are_written),
         cmocka_unit_test(an_invalid_line_is_explained),
+        cmocka_unit_test(ten_digits_are_milliseconds_where_records_are_deleted_or_skipped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
