@@ -16,6 +16,7 @@ struct args {
     const struct command *command; /* NULL: the line asks for help or the version */
     const char *noun;              /* set if the line has a noun but no verb */
     struct text former;            /* the command was typed by this name of an earlier release */
+    const char *script;            /* the line is wrong here, but this script of Kafka's takes it */
     const char **names;            /* the positional arguments */
     size_t n_names;
     struct args_flag *flags; /* in their order */

@@ -1,6 +1,7 @@
 /* Runs a command: reads the line, finds the cluster, lets the command work, prints. */
 #include "ctl.h"
 
+#include "kafka_tools/tool.h"
 #include "units.h"
 
 #include <chronik/base/pattern.h>
@@ -271,6 +272,8 @@ static bool ctl_begin_output(struct ctl *ctl)
     struct buf why = { 0 };
     output_init(&ctl->output, command->columns, args_has(&ctl->args, FLAG_JSON), &ctl->arena,
                 &ctl->out);
+    ctl->output.yaml = args_has(&ctl->args, FLAG_YAML);
+    ctl->output.json = ctl->output.json || ctl->output.yaml;
     ctl->output.width = ctl->platform->is_screen ? ctl->platform->width : 0;
     ctl->output.has_colour = ctl->has_colour;
     bool ok =
@@ -486,7 +489,10 @@ static void ctl_run_command(struct ctl *ctl)
 static void ctl_dispatch(struct ctl *ctl, size_t argc, char *const *argv)
 {
     struct buf why = { 0 };
-    if (!args_parse(&ctl->args, argc, argv, &ctl->line, &why)) {
+    bool is_valid = args_parse(&ctl->args, argc, argv, &ctl->line, &why);
+    if (ctl->args.script != NULL) {
+        ctl->code = kafka_run_with_profile(ctl->platform, ctl->args.script, argc - 1, argv + 1);
+    } else if (!is_valid) {
         ctl_fail(ctl, CTL_USAGE, "%.*s", (int)why.len, (char *)why.data);
     } else if (args_has(&ctl->args, FLAG_VERSION)) {
         run_version(ctl);

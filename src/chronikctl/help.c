@@ -146,5 +146,6 @@ void run_help(struct ctl *ctl)
 
 void run_version(struct ctl *ctl)
 {
-    buf_printf(&ctl->out, "chronikctl %s\n", version_of_build);
+    bool is_json = args_has(&ctl->args, FLAG_JSON);
+    buf_printf(&ctl->out, is_json ? "{\"version\":\"%s\"}\n" : "chronikctl %s\n", version_of_build);
 }

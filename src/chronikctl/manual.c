@@ -20,7 +20,9 @@ static const struct {
       "A command is a noun and a verb: `topic create`. Nouns may be plural, the two may come in "
       "either order, and the usual synonyms and the flags of rpk, kubectl, docker and Kafka's "
       "scripts are understood: `get topics -o wide`, `topic rm -f x` and `consumer-groups "
-      "--describe --group g` all work, and so do the names of earlier releases. A typo or an "
+      "--describe --group g` all work, and so do the names of earlier releases. A line that only "
+      "one of Kafka's scripts understands is passed to the built-in script, unless it deletes or "
+      "replaces something. A typo or an "
       "ambiguous line prints the commands that may be meant, and does nothing. Names of topics, "
       "groups, clients and settings may be glob patterns, in quotes." },
     { "Positions in a log", HELP_POSITIONS },

@@ -5,6 +5,7 @@
 #include "words.h"
 
 #include <fnmatch.h>
+#include <stdio.h>
 
 static bool query_is_numeric(const struct column *column)
 {
@@ -38,6 +39,9 @@ const struct column *output_find_column(const struct column *columns, struct tex
     }
     if (word_equal(name, text_of("name")) || word_equal(name, text_of("id"))) {
         return columns;
+    }
+    if (word_equal(name, text_of("status")) || word_equal(name, text_of("phase"))) {
+        return output_find_column(columns, text_of("state"));
     }
     return n_prefixes == 1 ? found : NULL;
 }
@@ -82,6 +86,12 @@ static bool query_parse_sort(struct output *output, const char *typed, struct bu
     return query->sort != NULL;
 }
 
+/* Alternatives, as in "partition=0|1", are matched as text. */
+static bool query_compares_numbers(const struct output_filter *filter)
+{
+    return query_is_numeric(filter->column) && strchr(filter->pattern, '|') == NULL;
+}
+
 static bool query_parse_filter(struct output *output, const char *typed,
                                struct output_filter *filter, struct buf *why)
 {
@@ -98,7 +108,7 @@ static bool query_parse_filter(struct output *output, const char *typed,
     filter->greater = is_not || op.data[0] == '>';
     filter->equal = !is_not && op.data[op.len - 1] == '=';
     const struct column *c = filter->column = query_column(output, text_part(typed, len), why);
-    if (c != NULL && query_is_numeric(c) && !text_to_i64(value, &filter->number) &&
+    if (c != NULL && query_compares_numbers(filter) && !text_to_i64(value, &filter->number) &&
         !(c->kind == COLUMN_KIND_BYTES && units_parse_bytes(value, &filter->number)) &&
         !(c->kind == COLUMN_KIND_TIME && units_parse_time(value, &filter->number))) {
         buf_printf(why, "--filter %s: %s is compared with a number, as in %s", typed, c->name,
@@ -122,8 +132,6 @@ bool output_configure(struct output *output, const struct args *args, struct buf
         .has_limit = args_has(args, FLAG_LIMIT),
         .limit = (size_t)args_number(args, FLAG_LIMIT, 0),
     };
-    output->yaml = args_has(args, FLAG_YAML);
-    output->json = output->json || output->yaml;
     output->is_wide = args_has(args, FLAG_WIDE);
     output->no_headers = args_has(args, FLAG_NO_HEADERS);
     output->width = output->is_wide ? 0 : output->width;
@@ -147,15 +155,18 @@ bool output_configure(struct output *output, const struct args *args, struct buf
 
 /* ---- filtering --------------------------------------------------------------------------------*/
 
-/* A list such as "1,2,3" matches if one of its items does. */
+/* A list such as "1,2,3" matches if one of its items does. "a|b" are alternatives. */
 static bool query_matches(const char *pattern, struct text text)
 {
     char *copy = text_dup(text.data != NULL ? text : text_of("")), *state;
+    char *any = mem_sprintf("@(%s)", pattern);
     bool matches = fnmatch(pattern, copy, FNM_CASEFOLD) == 0;
     for (char *item = strtok_r(copy, ",", &state); item != NULL && !matches;
          item = strtok_r(NULL, ",", &state)) {
-        matches = fnmatch(pattern, item, FNM_CASEFOLD) == 0;
+        matches = fnmatch(pattern, item, FNM_CASEFOLD) == 0 ||
+                  fnmatch(any, item, FNM_CASEFOLD | FNM_EXTMATCH) == 0;
     }
+    free(any);
     free(copy);
     return matches;
 }
@@ -182,11 +193,16 @@ bool output_passes(const struct output_query *query, const struct output_cell *r
             continue;
         }
         const struct output_cell *cell = &row[f->column - query->of];
-        bool is_numeric = query_is_numeric(f->column);
+        bool is_numeric = query_compares_numbers(f);
+        char digits[24];
+        struct text text = cell->text;
+        if (!is_numeric && cell->number >= 0) {
+            text = text_part(
+                digits, (size_t)snprintf(digits, sizeof digits, "%lld", (long long)cell->number));
+        }
         int order = is_numeric ? (cell->number > f->number) - (cell->number < f->number)
-                    : query_matches(f->pattern, cell->text)
-                        ? 0
-                        : text_compare(cell->text, text_of(f->pattern)) | 1;
+                    : query_matches(f->pattern, text) ? 0
+                                                      : text_compare(text, text_of(f->pattern)) | 1;
         passes = !(is_numeric && cell->number < 0) && (order < 0   ? f->less
                                                        : order > 0 ? f->greater
                                                                    : f->equal);

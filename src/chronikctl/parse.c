@@ -47,6 +47,9 @@ static bool parse_whole_word(struct parse *parse, struct text typed, enum word_m
                                                     : word_match_loosely(parse->words[i], typed);
         at = match < best ? i : at;
         best = match < best ? match : best;
+        if (parse->phrase.is_ordered && parse->words[i].data != NULL) {
+            break;
+        }
     }
     if (best > limit) {
         return false;
@@ -177,6 +180,7 @@ static void parse_check_names(struct parse *parse)
     struct args *args = &parse->args;
     const struct command *command = args->command;
     bool wants_pairs = command->name_kind == NAME_PAIR || command->name_kind == NAME_LIMIT;
+    int64_t id;
     if (command_takes(command, FLAG_SETTING) && command_takes(command, FLAG_UNSET) &&
         args->n_names == 3 && !args_has(args, FLAG_SETTING) && !args_has(args, FLAG_UNSET) &&
         strchr(args->names[1], '=') == NULL && strchr(args->names[2], '=') == NULL) {
@@ -187,19 +191,27 @@ static void parse_check_names(struct parse *parse)
         parse_take_settings(parse);
     } else if (command->name_kind == NAME_MOVE && args->n_names > 0) {
         parse_join_moves(parse);
+    } else if (command->name_kind == NAME_PARTITION && args->n_names == 2 &&
+               text_to_i64(text_of(args->names[1]), &id)) {
+        args->names[0] = arena_printf(parse->arena, "%s-%s", args->names[0], args->names[1]).data;
+        args->n_names = 1;
     } else if (wants_pairs && args->n_names == 2 && strchr(args->names[0], '=') == NULL &&
                strchr(args->names[1], '=') == NULL) {
         args->names[0] = arena_printf(parse->arena, "%s=%s", args->names[0], args->names[1]).data;
         args->n_names = 1;
     }
-    if (args->n_names < command->names_min) {
+    if (!parse->is_literal && args->n_names > 1 && strcmp(command->verb, "delete") == 0 &&
+        command->name_kind != NAME_RULE && word_is_part(text_of(args->names[0]))) {
+        parse_fail(parse,
+                   "'%s' may be a name, or a part of the %s; if it is a name, use the words below",
+                   args->names[0], command->noun);
+    } else if (args->n_names < command->names_min) {
         parse->is_incomplete = parse->error == NULL;
         parse_fail(parse, "%s is missing", command_name_word(command));
     } else if (args->n_names > command->names_max) {
         parse_fail(parse, "unexpected '%s'", args->names[command->names_max]);
     }
     for (size_t i = 0; i < args->n_names; i++) {
-        int64_t id;
         if (command->name_kind == NAME_NODE &&
             !(text_to_i64(text_of(args->names[i]), &id) && id >= 0 && id <= INT32_MAX)) {
             parse_fail(parse, "'%s' is not a node id; see chronikctl node list", args->names[i]);

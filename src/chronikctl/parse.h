@@ -9,11 +9,12 @@
 
 enum { PHRASE_WORDS = 4 };
 
-/* Words that name a command, in any order. */
+/* Words that name a command. */
 struct phrase {
     const struct command *command; /* NULL: the phrase is empty, and only global flags are taken */
     struct text words;             /* separated by spaces; at most PHRASE_WORDS */
     const char *implied;           /* flags and names that the phrase stands for */
+    bool is_ordered;               /* the words have to come in this order */
     bool guesses;                  /* an unknown flag is read as the nearest one, which is slow */
 };
 
@@ -29,6 +30,7 @@ struct parse {
     const char *error;     /* the first fault of flags or names; NULL if the line is valid */
     bool is_incomplete;    /* the error is a missing name */
     bool has_guess;        /* the error is a misspelt flag, and `args` has the nearest one */
+    bool has_advice;       /* the error is a row's advice for something without an equivalent */
 
     /* Private to parse.c. */
     struct arena *arena;

@@ -5,6 +5,8 @@
 
 #include "units.h"
 
+#include <fnmatch.h>
+
 static const struct flag_alias {
     const char *scope, *spellings, *line;
 } FLAG_ALIASES[] = {
@@ -22,12 +24,17 @@ struct flag_arg {
 
 /* ---- flags of the table -----------------------------------------------------------------------*/
 
-/* The fields of a Go template, as docker takes it: "{{.Topic}} {{.Size}}" is "Topic,Size". */
+/* The last field of each path in a Go template or a JSONPath: "{{.Topic}} {{.Size}}" is
+ * "Topic,Size", and "{.items[*].metadata.name}" is "name". */
 static const char *parse_template_fields(struct parse *parse, const char *template)
 {
     char *fields = arena_zalloc(parse->arena, strlen(template) + 1), *to = fields;
     for (const char *at = template; (at = strchr(at, '.')) != NULL; at++) {
-        size_t len = strcspn(at + 1, " .}");
+        size_t len = strcspn(at + 1, " .[}");
+        if (len == 0 || at[1 + len] == '.' || at[1 + len] == '[' ||
+            text_is(text_part(at + 1, len), "items")) {
+            continue;
+        }
         if (to > fields) {
             *to++ = ',';
         }
@@ -50,7 +57,7 @@ void parse_add_flag(struct parse *parse, enum flag_key key, const char *value)
     } else if (key == FLAG_HEADER && strchr(value, '=') == NULL && strchr(value, ':') != NULL) {
         struct text rest = text_of(value), name = text_cut(&rest, ':'); /* rpk's NAME:VALUE */
         value = arena_printf(parse->arena, "%.*s=%.*s", TEXT_ARG(name), TEXT_ARG(rest)).data;
-    } else if (key == FLAG_COLUMNS && strstr(value, "}}") != NULL) {
+    } else if (key == FLAG_COLUMNS && strchr(value, '}') != NULL) {
         value = parse_template_fields(parse, value);
     } else if (flags[key].kind == FLAG_KIND_PAIR && (strchr(value, '=') == NULL || *value == '=')) {
         wanted = "NAME=VALUE";
@@ -58,8 +65,9 @@ void parse_add_flag(struct parse *parse, enum flag_key key, const char *value)
     if (wanted != NULL) {
         parse_fail(parse, "--%s %s: not %s", flags[key].name, value, wanted);
     }
-    for (size_t i = 0; i < args->n_flags && (key == FLAG_OFFSET || key == FLAG_UNTIL ||
-                                             key == FLAG_SORT || key == FLAG_NUMBER);
+    for (size_t i = 0;
+         i < args->n_flags && (key == FLAG_OFFSET || key == FLAG_UNTIL || key == FLAG_SORT ||
+                               key == FLAG_NUMBER || key == FLAG_ALL);
          i++) {
         if (args->flags[i].key == key) { /* an alias has implied it */
             args->flags[i].value = value;
@@ -135,11 +143,16 @@ static const char *parse_substitute(struct parse *parse, struct text word, struc
 {
     bool has_mark = memchr(word.data, '$', word.len) != NULL;
     struct text after = word, before = text_cut(&after, '$');
-    after = text_is(after, ",") ? TEXT_NULL : after;
-    return arena_printf(parse->arena, "%.*s%.*s%.*s", TEXT_ARG(before),
-                        has_mark ? (int)value.len : 0, value.len > 0 ? value.data : "",
-                        (int)after.len, after.len > 0 ? after.data : "")
-        .data;
+    bool is_choice = text_is(after, "|");
+    after = is_choice || text_is(after, ",") ? TEXT_NULL : after;
+    struct text whole = arena_printf(parse->arena, "%.*s%.*s%.*s", TEXT_ARG(before),
+                                     has_mark ? (int)value.len : 0, value.len > 0 ? value.data : "",
+                                     (int)after.len, after.len > 0 ? after.data : "");
+    char *result = arena_dup(parse->arena, whole.data, whole.len + 1);
+    for (char *at = result; is_choice && (at = strchr(at, ',')) != NULL;) {
+        *at = '|';
+    }
+    return result;
 }
 
 /* Cuts the next item off "a=1,b=[x,y]"; the brackets, which are Kafka's, are removed. */
@@ -162,6 +175,11 @@ static struct text parse_cut_item(struct parse *parse, struct text *list)
 
 void parse_expand(struct parse *parse, const char *line, struct text value)
 {
+    if (line[0] == '!') { /* advice says more than any other fault */
+        parse->error = parse_substitute(parse, text_of(line + 1), value);
+        parse->has_advice = true;
+        return;
+    }
     /* In "orders:0,1" the commas separate partitions. */
     bool is_list = strstr(line, "$,") != NULL &&
                    (strchr(line, ' ') == NULL || !text_starts_with(text_of(line), "--topic") ||
@@ -208,7 +226,8 @@ static bool parse_alias_applies(const struct parse *parse, const struct flag_ali
         in_scope =
             in_scope || by_command || by_phrase || text_is(scope, command_name_word(command));
     }
-    for (struct text rest = text_of(alias->line); in_scope && rest.len > 0;) {
+    for (struct text rest = text_of(alias->line);
+         in_scope && alias->line[0] != '!' && rest.len > 0;) {
         struct text word = text_cut(&rest, ' ');
         in_scope = !text_starts_with(word, "--") || parse_takes(parse, parse_find_flag(word));
     }
@@ -220,16 +239,16 @@ static bool parse_spelling(struct parse *parse, const struct flag_alias *alias, 
                            struct text pattern, struct flag_arg *arg)
 {
     struct text value = text_of(arg->attached != NULL ? arg->attached : arg->next);
-    bool is_prefix = pattern.len > 0 && pattern.data[pattern.len - 1] == '*';
-    size_t len = pattern.len - is_prefix;
+    const char *glob =
+        pattern.len > 0 ? arena_printf(parse->arena, "%.*s", TEXT_ARG(pattern)).data : "*";
+    size_t len = strcspn(glob, "*?[");
     if (!has_value) {
         if (parse_switch(parse, arg)) {
             parse_expand(parse, alias->line, TEXT_NULL);
         }
         return true;
     }
-    if (pattern.len > 0 &&
-        !word_equal(text_part(pattern.data, len), is_prefix ? text_head(value, len) : value)) {
+    if (fnmatch(glob, value.data != NULL ? value.data : "", FNM_CASEFOLD) != 0) {
         return false;
     }
     if (value.data == NULL) {
@@ -252,7 +271,8 @@ static bool parse_alias(struct parse *parse, struct flag_arg *arg, bool only_bou
             struct text name = text_cut(&pattern, '=');
             bool by_phrase;
             if (text_equal(name, arg->name) && parse_alias_applies(parse, a, &by_phrase) &&
-                (!only_bound || by_phrase || (pattern.len > 0 && a->line[0] != '\0')) &&
+                (!only_bound || by_phrase ||
+                 (pattern.len > 0 && (a->line[0] != '\0' || a->scope[0] != '\0'))) &&
                 parse_spelling(parse, a, name.len < spelling.len, pattern, arg)) {
                 return true;
             }
@@ -276,7 +296,7 @@ static struct text parse_nearest_flag(struct parse *parse, struct text name)
         for (struct text rest = text_of(a->spellings); rest.len > 0;) {
             struct text spelling = text_cut(&rest, ' '), other = text_cut(&spelling, '=');
             bool by_phrase;
-            if (spelling.len == 0 && a->line[0] != '\0' &&
+            if (spelling.len == 0 && a->line[0] != '\0' && a->line[0] != '!' &&
                 parse_alias_applies(parse, a, &by_phrase) &&
                 word_is_near(text_part(other.data + 2, other.len - 2), typed)) {
                 return other;
@@ -288,11 +308,7 @@ static struct text parse_nearest_flag(struct parse *parse, struct text name)
 
 static void parse_unknown_flag(struct parse *parse, enum flag_key key, struct flag_arg *arg)
 {
-    const struct command *command = parse->phrase.command;
-    bool is_password = command != NULL && command_takes(command, FLAG_PASSWORD_FILE);
-    const char *hint = !parse->phrase.guesses || (text_is(arg->name, "-p") && !is_password)
-                           ? NULL
-                           : word_hint(arg->name);
+    const char *hint = parse->phrase.guesses ? word_hint(arg->name) : NULL;
     struct text nearest =
         hint == NULL && parse->phrase.guesses ? parse_nearest_flag(parse, arg->name) : TEXT_NULL;
     bool is_first = parse->error == NULL;

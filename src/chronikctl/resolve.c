@@ -10,6 +10,8 @@
 
 #include "kafka_tools/tool.h"
 
+#include <ctype.h>
+
 enum { RESOLVE_CHOICES_MAX = 8 };
 
 static const struct alias {
@@ -18,6 +20,13 @@ static const struct alias {
 } ALIASES[] = {
 #define FORMER(words, command) { words, command, true },
 #define ALIAS(words, line)     { words, line, false },
+#include "commands.def"
+};
+
+static const struct {
+    const char *name, *actions;
+} SCRIPTS[] = {
+#define SCRIPT(...) { __VA_ARGS__ },
 #include "commands.def"
 };
 
@@ -50,7 +59,7 @@ static struct phrase resolve_phrase(struct resolver *r, size_t i)
     if (i < n_commands) {
         const struct command *c = &commands[i];
         struct text words = arena_printf(r->arena, "%s %s", c->noun, c->verb);
-        return (struct phrase){ c, text_trim(words), "", false };
+        return (struct phrase){ .command = c, .words = text_trim(words), .implied = "" };
     }
     const struct alias *alias = &ALIASES[i - n_commands];
     struct text rest = text_of(alias->line), noun = text_cut(&rest, ' ');
@@ -59,8 +68,11 @@ static struct phrase resolve_phrase(struct resolver *r, size_t i)
         check(c < commands + n_commands);
         if (text_is(noun, c->noun) && (c->verb[0] == '\0' || text_is(verb, c->verb))) {
             rest = c->verb[0] == '\0' ? rest : after_verb;
-            return (struct phrase){ c, text_of(alias->words), rest.len > 0 ? rest.data : "",
-                                    false };
+            bool is_ordered = alias->words[0] == '^';
+            return (struct phrase){ .command = c,
+                                    .words = text_of(alias->words + is_ordered),
+                                    .implied = rest.len > 0 ? rest.data : "",
+                                    .is_ordered = is_ordered };
         }
     }
 }
@@ -120,8 +132,8 @@ static void resolve_try_all(struct resolver *r)
     for (const struct command *command = commands; command < commands + n_commands; command++) {
         struct candidate *c;
         if (strcmp(command->verb, "list") == 0 &&
-            (c = resolve_try(r, &(struct phrase){ command, text_of(command->noun), "", false })) !=
-                NULL) {
+            (c = resolve_try(
+                 r, &(struct phrase){ command, text_of(command->noun), .implied = "" })) != NULL) {
             const struct args *args = &c->parse.args;
             bool has_own_flag = args_has(args, FLAG_JSON);
             for (size_t i = 0; i < args->n_flags; i++) {
@@ -132,8 +144,8 @@ static void resolve_try_all(struct resolver *r)
             r->n -= args->n_names > 0 || wants_help;
         }
         if (command->verb[0] != '\0' &&
-            (c = resolve_try(r, &(struct phrase){ command, text_of(command->verb), "", false })) !=
-                NULL) {
+            (c = resolve_try(
+                 r, &(struct phrase){ command, text_of(command->verb), .implied = "" })) != NULL) {
             c->is_verb_only = true;
             c->parse.cost += c->parse.worst == WORD_EXACT; /* a synonym is as likely */
         }
@@ -186,7 +198,8 @@ static const struct candidate *resolve_best(struct resolver *r)
         guess++;
     }
     bool is_doubtful = best->is_verb_only || !resolve_is_valid(best);
-    bool has_better = guess < r->candidates + r->n && guess->parse.n_words > best->parse.n_words;
+    bool has_better = guess < r->candidates + r->n && guess->parse.n_words > best->parse.n_words &&
+                      (best->is_verb_only || !guess->parse.has_flag_word);
     return is_doubtful && has_better ? guess : best;
 }
 
@@ -228,6 +241,7 @@ static const char *resolve_hint(const struct args *bare)
     const char *hint = NULL;
     for (size_t i = 0, n_words = 0; i < bare->n_names && n_words < 2 && hint == NULL; i++) {
         hint = word_hint(text_of(bare->names[i]));
+        hint = hint != NULL ? hint : kafka_script_advice(text_of(bare->names[i]));
         n_words += !word_is_prefix(text_of(bare->names[i]));
     }
     return hint;
@@ -286,7 +300,9 @@ static bool resolve_accept(struct resolver *r, const struct candidate *best,
     bool is_certain = n == 1 && !resolve_is_guess(best);
     bool is_valid = best->parse.error == NULL || args_has(&best->parse.args, FLAG_HELP);
     *args = best->parse.args;
-    if (!is_certain) {
+    if (!is_valid && best->parse.has_advice && !resolve_is_guess(best)) {
+        buf_printf(why, "%s", best->parse.error);
+    } else if (!is_certain) {
         args->command = NULL;
         buf_printf(why, resolve_is_guess(best) ? "unknown command " : "ambiguous command ");
         resolve_put_words(bare, best->parse.n_words, why);
@@ -298,6 +314,10 @@ static bool resolve_accept(struct resolver *r, const struct candidate *best,
     } else if (!is_valid) {
         buf_printf(why, "%s\nusage: ", best->parse.error);
         command_put_usage(args->command, why);
+        for (const uint8_t *flag = args->command->flags; *flag != FLAG_NONE; flag++) {
+            buf_printf(why, "%s --%s", flag == args->command->flags ? "\nflags:" : "",
+                       flags[*flag].name);
+        }
         buf_printf(why, "\nmore: chronikctl help ");
         command_put_name(args->command, why);
     }
@@ -305,29 +325,70 @@ static bool resolve_accept(struct resolver *r, const struct candidate *best,
     return is_certain && is_valid;
 }
 
-/* A line that begins with the name of one of Kafka's scripts and one of its options may be meant
- * for that script. It is not run, because the scripts delete without asking. */
-static void resolve_suggest_script(const struct resolver *r, struct buf *why)
+/* ---- Kafka's scripts --------------------------------------------------------------------------*/
+
+/* Returns true if the argument is no option, or one that the script takes. */
+static bool resolve_fits_script(const struct kafka_tool *tool, const char *arg)
 {
-    const struct kafka_tool *tool;
-    for (size_t i = 0; r->argc > 1 && (tool = kafka_tool_at(i)) != NULL; i++) {
-        bool has_option = false;
-        for (const struct kafka_option *o = tool->options; o->name != NULL; o++) {
-            for (size_t k = 1; k < r->argc; k++) {
-                has_option |=
-                    strncmp(r->argv[k], "--", 2) == 0 && strcmp(r->argv[k] + 2, o->name) == 0;
-            }
-        }
-        if (has_option && strcmp(tool->name, r->argv[0]) == 0) {
-            buf_printf(why, "\nKafka's script is built in:\n  chronikctl kafka-%s.sh", tool->name);
-            for (size_t k = 1; k < r->argc; k++) {
-                buf_put_u8(why, ' ');
-                size_t n_dashes = strspn(r->argv[k], "-"); /* these need no quotes */
-                buf_put(why, r->argv[k], n_dashes);
-                text_put_shell(text_of(r->argv[k] + n_dashes), why);
-            }
+    if (arg[0] != '-' || isdigit((unsigned char)arg[1])) {
+        return true;
+    }
+    struct text name = text_part(arg + 1, strcspn(arg + 1, "="));
+    bool is_long = text_starts_with(name, "-");
+    name = text_part(name.data + is_long, name.len - is_long);
+    bool fits =
+        text_is(name, "b") || text_is(name, "bootstrap-server") || text_is(name, "command-config");
+    for (const struct kafka_option *o = tool->options; o->name != NULL && !fits; o++) {
+        fits = is_long ? text_is(name, o->name) : name.len == 1 && name.data[0] == o->letter;
+    }
+    return fits;
+}
+
+/* Returns true if the line has an action of the script that deletes and replaces nothing. */
+static bool resolve_is_harmless(const struct resolver *r, const char *actions)
+{
+    bool is = actions[0] == '\0';
+    for (struct text rest = text_of(actions); rest.len > 0 && !is;) {
+        struct text action = text_cut(&rest, ' ');
+        for (size_t i = 1; i < r->argc; i++) {
+            is = is || text_is(action, r->argv[i]);
         }
     }
+    return is;
+}
+
+/* A line that begins with the name of one of Kafka's scripts, and has only options of that script,
+ * is meant for it. The scripts delete without asking, so other lines than harmless ones are only
+ * suggested. Returns the name of the script to run, or NULL. */
+static const char *resolve_script(const struct resolver *r, struct buf *why)
+{
+    const struct kafka_tool *tool;
+    bool has_option = false, has_brokers = false;
+    for (size_t i = 0; (tool = kafka_tool_at(i)) != NULL && strcmp(tool->name, r->argv[0]) != 0;) {
+        i++;
+    }
+    for (size_t i = 1; tool != NULL && i < r->argc; i++) {
+        has_option = has_option || text_starts_with(text_of(r->argv[i]), "--");
+        has_brokers = has_brokers || text_starts_with(text_of(r->argv[i]), "--bootstrap-");
+        tool = resolve_fits_script(tool, r->argv[i]) ? tool : NULL;
+    }
+    for (size_t i = 0; tool != NULL && i < countof(SCRIPTS); i++) {
+        if (strcmp(SCRIPTS[i].name, tool->name) == 0 &&
+            resolve_is_harmless(r, SCRIPTS[i].actions)) {
+            return tool->name;
+        }
+    }
+    if (tool != NULL && has_option) {
+        buf_printf(why, "\nKafka's script is built in:\n  chronikctl kafka-%s.sh%s", tool->name,
+                   has_brokers ? "" : " --bootstrap-server HOST:PORT");
+        for (size_t i = 1; i < r->argc; i++) {
+            buf_put_u8(why, ' ');
+            size_t n_dashes = strspn(r->argv[i], "-"); /* these need no quotes */
+            buf_put(why, r->argv[i], n_dashes);
+            text_put_shell(text_of(r->argv[i] + n_dashes), why);
+        }
+    }
+    return NULL;
 }
 
 bool args_parse(struct args *args, size_t argc, char *const *argv, struct arena *arena,
@@ -345,17 +406,16 @@ bool args_parse(struct args *args, size_t argc, char *const *argv, struct arena 
         resolve_try_all(&r);
         best = resolve_best(&r);
         *args = bare.args;
-        /* A known noun, or a word with a hint, says more than a guess from a single word. */
+        /* A hint says more than a guess, and a known noun more than a guess from one word. */
         bool is_weak = best != NULL && args->n_names > 0 &&
                        (resolve_is_guess(best) || best->is_verb_only) &&
-                       best->parse.n_words <= 1u + word_is_prefix(text_of(args->names[0])) &&
                        (resolve_hint(args) != NULL ||
                         (best->parse.n_words == 1 && resolve_noun(args->names[0]) != NULL));
         ok = best != NULL && !is_weak ? resolve_accept(&r, best, &bare.args, args, why)
                                       : resolve_without_command(&bare, args, why);
     }
-    if (!ok) {
-        resolve_suggest_script(&r, why);
+    if (!ok && (argc > 1 || best == NULL)) {
+        args->script = resolve_script(&r, why);
     }
     arena_release(&r.scratch);
     free(r.candidates);

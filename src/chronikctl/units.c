@@ -20,6 +20,13 @@ static const struct unit SIZES[] = {
     { "T", INT64_C(1) << 40 }, { "P", INT64_C(1) << 50 },
 };
 
+static const struct {
+    const char *typed, *name;
+} SETTING_ALIASES[] = {
+#define SETTING_ALIAS(...) { __VA_ARGS__ },
+#include "commands.def"
+};
+
 /* Parses the leading number, with up to three decimals, into thousandths. */
 static bool units_parse_number(struct text *rest, int64_t *ret_thousandths)
 {
@@ -171,6 +178,9 @@ struct text setting_name(struct text name, struct text value, struct arena *aren
     static const char *const UNITS[] = { "ms", "bytes" };
     int64_t n;
     bool is_time = units_parse_time(value, &n), is_size = !is_time && units_parse_bytes(value, &n);
+    for (size_t i = 0; i < countof(SETTING_ALIASES); i++) {
+        name = text_is(name, SETTING_ALIASES[i].typed) ? text_of(SETTING_ALIASES[i].name) : name;
+    }
     char *dotted = arena_dup(arena, name.data, name.len); /* rpk writes log_retention_ms */
     for (size_t i = 0; i < name.len; i++) {
         dotted[i] = dotted[i] == '_' ? '.' : dotted[i];

@@ -18,6 +18,11 @@ static const char WORD_PREFIXES[] =
 #include "commands.def"
     ;
 
+static const char WORD_PARTS[] =
+#define PARTS(words) words
+#include "commands.def"
+    ;
+
 static const struct {
     const char *words, *advice;
 } WORD_HINTS[] = {
@@ -135,6 +140,11 @@ enum word_match word_match_loosely(struct text word, struct text typed)
 bool word_is_prefix(struct text typed)
 {
     return word_is_among(WORD_PREFIXES, typed, word_equal);
+}
+
+bool word_is_part(struct text typed)
+{
+    return word_is_among(WORD_PARTS, typed, word_is_form);
 }
 
 const char *word_hint(struct text typed)

@@ -24,6 +24,9 @@ bool word_is_near(struct text word, struct text typed);
 /* Returns true if the word is skipped in front of a command, as "cluster" is. */
 bool word_is_prefix(struct text typed);
 
+/* Returns true if the word names a part of a resource, as "config" and "partitions" do. */
+bool word_is_part(struct text typed);
+
 /* Advice for a word or flag that has no equivalent, or NULL. */
 const char *word_hint(struct text typed);
 

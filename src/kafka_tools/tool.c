@@ -474,13 +474,17 @@ bool kafka_connect(struct kafka *k)
 
 static void kafka_begin(struct kafka *k)
 {
-    if (k->argc > 0 && !kafka_read_line(k)) {
+    if (!kafka_read_line(k)) {
         k->code = CTL_FAILED;
-    } else if (k->argc == 0 || kafka_has(k, "help")) {
+    } else if ((k->argc == 0 && !k->has_profile) || kafka_has(k, "help")) {
         kafka_usage_error(k, "%s", k->tool->text);
     } else if (kafka_has(k, "version")) {
         buf_printf(&k->ctl.out, "%s (chronikctl %s)\n", KAFKA_VERSION, CHRONIK_VERSION);
     } else {
+        if (k->has_profile && !kafka_has(k, "bootstrap-server")) {
+            k->given[k->n_given++] =
+                (struct kafka_given){ kafka_option(k, "bootstrap-server"), NULL };
+        }
         k->tool->run(k);
     }
 }
@@ -502,9 +506,8 @@ static void kafka_report_missing(struct kafka *k, const char *script)
     buf_release(&names);
 }
 
-int kafka_run(const struct platform *platform, const char *script, size_t argc, char *const *argv)
+static int kafka_main(const struct platform *platform, const char *script, struct kafka k)
 {
-    struct kafka k = { .argc = argc, .argv = argv };
     for (size_t i = 0; i < countof(TOOLS); i++) {
         k.tool = text_is(kafka_tool_name(script), TOOLS[i]->name) ? TOOLS[i] : k.tool;
     }
@@ -520,4 +523,21 @@ int kafka_run(const struct platform *platform, const char *script, size_t argc, 
     json_decref(k.json);
     ctl_release(&k.ctl);
     return k.code;
+}
+
+int kafka_run(const struct platform *platform, const char *script, size_t argc, char *const *argv)
+{
+    return kafka_main(platform, script, (struct kafka){ .argc = argc, .argv = argv });
+}
+
+int kafka_run_with_profile(const struct platform *platform, const char *script, size_t argc,
+                           char *const *argv)
+{
+    struct kafka k = { .argc = argc, .argv = argv, .has_profile = true };
+    for (size_t i = 0; i < argc; i++) { /* older ways to name brokers */
+        k.has_profile = k.has_profile && strstr(argv[i], "bootstrap.servers") == NULL &&
+                        (strstr(argv[i], "--broker-list") == NULL ||
+                         strcmp(script, kafka_console_producer.name) != 0);
+    }
+    return kafka_main(platform, script, k);
 }

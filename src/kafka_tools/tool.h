@@ -69,7 +69,8 @@ struct kafka {
     size_t n_words;
     size_t argc; /* the line as it was typed */
     char *const *argv;
-    int code; /* the program ends with it */
+    bool has_profile; /* --bootstrap-server may be left out */
+    int code;         /* the program ends with it */
 };
 
 /* "topics.sh" of "/usr/bin/kafka-topics.sh"; NULL: that is not the name of such a tool. */
@@ -77,6 +78,10 @@ const char *kafka_script(const char *path);
 
 /* Runs the tool of that name with those arguments; returns the exit code. */
 int kafka_run(const struct platform *platform, const char *script, size_t argc, char *const *argv);
+
+/* The same, but a line that names no brokers goes to the cluster of chronikctl's own commands. */
+int kafka_run_with_profile(const struct platform *platform, const char *script, size_t argc,
+                           char *const *argv);
 
 /* All tools, by name; NULL: no more. */
 const struct kafka_tool *kafka_tool_at(size_t i);

@@ -37,18 +37,31 @@ static bool access_find_operation(struct ctl *ctl, const char *given, int8_t *re
     return false;
 }
 
+/* Appends the rule once for each --host, or as it is if there is none. */
+static void access_append_hosts(const struct args *args, struct acl_rule rule, struct buf *rules)
+{
+    if (!args_has(args, FLAG_HOST)) {
+        buf_put(rules, &rule, sizeof rule);
+    }
+    for (size_t i = 0; i < args->n_flags; i++) {
+        if (args->flags[i].key == FLAG_HOST) {
+            rule.host = text_of(args->flags[i].value);
+            buf_put(rules, &rule, sizeof rule);
+        }
+    }
+}
+
 /* Appends the rule for one resource to `rules`; `name` is ignored for the cluster. */
 static void access_append(const struct args *args, struct acl_rule rule, const char *name,
                           struct buf *rules)
 {
-    const char *host = args_value(args, FLAG_HOST);
-    rule.host = text_of(host != NULL ? host : "*");
+    rule.host = text_of("*");
     rule.name = text_of(rule.type == ACL_CLUSTER ? ACL_CLUSTER_NAME : name);
     bool has_star = rule.name.len > 1 && rule.name.data[rule.name.len - 1] == '*';
     bool is_prefix = has_star || (args_has(args, FLAG_PREFIXED) && rule.type != ACL_CLUSTER);
     rule.name.len -= has_star;
     rule.pattern = is_prefix ? ACL_PREFIXED : ACL_LITERAL;
-    buf_put(rules, &rule, sizeof rule);
+    access_append_hosts(args, rule, rules);
 }
 
 /* "USER OPERATION TYPE NAME..." */
@@ -87,11 +100,13 @@ static int8_t access_type_of(enum flag_key key)
                                           : ACL_ANY_TYPE;
 }
 
-/* A rule for each --user and each resource, with this operation. */
-static void access_read_flags(struct ctl *ctl, int8_t operation, struct buf *rules)
+/* A rule for each --user and each resource, with this operation. A filter without a resource
+ * matches all of them. */
+static void access_read_flags(struct ctl *ctl, int8_t operation, bool is_filter, struct buf *rules)
 {
     const struct args *args = &ctl->args;
     for (size_t u = 0; u < args->n_flags; u++) {
+        size_t len = rules->len;
         for (size_t i = 0; args->flags[u].key == FLAG_USER && i < args->n_flags; i++) {
             const struct acl_rule rule = { .type = access_type_of(args->flags[i].key),
                                            .operation = operation,
@@ -104,11 +119,21 @@ static void access_read_flags(struct ctl *ctl, int8_t operation, struct buf *rul
                               rules);
             }
         }
+        if (is_filter && args->flags[u].key == FLAG_USER && rules->len == len) {
+            const struct acl_rule any = {
+                .type = ACL_ANY_TYPE,
+                .pattern = args_has(args, FLAG_PREFIXED) ? ACL_PREFIXED : ACL_ANY_PATTERN,
+                .operation = operation,
+                .principal = access_principal(ctl, args->flags[u].value)
+            };
+            access_append_hosts(args, any, rules);
+        }
     }
 }
 
-/* Reads the rules of the command line. Returns false, after reporting it, if there are none. */
-static bool access_read(struct ctl *ctl, struct acl_rule **ret_rules, size_t *ret_n)
+/* Reads the rules of the command line. Returns false, after reporting it, if there are none. The
+ * flags of a filter may leave out the operation and the resource. */
+static bool access_read(struct ctl *ctl, bool is_filter, struct acl_rule **ret_rules, size_t *ret_n)
 {
     const struct args *args = &ctl->args;
     struct buf rules = { 0 };
@@ -121,9 +146,12 @@ static bool access_read(struct ctl *ctl, struct acl_rule **ret_rules, size_t *re
             int8_t operation;
             if (access_find_operation(ctl, arena_printf(&ctl->arena, "%.*s", TEXT_ARG(word)).data,
                                       &operation)) {
-                access_read_flags(ctl, operation, &rules);
+                access_read_flags(ctl, operation, is_filter, &rules);
             }
         }
+    }
+    if (is_filter && args->n_names == 0 && !args_has(args, FLAG_OPERATION)) {
+        access_read_flags(ctl, ACL_ANY_OPERATION, true, &rules);
     }
     if (args->n_names >= 3 && !has_flags) {
         access_read_words(ctl, &rules);
@@ -157,7 +185,7 @@ static void access_add(struct ctl *ctl, enum acl_permission permission)
 {
     struct acl_rule *rules;
     size_t n;
-    if (!access_read(ctl, &rules, &n)) {
+    if (!access_read(ctl, false, &rules, &n)) {
         return;
     }
     struct create_acls_request request = { .n_creations = (int32_t)n };
@@ -267,7 +295,7 @@ void run_acl_delete(struct ctl *ctl)
         ctl_fail(ctl, CTL_USAGE, "--permission %s: expected allow or deny", only);
         return;
     }
-    if (!access_read(ctl, &rules, &n)) {
+    if (!access_read(ctl, true, &rules, &n)) {
         return;
     }
     struct delete_acls_request request = { .n_filters = (int32_t)n };
@@ -279,7 +307,7 @@ void run_acl_delete(struct ctl *ctl)
         size_t found = access_list(ctl, &rules[i]);
         if (found == 0 && ctl->code == CTL_OK) {
             ctl_fail(ctl, CTL_FAILED, "%.*s: there is no such rule (chronikctl acl list)",
-                     TEXT_ARG(rules[i].name));
+                     TEXT_ARG(rules[i].type != ACL_ANY_TYPE ? rules[i].name : rules[i].principal));
         }
         n_found += found;
         request.filters[i] = (struct delete_acls_request_filter){

@@ -40,6 +40,15 @@ static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct group
     return ok && ctl->code == CTL_OK;
 }
 
+/* Like group_read_idle(), for commands that change one group: a pattern has to match only one. */
+static bool group_read_one(struct ctl *ctl, struct topics *topics, struct groups *groups)
+{
+    if (group_read_idle(ctl, topics, groups) && groups->n != 1) {
+        ctl_fail(ctl, CTL_USAGE, "%s matches %zu groups: name one", ctl->args.names[0], groups->n);
+    }
+    return ctl->code == CTL_OK;
+}
+
 /* ---- seek -------------------------------------------------------------------------------------*/
 
 /* Adds the partitions that --topic selects, or else those with a committed offset. */
@@ -120,7 +129,7 @@ void run_group_seek(struct ctl *ctl)
                  "the position is missing: --to earliest, latest, OFFSET, +N, -N, -1h or FILE");
         return;
     }
-    if (!group_read_idle(ctl, &topics, &groups)) {
+    if (!group_read_one(ctl, &topics, &groups)) {
         return;
     }
     const struct group *group = groups.items;
@@ -173,7 +182,9 @@ void run_group_delete(struct ctl *ctl)
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
         if (group_is_missing(group)) { /* the others go all the same */
-            ctl_refused(ctl, "group", group->id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
+            if (!args_has(&ctl->args, FLAG_IF_EXISTS)) {
+                ctl_refused(ctl, "group", group->id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
+            }
             continue;
         }
         output_text(&ctl->output, group->id);
@@ -252,7 +263,7 @@ void run_group_forget(struct ctl *ctl)
                  "the topic is missing: --topic TOPIC; for all topics: chronikctl group delete");
         return;
     }
-    if (!group_read_idle(ctl, &topics, &groups)) {
+    if (!group_read_one(ctl, &topics, &groups)) {
         return;
     }
     const struct group *group = groups.items;

@@ -59,6 +59,11 @@ void run_partition_list(struct ctl *ctl)
             buf_release(&state);
         }
     }
+    if (output_count(output) == 0 && !output->json && !args_has(&ctl->args, FLAG_ALL) &&
+        ctl->code == CTL_OK) {
+        ctl_note(ctl, "(none is offline, under-replicated or moving; --all lists every partition)");
+        ctl->has_printed = true;
+    }
 }
 
 /* ---- move -------------------------------------------------------------------------------------*/

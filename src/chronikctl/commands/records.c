@@ -85,7 +85,7 @@ void run_consume(struct ctl *ctl)
         .is_committed = args_has(args, FLAG_COMMITTED),
         .memory = flags_memory(ctl),
     };
-    if (consume.memory == 0 || !flags_partition(ctl, &consume.partition) ||
+    if (consume.memory == 0 || !flags_partitions(ctl, &consume.partition) ||
         !records_format(ctl, "%v", &format)) {
         return;
     }

@@ -149,6 +149,9 @@ static void settings_list_elsewhere(struct ctl *ctl, const char *name)
         struct text id = arena_printf(&ctl->arena, "%d", node);
         if (settings_list(ctl, &(struct settings_owners){ SETTINGS_OF_BROKER, &id, 1, node }) > 0) {
             ctl_note(ctl, "Not set for all brokers; in effect on node %d:", node);
+        } else if (ctl->code == CTL_OK) {
+            ctl_note(ctl, "There is no such setting; chronikctl config explain WORD searches.");
+            ctl->has_printed = true;
         }
     }
 }
@@ -167,9 +170,10 @@ void run_config_list(struct ctl *ctl)
         .n = 1,
         .node = topic || group ? CLIENT_ANY : args_number(args, FLAG_BROKER, CLIENT_ANY),
     };
-    if (settings_list(ctl, &of) == 0 && name.len == 0 && args->n_names > 0 && ctl->code == CTL_OK &&
-        !ctl->output.json) {
-        settings_list_elsewhere(ctl, args->names[0]);
+    settings_list(ctl, &of);
+    if (output_count(&ctl->output) == 0 && name.len == 0 && ctl->code == CTL_OK &&
+        !ctl->output.json && (args->n_names > 0 || args_has(args, FLAG_ALL))) {
+        settings_list_elsewhere(ctl, args->n_names > 0 ? args->names[0] : "");
     }
 }
 

@@ -48,7 +48,8 @@ static void top_put_table(struct top *top, enum top_table which, size_t n_rows)
     size_t n = output_count(table);
     query->skip = top->view == which ? min_u64(query->skip, n - min_u64(n, n_rows)) : 0;
     query->limit = n_rows;
-    if (!top->ctl->output.json) {
+    table->no_headers = args_has(&top->ctl->args, FLAG_NO_HEADERS);
+    if (!top->ctl->output.json && !table->no_headers) {
         buf_printf(&top->ctl->out, "%s: %zu", TOP_VIEWS[which].title, n);
         if (which == TOP_CLIENTS && top->sample.lacks_clients) {
             buf_printf(&top->ctl->out, " (a broker cannot list its clients)");
@@ -224,12 +225,13 @@ static void top_run_once(struct top *top)
         return;
     }
     top->width = ctl->output.width;
-    if (!ctl->output.json) {
+    bool has_titles = !ctl->output.json && !args_has(&ctl->args, FLAG_NO_HEADERS);
+    if (has_titles) {
         buf_printf(&ctl->out, "%.*s\n", TEXT_ARG(top->sample.summary));
     }
     for (enum top_table i = 0; i < TOP_TABLES; i++) {
         if (top->view == TOP_ALL || top->view == i) {
-            buf_put(&ctl->out, "\n", !ctl->output.json);
+            buf_put(&ctl->out, "\n", has_titles);
             top_put_table(top, i,
                           top->view == i || i == TOP_NODES ? output_count(&top->sample.tables[i])
                                                            : TOP_ONCE_ROWS);

@@ -126,15 +126,15 @@ void run_topic_trim(struct ctl *ctl)
     struct topics topics;
     struct seek seek;
     struct seek_target to;
-    int32_t only;
-    if (!flags_partition(ctl, &only) || !trim_check_targets(ctl) || !topics_read(ctl, &topics) ||
-        ctl->code != CTL_OK) {
+    int32_t highest;
+    if (!flags_partitions(ctl, &highest) || !trim_check_targets(ctl) ||
+        !topics_read(ctl, &topics) || ctl->code != CTL_OK) {
         return;
     }
     seek_init(ctl, &seek, &topics);
     for (size_t i = 0; i < topics.n; i++) {
         for (int32_t p = 0; p < topics.items[i].metadata->n_partitions; p++) {
-            if ((only < 0 || only == p) && trim_read_target(ctl, p, &to)) {
+            if ((highest < 0 || flags_has_partition(ctl, p)) && trim_read_target(ctl, p, &to)) {
                 seek_add(&seek, &topics.items[i], p, to, -1);
             }
         }

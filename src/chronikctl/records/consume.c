@@ -8,6 +8,8 @@
  * limit. */
 #include "consume.h"
 
+#include "flags.h"
+
 #include <errno.h>
 
 enum { CONSUME_PRINT_BYTES = 256 << 10, CONSUME_TIMEOUT_MS = 30000, CONSUME_POLL_MS = 500 };
@@ -194,7 +196,8 @@ static bool consume_add(struct consume *c, size_t topic, int32_t partition, int6
     if (is_known) {
         range = c->ranges[topic][partition];
     }
-    bool is_wanted = range.from >= 0 && (c->partition < 0 || c->partition == partition);
+    bool is_wanted = range.from >= 0 && (c->partition < 0 || c->partition == partition ||
+                                         flags_has_partition(c->ctl, partition));
     if (is_wanted) {
         reader_add(c->reader, topic, partition, next >= 0 ? next : range.from, range.end);
     }

@@ -16,7 +16,7 @@ struct consume {
     struct ctl *ctl;
     struct topics topics;
     struct span span;
-    int32_t partition; /* only this one; -1: all */
+    int32_t partition; /* only this one, and the others of --partition; -1: all */
     consume_put *put;
     void (*begun)(void *arg); /* called when the start offsets are fixed; may be NULL */
     void *arg;

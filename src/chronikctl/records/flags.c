@@ -37,16 +37,39 @@ bool flags_codec(struct ctl *ctl, enum codec *ret_codec)
     return true;
 }
 
+bool flags_partitions(struct ctl *ctl, int32_t *ret_highest)
+{
+    const char *given = args_value(&ctl->args, FLAG_PARTITION);
+    int64_t n, highest = -1;
+    for (struct text rest = text_of(given); rest.data != NULL; highest = max_i64(highest, n)) {
+        if (!text_to_i64(text_cut(&rest, ','), &n) || n < 0 || n > INT32_MAX) {
+            ctl_fail(ctl, CTL_USAGE, "--partition %s: it has to be a number", given);
+            return false;
+        }
+    }
+    *ret_highest = (int32_t)highest;
+    return true;
+}
+
+bool flags_has_partition(const struct ctl *ctl, int32_t partition)
+{
+    int64_t n;
+    for (struct text rest = text_of(args_value(&ctl->args, FLAG_PARTITION)); rest.len > 0;) {
+        if (text_to_i64(text_cut(&rest, ','), &n) && n == partition) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool flags_partition(struct ctl *ctl, int32_t *ret_partition)
 {
     const char *given = args_value(&ctl->args, FLAG_PARTITION);
-    int64_t n = -1;
-    if (given != NULL && (!text_to_i64(text_of(given), &n) || n < 0 || n > INT32_MAX)) {
-        ctl_fail(ctl, CTL_USAGE, "--partition %s: it has to be a number", given);
+    if (given != NULL && strchr(given, ',') != NULL) {
+        ctl_fail(ctl, CTL_USAGE, "--partition %s: it has to be one number", given);
         return false;
     }
-    *ret_partition = (int32_t)n;
-    return true;
+    return flags_partitions(ctl, ret_partition);
 }
 
 bool flags_acks(struct ctl *ctl, int16_t *ret_acks)

@@ -16,6 +16,12 @@ bool flags_read_codec(const char *word, enum codec *ret_codec);
 /* --partition; -1: none was typed. */
 bool flags_partition(struct ctl *ctl, int32_t *ret_partition);
 
+/* --partition as a list, "0,2": its highest number, or -1. */
+bool flags_partitions(struct ctl *ctl, int32_t *ret_highest);
+
+/* Returns true if that list has the partition. */
+bool flags_has_partition(const struct ctl *ctl, int32_t partition);
+
 /* --acks, as Produce has it. */
 bool flags_acks(struct ctl *ctl, int16_t *ret_acks);
 

@@ -88,6 +88,34 @@ def commands_of_other_tools_work(operator: Operator, cluster: Cluster) -> None:
         operator.type((*words, "--plan") if has_plan else tuple(words), DONE, "a\n")
 
 
+def a_change_affects_what_was_named(operator: Operator, cluster: Cluster) -> None:
+    """With lists of partitions and hosts, filters of rules, and times in seconds."""
+    operator.run("topic", "create", "orders", "-p", "3")
+    for partition in "012":
+        operator.type(("produce", "orders", "-P", partition), DONE, partition + "\n")
+    if sorted(operator.run(*"topic consume orders -p 0,2 -o :end".split()).split()) != ["0", "2"]:
+        raise Failed("other partitions are read")
+    soon = "@%d" % (time.time() + 60)
+    warning = operator.type(("topic", "trim", "orders", "--before", soon, "-y"), DONE).stderr
+    operator.run(*"topic trim-prefix orders -o end -p 1,2 --no-confirm".split())
+    starts = operator.run(*"get-offsets --topic orders --time -2".split())
+    if soon + "000" not in warning or starts.split() != ["orders:0:0", "orders:1:1", "orders:2:1"]:
+        raise Failed(warning + starts)
+    if operator.run(*"topic describe orders --partition 0,2 --columns start".split()) != "0\n1\n":
+        raise Failed("a filter with alternatives selects other rows")
+    for group in ("audit", "billing"):
+        commit(cluster, group, "orders", 1)
+    if "2 groups" not in operator.fail("group", "seek", "*", "--to", "0", "-y", code=MISUSED):
+        raise Failed("one of several groups is reset")
+    for user in ("a", "b"):
+        operator.run("acl", "allow", user, "read", "topic", "orders", "--host", "192.0.2.1",
+                     "--host", "192.0.2.2")
+    operator.run(*"acl delete --allow-principal a --no-confirm".split())
+    rules = sorted((rule["user"], rule["host"]) for rule in operator.read("acl", "list"))
+    if rules != [("User:b", "192.0.2.1"), ("User:b", "192.0.2.2")]:
+        raise Failed(str(rules))
+
+
 def lists_fit_the_terminal(operator: Operator, _: Cluster) -> None:
     operator.run("topic", "create", LONG, *("t%02d" % n for n in range(30)), "-p", "1")
     operator.type(("produce", "t07"), DONE, "a\n")
@@ -207,7 +235,7 @@ def newer_groups_are_shown_like_classic_ones(operator: Operator, cluster: Cluste
         raise Failed(members + settings)
 
 
-ON_ONE_NODE = [newer_groups_are_shown_like_classic_ones,
+ON_ONE_NODE = [newer_groups_are_shown_like_classic_ones, a_change_affects_what_was_named,
                lists_fit_the_terminal, top_and_client_list_show_a_writer,
                a_wait_is_explained_and_can_be_interrupted]
 ON_THREE_NODES = [commands_of_other_tools_work, a_node_without_a_majority_is_explained]

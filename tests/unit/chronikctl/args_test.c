@@ -75,7 +75,7 @@ static void invalid_lines_are_explained(void **state)
         { "topic list --json=yes", "--json takes no value" },
         { "topic create a -p", "--partitions needs a value: N" },
         { "topic create a -p many", "not a number" },
-        { "topic create a -p -1", "not a number" },
+        { "topic create a -p -2", "not a number" },
         { "topic create a -s retention", "not NAME=VALUE" },
         { "status --timeout 10", "not a time" },
         { "topic create", "TOPIC is missing\nusage: chronikctl topic create TOPIC... [flags]" },

@@ -8,7 +8,7 @@
 enum { WORDS_MAX = 24, FOREIGN_COMMANDS = 250 };
 
 /* Parses a line that may have single quotes. The result is the line in chronikctl's own words, with
- * its flags in the table's order, or "! " and the message. */
+ * its flags in the table's order; or "! " and the message, or the script that is run instead. */
 static char *resolve(struct text line)
 {
     char *argv[WORDS_MAX];
@@ -38,6 +38,9 @@ static char *resolve(struct text line)
         }
         buf_clear(&out);
         args_put_line(&sorted, &out);
+    } else if (args.script != NULL) {
+        buf_clear(&out);
+        buf_printf(&out, "! runs kafka-%s", args.script);
     }
     char *result = text_dup(text_part((char *)out.data, out.len));
     buf_release(&out);
@@ -117,6 +120,65 @@ static void rules_cover_words_without_a_row(void **state)
     expect_same(LINES, countof(LINES));
 }
 
+static void values_of_other_tools_are_translated(void **state)
+{
+    static const char *const LINES[][2] = {
+        { "logs a --since 2026-01-02T10:00:00Z", "consume a --until end -o 2026-01-02T10:00:00Z" },
+        { "logs a --since 1797760800", "consume a --until end -o @1797760800" },
+        { "logs a --since 20m --until 5m", "consume a --until -5m -o -20m" },
+        { "logs a --tail all", "consume a --until end -o earliest" },
+        { "topic consume a -n 0 -f json -b range", "consume a --json" },
+        { "topic create a -p -1 -r -1 --retention 1d", "topic create a retention=1d" },
+        { "get topics -o jsonpath={.items[*].spec.size}",
+          "topic list --columns size --no-headers" },
+        { "topics --list --topic a.*", "topic list a.* --regex" },
+        { "group list -s stable,empty", "group list --filter state=stable|empty" },
+        { "group ls -s stable", "group list --filter state=stable" },
+        { "groups --list --share", "group list --filter type=share" },
+        { "cluster info -t", "topic list" },
+        { "acl user create a", "user create a" },
+        { "redpanda admin partitions list 1", "partition list --all --filter replicas=1" },
+        { "leader-election --topic a --partition 0", "partition elect a-0" },
+        { "logdirs describe -b 1", "! topic describe '*' --filter replicas=1" },
+    };
+    (void)state;
+    expect_same(LINES, countof(LINES));
+}
+
+static void a_synonym_deletes_no_more_than_was_meant(void **state)
+{
+    static const char *const LINES[][2] = {
+        { "topic remove config a retention.ms -y", "! 'config' may be a name" },
+        { "rm topic users a -y", "topic delete users a --yes" },
+        { "topic delete config a -y", "topic delete config a --yes" },
+        { "group remove member a b -y", "! 'member' may be a name" },
+        { "topic rm -f json a.json", "topic delete json a.json --yes" },
+        { "acl rm user a read topic b -y", "acl delete user a read topic b --yes" },
+        { "acl delete --allow-principal a -f", "acl delete --permission allow --user a" },
+        { "delete topic a -f a.yaml", "! no resource files" },
+        { "delete topics --all -l x=y", "! changes need names" },
+        { "topics --delete --topic a.*", "topic delete a.*" },
+    };
+    (void)state;
+    expect_same(LINES, countof(LINES));
+}
+
+static void only_harmless_lines_go_to_kafkas_scripts(void **state)
+{
+    static const char *const LINES[][2] = {
+        { "topics --describe --topics-with-overrides", "! runs kafka-topics" },
+        { "get-offsets --topic a --time -2", "! runs kafka-get-offsets" },
+        { "log-dirs --describe --broker-list 1,2", "! runs kafka-log-dirs" },
+        { "broker-api-versions", "! runs kafka-broker-api-versions" },
+        { "get-offsets --time -2 --profile other", "! unknown flag --time" },
+        { "delete-records --offset-json-file a", "! chronikctl kafka-delete-records.sh --boot" },
+        { "consumer-groups --reset-offsets --all-groups --to-latest --execute",
+          "! chronikctl kafka-consumer-groups.sh --boot" },
+    };
+    (void)state;
+    expect_same(LINES, countof(LINES));
+}
+
 static void lines_of_earlier_releases_keep_their_meaning(void **state)
 {
     static const char *const LINES[][2] = {
@@ -172,7 +234,7 @@ static void every_alias_names_flags_that_exist(void **state)
     };
     (void)state;
     for (size_t i = 0; i < countof(LINES); i++) {
-        for (struct text rest = text_of(LINES[i]); rest.len > 0;) {
+        for (struct text rest = text_of(LINES[i]); strchr(LINES[i], '!') == NULL && rest.len > 0;) {
             struct text word = text_cut(&rest, ' ');
             if (text_starts_with(word, "--")) {
                 assert_int_not_equal(flag_find(text_part(word.data + 2, word.len - 2)), FLAG_NONE);
@@ -186,6 +248,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commands_of_other_tools_do_what_is_meant),
         cmocka_unit_test(rules_cover_words_without_a_row),
+        cmocka_unit_test(values_of_other_tools_are_translated),
+        cmocka_unit_test(a_synonym_deletes_no_more_than_was_meant),
+        cmocka_unit_test(only_harmless_lines_go_to_kafkas_scripts),
         cmocka_unit_test(lines_of_earlier_releases_keep_their_meaning),
         cmocka_unit_test(a_guess_is_printed_and_never_run),
         cmocka_unit_test(every_alias_names_flags_that_exist),
