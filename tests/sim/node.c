@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "life.h"
 #include "watch.h"
 
 #include "meta/node/internal.h"
@@ -152,7 +153,13 @@ void node_start(struct node *node)
     }
     note("%s starts", node->machine.name);
     node->machine.out_of_files = false; /* they were those of the process */
-    node->machine.drive.crammed &= node->machine.drive.taken > 0;
+
+    /* A start after a crash takes a journal chunk until the next checkpoint. The reserve of a life
+     * has room for one, so an earlier start may have used it up. */
+    struct drive *drive = &node->machine.drive;
+    drive->crammed |= node->started_beside_filler && drive_room(drive) < LIFE_RESERVE_BYTES;
+    drive->crammed &= drive->taken > 0;
+    node->started_beside_filler = drive->taken > 0;
     node->lives++;
     node->ended = node->served = false;
     struct machine *was = machine_enter(&node->machine);

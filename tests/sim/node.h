@@ -18,20 +18,21 @@ struct node {
     struct broker *broker; /* of the process; NULL: it does not run */
     struct options *options;
     struct process_log *log;
-    int join_at;           /* where --join stands among the arguments; 0: it is a voter */
-    bool unborn;           /* has yet to join: nobody starts it */
-    bool away;             /* its operator has yet to start it again */
-    bool accepts_loss;     /* --accept-loss, for one start */
-    bool joins_again;      /* the cluster may have forgotten that it joined: it needs the flag */
-    unsigned lives;        /* starts */
-    int exit_code;         /* of the last one that ended by itself */
-    bool stopping;         /* asked to stop */
-    bool ended;            /* by itself, and not started again */
-    bool served;           /* the process has, at some time */
-    int16_t level;         /* highest that its release knows (meta/features.h) */
-    uint64_t raft_entries; /* after so many a snapshot is taken, and so many are kept */
-    uint64_t direct_bytes; /* appends from this size on are placed */
-    struct watch *watch;   /* NULL: none */
+    int join_at;       /* where --join stands among the arguments; 0: it is a voter */
+    bool unborn;       /* has yet to join: nobody starts it */
+    bool away;         /* its operator has yet to start it again */
+    bool accepts_loss; /* --accept-loss, for one start */
+    bool joins_again;  /* the cluster may have forgotten that it joined: it needs the flag */
+    unsigned lives;    /* starts */
+    int exit_code;     /* of the last one that ended by itself */
+    bool stopping;     /* asked to stop */
+    bool ended;        /* by itself, and not started again */
+    bool served;       /* the process has, at some time */
+    bool started_beside_filler; /* something else had space of its drive at the last start */
+    int16_t level;              /* highest that its release knows (meta/features.h) */
+    uint64_t raft_entries;      /* after so many a snapshot is taken, and so many are kept */
+    uint64_t direct_bytes;      /* appends from this size on are placed */
+    struct watch *watch;        /* NULL: none */
 };
 
 /* `others`: what --peers says, NULL: alone. */
