@@ -356,6 +356,19 @@ static void wide_join_streams(struct wide *wide, struct streams_group_heartbeat_
     in->member_epoch = out->member_epoch;
 }
 
+/* Members that stayed would get new targets in the turns of later requests. */
+static void wide_leave(struct wide *wide)
+{
+    void *in = arena_alloc(&wide->arena, wide->api->request->size);
+    wire_defaults(wide->api->request, in);
+    wide->member.generation = -1;
+    for (unsigned i = 0; i < 3; i++) { /* group id, member id and member epoch come first */
+        const struct wire_field *f = &wide->api->request->fields[i];
+        wide_value(wide, wide->api->request, f, f->kind, 0, (uint8_t *)in + f->offset);
+    }
+    client_call(&wide->client, wide->api, wide->version, in);
+}
+
 /* Asks for the ids that the broker has given to what exists. */
 static void wide_learn(struct wide *wide)
 {
@@ -408,6 +421,9 @@ static void wide_ask(struct wide *wide)
     }
     void *out = client_call(&wide->client, wide->api, wide->version, in);
     wide_ask_another(&wide->client);
+    if (has_members(wide->api)) {
+        wide_leave(wide);
+    }
     walk(wide->api->response, wide->version, out, wide_note_error, seen);
     for (size_t error = 0; error < countof(seen); error++) {
         if (seen[error]) {
