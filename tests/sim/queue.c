@@ -202,17 +202,14 @@ static void worker_take(struct worker *w, unsigned key,
     each_record(from->records.view, worker_mark, &marking);
 }
 
-/* Returns true if the response has results. Else the session and its records are given up. */
-static bool worker_session_holds(struct worker *w, int16_t error)
+/* Gives up the session and its records. */
+static void worker_lose_session(struct worker *w, int16_t error)
 {
-    if (error != KAFKA_NONE) {
-        detail("%s at node %u: %s", w->id, w->node + 1, kafka_error_name((enum kafka_error)error));
-        w->epochs[w->node] = 0;
-        w->n_held = 0;
-        leaders_refresh(&w->queue->leaders);
-        timer_set_in(&w->next, between(1, 50) * NS_PER_MS);
-    }
-    return error == KAFKA_NONE;
+    detail("%s at node %u: %s", w->id, w->node + 1, kafka_error_name((enum kafka_error)error));
+    w->epochs[w->node] = 0;
+    w->n_held = 0;
+    leaders_refresh(&w->queue->leaders);
+    timer_set_in(&w->next, between(1, 50) * NS_PER_MS);
 }
 
 static void worker_go_on(struct worker *w)
@@ -228,7 +225,8 @@ static void worker_fetched(void *arg, const void *response)
     struct worker *w = arg;
     struct queue *q = w->queue;
     const struct share_fetch_response *in = response;
-    if (!worker_session_holds(w, in != NULL ? in->error : KAFKA_REQUEST_TIMED_OUT)) {
+    if (in == NULL || in->error != KAFKA_NONE) {
+        worker_lose_session(w, in != NULL ? in->error : KAFKA_REQUEST_TIMED_OUT);
         return;
     }
     for (int pass = 0; pass < 2; pass++) { /* acknowledgements, then records */
@@ -259,7 +257,8 @@ static void worker_answered(void *arg, const void *response)
 {
     struct worker *w = arg;
     const struct share_acknowledge_response *in = response;
-    if (!worker_session_holds(w, in != NULL ? in->error : KAFKA_REQUEST_TIMED_OUT)) {
+    if (in == NULL || in->error != KAFKA_NONE) {
+        worker_lose_session(w, in != NULL ? in->error : KAFKA_REQUEST_TIMED_OUT);
         return;
     }
     for (int32_t t = 0; t < in->n_topics; t++) {

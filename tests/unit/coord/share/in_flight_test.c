@@ -254,7 +254,7 @@ static void model_acknowledge(struct model *m)
     }
     const struct run *run = &f->runs.items[draw(m, (int64_t)f->runs.n)];
     uint32_t owner = run->owner != 0 && draw(m, 10) > 0 ? run->owner : 1;
-    int8_t types[8];
+    int8_t types[8] = { 0 };
     int64_t first = run->first + draw(m, run->last - run->first + 1);
     int64_t last = min_i64(first + draw(m, 8), draw(m, 4) > 0 ? run->last : f->end - 1);
     const struct share_ack ack = { first, last, types,
