@@ -160,7 +160,7 @@ static bool all_have_records(const struct life *life)
 {
     for (unsigned i = 0; i < life->history.n_keys; i++) {
         const struct history_key *key = &life->history.keys[i];
-        if (!watch_has_records(life->watch, key->topic, key->partition)) {
+        if (watch_committed_end(life->watch, key->topic, key->partition) <= 0) {
             return false;
         }
     }

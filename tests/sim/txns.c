@@ -593,7 +593,7 @@ bool txns_are_read(struct txns *txns)
             return false;
         }
     }
-    if (!txns_reader_is_done(txns->final)) {
+    if (!txns_reader_is_done(txns->final, txns->plan.watch)) {
         return false;
     }
     struct uuid left = txns->churn != NULL ? churn_id(txns->churn) : UUID_ZERO;

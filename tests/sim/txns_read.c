@@ -2,6 +2,8 @@
  * of them begins; a marker ends it. */
 #include "txns_read.h"
 
+#include "watch.h"
+
 #include <chronik/wire/error.h>
 #include <inttypes.h>
 
@@ -247,11 +249,13 @@ struct txns_reader *txns_reader_new(struct client *client, const struct history 
     return reader;
 }
 
-bool txns_reader_is_done(const struct txns_reader *reader)
+bool txns_reader_is_done(const struct txns_reader *reader, const struct watch *watch)
 {
     for (unsigned i = 0; i < reader->n; i++) {
         const struct place *p = &reader->places[i];
-        if (p->high_watermark < 0 || p->next < p->high_watermark) {
+        const struct history_key *key = &reader->leaders.history->keys[p->key];
+        if (p->high_watermark < 0 || p->next < p->high_watermark ||
+            p->next < watch_committed_end(watch, key->topic, key->partition)) {
             return false;
         }
     }

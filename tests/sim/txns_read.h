@@ -50,7 +50,11 @@ struct txns_reader;
  * does. */
 struct txns_reader *txns_reader_new(struct client *client, const struct history *history,
                                     unsigned n, struct seen_txns *seen, bool final);
-bool txns_reader_is_done(const struct txns_reader *reader);
+
+/* A follower that fetches its log again answers with a lower high watermark, so a reader is done
+ * only at the end that the watch has seen committed. */
+struct watch;
+bool txns_reader_is_done(const struct txns_reader *reader, const struct watch *watch);
 void txns_reader_explain(const struct txns_reader *reader);
 
 #endif

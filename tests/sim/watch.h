@@ -65,8 +65,8 @@ void watch_accept_loss(struct watch *watch, const struct node *node);
 /* Does each partition have a leader, as far as any running node knows? */
 bool watch_has_leaders(const struct watch *watch);
 
-/* Has anything been committed in this partition? */
-bool watch_has_records(const struct watch *watch, const char *topic, int32_t partition);
+/* The end of what has been committed in this partition; 0: nothing. */
+int64_t watch_committed_end(const struct watch *watch, const char *topic, int32_t partition);
 
 /* Nothing goes wrong any more. Does every partition have a leader, are all its replicas in sync, is
  * everything committed, and have all nodes applied the same metadata? Says on the trace what is

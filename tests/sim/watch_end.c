@@ -338,16 +338,16 @@ bool watch_has_leaders(const struct watch *watch)
     return image != NULL;
 }
 
-bool watch_has_records(const struct watch *watch, const char *topic, int32_t partition)
+int64_t watch_committed_end(const struct watch *watch, const char *topic, int32_t partition)
 {
     struct uuid id = watch_topic_id(watch, topic);
     for (size_t i = 0; i < watch->n_partitions; i++) {
         const struct watched *w = watch->partitions[i];
         if (w->index == partition && uuid_equal(&w->topic, &id)) {
-            return w->committed_end > 0;
+            return w->committed_end;
         }
     }
-    return false;
+    return 0;
 }
 
 bool watch_is_last_copy(const struct watch *watch, const struct node *node)
