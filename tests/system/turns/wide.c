@@ -87,6 +87,8 @@ static const struct {
     { "describe_acls_request", "operation", 1, NULL },
     { "describe_acls_request", "permission_type", 1, NULL },
     { NULL, "acks", 1, NULL },
+    { "delete_topics_request", "timeout_ms", 120000,
+      NULL }, /* under callgrind, on a busy machine */
     { NULL, "timeout_ms", 10000, NULL },
     { NULL, "session_timeout_ms", 10000, NULL },
     { NULL, "rebalance_timeout_ms", 10000, NULL },
