@@ -65,7 +65,7 @@ static struct member *member_new(struct group_fixture *fx, unsigned id, const ch
 static void answered(struct group_heartbeat *heartbeat, enum kafka_error error)
 {
     struct member *m = heartbeat->arg;
-    arena_take(&m->bed->arena, &m->heartbeat.topology_arena);
+    arena_take(&m->fx->arena, &m->heartbeat.topology_arena);
     m->is_done = true;
     m->error = error;
     if (error == KAFKA_FENCED_MEMBER_EPOCH || error == KAFKA_UNKNOWN_MEMBER_ID ||
