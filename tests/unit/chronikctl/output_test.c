@@ -170,7 +170,7 @@ static void expect_query(struct args_flag first, struct args_flag second, const 
     struct args_flag given[] = { first, second };
     struct printed p;
     begin(&p, COLUMNS, false);
-    p.output.json = p.output.yaml = first.id == FLAG_YAML; /* as ctl.c does for every command */
+    p.output.json = p.output.yaml = first.key == FLAG_YAML; /* as ctl.c does for every command */
     if (output_configure(&p.output, &(struct args){ .flags = given, .n_flags = 2 }, &p.out)) {
         put_topics(&p, "a");
     }
