@@ -1,5 +1,6 @@
 # Tests of whole brokers that run with the sanitizers as well, and so in the quick pass of
-# scripts/test: some of each kind, none above six seconds of processor time.
+# scripts/test: some of each kind, none above six seconds of processor time. Tests with libfaketime
+# stay out: a sanitized program can deadlock with it before main().
 set(chronik_sanitized_tests
   chaos/steps
   chronikctl/a_node_joins_and_leaves
@@ -22,6 +23,5 @@ set(chronik_sanitized_tests
   crash/power_cut
   daemon/compaction
   daemon/dump_log
-  daemon/exposure
   daemon/signals
   monitoring/page)

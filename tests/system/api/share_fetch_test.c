@@ -10,7 +10,8 @@
 
 enum { GAP, ACCEPT, RELEASE, REJECT, RENEW };
 enum { WHOLE_BATCHES, EXACT };
-enum { WAIT_MS = 60000 }; /* for records that must come */
+enum { WAIT_MS = 60000 };   /* for records that must come */
+enum { PARKED_MS = 25000 }; /* likewise, and before a lock of 30 s has run out */
 
 static const char *const SETTINGS[] = {
     "group.share.min.record.lock.duration.ms=1000",
@@ -172,7 +173,7 @@ static const char *send_fetch(struct member *m, struct share_fetch_request in)
 static void begin_waiting(struct member *m, int32_t max_records)
 {
     assert_gets(m, max_records, EXACT, "");
-    const struct share_fetch_request in = fetching(m, max_records, EXACT, WAIT_MS);
+    const struct share_fetch_request in = fetching(m, max_records, EXACT, PARKED_MS);
     client_send(&m->client, &wire_share_fetch, 2, &in);
     list_offset(&m->queue->admin, m->queue->name, 0, -1);
     list_offset(&m->queue->admin, m->queue->name, 0, -1);
