@@ -17,7 +17,7 @@ enum {
 
 const char HELP_POSITIONS[] =
     "A position is earliest, latest or now; an offset; a time ago, as in -1h; or a date, as in "
-    "2026-12-20T10:00 (UTC) or @1797760800.";
+    "2026-12-20T10:00 (UTC) or @1797760800000 (milliseconds since 1970).";
 
 struct help {
     struct buf *out;
@@ -146,5 +146,6 @@ void run_help(struct ctl *ctl)
 
 void run_version(struct ctl *ctl)
 {
-    buf_printf(&ctl->out, "chronikctl %s\n", version_of_build);
+    bool is_json = args_has(&ctl->args, FLAG_JSON);
+    buf_printf(&ctl->out, is_json ? "{\"version\":\"%s\"}\n" : "chronikctl %s\n", version_of_build);
 }

@@ -40,6 +40,15 @@ static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct group
     return ok && ctl->code == CTL_OK;
 }
 
+/* Like group_read_idle(), for commands that change one group: a pattern has to match only one. */
+static bool group_read_one(struct ctl *ctl, struct topics *topics, struct groups *groups)
+{
+    if (group_read_idle(ctl, topics, groups) && groups->n != 1) {
+        ctl_fail(ctl, CTL_USAGE, "%s matches %zu groups: name one", ctl->args.names[0], groups->n);
+    }
+    return ctl->code == CTL_OK;
+}
+
 /* ---- seek -------------------------------------------------------------------------------------*/
 
 /* Adds the partitions that --topic selects, or else those with a committed offset. */
@@ -120,11 +129,12 @@ void run_group_seek(struct ctl *ctl)
                  "the position is missing: --to earliest, latest, OFFSET, +N, -N, -1h or FILE");
         return;
     }
-    if (!group_read_idle(ctl, &topics, &groups)) {
+    if (!group_read_one(ctl, &topics, &groups)) {
         return;
     }
     const struct group *group = groups.items;
     seek_init(ctl, &seek, &topics);
+    seek_warn_of_seconds(ctl, text_of(where));
     if (seek_read_target(text_of(where), loop_wall_ms(ctl->loop), &to)) {
         group_add_targets(ctl, &topics, group, to, &seek);
     } else if (!group_add_targets_from_file(ctl, &topics, group, where, &seek)) {
@@ -141,7 +151,8 @@ void run_group_seek(struct ctl *ctl)
     const struct seek_item *first = seek.items;
     if (first->to.kind == SEEK_OFFSET && first->then < first->to.n && strlen(where) >= 10 &&
         strspn(where, "0123456789") == strlen(where)) {
-        ctl_note(ctl, "Offset %s is beyond the end. For a Unix time: --to @%s", where, where);
+        ctl_note(ctl, "Offset %s is beyond the end. For a Unix time: --to @%s%s", where, where,
+                 strlen(where) == 10 ? "000" : "");
     }
     for (size_t i = 0; i < seek.n; i++) {
         output_text(&ctl->output, text_of(seek.items[i].topic->name));
@@ -171,7 +182,9 @@ void run_group_delete(struct ctl *ctl)
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
         if (group_is_missing(group)) { /* the others go all the same */
-            ctl_refused(ctl, "group", group->id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
+            if (!args_has(&ctl->args, FLAG_IF_EXISTS)) {
+                ctl_refused(ctl, "group", group->id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
+            }
             continue;
         }
         output_text(&ctl->output, group->id);
@@ -250,7 +263,7 @@ void run_group_forget(struct ctl *ctl)
                  "the topic is missing: --topic TOPIC; for all topics: chronikctl group delete");
         return;
     }
-    if (!group_read_idle(ctl, &topics, &groups)) {
+    if (!group_read_one(ctl, &topics, &groups)) {
         return;
     }
     const struct group *group = groups.items;
