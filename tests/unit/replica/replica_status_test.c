@@ -81,7 +81,7 @@ static void a_failed_directory_takes_its_replicas_offline(void **state)
     (void)state;
     begin();
     becomes(1, "12");
-    replicas_fail(&fx.nodes[1].replicas);
+    replicas_fail(&fx.nodes[1].replicas, fx.nodes[1].store);
     assert_int_equal(at(1)->n[REPLICA_OFFLINE], 1);
     assert_int_equal(at(1)->n[REPLICA_UNDER_REPLICATED], 0);
     end();
