@@ -59,10 +59,7 @@ static void split_data_dirs(struct options *o, const char *name, struct text lis
             path.len--;
         }
         add_data_dir(o, path);
-        if (path.len == 0) {
-            options_refuse(o, name, "a directory has no name: remove the extra comma");
-        }
-        for (unsigned i = 0; path.len > 0 && i + 1 < o->n_data_dirs; i++) {
+        for (unsigned i = 0; i + 1 < o->n_data_dirs; i++) {
             refuse_overlap(o, name, o->data_dirs[i], o->data_dirs[o->n_data_dirs - 1]);
         }
     }

@@ -94,6 +94,9 @@ static bool config_value_refuse(const struct config_def *def, size_t keep, struc
     out->len = keep;
     buf_printf(out, "allowed is ");
     config_allowed(def, out);
+    if (def->type == CONFIG_LIST && def->words == NULL) {
+        buf_printf(out, " without empty items");
+    }
     if (is_fixed(def)) {
         buf_printf(out, ". %s", def->unused);
     }

@@ -322,7 +322,7 @@ static void data_directories_must_be_separate_and_have_names(void **state)
     static const char *const CASES[][2] = {
         { "--data-dir=/a,/b,/a/", "/a and /a are the same directory" },
         { "--data-dir=/a/b,/a", "of /a/b and /a one is inside the other" },
-        { "--data-dir=/a,,/b", "a directory has no name" },
+        { "--data-dir=/a,,/b", "log.dirs=/a,,/b: allowed is a list without empty items" },
     };
     struct fixture *s = *state;
     arg(s, "");

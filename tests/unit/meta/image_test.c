@@ -572,7 +572,7 @@ static void damaged_snapshots_are_refused_or_valid(void **state)
     }
     store_be64(whole.data + 2, INT64_MAX); /* no entry could follow */
     assert_int_equal(image_decode(buf_bytes(&whole), &copy), -EBADMSG);
-    store_be16(whole.data, 7);
+    store_be16(whole.data, LEVEL_MAX + 1);
     assert_int_equal(image_decode(buf_bytes(&whole), &copy), -ENOTSUP);
     buf_release(&whole);
     image_free(image);
