@@ -12,9 +12,12 @@ const char *log_backup_dir(const struct log *log);
 
 /* A read from backup files, embedded by the caller until it is done or cancelled. */
 struct backup_read {
-    int64_t offset;     /* in: the first batch begins here */
+    int64_t offset;     /* in: the first batch begins here, or holds the start of an empty log */
     bool or_later;      /* in: or is the next valid batch after `offset` */
     uint64_t max_bytes; /* in: whole batches up to this size, but at least one */
+    /* in: below `epoch_end`, batches of this leader epoch qualify even if not known as committed */
+    int32_t epoch;
+    int64_t epoch_end;
     void (*done)(struct backup_read *read, int error); /* in */
     struct buf batches;                                /* out: verified; the caller releases them */
     void *op; /* private: NULL unless a read is in progress */

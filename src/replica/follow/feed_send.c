@@ -58,6 +58,11 @@ void feed_refuse(struct feed_writer *w, struct feed_entry *entry, enum kafka_err
     if (p != NULL && p->log != NULL && error == KAFKA_OFFSET_OUT_OF_RANGE) {
         feed_put_state(p, entry, out);
     }
+    if (p != NULL && p->log != NULL && error == KAFKA_KAFKA_STORAGE_ERROR) {
+        /* The epoch identifies the unreadable records, for a follower that has kept files. */
+        log_epoch_end(p->log, log_epoch_at(p->log, entry->offset), &out->diverging_epoch.epoch,
+                      &out->diverging_epoch.end_offset);
+    }
     feed_stop(entry);
     if (p == NULL) {
         feed_remove(entry); /* keep no state for an unknown partition */

@@ -154,10 +154,10 @@ static void backup_read_done(struct backup_read *read, int error)
     buf_release(&batches);
 }
 
-/* Restores records from the backup files. Committed records are the same on every replica, except
- * where compaction has left different ones: a deleted key would come back. Returns false if no
- * backup files can be used. */
-static bool read_backup(struct partition *p)
+/* Restores records from the backup files. Committed records are the same on every replica, and so
+ * are records of the same leader epoch. Compaction breaks both: a deleted key would come back, and
+ * an epoch may seem to end too late. Returns false if no backup files can be used. */
+static bool read_backup(struct partition *p, const struct fetch_response_partition *from)
 {
     if (p->recovering || log_backup_dir(p->log) == NULL ||
         log_end(p->log) < p->following.purged_when_empty) {
@@ -167,6 +167,10 @@ static bool read_backup(struct partition *p)
     p->following.backup = (struct backup_read){ .offset = log_end(p->log),
                                                 .max_bytes = min_u64(fetcher_max_bytes(p), MIB(1)),
                                                 .done = backup_read_done };
+    if (!p->topic->config.log.compact && from->diverging_epoch.epoch >= 0) {
+        p->following.backup.epoch = from->diverging_epoch.epoch;
+        p->following.backup.epoch_end = from->diverging_epoch.end_offset;
+    }
     log_read_backup(p->log, &p->following.backup);
     return true;
 }
@@ -180,7 +184,7 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
     if (from->error == KAFKA_OFFSET_OUT_OF_RANGE && same_epoch && from->log_start_offset >= 0) {
         handle_out_of_range(p, from->log_start_offset);
     } else if (from->error == KAFKA_KAFKA_STORAGE_ERROR) {
-        if (!read_backup(p)) {
+        if (!read_backup(p, from)) {
             fetcher_request_later(p, BROKEN_MS);
         }
     } else if (from->error != KAFKA_NONE) {

@@ -330,6 +330,9 @@ struct backup_reading {
     size_t n_sources, cap_sources;
     int64_t offset;
     bool or_later;
+    bool is_start; /* the offset is the start of an empty log, which may lie within a batch */
+    int32_t epoch;
+    int64_t epoch_end;
     uint64_t max_bytes;
     struct buf batches;
 };
@@ -354,18 +357,20 @@ static void backup_take(struct backup_reading *r, const struct backup_source *so
     struct scan scan;
     struct batch b;
     scan_init(&scan, file, position, (uint64_t)max_i64(file_size(file), 0), true);
-    while (backup_next(&scan, r->batches.len == 0, &b) &&
-           batch_last_offset(&b) < source->range.to) {
+    while (backup_next(&scan, r->batches.len == 0, &b)) {
+        int64_t last = batch_last_offset(&b);
         bool first = r->batches.len == 0, skips = first && r->or_later;
-        bool whole = b.base_offset == next || (skips && b.base_offset > next);
-        if (batch_last_offset(&b) < r->offset || (skips && !whole)) {
+        bool whole = b.base_offset == next || (b.base_offset > next ? skips : first && r->is_start);
+        bool shared =
+            last < source->range.to || (b.leader_epoch == r->epoch && last < r->epoch_end);
+        if (last < r->offset || (skips && !whole)) {
             continue;
         }
-        if (!whole || (!first && r->batches.len + b.raw.len > r->max_bytes)) {
+        if (!whole || !shared || (!first && r->batches.len + b.raw.len > r->max_bytes)) {
             break;
         }
         buf_put(&r->batches, b.raw.data, b.raw.len);
-        next = batch_last_offset(&b) + 1;
+        next = last + 1;
     }
     scan_release(&scan);
 }
@@ -438,6 +443,9 @@ int log_read_backup(struct log *log, struct backup_read *read)
                                   .read = read,
                                   .offset = read->offset,
                                   .or_later = read->or_later,
+                                  .is_start = read->offset == log->start && log->start == log->end,
+                                  .epoch = read->epoch,
+                                  .epoch_end = read->epoch_end,
                                   .max_bytes = read->max_bytes };
     list_each (link, &store->backups) {
         const struct backup *backup = container_of(link, struct backup, link);
