@@ -8,13 +8,12 @@ import os
 import pathlib
 import random
 import resource
-import re
 import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
-import urllib.request
 
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"  # for Kafka, which has to be formatted
 HERE = pathlib.Path(__file__).resolve().parent
@@ -78,7 +77,7 @@ class Broker:
 
     name = "?"
     tls = 0
-    with_metrics = False
+    with_turn_clock = False
     patience_s = 60
 
     def __init__(self, tools, folder):
@@ -118,9 +117,9 @@ class Broker:
         return self.tools.run("loadgen", mode, "--connect", self.address, "--tls", self.tls,
                               "--pid", self.pid, *args)
 
-    def turns(self):
-        """Seconds -> how many turns of its loop took longer; empty where that is not known."""
-        return {}
+    def longest_turn_ms(self):
+        """The CPU time of its longest turn since the last call; None without an event loop."""
+        return None
 
     def cpu_ticks(self):
         """The CPU time of its event loop's thread and of all threads; zeros without a loop."""
@@ -173,19 +172,26 @@ class Broker:
 
 class Chronikd(Broker):
     name = "chronikd"
+    settings = ""
 
     def __init__(self, tools, folder, program):
         self.program = program
-        self.admin = ""  # its address for HTTP
+        self.log_dirs = []  # default: one, in its folder
         super().__init__(tools, folder)
 
     def command(self):
         config = self.folder / "server.properties"
-        self.admin = f"127.0.0.1:{free_port()}" if self.with_metrics else ""
-        config.write_text(f"node.id=1\nlisteners=PLAINTEXT://{self.address}\n"
-                          f"log.dirs={self.folder / 'data'}\nchronik.admin.listener={self.admin}\n",
-                          encoding="ascii")
-        return [str(self.program), str(config)]
+        log_dirs = ",".join(map(str, self.log_dirs or [self.folder / "data"]))
+        listener = f"PLAINTEXT://{self.address}\n"
+        if self.tls:
+            listener = f"SSL://{self.address}\nssl.keystore.location={make_key(self.folder)}\n"
+        config.write_text(f"node.id=1\nlisteners={listener}log.dirs={log_dirs}\n"
+                          f"chronik.admin.listener=\n{self.settings}", encoding="ascii")
+        if not self.with_turn_clock:
+            return [str(self.program), str(config)]
+        (self.folder / "turn").write_bytes(bytes(8))
+        return ["env", f"LD_PRELOAD={self.tools.folder / 'libturn_clock.so'}",
+                f"TURN_CLOCK={self.folder / 'turn'}", str(self.program), str(config)]
 
     def cpu_ticks(self):
         files = (f"/proc/{self.pid}/task/{self.pid}/stat", f"/proc/{self.pid}/stat")
@@ -193,13 +199,25 @@ class Chronikd(Broker):
         fields = (line.rsplit(")", 1)[1].split() for line in lines)
         return [int(f[11]) + int(f[12]) for f in fields]
 
-    def turns(self):
-        if not self.admin:
-            return {}
-        with urllib.request.urlopen(f"http://{self.admin}/metrics", timeout=30) as page:
-            found = re.findall(r'^chronikd_turn_seconds_bucket\{le="(.*)"\} (\d+)$',
-                               page.read().decode(), re.M)
-        return {float(limit): int(found[-1][1]) - int(n) for limit, n in found}
+    def longest_turn_ms(self):
+        with open(self.folder / "turn", "r+b") as clock:
+            longest_ns = int.from_bytes(clock.read(8), sys.byteorder)
+            clock.seek(0)
+            clock.write(bytes(8))
+        return longest_ns / 1e6
+
+
+class OldChronikd(Chronikd):
+    """Another build, to compare with."""
+
+    name = "old"
+
+
+class ChronikdOffloading(Chronikd):
+    """Hands every large transfer to network threads, also where no processor is spare."""
+
+    name = "offloading"
+    settings = "chronik.network.offload=always\n"
 
 
 def make_key(folder):
@@ -220,13 +238,10 @@ class ChronikdWithTls(Chronikd):
     name = "chronikd TLS"
     tls = 1
 
-    def command(self):
-        command = super().command()
-        config = pathlib.Path(command[1])
-        text = config.read_text(encoding="ascii").replace("PLAINTEXT://", "SSL://")
-        config.write_text(text + f"ssl.keystore.location={make_key(self.folder)}\n",
-                          encoding="ascii")
-        return command
+
+class OffloadingWithTls(ChronikdOffloading):
+    name = "offloading TLS"
+    tls = 1
 
 
 class Kafka(Broker):

@@ -1,15 +1,27 @@
-/* diskloop: what the disk can do. diskloop FILE BLOCK_BYTES MILLISECONDS writes blocks one after
- * another, O_DIRECT | O_DSYNC, round and round in a file that was written before: the bare form of
- * a journal. Prints one line of key=value. The file is removed. */
+/* diskloop: what the disk can do. diskloop FILE BLOCK_BYTES MILLISECONDS [DEPTH] writes blocks,
+ * DEPTH at a time, O_DIRECT | O_DSYNC, round and round in a file that was written before: the bare
+ * form of a journal. Prints one line of key=value. The file is removed. */
 #include "client.h"
 #include "histogram.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
 
-enum { FILE_BYTES = 64 << 20, ALIGN = 4096 };
+enum { FILE_BYTES = 64 << 20, ALIGN = 4096, DEPTH_MAX = 64 };
+
+struct load {
+    int fd;
+    const uint8_t *data;
+    size_t block;
+    uint64_t end_ns;
+    atomic_size_t n_writes;
+    pthread_mutex_t lock; /* of `latency` */
+    struct histogram *latency;
+};
 
 static void write_at(int fd, const void *data, size_t len, size_t at)
 {
@@ -18,11 +30,26 @@ static void write_at(int fd, const void *data, size_t len, size_t at)
     }
 }
 
+static void *writer_run(void *arg)
+{
+    struct load *load = arg;
+    for (uint64_t began; (began = now_ns()) < load->end_ns;) {
+        write_at(load->fd, load->data, load->block, load->n_writes++ * load->block % FILE_BYTES);
+        uint64_t took = now_ns() - began;
+        pthread_mutex_lock(&load->lock);
+        histogram_add(load->latency, took);
+        pthread_mutex_unlock(&load->lock);
+    }
+    return NULL;
+}
+
 int main(int argc, char **argv)
 {
-    size_t block = argc == 4 ? (size_t)strtoull(argv[2], NULL, 10) : 0;
-    if (block == 0 || block % ALIGN != 0 || FILE_BYTES % block != 0) {
-        fail("usage: diskloop FILE BLOCK_BYTES MILLISECONDS");
+    size_t block = argc == 4 || argc == 5 ? (size_t)strtoull(argv[2], NULL, 10) : 0;
+    size_t depth = argc == 5 ? (size_t)strtoull(argv[4], NULL, 10) : 1;
+    if (block == 0 || block % ALIGN != 0 || FILE_BYTES % block != 0 || depth == 0 ||
+        depth > DEPTH_MAX) {
+        fail("usage: diskloop FILE BLOCK_BYTES MILLISECONDS [DEPTH]");
     }
     int fd = open(argv[1], O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_DIRECT | O_DSYNC, 0666);
     if (fd < 0) {
@@ -35,14 +62,15 @@ int main(int argc, char **argv)
         write_at(fd, data, 1 << 20, at);
     }
     const uint64_t begin = now_ns(), end = begin + (uint64_t)strtoull(argv[3], NULL, 10) * 1000000;
-    uint64_t now = begin;
-    for (size_t at = 0; now < end; at = (at + block) % FILE_BYTES) {
-        write_at(fd, data, block, at);
-        uint64_t done = now_ns();
-        histogram_add(latency, done - now);
-        now = done;
+    struct load load = { fd, data, block, end, 0, PTHREAD_MUTEX_INITIALIZER, latency };
+    pthread_t writers[DEPTH_MAX];
+    for (size_t i = 0; i < depth; i++) {
+        check(pthread_create(&writers[i], NULL, writer_run, &load) == 0);
     }
-    double seconds = (double)(now - begin) / 1e9, writes = (double)latency->n;
+    for (size_t i = 0; i < depth; i++) {
+        pthread_join(writers[i], NULL);
+    }
+    double seconds = (double)(now_ns() - begin) / 1e9, writes = (double)latency->n;
     printf("mode=disk block=%zu writes_s=%.0f mb_s=%.1f", block, writes / seconds,
            writes * (double)block / seconds / 1e6);
     histogram_print(latency, "");

@@ -16,6 +16,7 @@ PRODUCE = {
 }
 HOT_MB = 200          # row 14: fits into the memory that holds the tail
 TEN_THOUSAND = 10000  # rows 16 and 18
+FIFTY_MB = ("--size", 1024, "--records", 1000, "--rate", 50, "--ms", 1000, "--warmup-ms", 0)
 
 
 def produce(row):
@@ -62,8 +63,7 @@ def with_loop_share(broker, *load):
 
 
 def fifty_consumers(broker, o):
-    broker.load("produce", "--topic", "row30", "--size", 1024, "--records", 1000, "--rate", 50,
-                "--ms", 1000, "--warmup-ms", 0)
+    broker.load("produce", "--topic", "row30", *FIFTY_MB)
     return with_loop_share(broker, "fetch", "--topic", "row30", "--loop", 1, "--ids", 0,
                            "--connections", 50, "--ms", o.ms, "--warmup-ms", o.warmup_ms)
 
@@ -107,24 +107,35 @@ def transactions(producers):
     return run
 
 
+def with_longest_turn(broker, prepare, load):
+    """Runs a load on a broker of its own; adds the CPU time of the longest turn of its loop."""
+    broker.fresh()
+    broker.with_turn_clock = True
+    broker.start()
+    broker.with_turn_clock = False
+    broker.load(*prepare)
+    broker.longest_turn_ms()
+    line = {**load(), "turn_ms": broker.longest_turn_ms()}
+    broker.stop()
+    return line
+
+
 def rebalance(members, partitions, rounds):
     def run(broker, o):
-        """A broker of its own: its turns are those of this load."""
-        broker.fresh()
-        broker.with_metrics = True
-        broker.start()
-        broker.load("create", "--topic", "shared", "--topics", 1, "--partitions", partitions)
-        broker.turns()  # the first scrape hashes the new metadata, in a turn of its own
-        before = broker.turns()
-        line = broker.tools.run("groups", "rebalance", broker.address, "shared", partitions,
-                                members, min(rounds, o.repeats))
-        slower = [limit for limit, n in broker.turns().items() if n > before[limit]]
-        if before:
-            line["turn_ms"] = 1000 * min(limit for limit in before if limit not in slower)
-        broker.stop()
-        broker.with_metrics = False
-        return line
+        if broker.tls:
+            return {}  # the members speak plain text only
+        return with_longest_turn(
+            broker, ("create", "--topic", "shared", "--topics", 1, "--partitions", partitions),
+            lambda: broker.tools.run("groups", "rebalance", broker.address, "shared", partitions,
+                                     members, min(rounds, o.repeats)))
     return run
+
+
+def crowd_of_consumers(broker, o):
+    return with_longest_turn(
+        broker, ("produce", "--topic", "row32", *FIFTY_MB),
+        lambda: broker.load("fetch", "--topic", "row32", "--loop", 1, "--ids", 0,
+                            "--connections", 200, "--ms", o.ms, "--warmup-ms", o.warmup_ms))
 
 
 def share_group(broker, o):
@@ -177,6 +188,7 @@ ROWS = [
     (29, "share group: 100 consumers, one partition, 1 KiB", share_group, True, False),
     (30, "hot fetch of 1 MiB, 50 conns", fifty_consumers, True, False),
     (31, "produce 1 KiB x 256, 50 conns x 2", fifty_producers, True, False),
+    (32, "hot fetch of 1 MiB, 200 conns", crowd_of_consumers, False, False),
 ]
 
 # row: (number, unit, factor, more is better, first mark or None)
@@ -208,11 +220,12 @@ COLUMNS = {
     26: [("join_ms", "ms, all have a share", 1, False, 300),
          ("leave_ms", "ms, all owned again", 1, False, 300)],
     27: [("join_ms", "ms, all have a share", 1, False, 2000),
-         ("turn_ms", "ms, no turn above", 1, False, 5)],
+         ("turn_ms", "CPU-ms, longest turn", 1, False, 5)],
     28: [("moved_ms", "ms unowned, moves", 1, False, 300),
          ("kept_ms", "ms unowned, stays", 1, False, 0)],
     29: [("records_s", "k records/s", 1e-3, True, None), ("cpu_s_m", "CPU-s/M", 1, False, None),
          ("p50_us", "p50 us, at 2 k/s", 1, False, None), ("p99_us", "p99 us", 1, False, None)],
     **{row: [("mb_s", "MB/s", 1, True, None), ("cpu_s_gb", "CPU-s/GB", 1, False, None),
              ("loop_s_gb", "of these, the loop's", 1, False, None)] for row in (30, 31)},
+    32: [("mb_s", "MB/s", 1, True, None), ("turn_ms", "CPU-ms, longest turn", 1, False, 5)],
 }

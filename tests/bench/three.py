@@ -161,8 +161,8 @@ def ratio(ours, theirs, more):
     return (ours / theirs if more else theirs / ours) if ours and theirs else 0
 
 
-def print_row(row, title, columns, lines, kafka):
-    """`kafka`: its lines, or none."""
+def print_row(row, title, columns, lines, others):
+    """`others`: the lines of each broker to compare with, by its name."""
     noisy = "!" if max(line["foreign_percent"] for line in lines) > 5 else ""
     print(f"\n{row:>3}  {title}")
     for key, unit, more, mark in columns:
@@ -171,9 +171,9 @@ def print_row(row, title, columns, lines, kafka):
         met = mark is None or (median >= mark if more else median <= mark)
         said = "" if mark is None else \
             f"  first mark {'>=' if more else '<='}{mark} {'met' if met else 'MISSED'}"
-        if kafka:
-            theirs = [line[key] for line in kafka]
-            said = f"  Kafka {show(theirs)}  vs Kafka {ratio(values, theirs, more):.2f}{said}"
+        for name, their_lines in others.items():
+            theirs = [line[key] for line in their_lines]
+            said = f"  {name} {show(theirs)}  vs {name} {ratio(values, theirs, more):.2f}{said}"
         print(f"     {unit:<14} {show(values)}{noisy}{said}")
 
 
@@ -183,30 +183,34 @@ def measure(bench, wanted):
             for row, _, function, _ in ROWS]
 
 
-def print_rows(ours, kafka):
+def print_rows(ours, others):
     """Returns the rows in which Kafka is better, by the first number: (ratio, row, title)."""
     behind = []
-    for (row, title, _, columns), lines, theirs in zip(ROWS, ours, kafka):
+    for i, ((row, title, _, columns), lines) in enumerate(zip(ROWS, ours)):
         if lines:
-            print_row(row, title, columns, lines, theirs)
-        if lines and theirs:
+            print_row(row, title, columns, lines, {name: each[i] for name, each in others.items()})
+        if lines and "Kafka" in others:
+            theirs = others["Kafka"][i]
             key, _, more, _ = columns[0]
             times = ratio([line[key] for line in lines], [line[key] for line in theirs], more)
             behind += [(times, row, title + ", three nodes")] if times < 1 else []
     return behind
 
 
-def measure_kafka(o, tools, work, wanted):
-    bench = Bench(o, tools, KafkaCluster(str(work)))
+def measure_other(o, tools, work, wanted):
+    """The last part of `work` names the broker: Kafka, or old."""
+    is_kafka = work.name == "Kafka"
+    work.mkdir()
+    bench = Bench(o, tools, KafkaCluster(str(work)) if is_kafka else Cluster(str(work), str(o.old)))
     try:
         bench.cluster.start()
-        bench.load("produce", "--connections", 8, "--inflight", 8,
-                   "--warmup-ms", int(o.kafka_warmup_s * 1000))
+        if is_kafka:
+            bench.load("produce", "--connections", 8, "--inflight", 8,
+                       "--warmup-ms", int(o.kafka_warmup_s * 1000))
         return measure(bench, wanted)
     finally:
         bench.cluster.kill_all()
-        for folder in work.glob("kafka.*"):
-            shutil.rmtree(folder)
+        shutil.rmtree(work)
         os.sync()  # what is left to write would slow chronikd down
 
 
@@ -219,15 +223,16 @@ def main(o):
         wanted &= {int(n) for n in o.rows.split(",")}
     if not wanted:
         return True, []
-    work, ok, kafka = o.dir / "three", True, [[] for _ in ROWS]
+    work, ok, others = o.dir / "three", True, {}
     shutil.rmtree(work, ignore_errors=True)
     work.mkdir(parents=True)
     bench = Bench(o, tools, Cluster(str(work), str(o.broker)))
     try:
-        if o.kafka and wanted.intersection(row for row, *_ in ROWS):
-            kafka = measure_kafka(o, tools, work, wanted)
+        for name, asked in (("Kafka", o.kafka), ("old", o.old)):
+            if asked and wanted.intersection(row for row, *_ in ROWS):
+                others[name] = measure_other(o, tools, work / name, wanted)
         bench.cluster.start()
-        behind = print_rows(measure(bench, wanted), kafka)
+        behind = print_rows(measure(bench, wanted), others)
         if 23 in wanted:
             print("\n 23  longest time without a new topic, the controller is killed\n"
                   f"     ms         {show(controller_gap_ms(bench))}")
