@@ -4,10 +4,18 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-void *buf_reserve(struct buf *buf, size_t len)
+/* Not inlined, so that buf_reserve() can be. */
+__attribute__((noinline)) static void buf_grow(struct buf *buf, size_t len)
 {
     check(len <= SIZE_MAX / 4 - buf->len);
     buf->data = mem_grow(buf->data, &buf->cap, max_u64(buf->len + len, 1), 1);
+}
+
+void *buf_reserve(struct buf *buf, size_t len)
+{
+    if (__builtin_expect(len >= buf->cap - buf->len, 0)) {
+        buf_grow(buf, len);
+    }
     return buf->data + buf->len;
 }
 

@@ -91,15 +91,20 @@ struct log {
     int64_t aborted_from;        /* aborted transactions below this offset may be unknown */
     struct segment **segments;   /* ascending; the last one may be appended to */
     uint32_t n_segments, cap_segments;
+    /* offsets of the last two producer snapshots on disk, not counting those at segment starts; -1:
+     * none */
+    int64_t snapshot, snapshot_before;
+    int64_t compacted; /* below this offset each key has at most one record */
+    bool has_dir;
+    bool damage_persists; /* it is saved in the checkpoint; a read would find other damage again */
     struct tail tail;
+
+    /* A checkpoint reads only the members above, of thousands of logs in one turn. */
     struct log_config config;
     struct journal_owner owner;
     void (*moved)(void *arg);
     void *moved_arg;
     char *damage; /* NULL: none */
-    bool
-        /* saved in the checkpoint; damage found by a read is found again instead */
-        damage_persists;
 
     struct list watermark_link; /* in store->watermarks */
     struct list write_link;     /* in a list of the writer */
@@ -112,11 +117,7 @@ struct log {
     struct log_op *truncation; /* the truncation among `ops`: blocks appends and segment writes */
     struct list op_waits;      /* of struct log_op_wait */
     uint32_t n_truncations;    /* lets a read detect a truncation that happened meanwhile */
-    /* offsets of the last two producer snapshots on disk, not counting those at segment starts; -1:
-     * none */
-    int64_t snapshot, snapshot_before;
     uint64_t since_snapshot;   /* bytes appended since the last snapshot */
-    int64_t compacted;         /* below this offset each key has at most one record */
     int64_t purged;            /* see log_purged_offset() */
     int64_t purge_limit;       /* see log_set_purge_limit() */
     uint64_t clean_round;      /* the last cleaner round that took this log */
@@ -125,8 +126,7 @@ struct log {
     struct read_hint hints[8]; /* the latest first */
     struct list dir_link;      /* in checkpoints.new_names: its directory has unsynced entries */
 
-    bool deleted; /* not in the map any more */
-    bool has_dir;
+    bool deleted;           /* not in the map any more */
     bool frozen;            /* see log_freeze() */
     bool vanished;          /* its directory was removed after a clean stop */
     bool appeared;          /* its directory was added after a clean stop */

@@ -66,7 +66,7 @@ struct stream {
     bool blocked;       /* the socket buffer is full: wait until writable */
     bool above_high;    /* `drained` is due */
     bool send_deferred; /* `flush` is queued in LOOP_SEND */
-    bool read_deferred; /* input is not polled until the hand-over is finished */
+    bool read_deferred; /* input has arrived during a pause or a hand-over, and is not polled */
 };
 
 struct stream *stream_new(struct loop *loop, enum stream_state state);

@@ -13,7 +13,8 @@
  *   when reading is paused.
  * - One peer sends without pause: a stream reads a bounded number of bytes per turn.
  * - Many clients ask for much at the same time: a turn sends about 1 MiB, with TLS 256 KiB. The
- *   rest is deferred to later turns (LOOP_SEND); small responses never are.
+ *   rest is deferred to later turns (LOOP_SEND). Small responses do not wait for large ones, but a
+ *   turn sends them to at most 64 clients.
  * - The loop is short of time: network threads move large responses and frames (handover.c).
  * - With TLS (io/tls/tls_link.c) what goes to the socket and comes from it is cipher text; the rest
  *   is as above.
@@ -31,6 +32,7 @@ enum {
     READ_PER_TURN = 512 * 1024, /* bytes per stream */
     SEND_BYTES = 1024 * 1024,   /* per system call; for all clients, per turn */
     SEND_FEW = 16 * 1024,       /* bytes that are sent regardless of the turn's budget */
+    SMALL_SENDS = 64,           /* of those, per turn: each costs a system call */
     CLOSE_UNITS = 100,          /* of that budget: a thousand clients may leave at once */
 };
 
@@ -70,10 +72,11 @@ void stream_poll(struct stream *stream, uv_poll_cb callback)
         events |= UV_WRITABLE;
     }
     if (stream->state == STREAM_OPEN) {
-        /* A paused stream still notices a reset. It notices the peer's shutdown only once, since
-         * the kernel would report that endlessly. */
-        events |= stream->paused && !stream->peer_ended ? UV_DISCONNECT : 0;
-        events |= !stream->paused && !stream->read_deferred ? UV_READABLE : 0;
+        /* A pause changes the events only once input arrives, which saves four system calls for
+         * most requests that wait. The stream then still notices a reset. It notices the peer's
+         * shutdown only once, since the kernel would report that endlessly. */
+        bool awaits_end = stream->paused && !stream->peer_ended;
+        events |= !stream->read_deferred ? UV_READABLE : awaits_end ? UV_DISCONNECT : 0;
     }
     if (stream->state == STREAM_HANDSHAKING && tls_handshake_wants_input(stream)) {
         events |= UV_READABLE;
@@ -274,7 +277,7 @@ static void stream_polled(uv_poll_t *poll, int status, int events)
     if ((events & UV_READABLE) && stream->state == STREAM_HANDSHAKING) {
         tls_handshake_receive(stream);
     } else if ((events & UV_READABLE) && stream->state == STREAM_OPEN &&
-               stream_is_handed_over(stream)) {
+               (stream->paused || stream_is_handed_over(stream))) {
         stream->read_deferred = true;
         stream_update(stream);
     } else if ((events & UV_READABLE) && (stream->tls == NULL || !stream->tls->more)) {
@@ -292,7 +295,7 @@ void stream_pause(struct stream *stream)
 
 void stream_resume(struct stream *stream)
 {
-    stream->paused = false;
+    stream->paused = stream->read_deferred = false;
     if (stream->state == STREAM_OPEN) {
         stream_update(stream);
         if (stream->received != NULL) {
@@ -432,6 +435,11 @@ static void stream_flush(struct loop_task *task)
     size_t at_once = stream->handler->is_budgeted ? SEND_FEW : SIZE_MAX;
     bool sends = stream->send_deferred || sendable(stream) <= at_once, takes = true;
     if (stream->blocked || stream->handover != NULL) {
+        return;
+    }
+    if (stream->handler->is_budgeted && !stream->send_deferred && sends && sendable(stream) > 0 &&
+        ++stream->loop->n_small_sends > SMALL_SENDS) {
+        loop_defer(stream->loop, LOOP_NEXT, &stream->flush);
         return;
     }
     while (sends && takes && sendable(stream) > 0) {

@@ -111,7 +111,7 @@ static void free_checkpoint(struct checkpoint *c)
     free(c->files);
     free(c->saves);
     free(c->path);
-    buf_release(&c->image);
+    c->store->checkpoints.spare = c->image;
     free(c);
 }
 
@@ -121,6 +121,7 @@ void checkpoint_drop(struct store *store)
         free_checkpoint(store->checkpoints.running);
         store->checkpoints.running = NULL;
     }
+    buf_release(&store->checkpoints.spare);
     snapshots_release(store);
 }
 
@@ -523,11 +524,22 @@ static void save_log(struct checkpoint *c, struct log *log)
     }
 }
 
-static void log_prefetch(const struct log *log)
+/* Cache misses dominate with thousands of idle logs, so the following logs are prefetched. */
+static void save_logs(struct checkpoint *c)
 {
     enum { CACHE_LINE = 64 };
-    for (size_t at = 0; at < sizeof *log; at += CACHE_LINE) {
-        __builtin_prefetch((const char *)log + at);
+    const struct map *logs = &c->store->logs;
+    map_each (node, logs) {
+        const struct map_node *ahead = node_next != NULL ? map_next(logs, node_next) : NULL;
+        if (ahead != NULL) {
+            const struct log *next = container_of(node_next, struct log, node);
+            __builtin_prefetch(next->topic);
+            __builtin_prefetch(next->epochs.entries);
+            for (size_t at = 0; at < offsetof(struct log, config); at += CACHE_LINE) {
+                __builtin_prefetch((const char *)ahead + at);
+            }
+        }
+        save_log(c, container_of(node, struct log, node));
     }
 }
 
@@ -553,13 +565,11 @@ void checkpoint_start(struct store *store)
     store->checkpoints.began_ns = c->began_ns;
     store->checkpoints.requested_soon = false;
 
+    c->image = store->checkpoints.spare;
+    store->checkpoints.spare = (struct buf){ 0 };
+    buf_clear(&c->image);
     image_begin(&c->image);
-    map_each (node, &store->logs) {
-        if (node_next != NULL) { /* cache misses dominate with thousands of idle logs */
-            log_prefetch(container_of(node_next, struct log, node));
-        }
-        save_log(c, container_of(node, struct log, node));
-    }
+    save_logs(c);
     image_add_removals(&c->image, store);
     if (c->clean) {
         checkpoint_kafka_files(c);

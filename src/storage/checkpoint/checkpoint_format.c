@@ -74,16 +74,23 @@ static void checkpoint_format_put_text(struct buf *out, const char *text)
     buf_put(out, text, len);
 }
 
+static void image_put_numbers(struct buf *out, const int64_t *numbers, size_t n)
+{
+    uint8_t *to = buf_reserve(out, 8 * n);
+    for (size_t i = 0; i < n; i++) {
+        store_be64(to + 8 * i, (uint64_t)numbers[i]);
+    }
+    out->len += 8 * n;
+}
+
 void image_put_segment(struct buf *out, const struct segment *segment)
 {
-    buf_put_be64(out, (uint64_t)segment->base);
-    buf_put_be64(out, segment->bytes);
-    buf_put_be64(out, (uint64_t)segment->first_timestamp);
-    buf_put_be64(out, (uint64_t)segment->max_timestamp);
-    buf_put_be64(out, (uint64_t)segment->max_timestamp_offset);
-    buf_put_be64(out, (uint64_t)segment->indexed_timestamp);
-    buf_put_be64(out, (uint64_t)segment->created_ms);
-    buf_put_be64(out, (uint64_t)segment->modified_ms);
+    const int64_t numbers[] = {
+        segment->base,          (int64_t)segment->bytes,       segment->first_timestamp,
+        segment->max_timestamp, segment->max_timestamp_offset, segment->indexed_timestamp,
+        segment->created_ms,    segment->modified_ms,
+    };
+    image_put_numbers(out, numbers, countof(numbers));
     buf_put_be32(out, segment->saving.n);
     buf_put_be32(out, segment->saving.crc);
     buf_put_be32(out, segment->time_saving.n);
@@ -124,8 +131,10 @@ static struct image_producers image_choose_producers(const struct log *log)
 static void image_put_block(struct buf *out, struct buf *block)
 {
     buf_put_be32(out, (uint32_t)block->len);
-    buf_put(out, block->data, block->len);
-    buf_release(block);
+    if (block->data != NULL) {
+        buf_put(out, block->data, block->len);
+        buf_release(block);
+    }
 }
 
 void image_add(struct buf *out, const struct log *log)
@@ -138,12 +147,11 @@ void image_add(struct buf *out, const struct log *log)
     buf_put_be32(out, (dir ? LOG_HAS_DIR : 0) | producers.flags | log_txns_flags(log));
     checkpoint_format_put_text(out, log->topic);
     checkpoint_format_put_text(out, log->damage_persists ? log->damage : NULL);
-    buf_put_be64(out, (uint64_t)log->start);
-    buf_put_be64(out, (uint64_t)log->end);
-    buf_put_be64(out, (uint64_t)log->high_watermark);
-    buf_put_be64(out, (uint64_t)producers.snapshot);
-    buf_put_be64(out, (uint64_t)producers.snapshot_before);
-    buf_put_be64(out, (uint64_t)log->compacted);
+    const int64_t offsets[] = {
+        log->start,    log->end, log->high_watermark, producers.snapshot, producers.snapshot_before,
+        log->compacted
+    };
+    image_put_numbers(out, offsets, countof(offsets));
     buf_put_be32(out, (uint32_t)log->epochs.n);
     for (size_t i = 0; i < log->epochs.n; i++) {
         buf_put_be32(out, (uint32_t)log->epochs.entries[i].epoch);

@@ -22,6 +22,7 @@ struct checkpoints {
     uint64_t began_ns;     /* of the last checkpoint */
     struct list new_names; /* of struct log: directories to be synced */
     bool new_dirs;         /* the store's own directory is to be synced */
+    struct buf spare;      /* the memory of the last image: fresh pages cost more than encoding */
     struct snapshots snapshots;
 };
 

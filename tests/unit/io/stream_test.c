@@ -373,6 +373,73 @@ static void large_answers_take_turns_and_small_ones_do_not(void **state)
     free(crowd);
 }
 
+enum { MANY = 300 };
+
+struct many {
+    struct loop *loop;
+    struct stream *streams[MANY];
+    struct loop_task look;
+    unsigned n, n_sent, most_in_a_turn;
+};
+
+static void many_closed(struct stream *stream, int error)
+{
+    (void)stream, (void)error;
+}
+
+static void many_accepted(void *arg, struct stream *stream)
+{
+    static const struct stream_handler HANDLER = { .closed = many_closed, .is_budgeted = true };
+    struct many *many = arg;
+    stream_start(many->streams[many->n++] = stream, &HANDLER, many);
+    loop_stop(many->loop);
+}
+
+static void many_look(struct loop_task *task)
+{
+    struct many *many = container_of(task, struct many, look);
+    unsigned n_sent = 0;
+    for (unsigned i = 0; i < MANY; i++) {
+        n_sent += stream_queued(many->streams[i]) == 0;
+    }
+    many->most_in_a_turn = (unsigned)max_u64(many->most_in_a_turn, n_sent - many->n_sent);
+    many->n_sent = n_sent;
+    if (n_sent == MANY) {
+        loop_stop(many->loop);
+    } else {
+        loop_defer(many->loop, LOOP_NEXT, task);
+    }
+}
+
+static void small_answers_to_many_clients_take_several_turns(void **state)
+{
+    struct many many = { .loop = new_loop() };
+    struct listener *listener;
+    int fds[MANY];
+    (void)state;
+    assert_int_equal(listener_open(many.loop, "127.0.0.1", 0, many_accepted, &many, &listener), 0);
+    for (unsigned i = 0; i < MANY; i++) {
+        fds[i] = raw_connect(listener_port(listener));
+        loop_run(many.loop);
+    }
+    for (unsigned i = 0; i < MANY; i++) {
+        struct chain answer = { 0 };
+        chain_put(&answer, "little", 6);
+        stream_send(many.streams[i], &answer);
+    }
+    loop_task_init(&many.look, many_look);
+    many_look(&many.look);
+    loop_run(many.loop);
+    assert_int_equal(many.n_sent, MANY);
+    assert_int_equal(many.most_in_a_turn, 64);
+    for (unsigned i = 0; i < MANY; i++) {
+        stream_close(many.streams[i]);
+        close(fds[i]);
+    }
+    listener_close(listener);
+    loop_free(many.loop);
+}
+
 /* ---- the end ----------------------------------------------------------------------------------*/
 
 static void closing_one_end_ends_the_other(void **state)
@@ -582,6 +649,7 @@ int main(void)
         cmocka_unit_test(a_queue_that_grows_slowly_tells_it_too),
         cmocka_unit_test(one_peer_gets_a_bounded_part_of_a_turn),
         cmocka_unit_test(large_answers_take_turns_and_small_ones_do_not),
+        cmocka_unit_test(small_answers_to_many_clients_take_several_turns),
         cmocka_unit_test(closing_one_end_ends_the_other),
         cmocka_unit_test(closing_after_the_flush_sends_everything_first),
         cmocka_unit_test(a_peer_that_half_closes_still_gets_the_answer_of_that_turn),

@@ -412,7 +412,7 @@ static enum kafka_error consumer_decide_stay(struct groups *groups,
         }
     }
     consumer_merge_metadata(heartbeat, &change);
-    loop_spend(groups->log->loop, (uint64_t)max_i64(in->n_subscribed_topic_names, 0) / 2);
+    loop_spend(groups->log->loop, 30 + (uint64_t)max_i64(in->n_subscribed_topic_names, 0) / 2);
     error = consumer_update(groups, &change, ret_member);
     if (error == KAFKA_GROUP_MAX_SIZE_REACHED) {
         return HEARTBEAT_REFUSE(heartbeat, error,
