@@ -33,6 +33,7 @@ struct handover {
     int error;         /* ends the stream */
     char *tls_problem;
     bool is_blocked; /* the socket took less than it was offered */
+    bool at_eof;
 };
 
 static void handover_free(struct handover *h)
@@ -162,11 +163,17 @@ bool handover_send(struct stream *stream)
 
 /* ---- receiving --------------------------------------------------------------------------------*/
 
-/* The end of the input is left for the loop to find. */
+static size_t handover_recv(struct handover *h, uint8_t *to, size_t room_len)
+{
+    ssize_t len = recv(h->stream->fd, to, room_len, 0);
+    h->at_eof = len == 0;
+    return handover_moved(h, len);
+}
+
 static void receive_plain(struct job *job)
 {
     struct handover *h = container_of(job, struct handover, job);
-    h->len = handover_moved(h, recv(h->stream->fd, h->room, h->room_len, 0));
+    h->len = handover_recv(h, h->room, h->room_len);
 }
 
 static void receive_encrypted(struct job *job)
@@ -175,7 +182,7 @@ static void receive_encrypted(struct job *job)
     buf_clear(&h->cipher);
     uint8_t *cipher = buf_reserve(&h->cipher, CIPHER_BYTES);
     for (bool more = true; more && h->socket_len < HANDOVER_BYTES;) {
-        size_t got = handover_moved(h, recv(h->stream->fd, cipher, CIPHER_BYTES, 0)), len;
+        size_t got = handover_recv(h, cipher, CIPHER_BYTES), len;
         more = tls_decrypt(h->stream->tls, bytes_of(cipher, got), h->room + h->len,
                            h->room_len - h->len, &h->output, &len) &&
                got == CIPHER_BYTES;
@@ -209,6 +216,7 @@ static void handover_received(struct job *job)
     int error = h->error;
     h->error = 0;
     stream->received = h;
+    stream->at_eof = h->at_eof;
     if (handover_end(h) && stream->tls != NULL) {
         tls_keep_input(stream);
     }
@@ -224,7 +232,7 @@ bool handover_receive(struct stream *stream)
 {
     size_t room_len = 0;
     if (stream->loop->offload.stats.threads == 0 || !stream->handler->is_budgeted ||
-        stream->handler->room == NULL) {
+        stream->handler->room == NULL || stream->at_eof) {
         return false;
     }
     uint8_t *room = stream->handler->room(stream, &room_len);

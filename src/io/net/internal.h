@@ -67,6 +67,7 @@ struct stream {
     bool above_high;    /* `drained` is due */
     bool send_deferred; /* `flush` is queued in LOOP_SEND */
     bool read_deferred; /* input has arrived during a pause or a hand-over, and is not polled */
+    bool at_eof;        /* a network thread has met the end of the input: the loop reads that */
 };
 
 struct stream *stream_new(struct loop *loop, enum stream_state state);

@@ -333,6 +333,16 @@ static void data_directories_must_be_separate_and_have_names(void **state)
     }
 }
 
+static void there_is_at_least_one_network_thread(void **state)
+{
+    struct fixture *s = *state;
+    arg(s, "--override=num.network.threads=0");
+    refused(s, "num.network.threads=0: allowed is an int, at least 1");
+    free(s->argv[1]);
+    s->argv[1] = mem_strdup("--override=num.network.threads=-1");
+    refused(s, "num.network.threads=-1: allowed is an int, at least 1");
+}
+
 static void levels_and_modules_must_exist(void **state)
 {
     struct fixture *s = *state;
@@ -628,6 +638,7 @@ int main(void)
         FIXTURE_TEST(the_vote_of_a_broker_is_no_matter_of_files),
         FIXTURE_TEST(several_data_directories_are_listed_with_commas),
         FIXTURE_TEST(data_directories_must_be_separate_and_have_names),
+        FIXTURE_TEST(there_is_at_least_one_network_thread),
         FIXTURE_TEST(levels_and_modules_must_exist),
         FIXTURE_TEST(both_names_of_the_node_id_must_agree),
         FIXTURE_TEST(a_printed_configuration_gives_the_same_one),

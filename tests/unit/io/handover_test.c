@@ -83,7 +83,7 @@ static const struct stream_handler SERVER_HANDLER = {
 static struct net *connect_offloaded(void **state)
 {
     struct net *net = net_new_with(*state);
-    loop_reserve_threads(net->loop, 1, 2);
+    loop_reserve_threads(net->loop, NULL, 0, 2);
     net_connect(net);
     offload_configure(net->loop, 2, true);
     net->server.stream->handler = &SERVER_HANDLER;
@@ -193,6 +193,23 @@ static void a_client_that_does_not_read_holds_no_thread(void **state)
     net_free(net);
 }
 
+static void a_client_that_leaves_within_a_frame_ends_the_stream(void **state)
+{
+    struct net *net = connect_offloaded(state);
+    end_send(&net->client, "abc", 3);
+    run_until_got(&net->server, 3);
+    shutdown(net->client.stream->fd, SHUT_WR);
+    run_until_held(net);
+    release(net);
+    held.holding = true;
+    while (net->server.closed == 0) {
+        run_turns(net, 1);
+        assert_null(held.job); /* it would find the end again, for ever */
+    }
+    held.holding = false;
+    net_free(net);
+}
+
 static void a_damaged_tls_record_ends_the_stream(void **state)
 {
     static const uint8_t DAMAGED[5 + 32] = { 23, 3, 3, 0, 32 };
@@ -225,7 +242,7 @@ static void only_a_busy_loop_with_several_clients_and_spare_processors_hands_ove
     (void)state;
     offload_configure(loop, 8, false);
     assert_false(is_due_after(loop, 2, 90));
-    loop_reserve_threads(loop, 1, 2);
+    loop_reserve_threads(loop, NULL, 0, 2);
     offload_configure(loop, 8, false);
     assert_int_equal(offload_stats(loop)->threads, 2);
     assert_false(is_due_after(loop, 1, 90));
@@ -248,6 +265,7 @@ int main(void)
         PLAIN_AND_TLS(the_owners_buffer_is_in_use_until_the_thread_is_back),
         PLAIN_AND_TLS(what_is_received_during_a_pause_waits_for_its_end),
         PLAIN_AND_TLS(a_client_that_does_not_read_holds_no_thread),
+        PLAIN_AND_TLS(a_client_that_leaves_within_a_frame_ends_the_stream),
         cmocka_unit_test_prestate(a_damaged_tls_record_ends_the_stream, &tls),
         cmocka_unit_test(only_a_busy_loop_with_several_clients_and_spare_processors_hands_over),
     };
