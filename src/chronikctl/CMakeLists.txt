@@ -116,6 +116,7 @@ chronik_layer(ctl
     ../kafka_tools/offsets_formatter.c
     ../kafka_tools/offsets_reset.c
     ../kafka_tools/perf_tests.c
+    ../kafka_tools/reassign_log_dirs.c
     ../kafka_tools/reassign_partitions.c
     ../kafka_tools/records.c
     ../kafka_tools/storage.c

@@ -111,6 +111,7 @@ static const struct wire_api *const CHANGES[] = {
     &wire_alter_client_quotas,
     &wire_alter_configs,
     &wire_alter_partition_reassignments,
+    &wire_alter_replica_log_dirs,
     &wire_alter_share_group_offsets,
     &wire_alter_user_scram_credentials,
     &wire_create_acls,

@@ -54,4 +54,8 @@ bool throttles_set(struct ctl *ctl, const struct metadata_response *cluster,
 bool throttles_clear(struct ctl *ctl, const struct metadata_response *cluster,
                      const struct move *moves, size_t n, struct throttle_refusal *ret_refusal);
 
+/* Throttles the moves between a node's log directories; a negative `rate` removes that. */
+bool throttle_log_dirs(struct ctl *ctl, int32_t node, int64_t rate,
+                       struct throttle_refusal *ret_refusal);
+
 #endif

@@ -8,21 +8,26 @@ static const char *const THROTTLED_REPLICAS[] = { "leader.replication.throttled.
                                                   "follower.replication.throttled.replicas" };
 static const char *const THROTTLED_RATES[] = { "leader.replication.throttled.rate",
                                                "follower.replication.throttled.rate" };
+static const char *const THROTTLED_LOG_DIRS[] = { "replica.alter.log.dirs.io.max.bytes.per.second",
+                                                  NULL };
 
-/* Sets both settings, or deletes them if `values` is NULL. A failure sets `*ret_refusal`. */
+/* Sets two settings (one, if the second key is NULL), or deletes them if `values` is NULL. A
+ * failure sets `*ret_refusal`. */
 static bool throttle_alter(struct ctl *ctl, int8_t type, struct text name, const char *const *keys,
                            const struct text *values, struct throttle_refusal *ret_refusal)
 {
     struct incremental_alter_configs_request_config changes[2];
-    struct incremental_alter_configs_request_resource resource = {
-        .resource_type = type, .resource_name = name, .configs = changes, .n_configs = 2
-    };
+    struct incremental_alter_configs_request_resource resource = { .resource_type = type,
+                                                                   .resource_name = name,
+                                                                   .configs = changes,
+                                                                   .n_configs =
+                                                                       keys[1] != NULL ? 2 : 1 };
     const struct incremental_alter_configs_request request = { .resources = &resource,
                                                                .n_resources = 1 };
     int64_t id;
     int32_t node =
         type == THROTTLE_BROKER && text_to_i64(name, &id) ? (int32_t)id : CLIENT_CONTROLLER;
-    for (size_t i = 0; i < countof(changes); i++) {
+    for (int32_t i = 0; i < resource.n_configs; i++) {
         changes[i] = (struct incremental_alter_configs_request_config){
             .name = text_of(keys[i]),
             .config_operation = values == NULL,
@@ -81,6 +86,14 @@ bool throttles_set(struct ctl *ctl, const struct metadata_response *cluster,
                             (const struct text[]){ number, number }, ret_refusal);
     }
     return ok;
+}
+
+bool throttle_log_dirs(struct ctl *ctl, int32_t node, int64_t rate,
+                       struct throttle_refusal *ret_refusal)
+{
+    const struct text number = arena_printf(&ctl->arena, "%lld", (long long)rate);
+    return throttle_alter(ctl, THROTTLE_BROKER, arena_printf(&ctl->arena, "%d", node),
+                          THROTTLED_LOG_DIRS, rate >= 0 ? &number : NULL, ret_refusal);
 }
 
 /* Goes on where something fails: the less is left the better. */

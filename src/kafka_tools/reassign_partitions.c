@@ -1,4 +1,4 @@
-/* kafka-reassign-partitions.sh: moves replicas between brokers, as a file says.
+/* kafka-reassign-partitions.sh: moves replicas between brokers and log directories, as a file says.
  *
  *     {"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2]}]}
  *
@@ -6,6 +6,7 @@
  * ended, and then takes the throttles away that --execute has set. */
 #include "chronikctl/moves.h"
 #include "json.h"
+#include "reassign_log_dirs.h"
 
 static const struct kafka_option REASSIGN_OPTIONS[] = {
     { "generate", NULL, KAFKA_SWITCH, '\0', "Propose a file that spreads topics over brokers." },
@@ -19,6 +20,8 @@ static const struct kafka_option REASSIGN_OPTIONS[] = {
     { "broker-list", "ID,...", KAFKA_TEXT, '\0', "With --generate: the brokers." },
     { "disable-rack-aware", NULL, KAFKA_SWITCH, '\0', "With --generate: racks do not matter." },
     { "throttle", "BYTES", KAFKA_NUMBER, '\0', "With --execute: bytes a second for the copies." },
+    { "replica-alter-log-dirs-throttle", "BYTES", KAFKA_NUMBER, '\0',
+      "With --execute: the same between log directories." },
     { "additional", NULL, KAFKA_SWITCH, '\0', "With --execute: beside moves under way." },
     { "preserve-throttles", NULL, KAFKA_SWITCH, '\0', "With --verify, --cancel: they stay." },
     { "disallow-replication-factor-change", NULL, KAFKA_SWITCH, '\0',
@@ -33,7 +36,6 @@ struct reassign_part {
     struct text name;
     int32_t partition;
     int32_t *nodes, n_nodes;
-    const json_t *dirs; /* of each; NULL: any */
 };
 
 struct reassign {
@@ -41,6 +43,7 @@ struct reassign {
     const struct list_partition_reassignments_response *moves; /* in flight */
     struct reassign_part *parts;
     size_t n;
+    struct dir_moves dirs;
 };
 
 static void reassign_on_failure(struct kafka *k, const char *why)
@@ -80,6 +83,24 @@ static bool reassign_read_nodes(struct kafka *k, const json_t *list, struct reas
     return n > 0;
 }
 
+/* Adds the part's replicas whose entry in `log_dirs` is not "any". */
+static void reassign_read_dirs(const json_t *list, const struct reassign_part *part,
+                               struct dir_moves *moves)
+{
+    for (size_t i = 0; i < json_array_size(list) && i < (size_t)part->n_nodes; i++) {
+        struct text path = text_of(json_string_value(json_array_get(list, i)));
+        while (path.len > 1 && path.data[path.len - 1] == '/') {
+            path.len--;
+        }
+        if (!text_is(path, "any")) {
+            moves->items[moves->n++] = (struct dir_move){ .node = part->nodes[i],
+                                                          .topic = part->name,
+                                                          .partition = part->partition,
+                                                          .path = path };
+        }
+    }
+}
+
 /* The parts of the file; false: it cannot be used (reported). */
 static bool reassign_read_file(struct kafka *k, struct reassign *r)
 {
@@ -94,11 +115,15 @@ static bool reassign_read_file(struct kafka *k, struct reassign *r)
         kafka_failed(k, "Partition reassignment list cannot be empty");
         return false;
     }
+    size_t n_dirs = 0;
+    for (size_t at = 0; at < n; at++) {
+        n_dirs += json_array_size(json_object_get(json_array_get(list, at), "log_dirs"));
+    }
     r->parts = ctl_items(&k->ctl, n, reassign_part);
+    r->dirs.items = ctl_items(&k->ctl, n_dirs, dir_move);
     for (size_t at = 0; at < json_array_size(list); at++) {
         const json_t *j = json_array_get(list, at);
         struct reassign_part *part = &r->parts[r->n++];
-        part->dirs = json_object_get(j, "log_dirs");
         part->name = kafka_json_text(j, "topic");
         part->partition = (int32_t)kafka_json_number(json_object_get(j, "partition"), -1);
         if (part->name.len == 0 || part->partition < 0 ||
@@ -107,6 +132,7 @@ static bool reassign_read_file(struct kafka *k, struct reassign *r)
                             "of them twice");
             return false;
         }
+        reassign_read_dirs(json_object_get(j, "log_dirs"), part, &r->dirs);
     }
     qsort(r->parts, r->n, sizeof *r->parts, reassign_compare);
     for (size_t i = 1; i < r->n; i++) {
@@ -201,6 +227,7 @@ static void reassign_clear_throttles(struct kafka *k, const struct reassign *r)
     if (!throttles_clear(&k->ctl, cluster, reassign_moves(k, r), r->n, &refusal)) {
         reassign_report_refused(k, &refusal);
     }
+    dir_moves_throttle(k, &r->dirs, -1);
 }
 
 static bool reassign_set_throttles(struct kafka *k, const struct reassign *r, int64_t rate)
@@ -217,8 +244,9 @@ static bool reassign_set_throttles(struct kafka *k, const struct reassign *r, in
 
 /* ---- generate ---------------------------------------------------------------------------------*/
 
-static void reassign_put_json(struct buf *out, struct text topic, int32_t partition,
-                              const int32_t *nodes, int32_t n, bool is_first)
+/* A replica that is among `dirs` is printed with its current directory. */
+static void reassign_put_json(struct buf *out, const struct dir_moves *dirs, struct text topic,
+                              int32_t partition, const int32_t *nodes, int32_t n, bool is_first)
 {
     buf_printf(out, "%s{\"topic\":", is_first ? "" : ",");
     text_put_json(topic, out);
@@ -228,7 +256,9 @@ static void reassign_put_json(struct buf *out, struct text topic, int32_t partit
     }
     buf_printf(out, "],\"log_dirs\":[");
     for (int32_t i = 0; i < n; i++) {
-        buf_printf(out, "%s\"any\"", i > 0 ? "," : "");
+        const struct dir_move *move = dir_moves_find(dirs, nodes[i], topic, partition);
+        buf_printf(out, "%s", i > 0 ? "," : "");
+        text_put_json(move != NULL && move->current.len > 0 ? move->current : text_of("any"), out);
     }
     buf_printf(out, "]}");
 }
@@ -302,9 +332,9 @@ static void reassign_generate(struct kafka *k, struct reassign *r)
                 nodes[i] = order[(shift + i) % n];
             }
             shift++;
-            reassign_put_json(&now, text_of(topic->name), p, m->replica_nodes, m->n_replica_nodes,
-                              now.len == 0);
-            reassign_put_json(&then, text_of(topic->name), p, nodes, m->n_replica_nodes,
+            reassign_put_json(&now, &r->dirs, text_of(topic->name), p, m->replica_nodes,
+                              m->n_replica_nodes, now.len == 0);
+            reassign_put_json(&then, &r->dirs, text_of(topic->name), p, nodes, m->n_replica_nodes,
                               then.len == 0);
         }
     }
@@ -380,38 +410,6 @@ static bool reassign_send(struct kafka *k, const struct reassign *r, bool cancel
     return ok;
 }
 
-/* Replicas cannot be moved between the directories of a broker. Its only one may be named: Kafka's
- * own script prints it in the place of "any". */
-static bool reassign_check_dirs(struct kafka *k, const struct reassign *r, int32_t node)
-{
-    const struct describe_log_dirs_request no_topics = { .n_topics = 0 };
-    const struct describe_log_dirs_response *response = NULL;
-    for (size_t i = 0; i < r->n; i++) {
-        for (int32_t n = 0;
-             (size_t)n < json_array_size(r->parts[i].dirs) && n < r->parts[i].n_nodes; n++) {
-            struct text dir =
-                text_of(json_string_value(json_array_get(r->parts[i].dirs, (size_t)n)));
-            if (r->parts[i].nodes[n] != node || text_is(dir, "any")) {
-                continue;
-            }
-            response = response != NULL
-                           ? response
-                           : ctl_request(&k->ctl, &wire_describe_log_dirs, 1, node, &no_topics);
-            if (response == NULL) {
-                return false;
-            }
-            if (response->n_results != 1 || !text_equal(response->results->log_dir, dir)) {
-                kafka_failed(k,
-                             "%.*s: replicas cannot be moved between the directories of a broker "
-                             "with this program: say \"any\"",
-                             TEXT_ARG(dir));
-                return false;
-            }
-        }
-    }
-    return true;
-}
-
 /* Returns false if something is not there (reported). */
 static bool reassign_check(struct kafka *k, const struct reassign *r)
 {
@@ -434,11 +432,6 @@ static bool reassign_check(struct kafka *k, const struct reassign *r)
             return false;
         }
     }
-    for (int32_t b = 0; b < cluster->n_brokers; b++) {
-        if (!reassign_check_dirs(k, r, cluster->brokers[b].node_id)) {
-            return false;
-        }
-    }
     return true;
 }
 
@@ -446,6 +439,7 @@ static void reassign_execute(struct kafka *k, struct reassign *r)
 {
     struct buf *out = &k->ctl.out;
     int64_t rate = kafka_number(k, "throttle", -1);
+    int64_t dirs_rate = kafka_number(k, "replica-alter-log-dirs-throttle", -1);
     if (!reassign_read_file(k, r) || !reassign_read_cluster(k, r)) {
         return;
     }
@@ -457,28 +451,37 @@ static void reassign_execute(struct kafka *k, struct reassign *r)
         k->code = CTL_FAILED;
         return;
     }
-    if (!reassign_check(k, r)) {
+    if (!reassign_check(k, r) || !dir_moves_describe(k, &r->dirs) ||
+        !dir_moves_check(k, &r->dirs)) {
         return;
     }
     buf_printf(out, "Current partition replica assignment\n\n{\"version\":1,\"partitions\":[");
     for (size_t i = 0; i < r->n; i++) {
         const struct metadata_response_partition *p = reassign_metadata(&r->parts[i]);
-        reassign_put_json(out, r->parts[i].name, r->parts[i].partition, p->replica_nodes,
+        reassign_put_json(out, &r->dirs, r->parts[i].name, r->parts[i].partition, p->replica_nodes,
                           p->n_replica_nodes, i == 0);
     }
     buf_printf(out, "]}\n\nSave this to use as the --reassignment-json-file option during "
                     "rollback\n");
-    if (rate >= 0) {
+    if (rate >= 0 || dirs_rate >= 0) {
         buf_printf(out, "Warning: You must run --verify periodically, until the reassignment "
                         "completes, to ensure the throttle is removed.\n");
-        if (!reassign_set_throttles(k, r, rate)) {
+    }
+    if (rate >= 0 && !reassign_set_throttles(k, r, rate)) {
+        return;
+    }
+    if (dirs_rate >= 0) {
+        if (!dir_moves_throttle(k, &r->dirs, dirs_rate)) {
             return;
         }
+        buf_printf(out, "The replica-alter-dir throttle limit was set to %lld B/s\n",
+                   (long long)dirs_rate);
     }
     if (reassign_send(k, r, false)) {
         buf_printf(out, "Successfully started partition reassignment%s for ", r->n == 1 ? "" : "s");
         reassign_put_parts(r, out);
         buf_printf(out, "\n");
+        dir_moves_start(k, &r->dirs);
     }
 }
 
@@ -505,8 +508,8 @@ static void reassign_cancel(struct kafka *k, struct reassign *r)
     } else {
         return;
     }
-    buf_printf(out, "None of the specified partition moves are active.");
-    if (!kafka_has(k, "preserve-throttles")) {
+    if (dir_moves_describe(k, &r->dirs) && dir_moves_cancel(k, &r->dirs) &&
+        !kafka_has(k, "preserve-throttles")) {
         reassign_clear_throttles(k, r);
     }
 }
@@ -550,8 +553,8 @@ static void reassign_verify(struct kafka *k, struct reassign *r)
             buf_printf(out, ".\n");
         }
     }
-    buf_printf(out, "\n");
-    if (r->moves->n_topics == 0 && !kafka_has(k, "preserve-throttles")) {
+    if (dir_moves_describe(k, &r->dirs) && dir_moves_verify(k, &r->dirs) &&
+        r->moves->n_topics == 0 && !kafka_has(k, "preserve-throttles")) {
         reassign_clear_throttles(k, r);
     }
 }
