@@ -125,4 +125,13 @@ void broker_fail(struct broker *broker, int exit_code);
 /* Logs that a write to the data directory failed with -errno, and begins to stop. */
 void broker_fail_write(struct broker *broker, int error);
 
+/* Averages of the last minutes (admin.c). */
+struct broker_load {
+    double loop_busy;    /* part of the time, 0 to 1 */
+    unsigned threads;    /* network threads */
+    double threads_busy; /* of these */
+};
+
+struct broker_load admin_load(struct broker *broker, const struct process_usage *usage);
+
 #endif

@@ -58,6 +58,7 @@ static struct node_view *cluster_view_add(struct ctl *ctl, struct cluster_view *
                                     .level = -1,
                                     .total = -1,
                                     .free = -1,
+                                    .used = -1,
                                     .disk_limit = DISK_LIMIT,
                                     .behind = -1 };
     view->nodes = nodes;
@@ -163,12 +164,19 @@ static void cluster_view_count_replicas(struct ctl *ctl, struct cluster_view *vi
 static void cluster_view_read_disk(struct node_view *node,
                                    const struct describe_log_dirs_response *response)
 {
+    node->n_dirs = response->n_results;
     for (int32_t i = 0; i < response->n_results; i++) {
         const struct describe_log_dirs_response_result *dir = &response->results[i];
         node->disk_error = dir->error != KAFKA_NONE ? dir->error : node->disk_error;
         if (dir->total_bytes >= 0 && dir->usable_bytes >= 0) {
             node->total = max_i64(node->total, 0) + dir->total_bytes;
             node->free = max_i64(node->free, 0) + dir->usable_bytes;
+        }
+        if (dir->total_bytes > 0 && dir->usable_bytes >= 0) {
+            int64_t used =
+                100 - (int64_t)((double)dir->usable_bytes * 100 / (double)dir->total_bytes);
+            node->fullest = used > node->used ? dir->log_dir : node->fullest;
+            node->used = max_i64(node->used, used);
         }
         for (int32_t t = 0; t < dir->n_topics; t++) {
             for (int32_t p = 0; p < dir->topics[t].n_partitions; p++) {

@@ -18,7 +18,10 @@ struct node_view {
     int error;              /* how asking it failed, -errno */
     int16_t level;          /* highest supported chronik.version; -1: unknown */
     int16_t disk_error;
-    int64_t total, free;  /* bytes of its disk; -1: unknown */
+    int64_t total, free;  /* bytes of its disks; -1: unknown */
+    int32_t n_dirs;       /* log directories; 0: unknown */
+    int64_t used;         /* of the fullest one's disk, in %; -1: unknown */
+    struct text fullest;  /* its path */
     int64_t disk_limit;   /* chronik.disk.limit: how full that may get, in % */
     int32_t leads, holds; /* partitions */
     int32_t lacks;        /* partitions of which its replica should be in sync, and is not */

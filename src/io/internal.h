@@ -6,6 +6,7 @@
 #include <chronik/base/text.h>
 #include <chronik/io/file.h>
 #include <chronik/io/offload.h>
+#include <chronik/io/pool.h>
 #include <sys/uio.h>
 #include <uv.h>
 
@@ -29,10 +30,23 @@ enum lane {
     LANES
 };
 
+/* The part of a lane that one disk may occupy. Work beyond it waits here, not in the lane. */
+struct lane_share {
+    unsigned admitted;
+    struct list waiting;
+};
+
+struct pool_disk {
+    char *dir;
+    struct lane_share jobs, requests; /* of LANE_JOB and LANE_DISK in the pool */
+    struct lane_share ring;           /* of LANE_DISK in the ring */
+};
+
 struct work {
     struct list link; /* while queued for a thread */
     uv_work_t uv;
     struct loop *loop;
+    struct pool_disk *disk; /* on which it may block, if there are several; else NULL */
     enum lane lane;
     void (*run)(struct work *work);  /* on a pool thread */
     void (*done)(struct work *work); /* on the loop, in the events step */
@@ -54,16 +68,30 @@ struct pool {
     unsigned running[LANES];
     unsigned n_waiting[LANES];
     struct list waiting[LANES][POOL_PRIORITIES];
+    struct pool_disk *disks; /* none, unless there are several */
+    unsigned n_disks;
 };
 
 void pool_init(struct loop *loop);
+void pool_release(struct pool *pool);
+
+/* Returns the disk that has this path, or NULL. */
+struct pool_disk *pool_disk_of(const struct pool *pool, const char *path);
+
+/* Returns true if the work fits into the share of `cap`; else queues it. */
+bool lane_share_admit(struct lane_share *share, unsigned cap, struct work *work);
+
+/* Call when admitted work has ended. Returns the work that is admitted in its place, or NULL. */
+struct work *lane_share_next(struct lane_share *share);
+
 void pool_start(struct loop *loop, struct work *work, enum lane lane,
                 void (*run)(struct work *work), void (*done)(struct work *work));
 void pool_start_with_priority(struct loop *loop, struct work *work, enum lane lane,
                               enum pool_priority turn, void (*run)(struct work *work),
                               void (*done)(struct work *work));
 
-/* Cancels queued work. Returns false if a thread already has it; `done` will then be called. */
+/* Cancels queued work that is on no disk. Returns false if a thread already has it; `done` will
+ * then be called. */
 bool pool_withdraw(struct work *work);
 
 /* ---- the loop ---------------------------------------------------------------------------------*/
@@ -141,6 +169,7 @@ struct file {
     bool durable;       /* FILE_DURABLE */
     bool direct;        /* and the file system allows O_DIRECT */
     bool no_read_ahead; /* set by file_read_ahead() */
+    char path[];        /* by which it was opened */
 };
 
 enum { FILE_MODE = 0644, DIR_MODE = 0750 };
@@ -148,7 +177,7 @@ enum { FILE_MODE = 0644, DIR_MODE = 0750 };
 /* Returns the flags for open(2). A durable file is tried with O_DIRECT first and, after -EINVAL,
  * without. */
 int file_open_flags(unsigned flags, bool direct);
-struct file *file_of(int fd, unsigned flags, bool direct);
+struct file *file_of(int fd, const char *path, unsigned flags, bool direct);
 
 /* Switches the file to the page cache: a device with larger blocks accepts O_DIRECT at open, but
  * fails every transfer with -EINVAL. Returns false if the file was not direct. */

@@ -25,7 +25,7 @@
 #define CHRONIK_SRC_STORAGE_INTERNAL_H
 
 #include <chronik/base/map.h>
-#include <chronik/io/job.h>
+#include <chronik/io/pool.h>
 #include <chronik/io/timer.h>
 #include <chronik/storage/epochs.h>
 #include <chronik/storage/kafka_files.h>
@@ -230,7 +230,7 @@ static inline void store_job_start(struct store *store, struct job *job,
                                    void (*run)(struct job *job), void (*done)(struct job *job))
 {
     store->jobs++;
-    job_start(store->loop, job, run, done);
+    job_start_on_disk(store->loop, store->path, job, run, done);
 }
 
 static inline void store_job_end(struct store *store)

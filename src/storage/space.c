@@ -4,7 +4,8 @@
  * room again, or when the disk turns out to be full and waiting is pointless. On the disk a reserve
  * is kept free, besides the space for unwritten tail entries and for the journal's growth. Free
  * space is measured about once a second during appends, and whenever the appended bytes reach the
- * space that was left. */
+ * space that was left; beside other directories also without appends, since the space decides where
+ * replicas go. */
 #include "internal.h"
 
 #include <errno.h>
@@ -140,7 +141,7 @@ void space_work(struct store *store)
         return;
     }
     int error = store_writable(store);
-    if (error != 0 && !timer_is_set(&store->space.timer)) {
+    if ((error != 0 || store->config.has_siblings) && !timer_is_set(&store->space.timer)) {
         /* Appends may be blocked by a full disk that has not been measured yet. */
         timer_set_in(&store->space.timer, CHECK_NS);
     }

@@ -16,11 +16,15 @@ struct store *stores_by_id(const struct stores *stores, const struct uuid *direc
     return NULL;
 }
 
+bool stores_share_disk(const struct store *a, const struct store *b)
+{
+    return a->mount != NULL && b->mount != NULL && strcmp(a->mount, b->mount) == 0;
+}
+
 struct store *stores_same_disk(const struct stores *stores, size_t i)
 {
-    const char *mount = stores->items[i]->mount;
-    for (size_t k = 0; mount != NULL && k < i; k++) {
-        if (stores->items[k]->mount != NULL && strcmp(stores->items[k]->mount, mount) == 0) {
+    for (size_t k = 0; k < i; k++) {
+        if (stores_share_disk(stores->items[k], stores->items[i])) {
             return stores->items[k];
         }
     }

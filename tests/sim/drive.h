@@ -58,9 +58,16 @@ enum { DRIVE_MOUNTS = 3 };
 
 struct drive_mount {
     bool dead;      /* every request fails */
-    bool unmounted; /* what is seen is a directory of mount 0 */
+    bool unmounted; /* what is seen is a directory of another disk */
     uint64_t hangs_until_ns;
+    uint64_t foreign; /* bytes of other programs: they only make the disk look fuller */
 };
+
+/* The log directory on a mount. */
+static inline const char *drive_dir(unsigned mount)
+{
+    return (const char *const[DRIVE_MOUNTS]){ "/data", "/disk1", "/disk2" }[mount];
+}
 
 static inline unsigned drive_mount_of(const char *path)
 {
@@ -81,7 +88,6 @@ struct drive {
     bool harmed;             /* a request has failed, or what is stored has changed by itself, */
     bool rotten;             /* the latter */
     bool crammed;            /* something else has taken the broker's reserve since it began */
-    bool unmounted;          /* what is seen is a directory of another one */
     uint64_t sync_failed_ns; /* when the running process was told that a sync had; 0: never */
     unsigned sync_failed_mount;
 };
@@ -97,6 +103,14 @@ void drive_release(struct drive *drive);
 
 /* Everything in a directory is gone but `spared`, durably. No file there is open. */
 void drive_clear(struct drive *drive, const char *path, const char *spared);
+
+/* The log directories of all mounts are emptied. */
+static inline void drive_clear_all(struct drive *drive)
+{
+    for (unsigned i = 0; i < DRIVE_MOUNTS; i++) {
+        drive_clear(drive, drive_dir(i), "");
+    }
+}
 
 /* The power goes off: what is left is what is seen and durable from then on. */
 void drive_crash(struct drive *drive);

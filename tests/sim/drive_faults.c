@@ -1,33 +1,51 @@
 /* Lives of nodes with several drives: one of the further drives dies, hangs, is not mounted, or is
- * replaced by an empty one, while replicas move between them. */
+ * replaced by an empty one, while drives are added and replicas move between them. */
 #include "nemesis.h"
 
 #include "drive_copy.h"
 
 #include <chronik/meta/features.h>
 
-/* The faults of a node's only directory give way to these. */
+static uint64_t now_and_then(unsigned percent, uint64_t low_ms, uint64_t high_ms)
+{
+    return chance(percent) ? between(low_ms, high_ms) * NS_PER_MS : 0;
+}
+
+/* Where a disk or the metadata loses what it had, all other disks must be there. Where most voters
+ * are lost, the metadata does not change. */
 void plan_draw_drives(struct life_plan *plan)
 {
+    bool loses = plan->replace_disk_ns + plan->loss_ns + plan->restore_ns + plan->rot_ns +
+                     plan->scatter_ns + plan->outlive_ns + plan->accept_ns + plan->forget_ns >
+                 0;
+    bool stands = plan->outlive_ns > 0;
     plan->drives = (struct drives_plan){
         .several = true,
-        .death_ns = chance(50) ? between(1000, 4000) * NS_PER_MS : 0,
-        .hang_ns = chance(40) ? between(1000, 4000) * NS_PER_MS : 0,
-        .unmount_ns = chance(20) ? between(1000, 4000) * NS_PER_MS : 0,
-        .loss_ns = plan->replace_disk_ns > 0 ? plan->replace_disk_ns : plan->loss_ns,
-        .move_ns = chance(70) ? between(20, 1000) * NS_PER_MS : 0,
+        .death_ns = now_and_then(loses ? 0 : 60, 1000, 4000),
+        .hang_ns = now_and_then(loses ? 0 : 50, 1000, 4000),
+        .unmount_ns = now_and_then(loses ? 0 : 25, 1000, 4000),
+        .move_ns = now_and_then(stands ? 0 : 70, 20, 1000),
+        .fill_ns = now_and_then(stands ? 0 : 40, 200, 2000),
+        .add_ns = now_and_then(loses                         ? 0
+                               : plan->old_level < LEVEL_MAX ? 100
+                                                             : 30,
+                               500, 2000),
     };
-    plan->replace_disk_ns = plan->loss_ns = plan->unmount_ns = plan->restore_ns = 0;
-    plan->rot_ns = plan->scatter_ns = plan->outlive_ns = plan->accept_ns = plan->forget_ns = 0;
-    plan->legacy = plan->uneven = plan->empty_first = false;
-    plan->inherited = (struct legacy_records){ 0 };
-    plan->old_level = LEVEL_MAX;
     plan->drive_bytes *= DRIVE_MOUNTS;
-    plan->replace_ms = chance(50) ? (int)between(200, 3000) : plan->replace_ms;
-    if (plan->drives.loss_ns > 0) { /* while one drive loses what it had, the others must keep it */
-        plan->drives.death_ns = plan->drives.unmount_ns = 0;
-        plan->kill_ns = plan->power_ns = 0;
+    if (!loses && chance(50)) {
+        plan->replace_ms = (int)between(200, 3000);
     }
+}
+
+/* The small drives of uneven nodes have room for one journal. */
+void plan_apply_drives(const struct life_plan *plan, struct node *node)
+{
+    unsigned n = plan->uneven || chance(15) ? 1 : (unsigned)between(2, DRIVE_MOUNTS);
+    node->n_drives_max = n;
+    node_set_drives(node, plan->old_level < LEVEL_OF_DIRECTORIES ? 1
+                          : plan->drives.add_ns > 0              ? (unsigned)between(1, n)
+                                                                 : n);
+    node_set(node, "chronik.network.offload=%s", chance(50) ? "always" : "auto");
 }
 
 struct drive_fault {
@@ -43,11 +61,6 @@ static unsigned some_mount(const struct node *node)
     unsigned i = node->n_drives > 1 ? (unsigned)between(1, node->n_drives - 1) : 0;
     const struct drive_mount *mount = &node->machine.drive.mounts[i];
     return mount->dead || mount->unmounted ? 0 : i;
-}
-
-static const char *path_of(unsigned mount)
-{
-    return mount == 1 ? "/disk1" : "/disk2";
 }
 
 static struct drive_fault *fault_until(struct node *node, unsigned mount,
@@ -74,7 +87,7 @@ void strike_drive_death(struct life *life)
     struct node *node = nemesis_node(life);
     unsigned mount = some_mount(node);
     if (mount > 0) {
-        note("%s of %s dies", path_of(mount), node->machine.name);
+        note("%s of %s dies", drive_dir(mount), node->machine.name);
         node->machine.drive.harmed = true;
         fault_until(node, mount, work_again)->mount->dead = true;
     }
@@ -85,7 +98,7 @@ void strike_drive_hang(struct life *life)
     struct node *node = nemesis_node(life);
     unsigned mount = some_mount(node);
     if (mount > 0) {
-        note("%s of %s hangs", path_of(mount), node->machine.name);
+        note("%s of %s hangs", drive_dir(mount), node->machine.name);
         node->machine.drive.mounts[mount].hangs_until_ns =
             world->now_ns + between(100, 6000) * NS_PER_MS;
     }
@@ -110,12 +123,12 @@ void strike_drive_unmount(struct life *life)
 {
     struct node *node = nemesis_node(life);
     unsigned mount = some_mount(node);
-    if (mount > 0 && node_serves(node)) {
+    if (mount > 0 && node_serves(node) && !life->unmounts) {
         struct drive_fault *fault = fault_until(node, mount, mount_again);
-        note("%s of %s is not mounted", path_of(mount), node->machine.name);
+        note("%s of %s is not mounted", drive_dir(mount), node->machine.name);
         node_kill(node);
-        drive_copy_take(&fault->copy, &node->machine.drive, path_of(mount), "");
-        drive_clear(&node->machine.drive, path_of(mount), "");
+        drive_copy_take(&fault->copy, &node->machine.drive, drive_dir(mount), "");
+        drive_clear(&node->machine.drive, drive_dir(mount), "");
         fault->mount->unmounted = true;
         nemesis_revive(life, node);
     }
@@ -125,10 +138,10 @@ void strike_drive_loss(struct life *life)
 {
     struct node *node = &life->nodes[life->plan.bad_drive];
     unsigned mount = some_mount(node);
-    if (mount > 0 && !watch_is_last_copy(life->watch, node)) {
-        note("%s of %s is replaced by an empty one", path_of(mount), node->machine.name);
+    if (mount > 0 && !life->unmounts && !watch_is_last_copy(life->watch, node)) {
+        note("%s of %s is replaced by an empty one", drive_dir(mount), node->machine.name);
         node_kill(node);
-        drive_clear(&node->machine.drive, path_of(mount), "");
+        drive_clear(&node->machine.drive, drive_dir(mount), "");
         node->machine.drive.harmed = true;
         watch_forgive(life->watch, node);
         nemesis_go_down(life, node);
@@ -150,6 +163,32 @@ void strike_drive_move(struct life *life)
         struct machine *was = machine_enter(&node->machine);
         replicas_each(&node->broker->replicas, maybe_move, &node->broker->stores);
         machine_leave(was);
+    }
+}
+
+/* Other programs fill or free a drive, and the balance, which would wait for minutes, is due. */
+void strike_drive_fill(struct life *life)
+{
+    struct node *node = nemesis_node(life);
+    struct drive *drive = &node->machine.drive;
+    if (node_serves(node) && node->n_drives > 1) {
+        unsigned mount = (unsigned)between(0, node->n_drives - 1);
+        drive->mounts[mount].foreign = between(0, drive->capacity / 2);
+        note("%s of %s has %llu bytes of other programs", drive_dir(mount), node->machine.name,
+             (unsigned long long)drive->mounts[mount].foreign);
+        node->broker->replicas.log_dirs.balance_ns = 0;
+    }
+}
+
+void strike_drive_add(struct life *life)
+{
+    struct node *node = nemesis_node(life);
+    if (node_serves(node) && node->n_drives < node->n_drives_max &&
+        image_level(meta_image(node->broker->meta)) >= LEVEL_OF_DIRECTORIES) {
+        note("%s gets %s", node->machine.name, drive_dir(node->n_drives));
+        node_kill(node);
+        node_set_drives(node, node->n_drives + 1);
+        node_start(node);
     }
 }
 

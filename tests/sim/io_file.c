@@ -425,13 +425,24 @@ void dir_list_free(struct dir_entry *entries, size_t n)
     free(entries);
 }
 
+static uint64_t bytes_below(const struct inode *inode)
+{
+    uint64_t bytes = inode->content.len;
+    for (size_t i = 0; i < inode->names.n; i++) {
+        bytes += bytes_below(inode->names.items[i].inode);
+    }
+    return bytes;
+}
+
 int dir_space(const char *path, struct disk_space *ret_space)
 {
     const struct drive *drive = &world->running->drive;
-    (void)path;
+    unsigned mount = drive_mount_of(path);
+    const struct inode *dir = drive_find(drive, drive_dir(mount));
+    uint64_t used = drive->mounts[mount].foreign + (dir != NULL ? bytes_below(dir) : 0);
     *ret_space = (struct disk_space){
         .total = drive->capacity,
-        .available = drive_room(drive),
+        .available = min_u64(drive_room(drive), drive->capacity - min_u64(used, drive->capacity)),
     };
     return 0;
 }
@@ -441,8 +452,7 @@ int dir_locate(const char *path, struct dir_location *ret_place)
     const struct drive *drive = &world->running->drive;
     *ret_place = (struct dir_location){
         .path = mem_strdup(path),
-        .mount = mem_strdup(
-            drive->unmounted || drive->mounts[drive_mount_of(path)].unmounted ? "/" : path),
+        .mount = mem_strdup(drive->mounts[drive_mount_of(path)].unmounted ? "/" : path),
         .bytes = drive->capacity,
     };
     return 0;

@@ -22,7 +22,8 @@ struct loop {
     uint64_t turn_ns; /* time of the turn; 0: between turns */
     uint64_t busy_until_ns;
     bool stopped;
-    bool offloads; /* chronik.network.offload=always */
+    bool offloads;  /* chronik.network.offload=always */
+    bool has_disks; /* several */
 };
 
 /* Something that has happened and waits for the events step. */

@@ -1,5 +1,7 @@
 /* Streams and listeners on the simulated network, with the manners of src/io/net/stream.c: bounded
- * reading per turn, one flush per turn, back-pressure, an end that still sends what is queued. */
+ * reading per turn, one flush per turn, back-pressure, an end that still sends what is queued;
+ * and with those of handover.c: transfers on network threads take their time. */
+#include <chronik/base/crc32c.h>
 #include <chronik/base/states.h>
 #include <chronik/io/dial.h>
 #include <errno.h>
@@ -123,6 +125,45 @@ void stream_close_after_flush(struct stream *stream)
     }
 }
 
+/* ---- network threads --------------------------------------------------------------------------*/
+
+static void send_some(struct stream *stream, size_t max_len);
+
+/* The owner's buffer is written as late as can be. */
+static void transfer_run(struct job *job)
+{
+    struct stream *stream = container_of(job, struct stream, transfer.job);
+    job_sleep(chance(2) ? between(1, 50) * NS_PER_MS : between(1000, 500000));
+    if (stream->transfer.room != NULL) {
+        memset(stream->transfer.room, 0xaa, stream->transfer.len);
+    }
+}
+
+static void transfer_done(struct job *job)
+{
+    struct stream *stream = container_of(job, struct stream, transfer.job);
+    stream->transfer.running = false;
+    stream->transfer.has_waited = stream->transfer.room != NULL;
+    if (stream->state != STREAM_CLOSED) {
+        send_some(stream, stream->transfer.room == NULL ? stream->transfer.len : 0);
+        loop_defer(stream->loop, LOOP_FLUSH, &stream->flush);
+    }
+    loop_ready(stream->loop, &stream->ready);
+}
+
+/* Returns true if a thread takes it; without `room` it sends. */
+static bool transfer_start(struct stream *stream, uint8_t *room, size_t len)
+{
+    if (!stream->handler->is_budgeted || !offload_is_due(stream->loop, stream, len)) {
+        return false;
+    }
+    stream->transfer.running = true;
+    stream->transfer.room = room;
+    stream->transfer.len = len;
+    offload_start(stream->loop, &stream->transfer.job, transfer_run, transfer_done);
+    return true;
+}
+
 /* ---- reading ----------------------------------------------------------------------------------*/
 
 /* The other kernel may send again. */
@@ -152,7 +193,10 @@ static void read_some(struct stream *stream)
         if (room == NULL) {
             room = buffer;
             room_len = sizeof buffer;
+        } else if (!stream->transfer.has_waited && transfer_start(stream, room, room_len)) {
+            return;
         }
+        stream->transfer.has_waited = false;
         len = min_u64(len, room_len);
         memcpy(room, side->in.data + side->in_at, len);
         side->in_at += len;
@@ -180,12 +224,23 @@ void stream_resume(struct stream *stream)
 
 /* ---- sending ----------------------------------------------------------------------------------*/
 
+static uint32_t crc_of_chain(uint32_t crc, const struct chain *chain, size_t len)
+{
+    for (const struct slice *slice = chain->slices; len > 0; slice++) {
+        size_t part = min_u64(slice->bytes.len, len);
+        crc = crc32c(crc, slice->bytes.data, part);
+        len -= part;
+    }
+    return crc;
+}
+
 void stream_send(struct stream *stream, struct chain *chain)
 {
     if (stream->state == STREAM_CLOSED || chain->len == 0) {
         chain_release(chain);
         return;
     }
+    stream->queued_crc = crc_of_chain(stream->queued_crc, chain, chain->len);
     chain_append(&stream->out, chain);
     stream->above_high |= stream->out.len > NET_HIGH_WATER;
     if (stream->state >= STREAM_OPEN && !stream->blocked) {
@@ -216,9 +271,14 @@ static void drop_sent(struct chain *out, size_t len)
     }
 }
 
-static void send_some(struct stream *stream)
+static void send_some(struct stream *stream, size_t max_len)
 {
-    size_t len = min_u64(stream->out.len, side_room(stream->side));
+    size_t len = min_u64(max_len, side_room(stream->side));
+    stream->sent_crc = crc_of_chain(stream->sent_crc, &stream->out, len);
+    if (len == stream->out.len && stream->sent_crc != stream->queued_crc) {
+        world_fail("network: bytes of %s have changed between being queued and being sent",
+                   stream->loop->machine->name);
+    }
     while (len > 0) {
         size_t part = len > 1 && chance(network->shred) ? between(1, len - 1) : len;
         side_send(stream->side, SEGMENT_DATA, stream->out.slices, stream->out.n, part);
@@ -230,10 +290,11 @@ static void send_some(struct stream *stream)
 static void flush(struct loop_task *task)
 {
     struct stream *stream = container_of(task, struct stream, flush);
-    if (stream->state < STREAM_OPEN || stream->state == STREAM_CLOSED) {
+    if (stream->state < STREAM_OPEN || stream->state == STREAM_CLOSED || stream->transfer.running ||
+        (side_room(stream->side) > 0 && transfer_start(stream, NULL, stream->out.len))) {
         return;
     }
-    send_some(stream);
+    send_some(stream, stream->out.len);
     stream->blocked = stream->out.len > 0;
     if (stream->state == STREAM_ENDING && !stream->blocked) {
         stream->side->in_at = stream->side->in.len;
@@ -272,6 +333,9 @@ static void tell_left(struct stream *stream)
 static void look(struct ready *ready)
 {
     struct stream *stream = container_of(ready, struct stream, ready);
+    if (stream->transfer.running) {
+        return; /* its end looks again */
+    }
     if (stream->state == STREAM_CLOSED) {
         stream->handler->closed(stream, stream->error);
         free(stream);

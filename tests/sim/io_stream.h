@@ -2,6 +2,7 @@
 #ifndef CHRONIK_TESTS_SIM_IO_STREAM_H
 #define CHRONIK_TESTS_SIM_IO_STREAM_H
 
+#include <chronik/io/offload.h>
 #include <chronik/io/tls.h>
 
 #include "network_internal.h"
@@ -30,6 +31,15 @@ struct stream {
     unsigned state;
     int error;
     bool paused, blocked, above_high, left;
+    uint32_t queued_crc, sent_crc; /* of all bytes, as they were at these two moments */
+
+    /* While a network thread has the socket, it sends `len` bytes, or receives into `room`. */
+    struct {
+        struct job job;
+        bool running, has_waited; /* the next read is the one that the thread has done */
+        uint8_t *room;
+        size_t len;
+    } transfer;
 
     bool secure, may_be_plain, dialled;
     uint8_t said[SHAKE_BYTES], heard[SHAKE_BYTES];

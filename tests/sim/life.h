@@ -36,8 +36,10 @@ enum { LIFE_SEEDS_WITH_QUEUE = 2000000 };
 /* Mean times between faults of nodes with several drives; 0: none. */
 struct drives_plan {
     bool several;
-    uint64_t death_ns, hang_ns, unmount_ns, loss_ns;
+    uint64_t death_ns, hang_ns, unmount_ns;
     uint64_t move_ns; /* between moves of replicas to another drive */
+    uint64_t fill_ns; /* between changes of how full a drive is */
+    uint64_t add_ns;  /* between restarts with one more drive */
 };
 
 /* What a seed draws. */
@@ -171,6 +173,7 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
 void plan_draw(struct life_plan *plan, uint64_t seed);
 void plan_draw_rare(struct life_plan *plan);   /* swarm_rare.c */
 void plan_draw_drives(struct life_plan *plan); /* drive_faults.c */
+void plan_apply_drives(const struct life_plan *plan, struct node *node);
 void plan_describe(const struct life_plan *plan, struct buf *to);
 void plan_apply(const struct life_plan *plan, struct life *life);
 

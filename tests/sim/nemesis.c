@@ -399,7 +399,7 @@ static void struck(struct event *event)
     event_in(event, between(fault->mean_ns / 4, fault->mean_ns * 2));
 }
 
-enum { FAULTS = 27 };
+enum { FAULTS = 28 };
 
 static void spoil_drive(const struct life_plan *plan, struct drive_faults *faults)
 {
@@ -439,7 +439,8 @@ void nemesis_start(struct life *life)
         { plan->drives.death_ns, strike_drive_death },
         { plan->drives.hang_ns, strike_drive_hang },
         { plan->drives.unmount_ns, strike_drive_unmount },
-        { plan->drives.loss_ns, strike_drive_loss },
+        { plan->drives.fill_ns, strike_drive_fill },
+        { plan->drives.add_ns, strike_drive_add },
         { plan->drives.move_ns, strike_drive_move },
         { plan->drives.several ? 2 * NS_PER_S : 0, strike_drive_repair },
     };

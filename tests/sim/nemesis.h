@@ -36,6 +36,8 @@ void strike_drive_hang(struct life *life);
 void strike_drive_unmount(struct life *life);
 void strike_drive_loss(struct life *life);
 void strike_drive_move(struct life *life);
+void strike_drive_fill(struct life *life);
+void strike_drive_add(struct life *life);
 
 /* Restarts a node that serves with a directory offline, although its drives work. */
 void strike_drive_repair(struct life *life);

@@ -9,9 +9,9 @@
 #include "meta/node/internal.h"
 
 /* A file of some partition; NULL: there is none. */
-static struct inode *some_stored_file(const struct drive *drive)
+static struct inode *some_stored_file(const struct node *node)
 {
-    const struct inode *data = drive_find(drive, "/data");
+    const struct inode *data = drive_find(&node->machine.drive, node_some_dir(node));
     struct inode *chosen = NULL;
     uint64_t n = 0;
     for (size_t i = 0; data != NULL && i < data->names.n; i++) {
@@ -31,7 +31,7 @@ static struct inode *some_stored_file(const struct drive *drive)
 void strike_rot(struct life *life)
 {
     struct machine *machine = &life->nodes[life->plan.bad_drive].machine;
-    struct inode *file = some_stored_file(&machine->drive);
+    struct inode *file = some_stored_file(&life->nodes[life->plan.bad_drive]);
     if (file != NULL) {
         uint64_t at = between(0, file->content.len - 1);
         note("%s: a bit turns over at byte %llu of %zu", machine->name, (unsigned long long)at,
@@ -86,7 +86,8 @@ static void copy(struct event *event)
         return;
     }
     note("the directory of %s is copied", backup->node->machine.name);
-    drive_copy_take(&backup->copy, &backup->node->machine.drive, "/data", "raft");
+    drive_copy_take(&backup->copy, &backup->node->machine.drive, node_some_dir(backup->node),
+                    "raft");
     node_start(backup->node);
     event_init(event, go_down_for_good);
     event_in(event, between(100, 4000) * NS_PER_MS);
@@ -243,6 +244,10 @@ void strike_loss(struct life *life)
 {
     struct node *node = &life->nodes[life->plan.bad_drive];
     struct drive *drive = &node->machine.drive;
+    if (node->n_drives > 1 && chance(50)) {
+        strike_drive_loss(life);
+        return;
+    }
     if (watch_is_last_copy(life->watch, node) || /* an administrator would have to give it up */
         !may_lose_its_disk(life, node, false)) { /* it does not vote until it is let in again */
         return;
@@ -292,7 +297,8 @@ static void find_old_disk(struct event *event)
     if (kept->life->healed) {
         drive_copy_release(&kept->copy);
         free(kept);
-    } else if (node->machine.drive.unmounted || watch_is_last_copy(kept->life->watch, node) ||
+    } else if (node->machine.drive.mounts[0].unmounted ||
+               watch_is_last_copy(kept->life->watch, node) ||
                !may_lose_its_disk(kept->life, node, true)) {
         event_in(event, 500 * NS_PER_MS);
     } else {
@@ -306,6 +312,10 @@ static void find_old_disk(struct event *event)
 void strike_replace(struct life *life)
 {
     struct node *node = &life->nodes[life->plan.bad_drive];
+    if (node->n_drives > 1 && chance(50)) {
+        strike_drive_loss(life);
+        return;
+    }
     if (watch_is_last_copy(life->watch, node) || !may_lose_its_disk(life, node, true)) {
         return;
     }
@@ -322,7 +332,7 @@ static void mount_again(struct event *event)
 {
     struct kept_disk *kept = container_of(event, struct kept_disk, event);
     note("the disk of %s is mounted again", kept->node->machine.name);
-    kept->node->machine.drive.unmounted = kept->life->unmounts = false;
+    kept->node->machine.drive.mounts[0].unmounted = kept->life->unmounts = false;
     give_back(kept);
 }
 
@@ -336,7 +346,7 @@ void strike_unmount(struct life *life)
     }
     struct kept_disk *kept = take_disk(life, node);
     note("the disk of %s is not mounted", node->machine.name);
-    node->machine.drive.unmounted = life->unmounts = true;
+    node->machine.drive.mounts[0].unmounted = life->unmounts = true;
     nemesis_revive(life, node);
     event_init(&kept->event, mount_again);
     event_in(&kept->event, between(10, 6000) * NS_PER_MS);

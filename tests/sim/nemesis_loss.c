@@ -60,7 +60,7 @@ static void lose_only_copy(struct event *event)
     note("%s loses its disk, with the only copy of %s-%d", owner->machine.name, key->topic,
          (int)key->partition);
     node_kill(owner);
-    drive_clear(&owner->machine.drive, "/data", "");
+    drive_clear_all(&owner->machine.drive);
     owner->machine.drive.harmed = true;
     watch_accept_loss(life->watch, owner);
     node_start(owner);

@@ -69,18 +69,19 @@ static void find_twin(void *arg, const struct stored_batch *found)
 static bool is_elsewhere(const struct life *life, const struct node *node,
                          const struct stored_batch *batch)
 {
-    char *path = mem_sprintf("/data/%s", batch->dir);
     unsigned n = 0, n_whole = 0;
-    for (unsigned i = 0; i < life->plan.n_nodes; i++) {
+    for (unsigned i = 0; i < life->plan.n_nodes * DRIVE_MOUNTS; i++) {
+        const struct node *other = &life->nodes[i / DRIVE_MOUNTS];
+        char *path = mem_sprintf("%s/%s", drive_dir(i % DRIVE_MOUNTS), batch->dir);
         struct twin twin = { .wanted = &batch->batch };
-        const struct name dir = { path, drive_find(&life->nodes[i].machine.drive, path) };
-        if (&life->nodes[i] != node && dir.inode != NULL) {
+        const struct name dir = { path, drive_find(&other->machine.drive, path) };
+        if (other != node && dir.inode != NULL) {
             each_stored_batch(&dir, find_twin, &twin);
             n++;
             n_whole += twin.found;
         }
+        free(path);
     }
-    free(path);
     return n > 0 && n_whole == n;
 }
 
@@ -88,7 +89,7 @@ void strike_scatter(struct life *life)
 {
     struct node *node = &life->nodes[prng_below(&world->prng, life->plan.n_nodes)];
     struct drive *drive = &node->machine.drive;
-    const struct inode *data = drive_find(drive, "/data");
+    const struct inode *data = drive_find(drive, node_some_dir(node));
     struct choice choice = { .n = 0 };
     for (size_t i = 0; data != NULL && i < data->names.n; i++) {
         bool internal = strncmp(data->names.items[i].text, "__", 2) == 0;

@@ -221,7 +221,7 @@ static void lose_voters(struct event *event)
         node->away = !node->unborn;
         if (outage->lost[i]) {
             note("%s loses its disk for good", node->machine.name);
-            drive_clear(&node->machine.drive, "/data", "");
+            drive_clear_all(&node->machine.drive);
             node->machine.drive.harmed = true;
             watch_forgive(life->watch, node);
         }

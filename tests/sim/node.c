@@ -48,7 +48,7 @@ static void turned(struct machine *machine)
 void node_init(struct node *node, int32_t id, const char *peers, uint64_t drive_bytes)
 {
     char name[16];
-    *node = (struct node){ .id = id, .n_drives = 1 };
+    *node = (struct node){ .id = id, .n_drives = 1, .n_drives_max = 1 };
     snprintf(name, sizeof name, "n%d", (int)id);
     machine_init(&node->machine, name, drive_bytes);
     node->machine.program = node;
@@ -75,6 +75,11 @@ void node_set_drives(struct node *node, unsigned n)
     node->n_drives = n;
     free(node->argv[DATA_DIR_AT]);
     node->argv[DATA_DIR_AT] = mem_strdup(LOG_DIRS[n - 1]);
+}
+
+const char *node_some_dir(const struct node *node)
+{
+    return drive_dir(node->n_drives > 1 ? (unsigned)between(0, node->n_drives - 1) : 0);
 }
 
 void node_joins(struct node *node, const char *members)
@@ -124,7 +129,7 @@ static void ended(struct machine *machine)
     bool lacks_room = machine->drive.crammed && node->exit_code == EXIT_STORAGE &&
                       (!node->served || node->stopping); /* one that serves goes on */
     if (node->exit_code != 0 && !machine->drive.harmed && !lacks_room &&
-        !(machine->drive.unmounted && node->exit_code == EXIT_STORAGE) &&
+        !(machine->drive.mounts[0].unmounted && node->exit_code == EXIT_STORAGE) &&
         !(node->joins_again && node->exit_code == EXIT_CONFIG)) { /* it has asked another cluster */
         world_fail("%s ends with code %d, and nothing is wrong with its drive", machine->name,
                    node->exit_code);

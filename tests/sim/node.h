@@ -28,13 +28,14 @@ struct node {
     bool stopping;     /* asked to stop */
     bool ended;        /* by itself, and not started again */
     bool served;       /* the process has, at some time */
-    bool started_beside_filler; /* something else had space of its drive at the last start */
-    int16_t level;              /* highest that its release knows (meta/features.h) */
-    uint64_t raft_entries;      /* after so many a snapshot is taken, and so many are kept */
-    uint64_t direct_bytes;      /* appends from this size on are placed */
-    unsigned n_drives;
-    unsigned journal_depth; /* 0: tuned */
-    struct watch *watch;    /* NULL: none */
+    bool started_beside_filler;      /* something else had space of its drive at the last start */
+    int16_t level;                   /* highest that its release knows (meta/features.h) */
+    uint64_t raft_entries;           /* after so many a snapshot is taken, and so many are kept */
+    uint64_t direct_bytes;           /* appends from this size on are placed */
+    unsigned n_drives, n_drives_max; /* in log.dirs; and with those that may be added */
+    uint64_t tail_bytes;             /* chronik.tail.bytes */
+    unsigned journal_depth;          /* 0: tuned */
+    struct watch *watch;             /* NULL: none */
 };
 
 /* `others`: what --peers says, NULL: alone. */
@@ -43,6 +44,9 @@ void node_release(struct node *node);
 
 /* Gives it that many log directories: /data, /disk1 and /disk2. */
 void node_set_drives(struct node *node, unsigned n);
+
+/* Draws one of them. */
+const char *node_some_dir(const struct node *node);
 
 /* It is none of the cluster yet: it joins these members when it is born. */
 void node_joins(struct node *node, const char *members);

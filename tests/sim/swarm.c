@@ -429,8 +429,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         node->journal_depth = 2 * (unsigned)between(0, 4);
         node->level = plan->old_level;
         if (plan->drives.several) {
-            node_set_drives(node, chance(15) ? 1 : (unsigned)between(2, DRIVE_MOUNTS));
-            node_set(node, "chronik.network.offload=%s", chance(50) ? "always" : "auto");
+            plan_apply_drives(plan, node);
         }
         node->machine.manners.backend = maybe(50) ? LOOP_URING : LOOP_THREADS;
         node->machine.manners.turn_ns = between(5000, 60000);
@@ -442,7 +441,8 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         node_set(node, "chronik.disk.reserve.bytes=%d", LIFE_RESERVE_BYTES);
         node_set(node, "default.replication.factor=%d", plan->replication);
         node_set(node, "log.message.timestamp.after.max.ms=9223372036854775807");
-        node_set(node, "chronik.tail.bytes=%u", plan->tail_bytes * node->n_drives);
+        node->tail_bytes = (uint64_t)plan->tail_bytes * node->n_drives_max;
+        node_set(node, "chronik.tail.bytes=%" PRIu64, node->tail_bytes);
         node_set(node, "quota.window.num=2"); /* one second's worth may be used at once */
         node_set(node, "replica.fetch.max.bytes=%u", plan->fetch_bytes);
         node_set(node, "replica.lag.time.max.ms=%d", plan->lag_ms);

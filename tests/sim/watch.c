@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "replica/dirs/internal.h"
 #include "storage/internal.h"
 
 /* ---- partitions -------------------------------------------------------------------------------*/
@@ -604,6 +605,25 @@ static void follow_directory(const struct node *node, struct replica_seen *r,
     }
 }
 
+/* Of a replica's logs only the one in the assigned directory counts, and a copy is whole and
+ * durable for as long as the metadata may come to name it (rule 27). */
+static void check_assignment(const struct node *node, const struct partition *p)
+{
+    const struct image_partition *state = partition_metadata(p);
+    const struct store *assigned = state != NULL ? replica_assigned_store(p, state) : NULL;
+    const struct log *copy;
+    if (assigned != NULL && assigned != p->dir.store && replica_log_in(p, assigned) != NULL &&
+        state->epoch == p->partition_epoch) {
+        world_fail("directories: n%" PRId32 " uses a log of %s-%" PRId32 " that does not count",
+                   node->id, p->topic->name, p->index);
+    }
+    log_move_target(p, &copy);
+    if (log_move_destination(p) != NULL && log_durable_end(copy) != log_end(p->log)) {
+        world_fail("directories: n%" PRId32 " assigns a copy of %s-%" PRId32 " that is not whole",
+                   node->id, p->topic->name, p->index);
+    }
+}
+
 static void look_at_partition(struct watch *watch, struct node *node, struct partition *p)
 {
     struct watched *w = find_partition(watch, p);
@@ -617,6 +637,9 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
     }
     follow_moves(watch, w, node);
     follow_directory(node, r, p);
+    if (node->n_drives > 1) {
+        check_assignment(node, p);
+    }
     follow_log(watch, node, w, r, p->log);
     if (!is_thinned(watch, p->log)) { /* followers of compacted logs learn of fewer batches */
         watch_producers(w, node, r, p->log);
@@ -628,7 +651,8 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
 }
 
 /* What a failed sync should have made durable is lost, and the next one says nothing of it: the
- * directory has to go offline (rule 19). A disk that is not mounted is not used. */
+ * directory has to go offline (rule 19). A disk that is not mounted is not used. A disk that
+ * hangs can take only its part of the memory for tails. */
 static void check_directories(const struct node *node)
 {
     const struct drive *drive = &node->machine.drive;
@@ -642,7 +666,11 @@ static void check_directories(const struct node *node)
             (mount == 0 || !store_offline(store))) {
             world_fail("failed sync: n%" PRId32 " goes on as if it had not been", node->id);
         }
-        if (drive->unmounted || drive->mounts[mount].unmounted) {
+        if (store->config.tail_bytes * node->n_drives > node->tail_bytes) {
+            world_fail("directories: %s of n%" PRId32 " may take the memory of the others",
+                       store->path, node->id);
+        }
+        if (drive->mounts[mount].unmounted) {
             world_fail("disk: n%" PRId32 " uses %s, which is not mounted", node->id, store->path);
         }
     }

@@ -11,12 +11,8 @@
 
 enum { OFFLOAD_BYTES_MIN = 64 * 1024 }; /* less work costs less than its hand-over */
 
-/* Sizes the thread pool for that many disks and, at most, network threads. Call it before any job
- * or disk request. */
-void loop_reserve_threads(struct loop *loop, unsigned disks, unsigned network_threads);
-
-/* Sets the number of network threads, within those reserved; initially 0. With `always` they get
- * all large work, however idle the loop is. */
+/* Sets the number of network threads, within those reserved (chronik/io/pool.h); initially 0.
+ * With `always` they get all large work, however idle the loop is. */
 void offload_configure(struct loop *loop, unsigned threads, bool always);
 
 /* Returns true if work on `bytes` should go to a network thread now. `client` only tells one stream

@@ -16,6 +16,7 @@
 #include <chronik/storage/stores.h>
 
 struct replicas;
+struct topic_replicas;
 struct partition;
 struct log_move;
 
@@ -35,6 +36,12 @@ struct log_dirs {
 
     struct list moves;             /* of struct log_move; the first one is being copied */
     uint64_t drain_ns, balance_ns; /* no such moves are planned before */
+};
+
+/* A part of struct topic_replicas: the directories for replicas that are not on this node yet. */
+struct preferred_dirs {
+    struct store **stores; /* by partition; NULL: any */
+    int32_t n;
 };
 
 /* A part of struct partition. */
@@ -64,6 +71,11 @@ struct store *log_dirs_by_path(const struct replicas *r, struct text path);
 
 /* Returns true if the directory gets no new replicas: it is cordoned (KIP-1066), or drained. */
 bool log_dirs_is_cordoned(const struct replicas *r, const struct store *store);
+
+/* Remembers the store for a partition of the topic that has no replica on this node yet. Returns
+ * REPLICA_NOT_AVAILABLE then; or refuses the store as log_move_to() does. */
+enum kafka_error log_dirs_prefer(struct replicas *r, struct topic_replicas *topic, int32_t index,
+                                 struct store *store);
 
 /* Call when a store has failed, or this broker has changed in the metadata. */
 void log_dirs_changed(struct replicas *r);

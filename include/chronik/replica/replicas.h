@@ -29,6 +29,7 @@ struct topic_replicas {
     int32_t n_partitions;
     struct partition **partitions; /* NULL where this node holds no replica */
     struct topic_traffic traffic;  /* counted for the metrics */
+    struct preferred_dirs preferred;
 };
 
 struct replicas {

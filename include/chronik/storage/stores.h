@@ -20,6 +20,9 @@ struct stores {
 /* Returns the store with this directory id, or NULL. */
 struct store *stores_by_id(const struct stores *stores, const struct uuid *directory_id);
 
+/* Returns true if the two are on one file system. */
+bool stores_share_disk(const struct store *a, const struct store *b);
+
 /* Returns an earlier store of the set that is on the same file system as store `i`, or NULL. */
 struct store *stores_same_disk(const struct stores *stores, size_t i);
 

@@ -2,7 +2,7 @@
  *
  * The response comes at once; DescribeLogDirs shows the progress. A replica's own directory cancels
  * its move. A replica that is not on this broker gets REPLICA_NOT_AVAILABLE, which Kafka's tool
- * retries until a reassignment has brought it here. */
+ * retries until a reassignment has brought it here, into the requested directory. */
 #include "handlers.h"
 
 #include <chronik/wire/api.h>
@@ -22,13 +22,14 @@ static enum kafka_error alter_dirs_check(struct request *request, struct text pa
     return *ret_store != NULL ? KAFKA_NONE : KAFKA_LOG_DIR_NOT_FOUND;
 }
 
-static enum kafka_error alter_dirs_move(const struct topic_replicas *topic, int32_t index,
+static enum kafka_error alter_dirs_move(struct replicas *r, struct text name, int32_t index,
                                         struct store *store)
 {
+    struct topic_replicas *topic = replicas_topic(r, name);
     enum kafka_error error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     struct partition *p = topic != NULL ? api_partition(topic, index, &error) : NULL;
     return p != NULL                               ? log_move_to(p, store)
-           : error == KAFKA_NOT_LEADER_OR_FOLLOWER ? KAFKA_REPLICA_NOT_AVAILABLE
+           : error == KAFKA_NOT_LEADER_OR_FOLLOWER ? log_dirs_prefer(r, topic, index, store)
                                                    : error;
 }
 
@@ -72,7 +73,7 @@ static bool alter_dirs_more(struct request *request)
     enum kafka_error error =
         at->refused != KAFKA_NONE ? at->refused : alter_dirs_check(request, dir->path, &store);
     if (error == KAFKA_NONE) {
-        error = alter_dirs_move(replicas_topic(request->api->replicas, topic->name), index, store);
+        error = alter_dirs_move(request->api->replicas, topic->name, index, store);
     }
     out->results[out->n_results - 1].partitions[at->partition++] =
         (struct alter_replica_log_dirs_response_partition){ index, (int16_t)error };

@@ -10,7 +10,7 @@
 #include "handlers.h"
 
 #include <chronik/io/file.h>
-#include <chronik/io/job.h>
+#include <chronik/io/pool.h>
 #include <chronik/wire/api.h>
 #include <errno.h>
 
@@ -164,7 +164,8 @@ static void log_dirs_next(struct request *request)
     state->result->is_cordoned = log_dirs_is_cordoned(api->replicas, store);
     state->error = dir != NULL && dir->offline ? -EIO : 0; /* it may hang */
     if (request->header.api_version >= 4 && state->error == 0) {
-        job_start(request->api->loop, &state->job, log_dirs_read_space, log_dirs_space_read);
+        job_start_on_disk(request->api->loop, path, &state->job, log_dirs_read_space,
+                          log_dirs_space_read);
     } else {
         log_dirs_answer(request);
     }

@@ -130,17 +130,28 @@ static double admin_state_number(const struct broker *broker)
     return NUMBERS[broker->state];
 }
 
+struct broker_load admin_load(struct broker *broker, const struct process_usage *usage)
+{
+    const struct offload_stats *network = offload_stats(broker->loop);
+    uint64_t now_ns = loop_now_ns(broker->loop);
+    double loop = metric_rate(&broker->work, now_ns, usage->thread_cpu_s);
+    double threads =
+        metric_rate(&broker->network_work, now_ns, (double)network->busy_ns / NS_PER_S);
+    return (struct broker_load){
+        .loop_busy = loop < 1 ? loop : 1,
+        .threads = network->threads,
+        .threads_busy = threads < network->threads ? threads : network->threads,
+    };
+}
+
 static void admin_collect_process(struct buf *out, void *arg)
 {
     struct broker *broker = arg;
     struct process_usage usage;
     process_usage(&usage);
-    double busy = metric_rate(&broker->work, loop_now_ns(broker->loop), usage.thread_cpu_s);
-    double idle = busy < 1 ? 1 - busy : 0;
     const struct offload_stats *network = offload_stats(broker->loop);
-    double network_s = (double)network->busy_ns / NS_PER_S;
-    double network_busy = metric_rate(&broker->network_work, loop_now_ns(broker->loop), network_s);
-    double network_idle = network_busy < network->threads ? 1 - network_busy / network->threads : 0;
+    struct broker_load load = admin_load(broker, &usage);
+    double idle = 1 - load.loop_busy;
     const struct {
         const char *name, *type, *help;
         double value;
@@ -160,13 +171,13 @@ static void admin_collect_process(struct buf *out, void *arg)
         { "kafka_network_socketserver_networkprocessoravgidle_percent", "gauge",
           "Part of the time, 0 to 1, in which the network threads were idle in the last minutes; "
           "without any, the event loop.",
-          network->threads > 0 ? network_idle : idle },
+          load.threads > 0 ? 1 - load.threads_busy / load.threads : idle },
         { "chronikd_loop_cpu_seconds_total", "counter", "CPU time of the event loop's thread.",
           usage.thread_cpu_s },
         { "chronikd_network_threads", "gauge", "Threads that may help the event loop with bytes.",
           network->threads },
         { "chronikd_network_thread_seconds_total", "counter",
-          "Time for which the network threads were busy.", network_s },
+          "Time for which the network threads were busy.", (double)network->busy_ns / NS_PER_S },
         { "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", "gauge",
           "Part of the time, 0 to 1, in which the event loop was idle: it handles requests, too.",
           idle },

@@ -406,6 +406,14 @@ static void health_describe(struct request *request)
     }
     out->warnings = report->warnings;
     out->n_warnings = report->n_warnings;
+    if (broker->state == BROKER_SERVING) {
+        struct process_usage usage;
+        process_usage(&usage);
+        struct broker_load load = admin_load(broker, &usage);
+        out->loop_busy = load.loop_busy;
+        out->threads = (int32_t)load.threads;
+        out->threads_busy = load.threads_busy;
+    }
 }
 
 void health_start(struct broker *broker)

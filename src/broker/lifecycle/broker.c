@@ -4,6 +4,7 @@
 
 #include <chronik/base/states.h>
 #include <chronik/io/offload.h>
+#include <chronik/io/pool.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -112,7 +113,7 @@ static void reserve_threads(struct broker *broker)
     struct config_layers layers = options_layers(broker->options);
     int64_t spare = always_offloads(broker) ? config_number(&layers, SETTING_NUM_NETWORK_THREADS)
                                             : (int64_t)process_processors() - 2;
-    loop_reserve_threads(broker->loop, broker->options->n_data_dirs,
+    loop_reserve_threads(broker->loop, broker->options->data_dirs, broker->options->n_data_dirs,
                          (unsigned)min_i64(max_i64(spare, 0), NETWORK_THREADS_MAX));
     broker_configure_threads(broker, &layers);
 }

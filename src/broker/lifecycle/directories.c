@@ -228,17 +228,21 @@ static void directories_opened(struct broker *broker)
     for (size_t i = 0; i < stores->n; i++) {
         log_recovery(broker, i);
     }
-    if (metadata_disk_is_missing(broker)) {
+    broker->api.node_id = broker->replicas.node_id = broker->node_id;
+    if (!metadata_disk_is_missing(broker)) {
+        broker_join(broker);
+    } else if (broker->options->n_voters > 1) {
+        broker_move(broker, BROKER_JOINING);
+        check(rejoin_start(broker, "the metadata is missing, although other log directories belong "
+                                   "to a cluster"));
+    } else {
         diag_error(broker->diag, DIAG_BROKER,
                    "%s is missing, although other log directories belong to a cluster: is its disk "
                    "mounted? If the disk is lost, start with --join HOST:PORT of another node; a "
                    "node that is alone, once with --accept-loss",
                    broker->options->raft_dir);
         broker_fail(broker, EXIT_STORAGE);
-        return;
     }
-    broker->api.node_id = broker->replicas.node_id = broker->node_id;
-    broker_join(broker);
 }
 
 static void directory_opened(void *arg, int error, const char *message)

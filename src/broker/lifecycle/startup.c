@@ -95,7 +95,7 @@ void broker_serve(struct broker *broker)
         .epoch = meta_broker_epoch(broker->meta),
         .fenced = false,
     };
-    broker->replicas.returned = broker->membership.rejoins;
+    broker->replicas.returned |= broker->membership.rejoins;
     replicas_start(&broker->replicas, &broker->stores, broker->meta);
     coord_start(&broker->coord, broker->meta);
     log_ends_report_all(broker, &request);
@@ -109,8 +109,13 @@ void broker_serve(struct broker *broker)
  * log was deleted or moved while the node was down. */
 static void report_or_serve(struct broker *broker)
 {
+    uint64_t unknown = report_unknown_stores(broker);
+    for (size_t i = 1; (unknown & 1) == 0 && i < broker->stores.n; i++) {
+        broker->replicas.returned |=
+            (unknown >> i & 1) != 0 && !store_recovery(broker->stores.items[i])->fresh;
+    }
     broker_move(broker, BROKER_REPORTING);
-    if (report_unknown_stores(broker) == 0) {
+    if (unknown == 0) {
         report_note_adopted(broker);
         stray_logs_move(broker, NULL);
     } else {

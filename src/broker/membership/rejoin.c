@@ -54,6 +54,10 @@ bool rejoin_start(struct broker *broker, const char *why)
         meta_cancel(broker->meta, broker->state_request);
         broker->state_request = NULL;
     }
-    meta_close(broker->meta, rejoin_meta_closed, broker);
+    if (broker->meta != NULL) {
+        meta_close(broker->meta, rejoin_meta_closed, broker);
+    } else {
+        rejoin_meta_closed(broker);
+    }
     return true;
 }

@@ -340,11 +340,10 @@ static void status_check_moves(struct status *s)
 static void status_check_disks(struct status *s)
 {
     int64_t n_bad = 0, n_filling = 0, fullest = -1;
-    int32_t at = -1;
+    const struct node_view *at = NULL;
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         const struct node_view *node = &s->view.nodes[i];
-        int64_t used =
-            node->total > 0 ? 100 - (int64_t)((double)node->free * 100 / (double)node->total) : -1;
+        int64_t used = node->used;
         if (node->disk_error != KAFKA_NONE) {
             buf_printf(&s->what, "failed on node %d; ", node->id);
             buf_printf(&s->next, "%scheck the disk of node %d; its log has the error",
@@ -356,11 +355,14 @@ static void status_check_disks(struct status *s)
                        used > DISK_FULL ? ": it refuses records while the disk is full" : "");
             n_filling++;
         }
-        at = used > fullest ? node->id : at;
+        at = used > fullest ? node : at;
         fullest = max_i64(used, fullest);
     }
-    if (fullest >= 0) {
-        buf_printf(&s->what, "at most %lld %% full (node %d)", (long long)fullest, at);
+    if (at != NULL && at->n_dirs > 1) {
+        buf_printf(&s->what, "at most %lld %% full (node %d, %.*s)", (long long)fullest, at->id,
+                   TEXT_ARG(at->fullest));
+    } else if (at != NULL) {
+        buf_printf(&s->what, "at most %lld %% full (node %d)", (long long)fullest, at->id);
     }
     if (s->what.len > 0) {
         status_put(s, "disks",
@@ -438,6 +440,46 @@ static const struct {
     { "copies", "no topic has a single copy where it could have more" },
 };
 
+static void status_count_directories(struct status *s)
+{
+    int64_t n_dirs = 0, n_nodes = 0;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        n_dirs += s->view.nodes[i].n_dirs;
+        n_nodes += s->view.nodes[i].n_dirs > 0;
+    }
+    if (n_dirs > n_nodes) {
+        buf_printf(&s->what, ": %lld on %lld node%s", (long long)n_dirs, (long long)n_nodes,
+                   n_nodes > 1 ? "s" : "");
+    }
+}
+
+/* Shows the node with the busiest event loop. Older releases do not tell their load. */
+static void status_put_load(struct status *s, struct client_call *const *calls)
+{
+    const struct describe_health_response *most = NULL;
+    int32_t at = -1;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct describe_health_response *health =
+            calls[i] != NULL ? calls[i]->response : NULL;
+        if (health != NULL && health->threads >= 0 &&
+            (most == NULL || health->loop_busy > most->loop_busy)) {
+            most = health;
+            at = s->view.nodes[i].id;
+        }
+    }
+    if (most == NULL) {
+        return;
+    }
+    buf_printf(&s->what, "loop %.0f %% busy", most->loop_busy * 100);
+    if (most->threads > 0) {
+        buf_printf(&s->what, ", %.1f of %d threads in use", most->threads_busy, most->threads);
+    }
+    if (s->view.n_nodes > 1) {
+        buf_printf(&s->what, " (node %d, the busiest)", at);
+    }
+    status_put(s, "load", STATUS_OK, 0);
+}
+
 /* Adds one check from the warnings of all nodes; a remedy that several give is printed once. */
 static void status_put_warnings(struct status *s, struct client_call *const *calls, size_t check)
 {
@@ -461,6 +503,9 @@ static void status_put_warnings(struct status *s, struct client_call *const *cal
     }
     text_hide_controls(s->next.data, s->next.len, "");
     buf_printf(&s->what, "%s", n == 0 ? STATUS_WARNINGS[check].fine : "");
+    if (n == 0 && strcmp(STATUS_WARNINGS[check].check, "log-directories") == 0) {
+        status_count_directories(s);
+    }
     status_put(s, STATUS_WARNINGS[check].check, n > 0 ? STATUS_NOTE : STATUS_OK, n);
 }
 
@@ -483,6 +528,7 @@ static void status_check_warnings(struct status *s)
         calls[i] = health != NULL && health->error == KAFKA_NONE ? calls[i] : NULL;
         is_known = is_known || calls[i] != NULL;
     }
+    status_put_load(s, calls);
     for (size_t i = 0; is_known && i < countof(STATUS_WARNINGS); i++) {
         status_put_warnings(s, calls, i);
     }

@@ -35,6 +35,7 @@ const TITLES: { [check: string]: string } = {
     disks: "Disks",
     lag: "Lag",
     level: "Release",
+    load: "Load",
     clocks: "Clocks",
     "cluster-size": "Size of the cluster",
     "disk-growth": "Growth of the logs",

@@ -92,6 +92,8 @@ static void disk_start(struct loop *loop, struct disk_op *op)
     bool durable = op->file != NULL ? op->file->durable : (op->flags & FILE_DURABLE) != 0;
     op->work.loop = loop;
     op->work.lane = durable ? LANE_DURABLE : LANE_DISK;
+    op->work.disk =
+        durable ? NULL : pool_disk_of(&loop->pool, op->file != NULL ? op->file->path : op->path);
     if (loop->ring == NULL || !ring_start(loop->ring, op)) {
         disk_use_thread(op);
     }

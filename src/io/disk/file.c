@@ -41,10 +41,12 @@ int file_open_flags(unsigned flags, bool direct)
     return os;
 }
 
-struct file *file_of(int fd, unsigned flags, bool direct)
+struct file *file_of(int fd, const char *path, unsigned flags, bool direct)
 {
-    struct file *file = mem_alloc(sizeof *file);
+    size_t size = strlen(path) + 1;
+    struct file *file = mem_alloc(sizeof *file + size);
     *file = (struct file){ .fd = fd, .durable = flags & FILE_DURABLE, .direct = direct };
+    memcpy(file->path, path, size);
     return file;
 }
 
@@ -87,7 +89,7 @@ int file_try_open(const char *path, unsigned flags, struct file **ret_file)
     if (fd < 0) {
         return fd;
     }
-    *ret_file = file_of(fd, flags, direct);
+    *ret_file = file_of(fd, path, flags, direct);
     if (direct && (flags & FILE_READ)) {
         /* Reads one block as a probe, so that file_is_direct() is accurate from the start. */
         void *block = mem_alloc_aligned(FILE_BLOCK, FILE_BLOCK);

@@ -56,7 +56,7 @@ static bool ring_opened(struct disk_op *op, int res)
         return false;
     }
     if (res >= 0) {
-        *op->ret_file = file_of(res, op->flags, op->direct);
+        *op->ret_file = file_of(res, op->path, op->flags, op->direct);
         op->result = 0;
     }
     return true;
@@ -182,13 +182,21 @@ static void ring_admit(struct ring *ring, enum lane lane)
     }
 }
 
+static unsigned ring_share(const struct loop *loop)
+{
+    return (unsigned)max_u64(loop->ring->caps[LANE_DISK] / loop->pool.n_disks, 1);
+}
+
 bool ring_start(struct ring *ring, struct disk_op *op)
 {
     if ((ring->kinds & (UINT32_C(1) << op->kind)) == 0 || op->past_cache) {
         return false;
     }
-    list_push_back(&ring->waiting[op->work.lane], &op->work.link);
-    ring_admit(ring, op->work.lane);
+    struct work *work = &op->work;
+    if (work->disk == NULL || lane_share_admit(&work->disk->ring, ring_share(work->loop), work)) {
+        list_push_back(&ring->waiting[work->lane], &work->link);
+        ring_admit(ring, work->lane);
+    }
     return true;
 }
 
@@ -206,6 +214,10 @@ static void ring_handle(struct ring *ring, struct disk_op *op, int res)
         return;
     }
     enum lane lane = op->work.lane;
+    struct work *next = op->work.disk != NULL ? lane_share_next(&op->work.disk->ring) : NULL;
+    if (next != NULL) {
+        list_push_back(&ring->waiting[lane], &next->link);
+    }
     ring->running[lane]--;
     ring_admit(ring, lane);
     if (cancelled) {

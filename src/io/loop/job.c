@@ -26,11 +26,12 @@ static void job_finished(struct work *work)
     job->done(job);
 }
 
-static void job_begin(struct loop *loop, struct job *job, enum lane lane,
+static void job_begin(struct loop *loop, struct job *job, enum lane lane, struct pool_disk *disk,
                       void (*job_run)(struct job *job), void (*job_done)(struct job *job))
 {
     struct job_work *holder = mem_zalloc(sizeof *holder);
     holder->job = job;
+    holder->work.disk = disk;
     job->run = job_run;
     job->done = job_done;
     pool_start(loop, &holder->work, lane, job_perform, job_finished);
@@ -39,17 +40,23 @@ static void job_begin(struct loop *loop, struct job *job, enum lane lane,
 void job_start(struct loop *loop, struct job *job, void (*job_run)(struct job *job),
                void (*job_done)(struct job *job))
 {
-    job_begin(loop, job, LANE_JOB, job_run, job_done);
+    job_begin(loop, job, LANE_JOB, NULL, job_run, job_done);
+}
+
+void job_start_on_disk(struct loop *loop, const char *path, struct job *job,
+                       void (*job_run)(struct job *job), void (*job_done)(struct job *job))
+{
+    job_begin(loop, job, LANE_JOB, pool_disk_of(&loop->pool, path), job_run, job_done);
 }
 
 void job_start_crypto(struct loop *loop, struct job *job, void (*job_run)(struct job *job),
                       void (*job_done)(struct job *job))
 {
-    job_begin(loop, job, LANE_PASSWORDS, job_run, job_done);
+    job_begin(loop, job, LANE_PASSWORDS, NULL, job_run, job_done);
 }
 
 void offload_start(struct loop *loop, struct job *job, void (*job_run)(struct job *job),
                    void (*job_done)(struct job *job))
 {
-    job_begin(loop, job, LANE_NETWORK, job_run, job_done);
+    job_begin(loop, job, LANE_NETWORK, NULL, job_run, job_done);
 }

@@ -295,6 +295,7 @@ void loop_free(struct loop *loop)
     check(!tasks_left(loop) && list_empty(&loop->steps[LOOP_NEXT]));
     check(uv_loop_close(&loop->uv) == 0);
     handovers_release(loop);
+    pool_release(&loop->pool);
     free(loop->read_buffer);
     free(loop->plain_buffer);
     buf_release(&loop->cipher_buffer);

@@ -3,7 +3,10 @@
  * libuv's pool is one queue: 200 slow reads in it would make a journal write wait for all of them.
  * So it only gets work for which a thread is free; the rest waits here in order. The caps leave
  * threads that only durable files use. The threads start with the first work that is handed out: a
- * broker on io_uring may never have any. */
+ * broker on io_uring may never have any.
+ *
+ * With several disks, the caps on jobs and disk requests apply to each disk, and once more to the
+ * work that is on none of them. */
 #include "io/internal.h"
 
 #include <stdio.h>
@@ -16,21 +19,72 @@ static const unsigned CAPS[LANES] = {
     [LANE_JOB] = 4,   [LANE_DISK] = 6,  [LANE_DURABLE] = UINT32_MAX,
 };
 
-enum { DURABLE_THREADS = 2 }; /* that no other lane takes, for each disk */
+/* Threads that no other lane takes. A journal that hangs holds one for each write in flight. */
+enum { DURABLE_THREADS = 2, DURABLE_THREADS_PER_DISK = 8 };
 
-void loop_reserve_threads(struct loop *loop, unsigned disks, unsigned network_threads)
+/* ---- disks ------------------------------------------------------------------------------------*/
+
+void loop_reserve_threads(struct loop *loop, char *const *dirs, unsigned n_dirs,
+                          unsigned network_threads)
 {
     struct pool *pool = &loop->pool;
-    unsigned threads = DURABLE_THREADS * disks + network_threads;
-    char text[12];
+    check(pool->disks == NULL);
+    if (n_dirs > 1) {
+        pool->n_disks = n_dirs;
+        pool->disks = mem_zalloc_array(n_dirs, sizeof *pool->disks);
+    }
+    for (unsigned i = 0; i < pool->n_disks; i++) {
+        pool->disks[i].dir = mem_strdup(dirs[i]);
+        list_init(&pool->disks[i].jobs.waiting);
+        list_init(&pool->disks[i].requests.waiting);
+        list_init(&pool->disks[i].ring.waiting);
+    }
+    unsigned threads = DURABLE_THREADS + DURABLE_THREADS_PER_DISK * pool->n_disks + network_threads;
     pool->network_threads = network_threads;
     for (unsigned lane = 0; lane < LANES; lane++) {
-        pool->caps[lane] = CAPS[lane] * (lane == LANE_JOB || lane == LANE_DISK ? disks : 1);
+        bool is_shared = lane == LANE_JOB || lane == LANE_DISK;
+        pool->caps[lane] = CAPS[lane] * (is_shared ? pool->n_disks + 1 : 1);
         threads += lane != LANE_DURABLE ? pool->caps[lane] : 0;
     }
+    char text[12];
     snprintf(text, sizeof text, "%u", threads);
     check(setenv("UV_THREADPOOL_SIZE", text, 1) == 0);
 }
+
+struct pool_disk *pool_disk_of(const struct pool *pool, const char *path)
+{
+    for (unsigned i = 0; i < pool->n_disks; i++) {
+        size_t len = strlen(pool->disks[i].dir);
+        if (strncmp(path, pool->disks[i].dir, len) == 0 && (path[len] == '/' || path[len] == 0)) {
+            return &pool->disks[i];
+        }
+    }
+    return NULL;
+}
+
+bool lane_share_admit(struct lane_share *share, unsigned cap, struct work *work)
+{
+    if (share->admitted == cap) {
+        list_push_back(&share->waiting, &work->link);
+        return false;
+    }
+    share->admitted++;
+    return true;
+}
+
+struct work *lane_share_next(struct lane_share *share)
+{
+    struct list *link = list_pop_front(&share->waiting);
+    share->admitted -= link == NULL;
+    return link != NULL ? container_of(link, struct work, link) : NULL;
+}
+
+static struct lane_share *pool_share_of(const struct work *work)
+{
+    return work->lane == LANE_JOB ? &work->disk->jobs : &work->disk->requests;
+}
+
+/* ---- lanes ------------------------------------------------------------------------------------*/
 
 void pool_init(struct loop *loop)
 {
@@ -39,7 +93,15 @@ void pool_init(struct loop *loop)
             list_init(&loop->pool.waiting[lane][priority]);
         }
     }
-    loop_reserve_threads(loop, 1, 0);
+    loop_reserve_threads(loop, NULL, 0, 0);
+}
+
+void pool_release(struct pool *pool)
+{
+    for (unsigned i = 0; i < pool->n_disks; i++) {
+        free(pool->disks[i].dir);
+    }
+    free(pool->disks);
 }
 
 static void pool_run_on_thread(uv_work_t *uv)
@@ -65,6 +127,12 @@ static void pool_dispatch(struct loop *loop, enum lane lane)
     }
 }
 
+static void pool_enqueue(struct work *work, enum pool_priority priority)
+{
+    list_push_back(&work->loop->pool.waiting[work->lane][priority], &work->link);
+    work->loop->pool.n_waiting[work->lane]++;
+}
+
 static void pool_work_done(uv_work_t *uv, int status)
 {
     struct work *work = container_of(uv, struct work, uv);
@@ -73,6 +141,10 @@ static void pool_work_done(uv_work_t *uv, int status)
 
     loop_woke(loop);
     check(status == 0); /* nothing is ever cancelled */
+    struct work *next = work->disk != NULL ? lane_share_next(pool_share_of(work)) : NULL;
+    if (next != NULL) {
+        pool_enqueue(next, PRIORITY_NORMAL);
+    }
     loop->pool.running[lane]--;
     pool_dispatch(loop, lane);
     work->done(work); /* may free the work */
@@ -94,9 +166,10 @@ void pool_start_with_priority(struct loop *loop, struct work *work, enum lane la
     work->lane = lane;
     work->run = run;
     work->done = done;
-    list_push_back(&loop->pool.waiting[lane][priority], &work->link);
-    loop->pool.n_waiting[lane]++;
-    pool_dispatch(loop, lane);
+    if (work->disk == NULL || lane_share_admit(pool_share_of(work), CAPS[lane], work)) {
+        pool_enqueue(work, priority);
+        pool_dispatch(loop, lane);
+    }
 }
 
 void pool_start(struct loop *loop, struct work *work, enum lane lane,

@@ -6,13 +6,25 @@
 
 enum { SETTLE_S = 300, RETRY_S = 60 };
 
-void log_dirs_moved(struct replicas *r, bool failed)
+/* The files of deleted logs still count as used until then. */
+static uint64_t files_gone_ns(const struct replicas *r)
 {
     struct config_layers config = log_dirs_config(r);
-    uint64_t now_ns = loop_now_ns(r->loop);
-    int64_t delay_ms = config_number(&config, SETTING_LOG_SEGMENT_DELETE_DELAY_MS);
-    r->log_dirs.balance_ns = now_ns + SETTLE_S * NS_PER_S + ms_to_ns(delay_ms);
-    r->log_dirs.drain_ns = failed ? now_ns + RETRY_S * NS_PER_S : r->log_dirs.drain_ns;
+    return loop_now_ns(r->loop) +
+           ms_to_ns(config_number(&config, SETTING_LOG_SEGMENT_DELETE_DELAY_MS));
+}
+
+void log_dirs_start_balance(struct replicas *r)
+{
+    r->log_dirs.balance_ns = files_gone_ns(r);
+}
+
+void log_dirs_moved(struct replicas *r, bool failed)
+{
+    r->log_dirs.balance_ns = files_gone_ns(r) + SETTLE_S * NS_PER_S;
+    if (failed) {
+        r->log_dirs.drain_ns = loop_now_ns(r->loop) + RETRY_S * NS_PER_S;
+    }
 }
 
 static void drain_replica(struct partition *p, void *from)
@@ -62,7 +74,7 @@ static void balance_disks(struct replicas *r, int64_t percent)
         plan.to = usage.used < plan.to.used && !log_dirs_is_cordoned(r, store) ? usage : plan.to;
     }
     double difference = plan.from.used - plan.to.used;
-    if (difference * 100 <= (double)percent) {
+    if (difference * 100 <= (double)percent || stores_share_disk(plan.from.store, plan.to.store)) {
         return;
     }
     plan.left = (uint64_t)(difference / (1 / plan.from.total + 1 / plan.to.total));

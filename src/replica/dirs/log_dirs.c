@@ -104,6 +104,40 @@ struct store *replica_assigned_store(const struct partition *p, const struct ima
     return assigned != NULL ? stores_by_id(p->replicas->stores, &assigned->id) : NULL;
 }
 
+enum kafka_error log_dirs_prefer(struct replicas *r, struct topic_replicas *topic, int32_t index,
+                                 struct store *store)
+{
+    if (log_dirs_is_offline(r, store)) {
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    }
+    if (log_dirs_is_cordoned(r, store)) {
+        return KAFKA_INVALID_REPLICA_ASSIGNMENT;
+    }
+    struct preferred_dirs *preferred = &topic->preferred;
+    if (index >= preferred->n) {
+        size_t n = (size_t)topic->n_partitions, had = (size_t)preferred->n;
+        preferred->stores = mem_realloc_array(preferred->stores, n, sizeof *preferred->stores);
+        memset(preferred->stores + had, 0, (n - had) * sizeof *preferred->stores);
+        preferred->n = topic->n_partitions;
+    }
+    preferred->stores[index] = store;
+    return KAFKA_REPLICA_NOT_AVAILABLE;
+}
+
+/* Forgets the store that was requested for a new replica, and returns it if it is still usable. */
+static struct store *take_preferred(const struct partition *p)
+{
+    struct preferred_dirs *preferred = &p->topic->preferred;
+    struct store *store = p->index < preferred->n ? preferred->stores[p->index] : NULL;
+    if (store == NULL) {
+        return NULL;
+    }
+    preferred->stores[p->index] = NULL;
+    return log_dirs_is_offline(p->replicas, store) || log_dirs_is_cordoned(p->replicas, store)
+               ? NULL
+               : store;
+}
+
 struct store *replica_choose_store(const struct partition *p)
 {
     struct replicas *r = p->replicas;
@@ -122,10 +156,12 @@ struct store *replica_choose_store(const struct partition *p)
     if (image_replica_directory(self, state) != NULL) {
         return replica_assigned_store(p, state);
     }
-    if (!image_replica_is_online(self, state) && image_has(state->elr, state->n_elr, self->id)) {
+    if (!image_replica_is_online(self, state) &&
+        (state->leader < 0 || image_has(state->elr, state->n_elr, self->id))) {
         return NULL; /* an offline directory may have its log */
     }
-    struct store *store = log_dirs_choose(r);
+    struct store *store = take_preferred(p);
+    store = store != NULL ? store : log_dirs_choose(r);
     return store != NULL ? store : stores_choose(r->stores, 0, &r->log_dirs.turn);
 }
 
@@ -324,7 +360,7 @@ void log_dirs_start(struct replicas *r)
 {
     if (r->stores->n + r->stores->n_missing > 1) {
         r->log_dirs.several = r->log_dirs.running = true;
-        log_dirs_moved(r, false);
+        log_dirs_start_balance(r);
         timer_set_in(&r->log_dirs.tick, TICK_MS * NS_PER_MS);
     }
 }

@@ -56,8 +56,10 @@ static void move_free(struct log_move *move)
 {
     struct partition *p = move->partition;
     p->dir.move = NULL;
-    log_freeze(p->log, false);
-    partition_configure_log(p);
+    if (move->state != MOVE_QUEUED) { /* else a refetch may have taken the log */
+        log_freeze(p->log, false);
+        partition_configure_log(p);
+    }
     log_read_cancel(&move->read);
     timer_cancel(&move->step);
     list_remove(&move->link);
@@ -245,6 +247,12 @@ static void move_step(struct timer *timer)
     }
     if (log_damage(p->log) != NULL) {
         move_fail(move, "its log is damaged");
+        return;
+    }
+    struct store_space space;
+    store_space(move->target, &space);
+    if (move->state == MOVE_QUEUED && log_size(p->log) >= space.available) {
+        move_fail(move, "the other disk has no room for it");
         return;
     }
     if (move->state == MOVE_QUEUED && !move_begin(move)) {

@@ -426,6 +426,6 @@ void writer_start(struct log *log, bool alone)
     } else {
         w->path = log_dir_path(log);
         w->stray_path = log_renamed_path(log, LOG_DIR_STRAY);
-        job_start(store->loop, &w->job, make_dir, made_dir);
+        job_start_on_disk(store->loop, store->path, &w->job, make_dir, made_dir);
     }
 }

@@ -1,3 +1,6 @@
 # Real daemons with several log directories.
-chronik_run(disks/directories ${CMAKE_CURRENT_SOURCE_DIR}/directories_test
-            --binary $<TARGET_FILE:chronikd> --work ${CMAKE_CURRENT_BINARY_DIR}/directories)
+foreach(suite directories file_systems with_kafka)
+  chronik_run(disks/${suite} ${CMAKE_CURRENT_SOURCE_DIR}/directories_test --suite ${suite}
+              --binary $<TARGET_FILE:chronikd> --ctl $<TARGET_FILE:chronikctl>
+              --work ${CMAKE_CURRENT_BINARY_DIR}/${suite})
+endforeach()

@@ -1,4 +1,4 @@
-foreach(test loop timer suspend job file disk measure listener stream handover https_get tls
+foreach(test loop timer suspend job pool file disk measure listener stream handover https_get tls
         tls_keys tls_name certificate http process memory_limit)
   chronik_test(io/${test}_test USES chronik_io)
 endforeach()
