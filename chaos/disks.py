@@ -1,5 +1,5 @@
-"""A disk of its own for each node, and what can go wrong with it. The faults reach writes of both
-kinds, those through an io_uring too, but for the one that says so."""
+"""A disk of its own for each log directory, and what can go wrong with it. The faults reach writes
+of both kinds, those through an io_uring too, but for the one that says so."""
 
 from __future__ import annotations
 
@@ -21,51 +21,72 @@ if TYPE_CHECKING:
 
 MEBIBYTES = 512
 ENDED_WITH_DISK = 74  # the daemon's exit code
+OFFLINE = "kafka_log_logmanager_offlinelogdirectorycount"
 
 
 class Disks(contextlib.ExitStack):
     """Ext4 images, by node. Use as a context."""
 
-    def __init__(self, work: str, nodes: Iterable[int]) -> None:
+    def __init__(self, work: str, nodes: Iterable[int], per_node: int) -> None:
         super().__init__()
         self.work = work
-        self.nodes = nodes
-        self.of: dict[int, Disk] = {}
+        self.per_node = per_node
+        self.of: dict[int, list[Disk]] = {node: [] for node in nodes}
 
     def __enter__(self) -> Disks:
-        for node in self.nodes:
-            work = os.path.join(self.work, "disk.%d" % node)
-            os.makedirs(work)
-            self.of[node] = self.enter_context(Disk(work, MEBIBYTES))
+        for node, disks in self.of.items():
+            for i in range(self.per_node):
+                work = os.path.join(self.work, "disk.%d" % node + (".%d" % (i + 1) if i else ""))
+                os.makedirs(work)
+                disks.append(self.enter_context(Disk(work, MEBIBYTES)))
         return self
 
+    def all(self) -> list[Disk]:
+        return [disk for disks in self.of.values() for disk in disks]
+
     def data(self, node: int) -> str:
-        return os.path.join(self.of[node].path, "data")
+        """Its log.dirs."""
+        return ",".join(os.path.join(disk.path, "data") for disk in self.of[node])
 
     def thaw(self) -> None:
-        for disk in self.of.values():
+        for disk in self.all():
             disk.thaw()
 
     def see_loss(self) -> str:
         """A power cut must have lost something, or none has shown anything."""
-        cuts = sum(disk.cuts for disk in self.of.values())
-        lost = sum(disk.cuts_that_lost for disk in self.of.values())
+        cuts = sum(disk.cuts for disk in self.all())
+        lost = sum(disk.cuts_that_lost for disk in self.all())
         if cuts and not lost:
             raise Failed("none of %d power cuts lost anything: nothing was shown" % cuts)
         return "%d of %d power cuts lost unsynced data" % (lost, cuts) if cuts else ""
 
 
+def some_of(stage: Stage, n: int) -> list[int]:
+    """Of a node's `n` log directories: one, or all."""
+    return stage.random.choice([[i] for i in range(n)] + [list(range(n))]) if n > 1 else [0]
+
+
 class DiskFault(Fault):
     needs = "disks"
 
+    def __init__(self, stage: Stage, nodes: Sequence[int]) -> None:
+        super().__init__(stage, nodes)
+        self.hit = self.draw()
+
+    def draw(self) -> list[int]:
+        return some_of(self.stage, self.stage.options.directories)
+
     def disks(self) -> list[Disk]:
-        return [self.stage.disks.of[node] for node in self.nodes]
+        return [self.stage.disks.of[node][i] for node in self.nodes for i in self.hit]
 
 
 class PowerCut(DiskFault):
     """The power of these nodes fails at once: any page that was not synced may be lost, or not."""
 
     name = "power-cut"
+
+    def draw(self) -> list[int]:
+        return list(range(self.stage.options.directories))
 
     def inflict(self) -> None:
         cut_at_once(self.disks(), self.stage.random)
@@ -78,16 +99,23 @@ class PowerCut(DiskFault):
 
 
 class DeadDisk(DiskFault):
-    """Every write fails from now on: the nodes end by themselves, and promise nothing more."""
+    """Every write fails from now on: the nodes end by themselves, and promise nothing more. If it
+    is not the disk with their metadata, they serve on without it."""
 
     name = "dead-disk"
 
     def inflict(self) -> None:
         for disk in self.disks():
             disk.cut()
-        self.see_end(ENDED_WITH_DISK)
+        if 0 in self.hit:
+            self.see_end(ENDED_WITH_DISK)
+        else:
+            for broker in self.brokers():
+                wait_until(lambda: broker.metrics().get(OFFLINE), 60,
+                           "%s has a directory offline" % broker.name, 0.1)
 
     def heal(self) -> None:
+        self.kill()
         for disk in self.disks():
             disk.power_on()
         self.launch()
@@ -161,13 +189,15 @@ class FullDisk(DiskFault):
 
 
 class LostDisk(Fault):
-    """One node dies, and begins again with an empty disk. Its vote is lost, too: it has to have a
-    new one before another node loses its own, or two would be missing for ever."""
+    """One node dies, and begins again with an empty disk, or with only empty ones. Its vote may be
+    lost, too: it has to have a new one before another node loses its own, or two would be missing
+    for ever."""
 
     name = "lost-disk"
 
     def __init__(self, stage: Stage, nodes: Sequence[int]) -> None:
         super().__init__(stage, nodes[:1])
+        self.hit = some_of(stage, stage.options.directories)
 
     def inflict(self) -> None:
         for node in self.stage.lost_votes:
@@ -175,7 +205,8 @@ class LostDisk(Fault):
         self.stage.lost_votes = self.nodes
         self.kill()
         for broker in self.brokers():
-            shutil.rmtree(broker.directory)
+            for i in self.hit:
+                shutil.rmtree(broker.directory.split(",")[i])
 
     def heal(self) -> None:
         self.launch()

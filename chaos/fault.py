@@ -23,6 +23,11 @@ class Fault:
     def __init__(self, stage: Stage, nodes: Sequence[int]) -> None:
         self.stage = stage
         self.nodes = nodes
+        self.hit: list[int] = []  # of each node's log directories, by index
+
+    def where(self) -> str:
+        is_one = len(self.hit) == 1 and self.stage.options.directories > 1
+        return ", ".join(map(str, self.nodes)) + ("; disk %d" % (self.hit[0] + 1) if is_one else "")
 
     def inflict(self) -> None:
         raise NotImplementedError

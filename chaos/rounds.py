@@ -3,13 +3,17 @@
 After every fault the cluster must become whole again, with records acknowledged in every
 partition."""
 
+import contextlib
+import random
 import statistics
+import threading
 import time
 from argparse import Namespace
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 import nemesis
+import wire
 from broker import Failed, wait_until
 from cluster import Cluster
 from fault import Fault
@@ -22,6 +26,7 @@ LOAD: dict[str, Any] = {"idempotent": 3, "plain": 2, "consumers": 2, "rate": 60}
 NEAR_LOAD: dict[str, Any] = {"idempotent": 1, "plain": 1, "consumers": 1, "rate": 60}
 ROUNDS = 5  # of a scenario
 SETTLE_S = 60
+MOVE_S = 0.2
 FATAL = ("FATAL", "check failed", "AddressSanitizer", "runtime error")
 
 
@@ -61,8 +66,7 @@ class Round:
         self.begin_ns = self.healed_ns = now_ns()
         self.whole_ms = self.gap_ms = 0.0
         self.seconds = nemesis.draw_seconds(stage)
-        what = " + ".join("%s (%s)" % (fault.name, ", ".join(map(str, fault.nodes)))
-                          for fault in self.faults)
+        what = " + ".join("%s (%s)" % (fault.name, fault.where()) for fault in self.faults)
         print("%4d  %-11s %-42s %4.1f s" % (number, target, what, self.seconds), end="", flush=True)
 
     def run(self, stage: Stage, load: Load) -> None:
@@ -125,6 +129,29 @@ def start_load(stage: Stage, load: Load) -> None:
     load.wait_for_progress()
 
 
+@contextlib.contextmanager
+def moving_replicas(stage: Stage, partitions: int) -> Iterator[None]:
+    """Meanwhile replicas move between the log directories of their nodes, whatever state these are
+    in."""
+    over, draw = threading.Event(), random.Random(stage.options.seed)
+
+    def move() -> None:
+        while stage.options.directories > 1 and not over.wait(MOVE_S):
+            node = draw.choice(stage.nodes)
+            path = draw.choice(stage.data(node).split(","))
+            with contextlib.suppress(OSError, Failed), stage.cluster.connect(node) as connection:
+                connection.settimeout(1)
+                wire.move_to_dir(connection, stage.topic, draw.randrange(partitions), path)
+
+    thread = threading.Thread(target=move, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+
+
 def run(options: Namespace, rounds: list[Round]) -> str:
     """Adds to `rounds` as they begin; returns the verdict."""
     print("seed %s" % options.seed, flush=True)
@@ -137,9 +164,10 @@ def run(options: Namespace, rounds: list[Round]) -> str:
         start_load(stage, load)
         failure = None
         try:
-            for number in range(1, (options.rounds or ROUNDS) + 1):
-                rounds.append(Round(stage, number, *nemesis.draw(stage, options.scenario)))
-                rounds[-1].run(stage, load)
+            with moving_replicas(stage, 2 * options.nodes):
+                for number in range(1, (options.rounds or ROUNDS) + 1):
+                    rounds.append(Round(stage, number, *nemesis.draw(stage, options.scenario)))
+                    rounds[-1].run(stage, load)
         except Failed as why:
             print("\n%s" % why, flush=True)
             failure = why

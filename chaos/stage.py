@@ -61,7 +61,8 @@ class Stage(contextlib.ExitStack):
     def _make(self) -> None:
         work, program = self.options.work, "true" if self.options.kafka else self.options.binary
         # Disks first: mounts of a namespace of our own, in which the network's are made then.
-        self._add("disks", lambda: self.enter_context(Disks(work, self.nodes)))
+        self._add("disks", lambda: self.enter_context(
+            Disks(work, self.nodes, self.options.directories)))
         self._add("network", lambda: self.enter_context(Network(self.nodes)))
         self._add("clocks", lambda: Clocks(work, self.nodes, program))
         self._add("strace", find_strace)
@@ -71,7 +72,7 @@ class Stage(contextlib.ExitStack):
             self.cluster = Cluster(work, self.options.binary, self.founders, self.settings,
                                    self.options.io,
                                    self.network if self.has("network") else None,
-                                   self.disks.data if self.has("disks") else None)
+                                   self.data)
         self.callback(self.cluster.kill_all)
         if self.has("disks"):
             self.callback(self.disks.thaw)
@@ -89,6 +90,14 @@ class Stage(contextlib.ExitStack):
                 if part in self.needed:
                     raise
                 self.missing[part] = str(reason)
+
+    def data(self, node: int) -> str:
+        """The node's log.dirs."""
+        if self.has("disks"):
+            return self.disks.data(node)
+        first = os.path.join(self.options.work, "data.%d" % node)
+        return ",".join([first] + ["%s.%d" % (first, i + 1)
+                                   for i in range(1, self.options.directories)])
 
     def has(self, part: str | None) -> bool:
         return part is None or hasattr(self, part)

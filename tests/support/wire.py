@@ -194,6 +194,13 @@ def reassign(connection, topic, moves):
     return errors
 
 
+def move_to_dir(connection, topic, partition, path):
+    """AlterReplicaLogDirs v1 of one replica: the error."""
+    body = struct.pack(">i", 1) + string(path)
+    body += struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, partition)
+    return struct.unpack(">h", request(connection, 34, 1, body)[-2:])[0]
+
+
 def elect_preferred(connection, unclean=False):
     """ElectLeaders v1 of the preferred leaders of all partitions, or of any: the error code."""
     answer = Reader(request(connection, 43, 1, struct.pack(">bii", unclean, -1, 10000)))
