@@ -58,7 +58,8 @@ size_t stores_accept_moves(const struct stores *stores)
             struct log *from = container_of(node, struct log, node);
             const struct log *to =
                 from->vanished ? stores_find(stores, &from->topic_id, from->partition) : NULL;
-            if (to != NULL && to->appeared && to->damage == NULL && to->end >= from->end) {
+            bool is_new = to != NULL && (to->appeared || to->store->recovery.adopted);
+            if (is_new && to->damage == NULL && to->end >= from->end) {
                 n += log_discard(from, &(struct discard){ .reason = DISCARD_DUPLICATE }) == 0;
             }
         }

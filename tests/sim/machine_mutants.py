@@ -1,4 +1,8 @@
-"""Planted bugs of the journal, log directories and network threads, for tests/sim/mutants."""
+"""Planted bugs of the journal, log directories, network threads and the turn's budget, for
+tests/sim/mutants."""
+
+DIRECTORIES = "tests/system/disks/directories_test"
+LIVES = "500000-500019"
 
 MUTANTS = {
     "a-later-group-is-reported-first (20)": (
@@ -71,11 +75,55 @@ MUTANTS = {
         "src/replica/dirs/log_move.c",
         "} else if (durable_end < end || !log_start_is_durable(move->copy)) {",
         "} else if (!log_start_is_durable(move->copy)) {",
+        LIVES,
     ),
     "a-log-grows-while-its-copy-is-assigned (27)": (
         "src/replica/dirs/log_move.c",
         "            log_freeze(p->log, true);",
         "            log_freeze(p->log, false);",
+        LIVES,
+    ),
+    "the-old-log-goes-on-after-a-move (27)": (
+        "src/replica/partition.c",
+        "    } else if (assigned != NULL && assigned != p->dir.store &&",
+        "    } else if (assigned != NULL && store_is_offline(p->dir.store) &&",
+        LIVES,
+    ),
+    "a-log-is-made-beside-an-offline-directory (26)": (
+        "src/replica/dirs/log_dirs.c",
+        "        return replica_assigned_store(p, state);",
+        "        return replica_assigned_store(p, state) ?: log_dirs_choose(r);",
+        DIRECTORIES, "a_failed_directory_costs_its_own_partitions_until_it_is_back",
+    ),
+    "one-clean-directory-makes-the-others-clean (26)": (
+        "src/broker/lifecycle/directories.c",
+        "own->fresh || (own->clean && own->broker_epoch == epoch) ?",
+        "own->fresh || own->broker_epoch <= epoch ?",
+        "broker-directories_test",
+    ),
+    "a-hanging-disk-takes-all-memory (disks)": (
+        "src/broker/lifecycle/directories.c",
+        "max_u64(config->tail_bytes / n, 1);",
+        "max_u64(config->tail_bytes, 1);",
+        LIVES,
+    ),
+    "a-hanging-disk-takes-all-threads (disks)": (
+        "src/io/loop/pool.c",
+        "    if (share->admitted == cap) {",
+        "    if (share->admitted == 100 * cap) {",
+        "io-pool_test",
+    ),
+    "a-log-moved-after-a-kill-is-believed (disks)": (
+        "src/storage/recovery/recover.c",
+        "        if (error == 0 && r->damage != NULL) {\n            error = recovery_adopt(r);",
+        "        if (error == 0) {\n            error = recover_moved_logs(r, &needs_checkpoint);",
+        DIRECTORIES, "a_log_is_moved_by_hand_after_a_clean_stop_only",
+    ),
+    "an-older-log-moved-by-hand-is-believed (disks)": (
+        "src/storage/stores.c",
+        "to->damage == NULL && to->end >= from->end) {",
+        "to->damage == NULL) {",
+        DIRECTORIES, "a_log_is_moved_by_hand_to_a_new_directory_if_it_is_whole",
     ),
     "a-second-send-begins-beside-the-first (network threads)": (
         "src/io/net/stream.c",
@@ -85,14 +133,38 @@ MUTANTS = {
     ),
     "a-socket-is-closed-under-its-thread (network threads)": (
         "src/io/net/stream.c",
-        "    if (stream->handover == NULL) {\n        stream_release",
-        "    if (stream->fd >= 0) {\n        stream_release",
+        "next client would get. */\n",
+        "next client would get. */\n        close(stream->fd);\n",
         "io-handover_test",
+    ),
+    "a-buffer-is-given-back-under-its-thread (network threads)": (
+        "src/io/net/stream.c",
+        "next client would get. */\n",
+        "next client would get. */\n        stream->handler->closed(stream, error);\n",
+        "io-handover_test",
+    ),
+    "the-queue-is-released-when-the-thread-starts (network threads)": (
+        "src/io/net/handover.c",
+        "2 * HANDOVER_BYTES, &h->gather);\n",
+        "2 * HANDOVER_BYTES, &h->gather);\n    stream_drop_sent(stream, h->gather.len);\n",
+        "io-handover_test",
+    ),
+    "the-end-of-the-input-is-handed-over-for-ever (network threads)": (
+        "src/io/net/handover.c",
+        "    h->at_eof = len == 0;",
+        "    h->at_eof = false;",
+        "io-handover_test",
+    ),
+    "a-batch-is-appended-by-the-rights-of-its-arrival (network threads)": (
+        "src/api/handlers/00_produce.c",
+        "            topic != NULL && is_there\n",
+        "            topic != NULL && !is_there && state->n_parts == 0\n",
+        "api-parked_test",
     ),
     "the-loop-reads-beside-a-thread (network threads)": (
         "src/io/net/stream.c",
-        "stream_is_handed_over(stream)) {",
-        "stream->received != NULL) {",
+        "stream_is_handed_over(stream))) {",
+        "stream->received != NULL)) {",
         "io-handover_test",
     ),
     "what-was-not-sent-is-dropped (network threads)": (
@@ -112,5 +184,36 @@ MUTANTS = {
         "if (stream->paused || stream->state != STREAM_OPEN) {",
         "if (stream->state != STREAM_OPEN) {",
         "io-handover_test",
+    ),
+    "a-handler-goes-on-by-pointer (turns)": (
+        "src/api/handlers/00_produce.c",
+        "    produce_check_again(state);\n    request_hold(state->request, false);\n"
+        "    produce_append_all",
+        "    request_hold(state->request, false);\n    produce_append_all",
+        "api-turns_test",
+    ),
+    "each-request-has-a-budget-of-its-own (turns)": (
+        "src/api/dispatch.c",
+        "list_empty(&api->waiting) && !loop_is_spent(api->loop)) {",
+        "list_empty(&api->waiting)) {",
+        "api-turns_test",
+    ),
+    "links-between-nodes-wait-for-the-budget (turns)": (
+        "src/io/net/stream.c",
+        "stream->handler->is_budgeted ? SEND_FEW : SIZE_MAX;",
+        "SEND_FEW;",
+        "io-stream_test",
+    ),
+    "the-inflated-size-counts-per-batch (turns)": (
+        "src/api/handlers/00_produce.c",
+        "left = LOOP_INFLATED - state->n_inflated;",
+        "left = LOOP_INFLATED;",
+        "api-parked_test",
+    ),
+    "rights-are-asked-in-the-first-turn-only (turns)": (
+        "src/api/handlers/61_describe_producers.c",
+        "refused = authorize(request,",
+        "refused = request->whole != NULL ? KAFKA_NONE : authorize(request,",
+        "api-turns_test",
     ),
 }

@@ -373,6 +373,36 @@ static void large_answers_take_turns_and_small_ones_do_not(void **state)
     free(crowd);
 }
 
+struct spent_turn {
+    struct loop_task task;
+    struct net *net;
+    size_t queued;
+};
+
+static void spent_turn_ends(struct loop_task *task)
+{
+    struct spent_turn *turn = container_of(task, struct spent_turn, task);
+    turn->queued = stream_queued(turn->net->server.stream);
+    loop_stop(turn->net->loop);
+}
+
+/* Such streams are the links between nodes, with their heartbeats. */
+static void a_stream_without_a_budget_sends_in_a_turn_that_has_none_left(void **state)
+{
+    enum { LEN = 20000 };
+    struct spent_turn turn = { .net = net_new_with(*state), .queued = LEN };
+    uint8_t *data = pattern(LEN);
+    net_connect(turn.net);
+    loop_spend(turn.net->loop, loop_budget(turn.net->loop));
+    end_send(&turn.net->server, data, LEN);
+    loop_task_init(&turn.task, spent_turn_ends);
+    loop_defer(turn.net->loop, LOOP_SUBMIT, &turn.task);
+    loop_run(turn.net->loop);
+    assert_int_equal(turn.queued, 0);
+    free(data);
+    net_free(turn.net);
+}
+
 enum { MANY = 300 };
 
 struct many {
@@ -649,6 +679,7 @@ int main(void)
         cmocka_unit_test(a_queue_that_grows_slowly_tells_it_too),
         cmocka_unit_test(one_peer_gets_a_bounded_part_of_a_turn),
         cmocka_unit_test(large_answers_take_turns_and_small_ones_do_not),
+        cmocka_unit_test(a_stream_without_a_budget_sends_in_a_turn_that_has_none_left),
         cmocka_unit_test(small_answers_to_many_clients_take_several_turns),
         cmocka_unit_test(closing_one_end_ends_the_other),
         cmocka_unit_test(closing_after_the_flush_sends_everything_first),
@@ -673,6 +704,7 @@ int main(void)
         TLS_TEST(a_long_queue_tells_when_it_has_drained),
         TLS_TEST(a_queue_that_grows_slowly_tells_it_too),
         TLS_TEST(large_answers_take_turns_and_small_ones_do_not),
+        TLS_TEST(a_stream_without_a_budget_sends_in_a_turn_that_has_none_left),
         TLS_TEST(closing_one_end_ends_the_other),
         TLS_TEST(closing_after_the_flush_sends_everything_first),
         TLS_TEST(streams_may_be_closed_from_every_callback),
