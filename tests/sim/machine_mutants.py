@@ -146,7 +146,9 @@ MUTANTS = {
     "the-queue-is-released-when-the-thread-starts (network threads)": (
         "src/io/net/handover.c",
         "2 * HANDOVER_BYTES, &h->gather);\n",
-        "2 * HANDOVER_BYTES, &h->gather);\n    stream_drop_sent(stream, h->gather.len);\n",
+        "2 * HANDOVER_BYTES, &h->gather);\n"
+        "    blob_unref(stream->out.slices[stream->out_first].blob);\n"
+        "    stream->out.slices[stream->out_first].blob = NULL;\n",
         "io-handover_test",
     ),
     "the-end-of-the-input-is-handed-over-for-ever (network threads)": (

@@ -23,5 +23,6 @@ set(chronik_sanitized_tests
   crash/power_cut
   daemon/compaction
   daemon/dump_log
+  daemon/network_threads
   daemon/signals
   monitoring/page)

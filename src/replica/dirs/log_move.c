@@ -16,7 +16,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-enum { PIECE_BYTES = 1024 * 1024, WAIT_MS = 10, FROZEN_WAIT_MS = 1 };
+enum { PIECE_BYTES = 1024 * 1024, WAIT_MS = 10, FROZEN_WAIT_MS = 1, FROZEN_MAX_S = 5 };
 
 enum move_state { MOVE_QUEUED, MOVE_COPYING, MOVE_FROZEN, MOVE_ASSIGNING };
 
@@ -38,6 +38,7 @@ struct log_move {
     struct throttle throttle;
     int64_t seen_end;        /* for the throttle */
     int64_t caught_up_end;   /* the copy's end when it first caught up; -1: it has not */
+    uint64_t frozen_ns;      /* MOVE_FROZEN: since when */
     int32_t partition_epoch; /* MOVE_ASSIGNING: in which the assignment is requested */
 };
 
@@ -164,6 +165,7 @@ static void move_caught_up(struct log_move *move)
         bool freezes = durable_end >= move->caught_up_end && !p->replicas->suspended;
         if (freezes) {
             state_move(MOVE_STATES, &move->state, MOVE_FROZEN);
+            move->frozen_ns = loop_now_ns(p->replicas->loop);
             log_freeze(p->log, true);
         }
         timer_set_in(&move->step, freezes ? 0 : WAIT_MS * NS_PER_MS);
@@ -247,6 +249,11 @@ static void move_step(struct timer *timer)
     }
     if (log_damage(p->log) != NULL) {
         move_fail(move, "its log is damaged");
+        return;
+    }
+    if (move->state == MOVE_FROZEN &&
+        loop_now_ns(p->replicas->loop) > move->frozen_ns + FROZEN_MAX_S * NS_PER_S) {
+        move_fail(move, "its last records take too long to copy, while appends wait");
         return;
     }
     struct store_space space;

@@ -473,14 +473,16 @@ static void note_refused(void *arg, const void *response)
     told_add(told, out->topics[0].partitions[0].error);
 }
 
-/* The batch is validated in a job, and refused; its partition is freed meanwhile. */
-static void a_refused_batch_outlives_its_partition(const struct node *node, struct client *client)
+/* The batch is validated in a job, and refused if it `is_too_large`; its partition is freed
+ * meanwhile. */
+static void a_batch_outlives_its_partition(const struct node *node, struct client *client,
+                                           const char *name, bool is_too_large)
 {
     enum { TOO_LARGE = MIB(2), RECORDS = 30000 };
     struct told told = { 0 };
     struct batch_builder b;
     struct produce_request_partition part = { 0 };
-    struct produce_request_topic topic = { text_of("t0"), .partitions = &part, .n_partitions = 1 };
+    struct produce_request_topic topic = { text_of(name), .partitions = &part, .n_partitions = 1 };
     const struct produce_request in = { .acks = 1, .topics = &topic, .n_topics = 1 };
     const struct server_counters *counters = server_counters(node->broker->server);
     uint64_t before = counters->requests_total;
@@ -488,7 +490,7 @@ static void a_refused_batch_outlives_its_partition(const struct node *node, stru
     batch_builder_init(&b);
     for (unsigned i = 0; i < RECORDS; i++) {
         batch_builder_add(&b, loop_wall_ms(client->machine->loop), bytes_of(NULL, 0),
-                          bytes_of(value, sizeof value), bytes_of(NULL, 0), 0);
+                          bytes_of(value, is_too_large ? sizeof value : 0), bytes_of(NULL, 0), 0);
     }
     part.records.view = batch_builder_finish(&b);
     ask(client, &wire_produce, 9, &in, note_refused, &told);
@@ -500,7 +502,8 @@ static void a_refused_batch_outlives_its_partition(const struct node *node, stru
     replicas_topic_deleted(&node->broker->replicas, &id);
     machine_leave(was);
     wait_for(&told);
-    check(told.errors[0] == KAFKA_MESSAGE_TOO_LARGE);
+    check(told.errors[0] ==
+          (is_too_large ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION));
 }
 
 static void note_versions(void *arg, const void *response)
@@ -612,7 +615,8 @@ int main(void)
     a_wide_fetch_takes_many_turns(&client, &other);
     an_abandoned_fetch_leaves_nothing(&node, &client);
     a_stop_frees_a_produce_that_has_parts_left(&node, &client);
-    a_refused_batch_outlives_its_partition(&node, &client);
+    a_batch_outlives_its_partition(&node, &client, "t0", true);
+    a_batch_outlives_its_partition(&node, &client, "between", false);
     pipelined_requests_take_many_turns(&node, &other);
 
     node_init(&unready, 2, "2@n2:9093,3@n3:9093,4@n4:9093", MIB(64));

@@ -98,7 +98,13 @@ static void bytes_arrive_whole_and_in_order_both_ways(void **state)
     setsockopt(net->server.stream->fd, SOL_SOCKET, SO_SNDBUF, &small, sizeof small);
     net->server.echo = true;
     end_send(&net->client, data, LEN);
-    run_until_got(&net->client, LEN);
+    while (net->server.n_got < LEN && net->server.closed + net->client.closed == 0) {
+        run_turns(net, 1);
+    }
+    assert_int_equal(net->server.closed, 0);
+    stream_close_after_flush(net->server.stream);
+    run_until(net, &net->client.closed, 1);
+    assert_int_equal(net->client.n_got, LEN);
     assert_memory_equal(net->client.got.data, data, LEN);
     assert_true(offload_stats(net->loop)->thread_bytes > LEN);
     free(data);

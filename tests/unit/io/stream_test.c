@@ -386,20 +386,25 @@ static void spent_turn_ends(struct loop_task *task)
     loop_stop(turn->net->loop);
 }
 
+static void spent_turn_sends(struct loop_task *task)
+{
+    static const uint8_t DATA[20000];
+    struct net *net = container_of(task, struct spent_turn, task)->net;
+    loop_spend(net->loop, loop_budget(net->loop));
+    end_send(&net->server, DATA, sizeof DATA);
+    loop_task_init(task, spent_turn_ends);
+    loop_defer(net->loop, LOOP_SUBMIT, task);
+}
+
 /* Such streams are the links between nodes, with their heartbeats. */
 static void a_stream_without_a_budget_sends_in_a_turn_that_has_none_left(void **state)
 {
-    enum { LEN = 20000 };
-    struct spent_turn turn = { .net = net_new_with(*state), .queued = LEN };
-    uint8_t *data = pattern(LEN);
+    struct spent_turn turn = { .net = net_new_with(*state), .queued = SIZE_MAX };
     net_connect(turn.net);
-    loop_spend(turn.net->loop, loop_budget(turn.net->loop));
-    end_send(&turn.net->server, data, LEN);
-    loop_task_init(&turn.task, spent_turn_ends);
-    loop_defer(turn.net->loop, LOOP_SUBMIT, &turn.task);
+    loop_task_init(&turn.task, spent_turn_sends);
+    loop_defer(turn.net->loop, LOOP_FLUSH, &turn.task);
     loop_run(turn.net->loop);
     assert_int_equal(turn.queued, 0);
-    free(data);
     net_free(turn.net);
 }
 
