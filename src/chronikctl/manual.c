@@ -95,6 +95,17 @@ static void manual_put_index(struct buf *out)
     buf_printf(out, " |\n");
 }
 
+static void manual_put_flag_row(const struct flag *flag, struct buf *out)
+{
+    buf_printf(out, "| ");
+    manual_put_markdown_flag(flag, out);
+    buf_printf(out, " | ");
+    for (const char *at = flag->text; *at != '\0'; at++) {
+        buf_printf(out, *at == '|' ? "\\%c" : "%c", *at);
+    }
+    buf_printf(out, " |\n");
+}
+
 void manual_put_markdown(struct buf *out)
 {
     buf_printf(
@@ -112,9 +123,7 @@ void manual_put_markdown(struct buf *out)
                    for_lists ? "Flags of all lists" : "Global flags");
         for (unsigned i = 0; i < FLAG_COUNT; i++) {
             if (for_lists ? flags[i].is_for_lists : flags[i].is_global) {
-                buf_printf(out, "| ");
-                manual_put_markdown_flag(&flags[i], out);
-                buf_printf(out, " | %s |\n", flags[i].text);
+                manual_put_flag_row(&flags[i], out);
             }
         }
     }
@@ -131,9 +140,7 @@ void manual_put_markdown(struct buf *out)
     buf_printf(out, "\n## Flags of single commands\n\n| flag | |\n|---|---|\n");
     for (unsigned i = 0; i < FLAG_COUNT; i++) {
         if (!flags[i].is_for_lists && !flags[i].is_global) {
-            buf_printf(out, "| ");
-            manual_put_markdown_flag(&flags[i], out);
-            buf_printf(out, " | %s |\n", flags[i].text);
+            manual_put_flag_row(&flags[i], out);
         }
     }
     const struct kafka_tool *tool;

@@ -132,9 +132,9 @@ void handle_share_fetch(struct request *request)
         request_reply(request);
         return;
     }
-    struct share_request *share = &share_call_new(request, &SHARE_FETCH_WIRE, in->group_id,
-                                                  in->member_id, in->share_session_epoch)
-                                       ->share;
+    struct share_call *call = share_call_new(request, &SHARE_FETCH_WIRE, in->group_id,
+                                             in->member_id, in->share_session_epoch);
+    struct share_request *share = &call->share;
     bool acquires = in->share_session_epoch != SHARE_EPOCH_CLOSE && in->max_bytes > 0;
     share->max_records = acquires ? in->max_records : 0;
     share->exact = in->share_acquire_mode == SHARE_MODE_RECORD_LIMIT;

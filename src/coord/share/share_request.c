@@ -109,7 +109,7 @@ static void share_result_add_range(struct share_result *result, const struct run
     const struct share_acquired range = { max_i64(run->first, batch->first),
                                           min_i64(run->last, batch->last), run->count };
     struct share_acquired *last = n > 0 ? &result->acquired[n - 1] : NULL;
-    if (last != NULL && last->last + 1 == range.first && last->delivery_count == run->count &&
+    if (n > 0 && last->last + 1 == range.first && last->delivery_count == run->count &&
         (request->exact || range.first - result->range_base < request->batch_size)) {
         last->last = range.last;
         return;
