@@ -33,6 +33,7 @@
 #define FILE_BYTES_A_SECOND  MIB(16)
 
 enum { INDEX_ENTRIES_MIN = 64 }; /* fewer unsaved entries wait for the next checkpoint */
+enum { POSTPONE_MAX = 64 };
 
 static const struct state CHECKPOINT_STATES[] = {
     [CHECKPOINT_WRITING] = { "writing", .next = STATE(CHECKPOINT_SYNCING), .initial = true },
@@ -323,6 +324,22 @@ static void checkpoint_advance(struct checkpoint *c)
     }
 }
 
+/* Encoding many logs takes a turn's budget by itself. Returns true if that waits for a turn in
+ * which clients have less to do. */
+static bool checkpoint_postpone(struct store *store)
+{
+    struct checkpoints *c = &store->checkpoints;
+    if (c->running != NULL || store->logs.n <= loop_budget(store->loop) ||
+        loop_spend(store->loop, loop_budget(store->loop) * 3 / 4) ||
+        c->n_postponed == POSTPONE_MAX) {
+        return false;
+    }
+    c->n_postponed++;
+    c->timer_ns = loop_now_ns(store->loop) + NS_PER_MS;
+    timer_set_at(&c->timer, c->timer_ns);
+    return true;
+}
+
 void checkpoint_work(struct store *store)
 {
     if (store->checkpoints.running != NULL && !store_offline(store)) {
@@ -330,7 +347,7 @@ void checkpoint_work(struct store *store)
     }
     if (store->state == STORE_OPEN) { /* the last checkpoint is begun by close_work() */
         checkpoint_schedule(store);
-        if (store->checkpoints.wanted) {
+        if (store->checkpoints.wanted && !checkpoint_postpone(store)) {
             checkpoint_start(store);
         }
     }
@@ -564,6 +581,7 @@ void checkpoint_start(struct store *store)
     store->checkpoints.first_change_ns = 0;
     store->checkpoints.began_ns = c->began_ns;
     store->checkpoints.requested_soon = false;
+    store->checkpoints.n_postponed = 0;
 
     c->image = store->checkpoints.spare;
     store->checkpoints.spare = (struct buf){ 0 };

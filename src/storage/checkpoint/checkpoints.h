@@ -18,6 +18,7 @@ struct checkpoints {
     uint64_t saved_lsn; /* covered by the last complete checkpoint */
     uint64_t next_ns;   /* earliest start of the next one, unless the journal fills up */
     bool wanted;
+    unsigned n_postponed;  /* busy turns in which it was not started */
     bool requested_soon;   /* direct appends wait for a checkpoint that covers their segment */
     uint64_t began_ns;     /* of the last checkpoint */
     struct list new_names; /* of struct log: directories to be synced */
