@@ -14,6 +14,8 @@
 
 enum {
     CREATE_AT_ONCE = 10, /* topics in one request to the controller */
+    CREATE_PARTITIONS =
+        200, /* after so many no topic is added to it: they are opened in one turn */
     CREATE_TIMEOUT_MS = 5000,
     BYTES_PER_UNIT = 4,   /* of a topology that is parsed, or of tasks that are sorted */
     ROUTINE_BYTES = 2048, /* of a heartbeat that never waits for a job */
@@ -95,7 +97,11 @@ static void streams_create_next(struct request *request)
         return;
     }
     state->create.topics = state->heartbeat.missing + state->n_created;
-    state->create.n_topics = (int32_t)min_i64(n_left, CREATE_AT_ONCE);
+    state->create.n_topics = 0;
+    for (int64_t n_partitions = 0; n_partitions < CREATE_PARTITIONS &&
+                                   state->create.n_topics < min_i64(n_left, CREATE_AT_ONCE);) {
+        n_partitions += state->create.topics[state->create.n_topics++].partitions;
+    }
     meta_create_topics(request->api->meta, &state->create, state->deadline_ns, streams_created,
                        request);
 }

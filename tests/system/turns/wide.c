@@ -120,6 +120,7 @@ static const struct {
     { "share_group_heartbeat_request", "member_id", 0, "member" },
     { "streams_group_heartbeat_request", "member_id", 0, "member" },
     { "streams_group_heartbeat_request_task", "subtopology_id", 0, "name-0" },
+    { "streams_group_heartbeat_request_topic_info", "partitions", 0, NULL },
     { "alter_share_group_offsets_request", "group_id", 0, "altered" },
     { "delete_share_group_offsets_request", "group_id", 0, "altered" },
     { "create_topics_request", "num_partitions", -1, NULL },
@@ -256,6 +257,9 @@ static int32_t wide_count(const struct wide *wide, const struct wire_field *f)
     if (wide->list == f && strcmp(f->name, "copartition_groups") == 0) {
         return (int32_t)min_i64(wide->count, 200); /* more need too much memory for their bytes */
     }
+    if (wide->list == f && strcmp(f->name, "topic_configs") == 0) {
+        return (int32_t)min_i64(wide->count, 100); /* more are refused */
+    }
     if (wide->list == f) {
         return f != NULL && f->max != 0 ? (int32_t)min_i64(wide->count, f->max) : wide->count;
     }
@@ -334,6 +338,43 @@ static void wide_join_consumer(struct wide *wide)
     wide->member.generation = out->member_epoch;
 }
 
+/* Adds what a valid subtopology needs beside the list in question: the topics that copartition
+ * groups refer to, and a sink for each repartition source. */
+static void wide_complete(struct wide *wide,
+                          struct streams_group_heartbeat_request_subtopology *sub)
+{
+    struct arena *arena = &wide->arena;
+    int32_t n_sources = sub->n_copartition_groups, n_repartitions = 0;
+    if (sub->n_copartition_groups > 0) {
+        n_sources = (int32_t)max_i64(n_sources, sub->copartition_groups->n_source_topics);
+        n_repartitions = sub->copartition_groups->n_repartition_source_topics;
+    }
+    if (sub->n_state_changelog_topics + sub->n_repartition_source_topics + n_repartitions > 0) {
+        sub->source_topics[0] = text_of("name-1"); /* internal topics get its single partition */
+    }
+    if (n_sources > 0 && n_repartitions == 0) {
+        sub->n_source_topics = n_sources;
+        sub->source_topics = arena_alloc_array(arena, (size_t)n_sources, sizeof(struct text));
+        for (int32_t i = 0; i < n_sources; i++) {
+            sub->source_topics[i] = wide_name(wide, 2 * i);
+        }
+    }
+    if (n_repartitions > 0) {
+        sub->n_repartition_source_topics = n_repartitions;
+        sub->repartition_source_topics = arena_zalloc_array(arena, (size_t)n_repartitions,
+                                                            sizeof *sub->repartition_source_topics);
+    }
+    if (sub->n_repartition_source_topics > 0) {
+        sub->n_repartition_sink_topics = sub->n_repartition_source_topics;
+        sub->repartition_sink_topics =
+            arena_alloc_array(arena, (size_t)sub->n_repartition_sink_topics, sizeof(struct text));
+    }
+    for (int32_t i = 0; i < sub->n_repartition_source_topics; i++) {
+        sub->repartition_source_topics[i].name = sub->repartition_sink_topics[i] =
+            arena_printf(arena, "internal-%d", i);
+    }
+}
+
 /* A member of a streams group sends its topology when it joins, and its tasks afterwards. */
 static void wide_join_streams(struct wide *wide, struct streams_group_heartbeat_request *in)
 {
@@ -345,6 +386,9 @@ static void wide_join_streams(struct wide *wide, struct streams_group_heartbeat_
         field++;
     }
     wide_struct(wide, field->of, 0, topology);
+    if (topology->n_subtopologies > 0) {
+        wide_complete(wide, topology->subtopologies);
+    }
     join.topology = topology;
     join.member_epoch = join.n_active_tasks = join.n_standby_tasks = join.n_warmup_tasks = 0;
     if (wide->list == NULL || has_list(field, wide->list)) {
