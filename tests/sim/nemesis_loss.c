@@ -20,12 +20,15 @@ static struct node *node_of(const struct only_copy *loss, int32_t id)
     return &loss->life->nodes[id - 1];
 }
 
-/* It ends, as it would give up records. */
+/* It ends, as it would give up records; or leaves their directory offline, if that is not its
+ * first. */
 static void wait_for_refusal(struct event *event)
 {
     struct only_copy *loss = container_of(event, struct only_copy, event);
     struct node *owner = node_of(loss, loss->owner);
-    if (owner->ended && owner->exit_code == EXIT_STORAGE) {
+    if ((owner->ended && owner->exit_code == EXIT_STORAGE) ||
+        (node_serves(owner) && owner->broker->stores.n_missing > 0)) {
+        node_kill(owner);
         note("%s is started with --accept-loss", owner->machine.name);
         owner->accepts_loss = true;
         node_start(owner);
