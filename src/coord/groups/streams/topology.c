@@ -101,6 +101,9 @@ __attribute__((format(printf, 2, 3))) static void topology_say(struct topology *
 {
     size_t len = strlen(topology->detail);
     va_list args;
+    if (len == sizeof topology->detail - 1) {
+        return;
+    }
     va_start(args, fmt);
     vsnprintf(topology->detail + len, sizeof topology->detail - len, fmt, args);
     va_end(args);
