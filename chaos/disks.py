@@ -110,9 +110,9 @@ class DeadDisk(DiskFault):
         if 0 in self.hit:
             self.see_end(ENDED_WITH_DISK)
         else:
-            for broker in self.brokers():
-                wait_until(lambda: broker.metrics().get(OFFLINE), 60,
-                           "%s has a directory offline" % broker.name, 0.1)
+            for node in self.nodes:
+                wait_until(lambda: self.stage.cluster[node].metrics().get(OFFLINE), 60,
+                           "node %d has a directory offline" % node, 0.1)
 
     def heal(self) -> None:
         self.kill()
