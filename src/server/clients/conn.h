@@ -173,10 +173,11 @@ void conn_abandon_requests(struct conn *conn);
 /* Decodes a request, whose arena may grow by `budget` bytes; else WIRE_TOO_LARGE. */
 struct wire_error conn_decode(struct request *request, struct bytes frame, size_t budget);
 
-/* The max memory that decoding a frame may use. */
+/* The max memory that decoding a frame may use. It holds a million partitions, or a few million
+ * names. */
 static inline size_t conn_decode_budget(struct bytes frame)
 {
-    return 8 * frame.len + KIB(4);
+    return min_u64(8 * frame.len + KIB(4), frame.len + MIB(64));
 }
 
 /* Encodes the reply as a frame, into request->encoded. */

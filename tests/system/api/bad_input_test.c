@@ -219,6 +219,30 @@ static void counts_beyond_the_frame_close_the_connection(void **state)
     expect_served(*state);
 }
 
+/* The limit is on the memory of the decoded request: empty names take far more of it than of the
+ * frame. */
+static void a_million_names_are_answered_and_many_more_are_refused(void **state)
+{
+    enum { MILLION = 1000000, TOO_MANY = 5 * MILLION };
+    struct client client;
+    struct describe_transactions_request in = { .n_transactional_ids = MILLION };
+    client_open(&client, *state);
+    in.transactional_ids = arena_alloc_array(&client.arena, MILLION, sizeof(struct text));
+    for (size_t i = 0; i < MILLION; i++) {
+        in.transactional_ids[i] = text_of("an-id");
+    }
+    assert_true(CALL(&client, describe_transactions, 0, &in)->n_transaction_states > 0);
+    client_close(&client);
+
+    struct buf frame = { 0 };
+    put_header(&frame, &wire_describe_groups, 0);
+    buf_put_be32(&frame, TOO_MANY);
+    buf_put_zeros(&frame, 2 * (size_t)TOO_MANY);
+    expect_shut(*state, buf_bytes(&frame));
+    buf_release(&frame);
+    expect_served(*state);
+}
+
 /* CreateTopics v4: topics null; and a topic whose assignments are null. */
 static void null_arrays_where_null_is_not_allowed_close_the_connection(void **state)
 {
@@ -445,6 +469,7 @@ int main(void)
         cmocka_unit_test(a_frame_may_come_byte_by_byte),
         cmocka_unit_test(what_is_not_kafka_closes_the_connection),
         cmocka_unit_test(counts_beyond_the_frame_close_the_connection),
+        cmocka_unit_test(a_million_names_are_answered_and_many_more_are_refused),
         cmocka_unit_test(null_arrays_where_null_is_not_allowed_close_the_connection),
         cmocka_unit_test(half_sent_frames_cost_what_was_sent),
         cmocka_unit_test(frames_do_not_wait_for_each_other_for_ever),
