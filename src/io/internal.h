@@ -121,11 +121,11 @@ void handovers_release(struct loop *loop);
 struct loop {
     uv_loop_t uv;
     uv_prepare_t before_sleep;
-    uv_idle_t next;                   /* active while there is work for the next turn */
-    struct list steps[LOOP_SEND + 1]; /* deferred tasks */
-    uint64_t budget, left;            /* units per turn, and left in this turn */
-    unsigned n_small_sends;           /* to clients, in this turn */
-    uint64_t now_ns;                  /* 0: not read in this turn */
+    uv_idle_t next;                    /* active while there is work for the next turn */
+    struct list steps[LOOP_SEND + 1];  /* deferred tasks */
+    uint64_t budget, left;             /* units per turn, and left in this turn */
+    unsigned n_small_sends, n_hangups; /* of clients, in this turn */
+    uint64_t now_ns;                   /* 0: not read in this turn */
     bool running;
     void (*turn_ended)(void *arg, uint64_t ns); /* or NULL */
     void *turn_arg;

@@ -100,7 +100,7 @@ static void before_sleep(uv_prepare_t *prepare)
     }
     loop->now_ns = 0;
     loop->left = loop->budget;
-    loop->n_small_sends = 0;
+    loop->n_small_sends = loop->n_hangups = 0;
 }
 
 void loop_watch_turns(struct loop *loop, void (*ended)(void *arg, uint64_t ns), void *arg)

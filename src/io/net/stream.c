@@ -33,6 +33,7 @@ enum {
     SEND_BYTES = 1024 * 1024,   /* per system call; for all clients, per turn */
     SEND_FEW = 16 * 1024,       /* bytes that are sent regardless of the turn's budget */
     SMALL_SENDS = 64,           /* of those, per turn: each costs a system call */
+    HANGUPS = 128,              /* clients that have ended their side, and are read in one turn */
     CLOSE_UNITS = 100,          /* of that budget: a thousand clients may leave at once */
 };
 
@@ -76,7 +77,8 @@ void stream_poll(struct stream *stream, uv_poll_cb callback)
          * most requests that wait. The stream then still notices a reset. It notices the peer's
          * shutdown only once, since the kernel would report that endlessly. */
         bool awaits_end = stream->paused && !stream->peer_ended;
-        events |= !stream->read_deferred ? UV_READABLE : awaits_end ? UV_DISCONNECT : 0;
+        events |= !stream->read_deferred ? UV_READABLE : 0;
+        events |= !stream->read_deferred || awaits_end ? UV_DISCONNECT : 0;
     }
     if (stream->state == STREAM_HANDSHAKING && tls_handshake_wants_input(stream)) {
         events |= UV_READABLE;
@@ -267,7 +269,11 @@ static void stream_polled(uv_poll_t *poll, int status, int events)
         stream->blocked = false;
         loop_defer(stream->loop, LOOP_FLUSH, &stream->flush);
     }
-    if (events & UV_DISCONNECT) {
+    if ((events & UV_DISCONNECT) && (events & UV_READABLE)) {
+        if (stream->handler->is_budgeted && ++stream->loop->n_hangups > HANGUPS) {
+            return; /* the next poll reports it again */
+        }
+    } else if ((events & UV_DISCONNECT) && stream->read_deferred) {
         stream->peer_ended = true;
         stream_update(stream);
         if (stream->handler->half_closed != NULL) {
