@@ -15,6 +15,7 @@
  * - Many clients ask for much at the same time: a turn sends about 1 MiB, with TLS 256 KiB. The
  *   rest is deferred to later turns (LOOP_SEND). Small responses do not wait for large ones, but a
  *   turn sends them to at most 64 clients.
+ * - Many clients leave at the same time: a turn reads the ends of 128 streams.
  * - The loop is short of time: network threads move large responses and frames (handover.c).
  * - With TLS (io/tls/tls_link.c) what goes to the socket and comes from it is cipher text; the rest
  *   is as above.
