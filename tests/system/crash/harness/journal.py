@@ -8,6 +8,7 @@ from .wire import crc32c
 
 BLOCK = 4096
 GROUP_HEADER = 40
+LENGTH_MASK = (1 << 28) - 1  # the other bits count the pending groups
 CHUNK_MAGIC = b"CHRONIKJ"
 GROUP_MAGIC = b"CKgr"
 DIRECT = 10  # kind of a record
@@ -34,7 +35,7 @@ def _groups_of(path):
     salt, at = data[48:64], BLOCK
     while data[at:at + 4] == GROUP_MAGIC and data[at + 8:at + 24] == salt:
         lsn, length = struct.unpack(">QI", data[at + 24:at + 36])
-        size = GROUP_HEADER + length
+        size = GROUP_HEADER + (length & LENGTH_MASK)
         if crc32c(data[at + 8:at + size]) != struct.unpack(">I", data[at + 4:at + 8])[0]:
             return
         yield Group(path, at, lsn, size)
@@ -49,10 +50,13 @@ def count_direct(directory):
             data = file.read()
         group = BLOCK
         while data[group:group + 4] == GROUP_MAGIC:
-            end = group + GROUP_HEADER + struct.unpack(">I", data[group + 32:group + 36])[0]
+            length = struct.unpack(">I", data[group + 32:group + 36])[0] & LENGTH_MASK
+            end = group + GROUP_HEADER + length
             at = group + GROUP_HEADER
             while at < end:
                 size, kind = struct.unpack(">IB", data[at:at + 5])
+                if size == 0:  # a torn group
+                    break
                 n += kind == DIRECT
                 at += -(-size // 8) * 8
             group += -(-(end - group) // BLOCK) * BLOCK
