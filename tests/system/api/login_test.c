@@ -353,7 +353,11 @@ static void logins_of_one_address_wait_for_each_other(void **state)
         begin_to_say(&many[i], plain_message(&many[i], user[i], USER_PASSWORD));
     }
     assert_error(say(&other, plain_message(&other, user[MANY], USER_PASSWORD))->error, KAFKA_NONE);
-    assert_int_equal(recv(many[MANY - 1].fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK), -1);
+    unsigned n_waiting = 0; /* the broker may read the connections in any order */
+    for (unsigned i = 0; i < MANY; i++) {
+        n_waiting += recv(many[i].fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK) < 0;
+    }
+    assert_in_range(n_waiting, 2, MANY);
     for (unsigned i = 0; i < MANY; i++) {
         client_close(&many[i]);
     }
