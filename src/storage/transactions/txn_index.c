@@ -103,59 +103,55 @@ void log_txns_take_flags(struct log *log, uint32_t flags)
     }
 }
 
-static bool take_entry(struct txns *txns, const uint8_t *at)
+static bool take_entry(struct txns *txns, const uint8_t *at, int64_t end)
 {
     struct aborted_txn txn = { .producer_id = (int64_t)load_be64(at + 2),
                                .first = (int64_t)load_be64(at + 10),
                                .last = (int64_t)load_be64(at + 18),
                                .stable = (int64_t)load_be64(at + 26) };
     int64_t before = txns->n_aborted > 0 ? txns->aborted[txns->n_aborted - 1].last : -1;
-    if (load_be16(at) != ENTRY_VERSION || txn.first < 0 || txn.last <= before) {
+    if (load_be16(at) != ENTRY_VERSION || txn.first < 0 || txn.last <= before || txn.last >= end) {
         return false;
     }
     txns_add_aborted(txns, &txn);
     return true;
 }
 
-/* Loads one file's entries until the running CRC is the wanted one, and returns true then. Later
- * entries are newer than the checkpoint, and are replayed from the journal. */
-static bool load_file(struct log *log, struct segment *segment, uint32_t wanted, uint32_t *crc)
+/* Loads one file's entries that the checkpoint covers. Later ones are replayed from the journal. */
+static void load_file(struct log *log, struct segment *segment, uint32_t *crc)
 {
     struct txns *txns = &log_txns(log)->txns;
     char *path = log_file_path(log, LOG_FILE_TXN_INDEX, segment->base);
     struct buf file = { 0 };
-    bool found = false;
+    size_t at = 0;
     file_load(path, GIB(1), &file);
-    for (size_t at = 0; file.len - at >= ENTRY && !found && take_entry(txns, file.data + at);
-         at += ENTRY) {
+    for (; file.len - at >= ENTRY && take_entry(txns, file.data + at, log->end); at += ENTRY) {
         segment->n_aborted++;
         *crc = crc32c(*crc, file.data + at, ENTRY);
-        found = ((*crc ^ wanted) & FLAG_CRC_BITS) == 0;
-        if (found && at + ENTRY < file.len) {
-            segment->n_aborted = TXNS_NOT_SAVED; /* replay may not bring the newer entries back */
-        }
+    }
+    if (at < file.len) {
+        segment->n_aborted = TXNS_NOT_SAVED; /* replay may not bring the newer entries back */
     }
     buf_release(&file);
     free(path);
-    return found;
 }
 
+/* The CRC only verifies the entries. It has 24 bits, so it may also match a prefix of them. */
 void log_load_txns(struct log *log)
 {
     struct log_txns *t = log_txns(log);
     if (t != NULL && t->n_in_crc == SIZE_MAX) {
         uint32_t crc = 0;
-        bool found = false;
-        for (uint32_t i = 0; i < log->n_segments && !found; i++) {
-            found = load_file(log, log->segments[i], t->crc, &crc);
+        for (uint32_t i = 0; i < log->n_segments; i++) {
+            load_file(log, log->segments[i], &crc);
         }
-        t->crc = 0;
-        t->n_in_crc = 0;
-        if (!found) {
+        if (t->txns.n_aborted == 0 || ((crc ^ t->crc) & FLAG_CRC_BITS) != 0) {
             txns_forget(&t->txns, 0, INT64_MAX);
             log_unsave_txns(log);
             log->aborted_from = log->end;
         }
+        t->crc = 0;
+        t->n_in_crc = 0;
     }
     log_reopen_txns(log);
 }

@@ -138,6 +138,23 @@ static void a_restart_changes_nothing(void **state)
 
 /* ---- lost files -------------------------------------------------------------------------------*/
 
+/* With this producer, the 24 bits of the index's CRC are the same after one entry and after two. */
+static void a_crc_that_matches_early_loses_no_entry(void **state)
+{
+    const int64_t producers[] = { 7, 14062954 };
+    struct fixture *fx = *state;
+    fixture_open(fx);
+    fx->log = fixture_create(fx, "t", 1, 0, &SMALL);
+    for (size_t i = 0; i < countof(producers); i++) {
+        put(fx, producers[i], 1);
+        end(fx, producers[i], false);
+    }
+    fixture_close(fx);
+    fixture_open(fx);
+    ABORTED(fx->log, 0, 4, { producers[0], 0 }, { producers[1], 2 });
+    fixture_close(fx);
+}
+
 static bool is_sure(struct fixture *fx)
 {
     return !log_is_searching_txns(fx->log);
@@ -561,6 +578,7 @@ int main(void)
         BOTH_BACKENDS(all_is_decided_up_to_the_first_open_transaction),
         BOTH_BACKENDS(files_are_as_apache_kafkas),
         BOTH_BACKENDS(a_restart_changes_nothing),
+        BOTH_BACKENDS(a_crc_that_matches_early_loses_no_entry),
         BOTH_BACKENDS(a_lost_or_damaged_file_is_built_again),
         BOTH_BACKENDS(nothing_is_known_of_a_damaged_log),
         BOTH_BACKENDS(a_log_without_transactions_is_searched_once),
