@@ -4,7 +4,8 @@
 enum {
     TRIAL_GROUPS = 128,
     SETTLED_GROUPS = 8 * TRIAL_GROUPS, /* so a trial that fails costs little */
-    GAIN = 8,                          /* twice the depth has to save 1/GAIN of the wait */
+    WINS = 3, /* in a row for a greater depth, since one trial may win by chance */
+    GAIN = 8, /* twice the depth has to save 1/GAIN of the wait */
 };
 
 void depth_tuner_init(struct depth_tuner *tuner)
@@ -36,8 +37,13 @@ void depth_tuner_observe(struct depth_tuner *t, uint64_t appends, uint64_t wait_
         t->depth = t->upwards ? t->depth * 2 : t->depth / 2;
     } else if (t->upwards ? depth_pays(mean_ns, t->settled_wait_ns)
                           : !depth_pays(t->settled_wait_ns, mean_ns)) {
-        t->settled = t->depth; /* the next trial follows soon, in the same direction */
+        if (!t->upwards || ++t->wins == WINS) {
+            t->settled = t->depth;
+            t->wins = 0;
+        }
+        t->depth = t->settled; /* the next trial follows soon, in the same direction */
     } else {
+        t->wins = 0;
         t->depth = t->settled;
         t->upwards = !t->upwards;
         t->groups_left = SETTLED_GROUPS;
