@@ -254,14 +254,14 @@ static int32_t wide_count(const struct wide *wide, const struct wire_field *f)
 {
     bool is_free =
         wide->list != NULL && strcmp(f->name, "assignments") == 0 && !has_list(f, wide->list);
-    if (wide->list == f && strcmp(f->name, "copartition_groups") == 0) {
+    if (strcmp(f->name, "copartition_groups") == 0 && wide->list == f) {
         return (int32_t)min_i64(wide->count, 200); /* more need too much memory for their bytes */
     }
-    if (wide->list == f && strcmp(f->name, "topic_configs") == 0) {
+    if (strcmp(f->name, "topic_configs") == 0 && wide->list == f) {
         return (int32_t)min_i64(wide->count, 100); /* more are refused */
     }
     if (wide->list == f) {
-        return f != NULL && f->max != 0 ? (int32_t)min_i64(wide->count, f->max) : wide->count;
+        return f->max != 0 ? (int32_t)min_i64(wide->count, f->max) : wide->count;
     }
     if (wide->api == &wire_streams_group_heartbeat) { /* a topology needs no more than a source */
         return has_list(f, wide->list) || strcmp(f->name, "subtopologies") == 0 ||
