@@ -290,7 +290,7 @@ static void follow_log(struct watch *watch, const struct node *node, struct watc
     check_start(w, node, r, log);
     if (!r->alive) {
         check_recovered(watch, node, w, r, log);
-        r->alive = true;
+        r->alive = r->had_log = true;
         r->producers_end = r->coordinator_end = -1;
         r->end = log_end(log);
     }

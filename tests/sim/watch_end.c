@@ -251,8 +251,7 @@ bool watch_outlives(const struct watch *watch, const bool lost[NODES_MAX])
         bool kept = p == NULL; /* its topic is gone */
         for (unsigned r = 0; p != NULL && r < p->n_replicas; r++) {
             const struct replica_seen *seen = &w->replicas[p->replicas[r] - 1];
-            bool has_log = !uuid_is_zero(&seen->directory); /* else the topic is news to the node */
-            kept = kept || (!lost[p->replicas[r] - 1] && !seen->forgiven && has_log &&
+            kept = kept || (!lost[p->replicas[r] - 1] && !seen->forgiven && seen->had_log &&
                             agreed_end(w, seen) >= w->committed_end);
         }
         if (!kept) {

@@ -43,6 +43,7 @@ struct replica_seen {
     int64_t coordinator_end;   /* where the coordinator in it was last looked at, */
     int32_t coordinator_epoch; /* in which epoch */
     bool alive;                /* seen in this life of its process */
+    bool had_log;              /* in any life: its node knows the topic */
     int32_t sound_from;        /* in older partition epochs its membership means nothing */
     bool forgiven;             /* its store knows that it is damaged */
     size_t lost_epochs;    /* what it had as the leader of one of the first epochs was damaged */

@@ -144,7 +144,6 @@ static void a_crc_that_matches_early_loses_no_entry(void **state)
     const int64_t producers[] = { 7, 14062954 };
     struct fixture *fx = *state;
     fixture_open(fx);
-    fx->log = fixture_create(fx, "t", 1, 0, &SMALL);
     for (size_t i = 0; i < countof(producers); i++) {
         put(fx, producers[i], 1);
         end(fx, producers[i], false);
