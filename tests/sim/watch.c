@@ -526,7 +526,8 @@ static void check_new_state(struct watch *watch, struct watched *w, const struct
 {
     const struct image_partition *state =
         image_partition(meta_image(node->broker->meta), &w->topic, w->index);
-    if (state == NULL || state->epoch <= w->image_epoch || !watch_is_of_newest(watch, node)) {
+    if (state == NULL || state->epoch <= w->image_epoch || !watch_is_of_newest(watch, node) ||
+        !watch->raft[node->id - 1].is_certain) {
         return;
     }
     check_move(w, image_topic_by_id(meta_image(node->broker->meta), &w->topic), state);

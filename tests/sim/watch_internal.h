@@ -80,6 +80,7 @@ struct watched {
 struct raft_seen {
     uint64_t applied, committed;
     uint32_t history; /* its metadata are of; 0: the first one, or not known */
+    bool is_certain;  /* its image is of that history */
 };
 
 /* What was seen of the metadata in one history: each recovery of the voters begins another one

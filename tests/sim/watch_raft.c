@@ -125,6 +125,6 @@ void watch_raft_turn(struct watch *watch, struct node *node)
     }
     /* Until it has caught up, an observer may hear the controller of one history and get the state
      * of another. */
-    bool is_certain = meta->votes || meta->caught_up || watch->n_histories < 2;
-    check_image(is_certain ? history : NULL, node, meta, seen);
+    seen->is_certain = meta->votes || meta->caught_up || watch->n_histories < 2;
+    check_image(seen->is_certain ? history : NULL, node, meta, seen);
 }
