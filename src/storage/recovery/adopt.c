@@ -309,10 +309,34 @@ static int adopt_id(struct adoption *a, const char *dir, struct text topic, stru
     return error != 0 ? error : known;
 }
 
+/* Returns true if the directory has no topic id, as after a power cut, and is that of a log in the
+ * checkpoint. Adopting it would give its files to two logs. */
+static bool adopt_is_known_by_name(struct store *store, const char *dir,
+                                   const struct log_dir_name *name)
+{
+    char *path = store_file_path(store, dir);
+    struct uuid id;
+    bool has_id = log_dir_id(path, &id) == 0;
+    free(path);
+    if (has_id) {
+        return false;
+    }
+    map_each (node, &store->logs) {
+        const struct log *log = container_of(node, struct log, node);
+        if (log->partition == name->partition && text_is(name->topic, log->topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int adopt_log(struct adoption *a, const char *dir, const struct log_dir_name *name)
 {
     const struct log_config config = LOG_CONFIG_UNKNOWN;
     struct uuid id;
+    if (a->r->store->recovery.clean && adopt_is_known_by_name(a->r->store, dir, name)) {
+        return 0;
+    }
     int known = adopt_id(a, dir, name->topic, &id), error = known < 0 ? known : 0;
     if (known == 1 && store_find(a->r->store, &id, name->partition) == NULL) {
         struct log *log = log_new(a->r->store, &id, name->topic, name->partition, &config);
