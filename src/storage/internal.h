@@ -99,7 +99,7 @@ struct log {
     bool damage_persists; /* it is saved in the checkpoint; a read would find other damage again */
     struct tail tail;
 
-    /* A checkpoint reads only the members above, of thousands of logs in one turn. */
+    /* The members above are all that a checkpoint reads of an idle log: it prefetches them. */
     struct log_config config;
     struct journal_owner owner;
     void (*moved)(void *arg);

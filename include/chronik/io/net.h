@@ -60,7 +60,8 @@ struct stream_handler {
     void (*half_closed)(struct stream *stream);
 
     /* For client connections: sending is charged to the turn's budget. Once that is spent, all but
-     * a few bytes wait for a later turn, in FIFO order. */
+     * a few bytes wait for a later turn, in FIFO order. Small responses and hang-ups are limited
+     * by their number in a turn. */
     bool is_budgeted;
 
     /* The stream is closed: `error` is 0 if the peer or stream_close() ended it, else -errno. This
