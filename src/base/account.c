@@ -39,7 +39,7 @@ void account_add_owner(struct account *account, struct account_owner *owner, str
     list_init(&owner->link);
 }
 
-static void account_put(struct account_owner *owner, size_t bytes)
+static void account_set_bytes(struct account_owner *owner, size_t bytes)
 {
     unsigned before = owner->bytes > 0 ? (unsigned)__builtin_clzl(owner->bytes) : 64;
     unsigned now = bytes > 0 ? (unsigned)__builtin_clzl(bytes) : 64;
@@ -55,13 +55,13 @@ static void account_put(struct account_owner *owner, size_t bytes)
 
 void account_charge(struct account_owner *owner, size_t bytes)
 {
-    account_put(owner, owner->bytes + bytes);
+    account_set_bytes(owner, owner->bytes + bytes);
 }
 
 void account_refund(struct account_owner *owner, size_t bytes)
 {
     check(bytes <= owner->bytes);
-    account_put(owner, owner->bytes - bytes);
+    account_set_bytes(owner, owner->bytes - bytes);
 }
 
 /* ---- limits -----------------------------------------------------------------------------------*/

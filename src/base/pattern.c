@@ -359,7 +359,7 @@ static void parse_brackets(struct parser *p, struct rune_class *class)
 
 /* ---- groups and repetition --------------------------------------------------------------------*/
 
-/* Behind "(?". Returns true if a group follows, and false if the flags stand alone. */
+/* Parses the flags after "(?". Returns true if a group follows, false if the flags stand alone. */
 static bool parse_flags(struct parser *p)
 {
     static const char NAMES[] = "imsU";

@@ -82,7 +82,7 @@ void abandon_finish(const struct broker *broker);
 /* Appends what the join is waiting for. */
 void join_client_explain(const struct broker *broker, struct buf *to);
 
-/* Another node asks this one to join (membership/join_server.c). */
+/* Serves a node that asks to join the cluster (membership/join_server.c). */
 struct join_server *join_server_new(struct broker *broker, struct peer_link *link);
 void join_server_free(struct join_server *server);
 int join_server_receive(struct join_server *server, struct bytes frame);

@@ -123,7 +123,7 @@ static const struct candidate *resolve_literal(struct resolver *r)
     return NULL;
 }
 
-static void resolve_try_all(struct resolver *r)
+static void resolve_collect_candidates(struct resolver *r)
 {
     for (size_t i = 0; i < n_commands + countof(ALIASES); i++) {
         const struct phrase phrase = resolve_phrase(r, i);
@@ -403,7 +403,7 @@ bool args_parse(struct args *args, size_t argc, char *const *argv, struct arena 
     } else {
         struct parse bare;
         parse_line(&bare, &(struct phrase){ .implied = "" }, argc, argv, arena);
-        resolve_try_all(&r);
+        resolve_collect_candidates(&r);
         best = resolve_best(&r);
         *args = bare.args;
         /* A hint says more than a guess, and a known noun more than a guess from one word. */

@@ -34,7 +34,7 @@ static bool time_arg_take(struct text *rest, const char *before, size_t digits, 
     return n <= max;
 }
 
-static int64_t time_arg_days(int64_t year, int64_t month, int64_t day)
+static int64_t time_arg_days_since_1970(int64_t year, int64_t month, int64_t day)
 {
     static const int16_t BEFORE[] = { 0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334 };
     bool is_leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
@@ -94,8 +94,9 @@ static bool time_arg_parse_date(struct text t, int64_t *ret_ms)
     if (!time_arg_take_zone(&t, &zone)) {
         return false;
     }
-    *ret_ms = ((time_arg_days(year, month, day) * 24 + hour) * 60 + minute - zone) * 60000 +
-              second * 1000 + ms;
+    *ret_ms =
+        ((time_arg_days_since_1970(year, month, day) * 24 + hour) * 60 + minute - zone) * 60000 +
+        second * 1000 + ms;
     return true;
 }
 

@@ -191,7 +191,7 @@ static void reload_add(void *arg, const char *path)
     reload->files[reload->n_files++] = mem_strdup(path);
 }
 
-static double reload_count_outdated(const void *arg)
+static double reload_outdated_gauge(const void *arg)
 {
     const struct reload *reload = arg;
     return reload->outdated;
@@ -205,7 +205,7 @@ struct reload *reload_new(struct broker *broker, const struct options_source *so
     timer_init(&reload->timer, broker->loop, reload_is_due);
     metrics_gauge(&broker->metrics, "chronikd_keys_outdated",
                   "1 while the files of keys have changed, and cannot be used.", "",
-                  reload_count_outdated, reload);
+                  reload_outdated_gauge, reload);
     options_each_key_file(broker->options, reload_add, reload);
     if (reload->n_files > 0) {
         reload_hash(reload, reload->used);

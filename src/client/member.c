@@ -190,7 +190,7 @@ static void member_commit(struct member *member, void (*then)(struct member *mem
                 member_on_commit);
 }
 
-static void member_commits(struct timer *timer)
+static void member_on_commit_timer(struct timer *timer)
 {
     struct member *member = container_of(timer, struct member, commit_timer);
     timer_set_in(timer, MEMBER_COMMIT_MS * NS_PER_MS);
@@ -597,7 +597,7 @@ struct member *member_new(struct client *client, const struct member_options *op
     arena_init(&member->shared_arena, 0);
     timer_init(&member->pause, client->loop, member_on_backoff);
     timer_init(&member->heartbeat_timer, client->loop, member_heartbeat);
-    timer_init(&member->commit_timer, client->loop, member_commits);
+    timer_init(&member->commit_timer, client->loop, member_on_commit_timer);
     timer_init(&member->metadata_timer, client->loop, member_refresh_metadata);
     member_find(member);
     return member;

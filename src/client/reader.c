@@ -200,7 +200,7 @@ static void reader_on_metadata_timer(struct timer *timer)
     leaders_request(&reader->leaders);
 }
 
-/* All records of a new partition are new. */
+/* Starts reading, from offset 0, the partitions that were added to the topics being read. */
 static void reader_grow(struct reader *reader)
 {
     for (size_t t = 0; t < reader->leaders.n_topics; t++) {

@@ -27,6 +27,7 @@ enum { TIMES_MAX = 100, READERS_MAX = 1000 /* groups that are looked through */ 
 
 /* ---- about ------------------------------------------------------------------------------------*/
 
+/* Prints the profile, the bootstrap servers, the user and the version of chronikctl. */
 static void query_about(struct ctl *ctl, size_t n_words, char *const *words)
 {
     (void)n_words, (void)words;
@@ -39,7 +40,7 @@ static void query_about(struct ctl *ctl, size_t n_words, char *const *words)
     buf_printf(&ctl->out, ",\"%s\"]\n", version_of_build);
 }
 
-/* The line as commands.def spells it. */
+/* Prints the canonical form of a command line and its summary, without running the command. */
 static void query_preview(struct ctl *ctl, size_t n_words, char *const *words)
 {
     struct args args;
@@ -303,7 +304,7 @@ static void query_put_time(struct ctl *ctl, const struct metadata_response *meta
     buf_put(&ctl->out, "]]\n", 3);
 }
 
-/* One time after the other: a broker may have to read its disk for each. */
+/* Looks up the offsets of one timestamp at a time: each lookup may make a broker read its disk. */
 static void query_times(struct ctl *ctl, size_t n_words, char *const *words)
 {
     const struct metadata_response *metadata = n_words > 0 ? query_topic(ctl, words[0]) : NULL;

@@ -335,7 +335,7 @@ void coord_topic_deleted(struct coord *coord, const struct image_topic *deleted)
 
 /* ---- life -------------------------------------------------------------------------------------*/
 
-static void coord_asked(void *arg, struct coord_asked *asked)
+static void coord_dispatch_call(void *arg, struct coord_asked *asked)
 {
     if (asked->api == &coord_share_persist || asked->api == &coord_share_notify) {
         share_persister_answer(arg, asked);
@@ -356,7 +356,7 @@ void coord_init(struct coord *coord, struct loop *loop, struct diag *diag,
     lag_times_init(&coord->lag_times);
     producer_ids_init(&coord->producer_ids, loop);
     coord_calls_init(&coord->calls, loop);
-    coord->calls.asked = coord_asked;
+    coord->calls.asked = coord_dispatch_call;
     coord->calls.arg = coord;
     share_persister_init(&coord->persister, coord);
     list_init(&coord->pieces);

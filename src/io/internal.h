@@ -113,6 +113,7 @@ struct offload {
     unsigned n_spare_handovers;
 };
 
+/* Adds a loop iteration to the busy time that decides whether work goes to the network threads. */
 void offload_turn_ended(struct loop *loop, uint64_t began_ns, uint64_t ended_ns);
 
 /* Frees the spare ones. */

@@ -481,7 +481,7 @@ static void consumer_groups_delete(struct kafka *k)
 
 /* ---- the tool ---------------------------------------------------------------------------------*/
 
-static void consumer_groups_validate(struct kafka *k)
+static void consumer_groups_validate_regex(struct kafka *k)
 {
     const char *source = kafka_value(k, "validate-regex");
     struct pattern *pattern = pattern_new(text_of(source));
@@ -499,7 +499,7 @@ static const struct {
     { "delete", consumer_groups_delete },
     { "reset-offsets", consumer_groups_reset },
     { "delete-offsets", consumer_groups_delete_offsets },
-    { "validate-regex", consumer_groups_validate },
+    { "validate-regex", consumer_groups_validate_regex },
 };
 
 static bool consumer_groups_check(struct kafka *k)
@@ -537,7 +537,7 @@ static void consumer_groups_run(struct kafka *k)
                           "Command must include exactly one action: --list, --describe, --delete, "
                           "--reset-offsets, --delete-offsets, --validate-regex");
     } else if (kafka_has(k, "validate-regex")) {
-        consumer_groups_validate(k);
+        consumer_groups_validate_regex(k);
     } else if (consumer_groups_check(k) && kafka_connect(k)) {
         CONSUMER_GROUPS_ACTIONS[wanted].run(k);
     }

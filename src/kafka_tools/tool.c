@@ -489,7 +489,7 @@ static void kafka_begin(struct kafka *k)
     }
 }
 
-/* There is no such tool: what to do instead, or which there are. */
+/* Reports an unsupported Kafka script, with an alternative or the list of supported scripts. */
 static void kafka_report_missing(struct kafka *k, const char *script)
 {
     const char *instead = kafka_script_advice(kafka_tool_name(script));

@@ -147,7 +147,7 @@ static void issuer_read(struct issuer *issuer)
     }
 }
 
-static void issuer_reads_again(struct timer *timer)
+static void issuer_on_refresh_timer(struct timer *timer)
 {
     issuer_read(container_of(timer, struct issuer, next));
 }
@@ -169,7 +169,7 @@ struct issuer *issuer_new(struct loop *loop, struct diag *diag, const struct iss
     issuer->loop = loop;
     issuer->diag = diag;
     issuer->config = config;
-    timer_init(&issuer->next, loop, issuer_reads_again);
+    timer_init(&issuer->next, loop, issuer_on_refresh_timer);
     issuer_read(issuer);
     return issuer;
 }

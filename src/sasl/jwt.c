@@ -38,6 +38,7 @@ struct jwk_set {
     size_t n, cap;
 };
 
+/* Looks up a JWS "alg" name. Returns the name as a static string, or NULL if it is unsupported. */
 static const char *signature_named(const char *name, enum signature *ret_signature)
 {
     for (unsigned i = 0; i < SIGNATURES; i++) {

@@ -427,7 +427,7 @@ static void parse_head(struct reader *r, bool is_record)
     }
 }
 
-static void parse_set(struct reader *r)
+static void parse_field_set(struct reader *r)
 {
     struct field_set *set = arena_zalloc(&r->schema->arena, sizeof *set);
     set->name = expect(r, "a name");
@@ -441,7 +441,7 @@ static void parse_set(struct reader *r)
     begin_message(r, &set->message, set->name);
 }
 
-static void parse_left_edge(struct reader *r)
+static void parse_unindented_line(struct reader *r)
 {
     struct text word = expect(r, "a word");
     bool request = text_is(word, "request");
@@ -449,7 +449,7 @@ static void parse_left_edge(struct reader *r)
     if (text_is(word, "api") || text_is(word, "record")) {
         parse_head(r, text_is(word, "record"));
     } else if (text_is(word, "fields")) {
-        parse_set(r);
+        parse_field_set(r);
     } else if ((request || text_is(word, "response")) && r->api != NULL && !r->api->is_record) {
         begin_message(
             r, request ? &r->api->request : &r->api->response,
@@ -503,7 +503,7 @@ static void parse_line(struct reader *r, struct text line)
         return;
     }
     if (indent == 0) {
-        parse_left_edge(r);
+        parse_unindented_line(r);
     } else if (indent % INDENT != 0 || line.data[indent] == '\t') {
         FAIL(r, "indent by multiples of %d spaces", INDENT);
     } else if (r->message == NULL) {

@@ -372,8 +372,8 @@ static void find_file_ready(struct file_wait *wait, int error)
     }
 }
 
-/* Returns the time index entry at which measuring may begin: the last one whose records all lie
- * between log start and limit. */
+/* Returns the time index entry at which the scan for the largest timestamp may begin: the last
+ * entry whose records all lie between the log start and the limit (`below`). */
 static struct time_entry last_entry_below(const struct find_op *op)
 {
     const struct segment *segment = op->segment;

@@ -50,9 +50,10 @@ void scram_derive_slowly(struct scram_credential *credential, struct text passwo
 /* Returns true if the password matches the credential. */
 bool scram_matches_slowly(const struct scram_credential *credential, struct text password);
 
+enum { SCRAM_WORD_MAX = 26 };
+
 /* Writes 130 random bits as letters and digits: for salts, which look like those of Apache Kafka's
  * tools, and for passwords. Returns the length. */
-enum { SCRAM_WORD_MAX = 26 };
 unsigned scram_write_word(const uint8_t random[SCRAM_SEED], uint8_t to[SCRAM_WORD_MAX]);
 void scram_set_salt(struct scram_credential *credential, const uint8_t random[SCRAM_SEED]);
 

@@ -10,7 +10,7 @@ struct sync_state {
     struct request *request;
 };
 
-/* It may have waited, while rules have changed. */
+/* Authorizes again: the ACLs may have changed while the request waited. */
 static void sync_group_done(struct group_sync *sync)
 {
     struct request *request = container_of(sync, struct sync_state, sync)->request;

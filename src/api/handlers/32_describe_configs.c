@@ -254,7 +254,7 @@ static enum kafka_error describe_loggers(struct describe *d)
     return KAFKA_NONE;
 }
 
-/* What is set, and the defaults of the rest. */
+/* Describes a client metrics subscription: its own settings, and the defaults of the others. */
 static enum kafka_error describe_client_metrics(struct describe *d)
 {
     enum { CLIENT_METRICS_CONFIG = 7 };

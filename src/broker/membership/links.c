@@ -277,8 +277,8 @@ static void stream_opened(struct broker *broker, struct peer_link *link)
     }
 }
 
-/* A node that was away while all voters changed is dialled by one whose address it does not know,
- * and has no other way to the metadata. */
+/* A node without metadata asks an unknown dialler for the list of voters. If all voters changed
+ * while the node was away, the node has no other way to find the metadata. */
 static void meta_link_opened(struct broker *broker, struct peer_link *link)
 {
     int32_t peer = link_peer(link);

@@ -130,7 +130,7 @@ static void lag_answered(struct coord_call *call, const void *answer)
     }
 }
 
-static void lag_ask(struct group_page *page)
+static void lag_request_log_ends(struct group_page *page)
 {
     struct coord *coord = page->coord;
     const struct image *image = meta_image(coord->meta);
@@ -417,7 +417,7 @@ void group_page_init(struct group_page *page, struct coord *coord, bool each,
     timer_init(&page->timeout, coord->loop, lag_is_known);
     if (coord->meta != NULL) {
         lag_want_topics(page);
-        lag_ask(page);
+        lag_request_log_ends(page);
     }
     timer_set_in(&page->timeout, page->n_open > 0 ? LAG_TIMEOUT_MS * NS_PER_MS : 0);
 }

@@ -120,7 +120,7 @@ struct ended {
     int16_t *error;
 };
 
-static void ended_done(struct produce *produce)
+static void txn_marker_written(struct produce *produce)
 {
     struct ended *e = container_of(produce, struct ended, produce);
     struct ending *ending = e->ending;
@@ -170,7 +170,7 @@ static void answer_txn_end(struct coord *coord, struct coord_asked *asked)
     ending->n_waiting = 1; /* until all are begun */
     for (size_t i = 0; i < n; i++) {
         all[i] = (struct ended){ .ending = ending, .error = &ending->answer.errors[i] };
-        all[i].produce.done = ended_done;
+        all[i].produce.done = txn_marker_written;
         if (end_txn_in(coord, &in->partitions[i], &marker, &all[i].produce)) {
             ending->n_waiting++;
         } else {

@@ -22,7 +22,7 @@
 
 enum { SESSION_MS = 1500, SUSPECT_MS = 1500 };
 
-static void session_ended(struct timer *timer);
+static void liveness_on_timer(struct timer *timer);
 
 /* The controller's record of a peer. */
 static struct controller_node *node_of(const struct meta *meta, const struct meta_peer *peer)
@@ -35,7 +35,7 @@ void meta_liveness_init(struct meta *meta, unsigned session_ms)
     struct meta_liveness *l = &meta->liveness;
     l->session_ns = (session_ms ? session_ms : SESSION_MS) * NS_PER_MS;
     l->leader_heard_ns = loop_now_ns(meta->loop);
-    timer_init(&l->timer, meta->loop, session_ended);
+    timer_init(&l->timer, meta->loop, liveness_on_timer);
 }
 
 void meta_liveness_end(struct meta *meta)
@@ -139,7 +139,7 @@ void meta_liveness_work(struct meta *meta)
     }
 }
 
-static void session_ended(struct timer *timer)
+static void liveness_on_timer(struct timer *timer)
 {
     struct meta *meta = container_of(timer, struct meta, liveness.timer);
     struct meta_liveness *l = &meta->liveness;

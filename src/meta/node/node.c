@@ -154,6 +154,7 @@ static void meta_node_work(struct loop_task *task)
 
 /* ---- opening and closing ----------------------------------------------------------------------*/
 
+/* Finishes opening on a node that has no Raft replica of the metadata to load. */
 static void run_without_replica(struct loop_task *task)
 {
     meta_run(container_of(task, struct meta, open_close));

@@ -11,7 +11,7 @@
 
 enum { ENTRY_UNITS = 3 }; /* for loop_spend(): one entry of a scan */
 
-static void fetch_tell(struct fetch *fetch, struct fetch_entry *entry)
+static void fetch_add_to_response(struct fetch *fetch, struct fetch_entry *entry)
 {
     if (list_empty(&entry->reply)) {
         list_push_back(&fetch->session->replies, &entry->reply);
@@ -24,7 +24,7 @@ static void fetch_refuse(struct fetch *fetch, struct fetch_entry *entry, enum ka
     entry->error = error;
     entry->told_high_watermark = -1; /* as the reply says: the next good one has it again */
     fetch->any_error = true;
-    fetch_tell(fetch, entry);
+    fetch_add_to_response(fetch, entry);
 }
 
 /* Finds the partition and watches its changes. Returns NULL after an error. */
@@ -97,7 +97,7 @@ static bool is_elsewhere(struct fetch *fetch, struct fetch_entry *entry, const s
         return false;
     }
     fetch->any_error = true;
-    fetch_tell(fetch, entry);
+    fetch_add_to_response(fetch, entry);
     return true;
 }
 
@@ -124,7 +124,7 @@ static struct partition *fetch_admit(struct fetch *fetch, struct fetch_entry *en
     }
     if (entry->diverging_epoch >= 0) {
         fetch->any_error = true;
-        fetch_tell(fetch, entry);
+        fetch_add_to_response(fetch, entry);
         return NULL;
     }
     return is_elsewhere(fetch, entry, p) ? NULL : p;
@@ -161,7 +161,7 @@ static void fetch_collect(struct fetch *fetch, struct fetch_entry *entry, int er
     if (entry->read.batches.len > 0) {
         fetch->bytes += entry->read.batches.len;
         entry->next = entry->read.next;
-        fetch_tell(fetch, entry);
+        fetch_add_to_response(fetch, entry);
         chain_append(&entry->batches, &entry->read.batches);
     } else {
         fetch->full = true;
@@ -253,7 +253,7 @@ static bool fetch_scan(struct fetch *fetch)
         if (is_open && !read_entry(fetch, entry) && entry->batches.len == 0) {
             list_remove(&entry->dirty);
             if (has_moved(entry)) {
-                fetch_tell(fetch, entry);
+                fetch_add_to_response(fetch, entry);
             }
         }
         if (fetch->scan != NULL && !loop_spend(loop, ENTRY_UNITS)) {

@@ -320,7 +320,7 @@ void fetcher_durable_moved(struct partition *p)
     }
 }
 
-/* A disk may stay full for long: its partitions retry on their timers. */
+/* Skips the partitions whose disk is still full: those retry on their own timers. */
 void fetchers_resume(struct replicas *r)
 {
     list_each (it, &r->fetchers) {

@@ -57,6 +57,8 @@ static int range_changed(int16_t since, int16_t until, int last, int changed)
     return ends <= last && ends > changed ? ends : changed;
 }
 
+/* Returns the newest version up to `last` that changes a field of `s` or of a nested struct, or
+ * `changed` if `changed` is newer. */
 static int struct_changed(const struct wire_struct *s, int last, int changed)
 {
     for (unsigned i = 0; s != NULL && i < s->n_fields; i++) {

@@ -191,9 +191,11 @@ void classic_end_join_if_complete(struct classic_group *group);
 /* A member was removed: rebalances, or continues the rebalance. */
 void classic_member_removed(struct classic_group *group);
 
-/* Appends the group as it is; assignments are those of its members. `done` when it is committed;
- * may be NULL. */
+/* Appends the group's current metadata, with the assignments of its members, to the log. */
 enum kafka_error classic_append(struct classic_group *group);
+
+/* Copies `template`, and calls its `done` when the appended records are committed or have failed.
+ * The call may come before this function returns. */
 void classic_wait(struct classic_group *group, const struct classic_save *template);
 
 int32_t classic_rebalance_ms(const struct classic_group *group); /* the longest of its members */
