@@ -282,7 +282,7 @@ static bool raft_load_snapshot(struct raft_load *load, const char *path)
     load->snapshot = images[errors[0] == 0 ? 0 : 1];
     load->state.disk.snapshot = &load->snapshot;
     if (!uuid_equal(&head.directory, &load->state.identity.directory)) {
-        return raft_load_damaged(load, path, "the snapshot is of another directory");
+        return raft_load_damaged(load, path, "the snapshot belongs to another directory");
     }
     if (errors[0] != 0 || errors[1] != 0) {
         struct buf whole = { 0 };
@@ -445,7 +445,7 @@ static bool load_segment(struct raft_load *load, const char *path)
     }
     const struct raft_segment_head *head = &segment->head;
     if (!uuid_equal(&head->directory, &load->state.identity.directory)) {
-        return raft_load_damaged(load, path, "the segment is of another directory");
+        return raft_load_damaged(load, path, "the segment belongs to another directory");
     }
     if (content.len != head->capacity) {
         return raft_load_damaged(load, path, "the segment's length has changed");
@@ -576,11 +576,15 @@ static void raft_load_open_files(struct raft_load *load, const char *vote)
 
 void raft_load(struct raft_load *load)
 {
+    int error = dir_create(load->path);
+    load->no_room = file_error_is_full(error);
+    if (load->no_room) {
+        return;
+    }
     char *vote = mem_sprintf("%s/vote", load->path);
     struct dir_entry *entries = NULL;
     size_t n = 0;
     load->state.disk.first = 1;
-    int error = dir_create(load->path);
     if (error == 0) {
         error = dir_list(load->path, &entries, &n);
     }

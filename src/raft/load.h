@@ -31,6 +31,7 @@ struct raft_load {
     /* out */
     int error;
     char message[512]; /* what to do, when `error` is not 0 */
+    bool no_room;      /* for a new directory; nothing else is set, and the call may be repeated */
     struct raft_store_state state;
     uint64_t vote_sequence;
     uint64_t next_sequence;        /* of the next group */

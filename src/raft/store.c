@@ -82,6 +82,26 @@ struct raft_store {
 
 static void raft_store_advance(struct raft_store *store);
 
+static void raft_store_start_job(struct raft_store *store, void (*run)(struct job *job),
+                                 void (*done)(struct job *job))
+{
+    store->run = run;
+    store->done = done;
+    job_start(store->loop, &store->job, run, done);
+}
+
+static void retry_job(struct timer *timer)
+{
+    struct raft_store *store = container_of(timer, struct raft_store, retry);
+    job_start(store->loop, &store->job, store->run, store->done);
+}
+
+static void wait_for_space(struct raft_store *store, struct timer *retry)
+{
+    timer_set_in(retry, NS_PER_S);
+    loop_defer(store->loop, LOOP_ADVANCE, &store->close_task);
+}
+
 /* ---- opening ----------------------------------------------------------------------------------*/
 
 static void run_load(struct job *job)
@@ -93,13 +113,16 @@ static void run_load(struct job *job)
 static void raft_store_loaded(struct job *job)
 {
     struct raft_store *store = container_of(job, struct raft_store, job);
+    if (store->load.no_room) {
+        wait_for_space(store, &store->retry);
+        return;
+    }
     store->opened = store->load.error == 0;
     store->busy = false;
     store->events->opened(store->arg, store->load.error, store->load.message);
     loop_defer(store->loop, LOOP_ADVANCE, &store->close_task);
 }
 
-static void retry_job(struct timer *timer);
 static void check_closed(struct loop_task *task);
 
 struct raft_store *raft_store_open(struct loop *loop, const char *path, uint64_t node_id,
@@ -124,7 +147,7 @@ struct raft_store *raft_store_open(struct loop *loop, const char *path, uint64_t
                                       .node_id = node_id,
                                       .new_directory = uuid_from_random(random) };
     store->busy = true;
-    job_start(loop, &store->job, run_load, raft_store_loaded);
+    raft_store_start_job(store, run_load, raft_store_loaded);
     return store;
 }
 
@@ -179,26 +202,6 @@ static void raft_store_finish_write(struct raft_store *store)
     free(store->buffer);
     store->buffer = NULL;
     raft_store_advance(store);
-}
-
-static void raft_store_start_job(struct raft_store *store, void (*run)(struct job *job),
-                                 void (*done)(struct job *job))
-{
-    store->run = run;
-    store->done = done;
-    job_start(store->loop, &store->job, run, done);
-}
-
-static void retry_job(struct timer *timer)
-{
-    struct raft_store *store = container_of(timer, struct raft_store, retry);
-    job_start(store->loop, &store->job, store->run, store->done);
-}
-
-static void wait_for_space(struct raft_store *store, struct timer *retry)
-{
-    timer_set_in(retry, NS_PER_S);
-    loop_defer(store->loop, LOOP_ADVANCE, &store->close_task);
 }
 
 /* ---- removing files ---------------------------------------------------------------------------*/
@@ -293,7 +296,7 @@ static void vote_made(struct job *job)
         return;
     }
     if (store->job_error != 0) {
-        raft_store_fail(store, store->job_error, "making the vote's file");
+        raft_store_fail(store, store->job_error, "creating the vote file");
     } else {
         finish_op(store);
     }
@@ -423,7 +426,7 @@ static void segment_made(struct job *job)
         return;
     }
     if (store->job_error != 0) {
-        raft_store_fail(store, store->job_error, "making a file of the log");
+        raft_store_fail(store, store->job_error, "creating a log segment");
         raft_store_finish_write(store);
         return;
     }

@@ -46,8 +46,8 @@ struct raft_store_events {
     void (*failed)(void *arg, int error, const char *message);
 };
 
-/* Opens the directory, and creates it if it is missing. An existing one must belong to
- * `node_id`. */
+/* Opens the directory, and creates it if it is missing, as soon as the disk has room. An existing
+ * one must belong to `node_id`. */
 struct raft_store *raft_store_open(struct loop *loop, const char *path, uint64_t node_id,
                                    const struct raft_store_events *events, void *arg);
 

@@ -326,6 +326,25 @@ static void drop_ballast(struct timer *timer)
     assert_int_equal(file_remove(container_of(timer, struct ballast, timer)->path), 0);
 }
 
+static void a_new_directory_waits_for_room(void **state)
+{
+    struct backend_case *b = backend_of(state);
+    struct store_case c;
+    struct ballast ballast;
+    if (!mount_here("tmpfs", b->dir, "nr_inodes=2")) {
+        skip();
+    }
+    ballast.path = mem_sprintf("%s/ballast", b->dir);
+    assert_int_equal(file_replace(ballast.path, bytes_of("", 0)), 0);
+    timer_init(&ballast.timer, b->loop, drop_ballast);
+    timer_set_in(&ballast.timer, 300 * NS_PER_MS);
+    assert_true(case_open(&c, b->loop, b->raft));
+    assert_false(file_exists(ballast.path));
+    case_close(&c);
+    free(ballast.path);
+    unmount_here(b->dir);
+}
+
 static void a_full_disk_is_waited_for(void **state)
 {
     struct backend_case *b = backend_of(state);
@@ -450,6 +469,7 @@ static const struct backend_test TESTS[] = {
     BACKEND_TEST(large_groups_get_a_segment_of_their_own_size),
     BACKEND_TEST(a_directory_begins_small),
     BACKEND_TEST(a_failed_write_acknowledges_nothing_more),
+    BACKEND_TEST(a_new_directory_waits_for_room),
     BACKEND_TEST(a_full_disk_is_waited_for),
     BACKEND_TEST(a_quota_is_waited_for_and_a_read_only_disk_is_not),
     BACKEND_TEST(closing_gives_up_what_waits_for_space),
