@@ -9,6 +9,7 @@
  * acknowledged when, and only when, the original is (rule 11). */
 #include <chronik/replica/replicas.h>
 
+#include <chronik/meta/meta.h>
 #include <chronik/storage/producers.h>
 #include <errno.h>
 
@@ -220,6 +221,18 @@ static bool partition_is_new_leader(const struct partition *p)
     return loop_now_ns(p->replicas->loop) < p->leads_since_ns + GAP_YOUNG_NS;
 }
 
+/* Compaction drops the last batches of an expired producer, and may keep earlier ones. A replica
+ * that copies such a log takes those for the last, and would see a gap where there is none. */
+static bool partition_has_outdated_producer(struct partition *p, int64_t producer_id)
+{
+    const struct replicas *r = p->replicas;
+    struct config_layers config = config_layers_of(meta_image(r->meta), r->node_id, r->file);
+    int64_t expiration_ms = config_number(&config, SETTING_PRODUCER_ID_EXPIRATION_MS);
+    return p->topic->config.log.compact &&
+           producers_is_idle_since(log_producers(p->log), producer_id,
+                                   loop_wall_ms(r->loop) - expiration_ms);
+}
+
 /* Checks for a sequence gap before the batch, by the rule in refusals.h. Returns a retriable error,
  * or KAFKA_NONE. */
 static enum kafka_error partition_check_gap(struct partition *p, const struct produce *produce,
@@ -257,6 +270,9 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
         return refuse_for_now(p, produce, error, NULL);
     }
     struct producer_verdict verdict = producers_decide(log_producers(p->log), produce->batch);
+    if (verdict.gap && partition_has_outdated_producer(p, produce->batch->producer_id)) {
+        verdict = (struct producer_verdict){ .unknown = true };
+    }
     if (!is_admitted(p, produce, &verdict)) {
         return PRODUCE_NEEDS_PERMIT;
     }

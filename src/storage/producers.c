@@ -322,6 +322,12 @@ static enum kafka_error judge_data(const struct producer *p, const struct batch 
     return KAFKA_NONE;
 }
 
+bool producers_is_idle_since(const struct producers *producers, int64_t id, int64_t timestamp_ms)
+{
+    const struct producer *p = producers_find(producers, id);
+    return p != NULL && p->txn_first_offset < 0 && p->last_timestamp < timestamp_ms;
+}
+
 struct producer_verdict producers_decide(const struct producers *producers, const struct batch *b)
 {
     struct producer_verdict verdict = { .error = KAFKA_NONE };

@@ -43,6 +43,9 @@ struct producer_verdict {
     int64_t timestamp;                /* the original's largest, ms */
 };
 
+/* Returns true if the producer has no open transaction, and its last batch is older than that. */
+bool producers_is_idle_since(const struct producers *producers, int64_t id, int64_t timestamp_ms);
+
 /* Checks a batch before it is appended, in this order:
  *   - no producer id: fine;
  *   - same epoch, and first and last sequence are those of a remembered batch: a duplicate, unless

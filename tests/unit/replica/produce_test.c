@@ -130,6 +130,23 @@ static void a_refusal_does_not_outlive_a_second(void **state)
 
 /* It is one that was silent for a day, mostly. Right after an election, what it has sent before may
  * still come. */
+/* The producer's batches 1 to 4 may have been compacted away after it had expired. */
+static void a_gap_after_an_expired_batch_counts_only_without_compaction(void **state)
+{
+    (void)state;
+    begin(true);
+    assert_int_equal(send_one(1, 7, 0), KAFKA_NONE);
+    assert_int_equal(send_one(1, 7, 5), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    run_ms(&fx, 2000);
+    config_set_put(&fx.file, text_of("producer.id.expiration.ms"), text_of("1000"));
+    assert_int_equal(send_one(1, 7, 5), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    p->topic->config.log.compact = true;
+    assert_int_equal(send_one(1, 7, 5), KAFKA_NONE);
+    config_set_put(&fx.file, text_of("producer.id.expiration.ms"), text_of("2000000000"));
+    assert_int_equal(send_one(1, 7, 9), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    end();
+}
+
 static void a_producer_that_is_not_known_begins_anywhere(void **state)
 {
     (void)state;
@@ -499,6 +516,7 @@ int main(void)
         cmocka_unit_test(what_is_sent_behind_a_refused_batch_is_refused_like_it),
         cmocka_unit_test(however_many_are_refused_no_second_batch_comes_before_the_first),
         cmocka_unit_test(a_refusal_does_not_outlive_a_second),
+        cmocka_unit_test(a_gap_after_an_expired_batch_counts_only_without_compaction),
         cmocka_unit_test(a_producer_that_is_not_known_begins_anywhere),
         cmocka_unit_test(after_a_loss_producers_go_on),
         cmocka_unit_test(each_acks_waits_for_what_it_asks_for),
