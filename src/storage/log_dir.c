@@ -67,6 +67,17 @@ int log_dir_make(const char *path, const struct uuid *topic_id, const char *stra
     return error == 0 ? write_metadata(path, topic_id) : error;
 }
 
+int log_dir_restore_id(const char *path, const struct uuid *topic_id)
+{
+    struct uuid id;
+    int error = log_dir_id(path, &id);
+    if (error != -ENOENT) {
+        return error;
+    }
+    error = write_metadata(path, topic_id);
+    return error == 0 ? log_dir_sync(path) : error;
+}
+
 int log_dir_sync(const char *path)
 {
     char *name = mem_sprintf("%s/%s", path, FILE_PARTITION_METADATA);

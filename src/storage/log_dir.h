@@ -12,6 +12,9 @@ int log_dir_make(const char *path, const struct uuid *topic_id, const char *stra
 /* Reads the topic id from partition.metadata; -ENOENT: there is no valid one. */
 int log_dir_id(const char *path, struct uuid *ret_id);
 
+/* Writes partition.metadata durably if there is no valid one. */
+int log_dir_restore_id(const char *path, const struct uuid *topic_id);
+
 /* Syncs partition.metadata and the directory itself. */
 int log_dir_sync(const char *path);
 

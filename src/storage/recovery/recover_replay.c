@@ -181,9 +181,14 @@ static int prepare_log(struct recovery *r, struct log *log)
         return recover_files(r, log, INT64_MIN, damaged ? REST_COUNTS : 0);
     }
     char *dir = log_dir_path(log);
+    bool was_synced = log->has_dir;
     log->has_dir = file_exists(dir); /* it may have been created or removed since */
+    int error = log->has_dir && !was_synced ? log_dir_restore_id(dir, &log->topic_id) : 0;
+    if (error != 0) {
+        recovery_fail(r, error, "the topic id in %s cannot be restored", dir);
+    }
     free(dir);
-    int error = restore(r, log, rl);
+    error = error == 0 ? restore(r, log, rl) : error;
     recover_swap_indexes(log);
     log_load_txns(log);
     return error;

@@ -19,7 +19,7 @@ static int sync_kept(struct recovery *r)
         struct log *log = container_of(node, struct log, node);
         if (error == 0 && log->has_dir && !list_empty(&log->dir_link)) {
             char *dir = log_dir_path(log);
-            error = dir_sync(dir);
+            error = log_dir_sync(dir);
             list_remove(&log->dir_link);
             free(dir);
         }

@@ -279,6 +279,48 @@ static void a_topic_without_an_id_gets_one(void **state)
     assert_true(uuid_equal(&ids[0], &ids[1]));
 }
 
+static bool has_a_directory(struct fixture *fx)
+{
+    return fx->log->has_dir;
+}
+
+/* The log is in the checkpoint, its directory is newer, and a power cut takes the unsynced file. */
+static void a_lost_topic_id_is_written_again(void **state)
+{
+    struct fixture *fx = *state;
+    char *dir = mem_sprintf("%s/t-0", fx->dir);
+    struct uuid id;
+    fx->config.checkpoint_idle_ns = fx->config.checkpoint_max_ns = 3600 * NS_PER_S;
+    fx->config.write_age_ns = NS_PER_MS;
+    fixture_open(fx);
+    fixture_close(fx);
+    fixture_open(fx);
+    fill(fx, 0, 2);
+    fixture_run(fx, has_a_directory);
+    fixture_crash(fx);
+    remove_in(fx, "t-0/partition.metadata");
+    fixture_open(fx);
+    fixture_expect(fx, fx->log, 0, 0, 10);
+    assert_int_equal(log_dir_id(dir, &id), 0);
+    assert_true(uuid_equal(&id, &fx->topic));
+    fixture_close(fx);
+    free(dir);
+}
+
+static void a_known_log_without_a_topic_id_is_not_adopted_again(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.has_siblings = true;
+    fixture_open(fx);
+    fill(fx, 0, 2);
+    fixture_close(fx);
+    remove_in(fx, "t-0/partition.metadata");
+    fixture_open(fx);
+    assert_int_equal(store_recovery(fx->store)->logs, 1);
+    fixture_expect(fx, fx->log, 0, 0, 10);
+    fixture_close(fx);
+}
+
 /* ---- old formats ------------------------------------------------------------------------------*/
 
 enum { MESSAGE_BYTES = 12 + 22 + 20 };
@@ -521,6 +563,8 @@ int main(void)
         BOTH_BACKENDS(empty_segments_of_kafkas_compaction_are_read_over),
         BOTH_BACKENDS(what_kafka_appended_after_a_clean_stop_is_found),
         BOTH_BACKENDS(a_topic_without_an_id_gets_one),
+        BOTH_BACKENDS(a_lost_topic_id_is_written_again),
+        BOTH_BACKENDS(a_known_log_without_a_topic_id_is_not_adopted_again),
         BOTH_BACKENDS(old_messages_become_batches),
         BOTH_BACKENDS(messages_that_an_earlier_release_left_behind_are_found),
         BOTH_BACKENDS(a_damaged_old_message_is_kept),
