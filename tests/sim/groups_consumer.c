@@ -181,7 +181,9 @@ static void count_calm_beat(struct member *m, bool has_news)
     int32_t ms = UNOWNED_MAX_MS + (group->has_ghost ? group->habits.consumer_session_ms : 0);
     unsigned n_needed = 2 + (unsigned)(ms / m->consumer.interval_ms);
     bool is_over = true;
-    if (has_news || !m->in_order || !consumer_member_is_quiet(m)) {
+    bool ghost_stays = group->has_ghost && group->n_coordinator_loads != world->n_coordinator_loads;
+    group->n_coordinator_loads = world->n_coordinator_loads;
+    if (has_news || ghost_stays || !m->in_order || !consumer_member_is_quiet(m)) {
         subscribers_disturb(group);
     }
     m->consumer.n_calm_beats += group->is_writable;

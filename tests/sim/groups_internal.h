@@ -126,8 +126,9 @@ struct subscribers {
     struct loose_commit *loose;
     size_t n_loose, cap_loose;
     bool settling;
-    bool is_writable; /* a commit has succeeded since the group was last disturbed */
-    bool has_ghost;   /* the coordinator may keep a member that has gone, until its session ends */
+    uint64_t n_coordinator_loads; /* the world's, at the last heartbeat */
+    bool is_writable;             /* a commit has succeeded since the group was last disturbed */
+    bool has_ghost; /* the coordinator may keep a member that has gone, until its session ends */
 };
 
 /* ---- groups.c ---------------------------------------------------------------------------------*/

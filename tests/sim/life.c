@@ -363,6 +363,18 @@ static bool all_is_compacted(struct life *life)
     return all_serve(life) && watch_is_compacted(life->watch, false);
 }
 
+/* Follows the brokers' advice if one batch may have more keys than the cleaner has memory for. */
+static void raise_dedupe_buffer(struct life *life)
+{
+    enum { KEY_BYTES = 27 }; /* an entry at the default load factor */
+    if (life->plan.keys_bytes > 0 &&
+        watch_largest_batch(life->watch) > life->plan.keys_bytes / KEY_BYTES) {
+        struct machine *was = machine_enter(life->clients);
+        operator_set(&life->client, 0, NULL, "log.cleaner.dedupe.buffer.size", "1048576");
+        machine_leave(was);
+    }
+}
+
 static void judge(struct life *life)
 {
     if (!run_until(life, groups_are_settled, life->plan.liveness_ns, "groups stable")) {
@@ -402,6 +414,7 @@ static void judge(struct life *life)
         explain_churn(life);
         return;
     }
+    raise_dedupe_buffer(life);
     if (!run_until(life, all_is_compacted, life->plan.liveness_ns, "logs compacted")) {
         watch_is_compacted(life->watch, true);
         return;

@@ -83,6 +83,28 @@ static unsigned some_node(const struct operator* operator)
     return (unsigned)prng_below(&world->prng, operator->client.n_nodes);
 }
 
+void operator_set(struct client *client, unsigned node, const char *topic, const char *name,
+                  const char *value)
+{
+    struct incremental_alter_configs_request_config config = {
+        .name = text_of(name),
+        .config_operation = value == NULL ? DELETE : SET,
+        .value = text_of(value),
+    };
+    struct incremental_alter_configs_request_resource resource = {
+        .resource_type = topic == NULL ? BROKER : TOPIC,
+        .resource_name = text_of(topic == NULL ? "" : topic),
+        .configs = &config,
+        .n_configs = 1,
+    };
+    const struct incremental_alter_configs_request request = { .resources = &resource,
+                                                               .n_resources = 1 };
+    note("%s gets %s=%s", topic == NULL ? "the cluster" : topic, name,
+         value == NULL ? "(default)" : value);
+    client_ask(client, node, &wire_incremental_alter_configs, ALTER_VERSION, &request,
+               1200 * NS_PER_MS, altered, NULL);
+}
+
 static void alter(struct operator* operator)
 {
     const struct tunable *tunable =
@@ -91,23 +113,8 @@ static void alter(struct operator* operator)
                             .topic;
     const char *value = tunable->values[between(0, countof(tunable->values) - 1)];
     bool all = chance(30) || tunable->topic == NULL, takes_back = chance(20);
-    struct incremental_alter_configs_request_config config = {
-        .name = text_of(all ? tunable->all : tunable->topic),
-        .config_operation = takes_back ? DELETE : SET,
-        .value = takes_back ? TEXT_NULL : text_of(value),
-    };
-    struct incremental_alter_configs_request_resource resource = {
-        .resource_type = all ? BROKER : TOPIC,
-        .resource_name = text_of(all ? "" : topic),
-        .configs = &config,
-        .n_configs = 1,
-    };
-    const struct incremental_alter_configs_request request = { .resources = &resource,
-                                                               .n_resources = 1 };
-    note("%s gets %.*s=%s", all ? "everybody" : topic, TEXT_ARG(config.name),
-         takes_back ? "(default)" : value);
-    client_ask(&operator->client, some_node(operator), &wire_incremental_alter_configs,
-               ALTER_VERSION, &request, 1200 * NS_PER_MS, altered, operator);
+    operator_set(&operator->client, some_node(operator), all ? NULL : topic,
+                 all ? tunable->all : tunable->topic, takes_back ? NULL : value);
 }
 
 static void limited(void *arg, const void *response)

@@ -17,6 +17,10 @@ struct operator_habits {
 struct operator* operator_new(struct client *client, const struct history *history,
                               const struct operator_habits *habits);
 
+/* Changes a setting of a topic, or with NULL of the cluster. A `value` of NULL removes it. */
+void operator_set(struct client *client, unsigned node, const char *topic, const char *name,
+                  const char *value);
+
 /* No new requests. What is under way may still be done. */
 void operator_stop(struct operator* operator);
 

@@ -254,12 +254,12 @@ static void check_start(const struct watched *w, const struct node *node, struct
 }
 
 /* Retention deletes what is committed, and older than the topic keeps it by a clock that is
- * right; those of brokers may be a second ahead. */
+ * right; those of brokers may be a second ahead. A damaged log may have lost its start. */
 static void check_retention(const struct watch *watch, struct watched *w, const struct node *node,
                             const struct log *log)
 {
     int64_t start = log_start_offset(log), now_ms = sound_wall_ms() + 1000;
-    if (watch->deleted == NULL || start <= w->deleted) {
+    if (watch->deleted == NULL || start <= w->deleted || log->damage != NULL) {
         return;
     }
     if (start > w->committed_end) {
@@ -474,6 +474,7 @@ static void follow_role(struct watch *watch, struct watched *w, const struct nod
     if (r->leads_epoch != epoch) {
         r->leads_epoch = epoch;
         r->high_watermark = -1;
+        world->n_coordinator_loads += strcmp(p->topic->name, "__consumer_offsets") == 0;
         check_only_leader(w, node, epoch);
         check_has_committed(w, node, r, p->log, epoch);
     }

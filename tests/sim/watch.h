@@ -73,6 +73,9 @@ int64_t watch_committed_end(const struct watch *watch, const char *topic, int32_
  * missing, if told to. */
 bool watch_is_whole(struct watch *watch, bool explain);
 
+/* The number of offsets in the largest committed batch. */
+int64_t watch_largest_batch(const struct watch *watch);
+
 /* Has each node compacted what it had to? */
 bool watch_is_compacted(const struct watch *watch, bool explain);
 

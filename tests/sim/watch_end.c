@@ -153,6 +153,18 @@ static bool log_is_compacted(struct log *log)
            (double)dirty <= (double)bytes * log->config.min_cleanable_ratio;
 }
 
+int64_t watch_largest_batch(const struct watch *watch)
+{
+    int64_t largest = 0;
+    for (size_t i = 0; i < watch->n_partitions; i++) {
+        const struct batch_list *committed = &watch->partitions[i]->committed;
+        for (size_t k = 0; k < committed->n; k++) {
+            largest = max_i64(largest, committed->items[k].last - committed->items[k].base + 1);
+        }
+    }
+    return largest;
+}
+
 bool watch_is_compacted(const struct watch *watch, bool explain)
 {
     bool all = true;

@@ -25,7 +25,8 @@ struct world {
     struct prng prng;
     struct heap events;
     uint64_t n_events;
-    int64_t rested_ms; /* days that went by at once: wall clocks only (machine.h) */
+    int64_t rested_ms;            /* days that went by at once: wall clocks only (machine.h) */
+    uint64_t n_coordinator_loads; /* leader epochs of __consumer_offsets: sessions begin anew */
 
     struct machine *machines[WORLD_MACHINES_MAX];
     unsigned n_machines;
