@@ -48,7 +48,7 @@ elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   # Only the daemon is optimised across files, and of it the way of every request. These layers
   # carry both forms of code, so that the tests link in no time.
   if(CHRONIK_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
-    set(chronik_lto -flto=auto)
+    set(chronik_lto -flto=auto --param=max-inline-insns-auto=30 --param=inline-unit-growth=150)
     set(chronik_lto_layers base io wire storage replica api server)
     add_link_options($<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,chronikd>>:-fno-lto>)
   endif()

@@ -102,7 +102,7 @@ static bool tail_has_room(const struct store *store)
            (oldest->unwritten == 0 && &oldest->link != list_last(&slabs->fifo));
 }
 
-int room_for(const struct store *store, uint64_t len)
+static int room_outside_journal(const struct store *store)
 {
     if (!store_takes_changes(store)) {
         return -EIO;
@@ -110,7 +110,13 @@ int room_for(const struct store *store, uint64_t len)
     if (store->space.full || !list_empty(&store->writer.stuck)) {
         return -ENOSPC;
     }
-    return tail_has_room(store) && journal_room(store->journal, len) ? 0 : -EAGAIN;
+    return tail_has_room(store) ? 0 : -EAGAIN;
+}
+
+int room_for(const struct store *store, uint64_t len)
+{
+    int error = room_outside_journal(store);
+    return error == 0 && !journal_room(store->journal, len) ? -EAGAIN : error;
 }
 
 int store_writable(const struct store *store)
@@ -140,7 +146,8 @@ void space_work(struct store *store)
     if (store->state != STORE_OPEN) {
         return;
     }
-    int error = store_writable(store);
+    /* The journal's room matters only to an append that waits. */
+    int error = store->space.want_room ? store_writable(store) : room_outside_journal(store);
     if ((error != 0 || store->config.has_siblings) && !timer_is_set(&store->space.timer)) {
         /* Appends may be blocked by a full disk that has not been measured yet. */
         timer_set_in(&store->space.timer, CHECK_NS);

@@ -41,9 +41,6 @@ static void run_tasks(struct list *tasks)
 static void run_tasks_within_budget(struct loop *loop, enum loop_step step)
 {
     struct list *tasks = &loop->steps[step], now;
-    if (list_empty(tasks)) {
-        return;
-    }
     list_init(&now);
     list_splice_back(&now, tasks);
     for (struct list *link; !loop_is_spent(loop) && (link = list_pop_front(&now)) != NULL;) {
@@ -63,7 +60,9 @@ static void run_steps(struct loop *loop)
         run_tasks(&loop->steps[LOOP_ADVANCE]);
         loop->left = first ? loop->budget : loop->left;
         run_tasks(&loop->steps[LOOP_FLUSH]);
-        run_tasks_within_budget(loop, LOOP_SEND);
+        if (!list_empty(&loop->steps[LOOP_SEND])) {
+            run_tasks_within_budget(loop, LOOP_SEND);
+        }
         run_tasks(&loop->steps[LOOP_SUBMIT]);
         first = false;
     } while (tasks_left(loop));

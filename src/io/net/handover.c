@@ -176,6 +176,7 @@ static void receive_plain(struct job *job)
     h->len = handover_recv(h, h->room, h->room_len);
 }
 
+/* Runs on a network thread: reads from the socket, and decrypts into the receive buffer. */
 static void receive_encrypted(struct job *job)
 {
     struct handover *h = container_of(job, struct handover, job);

@@ -31,7 +31,8 @@
 enum {
     READ_BUFFER = 256 * 1024,   /* bytes, one per loop */
     READ_PER_TURN = 512 * 1024, /* bytes per stream */
-    SEND_BYTES = 1024 * 1024,   /* per system call; for all clients, per turn */
+    SEND_BYTES = 1024 * 1024,   /* per system call */
+    SEND_PER_TURN = 512 * 1024, /* bytes for all clients, after which no large send begins */
     SEND_FEW = 16 * 1024,       /* bytes that are sent regardless of the turn's budget */
     SMALL_SENDS = 64,           /* of those, per turn: each costs a system call */
     HANGUPS = 128,              /* clients that have ended their side, and are read in one turn */
@@ -295,7 +296,7 @@ static void stream_polled(uv_poll_t *poll, int status, int events)
 void stream_pause(struct stream *stream)
 {
     stream->paused = true;
-    if (stream->state == STREAM_OPEN) {
+    if (stream->state == STREAM_OPEN && stream->read_deferred) {
         stream_update(stream);
     }
 }
@@ -360,7 +361,7 @@ void stream_drop_sent(struct stream *stream, size_t len)
 /* Handles the result of a send. Returns the bytes sent, or -1 if an error has ended the stream. */
 static ssize_t stream_sent(struct stream *stream, ssize_t len)
 {
-    loop_spend(stream->loop, len > 0 ? (size_t)len / (SEND_BYTES / LOOP_BUDGET) : 0);
+    loop_spend(stream->loop, len > 0 ? (size_t)len / (SEND_PER_TURN / LOOP_BUDGET) : 0);
     if (len < 0 && errno != EAGAIN && errno != EINTR) {
         stream_end(stream, -errno);
         return -1;

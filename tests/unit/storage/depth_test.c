@@ -271,6 +271,21 @@ static void the_depth_follows_the_disk(void **state)
     assert_int_equal(tune(&tuner, (uint64_t[9]){ [1] = 300, [2] = 300, [4] = 300, [8] = 300 }), 1);
 }
 
+/* Every third trial at a greater depth loses. */
+static void two_lucky_trials_do_not_raise_the_depth(void **state)
+{
+    struct depth_tuner tuner;
+    unsigned n_trials = 0;
+    (void)state;
+    depth_tuner_init(&tuner);
+    while (n_trials < 30) {
+        bool in_trial = tuner.depth > 1;
+        depth_tuner_observe(&tuner, 1, in_trial && n_trials % 3 < 2 ? 500 : 1000);
+        n_trials += in_trial && tuner.depth == 1;
+        assert_int_equal(tuner.settled, 1);
+    }
+}
+
 #define WITH_STORE(test) cmocka_unit_test_setup_teardown(test, set_up, fixture_tear_down)
 
 int main(void)
@@ -285,6 +300,7 @@ int main(void)
         WITH_STORE(a_chunk_is_begun_when_all_groups_are_durable),
         WITH_STORE(a_checkpoint_waits_for_every_group_before_it),
         cmocka_unit_test(the_depth_follows_the_disk),
+        cmocka_unit_test(two_lucky_trials_do_not_raise_the_depth),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
