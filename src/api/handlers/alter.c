@@ -106,9 +106,12 @@ static void alter_drop_unchanged(const struct alter *alter,
     for (int32_t i = 0; i < resource->n_changes; i++) {
         const struct meta_change_configs_request_change *change = &resource->changes[i];
         const struct config_def *def = config_find(CONFIG_BROKER, change->name);
-        bool is_static =
-            def != NULL ? def->update == CONFIG_STATIC : config_of_listener(change->name) != NULL;
+        const struct config_def *of_listener = config_of_listener(change->name);
+        bool is_static = def != NULL ? def->update == CONFIG_STATIC : of_listener != NULL;
         const char *now = config_set_get(alter->request->api->file, change->name);
+        if (now == NULL && of_listener != NULL) { /* the listener has the value of all */
+            now = config_set_get(alter->request->api->file, text_of(of_listener->name));
+        }
         if (!(is_static && change->op == CONFIG_SET && now != NULL &&
               text_is(change->value, now))) {
             resource->changes[n++] = *change;
@@ -156,6 +159,15 @@ static void say_changed(struct alter *alter, int32_t item)
     changes_log_settings(
         alter->changes, type, resource->name, &alter->before[item],
         image_configs(meta_image(alter->request->api->meta), type, resource->name));
+    for (int32_t i = 0; type == IMAGE_BROKER && i < resource->n_changes; i++) {
+        if (config_is_idle(resource->changes[i].name)) {
+            struct buf name = { 0 };
+            diag_put_value(&name, resource->changes[i].name);
+            changes_log(alter->changes, "setting ignored: it changes nothing here name=%.*s",
+                        (int)name.len, (const char *)name.data);
+            buf_release(&name);
+        }
+    }
 }
 
 static void alter_changed(void *arg, enum kafka_error error, const void *response)

@@ -42,6 +42,20 @@ void options_print(const struct options *o, struct buf *out)
     }
 }
 
+/* A setting that is not ours, or is misspelt, is judged by its name. */
+static bool options_is_secret(struct text name)
+{
+    static const char *const WORDS[] = { "password", "secret", "jaas" };
+    const struct config_def *def = config_find(CONFIG_BROKER, name);
+    def = def != NULL ? def : config_of_listener(name);
+    for (size_t i = 0; def == NULL && !text_starts_with(name, "-") && i < countof(WORDS); i++) {
+        if (memmem(name.data, name.len, WORDS[i], strlen(WORDS[i])) != NULL) {
+            return true;
+        }
+    }
+    return def != NULL && def->type == CONFIG_PASSWORD;
+}
+
 void options_hide_passwords(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
@@ -49,9 +63,7 @@ void options_hide_passwords(int argc, char **argv)
         if (text_is(name, "--override")) {
             name = text_cut(&value, '=');
         }
-        const struct config_def *def = config_find(CONFIG_BROKER, name);
-        def = def != NULL ? def : config_of_listener(name);
-        if (def != NULL && def->type == CONFIG_PASSWORD && value.len > 0) {
+        if (options_is_secret(name) && value.len > 0) {
             memset((char *)value.data, '*', value.len);
         }
     }

@@ -78,7 +78,7 @@ void config_document(struct buf *out)
                "A value is looked for in this order: the topic's own (`kafka-configs --entity-type "
                "topics`), what was set for one broker and for all brokers at run time, the command "
                "line, the environment, the properties file, the default. A setting that changes "
-               "nothing here is accepted all the same and shown by DescribeConfigs.\n"
+               "nothing here is accepted all the same; the log notes a request that sets one.\n"
                "\n"
                "In the properties file and the environment a value may refer to others: "
                "`${env:NAME}` to a variable, `${file:PATH:KEY}` to an entry of another properties "
