@@ -101,6 +101,17 @@ static void scrape_fetch_offsets(struct timer *timer)
 
 void scrape_start(struct broker *broker, struct http_request *request, bool per_partition)
 {
+    enum { SCRAPES_MAX = 16 }; /* at a time: the other connections remain for probes */
+    unsigned n = 0;
+    list_each (link, &broker->scrapes) {
+        n++;
+    }
+    if (n == SCRAPES_MAX) {
+        struct http_reply reply = { .status = 503 };
+        buf_printf(&reply.body, "too many scrapes at a time\n");
+        http_respond(request, &reply);
+        return;
+    }
     struct scrape *scrape = mem_zalloc(sizeof *scrape);
     scrape->broker = broker;
     scrape->request = request;
