@@ -216,18 +216,32 @@ static bool plain_user_in_settings(const struct attempt *attempt, struct text pa
     return crypto_equal(given, right, sizeof right);
 }
 
-/* Gets the user's credential for either SCRAM mechanism, or else a decoy that never matches. */
+/* Returns the credential that PLAIN checks a password against, or NULL. */
+static const struct scram_credential *plain_credential(const struct image *image, struct text user)
+{
+    const struct scram_credential *c = image_credential(image, user, SASL_SCRAM_256);
+    return c != NULL ? c : image_credential(image, user, SASL_SCRAM_512);
+}
+
+/* Gets the user's credential, or else a decoy that never matches, and takes as long to check as
+ * some real user's. */
 static void plain_find(const struct attempt *attempt, struct scram_credential *ret_credential)
 {
     const struct api *api = attempt->request->api;
     const struct image *image = meta_image(api->meta);
-    const struct scram_credential *c = image_credential(image, attempt->user, SASL_SCRAM_256);
-    c = c != NULL ? c : image_credential(image, attempt->user, SASL_SCRAM_512);
+    const struct scram_credential *c = plain_credential(image, attempt->user);
+    size_t n = image_credential_count(image);
     if (c != NULL) {
         *ret_credential = *c;
-    } else {
-        scram_make_decoy(ret_credential, SASL_SCRAM_256,
-                         bytes_of(api->logins.key, sizeof api->logins.key), attempt->user);
+        return;
+    }
+    scram_make_decoy(ret_credential, SASL_SCRAM_256,
+                     bytes_of(api->logins.key, sizeof api->logins.key), attempt->user);
+    if (n > 0) {
+        const char *user = image_credential_at(image, ret_credential->stored_key[0] % n)->user;
+        c = plain_credential(image, text_of(user));
+        ret_credential->mechanism = c->mechanism;
+        ret_credential->rounds = c->rounds;
     }
 }
 
