@@ -97,15 +97,26 @@ static int serve(struct options *options, const struct options_source *source,
     return code;
 }
 
-/* The original arguments are overwritten to hide passwords; a reload needs a copy. */
-static char **copy_arguments(int argc, char **argv)
+/* Copies a list that ends in NULL. */
+static char **strings_copy(char *const *strings)
 {
-    char **copy = mem_zalloc_array((size_t)argc + 1, sizeof *copy);
-    for (int i = 0; i < argc; i++) {
-        copy[i] = mem_strdup(argv[i]);
+    size_t n = 0;
+    while (strings[n] != NULL) {
+        n++;
     }
-    options_hide_passwords(argc, argv);
+    char **copy = mem_zalloc_array(n + 1, sizeof *copy);
+    for (size_t i = 0; i < n; i++) {
+        copy[i] = mem_strdup(strings[i]);
+    }
     return copy;
+}
+
+static void strings_free(char **strings)
+{
+    for (char **at = strings; *at != NULL; at++) {
+        free(*at);
+    }
+    free(strings);
 }
 
 int main(int argc, char **argv)
@@ -117,10 +128,13 @@ int main(int argc, char **argv)
     process_open_standard_files();
     process_keep_openssl();
     gethostname(hostname, sizeof hostname - 1);
+    /* A reload needs copies: passwords are overwritten, and setenv() moves the environment. */
+    char **arguments = strings_copy(argv), **env = strings_copy(environ);
+    options_hide_passwords(argc, argv);
     const struct options_source source = {
         .argc = argc,
-        .argv = copy_arguments(argc, argv),
-        .env = environ,
+        .argv = arguments,
+        .env = env,
         .hostname = hostname,
         .place = host_locality,
     };
@@ -136,12 +150,8 @@ int main(int argc, char **argv)
                                                    : print(&options);
     }
     options_release(&options);
-
-    for (char **at = source.argv; *at != NULL; at++) {
-        free(*at);
-    }
-    free(source.argv);
-
+    strings_free(arguments);
+    strings_free(env);
     process_log_release(&log);
     return code;
 }
