@@ -15,6 +15,9 @@ x-node: &node
 x-settings: &settings
   CHRONIKD_CONTROLLER_QUORUM_VOTERS: 1@one:9093,2@two:9093,3@three:9093
   CHRONIKD_CLUSTER_SECRET: ${CHRONIKD_CLUSTER_SECRET:?make one as the first lines of this file say}
+  # Nodes that lose their volumes begin no other cluster when they know this one's id. Export it
+  # once the cluster runs: docker compose exec one chronikctl cluster id
+  CHRONIKD_CLUSTER_ID:
   CHRONIKD_LISTENER_SECURITY_PROTOCOL_MAP: INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT
 
 services:
