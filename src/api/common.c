@@ -231,7 +231,8 @@ void changes_log_created(struct changes *changes, struct text name,
 void changes_end(struct changes *changes)
 {
     if (changes->n > LOGGED_MAX) {
-        diag_info(changes->diag, DIAG_API, "further changes in the same request changes=%u %.*s",
+        diag_info(changes->diag, DIAG_API,
+                  "further changes in the same request are not logged changes=%u %.*s",
                   changes->n - LOGGED_MAX, TEXT_ARG(changes->origin));
     }
 }

@@ -74,7 +74,7 @@ static void first_user_generate(struct first_user *user, const struct options_li
     struct broker *broker = user->broker;
     uint8_t random[SCRAM_SEED], word[SCRAM_WORD_MAX];
     loop_random(broker->loop, random, sizeof random);
-    unsigned len = scram_write_word(random, word);
+    unsigned len = scram_write_base36(random, word);
     user->name = mem_strdup("admin");
     user->password = text_dup(text_part((char *)word, len));
     user->path = mem_sprintf("%s/admin.properties", broker->options->data_dir);

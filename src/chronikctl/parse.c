@@ -203,7 +203,7 @@ static void parse_check_names(struct parse *parse)
     if (!parse->is_literal && args->n_names > 1 && strcmp(command->verb, "delete") == 0 &&
         command->name_kind != NAME_RULE && word_is_part(text_of(args->names[0]))) {
         parse_fail(parse,
-                   "'%s' may be a name, or a part of the %s; if it is a name, use the words below",
+                   "'%s' may be a name, or a part of the %s; for a name, use the command below",
                    args->names[0], command->noun);
     } else if (args->n_names < command->names_min) {
         parse->is_incomplete = parse->error == NULL;

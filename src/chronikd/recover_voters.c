@@ -101,10 +101,10 @@ static int recover_run(struct unsafe_recovery *s, const struct options *options,
         return EXIT_CLEAN;
     }
     if (strcmp(options->recover_cluster, identity->cluster_id) != 0) {
-        return recover_refuse(EXIT_CONFIG,
-                              mem_sprintf("%s is of the cluster %s, not of %s: nothing was changed",
-                                          options->data_dir, identity->cluster_id,
-                                          options->recover_cluster));
+        return recover_refuse(
+            EXIT_CONFIG,
+            mem_sprintf("%s belongs to cluster %s, not to %s: nothing was changed",
+                        options->data_dir, identity->cluster_id, options->recover_cluster));
     }
     if (unsafe_recovery_force(s, &term) != 0) {
         return recover_refuse(EXIT_STORAGE, mem_strdup(s->message));

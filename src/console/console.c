@@ -144,7 +144,7 @@ static void console_take_query(struct console *console, struct http_request *req
     if (key.len != sizeof console->key - 1 || !crypto_equal(key.data, console->key, key.len)) {
         console_refuse(request, 403, "open the address that chronikctl console has printed");
     } else if (body.len == 0 || body.data[body.len - 1] != '\0') {
-        console_refuse(request, 400, "a query is words, each with a zero byte behind it");
+        console_refuse(request, 400, "a query must consist of NUL-terminated words");
     } else {
         struct console_query *query = mem_zalloc(sizeof *query);
         query->console = console;
@@ -177,7 +177,7 @@ static void console_serve_file(struct http_request *request)
 static void console_route(void *arg, struct http_request *request)
 {
     if (!console_is_local(request)) {
-        console_refuse(request, 403, "this page is for this machine: http://127.0.0.1");
+        console_refuse(request, 403, "the console is local: use http://127.0.0.1");
     } else if (strcmp(request->method, "POST") == 0 && strcmp(request->path, "/ask") == 0) {
         console_take_query(arg, request);
     } else if (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0) {

@@ -66,7 +66,7 @@ static bool kafka_topics_select(struct kafka *k, struct topics *ret_topics)
     struct uuid by_id = UUID_ZERO;
     size_t n = 0;
     if (id != NULL && !uuid_parse(text_of(id), &by_id)) {
-        kafka_failed(k, "Input string `%s` is no topic id", id);
+        kafka_failed(k, "Input string `%s` is not a topic id", id);
         return false;
     }
     struct topic_filter filter = { .excludes_internal = kafka_has(k, "exclude-internal") };

@@ -152,7 +152,7 @@ static void issuer_on_refresh_timer(struct timer *timer)
     issuer_read(container_of(timer, struct issuer, next));
 }
 
-void issuer_misses_key(struct issuer *issuer)
+void issuer_report_unknown_key(struct issuer *issuer)
 {
     uint64_t now = loop_now_ns(issuer->loop);
     if (issuer->missed_ns == 0 || now >= issuer->missed_ns + AGAIN_S * NS_PER_S) {

@@ -94,7 +94,7 @@ bool scram_matches_slowly(const struct scram_credential *credential, struct text
                         scram_key_len(credential->mechanism));
 }
 
-unsigned scram_write_word(const uint8_t random[SCRAM_SEED], uint8_t to[SCRAM_WORD_MAX])
+unsigned scram_write_base36(const uint8_t random[SCRAM_SEED], uint8_t to[SCRAM_WORD_MAX])
 {
     static const char DIGITS[] = "0123456789abcdefghijklmnopqrstuvwxyz";
     uint8_t number[SCRAM_SEED], digits[SCRAM_WORD_MAX];
@@ -120,7 +120,7 @@ unsigned scram_write_word(const uint8_t random[SCRAM_SEED], uint8_t to[SCRAM_WOR
 
 void scram_set_salt(struct scram_credential *credential, const uint8_t random[SCRAM_SEED])
 {
-    credential->salt_len = (uint8_t)scram_write_word(random, credential->salt);
+    credential->salt_len = (uint8_t)scram_write_base36(random, credential->salt);
 }
 
 void scram_make_decoy(struct scram_credential *ret_credential, enum sasl_mechanism mechanism,

@@ -83,7 +83,7 @@ void schema_check(struct schema *schema)
 {
     for (struct api *api = schema->apis; api != NULL; api = api->next) {
         if (api->request.root == NULL || (!api->is_record && api->response.root == NULL)) {
-            fail(api->file, api->line, "an api has a 'request' and a 'response'");
+            fail(api->file, api->line, "an api must have a 'request' and a 'response'");
         }
         for (struct api *other = api->next; other != NULL; other = other->next) {
             if (text_equal(api->name, other->name) || (api->key >= 0 && api->key == other->key)) {

@@ -83,7 +83,7 @@ void api_release(struct api *api);
 void api_start(struct api *api);
 
 /* Resumes Produce requests that waited for room in the store. */
-void produce_has_room(struct api *api);
+void produce_resume_waiting(struct api *api);
 
 /* Hands a request to its handler, now or when the broker is ready. */
 void api_handle(struct request *request);

@@ -46,7 +46,7 @@ const struct jwk_set *issuer_keys_set(const struct issuer_keys *keys); /* Return
 void issuer_return(struct issuer_keys *keys);
 
 /* Reports a token with an unknown key id: the keys are read again, at most every ten seconds. */
-void issuer_misses_key(struct issuer *issuer);
+void issuer_report_unknown_key(struct issuer *issuer);
 bool issuer_is_reading(const struct issuer *issuer);
 
 #endif

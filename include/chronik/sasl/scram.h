@@ -54,7 +54,7 @@ enum { SCRAM_WORD_MAX = 26 };
 
 /* Writes 130 random bits as letters and digits: for salts, which look like those of Apache Kafka's
  * tools, and for passwords. Returns the length. */
-unsigned scram_write_word(const uint8_t random[SCRAM_SEED], uint8_t to[SCRAM_WORD_MAX]);
+unsigned scram_write_base36(const uint8_t random[SCRAM_SEED], uint8_t to[SCRAM_WORD_MAX]);
 void scram_set_salt(struct scram_credential *credential, const uint8_t random[SCRAM_SEED]);
 
 /* Makes a credential for a user that does not exist, so that responses do not reveal which users

@@ -473,7 +473,7 @@ static void produce_check_again(struct produce_state *state)
     }
 }
 
-void produce_has_room(struct api *api)
+void produce_resume_waiting(struct api *api)
 {
     struct list *first;
     list_splice_back(&api->yields, &api->no_room); /* what yielded has waited for longer */

@@ -110,7 +110,7 @@ static bool bearer_waits(struct bearer *bearer)
     if (bearer->result != JWT_KEY_UNKNOWN || bearer->until_ns != 0) {
         return false;
     }
-    issuer_misses_key(bearer->issuer);
+    issuer_report_unknown_key(bearer->issuer);
     if (issuer_is_reading(bearer->issuer)) {
         bearer->until_ns = loop_now_ns(loop) + KEYS_WAIT_S * NS_PER_S;
         timer_init(&bearer->again, loop, bearer_wait);

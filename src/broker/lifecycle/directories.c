@@ -309,7 +309,7 @@ static void directory_failed(void *arg, int error, const char *message)
     if (broker->state < BROKER_SERVING || directory_is_vital(broker, directory->store)) {
         broker_fail(broker, EXIT_STORAGE);
     } else if (broker->state == BROKER_SERVING) {
-        produce_has_room(&broker->api);
+        produce_resume_waiting(&broker->api);
         timer_set_in(&directory->timeout,
                      ms_to_ns(broker_setting(broker, SETTING_LOG_DIR_FAILURE_TIMEOUT_MS)));
     }
@@ -327,7 +327,7 @@ static void directory_has_room(void *arg)
 {
     struct broker *broker = broker_of(arg);
     full_disk_changed(&broker->replicas);
-    produce_has_room(&broker->api);
+    produce_resume_waiting(&broker->api);
     fetchers_resume(&broker->replicas);
 }
 

@@ -208,6 +208,18 @@ static bool is_leaderless(const struct image *image, const struct log *log)
     return p != NULL && p->n_isr == 0 && p->n_elr == 0;
 }
 
+/* A topic's logs may lie in several directories. */
+static void add_topic(struct names *names, const char *topic)
+{
+    struct text rest = text_part((const char *)names->text.data, names->text.len);
+    while (rest.len > 0) {
+        if (text_is(text_trim(text_cut(&rest, ',')), topic)) {
+            return;
+        }
+    }
+    add_name(names, "", topic);
+}
+
 static void summarize_log(struct log *log, void *arg)
 {
     struct summary *s = arg;
@@ -216,10 +228,10 @@ static void summarize_log(struct log *log, void *arg)
         return;
     }
     if (topic != s->last) {
-        add_name(topic->adopted && !topic->internal ? &s->unknown : &s->taken, "", topic->name);
+        add_topic(topic->adopted && !topic->internal ? &s->unknown : &s->taken, topic->name);
     }
     if (topic != s->last_leaderless && is_leaderless(s->image, log)) {
-        add_name(&s->leaderless, "", topic->name);
+        add_topic(&s->leaderless, topic->name);
         s->last_leaderless = topic;
     }
     s->last = topic;

@@ -278,7 +278,9 @@ void run_group_forget(struct ctl *ctl)
             output_number(&ctl->output, commit->offset);
         } else if (group_is_share(group) && topic != NULL &&
                    topics_is_selected(ctl, commit->topic, -1)) {
-            ctl_fail(ctl, CTL_USAGE, "a share group forgets whole topics: --topic %s", topic->name);
+            ctl_fail(ctl, CTL_USAGE,
+                     "the offsets of a share group are deleted for whole topics: use --topic %s",
+                     topic->name);
             return;
         }
     }

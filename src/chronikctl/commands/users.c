@@ -33,7 +33,7 @@ static struct text user_make_password(struct ctl *ctl)
 {
     uint8_t random[SCRAM_SEED], word[SCRAM_WORD_MAX];
     loop_random(ctl->loop, random, sizeof random);
-    unsigned len = scram_write_word(random, word);
+    unsigned len = scram_write_base36(random, word);
     return arena_text(&ctl->arena, text_part((char *)word, len));
 }
 

@@ -99,7 +99,7 @@ static void dead_letters_drop(struct dead_letters *letters, const char *why)
                    &suppressed)) {
         diag_warn(manager->coord->diag, DIAG_COORD,
                   "records are archived without a dead letter: %s group=%.*s topic=%s "
-                  "partition=%" PRId32 " offset=%" PRId64 " suppressed=%" PRIu32,
+                  "partition=%" PRId32 " offset=%" PRId64 " not_shown=%" PRIu32,
                   why, TEXT_ARG(text_head(sp->key.group_id, 200)), letters->source,
                   sp->key.partition, letters->runs.items[0].first, suppressed);
     }

@@ -85,8 +85,8 @@ static bool marker_is_there(const struct txn *txn, const struct txn_partition *p
     if (error == KAFKA_INVALID_PRODUCER_EPOCH) {
         diag_error(
             txn->all->log->diag, DIAG_COORD,
-            "a partition does not take the end of a transaction, since its producer has gone "
-            "on there: compare what its readers see with what was sent "
+            "a partition rejected a transaction marker because it has a newer producer epoch: "
+            "compare the consumed records with the produced ones "
             "transactional_id=%.*s topic=%.*s partition=%" PRId32 " epoch=%d",
             TEXT_ARG(txn->id), TEXT_ARG(p->topic), p->index, (int)txn->facts.epoch);
     }

@@ -117,7 +117,7 @@ static void maker_end(struct chunk_maker *maker)
         j->no_space = true;
         j->events->progress(j->arg);
     } else {
-        journal_fail(j, error, "make a chunk of the journal");
+        journal_fail(j, error, "create a journal chunk");
     }
     free(maker->path);
     free(maker);

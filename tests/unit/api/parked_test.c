@@ -131,7 +131,7 @@ static void what_waits_for_room_obeys_the_newest_rules(struct node *node, struct
     check(list_first(&api->no_room) == &first && first.next != &api->no_room);
     struct machine *was = machine_enter(&node->machine);
     list_remove(&first);
-    produce_has_room(api);
+    produce_resume_waiting(api);
     machine_leave(was);
     answers_wait(&produced, 2);
     check(produced.last == KAFKA_TOPIC_AUTHORIZATION_FAILED);

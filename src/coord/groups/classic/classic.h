@@ -196,7 +196,7 @@ enum kafka_error classic_append(struct classic_group *group);
 
 /* Copies `template`, and calls its `done` when the appended records are committed or have failed.
  * The call may come before this function returns. */
-void classic_wait(struct classic_group *group, const struct classic_save *template);
+void classic_wait_for_commit(struct classic_group *group, const struct classic_save *template);
 
 int32_t classic_rebalance_ms(const struct classic_group *group); /* the longest of its members */
 

@@ -123,7 +123,7 @@ static void replace_quietly(struct classic_member *member, struct group_join *jo
         member_finish_join(member, error, text_of(""));
         return;
     }
-    classic_wait(group, &save);
+    classic_wait_for_commit(group, &save);
 }
 
 static void replace_static(struct classic_member *member, struct group_join *join, struct text id)

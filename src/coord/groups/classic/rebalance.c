@@ -193,7 +193,7 @@ static void saved(struct coord_wait *wait, enum kafka_error error)
     free(save);
 }
 
-void classic_wait(struct classic_group *group, const struct classic_save *template)
+void classic_wait_for_commit(struct classic_group *group, const struct classic_save *template)
 {
     struct classic_save *save = mem_dup(template, sizeof *save);
     save->group = group;

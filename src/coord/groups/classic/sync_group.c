@@ -131,7 +131,7 @@ static void sync_lead(struct classic_group *group, const struct sync_group_reque
         take_assignments(group, &sync_group_request_default);
         fail_sync(group, error);
     } else {
-        classic_wait(group, &save);
+        classic_wait_for_commit(group, &save);
     }
 }
 
