@@ -138,11 +138,10 @@ static void a_gap_after_an_expired_batch_counts_only_without_compaction(void **s
     assert_int_equal(send_one(1, 7, 0), KAFKA_NONE);
     assert_int_equal(send_one(1, 7, 5), KAFKA_NOT_LEADER_OR_FOLLOWER);
     run_ms(&fx, 2000);
-    config_set_put(&fx.file, text_of("producer.id.expiration.ms"), text_of("1000"));
     assert_int_equal(send_one(1, 7, 5), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
     p->topic->config.log.compact = true;
+    p->topic->config.log_append_time = true; /* so far the batches were of 1970 */
     assert_int_equal(send_one(1, 7, 5), KAFKA_NONE);
-    config_set_put(&fx.file, text_of("producer.id.expiration.ms"), text_of("2000000000"));
     assert_int_equal(send_one(1, 7, 9), KAFKA_NOT_LEADER_OR_FOLLOWER);
     end();
 }
