@@ -2,6 +2,7 @@ pkg_check_modules(UV REQUIRED libuv)
 pkg_check_modules(URING REQUIRED liburing)
 pkg_check_modules(MHD REQUIRED libmicrohttpd)
 pkg_check_modules(PCRE REQUIRED libpcre2-8)
+pkg_check_modules(CURL REQUIRED libcurl>=7.87) # its header only: net/http_client.c loads it
 
 chronik_layer(io
   SOURCES
@@ -22,10 +23,12 @@ chronik_layer(io
     loop/process.c
     loop/process_log.c
     loop/timer.c
+    md5.c
     net/address.c
     net/dial.c
     net/handover.c
     net/http.c
+    net/http_client.c
     net/listener.c
     net/host_locality.c
     net/cidr.c

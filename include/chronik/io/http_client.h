@@ -1,0 +1,54 @@
+/* An HTTP client with persistent connections, for object stores (libcurl).
+ *
+ * The library is loaded by the first http_client_new(), so a process without a client does not pay
+ * for it. Transfers and their TLS run on one thread of the client's own. Redirects are not
+ * followed, and no proxy is used. */
+#ifndef CHRONIK_IO_HTTP_CLIENT_H
+#define CHRONIK_IO_HTTP_CLIENT_H
+
+#include <chronik/base/text.h>
+#include <chronik/io/loop.h>
+
+struct http_client;
+
+struct http_client_options {
+    const char *truststore; /* a PEM file with the trusted authorities; NULL: the system's */
+    unsigned timeout_ms;    /* for connecting, and for a transfer that stalls */
+};
+
+struct http_response {
+    /* 0 if a complete response has arrived, whatever its status. Otherwise -EKEYREJECTED (the
+     * server's certificate), -EMSGSIZE (over the limit), -ETIMEDOUT, or -ECONNRESET for all other
+     * failures; `problem` then describes the failure. */
+    int error;
+    char problem[256];
+    int status;
+    struct buf headers; /* lines "Name: value" */
+    struct buf body;
+};
+
+/* Embedded in its owner. The call, and all that it points to, belongs to the client from
+ * http_client_send() until `done` or http_client_free(). */
+struct http_call {
+    const char *method;
+    const char *url;     /* http:// or https://; the path is sent as it is */
+    const char *headers; /* lines "name:value\n" */
+    struct bytes body;   /* of PUT and POST */
+    size_t max_bytes;    /* of the response's body */
+
+    /* Runs in the events step. The response is freed afterwards; the callback may take its buffers,
+     * and may reuse or free the call. */
+    void (*done)(struct http_call *call, struct http_response *response);
+};
+
+/* Returns 0, or -ELIBACC with the reason in `why` if libcurl cannot be loaded. */
+int http_client_new(struct loop *loop, const struct http_client_options *options, struct buf *why,
+                    struct http_client **ret_client);
+
+/* Abandons the calls in flight: their `done` never runs. May be called from a `done`. */
+void http_client_free(struct http_client *client);
+
+/* Begins the call. The caller limits the number in flight: each takes a connection. */
+void http_client_send(struct http_client *client, struct http_call *call);
+
+#endif
