@@ -42,7 +42,7 @@ if(CHRONIK_SANITIZE)
   add_compile_options(-O1 -fsanitize=${CHRONIK_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CHRONIK_SANITIZE})
   set(chronik_quickly -O0)
-  set(chronik_quick_layers sasl client coord api server options broker ctl)
+  set(chronik_quick_layers sasl bucket client coord api server options broker ctl)
 elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
   # Only the daemon is optimised across files, and of it the way of every request. These layers
@@ -164,7 +164,7 @@ endfunction()
 
 add_subdirectory(src/base)
 add_subdirectory(src/schemac)
-foreach(layer io sasl wire client storage raft meta replica coord api server broker chronikd
+foreach(layer io sasl bucket wire client storage raft meta replica coord api server broker chronikd
         chronikctl)
   add_subdirectory(src/${layer})
 endforeach()

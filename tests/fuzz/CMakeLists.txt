@@ -13,6 +13,7 @@ endfunction()
 
 chronik_fuzz(batch USES chronik_wire)
 chronik_fuzz(broker WITH lone_broker.c ../support/walk.c USES sim_world)
+chronik_fuzz(bucket USES chronik_bucket)
 chronik_fuzz(config USES chronik_options)
 chronik_fuzz(coordinators USES chronik_coord)
 chronik_fuzz(inflate USES chronik_wire)

@@ -1,6 +1,6 @@
 # With sanitizers: the optimised code is tested as a whole, in tests/system and tests/sim.
-foreach(layer base io sasl wire client storage raft meta replica coord api server broker chronikctl
-        chaos)
+foreach(layer base io sasl bucket wire client storage raft meta replica coord api server broker
+        chronikctl chaos)
   add_subdirectory(${layer})
   set_property(DIRECTORY ${layer} PROPERTY LABELS sanitized)
 endforeach()

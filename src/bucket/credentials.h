@@ -1,0 +1,73 @@
+/* The keys that sign requests: fixed ones, or temporary ones that a service issues. */
+#ifndef CHRONIK_SRC_BUCKET_CREDENTIALS_H
+#define CHRONIK_SRC_BUCKET_CREDENTIALS_H
+
+#include <chronik/base/arena.h>
+#include <chronik/bucket/bucket.h>
+#include <chronik/io/http_client.h>
+#include <chronik/io/job.h>
+
+enum credentials_source {
+    CREDENTIALS_NONE,
+    CREDENTIALS_SETTINGS,
+    CREDENTIALS_ENVIRONMENT,
+    CREDENTIALS_WEB_IDENTITY, /* this one and the following are temporary */
+    CREDENTIALS_CONTAINER,
+    CREDENTIALS_INSTANCE,
+};
+
+struct credentials_keys {
+    char *access, *secret; /* NULL: there are none */
+    char *token;           /* or NULL */
+};
+
+struct credentials_fetch;
+
+struct credentials {
+    /* Set by the owner. `changed` runs when a fetch has ended, whatever its result. */
+    struct loop *loop;
+    struct http_client *http;
+    void (*changed)(struct credentials *credentials);
+
+    enum credentials_source source;
+    struct credentials_keys keys;
+    unsigned generation; /* counts the sets of keys */
+    char *problem;       /* why the last fetch failed, or NULL */
+
+    /* Of temporary keys: */
+    struct arena strings;
+    const char *endpoint, *role, *token_file, *authorization;
+    struct credentials_fetch *fetch; /* in progress, or NULL */
+    uint64_t renew_ns, expires_ns;
+};
+
+/* Chooses the source, and sends nothing. Returns 0, or -EINVAL with a message in `why`. */
+int credentials_init(struct credentials *credentials, const struct bucket_options *options,
+                     const char *region, struct buf *why);
+
+/* Free the HTTP client first. A zeroed struct is fine. */
+void credentials_release(struct credentials *credentials);
+
+/* Call it before each request: it begins a fetch if one is due. Returns false if the request has to
+ * wait for `changed`. Otherwise there are keys, or a `problem`, or the source needs none. */
+bool credentials_prepare(struct credentials *credentials);
+
+/* The store has refused the keys of that generation. Returns true if there may be newer ones. */
+bool credentials_reject(struct credentials *credentials, unsigned generation);
+
+/* Returns the source in words; NULL for CREDENTIALS_NONE. */
+const char *credentials_describe(const struct credentials *credentials);
+
+/* Takes the keys from the last response of a fetch. Returns false if it has none. */
+bool credentials_accept(struct credentials *credentials, const struct http_response *response);
+
+/* Returns `value` if it is set and not empty, else likewise the variable, else NULL. */
+const char *option_or_variable(const char *value, const struct bucket_options *options,
+                               const char *variable);
+
+static inline const char *aws_domain(const char *region)
+{
+    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+}
+
+#endif

@@ -1,0 +1,3 @@
+foreach(test formats folder s3)
+  chronik_test(bucket/${test}_test USES chronik_bucket)
+endforeach()
