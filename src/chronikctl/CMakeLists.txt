@@ -81,6 +81,7 @@ chronik_layer(ctl
     commands/queues.c
     commands/quotas.c
     commands/records.c
+    commands/remote_check.c
     commands/settings.c
     commands/status.c
     commands/tokens.c
@@ -147,7 +148,7 @@ chronik_layer(ctl
     records/record_json.c
     records/span.c
     records/write.c
-  USES chronik_client chronik_meta
+  USES chronik_bucket chronik_client chronik_meta
   LIBRARIES ${JANSSON_LIBRARIES})
 
 # It starts in milliseconds: libraries that only brokers need are not loaded.

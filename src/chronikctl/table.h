@@ -72,6 +72,7 @@ struct column {
     X(VIEW, "VIEW")                                                                                \
     X(WORD, "COMMAND")                                                                             \
     X(SHELL, "SHELL")                                                                              \
+    X(URL, "URL")                                                                                  \
     X(FOLDER, "DIR")                                                                               \
     X(FILE, "FILE")
 

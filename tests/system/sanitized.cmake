@@ -25,4 +25,5 @@ set(chronik_sanitized_tests
   daemon/dump_log
   daemon/network_threads
   daemon/signals
-  monitoring/page)
+  monitoring/page
+  remote/check)

@@ -5,7 +5,7 @@
 
 #include <chronik/io/file.h>
 
-enum { WORDS_MAX = 24, FOREIGN_COMMANDS = 250 };
+enum { WORDS_MAX = 24, FOREIGN_COMMANDS = 253 };
 
 /* Parses a line that may have single quotes. The result is the line in chronikctl's own words, with
  * its flags in the table's order; or "! " and the message, or the script that is run instead. */

@@ -1,0 +1,6 @@
+# Object stores: a server of the tests' own, and real ones where they are installed.
+chronik_run(remote/check ${CMAKE_CURRENT_SOURCE_DIR}/check_test --ctl $<TARGET_FILE:chronikctl>)
+foreach(store seaweedfs minio)
+  chronik_run(remote/check_${store} ${CMAKE_CURRENT_SOURCE_DIR}/check_test
+              --ctl $<TARGET_FILE:chronikctl> --store ${store})
+endforeach()
