@@ -213,8 +213,7 @@ static void replica_run(struct meta *meta)
     }
     meta->replica.state = REPLICA_RUNNING;
     if (!meta_runs(meta)) {
-        diag_info(meta->diag, DIAG_ELECTOR,
-                  "ready: this node elects partition leaders while it is the controller");
+        diag_info(meta->diag, DIAG_ELECTOR, "active: elects while this node is the controller");
         meta_run(meta);
     }
     meta_after_raft(meta, 0);
