@@ -48,7 +48,8 @@ static bool options_is_secret(struct text name)
     static const char *const WORDS[] = { "password", "secret", "jaas" };
     const struct config_def *def = config_find(CONFIG_BROKER, name);
     def = def != NULL ? def : config_of_listener(name);
-    for (size_t i = 0; def == NULL && !text_starts_with(name, "-") && i < countof(WORDS); i++) {
+    bool is_foreign = def == NULL && name.len > 0 && name.data[0] != '-';
+    for (size_t i = 0; is_foreign && i < countof(WORDS); i++) {
         if (memmem(name.data, name.len, WORDS[i], strlen(WORDS[i])) != NULL) {
             return true;
         }
