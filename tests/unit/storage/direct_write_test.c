@@ -317,6 +317,7 @@ static void large_appends_do_not_wait_long_for_a_checkpoint(void **state)
     for (; first < 10 * BATCH; first += BATCH) {
         assert_int_equal(fixture_append(fx, small, first, 1, 10), 0);
         fixture_run_durable(fx, small);
+        fx->store->governor.small.last_ns += 3600 * NS_PER_S; /* recent, also on a busy machine */
         n_waits += append_beside(fx, small, first);
     }
     assert_int_equal(fx->log->n_segments, 2);
