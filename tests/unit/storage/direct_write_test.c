@@ -308,6 +308,7 @@ static void large_appends_do_not_wait_long_for_a_checkpoint(void **state)
     uint64_t first = 1, n_waits = 0;
     config.segment_bytes = MIB(64);
     fx->config.direct_writes = true;
+    fx->config.tail_bytes = MIB(32); /* so none waits for segment writes that lag behind */
     begin_log(fx);
     log_configure(fx->log, &config);
     struct log *small = fixture_create(fx, "small", 2, 0, &config);
@@ -317,7 +318,6 @@ static void large_appends_do_not_wait_long_for_a_checkpoint(void **state)
     for (; first < 10 * BATCH; first += BATCH) {
         assert_int_equal(fixture_append(fx, small, first, 1, 10), 0);
         fixture_run_durable(fx, small);
-        fx->store->governor.small.last_ns += 3600 * NS_PER_S; /* recent, also on a busy machine */
         n_waits += append_beside(fx, small, first);
     }
     assert_int_equal(fx->log->n_segments, 2);
