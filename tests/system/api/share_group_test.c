@@ -295,11 +295,11 @@ static void no_member_joins_in_the_middle_of_a_long_alteration(void **state)
     client_close(&member);
 }
 
-/* One node cannot create the topic of the states with three replicas, so the request waits. */
+/* The topic of the states has too many partitions to be created, so the request waits. */
 static void a_node_that_stops_answers_a_request_for_offsets(void **state)
 {
     static const char *const NO_STATES[] = { "offsets.topic.num.partitions=1",
-                                             "share.coordinator.state.topic.replication.factor=3",
+                                             "share.coordinator.state.topic.num.partitions=9999999",
                                              "share.coordinator.write.timeout.ms=600000", NULL };
     struct describe_share_group_offsets_request_topic topic = { text_of("t"), &(int32_t){ 0 }, 1 };
     struct describe_share_group_offsets_request_group group = { text_of("g"), &topic, 1 };
