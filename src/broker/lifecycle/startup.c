@@ -380,8 +380,8 @@ static void broker_changed(void *arg, const struct image_broker *changed)
     }
     if (broker->replicas.log_dirs.running && changed->id == broker->node_id) {
         log_dirs_changed(&broker->replicas);
-        produce_resume_waiting(
-            &broker->api); /* requests may wait for a directory that is offline now */
+        /* Requests may wait for a directory that is offline now. */
+        produce_resume_waiting(&broker->api);
     }
 }
 

@@ -4,6 +4,7 @@
 #include <chronik/base/diag_lines.h>
 #include <chronik/base/pem.h>
 #include <time.h>
+#include <unistd.h>
 
 enum { TOPIC = 2, BROKER = 4, LOGGER = 8, GROUP = 32 };
 
@@ -434,6 +435,13 @@ static void settings_that_change_nothing_here_are_taken_as_kafka_takes_them(void
                  KAFKA_INVALID_REQUEST);
     assert_error(change_one(&client, BROKER, "1", "max.connections.per.ip.overrides", 0, "a:1"),
                  KAFKA_INVALID_REQUEST);
+    bool is_noted = false;
+    for (unsigned i = 0; i < 30000 && !is_noted; i++, usleep(1000)) {
+        char *said = daemon_output(*state);
+        is_noted = strstr(said, "it changes nothing here name=ssl.protocol") != NULL;
+        free(said);
+    }
+    assert_true(is_noted);
     /* What it is already. */
     assert_error(change_one(&client, BROKER, "1", "chronik.admin.listener", 0, ""), KAFKA_NONE);
     client_close(&client);
