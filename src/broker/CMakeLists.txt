@@ -10,13 +10,14 @@ chronik_layer(options
     options/options_file.c
     options/options_invitation.c
     options/options_logins.c
+    options/options_remote.c
     options/options_rules.c
     options/options_print.c
     options/options_resolve.c
     options/options_set.c
     options/options_tls.c
     options/options_tokens.c
-  USES chronik_meta chronik_storage)
+  USES chronik_meta chronik_bucket chronik_storage)
 
 chronik_layer(broker
   SOURCES
@@ -26,6 +27,7 @@ chronik_layer(broker
     lease.c
     log_ends.c
     retention.c
+    tiering.c
     admin/admin.c
     admin/disk_history.c
     admin/health.c

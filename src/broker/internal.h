@@ -134,4 +134,13 @@ struct broker_load {
 
 struct broker_load admin_load(struct broker *broker, const struct process_usage *usage);
 
+/* ---- tiering.c --------------------------------------------------------------------------------*/
+
+/* Opens the bucket of chronik.remote, if that is set. Returns 0, or the exit code after logging the
+ * reason. `memory`: the node's, in bytes. */
+int broker_open_bucket(struct broker *broker, uint64_t memory);
+
+/* Returns chronik.remote, or "". */
+struct text broker_bucket_url(const struct broker *broker);
+
 #endif

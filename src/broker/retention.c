@@ -62,6 +62,7 @@ static void retain(struct timer *timer)
         store_retain(broker->stores.items[i], now_ms,
                      config_number(&config, SETTING_PRODUCER_ID_EXPIRATION_MS));
     }
+    remote_storage_retain(&broker->replicas, now_ms);
     timer_set_in(timer, ms_to_ns(interval_ms));
 }
 
@@ -151,4 +152,5 @@ void broker_retention_stop(struct broker *broker)
 {
     timer_cancel(&broker->retention.timer);
     timer_cancel(&broker->retention.cleaner);
+    remote_storage_stop(&broker->replicas);
 }

@@ -91,6 +91,18 @@ static int folder_walk(struct folder_page *page, struct text dir)
     return error;
 }
 
+/* Removes the key's directories as far as they are empty. A write that loses its directory to this
+ * fails, and is repeated. */
+static void folder_prune(struct bucket_op *op)
+{
+    struct text dir = folder_of_key(op->key);
+    while (dir.len > 0 && dir_remove(folder_path(op, dir)) == 0) {
+        do {
+            dir.len--;
+        } while (dir.len > 0 && dir.data[dir.len - 1] != '/');
+    }
+}
+
 static int folder_perform(struct bucket_op *op)
 {
     const char *path = folder_path(op, text_of(op->key));
@@ -114,6 +126,7 @@ static int folder_perform(struct bucket_op *op)
         if (error == 0) {
             error = dir_sync(folder_path(op, folder_of_key(op->key)));
         }
+        folder_prune(op);
         return error == -ENOENT ? 0 : error;
     default:
         return 0; /* a directory has no rules */

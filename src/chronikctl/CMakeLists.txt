@@ -50,6 +50,7 @@ chronik_layer(ctl
     output_table.c
     parse.c
     parse_flags.c
+    remote.c
     resolve.c
     words.c
     seek.c
@@ -81,7 +82,9 @@ chronik_layer(ctl
     commands/queues.c
     commands/quotas.c
     commands/records.c
+    commands/remote_audit.c
     commands/remote_check.c
+    commands/remote_list.c
     commands/settings.c
     commands/status.c
     commands/tokens.c

@@ -37,6 +37,7 @@ chronik_layer(meta
     controller/controller_partitions.c
     controller/controller_quotas.c
     controller/controller_reassign.c
+    controller/controller_remote.c
     controller/controller_tokens.c
     controller/controller_topics.c
     controller/controller_remove.c
@@ -57,6 +58,7 @@ chronik_layer(meta
     image/image_authorities.c
     image/image_compare.c
     image/image_state.c
+    image/image_remote.c
     image/image_tokens.c
     image/image_users.c
     image/kafka_metadata.c

@@ -24,11 +24,23 @@ chronik_layer(replica
     follow/fetcher_truncate.c
     follow/refetch.c
     follow/throttle.c
+    remote/audit.c
+    remote/cache.c
+    remote/commit.c
+    remote/find.c
+    remote/metrics.c
+    remote/partition.c
+    remote/purge.c
+    remote/read.c
+    remote/restart.c
+    remote/storage.c
+    remote/sweep.c
+    remote/upload.c
     report/catch_up.c
     report/full_disk.c
     report/replica_status.c
     report/topic_metrics.c
     ${generated}
-  USES chronik_meta chronik_storage)
+  USES chronik_bucket chronik_meta chronik_storage)
 # Its test has clocks of its own, so it links nothing else of the layer.
 set_source_files_properties(trusted_clock.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

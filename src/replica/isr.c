@@ -171,7 +171,7 @@ int64_t isr_committed_end(const struct partition *p)
 
 int64_t isr_log_start(const struct partition *p)
 {
-    int64_t start = log_start_is_durable(p->log) ? log_start_offset(p->log) : p->low_watermark;
+    int64_t start = log_start_is_durable(p->log) ? log_local_start(p->log) : p->low_watermark;
     if (!isr_is_large_enough(p)) { /* an eligible replica may lead next */
         return p->low_watermark;
     }

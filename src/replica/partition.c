@@ -120,11 +120,11 @@ static void warn_of_hanging_transaction(struct partition *p)
     }
 }
 
-/* The high watermark is at least the log start, whether or not the records below were committed.
+/* The high watermark is at least the local start, whether or not the records below were committed.
  * The last stable offset mostly follows it, but may wait for a search of the log. */
 static void move_high_watermark(struct partition *p)
 {
-    int64_t end = max_i64(committed_end(p), log_start_offset(p->log));
+    int64_t end = max_i64(committed_end(p), log_local_start(p->log));
     bool moved = end > p->high_watermark;
     if (moved) {
         p->high_watermark = end;
@@ -139,10 +139,11 @@ static void move_high_watermark(struct partition *p)
     }
 }
 
-/* The epoch begins at the log's end, once no truncation or restore can move that. */
+/* The epoch begins at the log's end, once no truncation, restore or restart can move that. */
 static void begin_epoch(struct partition *p)
 {
-    if (log_is_truncating(p->log) || partition_restore_backup(p)) {
+    if (log_is_truncating(p->log) || partition_restore_backup(p) ||
+        (p->remote != NULL && !remote_may_lead(p->remote))) {
         p->epoch_start = INT64_MAX;
     } else {
         log_begin_epoch(p->log, p->leader_epoch);
@@ -173,8 +174,8 @@ static void partition_advance(struct loop_task *task)
     move_high_watermark(p);
     if (p->role == PARTITION_LEADER) {
         int64_t start = isr_log_start(p);
-        if (start > p->low_watermark) {
-            p->low_watermark = start;
+        if (start > p->low_watermark && log_start_offset(p->log) > p->low_watermark) {
+            p->low_watermark = min_i64(start, log_start_offset(p->log));
             notify_watches(p);
         }
         acknowledge(&p->durable_waits, log_durable_end(p->log));
@@ -192,6 +193,10 @@ void partition_appended(struct partition *p)
 
 int partition_delete_records(struct partition *p, int64_t offset)
 {
+    if (remote_range(p->remote) != NULL) {
+        remote_move_start(p->remote, offset);
+        return 0;
+    }
     int error = log_move_start(p->log, offset, NULL, NULL);
     partition_appended(p); /* followers get the log start as they get records */
     return error;
@@ -211,7 +216,7 @@ void partition_configure_log(struct partition *p)
     struct log_config config = p->topic->config.log;
     const struct log *copy;
     log_move_target(p, &copy);
-    config.compact &= copy == NULL;
+    config.compact &= copy == NULL && remote_range(p->remote) == NULL;
     log_configure(p->log, &config);
 }
 
@@ -240,6 +245,9 @@ static void open_log(struct partition *p)
 static void close_log(struct partition *p)
 {
     log_move_release(p);
+    if (p->remote != NULL) {
+        remote_close_log(p->remote);
+    }
     if (p->log != NULL) {
         log_discard_cancel(&p->following.discard);
         log_listen(p->log, NULL, NULL);
@@ -297,6 +305,9 @@ void partition_free(struct partition *p, enum partition_end end)
         watch->changed(watch);
     }
     close_log(p);
+    if (p->remote != NULL) {
+        remote_partition_free(p->remote);
+    }
     list_remove(&p->dir.link);
     for (size_t i = 0; end == PARTITION_DELETED && i < p->replicas->stores->n; i++) {
         struct log *log = replica_log_in(p, p->replicas->stores->items[i]);
@@ -392,7 +403,8 @@ static void partition_begin_to_follow(struct partition *p, const struct image_pa
         p->following.leader_high_watermark = -1;
         leave_role(p, PARTITION_FOLLOWER);
         const char *damage = log_damage(p->log);
-        if (damage == NULL || !partition_refetch(p, DISCARD_REFETCH, damage)) {
+        if ((damage == NULL || !partition_refetch(p, DISCARD_REFETCH, damage)) &&
+            (p->remote == NULL || !remote_skip_ahead(p->remote, false))) {
             fetcher_follow(p);
         }
     }
@@ -409,6 +421,7 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
     if (p->replicas->log_dirs.several) {
         follow_directory(p, state);
     }
+    remote_follow(p, state);
     replica_status_update(p, state, new_epoch);
     if (p->log == NULL || store_is_offline(p->dir.store) ||
         !partition_keeps_log(p, state->leader == p->replicas->node_id, new_epoch)) {

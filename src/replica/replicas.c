@@ -170,6 +170,9 @@ static void replicas_configure(struct replicas *r, struct topic_replicas *topic,
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         struct partition *p = topic->partitions[i];
         if (p != NULL && p->log != NULL) {
+            if (p->remote != NULL || topic->config.tiering.enabled) {
+                remote_follow(p, &from->partitions[i]);
+            }
             partition_configure_log(p);
             replica_status_recount(p);
         }
@@ -234,11 +237,13 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
 void replicas_release(struct replicas *r)
 {
     log_dirs_stop(r);
+    remote_storage_stop(r);
     map_each (node, &r->by_id) {
         topic_free(r, container_of(node, struct topic_replicas, by_id), PARTITION_STOPS);
     }
     map_release(&r->by_name);
     map_release(&r->by_id);
+    remote_storage_free(r);
     fetchers_release(r);
     loop_task_cancel(&r->send_proposals);
     timer_cancel(&r->lag);
@@ -280,6 +285,7 @@ void replicas_start(struct replicas *r, const struct stores *stores, struct meta
     r->started = true;
     r->rack_aware = selects_by_rack(r);
     log_dirs_start(r);
+    remote_storage_start(r);
     stores_each(stores, drop_if_foreign, r);
     for (size_t i = 0; i < image_topic_count(image); i++) {
         replicas_topic_changed(r, image_topic_at(image, i));

@@ -51,6 +51,10 @@ chronik_layer(storage
     recovery/recover_direct.c
     recovery/recover_save.c
     recovery/recovery.c
+    remote/log_remote.c
+    remote/manifest.c
+    remote/remote_name.c
+    remote/remote_segment.c
     segment/files.c
     segment/index.c
     segment/index_load.c

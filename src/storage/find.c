@@ -533,6 +533,16 @@ static void find_begin(struct find_op *op)
 
 int log_find(struct log *log, struct log_find *find)
 {
+    if (log->remote == NULL) {
+        return log_find_local(log, find);
+    }
+    find->is_remote = true;
+    return log->remote->find(log->remote, find);
+}
+
+int log_find_local(struct log *log, struct log_find *find)
+{
+    find->is_remote = false;
     find->op = NULL;
     find->offset = find->found_timestamp = -1;
     find->leader_epoch = -1;
@@ -561,7 +571,11 @@ void log_find_cancel(struct log_find *find)
 {
     struct find_op *op = find->op;
     if (op != NULL) {
-        op->find = NULL;
+        if (find->is_remote) {
+            log_remote_cancel(find->op);
+        } else {
+            op->find = NULL;
+        }
         find->op = NULL;
     }
 }

@@ -16,6 +16,7 @@
  *   truncate/        truncation, log start, deletion, retention: journal first, files second
  *   checkpoint/      records what is durable in files, so that the journal may drop it
  *   compaction/      retains the last record of each key
+ *   remote/          the formats of remote storage, and what a log does for its remote tier
  *   recovery/        rebuilds the logs from checkpoint and journal, at a start
  *   dump/            prints the contents of a directory
  *
@@ -29,6 +30,7 @@
 #include <chronik/io/timer.h>
 #include <chronik/storage/epochs.h>
 #include <chronik/storage/kafka_files.h>
+#include <chronik/storage/log_remote.h>
 #include <chronik/storage/producers.h>
 
 #include "storage/checkpoint/checkpoints.h"
@@ -101,6 +103,8 @@ struct log {
 
     /* The members above are all that a checkpoint reads of an idle log: it prefetches them. */
     struct log_config config;
+    int64_t first;             /* the log start offset; `start` is the local start */
+    struct log_remote *remote; /* NULL: the log has no remote tier */
     struct journal_owner owner;
     void (*moved)(void *arg);
     void *moved_arg;
@@ -263,6 +267,13 @@ struct log *log_new(struct store *store, const struct uuid *topic_id, struct tex
                     int32_t partition, const struct log_config *config);
 struct log *log_ref(struct log *log);
 void log_unref(struct log *log);
+
+/* Sets the local start, and the log start that follows from it. */
+static inline void log_set_start(struct log *log, int64_t start)
+{
+    log->start = start;
+    log->first = log->remote != NULL ? min_i64(log->remote->start, start) : start;
+}
 
 /* The key of a log in maps. */
 struct log_key {

@@ -233,6 +233,11 @@ int32_t log_partition(const struct log *log)
 
 int64_t log_start_offset(const struct log *log)
 {
+    return log->first;
+}
+
+int64_t log_local_start(const struct log *log)
+{
     return log->start;
 }
 

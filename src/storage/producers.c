@@ -111,6 +111,13 @@ void producers_expire(struct producers *producers, int64_t now_ms, int64_t expir
     }
 }
 
+void producers_trim(struct producers *producers, size_t max)
+{
+    while (producers->map.n > max) {
+        producers_forget(producers, producers_of_node(map_first(&producers->map)));
+    }
+}
+
 void producers_count_in(struct producers *producers, struct account *account, struct text name)
 {
     account_add_owner(account, &producers->owner, name);

@@ -340,3 +340,35 @@ void producers_encoder_release(struct producers_encoder *e)
     buf_release(&e->snapshot.content);
     buf_release(&e->window.content);
 }
+
+/* ---- both files as one ------------------------------------------------------------------------*/
+
+void producers_pack(const struct producers *producers, struct buf *out)
+{
+    size_t at = out->len;
+    if (producers_count(producers) > 0) {
+        buf_put_be32(out, 0);
+        producers_encode(producers, out);
+        store_be32(out->data + at, (uint32_t)(out->len - at - 4));
+        producers_encode_window(producers, out);
+    }
+}
+
+bool producers_split(struct bytes packed, struct bytes *ret_snapshot, struct bytes *ret_window)
+{
+    if (packed.len < 4 || load_be32(packed.data) > packed.len - 4) {
+        return false;
+    }
+    size_t len = load_be32(packed.data);
+    *ret_snapshot = bytes_part(packed, 4, len);
+    *ret_window = bytes_part(packed, 4 + len, packed.len - 4 - len);
+    return true;
+}
+
+void producers_unpack(struct producers *producers, struct bytes packed)
+{
+    struct bytes snapshot, window;
+    if (producers_split(packed, &snapshot, &window) && producers_decode(producers, snapshot) == 0) {
+        (void)producers_decode_window(producers, window);
+    }
+}

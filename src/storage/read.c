@@ -636,7 +636,11 @@ static int read_now(struct log *log, struct log_read *read)
         return -ENOENT;
     }
     if (read->offset < log->start || read->offset > log->end) {
-        return -ERANGE;
+        if (read->offset < log->first || read->offset > log->end || read->is_local) {
+            return -ERANGE;
+        }
+        /* With an `op`, the segment has left the disk during the read. */
+        return read->op == NULL ? log->remote->read(log->remote, read) : -EAGAIN;
     }
     if (read->offset >= below) {
         return 0;
@@ -667,6 +671,10 @@ int log_read(struct log *log, struct log_read *read)
     if (error != -EINPROGRESS) {
         return error;
     }
+    read->is_remote = read->op != NULL;
+    if (read->is_remote) {
+        return error;
+    }
     struct read_op *op = mem_zalloc(sizeof *op);
     op->log = log_ref(log);
     op->read = read;
@@ -688,7 +696,11 @@ void log_read_cancel(struct log_read *read)
 {
     struct read_op *op = read->op;
     if (op != NULL) {
-        op->read = NULL;
+        if (read->is_remote) {
+            log_remote_cancel(read->op);
+        } else {
+            op->read = NULL;
+        }
         read->op = NULL;
     }
 }

@@ -34,6 +34,12 @@ static uint64_t space_left(const struct store *store)
     return store->space.available > kept ? store->space.available - kept : 0;
 }
 
+bool store_is_short_of_space(const struct store *store)
+{
+    uint64_t margin = min_u64(RESERVE_MAX, store->space.total / 10);
+    return store->space.full || (store->space.total > 0 && space_left(store) < margin);
+}
+
 static void space_measure(struct job *job)
 {
     struct space_check *check = container_of(job, struct space_check, job);

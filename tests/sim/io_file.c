@@ -330,7 +330,7 @@ int file_remove(const char *path)
     return remove_name(path, false);
 }
 
-static int dir_remove(const char *path)
+int dir_remove(const char *path)
 {
     return remove_name(path, true);
 }

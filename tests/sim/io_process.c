@@ -9,6 +9,12 @@ uint64_t process_raise_file_limit(void)
     return MACHINE_FILES_MAX;
 }
 
+const char *process_variable(const char *name)
+{
+    (void)name;
+    return NULL;
+}
+
 void process_ignore_sigpipe(void)
 {
 }

@@ -59,6 +59,10 @@ static void be_born(struct life *life)
     if (plan->rest_ns > 0) {
         watch_retention(life->watch, deleted, life);
     }
+    if (plan->tiering.is_on) {
+        uint64_t delay_ns = plan->tiering.delete_delay_ms * NS_PER_MS;
+        store_service_open(&plan->tiering.faults, watch_bucket(life->watch, delay_ns), life->watch);
+    }
     bool rolls = plan->roll_ms > 0 || plan->tune_ns > 0 || plan->rest_ns > 0;
     watch_compaction(life->watch, plan->n_names > 0, plan->txns.compact,
                      rolls || plan->wrong_clock >= 0);
@@ -253,6 +257,9 @@ static void begin_to_work(struct life *life)
     if (life->plan.delete_ns > 0) {
         life->deleter = deleter_new(&life->client, &life->history, life->plan.delete_ns);
     }
+    if (life->plan.tiering.change_ns > 0) {
+        tiering_operator_start(life);
+    }
     if (life->plan.book_ns > 0) {
         life->offset_client = offset_client_new(&life->client, &life->history, life->plan.book_ns);
     }
@@ -279,6 +286,9 @@ static void heal(struct life *life)
     life->healed = true;
     nemesis_stop(life);
     network_heal();
+    if (life->plan.tiering.is_on) {
+        store_service_heal();
+    }
     for (unsigned i = 0; i < life->plan.n_nodes; i++) {
         struct node *node = &life->nodes[i];
         node->machine.drive.faults.write_error = node->machine.drive.faults.sync_error = 0;
@@ -375,6 +385,22 @@ static void raise_dedupe_buffer(struct life *life)
     }
 }
 
+static bool bucket_is_settled(struct life *life)
+{
+    return all_serve(life) && watch_bucket_is_settled(life->watch, false);
+}
+
+/* An object that came late waits for the audit of an idle partition, 720 delays later. */
+static bool settle_bucket(struct life *life)
+{
+    uint64_t audit_ns = 720 * NS_PER_MS * life->plan.tiering.delete_delay_ms;
+    if (life->plan.tiering.is_on &&
+        !run_until(life, bucket_is_settled, life->plan.liveness_ns + audit_ns, "bucket settled")) {
+        watch_bucket_is_settled(life->watch, true);
+    }
+    return !world->failed;
+}
+
 static void judge(struct life *life)
 {
     if (!run_until(life, groups_are_settled, life->plan.liveness_ns, "groups stable")) {
@@ -393,6 +419,9 @@ static void judge(struct life *life)
     if (life->queue != NULL &&
         !run_until(life, queue_has_ended, 3 * life->plan.liveness_ns, "stuck: queue drained")) {
         queue_explain(life->queue);
+        return;
+    }
+    if (!settle_bucket(life)) {
         return;
     }
     life->final = consumer_new(&life->client, &life->history, READS_AT_THE_END);
@@ -490,6 +519,31 @@ static bool suits_queue(const struct life_plan *plan)
            plan->restore_ns + plan->forget_ns + plan->accept_ns + plan->outlive_ns == 0;
 }
 
+/* A life with a bucket is otherwise like one of a lower seed. */
+static void draw_life(struct life_plan *plan, uint64_t seed)
+{
+    static const uint64_t KINDS[] = { 0,
+                                      0,
+                                      0,
+                                      0,
+                                      0,
+                                      LIFE_SEEDS_WITH_DRIVES,
+                                      LIFE_SEEDS_WITH_DRIVES,
+                                      LIFE_SEEDS_WITH_RULES,
+                                      LIFE_SEEDS_WITH_QUEUE };
+    bool has_bucket = seed >= LIFE_SEEDS_WITH_BUCKET;
+    seed = has_bucket ? KINDS[seed % countof(KINDS)] : seed;
+    do {
+        *plan = (struct life_plan){ 0 };
+        plan_draw(plan, seed);
+        plan_draw_rare(plan);
+        if (seed >= LIFE_SEEDS_WITH_DRIVES && seed < LIFE_SEEDS_WITH_RULES) {
+            plan_draw_drives(plan);
+        }
+        plan->has_queue = seed >= LIFE_SEEDS_WITH_QUEUE;
+    } while ((plan->has_queue && !suits_queue(plan)) || (has_bucket && !plan_draw_tiering(plan)));
+}
+
 void life_run(uint64_t seed, const struct life_options *options, struct life_result *ret_result)
 {
     struct life *life = mem_zalloc(sizeof *life);
@@ -498,15 +552,7 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
     life->world.verbose = options->verbose;
     life->world.detail = options->detail;
     life->world.hashes = options->hashes;
-    do {
-        life->plan = (struct life_plan){ 0 };
-        plan_draw(&life->plan, seed);
-        plan_draw_rare(&life->plan);
-        if (seed >= LIFE_SEEDS_WITH_DRIVES && seed < LIFE_SEEDS_WITH_RULES) {
-            plan_draw_drives(&life->plan);
-        }
-        life->plan.has_queue = seed >= LIFE_SEEDS_WITH_QUEUE;
-    } while (life->plan.has_queue && !suits_queue(&life->plan));
+    draw_life(&life->plan, seed);
     const struct life_plan *plan = &life->plan;
     if (options->disasters && plan->outlive_ns + plan->accept_ns + plan->scatter_ns == 0) {
         *ret_result = (struct life_result){ .ok = true, .skipped = true };
@@ -539,6 +585,7 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
     };
     memcpy(ret_result->why, life->world.why, sizeof ret_result->why);
     network = NULL;
+    store_service_close();
     world = NULL;
     fiber_forget_stacks();
     memory_drop(NULL);

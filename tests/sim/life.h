@@ -15,6 +15,7 @@
 #include "topic_churn.h"
 #include "queue.h"
 #include "rules.h"
+#include "tiering.h"
 #include "txns.h"
 #include "upgrader.h"
 #include "watch.h"
@@ -33,6 +34,9 @@ enum { LIFE_SEEDS_WITH_RULES = 1000000 };
 /* Seeds from here on have a share group, too (queue.h). */
 enum { LIFE_SEEDS_WITH_QUEUE = 2000000 };
 
+/* Seeds from here on have a bucket (tiering.h), and some of them drives, rules or a share group. */
+enum { LIFE_SEEDS_WITH_BUCKET = 3000000 };
+
 /* Mean times between faults of nodes with several drives; 0: none. */
 struct drives_plan {
     bool several;
@@ -48,7 +52,7 @@ struct life_plan {
     uint64_t join_ns;                /* between moments when one does; 0: all are voters */
     unsigned n_topics, n_partitions; /* partitions of each */
     int16_t replication;
-    char topic_configs[400]; /* "name=value name=value" */
+    char topic_configs[460]; /* "name=value name=value" */
     bool compact;            /* what topics do with old records */
     unsigned min_isr;        /* min.insync.replicas of topics */
     unsigned n_names; /* of records in each partition, if topics are tables; 0: they are not */
@@ -113,6 +117,7 @@ struct life_plan {
     uint64_t rules_ns;   /* between changes of access rules; 0: there is no authorizer */
     bool has_queue;
     struct drives_plan drives;
+    struct tiering_plan tiering;
     uint64_t raft_entries; /* between snapshots of the metadata; 0: as ever */
 };
 

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "bucket.h"
 #include "io_internal.h"
 
 #define FIRST_DAY_MS INT64_C(1767225600000) /* 2026-01-01 */
@@ -55,6 +56,7 @@ static void forget_process(struct machine *machine, bool tell)
 {
     struct machine *was = machine_enter(NULL);
     network_die(machine, tell);
+    store_service_forget(machine);
     disk_die(machine);
     jobs_die(machine);
     list_each (it, &machine->files) {

@@ -6,7 +6,7 @@
 
 #include <chronik/broker/broker.h>
 
-enum { NODE_SETTINGS_MAX = 56, NODES_MAX = 7 };
+enum { NODE_SETTINGS_MAX = 64, NODES_MAX = 7 };
 
 struct watch;
 

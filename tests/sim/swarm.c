@@ -309,7 +309,8 @@ static void draw_release(struct life_plan *plan)
     if (maybe(85)) {
         return;
     }
-    plan->old_level = (int16_t)between(plan->join_ns > 0 ? LEVEL_OF_MOVES : 1, LEVEL_MAX - 1);
+    plan->old_level =
+        (int16_t)between(plan->join_ns > 0 ? LEVEL_OF_MOVES : 1, LEVEL_OF_DIRECTORIES - 1);
     plan->upgrade_ns = between(100, 1000) * NS_PER_MS;
     plan->lapse_ns = plan->unmount_ns = plan->replace_disk_ns = plan->loss_ns = 0;
     if (plan->old_level < LEVEL_OF_MOVES) {
@@ -480,6 +481,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
             node_set(node, "chronik.scrub.bytes.per.second=%u", 1u << 30);
         }
         apply_coordinators(plan, node);
+        plan_apply_tiering(&plan->tiering, node);
         node_set(node, "chronik.shutdown.timeout.ms=%d", 10000); /* less than liveness takes */
     }
 }
@@ -488,8 +490,8 @@ void plan_describe(const struct life_plan *plan, struct buf *to)
 {
     buf_printf(to,
                "%u nodes, %u voters, %u x %u partitions, replication %d, %u producers, %u groups, "
-               "%u with transactions%s",
+               "%u with transactions%s%s",
                plan->n_nodes, plan->n_voters, plan->n_topics, plan->n_partitions, plan->replication,
                plan->n_producers, plan->n_groups, plan->txns.n_writers,
-               plan->rules_ns > 0 ? ", access rules" : "");
+               plan->rules_ns > 0 ? ", access rules" : "", plan->tiering.is_on ? ", a bucket" : "");
 }

@@ -13,7 +13,7 @@ struct txns_plan {
     unsigned n_writers; /* 0: none */
     int32_t n_partitions;
     int16_t replication;
-    char configs[440];  /* "name=value name=value" */
+    char configs[560];  /* "name=value name=value" */
     bool compact;       /* what they do with old records */
     uint64_t pause_ns;  /* between transactions, about */
     int32_t timeout_ms; /* of some: others have a minute */

@@ -193,7 +193,7 @@ static void check_recovered(struct watch *watch, const struct node *node, struct
                    w->name, node->id, log_durable_end(log), r->durable_end,
                    log_damage(log) ? log_damage(log) : "no damage");
     }
-    int64_t from = max_i64(log_start_offset(log), tail_start(&log->tail));
+    int64_t from = max_i64(log_local_start(log), tail_start(&log->tail));
     read_tail(watch, log, from, take_recovered, &taking);
     r->mirror.n = min_u64(r->mirror.n, list_find(&r->mirror, log_end(log)));
 }
@@ -298,13 +298,13 @@ static void follow_log(struct watch *watch, const struct node *node, struct watc
         check_cut(w, node, r, log);
         r->mirror.n = list_find(&r->mirror, log_end(log));
     }
-    if (list_end(&r->mirror) <= log_start_offset(log)) {
+    if (list_end(&r->mirror) <= log_local_start(log)) {
         r->mirror.n = 0; /* what is left of it was never compared with what was deleted elsewhere */
     }
     r->end = log_end(log);
     r->durable_end = log_durable_end(log);
     if (list_end(&r->mirror) < log_end(log)) {
-        int64_t from = max_i64(list_end(&r->mirror), log_start_offset(log));
+        int64_t from = max_i64(list_end(&r->mirror), log_local_start(log));
         read_tail(watch, log, max_i64(from, tail_start(&log->tail)), take_new, &taking);
     }
 }
@@ -648,6 +648,7 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
     }
     watch_coordinator(w, node, r, p);
     follow_role(watch, w, node, r, p);
+    watch_remote_replica(w, node, p);
     check_retention(watch, w, node, p->log);
     check_new_state(watch, w, node);
 }
@@ -711,6 +712,9 @@ void watch_turn(struct watch *watch, struct node *node)
         if (changed) {
             check_new_state(watch, w, node);
         }
+    }
+    if (changed && watch->delete_delay_ns > 0) {
+        watch_remote_turn(watch, node);
     }
     if (changed && watch->guest != NULL) {
         watch_rules_turn(watch, node);

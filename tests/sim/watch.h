@@ -103,6 +103,12 @@ void watch_one_cluster(struct watch *watch);
 /* Losses of this topic do not count: unclean elections are allowed there. */
 void watch_allow_loss(struct watch *watch, const char *topic);
 
+/* Returns what the object store calls, with the watch as its argument (watch_remote.c). */
+const struct bucket_events *watch_bucket(struct watch *watch, uint64_t delete_delay_ns);
+
+/* Is everything of tiered topics in the bucket, and nothing else? */
+bool watch_bucket_is_settled(const struct watch *watch, bool explain);
+
 /* Clients on that machine are denied topics now and then: no node gives them any that it denies. */
 void watch_guest(struct watch *watch, struct machine *machine);
 

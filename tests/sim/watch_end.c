@@ -330,6 +330,7 @@ void watch_accept_loss(struct watch *watch, const struct node *node)
             continue;
         }
         w->committed_end = kept;
+        w->accepts_loss = true;
         while (w->committed.n > 0 && w->committed.items[w->committed.n - 1].last >= kept) {
             w->committed.n--;
         }

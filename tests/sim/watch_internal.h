@@ -74,6 +74,13 @@ struct watched {
     int32_t leaves;   /* a replica that a move is to take away; -1: there is none */
     int32_t *leaders; /* node that leads each epoch; -1: none was seen */
     size_t n_leaders, cap_leaders, cap_ends, cap_starts;
+
+    char *prefix;              /* of its objects; NULL: it was never tiered */
+    struct image_remote range; /* the newest on any node, */
+    struct stored **named;     /* and the objects that it names */
+    size_t n_named, cap_named;
+    bool is_purged;    /* its topic is deleted, and its objects may go */
+    bool accepts_loss; /* an operator has given up committed records */
 };
 
 /* One Raft replica in this life of its process. */
@@ -106,6 +113,7 @@ struct watch {
     void *deleted_arg;
     struct guest *guest; /* NULL: nobody is denied anything */
 
+    uint64_t delete_delay_ns; /* chronik.remote.delete.delay.ms; 0: there is no bucket */
     struct raft_seen raft[NODES_MAX];
     struct raft_history *histories;
     size_t n_histories, cap_histories;
@@ -132,7 +140,10 @@ const struct image *watch_newest_image(const struct watch *watch);
 
 void watch_forget_states(struct watch *watch);
 void watch_raft_turn(struct watch *watch, struct node *node);
-void watch_rules_turn(struct watch *watch, const struct node *node); /* its image has changed */
+void watch_rules_turn(struct watch *watch, const struct node *node);  /* its image has changed */
+void watch_remote_turn(struct watch *watch, const struct node *node); /* likewise */
+void watch_remote_replica(const struct watched *w, const struct node *node,
+                          const struct partition *p);
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,
                      const struct log *log);
 void watch_coordinator(struct watched *w, const struct node *node, struct replica_seen *r,

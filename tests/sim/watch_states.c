@@ -96,8 +96,8 @@ void watch_producers(struct watched *w, const struct node *node, struct replica_
     r->producers_cuts = log->n_truncations;
     const struct known_state now = {
         .last = *last,
-        .start = log->start,
-        .hash = log->producers != NULL ? hash_of(log->producers, log->start) : 0,
+        .start = log->first,
+        .hash = log->producers != NULL ? hash_of(log->producers, log->first) : 0,
         .seen_on = node->id,
     };
     know_state(&w->producers, w, &now, "producers");

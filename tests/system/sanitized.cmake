@@ -26,4 +26,6 @@ set(chronik_sanitized_tests
   daemon/network_threads
   daemon/signals
   monitoring/page
-  remote/check)
+  remote/a_new_replica_copies_only_what_the_bucket_lacks
+  remote/check
+  remote/old_records_are_read_from_the_bucket)

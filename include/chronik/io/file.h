@@ -77,6 +77,7 @@ int file_remove(const char *path);
 int dir_create(const char *path);
 
 int dir_make(const char *path);       /* one directory; the name is not synced */
+int dir_remove(const char *path);     /* an empty one */
 int dir_remove_all(const char *path); /* recursive; a missing directory is fine */
 int dir_sync(const char *path);
 

@@ -27,6 +27,9 @@ void process_open_standard_files(void);
 /* Makes a write to a closed connection an error, instead of a fatal signal. */
 void process_ignore_sigpipe(void);
 
+/* Returns a variable of the environment, or NULL. Copy it to keep it. */
+const char *process_variable(const char *name);
+
 struct process_usage {
     double cpu_s;                     /* user and system time */
     double thread_cpu_s;              /* the same for the calling thread */

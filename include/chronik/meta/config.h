@@ -193,6 +193,15 @@ struct config_layers config_layers_of(const struct image *image, int32_t node_id
                                       const struct image_configs *file);
 
 /* The settings of a topic that parts of the broker act on. */
+/* A topic's settings for tiered storage, under Kafka's names. */
+struct tiering_config {
+    bool enabled;                                      /* remote.storage.enable */
+    bool copy_disabled;                                /* remote.log.copy.disable */
+    bool delete_on_disable;                            /* remote.log.delete.on.disable */
+    int64_t local_retention_ms, local_retention_bytes; /* -1: no limit; -2: as retention.* */
+    int64_t copy_lag_ms, copy_lag_bytes;               /* -1: as local retention */
+};
+
 struct topic_config {
     struct log_config log;
     int32_t min_insync_replicas;
@@ -206,6 +215,7 @@ struct topic_config {
     enum codec codec; /* the one that compression.type names otherwise */
     bool unclean_leader_election;
     bool dlq_enabled; /* share groups may use it as their dead-letter queue */
+    struct tiering_config tiering;
 };
 
 /* Fills every field, from the layers or the defaults. */
@@ -300,6 +310,8 @@ struct config_target {
     bool all_brokers;                  /* with CONFIG_BROKER */
     const struct image_configs *own;   /* what is set now; NULL: nothing */
     const struct config_layers *below; /* what it inherits from; its own layer is ignored */
+    bool may_tier;                     /* a topic may get remote.storage.enable=true */
+    const char *tiering_fault;         /* why it may not; NULL: the cluster has no bucket */
 };
 
 struct config_change {

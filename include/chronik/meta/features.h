@@ -9,7 +9,7 @@
  * written in the newest version up to the level that brought something (wire_version_at). Level 0
  * is all that the first release knew. */
 #define LEVEL_FEATURE "chronik.version"
-enum { LEVEL_MAX = 7 }; /* of this release */
+enum { LEVEL_MAX = 8 }; /* of this release */
 
 /* From this level on voters grant leases, and the metadata has one min.insync.replicas for all
  * nodes. */
@@ -78,6 +78,13 @@ enum { LEVEL_OF_DIRECTORIES = 7 };
     "several log directories need " LEVEL_FEATURE " 7, since an older release could not take "     \
     "this node back: start with the first directory alone, and raise the level (chronikctl "       \
     "upgrade)"
+
+/* From this level on topics may have records in remote storage. */
+enum { LEVEL_OF_REMOTE_STORAGE = 8 };
+
+/* With "true" as the only config of a topic, CreateTopics brings back the last deleted topic of
+ * that name from the bucket. */
+#define UNDELETE_CONFIG "chronik.undelete"
 
 /* What the level adds, for the operator; NULL: a level of a newer release. */
 const char *meta_level_adds(int16_t level);

@@ -91,6 +91,7 @@ struct image_broker {
     uint16_t node_port;
     /* 1: its clients are subject to ACLs; 0: they are not; -1: unknown, as below level 3. */
     int8_t authorizes;
+    char *bucket; /* its chronik.remote; "": none; NULL: unknown, as below level 8 */
 };
 
 /* ---- topics -----------------------------------------------------------------------------------*/
@@ -99,6 +100,27 @@ struct image_broker {
  * replica is known to have all acknowledged records: it has no leader until each eligible replica
  * has reported its log end, or an operator decides. Older releases treat it as recovered. */
 enum image_recovery { IMAGE_RECOVERED = 0, IMAGE_RECOVERING = 1, IMAGE_UNDECIDED = 2 };
+
+/* The remote range of a partition: the bucket has the records [start, end), as the named manifest
+ * lists them (docs/develop/tiered-storage.md). `start` is the partition's log start offset. Both
+ * are -1 once tiering was turned off. */
+struct image_remote {
+    int64_t version; /* rises by one with each change */
+    int64_t start, end;
+    int64_t manifest; /* its number; 0 if and only if the range is empty */
+    int32_t manifest_epoch, manifest_mark;
+    int32_t last_epoch; /* of the record before `end`; -1 if the range is empty */
+    int32_t n_segments; /* of the manifest, as are the next two */
+    int64_t bytes;
+    int64_t oldest_ms; /* the age of the first segment counts from then */
+    bool on_hold;      /* the bucket does not match: replicas keep what they have */
+};
+
+/* Accepts NULL. */
+static inline bool image_remote_is_on(const struct image_remote *remote)
+{
+    return remote != NULL && remote->end >= 0;
+}
 
 struct image_partition {
     int32_t leader; /* -1: none */
@@ -114,15 +136,18 @@ struct image_partition {
      * eligible leader replicas (KIP-966), which left the in-sync set while it was below
      * min.insync.replicas. `adding` and `removing` describe a reassignment in progress. */
     int32_t *replicas, *isr, *elr, *adding, *removing;
-    struct uuid *directories; /* of each replica, or NULL: see image_replica_directory() */
+    struct uuid *directories;    /* of each replica, or NULL: see image_replica_directory() */
+    struct image_remote *remote; /* NULL: it was never tiered */
 };
 
 struct image_topic {
     struct uuid id;
     char *name;
     bool internal;
-    bool adopted;    /* adopted from a directory without its configs (meta/adoption.h) */
-    bool by_default; /* has the default replication factor, so it grows with the cluster */
+    bool adopted;          /* adopted from a directory without its configs (meta/adoption.h) */
+    bool by_default;       /* has the default replication factor, so it grows with the cluster */
+    bool is_purging;       /* of a deleted topic: its objects are being deleted */
+    struct uuid remote_id; /* see image_remote_id() */
     int32_t n_partitions;
     struct image_partition *partitions;
     struct image_configs configs;
@@ -238,6 +263,18 @@ const struct image_topic *image_topic(const struct image *image, struct text nam
 /* Returns true for the name of a coordinator's internal topic, whether or not the topic exists. */
 bool image_name_is_internal(struct text name);
 const struct image_topic *image_topic_by_id(const struct image *image, const struct uuid *id);
+
+/* Deleted topics that may still have objects in the bucket, the oldest first. image_deleted_topic()
+ * returns NULL if there is none with that id. */
+size_t image_deleted_count(const struct image *image);
+const struct image_topic *image_deleted_at(const struct image *image, size_t i);
+const struct image_topic *image_deleted_topic(const struct image *image, const struct uuid *id);
+
+/* Returns the id in the keys of a topic's objects. */
+static inline const struct uuid *image_remote_id(const struct image_topic *topic)
+{
+    return uuid_is_zero(&topic->remote_id) ? &topic->id : &topic->remote_id;
+}
 
 /* NULL when there is no such topic or partition. */
 const struct image_partition *image_partition(const struct image *image,

@@ -213,6 +213,8 @@ enum meta_request_kind {
     META_CHANGE_QUOTAS,
     META_CHANGE_TOKENS,
     META_UPDATE_DIRECTORIES,
+    META_SET_REMOTE,
+    META_PURGE_TOPIC,
 };
 
 /* The untyped form of the functions below. */
@@ -302,6 +304,21 @@ static inline struct meta_request *meta_reassign(struct meta *meta,
                                                  uint64_t deadline_ns, meta_done *done, void *arg)
 {
     return meta_ask(meta, META_REASSIGN, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *meta_set_remote(struct meta *meta,
+                                                   const struct meta_set_remote_request *request,
+                                                   uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_SET_REMOTE, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *meta_purge_topic(struct meta *meta,
+                                                    const struct meta_purge_topic_request *request,
+                                                    uint64_t deadline_ns, meta_done *done,
+                                                    void *arg)
+{
+    return meta_ask(meta, META_PURGE_TOPIC, request, deadline_ns, done, arg);
 }
 
 static inline struct meta_request *

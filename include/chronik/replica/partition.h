@@ -16,6 +16,7 @@
 #include <chronik/replica/fetcher.h>
 #include <chronik/replica/isr.h>
 #include <chronik/replica/log_dirs.h>
+#include <chronik/replica/remote.h>
 #include <chronik/replica/replica_status.h>
 #include <chronik/storage/log.h>
 
@@ -37,6 +38,7 @@ struct partition {
     unsigned role;   /* enum partition_role, moved along PARTITION_STATES */
     struct log *log; /* NULL: the directory is offline */
     struct replica_dir dir;
+    struct remote_partition *remote; /* NULL unless it is tiered, was, or is to be */
 
     int32_t leader; /* node id, -1: none */
     int32_t leader_epoch;

@@ -59,6 +59,7 @@ struct replicas {
     struct catch_up catch_up;
     struct full_disk full_disk;
     struct log_dirs log_dirs;
+    struct remote_storage *remote; /* NULL without a bucket and without tiered partitions */
 
     /* Replication; all of it empty in a cluster of one. */
     const struct fetcher_transport *transport; /* NULL: no other nodes */

@@ -1,11 +1,12 @@
 /* One partition's log.
  *
  *   log start      first offset that can be read (DeleteRecords, retention)
+ *   local start    first offset on this disk: the log start, unless older records are remote
  *   high watermark what is committed; the partition sets it, the log keeps it for checkpoints
  *   durable end    everything below it is on stable storage (DLEO); moves when a write returns
  *   end            the next offset (LEO): everything below it is appended
  *
- *       log start <= high watermark <= durable end <= end
+ *       log start <= local start <= high watermark <= durable end <= end
  *
  * A truncation or a new log start adjusts the others to keep this order. Reads see everything below
  * `end`; the partition decides what a reader may see. Errors are -errno; the caller maps them to
@@ -51,6 +52,7 @@ struct text log_topic(const struct log *log); /* the topic's name when the log w
 int32_t log_partition(const struct log *log);
 
 int64_t log_start_offset(const struct log *log);
+int64_t log_local_start(const struct log *log);
 bool log_start_is_durable(const struct log *log); /* `moved` is called when it becomes so */
 int64_t log_high_watermark(const struct log *log);
 int64_t log_durable_end(const struct log *log);
@@ -121,6 +123,8 @@ struct log_read {
     bool at_least_one;  /* in: give the first batch even when it is larger than max_bytes */
     /* in: skip batches that compaction has emptied if more follow; `offset` moves past them */
     bool want_records;
+    bool is_local;                                  /* in: never read from remote storage */
+    bool is_remote;                                 /* private: `op` is a struct log_remote_op */
     void (*done)(struct log_read *read, int error); /* in */
     void *arg;                                      /* in: for the caller */
     /* out: references to the tail or to read buffers; the caller releases them */
@@ -131,7 +135,8 @@ struct log_read {
 
 /* 0: complete; `batches` is set and `done` is not called. -EINPROGRESS: `done` follows, in the
  * events step. -ERANGE: below the log start or above the end. -ENOENT: the log is deleted. -EIO:
- * damaged or unreadable, or the store is about to close. */
+ * damaged or unreadable, or the store is about to close. -EAGAIN, only to `done`: the records are
+ * in remote storage and have not arrived yet; read again. */
 int log_read(struct log *log, struct log_read *read);
 
 /* Returns the offset from which reads are served from memory, at once. */
@@ -150,6 +155,7 @@ struct log_find {
     int64_t offset;                                 /* out: -1: there is none */
     int64_t found_timestamp;                        /* out */
     int32_t leader_epoch;                           /* out: of the batch found; -1: none */
+    bool is_remote;                                 /* private, as in a read */
     void *op;                                       /* private */
 };
 
@@ -210,8 +216,8 @@ void log_epoch_end(const struct log *log, int32_t epoch, int32_t *ret_epoch, int
 int log_truncate(struct log *log, int64_t offset, void (*done)(void *arg, int error), void *arg);
 bool log_is_truncating(const struct log *log);
 
-/* Raises the log start (DeleteRecords, or to follow the leader); it never falls. An offset past the
- * end empties the log, which continues there. `done`, if not NULL, is called once that is
+/* Raises the local start (DeleteRecords, or to follow the leader); it never falls. An offset past
+ * the end empties the log, which continues there. `done`, if not NULL, is called once that is
  * durable. */
 int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int error), void *arg);
 

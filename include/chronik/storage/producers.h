@@ -140,6 +140,18 @@ int producers_decode(struct producers *producers, struct bytes file);
 void producers_encode_window(const struct producers *producers, struct buf *out);
 int producers_decode_window(struct producers *producers, struct bytes file);
 
+/* Both files as one string, for manifests and the journal: the snapshot's length as uint32, the
+ * snapshot, the window; or nothing if there is no producer. producers_unpack() leaves the table
+ * empty if the bytes are not valid. */
+enum { PRODUCER_PACKED_MAX = 256 }; /* bytes for each producer, headers included */
+void producers_pack(const struct producers *producers, struct buf *out);
+void producers_unpack(struct producers *producers, struct bytes packed);
+bool producers_split(struct bytes packed, struct bytes *ret_snapshot, struct bytes *ret_window);
+
+/* Drops the least recently active producers until `max` are left. A transaction that was open
+ * begins anew with its next batch. */
+void producers_trim(struct producers *producers, size_t max);
+
 /* Returns how many producers have changed after `change`, at most `max`. */
 size_t producers_changed(const struct producers *producers, uint64_t change, size_t max);
 

@@ -158,6 +158,9 @@ void store_each(struct store *store, void (*visit)(struct log *log, void *arg), 
  * disk is full. `room` follows in both cases. -EIO: the directory is offline. */
 int store_writable(const struct store *store);
 
+/* Returns true if the disk is full, or within a tenth of its size (at most 5 GiB) of that. */
+bool store_is_short_of_space(const struct store *store);
+
 /* The largest append that the journal can take, in bytes. */
 uint64_t store_append_max(const struct store *store);
 

@@ -6,9 +6,9 @@
  *     -1 latest                 the end of what may be read, at the isolation level asked for
  *     -2 earliest               the log start
  *     -3 max timestamp     v7+  the record with the largest time stamp
- *     -4 earliest local    v8+  without tiered storage: the log start
- *     -5 latest tiered     v9+  without tiered storage: none (offset -1)
- *     -6 earliest pending  v11+ without tiered storage: none (offset -1)
+ *     -4 earliest local    v8+  the first offset on the leader's disk
+ *     -5 latest tiered     v9+  the last offset in the bucket; -1: none
+ *     -6 earliest pending  v11+ the first offset that the bucket lacks; -1: not tiered
  *
  * The leader epoch in the answer is that of the record found, and the leader's own for the latest.
  * A duplicate partition gets INVALID_REQUEST, once.
@@ -65,8 +65,9 @@ static void search_set_result(struct log_find *find, int error)
     struct search *search = container_of(find, struct search, find);
     struct list_offsets_response_partition *out = search->out;
     if (error != 0) {
-        out->error =
-            error == -ENOENT ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_KAFKA_STORAGE_ERROR;
+        out->error = error == -ENOENT      ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
+                     : error == -ETIMEDOUT ? KAFKA_REQUEST_TIMED_OUT
+                                           : KAFKA_KAFKA_STORAGE_ERROR;
     } else if (find->offset >= 0) {
         out->offset = find->offset;
         out->timestamp = find->found_timestamp;
@@ -106,6 +107,7 @@ static void list_offsets_search(struct list_state *state, struct partition *p, i
 static void list_offsets_answer(struct list_state *state, struct partition *p, int64_t timestamp,
                                 struct list_offsets_response_partition *out)
 {
+    const struct image_remote *range = remote_range(p->remote);
     switch (timestamp) {
     case LATEST:
         if (!partition_offsets_available(p, list_offsets_wants_committed(state))) {
@@ -117,11 +119,20 @@ static void list_offsets_answer(struct list_state *state, struct partition *p, i
         return;
     case EARLIEST:
     case LOCAL:
-        out->offset = log_start_offset(p->log);
+        out->offset = timestamp == LOCAL ? log_local_start(p->log) : log_start_offset(p->log);
         out->leader_epoch = log_epoch_at(p->log, out->offset);
         return;
     case TIERED:
+        if (range != NULL && range->end > log_start_offset(p->log)) {
+            out->offset = range->end - 1;
+            out->leader_epoch = range->last_epoch;
+        }
+        return;
     case PENDING:
+        if (p->topic->config.tiering.enabled) {
+            out->offset = max_i64(range != NULL ? range->end : 0, log_start_offset(p->log));
+            out->leader_epoch = log_epoch_at(p->log, out->offset);
+        }
         return;
     default:
         list_offsets_search(state, p, timestamp, out);

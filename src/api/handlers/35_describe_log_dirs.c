@@ -93,7 +93,7 @@ static bool log_dirs_more(struct request *request)
         log_dirs_put_partition(state, entry);
     } else if (log_move_target(p, &copy) == state->store) {
         entry.partition_size = copy != NULL ? (int64_t)log_size(copy) : 0;
-        entry.offset_lag = log_end(p->log) - (copy ? log_end(copy) : log_start_offset(p->log));
+        entry.offset_lag = log_end(p->log) - (copy ? log_end(copy) : log_local_start(p->log));
         entry.is_future_key = true;
         log_dirs_put_partition(state, entry);
     }

@@ -243,7 +243,8 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     broker->api.replicas = &broker->replicas;
     broker->api.coord = &broker->coord;
 
-    int code = listen_all(broker);
+    int code = broker_open_bucket(broker, memory_bytes(broker));
+    code = code ? code : listen_all(broker);
     code = code ? code : cluster_open(broker);
     code = code ? code : admin_open(broker);
     if (code != 0) {

@@ -300,6 +300,7 @@ static void register_self(struct broker *broker)
         .n_places = placed,
         .accept_loss = options->accept_loss,
         .authorizes = broker->api.authorizer.is_on,
+        .bucket = broker_bucket_url(broker),
     };
     arena_init(&arena, 0);
     add_directories(broker, &request, &arena);

@@ -99,6 +99,9 @@ void options_derive_tokens(struct options *o, struct options_listener *l, const 
 /* Validates the authorizer's settings. */
 void options_check_rules(struct options *o);
 
+/* options_remote.c */
+void options_check_remote(struct options *o);
+
 /* Reads the keys and certificates of the TLS listeners, whose other fields must be set. */
 void options_derive_tls(struct options *o);
 

@@ -205,4 +205,5 @@ void options_derive(struct options *o, const struct options_source *source)
     options_derive_tls(o);
     options_derive_logins(o);
     options_check_rules(o);
+    options_check_remote(o);
 }

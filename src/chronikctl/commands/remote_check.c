@@ -1,9 +1,7 @@
 /* chronikctl remote check: tries each kind of request on a bucket, and reads the bucket's rules.
  * It writes two small objects under the prefix, and deletes them. */
-#include "../ctl.h"
-#include "../units.h"
+#include "../remote.h"
 
-#include <chronik/bucket/bucket.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -252,29 +250,10 @@ static void trial_run(struct trial *trial)
 
 void run_remote_check(struct ctl *ctl)
 {
-    const struct args *args = &ctl->args;
-    struct trial trial = {
-        .ctl = ctl,
-        .options = { .url = args->names[0],
-                     .region = args_value(args, FLAG_REGION),
-                     .truststore = args_value(args, FLAG_TRUSTSTORE),
-                     .credentials = args_value(args, FLAG_CREDENTIALS),
-                     .credentials_endpoint = args_value(args, FLAG_CREDENTIALS_ENDPOINT),
-                     .variable = ctl->platform->variable },
-    };
-    struct buf why = { 0 };
-    int64_t timeout_ms = 0;
+    struct trial trial = { .ctl = ctl };
     uint64_t id;
-    if (args_has(args, FLAG_TIMEOUT)) {
-        units_parse_time(text_of(args_value(args, FLAG_TIMEOUT)), &timeout_ms);
-    }
-    trial.options.timeout_ms = (unsigned)min_i64(max_i64(timeout_ms, 0), INT32_MAX);
-    check(loop_new(LOOP_THREADS, &ctl->loop) == 0);
-    int error = bucket_open(ctl->loop, &trial.options, &why, &trial.bucket);
-    if (error != 0) {
-        ctl_fail(ctl, error == -EINVAL ? CTL_USAGE : CTL_FAILED, "%.*s", (int)why.len,
-                 (char *)why.data);
-        buf_release(&why);
+    trial.bucket = ctl_open_bucket(ctl, &trial.options);
+    if (trial.bucket == NULL) {
         return;
     }
     uint8_t *content = arena_alloc(&ctl->arena, TRIAL_OBJECT_LEN);

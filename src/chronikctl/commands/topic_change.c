@@ -1,7 +1,9 @@
-/* chronikctl topic create, grow and delete. Each shows its plan, has the cluster validate it, and
- * asks for confirmation before an irreversible change. */
+/* chronikctl topic create, undelete, grow and delete. Each shows its plan, has the cluster
+ * validate it, and asks for confirmation before an irreversible change. */
 #include "../topics.h"
 #include "../units.h"
+
+#include <chronik/meta/features.h>
 
 enum { TOPIC_TIMEOUT_MS = 30000 }; /* for the change to reach all nodes */
 
@@ -45,8 +47,9 @@ static void topic_fill_settings(struct ctl *ctl, struct create_topics_request_to
     }
 }
 
-void run_topic_create(struct ctl *ctl)
+static void topic_create(struct ctl *ctl, bool undeletes)
 {
+    struct create_topics_request_config undelete = { text_of(UNDELETE_CONFIG), text_of("true") };
     const struct args *args = &ctl->args;
     struct create_topics_request request = create_topics_request_default;
     request.validate_only = args_has(args, FLAG_PLAN);
@@ -57,6 +60,10 @@ void run_topic_create(struct ctl *ctl)
         request.topics[i].num_partitions = args_number(args, FLAG_PARTITIONS, -1);
         request.topics[i].replication_factor = (int16_t)args_number(args, FLAG_REPLICAS, -1);
         topic_fill_settings(ctl, &request.topics[i]);
+        if (undeletes) {
+            request.topics[i].configs = &undelete;
+            request.topics[i].n_configs = 1;
+        }
     }
     /* Versions before 4 cannot request the cluster's defaults. */
     const struct create_topics_response *response =
@@ -71,6 +78,16 @@ void run_topic_create(struct ctl *ctl)
             ctl_refused(ctl, "topic", made->name, made->error, made->error_message);
         }
     }
+}
+
+void run_topic_create(struct ctl *ctl)
+{
+    topic_create(ctl, false);
+}
+
+void run_topic_undelete(struct ctl *ctl)
+{
+    topic_create(ctl, true);
 }
 
 /* ---- grow -------------------------------------------------------------------------------------*/

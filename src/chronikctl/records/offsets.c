@@ -6,8 +6,9 @@ enum {
     OFFSETS_PAUSE_MS = 200,
     OFFSETS_GIVEN_UP = -2, /* instead of a leader's id */
     OFFSETS_SIMPLE = 1,    /* versions of ListOffsets: the oldest; with committed records; with */
-    OFFSETS_COMMITTED = 2, /* the newest record */
+    OFFSETS_COMMITTED = 2, /* the newest record; with tiered storage */
     OFFSETS_NEWEST = 7,
+    OFFSETS_TIERED = 9,
 };
 
 struct offsets_search {
@@ -43,9 +44,10 @@ static struct client_call *offsets_request(struct ctl *ctl, const struct offsets
         }
         request.n_topics += to->n_partitions > 0;
     }
-    int16_t oldest = s->time == OFFSETS_NEWEST_RECORD ? OFFSETS_NEWEST
-                     : s->is_committed                ? OFFSETS_COMMITTED
-                                                      : OFFSETS_SIMPLE;
+    int16_t oldest = s->time < OFFSETS_NEWEST_RECORD    ? OFFSETS_TIERED
+                     : s->time == OFFSETS_NEWEST_RECORD ? OFFSETS_NEWEST
+                     : s->is_committed                  ? OFFSETS_COMMITTED
+                                                        : OFFSETS_SIMPLE;
     return request.n_topics > 0 ? ctl_begin(ctl, &wire_list_offsets, oldest, node, &request) : NULL;
 }
 

@@ -5,7 +5,13 @@
 #include "../topics.h"
 
 /* The special timestamps of ListOffsets. */
-enum { OFFSETS_LATEST = -1, OFFSETS_EARLIEST = -2, OFFSETS_NEWEST_RECORD = -3 };
+enum {
+    OFFSETS_LATEST = -1,
+    OFFSETS_EARLIEST = -2,
+    OFFSETS_NEWEST_RECORD = -3,
+    OFFSETS_EARLIEST_LOCAL = -4,
+    OFFSETS_LATEST_TIERED = -5,
+};
 
 /* Returns an array for each topic, with the offset in each partition of the first record not older
  * than `time`, or -1 if there is none. Without a response of the leader it is OFFSETS_UNKNOWN

@@ -253,6 +253,10 @@ static void dead_letters_built(struct job *job)
 static void dead_letters_read(struct log_read *read, int error)
 {
     struct dead_letters *letters = container_of(read, struct dead_letters, read);
+    if (error == -EAGAIN) { /* the records are still on their way from the bucket */
+        timer_set_in(&letters->retry, LETTERS_RETRY_MS * NS_PER_MS);
+        return;
+    }
     if (error == 0 && read->batches.len > 0) {
         letters->end = read->next;
     }

@@ -63,8 +63,8 @@ static bool read_ahead_parse(struct share_partition *sp, int error)
     if (error != 0 || log == NULL || batches->len == 0 ||
         (ahead->committed && (ahead->forgotten != log_aborted_forgotten(log) ||
                               !log_knows_aborted(log, ahead->read.offset, batches)))) {
-        bool is_broken =
-            log != NULL && ((error != 0 && error != -ERANGE) || log_damage(log) != NULL);
+        bool is_broken = log != NULL && ((error != 0 && error != -ERANGE && error != -EAGAIN) ||
+                                         log_damage(log) != NULL);
         read_ahead_drop(sp);
         share_partition_pause(sp, is_broken ? KAFKA_KAFKA_STORAGE_ERROR : KAFKA_NONE);
         return false;

@@ -38,6 +38,11 @@ int file_remove(const char *path)
 
 /* ---- directories ------------------------------------------------------------------------------*/
 
+int dir_remove(const char *path)
+{
+    return result(rmdir(path));
+}
+
 int dir_sync(const char *path)
 {
     int fd;

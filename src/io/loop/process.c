@@ -62,6 +62,11 @@ void process_open_standard_files(void)
     }
 }
 
+const char *process_variable(const char *name)
+{
+    return getenv(name);
+}
+
 void process_ignore_sigpipe(void)
 {
     signal(SIGPIPE, SIG_IGN);

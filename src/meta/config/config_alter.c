@@ -137,7 +137,41 @@ static enum kafka_error check_op(struct alter *a, const struct config_op *op,
     return KAFKA_NONE;
 }
 
-static enum kafka_error check_compaction_lags(struct alter *a, const struct config_layers *layers)
+/* Returns true if a local retention limit exceeds the limit of the whole log. */
+static bool exceeds_retention(int64_t local, int64_t whole)
+{
+    return whole >= 0 && (local == -1 || local > whole);
+}
+
+/* (Kafka 4.4, LogConfig.validateTopicLogConfigValues) */
+static enum kafka_error check_tiering(struct alter *a, const struct topic_config *config)
+{
+    const struct tiering_config *tiering = &config->tiering;
+    struct config_layers layers = layers_with(a->target, a->target->own);
+    struct topic_config before;
+    const char *fault = NULL;
+    topic_config_resolve(&layers, &before);
+    if (!tiering->enabled) {
+        if (before.tiering.enabled && !tiering->delete_on_disable) {
+            fault = "Turning remote.storage.enable off deletes the records that are only in the "
+                    "bucket: confirm it with remote.log.delete.on.disable=true, or keep them "
+                    "readable with remote.log.copy.disable=true instead.";
+        }
+    } else if (!before.tiering.enabled && !a->target->may_tier) {
+        fault = a->target->tiering_fault != NULL
+                    ? a->target->tiering_fault
+                    : "remote.storage.enable needs a bucket: set chronik.remote on every node.";
+    } else if (config->log.compact) {
+        fault = "A compacted topic cannot have remote.storage.enable.";
+    } else if (exceeds_retention(tiering->local_retention_ms, config->log.retention_ms)) {
+        fault = "local.retention.ms must not be above retention.ms.";
+    } else if (exceeds_retention(tiering->local_retention_bytes, config->log.retention_bytes)) {
+        fault = "local.retention.bytes must not be above retention.bytes.";
+    }
+    return fault != NULL ? REFUSE(a, KAFKA_INVALID_CONFIG, "%s", fault) : KAFKA_NONE;
+}
+
+static enum kafka_error check_log_settings(struct alter *a, const struct config_layers *layers)
 {
     struct topic_config config;
     topic_config_resolve(layers, &config);
@@ -148,7 +182,7 @@ static enum kafka_error check_compaction_lags(struct alter *a, const struct conf
                       (long long)config.log.min_compaction_lag_ms,
                       (long long)config.log.max_compaction_lag_ms);
     }
-    return KAFKA_NONE;
+    return a->target->scope == CONFIG_TOPIC ? check_tiering(a, &config) : KAFKA_NONE;
 }
 
 /* The values of a group that have a syntax of their own. */
@@ -234,7 +268,7 @@ static enum kafka_error check_together(struct alter *a)
     }
     struct config_layers layers = layers_with(a->target, &after);
     enum kafka_error error = a->target->scope == CONFIG_GROUP ? check_group_bounds(a, &layers)
-                                                              : check_compaction_lags(a, &layers);
+                                                              : check_log_settings(a, &layers);
     config_set_release(&after);
     return error;
 }

@@ -78,6 +78,8 @@ static const struct request_row {
                              "tokens" },
     [META_UPDATE_DIRECTORIES] = { decide_update_directories, .level = LEVEL_OF_DIRECTORIES,
                                   "several log directories" },
+    [META_SET_REMOTE] = { decide_set_remote, .level = LEVEL_OF_REMOTE_STORAGE, "tiered topics" },
+    [META_PURGE_TOPIC] = { decide_purge_topic, .level = LEVEL_OF_REMOTE_STORAGE, "tiered topics" },
 };
 
 const struct wire_api *meta_request_schema(enum meta_request_kind kind)

@@ -29,6 +29,7 @@
  *   controller_tokens.c      delegation tokens
  *   controller_keys.c        the cluster's certificate authorities
  *   controller_quotas.c      quotas
+ *   controller_remote.c      tiered storage
  *   controller_duties.c      work without a request: fencing, elections, leader balance
  *   placement.c              assignment of new replicas to brokers
  *   moves.c                  which replicas move next, and why
@@ -229,6 +230,18 @@ void controller_charge(const struct controller *c, const struct decision *d);
 
 struct config_layers controller_layers(const struct controller *c);
 
+/* Sets whether the target, a topic, may be tiered in this cluster. */
+void controller_offer_tiering(const struct controller *c, struct decision *d,
+                              struct config_target *target);
+
+/* If the request's topic is to be undeleted (UNDELETE_CONFIG), sets `*ret_deleted`, and gives the
+ * request the partitions and configs of that one. Returns false, with the error in `out`, if there
+ * is none. */
+bool controller_find_deleted(const struct controller *c, struct decision *d,
+                             struct meta_create_topics_request_topic *topic,
+                             struct meta_create_topics_response_topic *out,
+                             const struct image_topic **ret_deleted);
+
 /* A size for messages, such as "3.6 TB". */
 const char *controller_size_text(struct arena *arena, uint64_t bytes);
 
@@ -359,6 +372,10 @@ enum decide_result decide_set_authorities(struct controller *c, const void *requ
                                           struct decision *d, void *response);
 enum decide_result decide_change_quotas(struct controller *c, const void *request,
                                         struct decision *d, void *response);
+enum decide_result decide_set_remote(struct controller *c, const void *request, struct decision *d,
+                                     void *response);
+enum decide_result decide_purge_topic(struct controller *c, const void *request, struct decision *d,
+                                      void *response);
 enum decide_result decide_report_damage(struct controller *c, const void *request,
                                         struct decision *d, void *response);
 enum decide_result decide_elect_leaders(struct controller *c, const void *request,

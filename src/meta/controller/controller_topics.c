@@ -183,7 +183,7 @@ static bool creation_configs(struct controller *c, struct decision *d,
                              struct meta_create_topics_response_topic *out)
 {
     struct config_layers layers = controller_layers(c);
-    const struct config_target target = { .scope = CONFIG_TOPIC, .below = &layers };
+    struct config_target target = { .scope = CONFIG_TOPIC, .below = &layers };
     struct config_op *ops = arena_zalloc_array(d->arena, (size_t)topic->n_configs, sizeof *ops);
     struct config_changes changes;
     struct text message;
@@ -192,6 +192,8 @@ static bool creation_configs(struct controller *c, struct decision *d,
                                      .name = topic->configs[i].name,
                                      .value = topic->configs[i].value };
     }
+    controller_offer_tiering(c, d, &target);
+    target.may_tier |= !uuid_is_zero(&made->remote_id);
     enum kafka_error error =
         config_replace(&target, ops, (size_t)topic->n_configs, d->arena, &changes, &message);
     if (error != KAFKA_NONE) {
@@ -262,7 +264,8 @@ static bool name_is_free(struct creation *k, struct text name,
 static void create_topic(struct creation *k, int32_t item,
                          struct meta_create_topics_response_topic *out)
 {
-    const struct meta_create_topics_request_topic *topic = &k->request->topics[item];
+    struct meta_create_topics_request_topic asked = k->request->topics[item], *topic = &asked;
+    const struct image_topic *deleted = NULL;
     struct command_create_partitions_made made = {
         .name = topic->name,
         .internal = topic->internal || image_name_is_internal(topic->name),
@@ -270,7 +273,14 @@ static void create_topic(struct creation *k, int32_t item,
     };
     uint8_t random[16];
     if (!creation_is_valid(k, item, out) || !name_is_free(k, topic->name, out) ||
-        !creation_configs(k->c, k->d, topic, &made, out)) {
+        !controller_find_deleted(k->c, k->d, topic, out, &deleted)) {
+        return;
+    }
+    if (deleted != NULL) {
+        made.remote_id = *image_remote_id(deleted);
+        made.by_default = topic->replication == -1;
+    }
+    if (!creation_configs(k->c, k->d, topic, &made, out)) {
         return;
     }
     struct command_create_partitions_partition *partitions =
@@ -286,6 +296,10 @@ static void create_topic(struct creation *k, int32_t item,
     if (!controller_has_room(k->c, k->d)) {
         REFUSE_ITEM(k->d, out, KAFKA_POLICY_VIOLATION, NO_ROOM);
         return;
+    }
+    /* Rule T8: the epochs in the keys of its objects go on rising. */
+    for (int32_t i = 0; deleted != NULL && i < out->partitions; i++) {
+        partitions[i].leader_epoch = deleted->partitions[i].leader_epoch + 1;
     }
     prng_fill(&k->c->prng, random, sizeof random);
     out->id = uuid_from_random(random);

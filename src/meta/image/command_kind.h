@@ -23,6 +23,8 @@ enum command_kind {
     COMMAND_SET_TOKEN = 18,
     COMMAND_REMOVE_TOKEN = 19,
     COMMAND_SET_DIRECTORIES = 20,
+    COMMAND_SET_REMOTE = 21,
+    COMMAND_PURGE_TOPIC = 22,
 };
 
 /* Values of command_change_partitions that leave a field unchanged. */

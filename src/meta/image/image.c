@@ -16,11 +16,12 @@ struct image *image_new(void)
     return image;
 }
 
-static void free_topic(struct image_topic *topic)
+void image_free_topic(struct image_topic *topic)
 {
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         free(topic->partitions[i].replicas);
         free(topic->partitions[i].directories);
+        free(topic->partitions[i].remote);
     }
     config_set_release(&topic->configs);
     free(topic->partitions);
@@ -34,8 +35,12 @@ void image_free(struct image *image)
         return;
     }
     for (size_t i = 0; i < image->n_topics; i++) {
-        free_topic(image->topics[i]);
+        image_free_topic(image->topics[i]);
     }
+    for (size_t i = 0; i < image->n_deleted; i++) {
+        image_free_topic(image->deleted[i]);
+    }
+    free(image->deleted);
     for (size_t i = 0; i < image->n_brokers; i++) {
         layout_release(&BROKER_LAYOUT, &image->brokers[i]->broker);
         free(image->brokers[i]->results);
@@ -381,7 +386,17 @@ void image_remove_topic(struct image *image, struct image_topic *topic)
     image->n_partitions -= (size_t)topic->n_partitions;
     SORTED_REMOVE(image->topics, image->n_topics, at);
     map_remove(&image->topics_by_id, &topic->by_id);
-    free_topic(topic);
+    bool was_tiered = !uuid_is_zero(&topic->remote_id);
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        was_tiered |= topic->partitions[i].remote != NULL;
+    }
+    if (!was_tiered) {
+        image_free_topic(topic);
+        return;
+    }
+    image->deleted = mem_grow(image->deleted, &image->deleted_cap, image->n_deleted + 1,
+                              sizeof(struct image_topic *));
+    image->deleted[image->n_deleted++] = topic;
 }
 
 /* ---- partitions -------------------------------------------------------------------------------*/

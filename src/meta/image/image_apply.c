@@ -271,6 +271,12 @@ static enum kafka_error check_create(const struct image *image,
             return KAFKA_INVALID_CONFIG;
         }
     }
+    if (c->made != NULL && !uuid_is_zero(&c->made->remote_id)) {
+        const struct image_topic *deleted = image_find_undeletable(image, &c->made->remote_id);
+        if (deleted == NULL || deleted->n_partitions != c->n_partitions) {
+            return KAFKA_UNKNOWN_TOPIC_ID;
+        }
+    }
     bool fits = c->first == now && c->n_partitions <= INT32_MAX - now;
     return fits && partitions_valid(image, c) ? KAFKA_NONE : KAFKA_INVALID_PARTITIONS;
 }
@@ -315,6 +321,9 @@ static struct apply_result apply_create_partitions(struct image *image, const vo
         apply_fill_partition(&p[i], &c->partitions[i]);
     }
     if (c->made != NULL) {
+        if (!uuid_is_zero(&topic->remote_id)) {
+            image_undelete(image, topic);
+        }
         NOTIFY(image, topic_created, topic);
         return APPLIED;
     }
@@ -590,6 +599,8 @@ static struct apply_result (*const APPLY[])(struct image *image, const void *bod
     [COMMAND_SET_TOKEN] = set_token,
     [COMMAND_REMOVE_TOKEN] = remove_token,
     [COMMAND_SET_DIRECTORIES] = set_directories,
+    [COMMAND_SET_REMOTE] = image_apply_set_remote,
+    [COMMAND_PURGE_TOPIC] = image_apply_purge_topic,
 };
 
 /* Returns true for a duplicate of a command, or one that its sender has given up; neither is

@@ -16,6 +16,7 @@ static bool ids_equal(const int32_t *a, unsigned n_a, const int32_t *b, unsigned
 static bool partition_equal(const struct image_partition *a, const struct image_partition *b)
 {
     return a->epoch == b->epoch && a->leader_epoch == b->leader_epoch && a->leader == b->leader &&
+           (a->remote ? a->remote->version : 0) == (b->remote ? b->remote->version : 0) &&
            ids_equal(a->replicas, a->n_replicas, b->replicas, b->n_replicas) &&
            ids_equal(a->isr, a->n_isr, b->isr, b->n_isr);
 }

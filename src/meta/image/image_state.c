@@ -22,9 +22,6 @@ static const struct wire_struct *state_schema(const char *array)
     return message_field(meta_image_state.request, array)->of;
 }
 
-/* For PARTITION_FIELDS: partitions are too many to look up their names in a layout. */
-#define COPY_FIELD(m) to->m = from->m;
-
 /* ---- encoding ---------------------------------------------------------------------------------*/
 
 static void put_broker(struct arena *arena, const struct broker_entry *entry,
@@ -61,6 +58,14 @@ static void image_state_put_partition(const struct image_partition *from,
     PARTITION_FIELDS(COPY_FIELD, NO_ARRAY)
 }
 
+static struct image_state_remote *image_state_put_remote(struct arena *arena,
+                                                         const struct image_remote *from)
+{
+    struct image_state_remote *to = arena_zalloc(arena, sizeof *to);
+    REMOTE_FIELDS(COPY_FIELD, NO_ARRAY)
+    return to;
+}
+
 static void image_state_put_topic(struct arena *arena, const struct image_topic *t,
                                   struct image_state_topic *to)
 {
@@ -73,6 +78,9 @@ static void image_state_put_topic(struct arena *arena, const struct image_topic 
     to->partitions = arena_zalloc_array(arena, (size_t)t->n_partitions, sizeof *to->partitions);
     for (int32_t i = 0; i < t->n_partitions; i++) {
         image_state_put_partition(&t->partitions[i], &to->partitions[i]);
+        if (t->partitions[i].remote != NULL) {
+            to->partitions[i].remote = image_state_put_remote(arena, t->partitions[i].remote);
+        }
     }
     to->configs = layout_export_array(&CONFIG_LAYOUT, t->configs.items, t->configs.n,
                                       message_field(schema, "configs")->of, arena);
@@ -183,6 +191,11 @@ static void image_state_put_all(struct arena *arena, const struct image *image,
     for (size_t i = 0; i < image->n_topics; i++) {
         image_state_put_topic(arena, image->topics[i], &to->topics[i]);
     }
+    to->deleted_topics = arena_zalloc_array(arena, image->n_deleted, sizeof *to->deleted_topics);
+    to->n_deleted_topics = (int32_t)image->n_deleted;
+    for (size_t i = 0; i < image->n_deleted; i++) {
+        image_state_put_topic(arena, image->deleted[i], &to->deleted_topics[i]);
+    }
     for (size_t i = 0; i < image->n_resources; i++) {
         const struct resource_entry *r = &image->resources[i];
         to->resources[i].type = (int8_t)r->type;
@@ -224,6 +237,13 @@ uint64_t image_hash(const struct image *image)
 
 /* ---- decoding ---------------------------------------------------------------------------------*/
 
+static struct image_remote *image_state_get_remote(const struct image_state_remote *from)
+{
+    struct image_remote *to = mem_zalloc(sizeof *to);
+    REMOTE_FIELDS(COPY_FIELD, NO_ARRAY)
+    return to;
+}
+
 static bool get_partition(const struct image_state_partition *from, struct image_partition *to)
 {
     bool valid = from->n_replicas > 0 && from->n_replicas <= IMAGE_REPLICAS_MAX &&
@@ -243,7 +263,8 @@ static bool get_partition(const struct image_state_partition *from, struct image
     if (from->n_directories > 0) {
         image_set_directories(to, from->directories);
     }
-    return true;
+    to->remote = from->remote != NULL ? image_state_get_remote(from->remote) : NULL;
+    return to->remote == NULL || image_remote_is_valid(to->remote);
 }
 
 static bool get_configs(struct image_configs *to, const struct image_state_config *items, int32_t n)
@@ -379,6 +400,12 @@ static bool get_all(struct image *image, const struct image_state *from)
     }
     for (int32_t i = 0; i < from->n_reserved; i++) {
         image_reserve_id(image, from->reserved[i].id, &from->reserved[i].directory);
+    }
+    for (int32_t i = 0; i < from->n_deleted_topics; i++) { /* first: names may be in use again */
+        if (!get_topic(image, &from->deleted_topics[i])) {
+            return false;
+        }
+        image_remove_topic(image, image_find_topic(image, &from->deleted_topics[i].id));
     }
     for (int32_t i = 0; i < from->n_topics; i++) {
         if (!get_topic(image, &from->topics[i])) {

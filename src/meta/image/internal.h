@@ -51,6 +51,8 @@ struct image {
     struct image_topic **topics; /* by name */
     size_t n_topics, topics_cap, n_partitions;
     struct map topics_by_id;
+    struct image_topic **deleted; /* with objects in the bucket; the oldest first */
+    size_t n_deleted, deleted_cap;
     struct resource_entry *resources; /* by type and name */
     size_t n_resources;
     struct image_credential **credentials; /* by user and mechanism */
@@ -97,7 +99,24 @@ void image_remove_broker(struct image *image, struct broker_entry *entry);
 
 struct image_topic *image_find_topic(const struct image *image, const struct uuid *id);
 struct image_topic *image_add_topic(struct image *image, const struct uuid *id, struct text name);
+
+/* A topic that was ever tiered moves to `deleted`; any other is freed. */
 void image_remove_topic(struct image *image, struct image_topic *topic);
+void image_free_topic(struct image_topic *topic);
+
+/* image_remote.c: the commands of tiered storage, and the validation of a remote range. */
+struct apply_result image_apply_set_remote(struct image *image, const void *body);
+struct apply_result image_apply_purge_topic(struct image *image, const void *body);
+bool image_remote_is_valid(const struct image_remote *remote);
+
+/* Returns the deleted topic whose objects have that id, or NULL if they are being deleted.
+ * image_undelete() moves its remote ranges to a new topic with as many partitions. */
+struct image_topic *image_find_undeletable(const struct image *image, const struct uuid *remote_id);
+void image_undelete(struct image *image, struct image_topic *topic);
+
+/* For PARTITION_FIELDS and REMOTE_FIELDS: partitions are too many to look up their names in a
+ * layout. */
+#define COPY_FIELD(m) to->m = from->m;
 
 /* Appends `n` partitions without replicas, and returns the first. */
 struct image_partition *image_add_partitions(struct image *image, struct image_topic *topic,

@@ -144,6 +144,10 @@ static void fetch_collect(struct fetch *fetch, struct fetch_entry *entry, int er
 {
     if (error != 0) {
         chain_release(&entry->read.batches);
+        if (error == -EAGAIN) { /* the next fetch finds what the bucket has sent by then */
+            fetch->expired = true;
+            return;
+        }
         fetch_refuse(fetch, entry,
                      error == -ERANGE   ? KAFKA_OFFSET_OUT_OF_RANGE
                      : error == -ENOENT ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION

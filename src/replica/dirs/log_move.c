@@ -265,12 +265,13 @@ static void move_step(struct timer *timer)
     if (move->state == MOVE_QUEUED && !move_begin(move)) {
         return;
     }
-    if (log_is_truncating(p->log)) {
+    if (log_is_truncating(p->log) ||
+        (p->remote != NULL && !remote_prepare_copy(p->remote, move->copy))) {
         timer_set_in(timer, WAIT_MS * NS_PER_MS);
         return;
     }
-    if (log_start_offset(p->log) > log_start_offset(move->copy)) {
-        log_move_start(move->copy, log_start_offset(p->log), NULL, NULL);
+    if (log_local_start(p->log) > log_start_offset(move->copy)) {
+        log_move_start(move->copy, log_local_start(p->log), NULL, NULL);
     }
     log_set_high_watermark(move->copy, p->high_watermark);
     move->read = (struct log_read){
@@ -278,6 +279,7 @@ static void move_step(struct timer *timer)
         .below = move->state == MOVE_FROZEN ? log_end(p->log) : p->high_watermark,
         .max_bytes = min_u64(PIECE_BYTES, store_append_max(move->target)),
         .at_least_one = true,
+        .is_local = true,
         .done = move_has_read,
     };
     int error = log_read(p->log, &move->read);

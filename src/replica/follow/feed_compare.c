@@ -15,20 +15,20 @@ static bool may_have_diverged(const struct partition *p, const struct feed_entry
     int32_t follower = entry->feed->follower;
     return image_level(meta_image(p->replicas->meta)) >= LEVEL_OF_TRUNCATE_TO_COMMITTED &&
            p->topic->config.log.compact && entry->last_epoch < p->leader_epoch &&
-           entry->offset > log_start_offset(p->log) && !isr_relies_on(p, follower) &&
+           entry->offset > log_local_start(p->log) && !isr_relies_on(p, follower) &&
            !isr_follower_has_fetched(p, follower);
 }
 
 /* Returns true, after responding, if the follower's log has diverged: its last epoch must reach at
  * least up to its end in the leader's log. An empty log may have an epoch too, of a leader that
- * wrote nothing. Nothing can be compared below the log start. A response without an epoch means
+ * wrote nothing. Nothing can be compared below the local start. A response without an epoch means
  * that only what the follower knows to be committed is sure to match; it then fetches from there
  * without an epoch. */
 static bool diverges(struct feed_writer *w, const struct partition *p, struct feed_entry *entry)
 {
     int32_t epoch;
     int64_t end;
-    if (entry->last_epoch < 0 || entry->offset < log_start_offset(p->log)) {
+    if (entry->last_epoch < 0 || entry->offset < log_local_start(p->log)) {
         return false;
     }
     log_epoch_end(p->log, entry->last_epoch, &epoch, &end);
@@ -46,6 +46,17 @@ static bool diverges(struct feed_writer *w, const struct partition *p, struct fe
     out->diverging_epoch.end_offset = end;
     feed_stop(entry);
     return true;
+}
+
+/* Rule T12. A log that ends at the leader's local start cannot be compared with the leader's, and
+ * no later log start removes its records. It counts only if it is known to have committed ones. */
+static bool ends_unverified(const struct partition *p, const struct feed_entry *entry)
+{
+    const struct image_remote *range = remote_range(p->remote);
+    return range != NULL && entry->offset == log_local_start(p->log) &&
+           entry->offset > max_i64(log_start_offset(p->log), entry->log_start) &&
+           !(entry->offset == range->end && entry->last_epoch == range->last_epoch) &&
+           !isr_relies_on(p, entry->feed->follower);
 }
 
 /* Protects the tombstones from the slowest follower's end on. */
@@ -90,8 +101,12 @@ bool feed_verify(struct feed_writer *w, struct feed_entry *entry, struct partiti
     if (diverges(w, p, entry)) {
         return false;
     }
-    if (entry->offset < log_start_offset(p->log) || entry->offset > log_end(p->log)) {
+    if (entry->offset < log_local_start(p->log) || entry->offset > log_end(p->log)) {
         feed_refuse(w, entry, KAFKA_OFFSET_OUT_OF_RANGE);
+        return false;
+    }
+    if (ends_unverified(p, entry)) {
+        feed_refuse(w, entry, KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE);
         return false;
     }
     entry->verified = true;

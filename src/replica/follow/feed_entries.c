@@ -122,6 +122,7 @@ struct feed_entry *feed_add(struct feed *feed, const struct uuid *topic_id, int3
     struct feed_key key = { topic_id, index };
     struct feed_entry *entry = mem_zalloc(sizeof *entry);
     entry->feed = feed;
+    entry->read.is_local = true;
     entry->topic_id = *topic_id;
     entry->index = index;
     entry->watch.changed = feed_partition_changed;

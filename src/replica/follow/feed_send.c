@@ -54,8 +54,13 @@ void feed_stop(struct feed_entry *entry)
 void feed_refuse(struct feed_writer *w, struct feed_entry *entry, enum kafka_error error)
 {
     const struct partition *p = entry->watch.partition;
+    if (p != NULL && p->log != NULL && error == KAFKA_OFFSET_OUT_OF_RANGE &&
+        entry->offset >= log_start_offset(p->log) && entry->offset < log_local_start(p->log)) {
+        error = KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE;
+    }
     struct fetch_response_partition *out = feed_put(w, entry, error);
-    if (p != NULL && p->log != NULL && error == KAFKA_OFFSET_OUT_OF_RANGE) {
+    if (p != NULL && p->log != NULL &&
+        (error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE)) {
         feed_put_state(p, entry, out);
     }
     if (p != NULL && p->log != NULL && error == KAFKA_KAFKA_STORAGE_ERROR) {

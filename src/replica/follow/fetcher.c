@@ -136,7 +136,7 @@ static void fetcher_send_fetch(struct fetcher *fetcher)
         partitions[i].current_leader_epoch = p->leader_epoch;
         partitions[i].fetch_offset = log_end(p->log);
         partitions[i].last_fetched_epoch = is_same ? f->same_epoch : log_last_epoch(p->log);
-        partitions[i].log_start_offset = log_start_offset(p->log);
+        partitions[i].log_start_offset = log_local_start(p->log);
         partitions[i].partition_max_bytes = (int32_t)fetcher_max_bytes(p);
         /* Every fetch is followed at once by a report of the durable end. */
         p->following.streaming = true;
@@ -166,7 +166,7 @@ static void fetcher_send_fetch(struct fetcher *fetcher)
 /* A new log start is reported only once it is durable. */
 static int64_t durable_start(const struct partition *p)
 {
-    return log_start_is_durable(p->log) ? log_start_offset(p->log) : p->following.reported_start;
+    return log_start_is_durable(p->log) ? log_local_start(p->log) : p->following.reported_start;
 }
 
 static void fetcher_send_progress(struct fetcher *fetcher)

@@ -3,6 +3,7 @@
  * What can go wrong:
  *   - The log has diverged: it is truncated (fetcher_truncate.c).
  *   - The leader's log starts above this log's end: the log is emptied and continues there.
+ *   - The leader has the records in the bucket only: the log skips them (chronik/replica/remote.h).
  *   - The leader has purged tombstones that this replica never got: the log is fetched again.
  *   - The leader cannot read its log: the records are restored from this node's backup files.
  *   - The store has no room: the records are dropped and requested again later, and the leader
@@ -18,7 +19,7 @@
 /* Returns true if the batches are valid, and continue the log. */
 static bool batches_continue_log(const struct partition *p, struct bytes records)
 {
-    return batches_continue(records, log_end(p->log), log_start_offset(p->log) == log_end(p->log));
+    return batches_continue(records, log_end(p->log), log_local_start(p->log) == log_end(p->log));
 }
 
 /* The leader's log starts above the end of this log. */
@@ -42,7 +43,12 @@ static void apply_leader_state(struct partition *p, const struct fetch_response_
     if (from->log_start_offset > log_end(p->log)) {
         restart_at_log_start(p, from->log_start_offset); /* records in flight were deleted too */
     } else if (from->log_start_offset > log_start_offset(p->log)) {
-        log_move_start(p->log, from->log_start_offset, NULL, NULL);
+        if (p->remote != NULL) {
+            remote_move_start(p->remote, from->log_start_offset);
+        }
+        if (from->log_start_offset > log_local_start(p->log)) {
+            log_move_start(p->log, from->log_start_offset, NULL, NULL);
+        }
     }
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }
@@ -51,7 +57,7 @@ static void apply_leader_state(struct partition *p, const struct fetch_response_
  * hold records that they deleted, unless it started empty after that purge. */
 static bool missed_deletions(struct partition *p, int64_t purged)
 {
-    if (log_start_offset(p->log) == log_end(p->log)) {
+    if (log_local_start(p->log) == log_end(p->log)) {
         p->following.purged_when_empty = purged;
     }
     return purged > max_i64(log_end(p->log), p->following.purged_when_empty);
@@ -81,7 +87,7 @@ static bool handle_records(struct partition *p, const struct fetch_response_part
     bool fit = batches_continue_log(p, records);
     if (!fit && from->log_start_offset == log_end(p->log)) {
         /* The leader has deleted the history that this log belongs to. */
-        fetcher_truncate(p, log_start_offset(p->log));
+        fetcher_truncate(p, log_local_start(p->log));
         return false;
     }
     if (!fit) {
@@ -117,15 +123,18 @@ static void handle_out_of_range(struct partition *p, int64_t start)
 {
     if (log_end(p->log) < start) {
         restart_at_log_start(p, start);
-    } else if (log_start_offset(p->log) == log_end(p->log)) {
+        if (p->remote != NULL) {
+            remote_skip_ahead(p->remote, false);
+        }
+    } else if (log_local_start(p->log) == log_end(p->log)) {
         if (!partition_refetch(p, DISCARD_EMPTY,
                                "the leader's log ends below this replica's log start offset")) {
             fetcher_request_later(p, REPAIR_MS);
         }
     } else if (p->high_watermark > start) {
-        fetcher_truncate_checked(p, max_i64(start, log_start_offset(p->log)));
+        fetcher_truncate_checked(p, max_i64(start, log_local_start(p->log)));
     } else {
-        fetcher_truncate(p, log_start_offset(p->log));
+        fetcher_truncate(p, log_local_start(p->log));
     }
 }
 
@@ -188,7 +197,10 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
             fetcher_request_later(p, BROKEN_MS);
         }
     } else if (from->error != KAFKA_NONE) {
-        fetcher_request_later(p, RETRY_MS);
+        if (from->error != KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE || !same_epoch ||
+            p->remote == NULL || !remote_skip_ahead(p->remote, true)) {
+            fetcher_request_later(p, RETRY_MS);
+        }
     } else if (!same_epoch) {
         return; /* never act on a response of another epoch (rule 13) */
     } else if (from->diverging_epoch.epoch >= 0 || from->diverging_epoch.end_offset >= 0) {

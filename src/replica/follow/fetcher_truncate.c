@@ -42,11 +42,11 @@ static int64_t divergence_offset(const struct partition *p, int32_t epoch, int64
     int32_t own_epoch;
     int64_t own_end;
     if (epoch < 0) {
-        return log_start_offset(p->log);
+        return log_local_start(p->log);
     }
     log_epoch_end(p->log, epoch, &own_epoch, &own_end);
     if (own_epoch < 0) {
-        return log_start_offset(p->log);
+        return log_local_start(p->log);
     }
     return own_epoch == epoch ? min_i64(end, own_end) : own_end;
 }
@@ -96,7 +96,7 @@ void fetcher_cancel_truncation(struct partition *p)
 static void keep_and_truncate(struct partition *p, int64_t offset)
 {
     struct discard *discard = &p->following.discard;
-    if (offset <= log_start_offset(p->log) &&
+    if (offset <= log_local_start(p->log) &&
         partition_refetch(p, DISCARD_DIVERGED, "an unclean election has replaced its history")) {
         return;
     }

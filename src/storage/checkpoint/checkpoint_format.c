@@ -394,7 +394,7 @@ static bool read_log(struct bytes *rest, uint16_t version, struct store *store,
     if ((at = checkpoint_format_take(rest, version > 1 ? 48 : 40)) == NULL) {
         return false;
     }
-    log->start = (int64_t)load_be64(at);
+    log_set_start(log, (int64_t)load_be64(at));
     log->end = log->durable_end = (int64_t)load_be64(at + 8);
     log->high_watermark = (int64_t)load_be64(at + 16);
     log->snapshot = (int64_t)load_be64(at + 24);

@@ -100,7 +100,7 @@ static void inspect_log(struct dump_state *s, struct log *log)
     }
     int64_t start = dump_found_offset_in(s, FILE_LOG_STARTS, log);
     log->end = max_i64(log->end, n > 0 ? found[n - 1].base : 0);
-    log->start = max_i64(start, n > 0 ? found[0].base : log->end);
+    log_set_start(log, max_i64(start, n > 0 ? found[0].base : log->end));
     log->end = max_i64(log->end, log->start);
     log->high_watermark =
         max_i64(log->start, min_i64(dump_found_offset_in(s, FILE_HIGH_WATERMARKS, log), log->end));

@@ -286,7 +286,7 @@ static void start_log(struct dumped *d, int64_t offset, bool truncated)
     if (offset > log->end && !truncated) {
         epochs_truncate(&log->epochs, 0);
     }
-    log->start = offset;
+    log_set_start(log, offset);
     log->end = max_i64(log->end, offset);
     log->high_watermark = max_i64(log->high_watermark, offset);
     epochs_trim(&log->epochs, offset);

@@ -87,8 +87,10 @@ enum journal_kind {
     /* `epoch` begins at `offset`. With JOURNAL_NO_EPOCH, `offset` is the high watermark; the first
      * release ignores that */
     JOURNAL_EPOCH,
-    JOURNAL_TRUNCATE,  /* everything at and above `offset` is dropped */
-    JOURNAL_LOG_START, /* everything below `offset` is dropped; above the end: all */
+    JOURNAL_TRUNCATE, /* everything at and above `offset` is dropped */
+    /* everything below `offset` is dropped; above the end: all. From level 8 on it may have a
+     * payload: the producers at that offset (producers_pack()) */
+    JOURNAL_LOG_START,
     /* the log is deleted; with offset JOURNAL_KEEP_DIR its directory is renamed and kept */
     JOURNAL_DELETE,
     JOURNAL_PAD, /* nothing; fills a slab up to a block */

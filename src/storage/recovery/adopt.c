@@ -230,7 +230,7 @@ static void set_offsets(struct adoption *a, struct log *log)
     int64_t start = adopt_offset_in(&a->starts, log),
             watermark = adopt_offset_in(&a->watermarks, log);
     int64_t first = log->n_segments > 0 ? log->segments[0]->base : log->end;
-    log->start = max_i64(start, first);
+    log_set_start(log, max_i64(start, first));
     if (log->start > log->end) {
         log_take_segments(log, 0, log->n_segments);
         log->end = log->start;

@@ -15,6 +15,7 @@
 
 #include "storage/transactions/log_txns.h"
 #include "storage/segment/scan.h"
+#include "storage/truncate/log_op_job.h"
 
 #include <errno.h>
 
@@ -412,9 +413,29 @@ static void replay_start(struct recovery *r, struct replay_log *rl, int64_t offs
         r->removals[r->n_removals++] = removal;
     }
     log_take_segments(log, 0, n);
-    log->start = offset;
+    log_set_start(log, offset);
     log->high_watermark = max_i64(log->high_watermark, offset);
     epochs_trim(&log->epochs, offset);
+}
+
+/* A log start with a payload: see log_restart(). */
+static void replay_restart(struct recovery *r, struct log *log, const struct journal_record *record)
+{
+    char *dir = log_dir_path(log);
+    if (log->start == record->offset && (log->has_dir || make_directory(r, log) == 0)) {
+        int error = producers_save_packed(dir, record->offset, record->payload);
+        if (error != 0 && !file_error_is_full(error)) {
+            recovery_fail(r, error, "%s cannot be written", dir);
+        }
+    }
+    if (log->start == record->offset && log->end == record->offset) {
+        struct producers *producers = mem_alloc(sizeof *producers);
+        producers_init(producers, r->store->seed);
+        producers_unpack(producers, record->payload);
+        log_install_producers(log, producers);
+        log->producers_in_file = false;
+    }
+    free(dir);
 }
 
 static void replay_truncate(struct recovery *r, struct replay_log *rl, int64_t offset)
@@ -478,6 +499,9 @@ static void replay(struct recovery *r, const struct journal_record *record, uint
     }
     if (record->kind == JOURNAL_LOG_START) {
         replay_start(r, rl, record->offset, number <= rl->skip);
+        if (record->payload.len > 0) {
+            replay_restart(r, rl->log, record);
+        }
         return;
     }
     if (record->kind == JOURNAL_EPOCH && record->epoch == JOURNAL_NO_EPOCH) {

@@ -169,6 +169,9 @@ struct aborted_txn *log_aborted(const struct log *log, int64_t from, int64_t to,
             break; /* transactions that end later began after `to` */
         }
     }
+    if (from < log->start && log->remote != NULL) {
+        found = log->remote->add_aborted(log->remote, from, to, found, &n);
+    }
     if (n > 1) {
         qsort(found, n, sizeof *found, by_first_offset);
     }
@@ -212,7 +215,7 @@ static void track_plain_batch(struct log *log, int64_t from, int64_t to)
 bool log_knows_aborted(struct log *log, int64_t offset, const struct chain *batches)
 {
     int64_t end;
-    if (offset >= log->aborted_from) {
+    if (offset >= log->aborted_from || (offset < log->start && log->remote != NULL)) {
         return true;
     }
     int64_t first = first_in_txn(batches, offset, &end);

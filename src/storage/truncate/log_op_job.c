@@ -12,6 +12,7 @@ void log_op_job_release(struct log_op_job *job)
     free(job->to_dir);
     free(job->gone);
     free(job->files);
+    buf_release(&job->producers_files);
     producers_free(job->producers);
 }
 
@@ -118,7 +119,48 @@ void log_op_job_install(struct log_op_job *job, struct log *log, struct segment 
     log->producers_new = true;
 }
 
+void log_install_producers(struct log *log, struct producers *producers)
+{
+    if (producers_count(producers) == 0) {
+        producers_free(producers);
+        return;
+    }
+    log_set_producers(log, producers);
+    log_reopen_txns(log);
+    log->snapshot = log->end;
+    log->producers_new = true;
+}
+
 /* ---- in files ---------------------------------------------------------------------------------*/
+
+int producers_save_packed(const char *dir, int64_t offset, struct bytes packed)
+{
+    struct bytes snapshot, window;
+    if (!producers_split(packed, &snapshot, &window)) {
+        return 0;
+    }
+    char *snapshot_path = log_file_in(dir, LOG_FILE_SNAPSHOT, LOG_FILE_LIVE, offset);
+    char *window_path = log_file_in(dir, LOG_FILE_WINDOW, LOG_FILE_LIVE, offset);
+    int error = file_replace(window_path, window);
+    error = error == 0 ? file_replace(snapshot_path, snapshot) : error;
+    free(snapshot_path);
+    free(window_path);
+    return error;
+}
+
+/* On a full disk the snapshot is left out: checkpoints have the producers too, and only a
+ * truncation would miss it. */
+static int save_restart(struct log_op_job *job)
+{
+    int error = log_dir_make(job->dir, &job->topic_id, job->to_dir);
+    job->has_dir = error == 0;
+    error = error == 0 ? log_dir_sync(job->dir) : error;
+    error = error == 0 ? dir_sync(job->parent) : error;
+    if (error == 0) {
+        error = producers_save_packed(job->dir, job->offset, buf_bytes(&job->producers_files));
+    }
+    return file_error_is_full(error) ? 0 : error;
+}
 
 static int op_remove_file(const char *dir, enum log_file_kind kind, int64_t offset)
 {
@@ -226,7 +268,8 @@ static int truncate_files(struct log_op_job *job)
 {
     int error = 0;
     for (size_t i = job->n_gone; i > 0 && error == 0; i--) {
-        error = segment_files_remove(job->dir, job->gone[i - 1], false);
+        /* A snapshot at the new end stays: no batch may be left to rebuild it from. */
+        error = segment_files_remove(job->dir, job->gone[i - 1], job->gone[i - 1] == job->offset);
     }
     if (error == 0 && job->has_file) {
         error = truncate_segment(job);
@@ -285,6 +328,8 @@ void log_op_job_run(struct job *job)
         op->error = error == 0 || error == -ENOENT ? dir_sync(op->parent) : error;
     } else if (op->kind == LOG_OP_REPLACE) {
         op->error = replace_files(op);
+    } else if (op->kind == LOG_OP_RESTART) {
+        op->error = save_restart(op);
     } else if (op->has_dir) {
         op->error = truncate_files(op);
     }

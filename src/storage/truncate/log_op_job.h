@@ -5,7 +5,7 @@
 #include "storage/segment/scan.h"
 #include "storage/internal.h"
 
-enum log_op_job_kind { LOG_OP_TRUNCATE, LOG_OP_DELETE, LOG_OP_REPLACE };
+enum log_op_job_kind { LOG_OP_TRUNCATE, LOG_OP_DELETE, LOG_OP_REPLACE, LOG_OP_RESTART };
 
 struct log_op_job {
     struct job job;
@@ -42,6 +42,10 @@ struct log_op_job {
 
     /* replacement: the file of the first of `gone` is replaced, the others are removed */
 
+    /* restart at `offset`; `to_dir` is for a directory that is in the way, `has_dir` is out */
+    struct uuid topic_id;
+    struct buf producers_files; /* producers_pack() */
+
     /* deletion */
     char *to_dir;
     const char *parent;
@@ -65,6 +69,12 @@ void log_op_job_prepare_replace(struct log_op_job *job, const struct log *log,
 
 /* Applies the results of a truncation job to the log. */
 void log_op_job_install(struct log_op_job *job, struct log *log, struct segment *segment);
+
+/* Gives a log that was just restarted its producers, and takes over the table. */
+void log_install_producers(struct log *log, struct producers *producers);
+
+/* Durably writes packed producers as the snapshot at `offset`. */
+int producers_save_packed(const char *dir, int64_t offset, struct bytes packed);
 
 void log_op_job_run(struct job *job);
 void log_op_job_release(struct log_op_job *job);

@@ -12,6 +12,9 @@
  * A compacted segment is read from its .swap file, which replaces the other files once the record
  * is durable.
  *
+ * A restart is a new log start whose record brings the producer state; a job saves that as a
+ * snapshot.
+ *
  * One operation per log changes files at a time, and not during a segment write or a removal, or
  * while a checkpoint writes. */
 #include "storage/internal.h"
@@ -102,6 +105,9 @@ static void log_op_finish(struct log_op *op, int error)
     if (log->moved != NULL) {
         log->moved(log->moved_arg);
     }
+    if (log->remote != NULL) {
+        log->remote->changed(log->remote);
+    }
     if (op->done != NULL) {
         op->done(op->arg, error);
     }
@@ -173,6 +179,9 @@ static void log_op_job_done(struct job *job)
         }
         apply_tail(op);
         log_reopen_txns(log);
+    } else if (op->kind == JOURNAL_LOG_START) {
+        log->has_dir |= op->job.has_dir;
+        store->checkpoints.new_dirs = true;
     } else if (op->kind == JOURNAL_DELETE && op->offset != JOURNAL_KEEP_DIR) {
         remove_directory_later(store, op->job.to_dir, delay_ns(log));
         op->job.to_dir = NULL;
@@ -219,6 +228,33 @@ static void start_deletion(struct log_op *op)
     log_op_start_job(op);
 }
 
+/* Segments that remote storage has are removed without a delay. */
+static void finish_new_start(struct log_op *op)
+{
+    struct log *log = op->log;
+    struct store *store = log->store;
+    bool has_producers = op->job.producers_files.len > 0 && !log->deleted;
+    if (has_producers && (log->writing != NULL || checkpoint_writing(store) ||
+                          log_ops_deleting(store, log->topic, log->partition))) {
+        return;
+    }
+    for (uint32_t i = 0; i < op->n_gone; i++) {
+        remove_segment(log, op->gone[i], log->first < op->offset ? 0 : delay_ns(log));
+    }
+    store->stats.deleted_segments += op->n_gone;
+    if (!has_producers) {
+        log_op_finish(op, 0);
+        return;
+    }
+    op->job.kind = LOG_OP_RESTART;
+    op->job.dir = log_dir_path(log);
+    op->job.to_dir = log_renamed_path(log, LOG_DIR_STRAY);
+    op->job.parent = store->path;
+    op->job.topic_id = log->topic_id;
+    op->job.offset = op->offset;
+    log_op_start_job(op);
+}
+
 /* ---- scheduling -------------------------------------------------------------------------------*/
 
 static void log_op_try(struct log_op *op)
@@ -233,11 +269,7 @@ static void log_op_try(struct log_op *op)
     } else if (!op->durable) {
         return;
     } else if (op->kind == JOURNAL_LOG_START) {
-        for (uint32_t i = 0; i < op->n_gone; i++) {
-            remove_segment(log, op->gone[i], delay_ns(log));
-        }
-        store->stats.deleted_segments += op->n_gone;
-        log_op_finish(op, 0);
+        finish_new_start(op);
     } else if (op->is_noop) {
         log_op_finish(op, 0);
     } else if (log->writing != NULL || checkpoint_writing(store) || remove_busy(log)) {
@@ -498,17 +530,10 @@ bool log_start_is_durable(const struct log *log)
     return true;
 }
 
-int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int error), void *arg)
+static void apply_new_start(struct log_op *op)
 {
-    if (!store_takes_changes(log->store)) {
-        return -EIO;
-    }
-    if (log->frozen) {
-        return -EAGAIN;
-    }
-    check(!log->deleted);
-    offset = max_i64(offset, log->start);
-    struct log_op *op = log_op_new(log, JOURNAL_LOG_START, offset, done, arg);
+    struct log *log = op->log;
+    int64_t offset = op->offset;
     uint32_t n = 0;
     if (offset >= log->end) {
         n = log->n_segments;
@@ -521,12 +546,54 @@ int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int 
         }
     }
     take_segments(op, 0, n);
-    log->start = offset;
+    log_set_start(log, offset);
     log->epochs_new |= epochs_trim(&log->epochs, offset);
     log->high_watermark = max_i64(log->high_watermark, offset);
     if (!tail_is_empty(&log->tail) || log->write_state != WRITE_NONE) {
         writer_requeue(log);
     }
+}
+
+int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int error), void *arg)
+{
+    if (!store_takes_changes(log->store)) {
+        return -EIO;
+    }
+    if (log->frozen) {
+        return -EAGAIN;
+    }
+    check(!log->deleted);
+    apply_new_start(log_op_new(log, JOURNAL_LOG_START, max_i64(offset, log->start), done, arg));
+    return 0;
+}
+
+int log_restart(struct log *log, int64_t offset, struct bytes producers)
+{
+    struct store *store = log->store;
+    check(!log->deleted && offset > log->end);
+    if (!store_takes_changes(store)) {
+        return -EIO;
+    }
+    if (log->frozen || !list_empty(&log->ops)) {
+        return -EAGAIN;
+    }
+    struct producers *table = mem_alloc(sizeof *table);
+    struct buf packed = { 0 };
+    producers_init(table, store->seed);
+    producers_unpack(table, producers);
+    producers_trim(table, journal_payload_max(store->journal) / PRODUCER_PACKED_MAX);
+    producers_pack(table, &packed);
+    int error = packed.len > 0 ? room_for(store, packed.len) : 0;
+    if (error != 0 && !room_for_urgent(store, packed.len)) {
+        producers_free(table);
+        buf_release(&packed);
+        return -EAGAIN;
+    }
+    uint64_t lsn = log_journal_payload(log, JOURNAL_LOG_START, offset, buf_bytes(&packed));
+    struct log_op *op = log_op_add(log, JOURNAL_LOG_START, offset, lsn);
+    op->job.producers_files = packed;
+    apply_new_start(op);
+    log_install_producers(log, table);
     return 0;
 }
 
@@ -540,6 +607,9 @@ void log_op_delete(struct log *log, const char *to_dir, void (*done)(void *arg, 
     op->job.to_dir = to_dir != NULL ? mem_strdup(to_dir) : NULL;
     log->deleted = true;
     log->moved = NULL;
+    if (log->remote != NULL) {
+        log->remote->deleted(log->remote);
+    }
     map_remove(&store->logs, &log->node);
     store->n_damaged -= log->damage != NULL;
     tail_truncate(&log->tail, &store->slabs, log->tail.first);

@@ -5,6 +5,8 @@
  * checks a few logs. A segment's age is that of its newest record or, without timestamps, of its
  * last append. (Kafka 4.4, UnifiedLog.deleteOldSegments)
  *
+ * A log with a remote tier is left to the owner of that tier (chronik/storage/log_remote.h).
+ *
  * The same pass expires producers that were idle for producer.id.expiration.ms.
  *
  * The caller supplies the time, which checkpoints save. */
@@ -24,36 +26,56 @@ struct retention_run {
     bool begun;
 };
 
+static struct log_retired describe_segment(const struct log *log, uint32_t i,
+                                           const struct log_limits *limits)
+{
+    const struct segment *s = log->segments[i];
+    int64_t age_ms = limits->now_ms - (s->max_timestamp >= 0 ? s->max_timestamp : s->modified_ms);
+    return (struct log_retired){
+        .base = s->base,
+        .end = log_segment_end(log, i),
+        .bytes = s->bytes,
+        .age_ms = age_ms,
+        .too_old = limits->ms >= 0 && age_ms > limits->ms,
+    };
+}
+
+static uint32_t count_expired(const struct log *log, const struct log_limits *limits)
+{
+    int64_t below = min_i64(limits->below, log->high_watermark);
+    uint64_t bytes = limits->bytes >= 0 ? log_size(log) : 0;
+    uint32_t n = 0;
+    for (; n < log->n_segments && log_segment_end(log, n) <= below; n++) {
+        struct log_retired segment = describe_segment(log, n, limits);
+        bytes -= segment.bytes;
+        if (!segment.too_old && (limits->bytes < 0 || bytes < (uint64_t)limits->bytes)) {
+            break;
+        }
+    }
+    return n;
+}
+
+int64_t log_expired_end(const struct log *log, const struct log_limits *limits)
+{
+    uint32_t n = count_expired(log, limits);
+    return n > 0 ? max_i64(log_segment_end(log, n - 1), log->start) : log->start;
+}
+
 /* Moves the log start past the expired segments, and only then reports them. */
 static void delete_old(struct log *log, int64_t now_ms)
 {
     const struct store *store = log->store;
-    struct log_retired *gone = NULL;
-    size_t n = 0, cap = 0;
-    uint64_t bytes = log_size(log);
-    for (uint32_t i = 0; i < log->n_segments && log_segment_end(log, i) <= log->high_watermark;
-         i++) {
-        const struct segment *s = log->segments[i];
-        int64_t newest = s->max_timestamp >= 0 ? s->max_timestamp : s->modified_ms;
-        struct log_retired segment = {
-            .base = s->base,
-            .end = log_segment_end(log, i),
-            .bytes = s->bytes,
-            .age_ms = now_ms - newest,
-            .too_old = log->config.retention_ms >= 0 && now_ms - newest > log->config.retention_ms,
-        };
-
-        bool too_large = log->config.retention_bytes >= 0 &&
-                         bytes - segment.bytes >= (uint64_t)log->config.retention_bytes;
-        if (!segment.too_old && !too_large) {
-            break;
-        }
-        bytes -= segment.bytes;
-        gone = mem_grow(gone, &cap, n + 1, sizeof *gone);
-        gone[n++] = segment;
+    const struct log_limits limits = { now_ms, log->config.retention_ms,
+                                       log->config.retention_bytes, INT64_MAX };
+    uint32_t n = count_expired(log, &limits);
+    if (n == 0) {
+        return;
     }
-    if (n > 0 && gone[n - 1].end > log->start &&
-        log_move_start(log, gone[n - 1].end, NULL, NULL) == 0) {
+    struct log_retired *gone = mem_zalloc_array(n, sizeof *gone);
+    for (uint32_t i = 0; i < n; i++) {
+        gone[i] = describe_segment(log, i, &limits);
+    }
+    if (gone[n - 1].end > log->start && log_move_start(log, gone[n - 1].end, NULL, NULL) == 0) {
         for (size_t i = 0; i < n && store->events->retired != NULL; i++) {
             store->events->retired(store->arg, log, &gone[i]);
         }
@@ -65,7 +87,7 @@ static void retain_check(struct log *log, const struct retention_run *retention)
 {
     int64_t now_ms = retention->now_ms;
     const struct store *store = log->store;
-    if (log->config.delete_old && !log->frozen && list_empty(&log->ops) &&
+    if (log->config.delete_old && log->remote == NULL && !log->frozen && list_empty(&log->ops) &&
         (store->events->retains == NULL || store->events->retains(store->arg, log))) {
         delete_old(log, now_ms);
     }

@@ -273,7 +273,7 @@ static void what_would_leave_the_broker_open_is_refused(void **state)
         { "client.quota.callback.class=a.B", "no client would be slowed down" },
         { "max.connections.per.ip.overrides=127.0.0.1:5", "one limit holds for all addresses" },
         { "listener.name.external.max.connections=5", "limits hold for all listeners together" },
-        { "remote.log.storage.system.enable=true", "There is no remote storage" },
+        { "remote.log.storage.system.enable=true", "name the bucket with chronik.remote" },
     };
     for (unsigned i = 0; i < countof(OPEN); i++) {
         file(s, OPEN[i][0]);

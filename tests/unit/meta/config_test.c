@@ -234,7 +234,7 @@ static void values_that_are_not_allowed_are_refused(void **state)
         { "leader.replication.throttled.replicas", "*,0:1" },
         { "leader.replication.throttled.replicas", "*,*" },
         { "follower.replication.throttled.replicas", "0:1,*" },
-        { "remote.storage.enable", "true" },
+        { "remote.storage.enable", "yes" },
     };
     for (unsigned i = 0; i < countof(BAD); i++) {
         assert_non_null(TOPIC_DEF(BAD[i][0]));
@@ -557,7 +557,9 @@ struct outcome {
 
 static struct outcome alter(struct fixture *s, bool replace, const struct config_op *ops, size_t n)
 {
-    const struct config_target target = { CONFIG_TOPIC, false, &s->topic, &s->layers };
+    const struct config_target target = { .scope = CONFIG_TOPIC,
+                                          .own = &s->topic,
+                                          .below = &s->layers };
     struct outcome o = { 0 };
     o.error = (replace ? config_replace : config_alter)(&target, ops, n, &s->arena, &o.changes,
                                                         &o.message);
@@ -714,8 +716,10 @@ static void replacing_removes_what_is_not_named(void **state)
 static enum kafka_error alter_broker(struct fixture *s, bool all, const char *name,
                                      const char *value, struct text *ret_message)
 {
-    const struct config_target target = { CONFIG_BROKER, all, all ? &s->cluster : &s->broker,
-                                          &s->layers };
+    const struct config_target target = { .scope = CONFIG_BROKER,
+                                          .all_brokers = all,
+                                          .own = all ? &s->cluster : &s->broker,
+                                          .below = &s->layers };
     struct config_op o = op(CONFIG_SET, name, value);
     struct config_changes changes;
     return config_alter(&target, &o, 1, &s->arena, &changes, ret_message);

@@ -1,0 +1,69 @@
+/* Tiered storage: a node's replicas and the bucket (docs/develop/tiered-storage.md).
+ *
+ * The leader of a tiered partition uploads committed records as remote segments, lists them in a
+ * manifest, and has the metadata name that manifest: the partition's remote range. Every replica
+ * serves reads below its local start from the bucket, drops local segments within the range, and
+ * skips to the range's end if it lacks records. The range's start is the log start offset, so
+ * retention and DeleteRecords are changes of the metadata.
+ *
+ * Nothing that appends, acknowledges or elects cleanly waits for the bucket. A node without a
+ * bucket honours the ranges too, but cannot read, upload or drop anything. */
+#ifndef CHRONIK_REPLICA_REMOTE_H
+#define CHRONIK_REPLICA_REMOTE_H
+
+#include <chronik/base/metric.h>
+#include <chronik/bucket/bucket.h>
+#include <chronik/meta/image.h>
+
+struct log;
+struct partition;
+struct replicas;
+struct remote_storage;
+struct remote_partition;
+
+/* ---- the node ---------------------------------------------------------------------------------*/
+
+/* Takes over the bucket; call it before replicas_start(). `memory`: bytes for uploads, and as many
+ * for downloads. */
+void remote_storage_use(struct replicas *r, struct bucket *bucket, uint64_t memory,
+                        struct metrics *metrics);
+
+/* The following accept a node without tiered storage. remote_storage_stop() ends all work, and
+ * fails the reads that wait; remote_storage_free() comes after the partitions have been freed. */
+void remote_storage_start(struct replicas *r);
+void remote_storage_stop(struct replicas *r);
+void remote_storage_free(struct replicas *r);
+
+/* Has the leaders apply retention.ms and retention.bytes, as of that time. */
+void remote_storage_retain(struct replicas *r, int64_t now_ms);
+
+/* ---- a partition ------------------------------------------------------------------------------*/
+
+/* Call when the partition's metadata, settings or log have changed, before it takes a new role.
+ * Sets `p->remote` if the partition is tiered, or is to be. The other functions need that. */
+void remote_follow(struct partition *p, const struct image_partition *state);
+void remote_partition_free(struct remote_partition *rp);
+
+/* Call before the partition gives up a log that stays in its store. */
+void remote_close_log(struct remote_partition *rp);
+
+/* Returns the remote range; NULL unless tiering is on. Accepts NULL. */
+const struct image_remote *remote_range(const struct remote_partition *rp);
+
+/* Returns true if the log has the end of the remote range, so that it may lead (rule T7). Otherwise
+ * restarts the log there, and then advances the partition. */
+bool remote_may_lead(struct remote_partition *rp);
+
+/* Restarts a follower's log at the end of the remote range, and then follows the leader. Returns
+ * false if there is nothing to skip. Unless `is_required`, only an empty log skips, and not if the
+ * bucket fails. */
+bool remote_skip_ahead(struct remote_partition *rp, bool is_required);
+
+/* For a move between directories: if the copy lacks records that have left the disk, restarts it at
+ * the end of the remote range. Returns false while the copy must not be appended to. */
+bool remote_prepare_copy(struct remote_partition *rp, struct log *copy);
+
+/* On a leader, requests that log start offset. On a follower, notes the leader's. */
+void remote_move_start(struct remote_partition *rp, int64_t offset);
+
+#endif

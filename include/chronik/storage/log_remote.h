@@ -1,0 +1,75 @@
+/* The remote tier of a log: the records from the log start up to the local start.
+ *
+ * Storage knows no bucket, and saves nothing about the tier: at a start a log begins at its local
+ * start, until its owner attaches the tier again. Reads, searches and aborted transactions below
+ * the local start are then passed on to the tier, and retention is left to the owner. */
+#ifndef CHRONIK_STORAGE_LOG_REMOTE_H
+#define CHRONIK_STORAGE_LOG_REMOTE_H
+
+#include <chronik/storage/log.h>
+
+/* The `op` of a read or search that waits for the tier. */
+struct log_remote_op {
+    void (*cancel)(struct log_remote_op *op);
+};
+
+static inline void log_remote_cancel(struct log_remote_op *op)
+{
+    op->cancel(op);
+}
+
+/* Embedded in its owner. */
+struct log_remote {
+    int64_t start; /* the log start offset, if it is below the local start */
+
+    /* As log_read() below the local start, and as log_find() for the whole log. With -EINPROGRESS
+     * they set `op`. */
+    int (*read)(struct log_remote *remote, struct log_read *read);
+    int (*find)(struct log_remote *remote, struct log_find *find);
+
+    /* Adds to the `*n` aborted transactions of the array those that it lacks, and returns it. */
+    struct aborted_txn *(*add_aborted)(struct log_remote *remote, int64_t from, int64_t to,
+                                       struct aborted_txn *txns, size_t *n);
+
+    void (*changed)(struct log_remote *remote); /* a truncation or a new start has ended */
+    void (*deleted)(struct log_remote *remote); /* the log is deleted: detach the tier */
+};
+
+/* Attaches the tier, or takes note of its new start; NULL detaches it. */
+void log_set_remote(struct log *log, struct log_remote *remote);
+
+/* Call when the tier no longer knows aborted transactions among batches that it has returned: see
+ * log_aborted_forgotten(). */
+void log_forget_remote_aborted(struct log *log);
+
+/* Like log_find(), from the local start on. */
+int log_find_local(struct log *log, struct log_find *find);
+
+/* Returns a lower bound of the bytes from `offset` to the end. */
+uint64_t log_bytes_from(const struct log *log, int64_t offset);
+
+/* Returns the offset at which the last segment begins, and the offset after the first segment. Both
+ * are the end if there is no segment. */
+int64_t log_last_segment_base(const struct log *log);
+int64_t log_first_segment_end(const struct log *log);
+
+/* Limits of retention; -1: none. Only segments that end at or below `below` expire. */
+struct log_limits {
+    int64_t now_ms, ms, bytes, below;
+};
+
+/* Returns the offset after the committed segments that are beyond the limits; at least the local
+ * start. */
+int64_t log_expired_end(const struct log *log, const struct log_limits *limits);
+
+/* Removes the segments that are beyond the limits from the disk, as far as a snapshot has their
+ * producers; for the others it requests a snapshot, so call it again later. On a disk that is short
+ * of space it does not wait for one. Returns true if the local start has moved. */
+bool log_drop_local(struct log *log, const struct log_limits *limits);
+
+/* Empties the log, and continues it at `offset`, above its end, with that producer state
+ * (producers_pack()). Do not append before log_start_is_durable(). -EAGAIN: try again later. -EIO:
+ * the store is offline. */
+int log_restart(struct log *log, int64_t offset, struct bytes producers);
+
+#endif

@@ -1,0 +1,107 @@
+/* Tiered storage. Leaders decide what the bucket has, and the commands check their own
+ * preconditions; the controller only decides whether a topic may be tiered. */
+#include "controller.h"
+
+/* Beyond so many partitions of deleted topics, no further topic is tiered. */
+enum { DELETED_PARTITIONS_MAX = 50000 };
+
+void controller_offer_tiering(const struct controller *c, struct decision *d,
+                              struct config_target *target)
+{
+    struct config_layers layers = controller_layers(c);
+    struct text bucket = config_text(&layers, SETTING_CHRONIK_REMOTE);
+    if (bucket.len == 0) {
+        return;
+    }
+    if (d->level < LEVEL_OF_REMOTE_STORAGE) {
+        target->tiering_fault =
+            "remote.storage.enable needs " LEVEL_FEATURE " 8: raise it first (chronikctl upgrade).";
+        return;
+    }
+    for (size_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *broker = image_broker_at(c->image, i);
+        if (broker->bucket != NULL && !text_is(bucket, broker->bucket)) {
+            target->tiering_fault =
+                arena_printf(d->arena,
+                             "remote.storage.enable needs the same chronik.remote on every node: "
+                             "node %d has \"%s\", node %d \"%.*s\".",
+                             broker->id, broker->bucket, c->node_id, TEXT_ARG(bucket))
+                    .data;
+            return;
+        }
+    }
+    int64_t n_deleted = 0;
+    for (size_t i = 0; i < image_deleted_count(c->image); i++) {
+        n_deleted += image_deleted_at(c->image, i)->n_partitions;
+    }
+    target->may_tier = n_deleted < DELETED_PARTITIONS_MAX;
+    target->tiering_fault = "Too many deleted topics still have objects in the bucket: lower "
+                            "chronik.remote.undelete.ms, and check that the bucket works.";
+}
+
+static bool deleted_has_records(const struct image_topic *topic)
+{
+    bool has_records = false;
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        has_records |= image_remote_is_on(topic->partitions[i].remote);
+    }
+    return has_records && !topic->is_purging;
+}
+
+bool controller_find_deleted(const struct controller *c, struct decision *d,
+                             struct meta_create_topics_request_topic *topic,
+                             struct meta_create_topics_response_topic *out,
+                             const struct image_topic **ret_deleted)
+{
+    const struct image_topic *deleted = NULL;
+    if (topic->n_configs != 1 || !text_is(topic->configs[0].name, UNDELETE_CONFIG) ||
+        !text_is(topic->configs[0].value, "true")) {
+        return true;
+    }
+    for (size_t i = 0; i < image_deleted_count(c->image); i++) {
+        const struct image_topic *candidate = image_deleted_at(c->image, i);
+        if (text_is(topic->name, candidate->name) && deleted_has_records(candidate)) {
+            deleted = candidate;
+        }
+    }
+    if (deleted == NULL) {
+        REFUSE_ITEM(d, out, KAFKA_INVALID_REQUEST,
+                    "The bucket has no deleted topic '%.*s': only a tiered topic is kept, for "
+                    "chronik.remote.undelete.ms.",
+                    TEXT_ARG(topic->name));
+        return false;
+    }
+    topic->partitions = deleted->n_partitions;
+    topic->n_assignments = 0;
+    if (topic->replication == -1 && !deleted->by_default) {
+        topic->replication = (int16_t)image_replication(deleted);
+    }
+    topic->n_configs = (int32_t)deleted->configs.n;
+    topic->configs = arena_zalloc_array(d->arena, deleted->configs.n, sizeof *topic->configs);
+    for (size_t i = 0; i < deleted->configs.n; i++) {
+        topic->configs[i].name = text_of(deleted->configs.items[i].name);
+        topic->configs[i].value = text_of(deleted->configs.items[i].value);
+    }
+    *ret_deleted = deleted;
+    return true;
+}
+
+enum decide_result decide_set_remote(struct controller *c, const void *in, struct decision *d,
+                                     void *out)
+{
+    (void)out;
+    if (!decision_is_duplicate(c, d, 0)) {
+        decision_add(d, COMMAND_SET_REMOTE, 0, decision_command_of(d, COMMAND_SET_REMOTE, in));
+    }
+    return DECIDE_DONE;
+}
+
+enum decide_result decide_purge_topic(struct controller *c, const void *in, struct decision *d,
+                                      void *out)
+{
+    (void)out;
+    if (!decision_is_duplicate(c, d, 0)) {
+        decision_add(d, COMMAND_PURGE_TOPIC, 0, decision_command_of(d, COMMAND_PURGE_TOPIC, in));
+    }
+    return DECIDE_DONE;
+}

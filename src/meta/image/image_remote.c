@@ -1,0 +1,113 @@
+/* Tiered storage in the image: the remote ranges of partitions, and deleted topics with objects. */
+#include "internal.h"
+
+#include "meta/sorted.h"
+
+#include <chronik/meta/command.h>
+
+size_t image_deleted_count(const struct image *image)
+{
+    return image->n_deleted;
+}
+
+const struct image_topic *image_deleted_at(const struct image *image, size_t i)
+{
+    return image->deleted[i];
+}
+
+/* Returns the topic's index, or the number of deleted topics. */
+static size_t image_find_deleted(const struct image *image, const struct uuid *id)
+{
+    size_t i = 0;
+    while (i < image->n_deleted && !uuid_equal(&image->deleted[i]->id, id)) {
+        i++;
+    }
+    return i;
+}
+
+const struct image_topic *image_deleted_topic(const struct image *image, const struct uuid *id)
+{
+    size_t i = image_find_deleted(image, id);
+    return i < image->n_deleted ? image->deleted[i] : NULL;
+}
+
+struct image_topic *image_find_undeletable(const struct image *image, const struct uuid *remote_id)
+{
+    for (size_t i = 0; i < image->n_deleted; i++) {
+        if (uuid_equal(image_remote_id(image->deleted[i]), remote_id)) {
+            return image->deleted[i]->is_purging ? NULL : image->deleted[i];
+        }
+    }
+    return NULL;
+}
+
+void image_undelete(struct image *image, struct image_topic *topic)
+{
+    struct image_topic *deleted = image_find_undeletable(image, &topic->remote_id);
+    size_t at = image_find_deleted(image, &deleted->id);
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        topic->partitions[i].remote = deleted->partitions[i].remote;
+        deleted->partitions[i].remote = NULL;
+    }
+    image_free_topic(deleted);
+    SORTED_REMOVE(image->deleted, image->n_deleted, at);
+}
+
+bool image_remote_is_valid(const struct image_remote *r)
+{
+    return r->version > 0 && r->version < INT64_MAX / 2 && r->start <= r->end &&
+           (r->start >= 0 || (r->start == -1 && r->end == -1)) && r->manifest >= 0 &&
+           r->manifest <= r->version && (r->manifest == 0) == (r->start == r->end) && r->bytes >= 0;
+}
+
+/* Rule T4: only the leader changes the range, from the version that it knows, and only forwards. */
+static bool change_remote(struct image *image, const struct command_set_remote_change *from)
+{
+    struct image_topic *topic = image_find_topic(image, &from->topic_id);
+    struct image_remote after = { 0 }, *to = &after;
+    if (topic == NULL || from->partition < 0 || from->partition >= topic->n_partitions) {
+        return false;
+    }
+    struct image_partition *p = &topic->partitions[from->partition];
+    const struct image_remote *before = p->remote;
+    REMOTE_FIELDS(COPY_FIELD, NO_ARRAY)
+    if (from->leader_epoch != p->leader_epoch || !image_remote_is_valid(&after) ||
+        after.version != (before != NULL ? before->version : 0) + 1) {
+        return false;
+    }
+    if (before != NULL && image_remote_is_on(&after) &&
+        (after.start < before->start || after.end < before->end)) {
+        return false;
+    }
+    free(p->remote);
+    p->remote = mem_dup(&after, sizeof after);
+    NOTIFY(image, partition_changed, topic, from->partition);
+    return true;
+}
+
+struct apply_result image_apply_set_remote(struct image *image, const void *body)
+{
+    const struct command_set_remote *c = body;
+    struct apply_result result = { .error = KAFKA_NONE };
+    for (int32_t i = 0; i < c->n_changes; i++) {
+        if (!change_remote(image, &c->changes[i])) {
+            result.error = KAFKA_INVALID_UPDATE_VERSION;
+        }
+    }
+    return result;
+}
+
+struct apply_result image_apply_purge_topic(struct image *image, const void *body)
+{
+    const struct command_purge_topic *c = body;
+    size_t i = image_find_deleted(image, &c->topic_id);
+    if (i == image->n_deleted || (c->is_done && !image->deleted[i]->is_purging)) {
+        return (struct apply_result){ .error = KAFKA_UNKNOWN_TOPIC_ID };
+    }
+    image->deleted[i]->is_purging = true;
+    if (c->is_done) {
+        image_free_topic(image->deleted[i]);
+        SORTED_REMOVE(image->deleted, image->n_deleted, i);
+    }
+    return (struct apply_result){ .error = KAFKA_NONE };
+}

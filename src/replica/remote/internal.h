@@ -1,0 +1,405 @@
+/* What the parts of tiered storage share.
+ *
+ *   storage.c     the node: settings, the probe of the bucket, the tick
+ *   partition.c   a partition: follows the metadata, loads the manifest, drops local segments
+ *   upload.c      a leader reads its log into remote segments, and uploads them
+ *   commit.c      a leader writes manifests, applies retention, and proposes remote ranges
+ *   audit.c       a leader compares the bucket with its manifest: garbage, and missing segments
+ *   sweep.c       lists a prefix, and deletes what its owner chooses
+ *   purge.c       deletes the objects of deleted topics
+ *   cache.c       downloads, shared by the readers
+ *   read.c        reads and aborted transactions below the local start
+ *   find.c        searches by time
+ *   restart.c     a replica skips to the end of the remote range
+ *
+ * All work of a partition is done by its step, which reads the state and starts what is due. Events
+ * only change the state and wake the step; the tick wakes it too, so nothing else needs a timer to
+ * be retried. No pointer into a manifest is kept across turns. */
+#ifndef CHRONIK_SRC_REPLICA_REMOTE_INTERNAL_H
+#define CHRONIK_SRC_REPLICA_REMOTE_INTERNAL_H
+
+#include <chronik/meta/meta.h>
+#include <chronik/replica/remote.h>
+#include <chronik/replica/replicas.h>
+#include <chronik/storage/log_remote.h>
+#include <chronik/storage/remote_format.h>
+#include <errno.h>
+
+/* ---- the node ---------------------------------------------------------------------------------*/
+
+enum remote_traffic { REMOTE_COPY, REMOTE_FETCH, REMOTE_DELETE, REMOTE_LIST, REMOTE_TRAFFIC_KINDS };
+
+/* The pause after failures, which doubles up to 30 ticks. Zeroed: none. */
+struct remote_backoff {
+    uint64_t until_ns;
+    unsigned n_failures;
+};
+
+struct sweep;
+
+struct sweep_deletion {
+    struct bucket_request req;
+    struct sweep *sweep;
+};
+
+/* Embedded in its owner, which sets the two callbacks. */
+struct sweep {
+    /* Returns true if the object is to be deleted. `name` is its key after the prefix. */
+    bool (*is_garbage)(struct sweep *sweep, struct text name);
+    void (*done)(struct sweep *sweep, int error);
+
+    struct remote_storage *storage; /* NULL: no sweep is running */
+    char *prefix, *token;
+    struct bucket_request list;
+    unsigned n_pages;
+    char **garbage; /* keys of the current page that have yet to be deleted */
+    size_t n_garbage;
+    struct sweep_deletion deletions[4];
+};
+
+/* A deleted topic of the metadata. */
+struct purged_topic {
+    struct uuid id;
+    uint64_t seen_ns, next_ns; /* when this node first saw it; its next step */
+    unsigned n_sweeps;         /* complete ones */
+    bool is_empty;             /* the last of them found no object */
+};
+
+struct remote_purge {
+    struct purged_topic *topics; /* in the metadata's order */
+    size_t n_topics;
+    struct sweep sweep;
+    struct uuid sweeping;
+    bool has_found;
+};
+
+struct remote_storage {
+    struct replicas *replicas;
+    struct loop *loop;
+    struct bucket *bucket; /* NULL: there is none, or the node stops */
+    bool is_probed;        /* the bucket has accepted a write */
+    bool is_stopped;
+    struct bucket_request probe;
+    struct remote_backoff probe_backoff;
+    struct diag_limit complaints, findings;
+
+    struct {
+        uint64_t tick_ns, flush_ns, delete_delay_ns, undelete_ns, fetch_wait_ns, find_wait_ns;
+        uint64_t segment_bytes, memory, copy_rate, fetch_rate;
+        int64_t producer_ms;
+    } config; /* read at each tick */
+
+    struct list partitions; /* of struct remote_partition; a scan rotates it */
+    size_t n_partitions, n_to_scan;
+    struct timer tick;
+    struct loop_task scan;
+    int64_t retain_ms; /* of the last remote_storage_retain() */
+
+    unsigned n_uploads;                    /* whose data is in memory */
+    uint64_t upload_bytes;                 /* reserved for them */
+    struct list upload_queue;              /* of struct remote_leader, waiting for that memory */
+    uint64_t copy_ns, fetch_ns;            /* the rate limits have been used up to then */
+    struct remote_leader *flush_candidate; /* with the oldest records that await a flush */
+    uint64_t flush_ns;                     /* the next flush is due */
+
+    struct list proposals; /* of struct remote_leader */
+    struct timer propose;
+    uint64_t proposed_ns;
+
+    unsigned n_audits;
+    struct remote_purge purge;
+
+    struct list blocks; /* of struct remote_block, the least recently used first */
+    uint64_t block_bytes, manifest_bytes;
+
+    struct {
+        struct {
+            uint64_t requests, bytes, errors;
+        } of[REMOTE_TRAFFIC_KINDS];
+        uint64_t missing, repaired, restarts;
+    } stats;
+};
+
+/* Returns the node's state, which it creates for a node without a bucket. */
+struct remote_storage *remote_storage_of(struct replicas *r);
+
+/* Counts a request, and logs its failure. Returns the result's error. */
+int remote_note_result(struct remote_storage *storage, enum remote_traffic kind,
+                       const struct bucket_result *result, uint64_t bytes);
+
+void remote_back_off(const struct remote_storage *storage, struct remote_backoff *backoff);
+
+static inline uint64_t remote_now(const struct remote_storage *storage)
+{
+    return loop_now_ns(storage->loop);
+}
+
+/* Charges bytes to a rate limit. Returns false, and charges nothing, while it is a second ahead. */
+bool remote_take_rate(const struct remote_storage *storage, uint64_t *used_ns, uint64_t rate,
+                      uint64_t bytes);
+
+/* For requests to the controller whose result shows in the metadata. */
+enum { REMOTE_PROPOSAL_MS = 2000 };
+void remote_ignore_response(void *arg, enum kafka_error error, const void *response);
+
+void remote_register_metrics(struct remote_storage *storage, struct metrics *metrics);
+
+/* ---- a partition ------------------------------------------------------------------------------*/
+
+/* A download of a manifest. */
+struct manifest_load {
+    struct bucket_request req;
+    struct remote_partition *rp;
+    struct remote_name name;
+    struct manifest *manifest; /* NULL: not loaded */
+    int error;                 /* of the last attempt */
+    struct remote_backoff backoff;
+    uint64_t used_ns;
+};
+
+struct remote_restart {
+    bool is_wanted, is_required;
+    bool has_kept; /* the records that it drops have been copied for the operator */
+    struct discard copy;
+};
+
+struct remote_partition {
+    struct list link;
+    struct remote_storage *storage;
+    struct partition *partition;
+    struct loop_task step;
+    struct uuid id; /* in its keys */
+    char *prefix;
+    struct image_remote range; /* `version` 0 and `end` -1 if there is none */
+    int64_t leader_start;      /* of a follower: the highest log start that a leader has sent */
+
+    struct log *log; /* that the tier is attached to; NULL unless tiering is on */
+    struct log_remote tier;
+    struct manifest_load current; /* of the range */
+
+    struct list blocks, reads, finds;
+    uint64_t failing_since_ns; /* of downloads; 0: the last one has succeeded */
+
+    struct remote_restart restart;
+    struct remote_leader *leader; /* NULL unless the metadata names this node */
+};
+
+static inline void remote_wake(struct remote_partition *rp)
+{
+    loop_defer(rp->storage->loop, LOOP_ADVANCE, &rp->step);
+}
+
+static inline struct remote_name remote_manifest_name(const struct image_remote *range)
+{
+    return (struct remote_name){ true, range->manifest, 0, range->manifest_epoch,
+                                 range->manifest_mark };
+}
+
+/* Returns the manifest with that name. Otherwise returns NULL and loads it, which wakes the step;
+ * `load->error` is then that of the last attempt. */
+const struct manifest *manifest_load_get(struct manifest_load *load, const struct remote_name *name,
+                                         size_t n_segments_max);
+
+/* Returns true if the store has answered, and has no usable manifest. */
+static inline bool manifest_is_lost(const struct manifest_load *load)
+{
+    return load->error == -ENOENT || load->error == -EBADMSG || load->error == -ENOTSUP;
+}
+
+/* Replaces the loaded manifest, and takes over the new one. NULL also cancels a download. */
+void manifest_load_set(struct manifest_load *load, struct manifest *manifest);
+
+/* Like manifest_load_get(), for the range's manifest. The range must not be empty. */
+const struct manifest *remote_manifest(struct remote_partition *rp);
+
+/* Logs a line about the partition; such lines are limited. */
+void remote_complain(struct remote_partition *rp, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* ---- a leader ---------------------------------------------------------------------------------*/
+
+enum upload_state { UPLOAD_READING, UPLOAD_SENDING, UPLOAD_STORED };
+
+struct upload {
+    struct list link;
+    struct remote_leader *leader;
+    enum upload_state state;
+    struct remote_segment segment;
+    int32_t last_epoch;
+    struct buf producers; /* packed, as of its end */
+    uint64_t reserved;    /* bytes of the node's memory for uploads */
+
+    /* While it reads: */
+    struct remote_builder builder;
+    struct producers *table; /* NULL for a repair */
+    int64_t below;
+    struct log_read read;
+    struct loop_task resume;
+
+    /* While it sends: */
+    struct slice object;
+    struct bucket_request req;
+    struct remote_backoff backoff;
+};
+
+enum commit_phase { COMMIT_IDLE, COMMIT_WRITING, COMMIT_PROPOSING };
+
+/* The one change of the range that is in progress. */
+struct commit {
+    enum commit_phase phase;
+    uint64_t since_ns;
+    struct manifest *manifest; /* the new one; NULL: the range keeps its manifest, or has none */
+    unsigned n_uploads;        /* the leading uploads that it lists */
+    bool has_repair;
+    struct image_remote range; /* while it is proposed */
+    struct list link;          /* in storage->proposals */
+    struct bucket_request req;
+    struct remote_backoff backoff;
+    uint64_t written_ns; /* the last manifest */
+};
+
+struct audit {
+    struct sweep sweep;
+    uint64_t due_ns;
+    struct remote_backoff backoff;
+
+    /* What the range had left behind at `mark_ns` may be deleted once the delay is over. `aged` is
+     * such a range whose delay is over; its version is 0 if there is none. */
+    struct image_remote mark, aged;
+    uint64_t mark_ns;
+    int64_t replaced; /* the version of the last range that has replaced segments with others */
+
+    /* Of the running sweep: */
+    struct image_remote before; /* the range at its start */
+    bool only_looks, has_left_garbage, has_seen_manifest;
+    int64_t seen_end; /* of the listed segments, up to the first one that was not listed */
+
+    /* The log begins above the range's end: a newer manifest may have the records between them. */
+    bool has_looked;
+    struct remote_name newer; /* base 0: there is none */
+    struct manifest_load newer_load;
+
+    int64_t check_from; /* segments from here on are read, to find missing ones; -1: none */
+    int64_t damaged;    /* an offset of a segment that has to be uploaded again; -1: none */
+    struct bucket_request check;
+    struct remote_segment checked;
+};
+
+struct remote_leader {
+    struct remote_partition *rp;
+    int32_t epoch;
+
+    struct list uploads; /* in the order of their offsets, until the range has them */
+    unsigned n_uploads;
+    struct upload *repair; /* replaces a segment of the manifest; or NULL */
+    struct remote_backoff read_backoff;
+    struct list queue_link; /* in storage->upload_queue */
+    bool may_flush;
+
+    /* The range has all records that were committed at `copied_ns`; it will have those of `mark_ns`
+     * when it reaches `mark`. */
+    uint64_t copied_ns, mark_ns;
+    int64_t mark;
+
+    int64_t wanted_start;
+    int64_t retained_ms;  /* the time of the last retention */
+    uint64_t first_bytes; /* of the manifest's first segment; 0: unknown */
+    bool needs_manifest;  /* the current one lists deleted segments, or is missing */
+    struct commit commit;
+    struct audit audit;
+};
+
+/* Returns true if the log begins above the range's end, or above 0 without a range so far, and the
+ * cause is not known yet. */
+static inline bool leader_is_in_gap(const struct remote_leader *leader)
+{
+    const struct remote_partition *rp = leader->rp;
+    return (rp->log != NULL || rp->range.version == 0) &&
+           log_local_start(rp->partition->log) > max_i64(rp->range.end, 0) &&
+           (!leader->audit.has_looked || leader->audit.newer.base > 0);
+}
+
+/* upload.c. uploads_step() needs an attached log that leads. */
+void uploads_step(struct remote_leader *leader);
+void upload_begin_repair(struct remote_leader *leader, const struct remote_segment *segment);
+void upload_free(struct upload *upload);
+
+/* Frees the uploads that are still reading the log. */
+void uploads_stop_reading(struct remote_leader *leader);
+
+/* commit.c */
+void commit_step(struct remote_leader *leader);
+void commit_release(struct remote_leader *leader);
+void commit_send_proposals(struct timer *timer);
+
+/* Call when the range has changed. Returns false if that was not this leader's proposal. */
+bool commit_applied(struct remote_leader *leader);
+
+/* audit.c */
+void audit_init(struct remote_leader *leader);
+void audit_step(struct remote_leader *leader);
+void audit_release(struct remote_leader *leader);
+
+/* Call when objects may have become garbage. */
+void audit_soon(struct remote_leader *leader);
+
+/* sweep.c. `done` is not called from inside sweep_start(), or after sweep_stop(). */
+void sweep_start(struct sweep *sweep, struct remote_storage *storage, const char *prefix);
+void sweep_stop(struct sweep *sweep);
+
+/* purge.c */
+void purge_tick(struct remote_storage *storage);
+void purge_release(struct remote_storage *storage);
+
+/* restart.c */
+void restart_step(struct remote_partition *rp);
+void restart_cancel(struct remote_partition *rp);
+void restart_end_txns(struct remote_partition *rp); /* needs an attached log that leads */
+
+/* ---- readers ----------------------------------------------------------------------------------*/
+
+/* A download: the index of a segment, or some of its rows. */
+struct remote_block {
+    struct list link, of_partition;
+    struct remote_partition *rp;
+    struct remote_segment segment;
+    bool is_index;
+    struct blob *index_blob; /* a reference; NULL while an index is on its way */
+    struct remote_index index;
+    uint32_t first_row, end_row;
+    int64_t base, end; /* offsets of the rows */
+    uint64_t bytes;    /* charged to the node's memory */
+    struct slice data;
+    struct bucket_request req;
+    int error;
+    uint64_t used_ns;
+    unsigned n_reads;
+    uint64_t window; /* bytes to download ahead of its reader */
+    bool is_spent;   /* it has been read to its end */
+};
+
+/* cache.c. These return 0 and a result that is valid until the caller returns to the loop;
+ * -EINPROGRESS, and wake the step later; or -EIO. cache_rows() gives the block with the offset, or
+ * after it if no replica had that record. */
+int cache_manifest(struct remote_partition *rp, const struct manifest **ret_manifest);
+int cache_index(struct remote_partition *rp, const struct remote_segment *segment,
+                struct remote_block **ret_block);
+int cache_rows(struct remote_partition *rp, int64_t offset, struct remote_block **ret_block);
+
+/* Returns the block's batches from the row with the offset on. */
+struct bytes cache_batches(const struct remote_block *block, int64_t offset);
+
+void cache_read_ahead(struct remote_block *block);
+void cache_expire(struct remote_storage *storage);
+void cache_clear(struct remote_partition *rp);
+
+/* read.c and find.c: the functions of struct log_remote. With an error, the `_resume` functions
+ * fail all that waits; with 0 they try again. */
+int remote_read(struct log_remote *tier, struct log_read *read);
+struct aborted_txn *remote_add_aborted(struct log_remote *tier, int64_t from, int64_t to,
+                                       struct aborted_txn *txns, size_t *n);
+void remote_reads_resume(struct remote_partition *rp, int error);
+int remote_find(struct log_remote *tier, struct log_find *find);
+void remote_finds_resume(struct remote_partition *rp, int error);
+
+#endif

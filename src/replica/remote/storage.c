@@ -1,0 +1,217 @@
+/* The node's part of tiered storage: settings, the probe of the bucket, and the tick.
+ *
+ * A tick wakes every tiered partition, some in each turn of the loop, and then grants the flush to
+ * the partition that has waited longest. An idle partition's step sends nothing. */
+#include "internal.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+enum {
+    SCAN_PARTITIONS = 256, /* in one turn */
+    COMPLAINT_S = 30,
+    BACKOFF_TICKS_MAX = 30,
+};
+
+/* ---- helpers of all parts ---------------------------------------------------------------------*/
+
+int remote_note_result(struct remote_storage *storage, enum remote_traffic kind,
+                       const struct bucket_result *result, uint64_t bytes)
+{
+    uint32_t left_out;
+    storage->stats.of[kind].requests++;
+    storage->stats.of[kind].bytes += result->error == 0 ? bytes : 0;
+    storage->stats.of[kind].errors += result->error != 0;
+    if (result->error != 0 && result->error != -ENOENT &&
+        diag_allow(&storage->complaints, remote_now(storage), COMPLAINT_S * NS_PER_S, &left_out)) {
+        diag_warn(storage->replicas->diag, DIAG_REPLICA,
+                  "a request to the bucket failed, and will be repeated: %s not_shown=%" PRIu32,
+                  result->message, left_out);
+    }
+    return result->error;
+}
+
+void remote_back_off(const struct remote_storage *storage, struct remote_backoff *backoff)
+{
+    uint64_t ticks = min_u64(UINT64_C(1) << min_u64(backoff->n_failures++, 8), BACKOFF_TICKS_MAX);
+    backoff->until_ns = remote_now(storage) + ticks * storage->config.tick_ns;
+}
+
+bool remote_take_rate(const struct remote_storage *storage, uint64_t *used_ns, uint64_t rate,
+                      uint64_t bytes)
+{
+    uint64_t now_ns = remote_now(storage);
+    if (*used_ns > now_ns + NS_PER_S) {
+        return false;
+    }
+    *used_ns = max_u64(*used_ns, now_ns) + min_u64(bytes, GIB(1)) * NS_PER_S / rate;
+    return true;
+}
+
+void remote_ignore_response(void *arg, enum kafka_error error, const void *response)
+{
+    (void)arg, (void)error, (void)response;
+}
+
+/* ---- the tick ---------------------------------------------------------------------------------*/
+
+static void storage_configure(struct remote_storage *storage)
+{
+    const struct replicas *r = storage->replicas;
+    struct config_layers layers = config_layers_of(meta_image(r->meta), r->node_id, r->file);
+#define NUMBER(key) config_number(&layers, key)
+    storage->config.flush_ns = ms_to_ns(NUMBER(SETTING_CHRONIK_REMOTE_FLUSH_INTERVAL_MS));
+    storage->config.tick_ns = min_u64(storage->config.flush_ns, NS_PER_S);
+    storage->config.delete_delay_ns = ms_to_ns(NUMBER(SETTING_CHRONIK_REMOTE_DELETE_DELAY_MS));
+    storage->config.undelete_ns = ms_to_ns(NUMBER(SETTING_CHRONIK_REMOTE_UNDELETE_MS));
+    storage->config.fetch_wait_ns = ms_to_ns(NUMBER(SETTING_REMOTE_FETCH_MAX_WAIT_MS));
+    storage->config.find_wait_ns = ms_to_ns(NUMBER(SETTING_REMOTE_LIST_OFFSETS_REQUEST_TIMEOUT_MS));
+    storage->config.segment_bytes = (uint64_t)NUMBER(SETTING_CHRONIK_REMOTE_SEGMENT_BYTES);
+    storage->config.copy_rate =
+        (uint64_t)NUMBER(SETTING_REMOTE_LOG_MANAGER_COPY_MAX_BYTES_PER_SECOND);
+    storage->config.fetch_rate =
+        (uint64_t)NUMBER(SETTING_REMOTE_LOG_MANAGER_FETCH_MAX_BYTES_PER_SECOND);
+    storage->config.producer_ms = NUMBER(SETTING_PRODUCER_ID_EXPIRATION_MS);
+#undef NUMBER
+}
+
+static void storage_wake_all(struct remote_storage *storage)
+{
+    storage->n_to_scan = storage->n_partitions;
+    loop_defer(storage->loop, LOOP_NEXT, &storage->scan);
+}
+
+static void storage_probed(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct remote_storage *storage = container_of(req, struct remote_storage, probe);
+    struct diag *diag = storage->replicas->diag;
+    struct bucket_status status = bucket_status(storage->bucket);
+    if (remote_note_result(storage, REMOTE_COPY, result, 0) != 0) {
+        remote_back_off(storage, &storage->probe_backoff);
+        return;
+    }
+    storage->is_probed = true;
+    diag_info(diag, DIAG_REPLICA, "the bucket accepts writes");
+    if (strcmp(status.region, status.configured_region) != 0) {
+        diag_warn(diag, DIAG_REPLICA,
+                  "the bucket is in another region: set chronik.remote.region=%s", status.region);
+    }
+    storage_wake_all(storage);
+}
+
+static void storage_scan(struct loop_task *task)
+{
+    struct remote_storage *storage = container_of(task, struct remote_storage, scan);
+    size_t n = min_u64(min_u64(storage->n_to_scan, storage->n_partitions), SCAN_PARTITIONS);
+    for (size_t i = 0; i < n; i++) {
+        struct list *link = list_pop_front(&storage->partitions);
+        list_push_back(&storage->partitions, link);
+        remote_wake(container_of(link, struct remote_partition, link));
+    }
+    storage->n_to_scan = n > 0 ? storage->n_to_scan - n : 0;
+    if (storage->n_to_scan > 0) {
+        loop_defer(storage->loop, LOOP_NEXT, &storage->scan);
+    }
+}
+
+static void storage_tick(struct timer *timer)
+{
+    struct remote_storage *storage = container_of(timer, struct remote_storage, tick);
+    struct replicas *r = storage->replicas;
+    uint64_t now_ns = remote_now(storage);
+    storage_configure(storage);
+    timer_set_in(timer, storage->config.tick_ns);
+    if (storage->bucket != NULL && !storage->is_probed && storage->probe.op == NULL &&
+        now_ns >= storage->probe_backoff.until_ns) {
+        char *key = mem_sprintf("chronik-check-node-%" PRId32, r->node_id);
+        bucket_probe(storage->bucket, &storage->probe, key, storage_probed);
+        free(key);
+    }
+    if (storage->flush_candidate != NULL && now_ns >= storage->flush_ns) {
+        storage->flush_candidate->may_flush = true;
+        storage->flush_ns = now_ns + storage->config.flush_ns;
+    }
+    storage->flush_candidate = NULL;
+    cache_expire(storage);
+    purge_tick(storage);
+    storage_wake_all(storage);
+}
+
+void remote_storage_retain(struct replicas *r, int64_t now_ms)
+{
+    if (r->remote != NULL && !r->remote->is_stopped) {
+        r->remote->retain_ms = now_ms;
+        storage_wake_all(r->remote);
+    }
+}
+
+/* ---- life cycle -------------------------------------------------------------------------------*/
+
+struct remote_storage *remote_storage_of(struct replicas *r)
+{
+    if (r->remote == NULL) {
+        struct remote_storage *storage = r->remote = mem_zalloc(sizeof *storage);
+        storage->replicas = r;
+        storage->loop = r->loop;
+        list_init(&storage->partitions);
+        list_init(&storage->upload_queue);
+        list_init(&storage->proposals);
+        list_init(&storage->blocks);
+        timer_init(&storage->tick, r->loop, storage_tick);
+        timer_init(&storage->propose, r->loop, commit_send_proposals);
+        loop_task_init(&storage->scan, storage_scan);
+        remote_storage_start(r);
+    }
+    return r->remote;
+}
+
+void remote_storage_use(struct replicas *r, struct bucket *bucket, uint64_t memory,
+                        struct metrics *metrics)
+{
+    struct remote_storage *storage = remote_storage_of(r);
+    storage->bucket = bucket;
+    storage->config.memory = memory;
+    remote_register_metrics(storage, metrics);
+}
+
+void remote_storage_start(struct replicas *r)
+{
+    if (r->remote != NULL && r->started && !r->remote->is_stopped) {
+        storage_configure(r->remote);
+        timer_set_in(&r->remote->tick, 0);
+    }
+}
+
+void remote_storage_stop(struct replicas *r)
+{
+    struct remote_storage *storage = r->remote;
+    if (storage == NULL) {
+        return;
+    }
+    storage->is_stopped = true;
+    timer_cancel(&storage->tick);
+    timer_cancel(&storage->propose);
+    loop_task_cancel(&storage->scan);
+    bucket_close(storage->bucket);
+    storage->bucket = NULL;
+    list_each (it, &storage->partitions) {
+        struct remote_partition *rp = container_of(it, struct remote_partition, link);
+        cache_clear(rp); /* a cancelled download would look complete */
+        remote_reads_resume(rp, -EIO);
+        remote_finds_resume(rp, -EIO);
+        restart_cancel(rp);
+        if (rp->leader != NULL) {
+            uploads_stop_reading(rp->leader);
+        }
+    }
+}
+
+void remote_storage_free(struct replicas *r)
+{
+    remote_storage_stop(r);
+    if (r->remote != NULL) {
+        purge_release(r->remote);
+        free(r->remote);
+        r->remote = NULL;
+    }
+}

@@ -1,0 +1,353 @@
+/* A leader's uploads: it reads its log into a remote segment, and writes that under a new key.
+ *
+ * Only records below the last stable offset are read (rule T2). A partition reads one segment at a
+ * time, a part in each turn, and sends several at once. Each upload applies its batches to the
+ * producers of the one before, so that a manifest has the producers as of its end.
+ *
+ * An upload begins when a whole remote segment is ready, when a local segment has been closed, or
+ * when the disk is short of space. Otherwise records wait for the node's flush, which one partition
+ * gets in each interval: requests cost the same however small they are.
+ *
+ * What can go wrong: a write fails, and is repeated under the same key; the log cannot be read, or
+ * its start has passed the upload, which is then given up. */
+#include "internal.h"
+
+#include <chronik/storage/producers.h>
+#include <errno.h>
+
+enum {
+    UPLOADS_IN_MEMORY = 8, /* of the node */
+    UPLOADS_PENDING = 64,  /* of a partition, until the range has them */
+    UPLOAD_READ_BYTES = 1 << 20,
+    UPLOAD_ROW_BYTES = 64 << 10,
+    /* A partition waits one more flush interval for so many segments, so that a trickle of records
+     * does not make a long manifest. */
+    SEGMENTS_A_FLUSH = 100,
+    FLUSH_INTERVALS_MAX = 180,
+};
+
+/* ---- life cycle -------------------------------------------------------------------------------*/
+
+static void upload_release_memory(struct upload *upload)
+{
+    struct remote_storage *storage = upload->leader->rp->storage;
+    blob_unref(upload->object.blob);
+    upload->object = (struct slice){ 0 };
+    if (upload->reserved == 0) {
+        return;
+    }
+    storage->upload_bytes -= upload->reserved;
+    storage->n_uploads--;
+    upload->reserved = 0;
+    for (struct list *link; (link = list_pop_front(&storage->upload_queue)) != NULL;) {
+        remote_wake(container_of(link, struct remote_leader, queue_link)->rp);
+    }
+}
+
+static void upload_release_table(struct upload *upload)
+{
+    if (upload->table != NULL) {
+        producers_release(upload->table);
+        free(upload->table);
+        upload->table = NULL;
+    }
+}
+
+void upload_free(struct upload *upload)
+{
+    if (upload == NULL) {
+        return;
+    }
+    struct remote_leader *leader = upload->leader;
+    if (leader->repair == upload) {
+        leader->repair = NULL;
+    } else {
+        list_remove(&upload->link);
+        leader->n_uploads--;
+    }
+    log_read_cancel(&upload->read);
+    loop_task_cancel(&upload->resume);
+    bucket_cancel(&upload->req);
+    remote_builder_release(&upload->builder);
+    upload_release_table(upload);
+    upload_release_memory(upload);
+    buf_release(&upload->producers);
+    free(upload);
+}
+
+static struct upload *upload_last(const struct remote_leader *leader)
+{
+    struct list *last = list_last(&leader->uploads);
+    return last != NULL ? container_of(last, struct upload, link) : NULL;
+}
+
+void uploads_stop_reading(struct remote_leader *leader)
+{
+    struct upload *candidates[] = { upload_last(leader), leader->repair };
+    for (size_t i = 0; i < countof(candidates); i++) {
+        if (candidates[i] != NULL && candidates[i]->state == UPLOAD_READING) {
+            upload_free(candidates[i]);
+        }
+    }
+}
+
+/* ---- sending ----------------------------------------------------------------------------------*/
+
+static void upload_sent(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct upload *upload = container_of(req, struct upload, req);
+    struct remote_partition *rp = upload->leader->rp;
+    if (remote_note_result(rp->storage, REMOTE_COPY, result, upload->segment.bytes) != 0) {
+        remote_back_off(rp->storage, &upload->backoff);
+        return;
+    }
+    upload->state = UPLOAD_STORED;
+    upload_release_memory(upload);
+    remote_wake(rp);
+}
+
+static void upload_send(struct upload *upload)
+{
+    struct remote_partition *rp = upload->leader->rp;
+    struct remote_storage *storage = rp->storage;
+    if (upload->state == UPLOAD_SENDING && upload->req.op == NULL &&
+        remote_now(storage) >= upload->backoff.until_ns &&
+        remote_take_rate(storage, &storage->copy_ns, storage->config.copy_rate,
+                         upload->object.bytes.len)) {
+        char *key = remote_key(rp->prefix, &upload->segment.name);
+        bucket_put(storage->bucket, &upload->req, key, upload->object, upload_sent);
+        free(key);
+    }
+}
+
+/* ---- reading ----------------------------------------------------------------------------------*/
+
+static void upload_give_up(struct upload *upload)
+{
+    struct remote_leader *leader = upload->leader;
+    remote_back_off(leader->rp->storage, &leader->read_backoff);
+    upload_free(upload);
+}
+
+static void upload_seal(struct upload *upload)
+{
+    struct remote_leader *leader = upload->leader;
+    struct remote_partition *rp = leader->rp;
+    struct remote_segment *segment = &upload->segment;
+    int64_t base = segment->name.base, end = upload->builder.end;
+    /* Below the local start, the log has forgotten its aborted transactions. */
+    if (end == base || log_local_start(rp->log) > base ||
+        (upload == leader->repair && end != upload->below)) {
+        upload_give_up(upload);
+        return;
+    }
+    size_t n_aborted;
+    struct aborted_txn *aborted = log_aborted(rp->log, base, end, &n_aborted);
+    upload->last_epoch = upload->builder.last_epoch;
+    upload->object = remote_builder_finish(&upload->builder, aborted, n_aborted, segment);
+    free(aborted);
+    segment->name.epoch = leader->epoch;
+    segment->created_ms = max_i64(loop_wall_ms(rp->storage->loop), 0);
+    loop_random(rp->storage->loop, &segment->name.mark, sizeof segment->name.mark);
+    if (upload->table != NULL) {
+        producers_expire(upload->table, segment->created_ms, rp->storage->config.producer_ms);
+        producers_trim(upload->table, MANIFEST_PRODUCERS_MAX);
+        producers_pack(upload->table, &upload->producers);
+        upload_release_table(upload);
+    }
+    leader->read_backoff = (struct remote_backoff){ 0 };
+    upload->state = UPLOAD_SENDING;
+    upload_send(upload);
+    remote_wake(rp);
+}
+
+static void upload_take(struct log_read *read, int error)
+{
+    struct upload *upload = container_of(read, struct upload, read);
+    struct remote_partition *rp = upload->leader->rp;
+    struct chain *batches = &read->batches;
+    int64_t now_ms = loop_wall_ms(rp->storage->loop);
+    bool has_read = batches->len > 0;
+    if (error != 0 || log_local_start(rp->log) > read->offset ||
+        !log_knows_aborted(rp->log, read->offset, batches)) {
+        chain_release(batches);
+        upload_give_up(upload);
+        return;
+    }
+    for (size_t i = 0; i < batches->n; i++) {
+        struct batch batch;
+        for (struct bytes rest = batches->slices[i].bytes; rest.len > 0;
+             rest = bytes_part(rest, batch.raw.len, rest.len - batch.raw.len)) {
+            check(batch_parse(rest, &batch) == KAFKA_NONE);
+            remote_builder_add(&upload->builder, &batch);
+            if (upload->table != NULL && batch.producer_id >= 0) {
+                producers_apply(upload->table, &batch, now_ms);
+            }
+        }
+    }
+    loop_spend(rp->storage->loop, batches->len / 1024);
+    chain_release(batches);
+    bool is_full = upload != upload->leader->repair &&
+                   remote_builder_bytes(&upload->builder) >= rp->storage->config.segment_bytes;
+    if (has_read && !is_full && upload->builder.end < upload->below) {
+        loop_defer(rp->storage->loop, LOOP_NEXT, &upload->resume);
+    } else {
+        upload_seal(upload);
+    }
+}
+
+static void upload_read(struct loop_task *task)
+{
+    struct upload *upload = container_of(task, struct upload, resume);
+    struct remote_partition *rp = upload->leader->rp;
+    uint64_t whole = rp->storage->config.segment_bytes;
+    uint64_t left = whole - min_u64(remote_builder_bytes(&upload->builder), whole);
+    upload->read = (struct log_read){
+        .offset = upload->builder.end,
+        .below = upload->below,
+        .max_bytes = min_u64(left > 0 ? left : whole, UPLOAD_READ_BYTES),
+        .at_least_one = true,
+        .is_local = true,
+        .done = upload_take,
+    };
+    int error = log_read(rp->log, &upload->read);
+    if (error != -EINPROGRESS) {
+        upload_take(&upload->read, error);
+    }
+}
+
+/* Returns NULL, and queues the leader, if the node has no memory for it now. */
+static struct upload *upload_new(struct remote_leader *leader, int64_t base, int64_t below,
+                                 uint64_t bytes)
+{
+    struct remote_storage *storage = leader->rp->storage;
+    if (storage->n_uploads >= UPLOADS_IN_MEMORY ||
+        (storage->n_uploads > 0 && storage->upload_bytes + bytes > storage->config.memory)) {
+        list_remove(&leader->queue_link);
+        list_push_back(&storage->upload_queue, &leader->queue_link);
+        return NULL;
+    }
+    struct upload *upload = mem_zalloc(sizeof *upload);
+    upload->leader = leader;
+    upload->segment.name.base = upload->builder.end = base;
+    upload->below = below;
+    upload->reserved = bytes;
+    upload->builder.row_bytes =
+        (uint32_t)min_u64(storage->config.segment_bytes / 8, UPLOAD_ROW_BYTES);
+    remote_builder_reserve(&upload->builder, bytes + bytes / 16);
+    storage->n_uploads++;
+    storage->upload_bytes += bytes;
+    loop_task_init(&upload->resume, upload_read);
+    loop_defer(storage->loop, LOOP_NEXT, &upload->resume);
+    return upload;
+}
+
+void upload_begin_repair(struct remote_leader *leader, const struct remote_segment *segment)
+{
+    int64_t base = max_i64(segment->name.base, log_local_start(leader->rp->log));
+    leader->repair = upload_new(leader, base, segment->name.end, max_u64(segment->bytes, 1));
+}
+
+/* ---- deciding ---------------------------------------------------------------------------------*/
+
+/* Returns true while remote.copy.lag.ms and remote.copy.lag.bytes let the records wait. */
+static bool uploads_may_lag(const struct topic_config *topic, uint64_t age_ns, uint64_t bytes)
+{
+    const struct tiering_config *c = &topic->tiering;
+    int64_t local_ms =
+        c->local_retention_ms != -2 ? c->local_retention_ms : topic->log.retention_ms;
+    int64_t local_bytes =
+        c->local_retention_bytes != -2 ? c->local_retention_bytes : topic->log.retention_bytes;
+    int64_t lag_ms = c->copy_lag_ms != -1 ? c->copy_lag_ms : local_ms;
+    int64_t lag_bytes = c->copy_lag_bytes != -1 ? c->copy_lag_bytes : local_bytes;
+    return (lag_ms >= 0 || lag_bytes >= 0) && (lag_ms < 0 || age_ns < ms_to_ns(lag_ms)) &&
+           (lag_bytes < 0 || bytes < (uint64_t)lag_bytes);
+}
+
+/* Returns true if the records [next, below) are to be uploaded now; else they may apply for the
+ * flush. */
+static bool upload_is_due(struct remote_leader *leader, int64_t next, int64_t below)
+{
+    struct remote_partition *rp = leader->rp;
+    struct remote_storage *storage = rp->storage;
+    uint64_t bytes = log_bytes_from(rp->log, next),
+             age_ns = remote_now(storage) - leader->copied_ns;
+    uint64_t undecided = log_bytes_from(rp->log, below);
+    int64_t open_base = log_last_segment_base(rp->log);
+    if (store_is_short_of_space(log_store(rp->log)) && leader->n_uploads == 0) {
+        return true;
+    }
+    if (uploads_may_lag(&rp->partition->topic->config, age_ns, bytes)) {
+        return false;
+    }
+    if (leader->may_flush || bytes - min_u64(undecided, bytes) >= storage->config.segment_bytes ||
+        (next < open_base && open_base <= below)) {
+        return true;
+    }
+    uint64_t intervals = min_u64(1 + rp->range.n_segments / SEGMENTS_A_FLUSH, FLUSH_INTERVALS_MAX);
+    const struct remote_leader *rival = storage->flush_candidate;
+    if (leader->n_uploads == 0 && age_ns / intervals >= storage->config.flush_ns &&
+        (rival == NULL || leader->copied_ns < rival->copied_ns)) {
+        storage->flush_candidate = leader;
+    }
+    return false;
+}
+
+static void uploads_track_lag(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    uint64_t now_ns = remote_now(rp->storage);
+    int64_t committed = rp->partition->high_watermark;
+    if (rp->range.end >= leader->mark || rp->range.end >= committed) {
+        leader->copied_ns = rp->range.end >= committed ? now_ns : leader->mark_ns;
+        leader->mark = committed;
+        leader->mark_ns = now_ns;
+    }
+}
+
+void uploads_step(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct remote_storage *storage = rp->storage;
+    const struct tiering_config *config = &rp->partition->topic->config.tiering;
+    const struct upload *last = upload_last(leader);
+    uploads_track_lag(leader);
+    list_each (it, &leader->uploads) {
+        upload_send(container_of(it, struct upload, link));
+    }
+    if (leader->repair != NULL) {
+        upload_send(leader->repair);
+    }
+    if (!storage->is_probed || !config->enabled || config->copy_disabled || rp->range.on_hold ||
+        (last != NULL && last->state == UPLOAD_READING) || leader->n_uploads >= UPLOADS_PENDING ||
+        rp->range.n_segments >= MANIFEST_SEGMENTS_MAX - UPLOADS_PENDING ||
+        leader_is_in_gap(leader) || remote_now(storage) < leader->read_backoff.until_ns) {
+        return;
+    }
+    int64_t end = last != NULL ? last->segment.name.end : rp->range.end;
+    int64_t next = max_i64(end, log_local_start(rp->log));
+    int64_t below = partition_visible_end(rp->partition, true);
+    if (next >= below || !upload_is_due(leader, next, below)) {
+        return;
+    }
+    const struct buf *producers = last != NULL ? &last->producers : NULL;
+    if (last == NULL && rp->range.manifest > 0) {
+        const struct manifest *manifest = remote_manifest(rp);
+        if (manifest == NULL) {
+            return;
+        }
+        producers = &manifest->producers;
+    }
+    struct upload *upload = upload_new(leader, next, below, storage->config.segment_bytes);
+    if (upload == NULL) {
+        return;
+    }
+    upload->table = mem_alloc(sizeof *upload->table);
+    producers_init(upload->table, storage->replicas->seed);
+    if (producers != NULL && next == end) { /* else a transaction may have ended between them */
+        producers_unpack(upload->table, buf_bytes(producers));
+    }
+    list_push_back(&leader->uploads, &upload->link);
+    leader->n_uploads++;
+    leader->may_flush = false;
+}

@@ -1,0 +1,75 @@
+/* The objects of tiered storage. The input is tried as a key, a manifest and the index of a remote
+ * segment; its magic, version and checksum are put right first.
+ *
+ * Nothing crashes; what is accepted is encoded to the same bytes; and each offset of an index is in
+ * the row that the search finds. */
+#include <chronik/base/crc32c.h>
+#include <chronik/storage/producers.h>
+#include <chronik/storage/remote_format.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void fuzz_manifest(uint8_t *data, size_t size)
+{
+    struct manifest *manifest;
+    struct producers table;
+    struct buf again = { 0 };
+    memcpy(data, "CKrm\0\0\0\1", 8);
+    store_be32(data + 8, crc32c(0, data + 12, size - 12));
+    if (manifest_decode(bytes_of(data, size), &manifest) != 0) {
+        return;
+    }
+    check(manifest_find(manifest, manifest->start) < manifest->n_segments);
+    manifest_encode(manifest, &again);
+    check(bytes_equal(buf_bytes(&again), bytes_of(data, size)));
+    producers_init(&table, 1);
+    producers_unpack(&table, buf_bytes(&manifest->producers));
+    producers_release(&table);
+    buf_release(&again);
+    manifest_free(manifest);
+}
+
+/* The entry of the manifest is made to match the last row. */
+static void fuzz_index(uint8_t *data, size_t size)
+{
+    struct remote_index index;
+    uint64_t last = 24 * (uint64_t)load_be32(data + 8);
+    last = last + 24 <= size ? last : 0;
+    memcpy(data, "CKrs\0\0\0\1", 8);
+    const struct remote_segment segment = {
+        .name = { .base = (int64_t)load_be64(data + 16), .end = (int64_t)load_be64(data + last) },
+        .index_len = (uint32_t)size,
+        .index_crc = crc32c(0, data, size),
+        .bytes = load_be32(data + last + 8),
+    };
+    if (remote_index_parse(bytes_of(data, size), &segment, &index) != 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < index.n_rows; i++) {
+        struct remote_row row = remote_index_row(&index, i);
+        check(remote_index_find(&index, row.base) == i);
+        check(remote_index_find(&index, row.end - 1) == i);
+        check((uint64_t)row.at + row.len <= segment.bytes);
+    }
+    for (uint32_t i = 0; i < index.n_aborted; i++) {
+        remote_index_aborted(&index, i);
+    }
+    remote_index_verify(&index, 0, index.n_rows, bytes_of(data, size));
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct remote_name name;
+    if (remote_name_parse(text_part((const char *)data, size), &name)) {
+        char *key = remote_key("", &name);
+        check(strlen(key) <= size && memcmp(key, data, strlen(key)) == 0);
+        free(key);
+    }
+    if (size >= 24) {
+        uint8_t *copy = mem_dup(data, size);
+        fuzz_index(copy, size);
+        fuzz_manifest(copy, size);
+        free(copy);
+    }
+    return 0;
+}
