@@ -100,8 +100,9 @@ static struct stored *name_object(struct watched *w, const struct remote_name *n
 
 static void take_range(struct watched *w, const struct image_remote *range)
 {
-    const struct remote_name name = { true, range->manifest, 0, range->manifest_epoch,
-                                      range->manifest_mark };
+    const struct remote_name name = {
+        true, range->manifest, 0, range->manifest_epoch, range->manifest_mark, false
+    };
     struct manifest *manifest;
     if (image_remote_is_on(range) && (range->start < w->range.start || range->end < w->range.end)) {
         world_fail("T4: the range of %s goes back from %" PRId64 "-%" PRId64 " to %" PRId64

@@ -34,6 +34,12 @@ void remote_storage_start(struct replicas *r);
 void remote_storage_stop(struct replicas *r);
 void remote_storage_free(struct replicas *r);
 
+/* Returns the node's bucket; NULL if it has none, or stops. */
+struct bucket *remote_storage_bucket(struct replicas *r);
+
+/* Returns true if the bucket has accepted a write, and no other cluster has taken it over. */
+bool remote_storage_may_write(const struct replicas *r);
+
 /* Has the leaders apply retention.ms and retention.bytes, as of that time. */
 void remote_storage_retain(struct replicas *r, int64_t now_ms);
 

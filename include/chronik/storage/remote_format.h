@@ -1,6 +1,7 @@
 /* The objects of tiered storage (docs/develop/tiered-storage.md). Does no I/O.
  *
  *     CLUSTER/TOPIC/PARTITION/m-NUMBER-EPOCH-MARK      a manifest: lists the partition's segments
+ *     CLUSTER/TOPIC/PARTITION/l-BASE-END-EPOCH-MARK    a leaf: lists older ones for manifests
  *     CLUSTER/TOPIC/PARTITION/s-BASE-END-EPOCH-MARK    a remote segment: an index, then batches
  *
  * CLUSTER and TOPIC are ids. The numbers of a name are hexadecimal; EPOCH is the leader epoch of
@@ -16,12 +17,13 @@ struct remote_name {
     bool is_manifest;
     int64_t base, end; /* of a manifest: its number, and 0 */
     int32_t epoch, mark;
+    bool is_leaf;
 };
 
 static inline bool remote_name_equal(const struct remote_name *a, const struct remote_name *b)
 {
     return a->is_manifest == b->is_manifest && a->base == b->base && a->end == b->end &&
-           a->epoch == b->epoch && a->mark == b->mark;
+           a->epoch == b->epoch && a->mark == b->mark && a->is_leaf == b->is_leaf;
 }
 
 /* Returns "CLUSTER/TOPIC/PARTITION/", or with a negative partition "CLUSTER/TOPIC/". The caller
@@ -41,7 +43,7 @@ struct remote_segment {
     uint32_t index_len, index_crc;
     uint32_t bytes;        /* of batches */
     int64_t max_timestamp; /* -1: none */
-    int64_t created_ms;
+    int64_t created_ms;    /* only saved without a timestamp */
 };
 
 /* Returns the time from which retention counts the segment's age. */
@@ -106,22 +108,39 @@ bool remote_index_verify(const struct remote_index *index, uint32_t first, uint3
 
 /* ---- manifests --------------------------------------------------------------------------------*/
 
-enum { MANIFEST_SEGMENTS_MAX = 1000000, MANIFEST_PRODUCERS_MAX = 4096 };
+enum { MANIFEST_SEGMENTS_MAX = 1000000, MANIFEST_LEAF_MAX = 2048, MANIFEST_PRODUCERS_MAX = 16384 };
 
 /* Returns the greatest length of a manifest with so many segments. */
 size_t manifest_bytes_max(size_t n_segments);
 
+/* An object with a run of entries, which later manifests name instead of repeating the entries. */
+struct manifest_leaf {
+    struct remote_name name;
+    uint32_t len, crc; /* of the object; `len` is 0 until it is encoded */
+
+    /* Of its last segments, which count; the others are deleted: */
+    uint32_t n_segments;
+    uint64_t bytes;
+    int64_t oldest_ms; /* remote_segment_time() of the first one */
+};
+
 /* Lists only committed records, in objects that were complete before it was written. It has at
  * least one segment. Segments ascend, and are adjacent unless every replica had lost the records
- * between them. */
+ * between them.
+ *
+ * `segments` lacks those of the leaves until manifest_expand(). Either way it has the newest one,
+ * and the manifest may be appended to and encoded. */
 struct manifest {
     struct remote_name name;
     struct uuid topic_id;
     int32_t partition;
     int64_t start;      /* the log start offset */
     int32_t last_epoch; /* of the last batch */
+    struct manifest_leaf *leaves;
+    size_t n_leaves;
     struct remote_segment *segments;
     size_t n_segments;
+    size_t n_in_leaves;   /* leading ones of `segments`; 0 unless it is expanded */
     struct buf producers; /* as of its end: producers_pack() */
 };
 
@@ -135,6 +154,17 @@ void manifest_free(struct manifest *manifest);
 /* Appends the object, and decodes it: -EBADMSG for damage, -ENOTSUP for a newer version. */
 void manifest_encode(const struct manifest *manifest, struct buf *out);
 int manifest_decode(struct bytes bytes, struct manifest **ret_manifest);
+
+/* Makes room for the segments of the leaves. Each leaf then has to be decoded: 0 or -EBADMSG. */
+void manifest_expand(struct manifest *manifest);
+int manifest_decode_leaf(struct manifest *manifest, size_t index, struct bytes bytes);
+
+/* Sets the segments that count in a leaf. manifest_encode_leaf() writes these into an empty buffer,
+ * and completes the leaf except for epoch and mark. */
+void manifest_count_leaf(struct manifest_leaf *leaf, const struct remote_segment *segments,
+                         size_t n);
+void manifest_encode_leaf(struct manifest_leaf *leaf, const struct remote_segment *segments,
+                          struct buf *out);
 
 /* Returns the index of the first segment that ends above the offset; `n_segments` if none does. */
 size_t manifest_find(const struct manifest *manifest, int64_t offset);

@@ -151,20 +151,8 @@ static void commit_written(struct bucket_request *req, const struct bucket_resul
     struct remote_leader *leader = container_of(req, struct remote_leader, commit.req);
     struct remote_partition *rp = leader->rp;
     struct commit *commit = &leader->commit;
-    const struct manifest *manifest = commit->manifest;
-    struct image_remote range = {
-        .start = max_i64(manifest->start, commit_start(leader)),
-        .end = manifest_end(manifest),
-        .manifest = manifest->name.base,
-        .manifest_epoch = manifest->name.epoch,
-        .manifest_mark = manifest->name.mark,
-        .last_epoch = manifest->last_epoch,
-        .n_segments = (int32_t)manifest->n_segments,
-        .oldest_ms = remote_segment_time(&manifest->segments[0]),
-    };
-    for (size_t i = 0; i < manifest->n_segments; i++) {
-        range.bytes += manifest->segments[i].bytes;
-    }
+    struct image_remote range = manifest_range(commit->manifest);
+    range.start = max_i64(range.start, commit_start(leader));
     if (remote_note_result(rp->storage, REMOTE_COPY, result, 0) != 0 || range.start >= range.end) {
         remote_back_off(rp->storage, &commit->backoff);
         commit_release(leader);

@@ -191,9 +191,14 @@ static inline void remote_wake(struct remote_partition *rp)
 
 static inline struct remote_name remote_manifest_name(const struct image_remote *range)
 {
-    return (struct remote_name){ true, range->manifest, 0, range->manifest_epoch,
-                                 range->manifest_mark };
+    return (struct remote_name){ .is_manifest = true,
+                                 .base = range->manifest,
+                                 .epoch = range->manifest_epoch,
+                                 .mark = range->manifest_mark };
 }
+
+/* Returns the range that names the manifest, without a version. */
+struct image_remote manifest_range(const struct manifest *manifest);
 
 /* Returns the manifest with that name. Otherwise returns NULL and loads it, which wakes the step;
  * `load->error` is then that of the last attempt. */

@@ -31,6 +31,29 @@ void remote_complain(struct remote_partition *rp, const char *fmt, ...)
 
 /* ---- manifests --------------------------------------------------------------------------------*/
 
+struct image_remote manifest_range(const struct manifest *manifest)
+{
+    struct image_remote range = {
+        .start = manifest->start,
+        .end = manifest_end(manifest),
+        .manifest = manifest->name.base,
+        .manifest_epoch = manifest->name.epoch,
+        .manifest_mark = manifest->name.mark,
+        .last_epoch = manifest->last_epoch,
+        .n_segments = (int32_t)(manifest->n_segments - manifest->n_in_leaves),
+        .oldest_ms = manifest->n_leaves > 0 ? manifest->leaves[0].oldest_ms
+                                            : remote_segment_time(&manifest->segments[0]),
+    };
+    for (size_t i = 0; i < manifest->n_leaves; i++) {
+        range.n_segments += (int32_t)manifest->leaves[i].n_segments;
+        range.bytes += (int64_t)manifest->leaves[i].bytes;
+    }
+    for (size_t i = manifest->n_in_leaves; i < manifest->n_segments; i++) {
+        range.bytes += manifest->segments[i].bytes;
+    }
+    return range;
+}
+
 static uint64_t manifest_memory(const struct manifest *manifest)
 {
     return manifest == NULL ? 0

@@ -174,6 +174,16 @@ void remote_storage_use(struct replicas *r, struct bucket *bucket, uint64_t memo
     remote_register_metrics(storage, metrics);
 }
 
+struct bucket *remote_storage_bucket(struct replicas *r)
+{
+    return r->remote != NULL ? r->remote->bucket : NULL;
+}
+
+bool remote_storage_may_write(const struct replicas *r)
+{
+    return r->remote != NULL && r->remote->bucket != NULL && r->remote->is_probed;
+}
+
 void remote_storage_start(struct replicas *r)
 {
     if (r->remote != NULL && r->started && !r->remote->is_stopped) {

@@ -27,9 +27,9 @@ char *remote_key(const char *prefix, const struct remote_name *name)
         return mem_sprintf("%sm-%016" PRIx64 "-%08" PRIx32 "-%08" PRIx32, prefix,
                            (uint64_t)name->base, (uint32_t)name->epoch, (uint32_t)name->mark);
     }
-    return mem_sprintf("%ss-%016" PRIx64 "-%016" PRIx64 "-%08" PRIx32 "-%08" PRIx32, prefix,
-                       (uint64_t)name->base, (uint64_t)name->end, (uint32_t)name->epoch,
-                       (uint32_t)name->mark);
+    return mem_sprintf("%s%c-%016" PRIx64 "-%016" PRIx64 "-%08" PRIx32 "-%08" PRIx32, prefix,
+                       name->is_leaf ? 'l' : 's', (uint64_t)name->base, (uint64_t)name->end,
+                       (uint32_t)name->epoch, (uint32_t)name->mark);
 }
 
 /* Takes the next field, of exactly so many digits. */
@@ -52,15 +52,15 @@ static bool remote_name_field(struct text *rest, size_t digits, uint64_t *ret_n)
 bool remote_name_parse(struct text text, struct remote_name *ret_name)
 {
     struct text rest = text_cut(&text, '.'), kind = text_cut(&rest, '-');
-    bool is_manifest = text_is(kind, "m");
+    bool is_manifest = text_is(kind, "m"), is_leaf = text_is(kind, "l");
     uint64_t base, end = 0, epoch, mark;
-    if (!(is_manifest || text_is(kind, "s")) || !remote_name_field(&rest, 16, &base) ||
+    if (!(is_manifest || is_leaf || text_is(kind, "s")) || !remote_name_field(&rest, 16, &base) ||
         !(is_manifest || remote_name_field(&rest, 16, &end)) ||
         !remote_name_field(&rest, 8, &epoch) || !remote_name_field(&rest, 8, &mark) ||
         rest.data != NULL || epoch > INT32_MAX) {
         return false;
     }
-    *ret_name = (struct remote_name){ is_manifest, (int64_t)base, (int64_t)end, (int32_t)epoch,
-                                      (int32_t)(uint32_t)mark };
+    *ret_name = (struct remote_name){ is_manifest,    (int64_t)base,           (int64_t)end,
+                                      (int32_t)epoch, (int32_t)(uint32_t)mark, is_leaf };
     return true;
 }

@@ -83,10 +83,10 @@ static void every_flipped_bit_of_a_segment_is_noticed(void **state)
 static void a_manifest_is_read_only_as_it_was_written(void **state)
 {
     struct remote_segment segments[] = {
-        { { false, 0, 10, 1, -5 }, 48, 1, 1000, -1, 5 },
-        { { false, 10, INT64_MAX, 2, 6 }, 72, 2, 2000, 9, 6 },
+        { { .base = 0, .end = 10, .epoch = 1, .mark = -5 }, 48, 1, 1000, -1, 5 },
+        { { .base = 12, .end = INT64_MAX, .epoch = 2, .mark = 6 }, 72, 2, 2000, 9, 6 },
     };
-    struct manifest *read, written = { .name = { true, 3, 0, 2, 77 },
+    struct manifest *read, written = { .name = { true, 3, 0, 2, 77, false },
                                        .partition = 4,
                                        .start = 5,
                                        .last_epoch = 2,
@@ -117,11 +117,54 @@ static void a_manifest_is_read_only_as_it_was_written(void **state)
     buf_release(&again);
 }
 
+static void a_leaf_gives_the_segments_that_count(void **state)
+{
+    struct remote_segment segments[4];
+    struct manifest_leaf leaf = { 0 };
+    struct buf root = { 0 }, object = { 0 };
+    (void)state;
+    for (int64_t i = 0; i < 4; i++) {
+        segments[i] = (struct remote_segment){ .name = { .base = 10 * i + 5, .end = 10 * i + 15 },
+                                               .index_len = 48,
+                                               .bytes = 100,
+                                               .max_timestamp = i };
+    }
+    manifest_count_leaf(&leaf, segments, 3);
+    manifest_encode_leaf(&leaf, segments, &object);
+    manifest_count_leaf(&leaf, segments + 1, 2);
+    struct manifest *read, written = { .start = 15,
+                                       .leaves = &leaf,
+                                       .n_leaves = 1,
+                                       .segments = segments + 1,
+                                       .n_segments = 3,
+                                       .n_in_leaves = 2 };
+    manifest_encode(&written, &root);
+    assert_int_equal(manifest_decode(buf_bytes(&root), &read), 0);
+    assert_int_equal(read->n_segments, 1);
+    assert_int_equal(read->leaves[0].bytes, 200);
+    manifest_expand(read);
+    for (size_t i = 0; i < object.len; i++) {
+        object.data[i] ^= 1;
+        assert_int_equal(manifest_decode_leaf(read, 0, buf_bytes(&object)), -EBADMSG);
+        object.data[i] ^= 1;
+    }
+    assert_int_equal(manifest_decode_leaf(read, 0, buf_bytes(&object)), 0);
+    assert_int_equal(read->n_segments, 3);
+    for (size_t i = 0; i < 3; i++) {
+        assert_true(remote_name_equal(&read->segments[i].name, &segments[i + 1].name));
+        assert_int_equal(read->segments[i].max_timestamp, i + 1);
+    }
+    manifest_free(read);
+    buf_release(&root);
+    buf_release(&object);
+}
+
 static void keys_sort_by_offset_and_parse_again(void **state)
 {
-    const struct remote_name names[] = { { true, 1, 0, 0, -1 },
-                                         { false, 15, 16, 3, 9 },
-                                         { false, 16, INT64_MAX, INT32_MAX, INT32_MIN } };
+    const struct remote_name names[] = { { false, 0, 15, 2, 4, true },
+                                         { true, 1, 0, 0, -1, false },
+                                         { false, 15, 16, 3, 9, false },
+                                         { false, 16, INT64_MAX, INT32_MAX, INT32_MIN, false } };
     char *before = mem_strdup("");
     struct remote_name name;
     (void)state;
@@ -197,6 +240,7 @@ int main(void)
         ONE_BACKEND(an_index_finds_every_offset),
         ONE_BACKEND(every_flipped_bit_of_a_segment_is_noticed),
         cmocka_unit_test(a_manifest_is_read_only_as_it_was_written),
+        cmocka_unit_test(a_leaf_gives_the_segments_that_count),
         cmocka_unit_test(keys_sort_by_offset_and_parse_again),
         BOTH_BACKENDS(a_restarted_log_keeps_the_producers_that_it_was_given),
     };
