@@ -198,6 +198,8 @@ struct tiering_config {
     bool enabled;                                      /* remote.storage.enable */
     bool copy_disabled;                                /* remote.log.copy.disable */
     bool delete_on_disable;                            /* remote.log.delete.on.disable */
+    bool fetch_on_disable;                             /* chronik.remote.fetch.on.disable */
+    bool backup;                                       /* chronik.remote.backup.enable */
     int64_t local_retention_ms, local_retention_bytes; /* -1: no limit; -2: as retention.* */
     int64_t copy_lag_ms, copy_lag_bytes;               /* -1: as local retention */
 };

@@ -140,6 +140,19 @@ struct image_partition {
     struct image_remote *remote; /* NULL: it was never tiered */
 };
 
+/* A cluster from which a topic was restored or mounted. The objects whose names have a leader epoch
+ * below `below_epoch` are under its id, unless an earlier origin has them. */
+struct image_origin {
+    char *cluster_id;
+    int32_t below_epoch;
+    bool is_owned; /* this cluster has taken them over, and deletes them when they are due */
+};
+
+enum {
+    IMAGE_ORIGINS_MAX = 256,       /* of a topic */
+    IMAGE_EPOCH_MOUNTED = 1 << 30, /* the first leader epoch of a mounted topic */
+};
+
 struct image_topic {
     struct uuid id;
     char *name;
@@ -147,7 +160,14 @@ struct image_topic {
     bool adopted;          /* adopted from a directory without its configs (meta/adoption.h) */
     bool by_default;       /* has the default replication factor, so it grows with the cluster */
     bool is_purging;       /* of a deleted topic: its objects are being deleted */
+    bool is_mounted;       /* a read-only view of another cluster's topic */
     struct uuid remote_id; /* see image_remote_id() */
+    struct image_origin *origins; /* by ascending `below_epoch` */
+    int32_t n_origins;
+    /* The log end of each partition at the last restore. NULL unless the topic was restored;
+     * partitions that were added later have none. */
+    int64_t *restored_ends;
+    int32_t n_restored_ends;
     int32_t n_partitions;
     struct image_partition *partitions;
     struct image_configs configs;
@@ -274,6 +294,16 @@ const struct image_topic *image_deleted_topic(const struct image *image, const s
 static inline const struct uuid *image_remote_id(const struct image_topic *topic)
 {
     return uuid_is_zero(&topic->remote_id) ? &topic->id : &topic->remote_id;
+}
+
+/* Returns the cluster id in the key of a topic's object whose name has that leader epoch. */
+const char *image_origin_of(const struct image *image, const struct image_topic *topic,
+                            int32_t epoch);
+
+/* Returns the lowest leader epoch that this cluster gives to a topic that is not mounted. */
+static inline int32_t image_first_epoch(const struct image_topic *topic)
+{
+    return topic->n_origins > 0 ? topic->origins[topic->n_origins - 1].below_epoch : 0;
 }
 
 /* NULL when there is no such topic or partition. */

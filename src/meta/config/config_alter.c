@@ -152,17 +152,21 @@ static enum kafka_error check_tiering(struct alter *a, const struct topic_config
     const char *fault = NULL;
     topic_config_resolve(&layers, &before);
     if (!tiering->enabled) {
-        if (before.tiering.enabled && !tiering->delete_on_disable) {
-            fault = "Turning remote.storage.enable off deletes the records that are only in the "
-                    "bucket: confirm it with remote.log.delete.on.disable=true, or keep them "
-                    "readable with remote.log.copy.disable=true instead.";
+        if (before.tiering.enabled && !tiering->delete_on_disable && !tiering->fetch_on_disable) {
+            fault =
+                "Turning remote.storage.enable off deletes the records that are only in the "
+                "bucket: confirm it with remote.log.delete.on.disable=true, fetch them first with "
+                "chronik.remote.fetch.on.disable=true, or keep them "
+                "readable with remote.log.copy.disable=true instead.";
         }
     } else if (!before.tiering.enabled && !a->target->may_tier) {
         fault = a->target->tiering_fault != NULL
                     ? a->target->tiering_fault
                     : "remote.storage.enable needs a bucket: set chronik.remote on every node.";
     } else if (config->log.compact) {
-        fault = "A compacted topic cannot have remote.storage.enable.";
+        fault =
+            "A compacted topic cannot have remote.storage.enable. It is copied to the bucket for "
+            "restores anyway (chronik.remote.backup.enable).";
     } else if (exceeds_retention(tiering->local_retention_ms, config->log.retention_ms)) {
         fault = "local.retention.ms must not be above retention.ms.";
     } else if (exceeds_retention(tiering->local_retention_bytes, config->log.retention_bytes)) {

@@ -276,6 +276,8 @@ struct field {
         TOPIC_SETTING_##setting, offsetof(struct topic_config, member), FIELD_##kind               \
     }
 static const struct field FIELDS[] = {
+    FIELD(CHRONIK_REMOTE_BACKUP_ENABLE, tiering.backup, BOOL),
+    FIELD(CHRONIK_REMOTE_FETCH_ON_DISABLE, tiering.fetch_on_disable, BOOL),
     FIELD(DELETE_RETENTION_MS, log.delete_retention_ms, I64),
     FIELD(ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, dlq_enabled, BOOL),
     FIELD(FILE_DELETE_DELAY_MS, log.file_delete_delay_ms, I64),

@@ -490,6 +490,12 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
                     now->name);
         return;
     }
+    if (now->is_mounted) {
+        REFUSE_ITEM(d, out, KAFKA_POLICY_VIOLATION,
+                    "%s is mounted from another cluster, and has the partitions that it had there.",
+                    now->name);
+        return;
+    }
     struct command_create_partitions_partition *partitions =
         place_added_partitions(c, d, placement, topic, now, out);
     if (partitions == NULL || request->validate_only) {
@@ -498,6 +504,10 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
     if (!controller_may_mutate(c, d, topic->count - now->n_partitions)) {
         REFUSE_ITEM(d, out, KAFKA_THROTTLING_QUOTA_EXCEEDED, OVER_QUOTA);
         return;
+    }
+    /* Lower epochs would name objects of the topic's origins. */
+    for (int32_t i = 0; i < topic->count - now->n_partitions; i++) {
+        partitions[i].leader_epoch = image_first_epoch(now);
     }
     const struct command_create_partitions command = { .topic_id = now->id,
                                                        .first = now->n_partitions,

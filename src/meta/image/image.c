@@ -24,6 +24,7 @@ void image_free_topic(struct image_topic *topic)
         free(topic->partitions[i].remote);
     }
     config_set_release(&topic->configs);
+    layout_release(&TOPIC_LAYOUT, topic);
     free(topic->partitions);
     free(topic->name);
     free(topic);
@@ -390,7 +391,7 @@ void image_remove_topic(struct image *image, struct image_topic *topic)
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         was_tiered |= topic->partitions[i].remote != NULL;
     }
-    if (!was_tiered) {
+    if (!was_tiered || topic->is_mounted) {
         image_free_topic(topic);
         return;
     }

@@ -271,7 +271,10 @@ static enum kafka_error check_create(const struct image *image,
             return KAFKA_INVALID_CONFIG;
         }
     }
-    if (c->made != NULL && !uuid_is_zero(&c->made->remote_id)) {
+    if (!image_origins_are_valid(c)) {
+        return KAFKA_INVALID_REQUEST;
+    }
+    if (c->made != NULL && !uuid_is_zero(&c->made->remote_id) && c->made->n_origins == 0) {
         const struct image_topic *deleted = image_find_undeletable(image, &c->made->remote_id);
         if (deleted == NULL || deleted->n_partitions != c->n_partitions) {
             return KAFKA_UNKNOWN_TOPIC_ID;
@@ -292,6 +295,10 @@ static void apply_fill_partition(struct image_partition *p,
                     id_list_of(NULL, 0));
     if (from->n_directories > 0) {
         image_set_directories(p, from->directories);
+    }
+    if (from->remote != NULL) {
+        struct image_remote remote = image_first_remote(from->remote);
+        p->remote = mem_dup(&remote, sizeof remote);
     }
 }
 
@@ -321,7 +328,7 @@ static struct apply_result apply_create_partitions(struct image *image, const vo
         apply_fill_partition(&p[i], &c->partitions[i]);
     }
     if (c->made != NULL) {
-        if (!uuid_is_zero(&topic->remote_id)) {
+        if (!uuid_is_zero(&topic->remote_id) && topic->n_origins == 0) {
             image_undelete(image, topic);
         }
         NOTIFY(image, topic_created, topic);

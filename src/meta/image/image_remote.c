@@ -45,10 +45,15 @@ void image_undelete(struct image *image, struct image_topic *topic)
 {
     struct image_topic *deleted = image_find_undeletable(image, &topic->remote_id);
     size_t at = image_find_deleted(image, &deleted->id);
+    free(topic->origins); /* it has none */
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         topic->partitions[i].remote = deleted->partitions[i].remote;
         deleted->partitions[i].remote = NULL;
     }
+    topic->origins = deleted->origins;
+    topic->n_origins = deleted->n_origins;
+    deleted->origins = NULL;
+    deleted->n_origins = 0;
     image_free_topic(deleted);
     SORTED_REMOVE(image->deleted, image->n_deleted, at);
 }
@@ -57,7 +62,51 @@ bool image_remote_is_valid(const struct image_remote *r)
 {
     return r->version > 0 && r->version < INT64_MAX / 2 && r->start <= r->end &&
            (r->start >= 0 || (r->start == -1 && r->end == -1)) && r->manifest >= 0 &&
-           r->manifest <= r->version && (r->manifest == 0) == (r->start == r->end) && r->bytes >= 0;
+           r->manifest < INT64_MAX / 2 && (r->manifest == 0) == (r->start == r->end) &&
+           r->bytes >= 0;
+}
+
+const char *image_origin_of(const struct image *image, const struct image_topic *topic,
+                            int32_t epoch)
+{
+    for (int32_t i = 0; i < topic->n_origins; i++) {
+        if (epoch < topic->origins[i].below_epoch) {
+            return topic->origins[i].cluster_id;
+        }
+    }
+    return image->cluster_id;
+}
+
+struct image_remote image_first_remote(const struct command_create_partitions_remote *from)
+{
+    struct image_remote remote = { 0 }, *to = &remote;
+    REMOTE_FIELDS(COPY_FIELD, NO_ARRAY)
+    return remote;
+}
+
+bool image_origins_are_valid(const struct command_create_partitions *c)
+{
+    const struct command_create_partitions_made *made = c->made;
+    int32_t n_origins = made != NULL ? made->n_origins : 0;
+    for (int32_t i = 0; i < c->n_partitions; i++) {
+        if (c->partitions[i].remote != NULL) {
+            struct image_remote remote = image_first_remote(c->partitions[i].remote);
+            if (n_origins == 0 || !image_remote_is_valid(&remote)) {
+                return false;
+            }
+        }
+    }
+    for (int32_t i = 0; i < n_origins; i++) {
+        const struct command_create_partitions_origin *o = &made->origins[i];
+        if (o->cluster_id.len == 0 || !image_name_fits(o->cluster_id) ||
+            o->below_epoch <= (i > 0 ? o[-1].below_epoch : 0) ||
+            (made->is_mounted && o->is_owned)) {
+            return false;
+        }
+    }
+    return made == NULL ||
+           (n_origins <= IMAGE_ORIGINS_MAX && (n_origins > 0 || !made->is_mounted) &&
+            made->n_restored_ends <= c->n_partitions);
 }
 
 /* Rule T4: only the leader changes the range, from the version that it knows, and only forwards. */

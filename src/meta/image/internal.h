@@ -100,7 +100,7 @@ void image_remove_broker(struct image *image, struct broker_entry *entry);
 struct image_topic *image_find_topic(const struct image *image, const struct uuid *id);
 struct image_topic *image_add_topic(struct image *image, const struct uuid *id, struct text name);
 
-/* A topic that was ever tiered moves to `deleted`; any other is freed. */
+/* A topic that was ever tiered moves to `deleted`, unless it is mounted; any other is freed. */
 void image_remove_topic(struct image *image, struct image_topic *topic);
 void image_free_topic(struct image_topic *topic);
 
@@ -109,8 +109,13 @@ struct apply_result image_apply_set_remote(struct image *image, const void *body
 struct apply_result image_apply_purge_topic(struct image *image, const void *body);
 bool image_remote_is_valid(const struct image_remote *remote);
 
+/* Validates the origins and the remote ranges with which a topic is created; and converts such a
+ * range. */
+bool image_origins_are_valid(const struct command_create_partitions *c);
+struct image_remote image_first_remote(const struct command_create_partitions_remote *from);
+
 /* Returns the deleted topic whose objects have that id, or NULL if they are being deleted.
- * image_undelete() moves its remote ranges to a new topic with as many partitions. */
+ * image_undelete() moves its remote ranges and origins to a new topic with as many partitions. */
 struct image_topic *image_find_undeletable(const struct image *image, const struct uuid *remote_id);
 void image_undelete(struct image *image, struct image_topic *topic);
 

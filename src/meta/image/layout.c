@@ -16,7 +16,7 @@ struct layout_member {
 
 struct image_layout {
     size_t size;
-    const struct layout_member *members; /* NULL: a string instead of a struct */
+    const struct layout_member *members; /* NULL: a string or a number instead of a struct */
 };
 
 /* clang-format off */
@@ -28,11 +28,18 @@ struct image_layout {
 #define IS_STRING(m) _Generic(MEMBER(m), char *: true, default: false)
 #define ELEMENT_LAYOUT(m) _Generic(MEMBER(m),                                                      \
     char **: &STRING_LAYOUT,                                                                       \
+    int64_t *: &INT64_LAYOUT,                                                                      \
+    struct image_origin *: &ORIGIN_LAYOUT,                                                         \
     struct image_endpoint *: &ENDPOINT_LAYOUT,                                                     \
     struct image_directory *: &DIRECTORY_LAYOUT)
 /* clang-format on */
 
 static const struct image_layout STRING_LAYOUT = { sizeof(char *), NULL };
+static const struct image_layout INT64_LAYOUT = { sizeof(int64_t), NULL };
+
+#define OWNER struct image_origin
+static const struct image_layout ORIGIN_LAYOUT = LAYOUT(ORIGIN_FIELDS(FIELD, ARRAY));
+#undef OWNER
 
 #define OWNER struct image_endpoint
 static const struct image_layout ENDPOINT_LAYOUT = LAYOUT(ENDPOINT_FIELDS(FIELD, ARRAY));
@@ -98,6 +105,9 @@ void *layout_export_array(const struct image_layout *layout, const void *from, s
         }
         return texts;
     }
+    if (layout == &INT64_LAYOUT) {
+        return n > 0 ? arena_dup(arena, from, n * layout->size) : NULL;
+    }
     char *to = arena_zalloc_array(arena, n, schema->size);
     for (size_t i = 0; i < n; i++) {
         layout_export(layout, (const char *)from + i * layout->size, schema, to + i * schema->size,
@@ -109,6 +119,9 @@ void *layout_export_array(const struct image_layout *layout, const void *from, s
 static void *layout_import_array(const struct image_layout *layout,
                                  const struct wire_struct *schema, const void *from, size_t n)
 {
+    if (layout == &INT64_LAYOUT) {
+        return n > 0 ? mem_dup(from, n * layout->size) : NULL;
+    }
     void *to = mem_zalloc_array(n, layout->size);
     for (size_t i = 0; i < n; i++) {
         if (layout == &STRING_LAYOUT) {
@@ -151,7 +164,7 @@ void layout_release(const struct image_layout *layout, void *object)
         free(*(char **)object);
         return;
     }
-    for (const struct layout_member *m = layout->members; m->name != NULL; m++) {
+    for (const struct layout_member *m = layout->members; m != NULL && m->name != NULL; m++) {
         if (m->of == NULL && !m->is_string) {
             continue;
         }
