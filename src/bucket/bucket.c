@@ -296,6 +296,7 @@ struct bucket_status bucket_status(const struct bucket *bucket)
         .region = bucket->region,
         .configured_region = bucket->http != NULL ? bucket->configured_region : bucket->region,
         .clock_offset_ms = bucket->clock_offset_ms,
+        .expires_ns = bucket->credentials.expires_ns,
         .is_exposed = bucket_url_is_exposed(&bucket->url),
     };
 }

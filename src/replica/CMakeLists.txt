@@ -28,10 +28,14 @@ chronik_layer(replica
     remote/cache.c
     remote/commit.c
     remote/find.c
+    remote/manifest_load.c
     remote/metrics.c
+    remote/mount.c
+    remote/owner.c
     remote/partition.c
     remote/purge.c
     remote/read.c
+    remote/recall.c
     remote/restart.c
     remote/storage.c
     remote/sweep.c

@@ -216,7 +216,7 @@ void partition_configure_log(struct partition *p)
     struct log_config config = p->topic->config.log;
     const struct log *copy;
     log_move_target(p, &copy);
-    config.compact &= copy == NULL && remote_range(p->remote) == NULL;
+    config.compact &= copy == NULL && remote_allows_compaction(p->remote);
     log_configure(p->log, &config);
 }
 
@@ -404,7 +404,7 @@ static void partition_begin_to_follow(struct partition *p, const struct image_pa
         leave_role(p, PARTITION_FOLLOWER);
         const char *damage = log_damage(p->log);
         if ((damage == NULL || !partition_refetch(p, DISCARD_REFETCH, damage)) &&
-            (p->remote == NULL || !remote_skip_ahead(p->remote, false))) {
+            !remote_is_skipping(p->remote)) {
             fetcher_follow(p);
         }
     }

@@ -170,9 +170,7 @@ static void replicas_configure(struct replicas *r, struct topic_replicas *topic,
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         struct partition *p = topic->partitions[i];
         if (p != NULL && p->log != NULL) {
-            if (p->remote != NULL || topic->config.tiering.enabled) {
-                remote_follow(p, &from->partitions[i]);
-            }
+            remote_follow(p, &from->partitions[i]);
             partition_configure_log(p);
             replica_status_recount(p);
         }

@@ -3,6 +3,7 @@ docs/develop/tiered-storage.md."""
 
 LIVES = "3000000-3000599"
 SYSTEM = "tests/system/remote/run"
+COPIES = "tests/system/remote/copies_test"
 
 MUTANTS = {
     "retention-deletes-what-is-not-committed (days)": (
@@ -39,6 +40,30 @@ MUTANTS = {
         "        .below = INT64_MAX,",
         LIVES,
     ),
+    "tiering-ends-before-followers-have-all (T3)": (
+        "src/replica/remote/commit.c",
+        "isr->followers[i].in_isr && isr->followers[i].is_recalled;",
+        "true;",
+        LIVES,
+    ),
+    "a-former-leader-changes-the-range (T4)": (
+        "src/meta/image/image_remote.c",
+        "from->leader_epoch != p->leader_epoch || ",
+        "",
+        "meta-remote_test",
+    ),
+    "a-range-changes-from-any-version (T4)": (
+        "src/meta/image/image_remote.c",
+        "after.version != (before != NULL ? before->version : 0) + 1",
+        "false",
+        "meta-remote_test",
+    ),
+    "a-range-names-a-manifest-that-was-not-written (T4)": (
+        "src/replica/remote/commit.c",
+        "result, 0) != 0 || range.start >= range.end",
+        "result, 0) > 0 || range.start >= range.end",
+        LIVES,
+    ),
     "a-manifest-lists-an-upload-in-flight (T4)": (
         "src/replica/remote/commit.c",
         "->state != UPLOAD_STORED) {",
@@ -53,9 +78,21 @@ MUTANTS = {
     ),
     "a-replica-skips-without-producers (T6)": (
         "src/replica/remote/restart.c",
-        "manifest ? buf_bytes(&manifest->producers) : bytes_of(NULL, 0)",
-        "bytes_of(NULL, 0)",
+        "    buf_put(&restart->producers, producers.data, producers.len);",
+        "    (void)producers;",
         LIVES,
+    ),
+    "a-replica-skips-beyond-the-range (T6)": (
+        "src/replica/remote/restart.c",
+        "restart->offset = offset <= rp->range.end ? offset : -1;",
+        "restart->offset = offset + 1;",
+        LIVES,
+    ),
+    "a-leader-compares-ends-and-not-epochs (T7)": (
+        "src/replica/remote/restart.c",
+        "rp->range.last_epoch >= 0 &&",
+        "rp->range.last_epoch < -1 &&",
+        COPIES, "the_bucket_wins_over_a_longer_log_of_another_history",
     ),
     "a-leader-lacks-the-end-of-its-range (T7)": (
         "src/replica/remote/restart.c",
@@ -80,6 +117,18 @@ MUTANTS = {
         "uint64_t bytes = log_bytes_from(rp->log, rp->range.end);",
         "uint64_t bytes = log_size(rp->log);",
         SYSTEM, "a_new_leader_counts_nothing_twice",
+    ),
+    "objects-are-deleted-without-asking-for-the-owner (T10)": (
+        "src/replica/remote/sweep.c",
+        "sweep->n_garbage > 0 && !owner_is_known(storage)",
+        "sweep->n_garbage > 0 && storage->owner.valid_ns == 0",
+        COPIES, "a_running_cluster_notices_that_it_was_taken_over",
+    ),
+    "a-log-that-cannot-be-compared-is-accepted (T12)": (
+        "src/replica/follow/feed_compare.c",
+        "return range != NULL && entry->offset == log_local_start(p->log) &&",
+        "return range != NULL && entry->offset < 0 &&",
+        COPIES, "a_follower_that_cannot_be_compared_begins_anew",
     ),
     "a-download-is-not-verified (T11)": (
         "src/storage/remote/remote_segment.c",

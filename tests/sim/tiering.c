@@ -31,13 +31,11 @@ static void add_tiering(char *configs, size_t size, bool is_enabled)
     check(len + (size_t)more < size);
 }
 
-/* Not with compacted topics, an older release, or metadata that is lost or goes back; nor with more
- * producers than log_restart() takes with the smallest journal groups. */
+/* Not with an older release, or metadata that is lost or goes back. Compacted topics are backed up. */
 bool plan_draw_tiering(struct life_plan *plan)
 {
     struct tiering_plan *tiering = &plan->tiering;
-    if (plan->compact || plan->txns.compact || plan->old_level != LEVEL_MAX || plan->legacy ||
-        plan->forget_ns + plan->outlive_ns > 0 || plan->n_producers > 16) {
+    if (plan->old_level != LEVEL_MAX || plan->legacy || plan->forget_ns + plan->outlive_ns > 0) {
         return false;
     }
     *tiering = (struct tiering_plan){
@@ -49,10 +47,16 @@ bool plan_draw_tiering(struct life_plan *plan)
         .fetch_wait_ms = (unsigned)between(20, 500),
         .begins_late = chance(20),
     };
-    tiering->change_ns = tiering->begins_late || chance(30) ? between(200, 2000) * NS_PER_MS : 0;
     draw_bucket_faults(&tiering->faults);
-    add_tiering(plan->topic_configs, sizeof plan->topic_configs, !tiering->begins_late);
-    add_tiering(plan->txns.configs, sizeof plan->txns.configs, true);
+    if (!plan->compact) {
+        tiering->change_ns =
+            tiering->begins_late || chance(40) ? between(200, 2000) * NS_PER_MS : 0;
+        tiering->turns_off = chance(50);
+        add_tiering(plan->topic_configs, sizeof plan->topic_configs, !tiering->begins_late);
+    }
+    if (!plan->txns.compact) {
+        add_tiering(plan->txns.configs, sizeof plan->txns.configs, true);
+    }
     return true;
 }
 
@@ -106,10 +110,13 @@ static void tiering_alter(struct timer *timer)
              op->is_settling ? op->n_settled % life->plan.n_topics
                              : (unsigned)between(0, life->plan.n_topics - 1));
     struct incremental_alter_configs_request_config configs[] = {
-        { .name = text_of("remote.storage.enable"), .value = text_of("true") },
+        { .name = text_of("remote.storage.enable"),
+          .value = text_of(
+              !op->is_settling && life->plan.tiering.turns_off && chance(50) ? "false" : "true") },
         { .name = text_of("remote.log.copy.disable"),
           .value = text_of(!op->is_settling && chance(25) ? "true" : "false") },
         { .name = text_of("local.retention.bytes"), .value = text_of(BYTES[between(0, 2)]) },
+        { .name = text_of("chronik.remote.fetch.on.disable"), .value = text_of("true") },
     };
     struct incremental_alter_configs_request_resource resource = {
         .resource_type = TOPIC,
@@ -119,8 +126,8 @@ static void tiering_alter(struct timer *timer)
     };
     const struct incremental_alter_configs_request request = { .resources = &resource,
                                                                .n_resources = 1 };
-    note("%s gets remote.log.copy.disable=%s local.retention.bytes=%s", topic,
-         configs[1].value.data, configs[2].value.data);
+    note("%s gets remote.storage.enable=%s remote.log.copy.disable=%s local.retention.bytes=%s",
+         topic, configs[0].value.data, configs[1].value.data, configs[2].value.data);
     client_ask(&life->client, (unsigned)between(0, life->client.n_nodes - 1),
                &wire_incremental_alter_configs, VERSION, &request, 1200 * NS_PER_MS,
                tiering_altered, op);

@@ -14,6 +14,7 @@ struct tiering_plan {
     struct bucket_faults faults;
     unsigned segment_bytes, flush_ms, delete_delay_ms, undelete_ms, fetch_wait_ms;
     bool begins_late;   /* topics get tiered in mid-life */
+    bool turns_off;     /* and for a while are not, with chronik.remote.fetch.on.disable */
     uint64_t change_ns; /* between changes of their settings; 0: none */
 };
 

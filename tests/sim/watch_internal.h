@@ -79,6 +79,8 @@ struct watched {
     struct image_remote range; /* the newest on any node, */
     struct stored **named;     /* and the objects that it names */
     size_t n_named, cap_named;
+    int64_t off_start; /* the start of the last range that was turned off */
+    bool is_compacted, has_deletions;
     bool is_purged;    /* its topic is deleted, and its objects may go */
     bool accepts_loss; /* an operator has given up committed records */
 };
@@ -142,8 +144,7 @@ void watch_forget_states(struct watch *watch);
 void watch_raft_turn(struct watch *watch, struct node *node);
 void watch_rules_turn(struct watch *watch, const struct node *node);  /* its image has changed */
 void watch_remote_turn(struct watch *watch, const struct node *node); /* likewise */
-void watch_remote_replica(const struct watched *w, const struct node *node,
-                          const struct partition *p);
+void watch_remote_replica(struct watched *w, const struct node *node, const struct partition *p);
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,
                      const struct log *log);
 void watch_coordinator(struct watched *w, const struct node *node, struct replica_seen *r,

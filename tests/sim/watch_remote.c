@@ -1,7 +1,8 @@
 /* The watch over tiered storage (docs/develop/tiered-storage.md). bucket.c checks rule T1.
  *
  *   T2   a remote segment has committed batches only
- *   T3   what lies below a replica's local start is deleted, or in the range that its node knows
+ *   T3   what lies below a replica's local start is deleted, or in the range that its node knows;
+ *        a range is turned off only when every replica has its records
  *   T4   a range only moves forwards, and its manifest and segments are in the bucket
  *   T5   an object is deleted only when no range has named it for the delay
  *   T7   a leader has the end of the range, in the range's epoch
@@ -35,7 +36,7 @@ static void check_written(void *arg, const struct stored *object)
     struct remote_name name;
     struct batch b;
     if (w == NULL || !remote_name_parse(text_of(object->key + strlen(w->prefix)), &name) ||
-        name.is_manifest) {
+        name.is_manifest || name.is_leaf) {
         return;
     }
     if (name.end > w->committed_end && !w->accepts_loss) {
@@ -50,7 +51,8 @@ static void check_written(void *arg, const struct stored *object)
         }
         const struct seen_batch *known = k < w->committed.n ? &w->committed.items[k] : NULL;
         if (known != NULL && known->base <= b.base_offset &&
-            (known->epoch != b.leader_epoch || (known->crc != 0 && known->crc != b.crc))) {
+            (known->epoch != b.leader_epoch ||
+             (known->crc != 0 && known->crc != b.crc && !w->is_compacted))) {
             world_fail("T2: %s has something else at committed offset %" PRId64, object->key,
                        b.base_offset);
         }
@@ -112,6 +114,7 @@ static void take_range(struct watched *w, const struct image_remote *range)
     detail("%s: remote range %" PRId64 " is %" PRId64 "-%" PRId64 ", manifest %" PRId64 "%s",
            w->name, range->version, range->start, range->end, range->manifest,
            range->on_hold ? ", on hold" : "");
+    w->off_start = image_remote_is_on(range) ? w->off_start : w->range.start;
     w->range = *range;
     while (w->n_named > 0) {
         struct stored *object = w->named[--w->n_named];
@@ -123,7 +126,18 @@ static void take_range(struct watched *w, const struct image_remote *range)
         return;
     }
     check(manifest_decode(buf_bytes(&object->data), &manifest) == 0);
-    int64_t next = range->start;
+    manifest_expand(manifest);
+    for (size_t i = 0; i < manifest->n_leaves; i++) {
+        object = name_object(w, &manifest->leaves[i].name);
+        check(object == NULL || manifest_decode_leaf(manifest, i, buf_bytes(&object->data)) == 0);
+    }
+    int64_t next = range->start, bytes = 0;
+    for (size_t i = 0; i < manifest->n_segments; i++) {
+        bytes += manifest->segments[i].bytes;
+    }
+    if (bytes != range->bytes || manifest->n_segments != (size_t)range->n_segments) {
+        world_fail("T9: the range of %s counts other segments than its manifest has", w->name);
+    }
     for (size_t i = manifest_find(manifest, next); i < manifest->n_segments; i++) {
         if (manifest->segments[i].name.base > next && !w->lossy) {
             world_fail("T4: the manifest of %s has a gap at %" PRId64, w->name, next);
@@ -145,6 +159,7 @@ void watch_remote_turn(struct watch *watch, const struct node *node)
         struct watched *w = watch->partitions[i];
         const struct image_partition *state = image_partition(image, &w->topic, w->index);
         const struct image_topic *deleted = image_deleted_topic(image, &w->topic);
+        w->has_deletions = watch->deleted == NULL || w->deleted > 0;
         w->is_purged |= deleted != NULL && deleted->is_purging;
         if (state != NULL && state->remote != NULL && state->remote->version > w->range.version) {
             if (w->prefix == NULL) {
@@ -155,12 +170,18 @@ void watch_remote_turn(struct watch *watch, const struct node *node)
     }
 }
 
-void watch_remote_replica(const struct watched *w, const struct node *node,
-                          const struct partition *p)
+void watch_remote_replica(struct watched *w, const struct node *node, const struct partition *p)
 {
     const struct image_partition *state = partition_metadata(p);
     const struct image_remote *range = state != NULL ? state->remote : NULL;
     const struct log *log = p->log;
+    w->is_compacted |= p->topic->config.log.compact;
+    if (range != NULL && !image_remote_is_on(range) && range->version == w->range.version &&
+        log->start > w->off_start && !w->has_deletions && !w->lossy && log_damage(log) == NULL) {
+        world_fail("T3: tiering of %s is off, and n%" PRId32 " has records from %" PRId64
+                   " on only",
+                   w->name, node->id, log->start);
+    }
     if (!image_remote_is_on(range) || log->remote == NULL) {
         return;
     }
@@ -170,8 +191,9 @@ void watch_remote_replica(const struct watched *w, const struct node *node,
                    w->name, node->id, log->start, range->end);
     }
     if (p->role == PARTITION_LEADER &&
-        (log->end < range->end || (range->manifest > 0 && log->start < range->end &&
-                                   log_epoch_at(log, range->end - 1) != range->last_epoch))) {
+        (log->end < range->end ||
+         (range->manifest > 0 && log->start < range->end && !w->is_compacted &&
+          log_epoch_at(log, range->end - 1) != range->last_epoch))) {
         world_fail("T7: n%" PRId32 " leads %s without the end of its range, %" PRId64, node->id,
                    w->name, range->end);
     }
@@ -203,7 +225,9 @@ bool watch_bucket_is_settled(const struct watch *watch, bool explain)
         const struct image_partition *state = image_partition(image, &w->topic, w->index);
         const struct image_topic *topic = image_topic_by_id(image, &w->topic);
         if (state == NULL || state->leader < 0 ||
-            !text_is(image_config(&topic->configs, text_of("remote.storage.enable")), "true")) {
+            (!w->is_compacted &&
+             !text_is(image_config(&topic->configs, text_of("remote.storage.enable")), "true")) ||
+            strcmp(topic->name, "__transaction_state") == 0) {
             continue;
         }
         const struct broker *broker = watch->nodes[state->leader - 1].broker;
@@ -214,6 +238,12 @@ bool watch_bucket_is_settled(const struct watch *watch, bool explain)
             is_settled = false;
             if (explain) {
                 note("%s is in the bucket up to %" PRId64 " only", w->name, w->range.end);
+            }
+        } else if (w->is_compacted && log_local_start(p->log) > log_start_offset(p->log)) {
+            is_settled = false;
+            if (explain) {
+                note("%s is on the disk from %" PRId64 " on only", w->name,
+                     log_local_start(p->log));
             }
         }
     }

@@ -1,14 +1,17 @@
 """A cluster with a bucket, and the requests that tests of tiered storage make."""
 
+import argparse
 import glob
 import json
 import os
+import pathlib
+import shutil
 import struct
 import subprocess
 
 import s3_server
 import wire
-from broker import Failed, wait_until
+from broker import Failed, Skipped, wait_until
 from cluster import Cluster
 
 LATEST, EARLIEST, MAX_TIME, LOCAL, TIERED, PENDING = -1, -2, -3, -4, -5, -6
@@ -28,6 +31,7 @@ SETTINGS = {
 }
 DROPPED = {"remote.storage.enable": "true", "internal.segment.bytes": "32768",
            "local.retention.bytes": "0", "min.insync.replicas": "1"}
+KEPT = {**DROPPED, "local.retention.bytes": "-2"}
 
 
 def same(found, wanted, what="it"):
@@ -194,3 +198,73 @@ class Transactions:
 
     def end(self, commits):
         self.ask(26, struct.pack(">qh?", self.id, self.epoch, commits))
+
+
+class Case:
+    """One scenario's store and cluster."""
+
+    def __init__(self, options):
+        self.options, self.cluster, self.store = options, None, s3_server.S3Server()
+        self.store.crc32c = "ignored"  # too slow in Python
+
+    def start(self, ids=(1,), topic=DROPPED, replication=None, url=None, partitions=1, **settings):
+        self.cluster = Tiered(self.options, url or self.store.url, ids,
+                              {name.replace("_", "."): to for name, to in settings.items()})
+        self.cluster.start()
+        if topic:
+            self.cluster.make_topic("t", partitions, replication or len(ids), topic)
+        return self.cluster
+
+    def keys(self, kind=""):
+        return sorted(key for key in self.store.objects.copy() if "/0/" + kind in key)
+
+    def partition_keys(self):
+        """All keys but those of the metadata's backups."""
+        return [key for key in self.store.objects.copy() if "metadata/" not in key]
+
+    def go_away(self):
+        def refuse(_):
+            raise s3_server.Refusal(503, "SlowDown")
+        self.store.intercept = refuse
+
+
+def passes(scenario, options):
+    options = argparse.Namespace(**{**vars(options),
+                                    "work": os.path.join(options.work, scenario.__name__)})
+    shutil.rmtree(options.work, ignore_errors=True)
+    os.makedirs(options.work)
+    case = Case(options)
+    with case.store:
+        try:
+            scenario(case)
+            for node in case.cluster.running():
+                same(case.cluster[node].stop(), 0, "the exit code of node %d" % node)
+        except (Failed, OSError) as failure:
+            print("FAILED %s: %s; see %s" % (scenario.__name__, failure, options.work), flush=True)
+            return False
+        finally:
+            if case.cluster is not None:
+                case.cluster.kill_all()
+    shutil.rmtree(options.work)
+    print("%s: passed" % scenario.__name__, flush=True)
+    return True
+
+
+def main(scenarios, doc):
+    release = pathlib.Path(__file__).resolve().parents[2] / "build/release/src"
+    parser = argparse.ArgumentParser(description=doc.split("\n", maxsplit=1)[0])
+    parser.add_argument("names", nargs="*")
+    parser.add_argument("--list", action="store_true")
+    parser.add_argument("--binary", type=os.path.abspath, default=release / "chronikd/chronikd")
+    parser.add_argument("--ctl", type=os.path.abspath, default=release / "chronikctl/chronikctl")
+    parser.add_argument("--work", type=os.path.abspath, default="/tmp/remote-test")
+    options = parser.parse_args()
+    wanted = [s for s in scenarios if not options.names or s.__name__ in options.names]
+    if options.list:
+        print("\n".join(s.__name__ for s in scenarios))
+        return 0
+    try:
+        return 0 if wanted and all([passes(scenario, options) for scenario in wanted]) else 1
+    except Skipped as reason:
+        print("skipped: %s" % reason)
+        return 77

@@ -6,6 +6,9 @@
  * skips to the range's end if it lacks records. The range's start is the log start offset, so
  * retention and DeleteRecords are changes of the metadata.
  *
+ * Compacted and internal topics are copied in the same way, for restores, but stay whole on the
+ * disks.
+ *
  * Nothing that appends, acknowledges or elects cleanly waits for the bucket. A node without a
  * bucket honours the ranges too, but cannot read, upload or drop anything. */
 #ifndef CHRONIK_REPLICA_REMOTE_H
@@ -60,13 +63,30 @@ const struct image_remote *remote_range(const struct remote_partition *rp);
  * restarts the log there, and then advances the partition. */
 bool remote_may_lead(struct remote_partition *rp);
 
-/* Restarts a follower's log at the end of the remote range, and then follows the leader. Returns
- * false if there is nothing to skip. Unless `is_required`, only an empty log skips, and not if the
- * bucket fails. */
-bool remote_skip_ahead(struct remote_partition *rp, bool is_required);
+/* Returns true if the leader has a new follower skip to the end of the range (rule T6). */
+bool remote_spares_copy(const struct remote_partition *rp);
+
+/* Returns the offset to which a follower skips, and appends the producers as of there; -1 if the
+ * leader's log does not have that offset. */
+int64_t remote_seed(const struct remote_partition *rp, struct buf *producers);
+
+/* Restarts a follower's log with its leader's seed, and then follows the leader. Returns false if
+ * the node's own metadata does not cover the offset yet. */
+bool remote_skip_ahead(struct remote_partition *rp, int64_t offset, struct bytes producers);
+
+/* The next four accept NULL. remote_is_skipping(): remote_skip_ahead() is in progress. */
+bool remote_is_skipping(const struct remote_partition *rp);
+
+/* Returns true if tiering is being turned off, and the log has all records again. */
+bool remote_is_recalled(const struct remote_partition *rp);
+
+bool remote_allows_compaction(const struct remote_partition *rp);
+
+/* Returns the offset from which a leader's uploads still need the tombstones, or INT64_MAX. */
+int64_t remote_purge_limit(const struct remote_partition *rp);
 
 /* For a move between directories: if the copy lacks records that have left the disk, restarts it at
- * the end of the remote range. Returns false while the copy must not be appended to. */
+ * the local start. Returns false while the copy must not be appended to. */
 bool remote_prepare_copy(struct remote_partition *rp, struct log *copy);
 
 /* On a leader, requests that log start offset. On a follower, notes the leader's. */

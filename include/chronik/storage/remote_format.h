@@ -3,6 +3,7 @@
  *     CLUSTER/TOPIC/PARTITION/m-NUMBER-EPOCH-MARK      a manifest: lists the partition's segments
  *     CLUSTER/TOPIC/PARTITION/l-BASE-END-EPOCH-MARK    a leaf: lists older ones for manifests
  *     CLUSTER/TOPIC/PARTITION/s-BASE-END-EPOCH-MARK    a remote segment: an index, then batches
+ *     CLUSTER/owner                                    the id of a cluster that has taken them over
  *
  * CLUSTER and TOPIC are ids. The numbers of a name are hexadecimal; EPOCH is the leader epoch of
  * its writer, and MARK is random, so no key is ever used twice (rule T1). */
@@ -26,10 +27,17 @@ static inline bool remote_name_equal(const struct remote_name *a, const struct r
            a->epoch == b->epoch && a->mark == b->mark && a->is_leaf == b->is_leaf;
 }
 
+/* Compares the names of two manifests; that of `b` may be zeroed. */
+static inline bool remote_name_is_newer(const struct remote_name *a, const struct remote_name *b)
+{
+    return a->epoch != b->epoch ? a->epoch > b->epoch : a->base > b->base;
+}
+
 /* Returns "CLUSTER/TOPIC/PARTITION/", or with a negative partition "CLUSTER/TOPIC/". The caller
- * frees it, as the key of the next function. */
+ * frees it, as the keys of the next functions. */
 char *remote_prefix(const char *cluster_id, const struct uuid *topic_id, int32_t partition);
 char *remote_key(const char *prefix, const struct remote_name *name);
+char *remote_owner_key(const char *cluster_id);
 
 /* Parses the part of a key after the prefix. A suffix after a dot, as of a temporary file, is
  * ignored. */
@@ -105,6 +113,10 @@ uint32_t remote_index_find(const struct remote_index *index, int64_t offset);
 /* Returns true if the bytes are exactly the rows [first, end). */
 bool remote_index_verify(const struct remote_index *index, uint32_t first, uint32_t end,
                          struct bytes batches);
+
+/* Parses and verifies a whole segment: 0 or -EBADMSG. */
+int remote_segment_verify(struct bytes object, const struct remote_segment *segment,
+                          struct remote_index *ret_index);
 
 /* ---- manifests --------------------------------------------------------------------------------*/
 

@@ -3,10 +3,12 @@
  *
  * A change is validated by the cluster, shown beside the current values, and then made. It is
  * incremental, so concurrent changes of different settings do not undo each other. */
+#include "../records/offsets.h"
 #include "../topics.h"
 #include "../units.h"
 
 #include <chronik/meta/config.h>
+#include <inttypes.h>
 
 enum {
     SETTINGS_OF_TOPIC = 2,
@@ -336,16 +338,57 @@ static void settings_change(struct ctl *ctl, const struct settings_owners *of,
     }
 }
 
+static bool settings_end_tiering(const struct settings_changes *changes)
+{
+    for (int32_t i = 0; i < changes->n; i++) {
+        if (text_is(changes->items[i].name, "remote.storage.enable")) {
+            return !text_is(changes->items[i].value, "true");
+        }
+    }
+    return false;
+}
+
+/* Says how many records the end of tiering concerns. */
+static void settings_count_remote(struct ctl *ctl, const struct topics *topics)
+{
+    int64_t **start = offsets_at(ctl, topics, OFFSETS_EARLIEST, false);
+    int64_t **local = offsets_at(ctl, topics, OFFSETS_EARLIEST_LOCAL, false);
+    for (size_t i = 0; i < topics->n; i++) {
+        int64_t n = 0;
+        for (int32_t p = 0; p < topics->items[i].metadata->n_partitions; p++) {
+            n += start[i][p] >= 0 ? max_i64(local[i][p] - start[i][p], 0) : 0;
+        }
+        if (n > 0) {
+            ctl_note(ctl, "%" PRId64 " records of %s are only in the bucket. %s", n,
+                     topics->items[i].name,
+                     args_has(&ctl->args, FLAG_FETCH)
+                         ? "The bucket keeps them until every replica has fetched them."
+                         : "With --fetch they are brought back; remote.log.delete.on.disable=true "
+                           "deletes them.");
+        }
+    }
+}
+
 void run_topic_alter(struct ctl *ctl)
 {
-    const struct settings_changes changes = settings_from_args(ctl);
+    struct settings_changes changes = settings_from_args(ctl);
     struct topics topics;
     if (changes.n == 0) {
         ctl_fail(ctl, CTL_USAGE, "no change given: NAME=VALUE or --unset NAME");
         return;
     }
+    if (args_has(&ctl->args, FLAG_FETCH) && !settings_end_tiering(&changes)) {
+        ctl_fail(ctl, CTL_USAGE, "--fetch goes with remote.storage.enable=false");
+        return;
+    }
     if (!topics_read(ctl, &topics)) {
         return;
+    }
+    if (settings_end_tiering(&changes)) {
+        settings_count_remote(ctl, &topics);
+    }
+    if (args_has(&ctl->args, FLAG_FETCH)) {
+        settings_add(ctl, &changes, "chronik.remote.fetch.on.disable=true");
     }
     struct text *names = ctl_items(ctl, topics.n, text);
     for (size_t i = 0; i < topics.n; i++) {

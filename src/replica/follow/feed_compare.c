@@ -59,10 +59,18 @@ static bool ends_unverified(const struct partition *p, const struct feed_entry *
            !isr_relies_on(p, entry->feed->follower);
 }
 
+/* Rule T6: a follower without any of the leader's records need not copy what the bucket has. */
+static bool begins_below_range_end(const struct partition *p, const struct feed_entry *entry)
+{
+    return remote_range(p->remote) != NULL && remote_spares_copy(p->remote) &&
+           entry->offset == log_start_offset(p->log) &&
+           entry->offset < remote_range(p->remote)->end && !isr_relies_on(p, entry->feed->follower);
+}
+
 /* Protects the tombstones from the slowest follower's end on. */
 static void feed_limit_purge(struct partition *p)
 {
-    int64_t offset = INT64_MAX;
+    int64_t offset = remote_purge_limit(p->remote);
     list_each (it, &p->watches) {
         const struct feed_entry *entry = feed_entry_of(it);
         if (entry != NULL && entry->verified) {
@@ -105,7 +113,7 @@ bool feed_verify(struct feed_writer *w, struct feed_entry *entry, struct partiti
         feed_refuse(w, entry, KAFKA_OFFSET_OUT_OF_RANGE);
         return false;
     }
-    if (ends_unverified(p, entry)) {
+    if (ends_unverified(p, entry) || begins_below_range_end(p, entry)) {
         feed_refuse(w, entry, KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE);
         return false;
     }
@@ -116,7 +124,8 @@ bool feed_verify(struct feed_writer *w, struct feed_entry *entry, struct partiti
     }
     isr_follower_starts(p, feed->follower, feed->broker_epoch, entry->offset);
     if (entry->durable_end >= 0) {
-        entry->reported = (struct isr_ends){ entry->log_start, entry->offset, entry->durable_end };
+        entry->reported = (struct isr_ends){ entry->log_start, entry->offset, entry->durable_end,
+                                             entry->is_recalled };
         isr_progress(p, feed->follower, feed->broker_epoch, &entry->reported);
     }
     return true;

@@ -63,6 +63,13 @@ void feed_refuse(struct feed_writer *w, struct feed_entry *entry, enum kafka_err
         (error == KAFKA_OFFSET_OUT_OF_RANGE || error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE)) {
         feed_put_state(p, entry, out);
     }
+    if (p != NULL && p->log != NULL && error == KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE) {
+        struct buf producers = { 0 }; /* the seed takes the place of records */
+        out->last_stable_offset = remote_seed(p->remote, &producers);
+        chain_put(out->records.chain, producers.data, producers.len);
+        w->bytes += producers.len;
+        buf_release(&producers);
+    }
     if (p != NULL && p->log != NULL && error == KAFKA_KAFKA_STORAGE_ERROR) {
         /* The epoch identifies the unreadable records, for a follower that has kept files. */
         log_epoch_end(p->log, log_epoch_at(p->log, entry->offset), &out->diverging_epoch.epoch,

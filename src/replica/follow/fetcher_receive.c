@@ -57,7 +57,7 @@ static void apply_leader_state(struct partition *p, const struct fetch_response_
  * hold records that they deleted, unless it started empty after that purge. */
 static bool missed_deletions(struct partition *p, int64_t purged)
 {
-    if (log_local_start(p->log) == log_end(p->log)) {
+    if (log_start_offset(p->log) == log_end(p->log)) {
         p->following.purged_when_empty = purged;
     }
     return purged > max_i64(log_end(p->log), p->following.purged_when_empty);
@@ -123,9 +123,6 @@ static void handle_out_of_range(struct partition *p, int64_t start)
 {
     if (log_end(p->log) < start) {
         restart_at_log_start(p, start);
-        if (p->remote != NULL) {
-            remote_skip_ahead(p->remote, false);
-        }
     } else if (log_local_start(p->log) == log_end(p->log)) {
         if (!partition_refetch(p, DISCARD_EMPTY,
                                "the leader's log ends below this replica's log start offset")) {
@@ -198,7 +195,8 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
         }
     } else if (from->error != KAFKA_NONE) {
         if (from->error != KAFKA_OFFSET_MOVED_TO_TIERED_STORAGE || !same_epoch ||
-            p->remote == NULL || !remote_skip_ahead(p->remote, true)) {
+            p->remote == NULL ||
+            !remote_skip_ahead(p->remote, from->last_stable_offset, from->records.view)) {
             fetcher_request_later(p, RETRY_MS);
         }
     } else if (!same_epoch) {

@@ -33,6 +33,16 @@ void audit_soon(struct remote_leader *leader)
 
 /* ---- garbage ----------------------------------------------------------------------------------*/
 
+static bool audit_is_leaf_of(const struct manifest *manifest, const struct remote_name *name)
+{
+    for (size_t i = 0; name->is_leaf && i < manifest->n_leaves; i++) {
+        if (remote_name_equal(&manifest->leaves[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool audit_is_pending(const struct remote_leader *leader, const struct remote_name *name)
 {
     list_each (it, (struct list *)&leader->uploads) {
@@ -40,8 +50,9 @@ static bool audit_is_pending(const struct remote_leader *leader, const struct re
             return true;
         }
     }
+    const struct manifest *next = leader->commit.manifest;
     return (leader->repair != NULL && remote_name_equal(&leader->repair->segment.name, name)) ||
-           (leader->commit.manifest && remote_name_equal(&leader->commit.manifest->name, name));
+           (next != NULL && (remote_name_equal(&next->name, name) || audit_is_leaf_of(next, name)));
 }
 
 /* Returns true if no range since the aged one has named this object, which the current range does
@@ -77,7 +88,8 @@ static bool audit_is_garbage(struct sweep *sweep, struct text text)
     bool is_temporary = memchr(text.data, '.', text.len) != NULL;
     if (audit->only_looks) {
         bool is_newer = name.base > (current.base > 0 ? current.base : rp->range.version);
-        if (name.is_manifest && !is_temporary && is_newer && name.base >= audit->newer.base) {
+        if (name.is_manifest && !is_temporary && is_newer && name.base >= audit->newer.base &&
+            name.epoch >= image_first_epoch(remote_topic(rp))) {
             audit->newer = name;
         }
         return false;
@@ -89,6 +101,10 @@ static bool audit_is_garbage(struct sweep *sweep, struct text text)
     }
     if (remote_name_equal(&name, &current)) {
         audit->has_seen_manifest |= !is_temporary;
+        return false;
+    }
+    if (manifest != NULL && audit_is_leaf_of(manifest, &name)) {
+        audit->n_seen_leaves += !is_temporary && name.epoch >= image_first_epoch(remote_topic(rp));
         return false;
     }
     size_t i = manifest != NULL && !name.is_manifest ? manifest_find(manifest, name.base) : 0;
@@ -105,6 +121,8 @@ static bool audit_is_garbage(struct sweep *sweep, struct text text)
     }
     bool is_aged = audit_is_aged(audit, &rp->range, &name);
     audit->has_left_garbage |= !is_aged;
+    audit->n_garbage += !is_aged;
+    audit->garbage_bytes += is_aged ? 0 : sweep->size;
     return is_aged;
 }
 
@@ -131,12 +149,33 @@ static void audit_swept(struct sweep *sweep, int error)
                     audit->mark.version == rp->range.version && leader->n_uploads == 0;
     audit->due_ns = audit->mark_ns + audit_delay(leader) * (is_clean ? AUDIT_IDLE_DELAYS : 1);
     if (rp->range.manifest > 0 && rp->current.manifest != NULL) {
-        leader->needs_manifest |=
-            rp->current.manifest->start < rp->range.start || (is_same && !audit->has_seen_manifest);
+        const struct manifest *manifest = rp->current.manifest;
+        size_t n_leaves = 0;
+        for (size_t i = 0; i < manifest->n_leaves; i++) {
+            n_leaves += manifest->leaves[i].name.epoch >= image_first_epoch(remote_topic(rp));
+        }
+        leader->needs_leaves |= is_same && audit->n_seen_leaves < n_leaves;
+        leader->needs_manifest |= manifest->start < rp->range.start || leader->needs_leaves ||
+                                  (is_same && !audit->has_seen_manifest);
         if (audit->seen_end < audit->before.end && audit->check_from < 0) {
             audit->check_from = audit->seen_end;
         }
     }
+}
+
+/* Returns the offset from which this cluster has written the range's segments. Those of a restored
+ * topic's origins are not checked. */
+static int64_t audit_own_start(const struct remote_partition *rp)
+{
+    const struct manifest *manifest = rp->current.manifest;
+    int32_t epoch = image_first_epoch(remote_topic(rp));
+    int64_t start = rp->range.start;
+    for (size_t i = 0;
+         manifest != NULL && i < manifest->n_segments && manifest->segments[i].name.epoch < epoch;
+         i++) {
+        start = max_i64(start, manifest->segments[i].name.end);
+    }
+    return start;
 }
 
 static void audit_sweep(struct remote_leader *leader, bool only_looks)
@@ -152,9 +191,10 @@ static void audit_sweep(struct remote_leader *leader, bool only_looks)
     audit->before = rp->range;
     audit->only_looks = only_looks;
     audit->has_left_garbage = audit->has_seen_manifest = false;
-    audit->seen_end = rp->range.start;
+    audit->n_seen_leaves = audit->n_garbage = audit->garbage_bytes = 0;
+    audit->seen_end = audit_own_start(rp);
     rp->storage->n_audits++;
-    sweep_start(&audit->sweep, rp->storage, rp->prefix);
+    sweep_start_topic(&audit->sweep, rp->storage, remote_topic(rp), rp->partition->index);
 }
 
 /* ---- missing segments -------------------------------------------------------------------------*/
@@ -165,7 +205,7 @@ static void audit_checked(struct bucket_request *req, const struct bucket_result
     struct remote_partition *rp = leader->rp;
     struct audit *audit = &leader->audit;
     struct remote_index index;
-    int error = remote_note_result(rp->storage, REMOTE_FETCH, result, result->data.bytes.len);
+    int error = remote_count_result(rp, REMOTE_FETCH, result, result->data.bytes.len);
     if (error != 0 && error != -ENOENT) {
         remote_back_off(rp->storage, &audit->backoff);
         return;
@@ -191,13 +231,15 @@ static void audit_repair(struct remote_leader *leader, const struct manifest *ma
     }
     const struct remote_segment *segment = &manifest->segments[i];
     bool is_local = max_i64(segment->name.base, rp->range.start) >= local_start;
-    char *key = remote_key(rp->prefix, &segment->name);
-    if (is_local) {
+    char *key = remote_key_of(rp, &segment->name);
+    if (is_local && rp->partition->topic->config.log.compact) {
+        leader->needs_rewrite = true; /* the log no longer has the same batches */
+    } else if (is_local) {
         upload_begin_repair(leader, segment);
     } else if (audit->check_from >= 0) {
         audit->check_from = max_i64(audit->check_from, local_start);
     }
-    if (!is_local || leader->repair != NULL) {
+    if (!is_local || leader->repair != NULL || leader->needs_rewrite) {
         audit->damaged = -1;
         remote_complain(
             rp, "the remote segment %s is missing or damaged%s from=%" PRId64 " to=%" PRId64, key,
@@ -212,7 +254,7 @@ static void audit_check(struct remote_leader *leader)
 {
     struct remote_partition *rp = leader->rp;
     struct audit *audit = &leader->audit;
-    if (rp->range.manifest == 0) {
+    if (rp->range.manifest == 0 || leader->is_rewriting) {
         audit->check_from = audit->damaged = -1;
         return;
     }
@@ -229,10 +271,8 @@ static void audit_check(struct remote_leader *leader)
         audit->check_from = -1;
         return;
     }
-    char *key = remote_key(rp->prefix, &manifest->segments[i].name);
     audit->checked = manifest->segments[i];
-    bucket_get(rp->storage->bucket, &audit->check, key, 0, audit->checked.index_len, audit_checked);
-    free(key);
+    remote_get(rp, &audit->check, &audit->checked.name, 0, audit->checked.index_len, audit_checked);
 }
 
 /* ---- the step ---------------------------------------------------------------------------------*/

@@ -11,8 +11,6 @@
  * A failed block stays for a tick, so that its readers get the error and do not ask at once. */
 #include "internal.h"
 
-#include <inttypes.h>
-
 enum {
     BLOCKS_MAX = 2048, /* each is charged at least this part of the memory */
     INDEXES_AHEAD = 8, /* on their way, for one reader */
@@ -91,7 +89,7 @@ static void cache_arrived(struct bucket_request *req, const struct bucket_result
     struct remote_partition *rp = block->rp;
     struct remote_storage *storage = rp->storage;
     struct bytes bytes = result->data.bytes;
-    int error = remote_note_result(storage, REMOTE_FETCH, result, bytes.len);
+    int error = remote_count_result(rp, REMOTE_FETCH, result, bytes.len);
     if (error == 0 && block->is_index) {
         error = remote_index_parse(bytes, &block->segment, &block->index);
         block->index_blob = blob_ref(result->data.blob);
@@ -102,20 +100,10 @@ static void cache_arrived(struct bucket_request *req, const struct bucket_result
     }
     block->error = error;
     block->used_ns = remote_now(storage);
-    bool is_lost = error == -ENOENT || error == -EBADMSG;
-    if (error == 0 || is_lost) {
+    if (error == 0 || error == -ENOENT || error == -EBADMSG) {
         rp->failing_since_ns = 0;
     }
-    if (is_lost && block->segment.name.end > rp->range.start) {
-        char *key = remote_key(rp->prefix, &block->segment.name);
-        storage->stats.missing++;
-        remote_complain(rp,
-                        "the remote segment %s is %s, and its readers get an error: put back a "
-                        "sound copy from=%" PRId64 " to=%" PRId64,
-                        key, error == -ENOENT ? "missing" : "damaged", block->segment.name.base,
-                        block->segment.name.end - 1);
-        free(key);
-    }
+    remote_note_lost(rp, &block->segment, error);
     remote_wake(rp);
 }
 
@@ -132,15 +120,13 @@ static struct remote_block *cache_download(struct remote_partition *rp,
         return NULL;
     }
     struct remote_block *block = mem_zalloc(sizeof *block);
-    char *key = remote_key(rp->prefix, &segment->name);
     block->rp = rp;
     block->segment = *segment;
     block->bytes = bytes;
     storage->block_bytes += bytes;
     list_push_back(&storage->blocks, &block->link);
     list_push_back(&rp->blocks, &block->of_partition);
-    bucket_get(storage->bucket, &block->req, key, at, len, cache_arrived);
-    free(key);
+    remote_get(rp, &block->req, &segment->name, at, len, cache_arrived);
     return block;
 }
 

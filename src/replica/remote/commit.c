@@ -1,6 +1,6 @@
 /* A leader's changes of its remote range, one at a time:
  *
- *     segments are stored -> a manifest is written -> the range is proposed -> the metadata has it
+ *     segments are stored -> leaves and a manifest are written -> the range is proposed
  *
  * A higher start, as by retention or DeleteRecords, needs no manifest, and so no bucket. The next
  * manifest leaves out the segments below it.
@@ -73,7 +73,7 @@ static struct image_remote commit_empty_range(int64_t offset)
     return (struct image_remote){ .start = offset, .end = offset, .last_epoch = -1 };
 }
 
-static void commit_propose(struct remote_leader *leader, struct image_remote range)
+void commit_propose(struct remote_leader *leader, struct image_remote range)
 {
     range.version = leader->rp->range.version + 1;
     leader->commit.phase = COMMIT_PROPOSING;
@@ -89,7 +89,7 @@ void commit_release(struct remote_leader *leader)
     manifest_free(commit->manifest);
     commit->manifest = NULL;
     commit->n_uploads = 0;
-    commit->has_repair = false;
+    commit->has_repair = commit->replaces = false;
     commit->phase = COMMIT_IDLE;
 }
 
@@ -100,11 +100,13 @@ bool commit_applied(struct remote_leader *leader)
     if (commit->phase != COMMIT_PROPOSING || commit->range.version != rp->range.version) {
         return false;
     }
-    if (commit->has_repair || leader->audit.newer.base > 0) {
+    if (commit->replaces) {
         leader->audit.replaced = rp->range.version;
     }
     if (commit->manifest != NULL) {
         leader->needs_manifest = commit->manifest->start < rp->range.start;
+        leader->needs_leaves &= !commit->replaces || commit->has_repair;
+        leader->is_rewriting &= commit->n_uploads == 0;
         leader->first_bytes = commit->manifest->segments[0].bytes;
         leader->audit.newer.base = 0;
         manifest_load_set(&leader->audit.newer_load, NULL);
@@ -117,12 +119,15 @@ bool commit_applied(struct remote_leader *leader)
     if (commit->has_repair || rp->range.manifest == 0) {
         upload_free(leader->repair);
     }
+    if (!image_remote_is_on(&rp->range) || (leader->is_rewriting && rp->range.manifest == 0)) {
+        uploads_clear(leader);
+    }
     list_each (it, &leader->uploads) {
         struct upload *upload = container_of(it, struct upload, link);
         bool is_passed = upload->state == UPLOAD_READING
                              ? upload->segment.name.base < rp->range.end
                              : upload->segment.name.end <= rp->range.end;
-        if (is_passed || !image_remote_is_on(&rp->range)) {
+        if (is_passed && !leader->is_rewriting) {
             upload_free(upload);
         }
     }
@@ -146,23 +151,101 @@ static int64_t commit_start(const struct remote_leader *leader)
                                                        : max_i64(start, log_start_offset(rp->log));
 }
 
+static void commit_put_next(struct remote_leader *leader);
+
+static void commit_fail(struct remote_leader *leader)
+{
+    remote_back_off(leader->rp->storage, &leader->commit.backoff);
+    commit_release(leader);
+    audit_soon(leader);
+    remote_wake(leader->rp);
+}
+
+static void commit_leaf_written(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct remote_leader *leader = container_of(req, struct remote_leader, commit.req);
+    if (remote_count_result(leader->rp, REMOTE_COPY, result, 0) != 0) {
+        commit_fail(leader);
+    } else {
+        commit_put_next(leader);
+    }
+}
+
 static void commit_written(struct bucket_request *req, const struct bucket_result *result)
 {
     struct remote_leader *leader = container_of(req, struct remote_leader, commit.req);
-    struct remote_partition *rp = leader->rp;
     struct commit *commit = &leader->commit;
     struct image_remote range = manifest_range(commit->manifest);
     range.start = max_i64(range.start, commit_start(leader));
-    if (remote_note_result(rp->storage, REMOTE_COPY, result, 0) != 0 || range.start >= range.end) {
-        remote_back_off(rp->storage, &commit->backoff);
-        commit_release(leader);
-        audit_soon(leader);
-        remote_wake(rp);
+    if (remote_count_result(leader->rp, REMOTE_COPY, result, 0) != 0 || range.start >= range.end) {
+        commit_fail(leader);
         return;
     }
     commit->backoff = (struct remote_backoff){ 0 };
-    commit->written_ns = remote_now(rp->storage);
+    commit->written_ns = remote_now(leader->rp->storage);
     commit_propose(leader, range);
+}
+
+/* Writes the first new leaf, or else the manifest. */
+static void commit_put_next(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct manifest *manifest = leader->commit.manifest;
+    struct remote_name *name = &manifest->name;
+    struct buf object = { 0 };
+    for (size_t i = 0, at = 0; i < manifest->n_leaves && name->is_manifest; i++) {
+        struct manifest_leaf *leaf = &manifest->leaves[i];
+        if (leaf->len == 0) {
+            manifest_encode_leaf(leaf, manifest->segments + at, &object);
+            name = &leaf->name;
+        }
+        at += leaf->n_segments;
+    }
+    name->epoch = leader->epoch;
+    loop_random(rp->storage->loop, &name->mark, sizeof name->mark);
+    if (name->is_manifest) {
+        manifest_encode(manifest, &object);
+    }
+    char *key = remote_key(rp->prefix, name);
+    struct slice slice = { blob_adopt(object.data, object.len), buf_bytes(&object) };
+    bucket_put(rp->storage->bucket, &leader->commit.req, key, slice,
+               name->is_manifest ? commit_written : commit_leaf_written);
+    blob_unref(slice.blob);
+    free(key);
+}
+
+/* Gives the manifest those leaves of `base` that still count, and new ones while it has many
+ * entries of its own. The leaf with a repaired segment is written anew. */
+static void commit_plan_leaves(const struct remote_leader *leader, struct manifest *manifest,
+                               const struct manifest *base)
+{
+    size_t n_old = base != NULL ? base->n_leaves : 0;
+    size_t size =
+        max_u64(leader->rp->storage->config.segment_bytes >> 13, manifest->n_segments / 8);
+    size = min_u64(max_u64(size, 4), MANIFEST_LEAF_MAX);
+    manifest->leaves =
+        mem_zalloc_array(n_old + manifest->n_segments / size, sizeof *manifest->leaves);
+    for (size_t i = 0; i < n_old; i++) {
+        struct manifest_leaf leaf = base->leaves[i];
+        size_t n = manifest_find(manifest, leaf.name.end) - manifest->n_in_leaves;
+        if (n > 0 && n < leaf.n_segments) {
+            manifest_count_leaf(&leaf, manifest->segments, n);
+        }
+        int64_t repaired = leader->commit.has_repair ? leader->repair->segment.name.end : -1;
+        if (n > 0 && repaired > leaf.name.base && repaired <= leaf.name.end) {
+            manifest_count_leaf(&leaf, manifest->segments + manifest->n_in_leaves, n);
+            leaf.len = 0;
+        }
+        if (n > 0) {
+            manifest->leaves[manifest->n_leaves++] = leaf;
+            manifest->n_in_leaves += n;
+        }
+    }
+    while (manifest->n_segments - manifest->n_in_leaves > size + size / 8) {
+        manifest_count_leaf(&manifest->leaves[manifest->n_leaves++],
+                            manifest->segments + manifest->n_in_leaves, size);
+        manifest->n_in_leaves += size;
+    }
 }
 
 /* Writes a manifest with the segments of `base`, which may be NULL, and the first `n` uploads. */
@@ -174,21 +257,27 @@ static void commit_write(struct remote_leader *leader, const struct manifest *ba
     struct manifest *manifest = mem_zalloc(sizeof *manifest);
     const struct buf *producers = base != NULL ? &base->producers : NULL;
     *manifest = (struct manifest){
-        .name = { .is_manifest = true, .base = rp->range.version + 1, .epoch = leader->epoch },
+        .name = { .is_manifest = true, .base = rp->range.version + 1 },
         .topic_id = rp->id,
         .partition = rp->partition->index,
         .start = max_i64(rp->range.start, base != NULL ? base->start : 0),
         .last_epoch = base != NULL ? base->last_epoch : -1,
         .segments = mem_zalloc_array((base ? base->n_segments : 0) + n, sizeof *manifest->segments),
     };
-    loop_random(rp->storage->loop, &manifest->name.mark, sizeof manifest->name.mark);
+    if (base != NULL) {
+        size_t first = manifest_find(base, manifest->start);
+        manifest->n_segments = base->n_segments - first;
+        memcpy(manifest->segments, base->segments + first,
+               manifest->n_segments * sizeof *manifest->segments);
+    }
     commit->has_repair = repair != NULL && repair->state == UPLOAD_STORED;
-    for (size_t i = base ? manifest_find(base, manifest->start) : 0; base && i < base->n_segments;
-         i++) {
-        bool is_repaired =
-            commit->has_repair && repair->segment.name.end == base->segments[i].name.end;
-        manifest->segments[manifest->n_segments++] =
-            is_repaired ? repair->segment : base->segments[i];
+    commit->replaces = commit->has_repair || leader->needs_leaves ||
+                       (leader->is_rewriting && n > 0) || leader->audit.newer.base > 0;
+    size_t repaired = commit->has_repair ? manifest_find(manifest, repair->segment.name.end - 1)
+                                         : manifest->n_segments;
+    if (repaired < manifest->n_segments &&
+        manifest->segments[repaired].name.end == repair->segment.name.end) {
+        manifest->segments[repaired] = repair->segment;
     }
     list_each (it, &leader->uploads) {
         const struct upload *upload = container_of(it, struct upload, link);
@@ -201,17 +290,11 @@ static void commit_write(struct remote_leader *leader, const struct manifest *ba
     }
     check(producers != NULL && manifest->n_segments > 0);
     buf_put(&manifest->producers, producers->data, producers->len);
-
-    struct buf object = { 0 };
-    char *key = remote_key(rp->prefix, &manifest->name);
-    manifest_encode(manifest, &object);
-    struct slice slice = { blob_adopt(object.data, object.len), buf_bytes(&object) };
-    bucket_put(rp->storage->bucket, &commit->req, key, slice, commit_written);
-    blob_unref(slice.blob);
-    free(key);
+    commit_plan_leaves(leader, manifest, leader->needs_leaves ? NULL : base);
     commit->manifest = manifest;
     commit->phase = COMMIT_WRITING;
     commit->since_ns = remote_now(rp->storage);
+    commit_put_next(leader);
 }
 
 /* The metadata has gone back, as after its recovery from too few voters, or has been lost: the
@@ -246,11 +329,20 @@ static void commit_consider_manifest(struct remote_leader *leader)
     struct remote_partition *rp = leader->rp;
     struct remote_storage *storage = rp->storage;
     unsigned n = 0;
+    int64_t end = -1;
     list_each (it, &leader->uploads) {
-        if (container_of(it, struct upload, link)->state != UPLOAD_STORED) {
+        const struct upload *upload = container_of(it, struct upload, link);
+        if (upload->state != UPLOAD_STORED) {
             break;
         }
+        end = upload->segment.name.end;
         n++;
+    }
+    if (leader->is_rewriting) {
+        if (end >= rp->range.end) {
+            commit_write(leader, NULL, n);
+        }
+        return;
     }
     bool is_urgent = n >= SEGMENTS_A_MANIFEST ||
                      (n > 0 && store_is_short_of_space(log_store(rp->log))) ||
@@ -268,7 +360,8 @@ static void commit_consider_manifest(struct remote_leader *leader)
 
 /* ---- retention --------------------------------------------------------------------------------*/
 
-/* Rule T9. The size counts the bucket up to the range's end, and the disk from there on. Returns
+/* Rule T9. The size counts the bucket up to the range's end, and the disk from there on; of a
+ * topic that the disks keep whole, only the disk. Returns
  * false if the manifest has to arrive first. */
 static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
 {
@@ -280,8 +373,10 @@ static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
     uint64_t bytes = log_bytes_from(rp->log, rp->range.end);
     uint64_t all = bytes + (uint64_t)rp->range.bytes;
     int64_t start = rp->range.start;
-    bool is_due = rp->range.manifest > 0 && (rp->range.oldest_ms < too_old_ms ||
-                                             all - min_u64(leader->first_bytes, all) >= limit);
+    bool is_whole = remote_keeps_all(rp) && log_start_offset(rp->log) == log_local_start(rp->log);
+    bool is_due =
+        !remote_keeps_all(rp) && rp->range.manifest > 0 &&
+        (rp->range.oldest_ms < too_old_ms || all - min_u64(leader->first_bytes, all) >= limit);
     const struct manifest *manifest = is_due ? remote_manifest(rp) : NULL;
     if (manifest != NULL) {
         size_t first = manifest_find(manifest, start);
@@ -298,12 +393,15 @@ static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
             start = segment->name.end;
         }
     }
-    limits.ms = start == rp->range.end ? config->retention_ms : -1;
+    limits.ms = is_whole || start == rp->range.end ? config->retention_ms : -1;
     int64_t local = log_expired_end(rp->log, &limits);
-    start = local > log_local_start(rp->log) && local >= rp->range.end ? local : start;
+    if (local > log_local_start(rp->log) && (is_whole || local >= rp->range.end)) {
+        start = local;
+    }
     if (start > commit_start(leader)) {
         diag_info(rp->storage->replicas->diag, DIAG_STORE,
-                  "remote segments deleted: beyond retention.ms or retention.bytes topic=%s "
+                  "segments deleted on disks and in the bucket: beyond retention.ms or "
+                  "retention.bytes topic=%s "
                   "partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
                   rp->partition->topic->name, rp->partition->index, rp->range.start, start - 1);
         leader->wanted_start = start;
@@ -313,18 +411,29 @@ static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
 
 /* ---- the step ---------------------------------------------------------------------------------*/
 
-/* Turns tiering on or off, as the topic's setting says. */
+/* Returns true if every replica has all records, and knows that it has to keep them. */
+static bool commit_is_recalled(const struct remote_partition *rp)
+{
+    const struct isr *isr = &rp->partition->isr;
+    bool is_recalled = remote_is_recalled(rp);
+    for (unsigned i = 0; i < isr->n_followers; i++) {
+        is_recalled &= isr->followers[i].in_isr && isr->followers[i].is_recalled;
+    }
+    return is_recalled;
+}
+
+/* Turns the range on or off, as the topic's settings say. */
 static void commit_switch(struct remote_leader *leader)
 {
     struct remote_partition *rp = leader->rp;
     const struct partition *p = rp->partition;
-    if (!p->topic->config.tiering.enabled) {
-        if (image_remote_is_on(&rp->range)) {
+    if (rp->mode == REMOTE_OFF) {
+        if (image_remote_is_on(&rp->range) && (!remote_keeps_all(rp) || commit_is_recalled(rp))) {
             commit_propose(leader, commit_empty_range(-1));
         }
     } else if (!image_remote_is_on(&rp->range) && rp->storage->is_probed &&
-               !p->topic->config.log.compact &&
-               image_level(meta_image(p->replicas->meta)) >= LEVEL_OF_REMOTE_STORAGE) {
+               image_level(meta_image(p->replicas->meta)) >= LEVEL_OF_REMOTE_STORAGE &&
+               (rp->mode == REMOTE_TIERED || remote_buckets_agree(rp->storage))) {
         if (!leader_is_in_gap(leader)) {
             commit_propose(leader, commit_empty_range(log_local_start(p->log)));
         } else if (leader->audit.newer.base > 0 &&
@@ -344,6 +453,9 @@ void commit_step(struct remote_leader *leader)
     if (commit->phase == COMMIT_PROPOSING &&
         now_ns >= commit->since_ns + REMOTE_PROPOSAL_MS * NS_PER_MS) {
         commit_queue(leader);
+    }
+    if (rp->mode == REMOTE_MOUNTED) {
+        return;
     }
     if (commit->phase == COMMIT_WRITING && commit_start(leader) > rp->range.start &&
         now_ns >= commit->since_ns + NS_PER_S) { /* a deletion does not wait for the bucket */

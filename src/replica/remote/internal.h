@@ -1,7 +1,9 @@
 /* What the parts of tiered storage share.
  *
  *   storage.c     the node: settings, the probe of the bucket, the tick
- *   partition.c   a partition: follows the metadata, loads the manifest, drops local segments
+ *   owner.c       whether another cluster has taken the objects over
+ *   partition.c   a partition: follows the metadata, drops local segments
+ *   manifest_load.c   downloads manifests
  *   upload.c      a leader reads its log into remote segments, and uploads them
  *   commit.c      a leader writes manifests, applies retention, and proposes remote ranges
  *   audit.c       a leader compares the bucket with its manifest: garbage, and missing segments
@@ -11,6 +13,8 @@
  *   read.c        reads and aborted transactions below the local start
  *   find.c        searches by time
  *   restart.c     a replica skips to the end of the remote range
+ *   recall.c      a replica brings records back to its disk
+ *   mount.c       the leader of a mounted partition follows another cluster's manifests
  *
  * All work of a partition is done by its step, which reads the state and starts what is due. Events
  * only change the state and wake the step; the tick wakes it too, so nothing else needs a timer to
@@ -28,6 +32,10 @@
 /* ---- the node ---------------------------------------------------------------------------------*/
 
 enum remote_traffic { REMOTE_COPY, REMOTE_FETCH, REMOTE_DELETE, REMOTE_LIST, REMOTE_TRAFFIC_KINDS };
+
+struct remote_counters {
+    uint64_t requests, bytes, errors;
+};
 
 /* The pause after failures, which doubles up to 30 ticks. Zeroed: none. */
 struct remote_backoff {
@@ -49,7 +57,11 @@ struct sweep {
     void (*done)(struct sweep *sweep, int error);
 
     struct remote_storage *storage; /* NULL: no sweep is running */
-    char *prefix, *token;
+    char **prefixes;                /* that have yet to be listed, from the last one on */
+    size_t n_prefixes;
+    char *token;
+    uint64_t size;    /* of the object that `is_garbage` is called for */
+    struct list link; /* in storage->owner.sweeps */
     struct bucket_request list;
     unsigned n_pages;
     char **garbage; /* keys of the current page that have yet to be deleted */
@@ -73,14 +85,25 @@ struct remote_purge {
     bool has_found;
 };
 
+struct remote_owner {
+    struct bucket_request req;
+    struct remote_backoff backoff;
+    uint64_t asked_ns, valid_ns; /* the last request; the end of its result's validity */
+    uint64_t n_writes;           /* of the node at that result */
+    bool is_foreign;
+    struct list sweeps; /* that wait for a valid result */
+};
+
 struct remote_storage {
     struct replicas *replicas;
     struct loop *loop;
     struct bucket *bucket; /* NULL: there is none, or the node stops */
-    bool is_probed;        /* the bucket has accepted a write */
+    bool accepts_writes;   /* the probe has succeeded */
+    bool is_probed;        /* so it has, and the objects are this cluster's own */
     bool is_stopped;
     struct bucket_request probe;
     struct remote_backoff probe_backoff;
+    struct remote_owner owner;
     struct diag_limit complaints, findings;
 
     struct {
@@ -106,16 +129,15 @@ struct remote_storage {
     struct timer propose;
     uint64_t proposed_ns;
 
-    unsigned n_audits;
+    unsigned n_audits, n_recalls;
+    struct list recall_queue; /* of struct remote_partition */
     struct remote_purge purge;
 
     struct list blocks; /* of struct remote_block, the least recently used first */
     uint64_t block_bytes, manifest_bytes;
 
     struct {
-        struct {
-            uint64_t requests, bytes, errors;
-        } of[REMOTE_TRAFFIC_KINDS];
+        struct remote_counters of[REMOTE_TRAFFIC_KINDS];
         uint64_t missing, repaired, restarts;
     } stats;
 };
@@ -126,6 +148,16 @@ struct remote_storage *remote_storage_of(struct replicas *r);
 /* Counts a request, and logs its failure. Returns the result's error. */
 int remote_note_result(struct remote_storage *storage, enum remote_traffic kind,
                        const struct bucket_result *result, uint64_t bytes);
+
+/* Wakes every partition, some in each turn. */
+void remote_wake_all(struct remote_storage *storage);
+
+/* Returns true if every node names the same bucket. */
+bool remote_buckets_agree(const struct remote_storage *storage);
+
+/* owner.c. owner_is_known(): the last result is recent enough for deletions. */
+void owner_step(struct remote_storage *storage);
+bool owner_is_known(const struct remote_storage *storage);
 
 void remote_back_off(const struct remote_storage *storage, struct remote_backoff *backoff);
 
@@ -152,14 +184,26 @@ struct manifest_load {
     struct remote_partition *rp;
     struct remote_name name;
     struct manifest *manifest; /* NULL: not loaded */
-    int error;                 /* of the last attempt */
+    struct manifest *partial;  /* while its leaves are on their way; else NULL */
+    struct leaf_load *leaves;
+    size_t n_missing;
+    int error; /* of the last attempt */
     struct remote_backoff backoff;
     uint64_t used_ns;
 };
 
+enum remote_mode {
+    REMOTE_OFF,
+    REMOTE_TIERED,  /* the disks may drop what the bucket has */
+    REMOTE_BACKUP,  /* a compacted or internal topic: the disks keep everything */
+    REMOTE_MOUNTED, /* another cluster writes the objects */
+};
+
 struct remote_restart {
-    bool is_wanted, is_required;
-    bool has_kept; /* the records that it drops have been copied for the operator */
+    bool is_wanted;
+    int64_t offset;       /* of a follower: where its leader has it continue */
+    struct buf producers; /* as of that offset */
+    bool has_kept;        /* the records that it drops have been copied for the operator */
     struct discard copy;
 };
 
@@ -169,7 +213,9 @@ struct remote_partition {
     struct partition *partition;
     struct loop_task step;
     struct uuid id; /* in its keys */
-    char *prefix;
+    char *prefix;   /* of the objects that this cluster writes */
+    enum remote_mode mode;
+    struct remote_counters traffic[REMOTE_TRAFFIC_KINDS];
     struct image_remote range; /* `version` 0 and `end` -1 if there is none */
     int64_t leader_start;      /* of a follower: the highest log start that a leader has sent */
 
@@ -181,6 +227,9 @@ struct remote_partition {
     uint64_t failing_since_ns; /* of downloads; 0: the last one has succeeded */
 
     struct remote_restart restart;
+    struct recall *recall;   /* NULL: none is in progress */
+    struct list recall_link; /* in storage->recall_queue */
+    struct remote_backoff recall_backoff;
     struct remote_leader *leader; /* NULL unless the metadata names this node */
 };
 
@@ -196,6 +245,44 @@ static inline struct remote_name remote_manifest_name(const struct image_remote 
                                  .epoch = range->manifest_epoch,
                                  .mark = range->manifest_mark };
 }
+
+static inline const struct image_topic *remote_topic(const struct remote_partition *rp)
+{
+    return image_topic_by_id(meta_image(rp->storage->replicas->meta), &rp->partition->topic->id);
+}
+
+/* Returns true if the leader is to upload new records. */
+static inline bool remote_is_copied(const struct remote_partition *rp)
+{
+    return rp->mode == REMOTE_BACKUP ||
+           (rp->mode == REMOTE_TIERED && !rp->partition->topic->config.tiering.copy_disabled);
+}
+
+/* Returns true if the disks are to have all records. */
+static inline bool remote_keeps_all(const struct remote_partition *rp)
+{
+    const struct tiering_config *config = &rp->partition->topic->config.tiering;
+    return rp->mode == REMOTE_BACKUP ||
+           (rp->mode == REMOTE_OFF && (config->fetch_on_disable || !config->delete_on_disable));
+}
+
+/* Returns the key of an object, under the id of the cluster that wrote it. The caller frees it. */
+char *remote_key_of(const struct remote_partition *rp, const struct remote_name *name);
+
+/* Reads a part of that object. */
+void remote_get(struct remote_partition *rp, struct bucket_request *req,
+                const struct remote_name *name, uint64_t at, uint64_t len, bucket_done *done);
+
+/* Like remote_note_result(), and counts for the partition too. */
+int remote_count_result(struct remote_partition *rp, enum remote_traffic kind,
+                        const struct bucket_result *result, uint64_t bytes);
+
+/* Counts and logs a segment if the error says that it is missing or damaged. */
+void remote_note_lost(struct remote_partition *rp, const struct remote_segment *segment, int error);
+
+/* Like manifest_decode(), for the partition's manifest with that name. */
+int manifest_decode_of(const struct remote_partition *rp, const struct remote_name *name,
+                       struct bytes bytes, struct manifest **ret_manifest);
 
 /* Returns the range that names the manifest, without a version. */
 struct image_remote manifest_range(const struct manifest *manifest);
@@ -238,6 +325,7 @@ struct upload {
     struct remote_builder builder;
     struct producers *table; /* NULL for a repair */
     int64_t below;
+    uint32_t n_forgotten; /* log_aborted_forgotten() at its beginning */
     struct log_read read;
     struct loop_task resume;
 
@@ -256,6 +344,7 @@ struct commit {
     struct manifest *manifest; /* the new one; NULL: the range keeps its manifest, or has none */
     unsigned n_uploads;        /* the leading uploads that it lists */
     bool has_repair;
+    bool replaces;             /* it leaves out objects with records above its start */
     struct image_remote range; /* while it is proposed */
     struct list link;          /* in storage->proposals */
     struct bucket_request req;
@@ -274,9 +363,12 @@ struct audit {
     uint64_t mark_ns;
     int64_t replaced; /* the version of the last range that has replaced segments with others */
 
+    uint64_t n_garbage, garbage_bytes; /* that the last sweep has left */
+
     /* Of the running sweep: */
     struct image_remote before; /* the range at its start */
     bool only_looks, has_left_garbage, has_seen_manifest;
+    size_t n_seen_leaves;
     int64_t seen_end; /* of the listed segments, up to the first one that was not listed */
 
     /* The log begins above the range's end: a newer manifest may have the records between them. */
@@ -290,6 +382,13 @@ struct audit {
     struct remote_segment checked;
 };
 
+struct mount {
+    struct sweep sweep;
+    struct remote_name newest;
+    struct bucket_request req;
+    uint64_t due_ns;
+};
+
 struct remote_leader {
     struct remote_partition *rp;
     int32_t epoch;
@@ -300,6 +399,9 @@ struct remote_leader {
     struct remote_backoff read_backoff;
     struct list queue_link; /* in storage->upload_queue */
     bool may_flush;
+    bool needs_rewrite;
+    bool is_rewriting;     /* the uploads begin at the log start, to replace all segments */
+    int64_t purged_before; /* log_purged_offset() when they did */
 
     /* The range has all records that were committed at `copied_ns`; it will have those of `mark_ns`
      * when it reaches `mark`. */
@@ -310,8 +412,10 @@ struct remote_leader {
     int64_t retained_ms;  /* the time of the last retention */
     uint64_t first_bytes; /* of the manifest's first segment; 0: unknown */
     bool needs_manifest;  /* the current one lists deleted segments, or is missing */
+    bool needs_leaves;    /* some of its leaves are missing */
     struct commit commit;
     struct audit audit;
+    struct mount mount;
 };
 
 /* Returns true if the log begins above the range's end, or above 0 without a range so far, and the
@@ -332,7 +436,11 @@ void upload_free(struct upload *upload);
 /* Frees the uploads that are still reading the log. */
 void uploads_stop_reading(struct remote_leader *leader);
 
+/* Frees all uploads, and ends a rewrite. */
+void uploads_clear(struct remote_leader *leader);
+
 /* commit.c */
+void commit_propose(struct remote_leader *leader, struct image_remote range);
 void commit_step(struct remote_leader *leader);
 void commit_release(struct remote_leader *leader);
 void commit_send_proposals(struct timer *timer);
@@ -350,7 +458,21 @@ void audit_soon(struct remote_leader *leader);
 
 /* sweep.c. `done` is not called from inside sweep_start(), or after sweep_stop(). */
 void sweep_start(struct sweep *sweep, struct remote_storage *storage, const char *prefix);
+void sweep_continue(struct sweep *sweep);
 void sweep_stop(struct sweep *sweep);
+
+/* Sweeps a partition, or with -1 a topic, under every cluster id whose objects this cluster owns;
+ * its own id comes last. */
+void sweep_start_topic(struct sweep *sweep, struct remote_storage *storage,
+                       const struct image_topic *topic, int32_t partition);
+
+/* mount.c */
+void mount_step(struct remote_leader *leader);
+void mount_release(struct remote_leader *leader);
+
+/* recall.c. recall_step() needs an attached log. */
+void recall_step(struct remote_partition *rp);
+void recall_cancel(struct remote_partition *rp);
 
 /* purge.c */
 void purge_tick(struct remote_storage *storage);
@@ -403,6 +525,7 @@ void cache_clear(struct remote_partition *rp);
 int remote_read(struct log_remote *tier, struct log_read *read);
 struct aborted_txn *remote_add_aborted(struct log_remote *tier, int64_t from, int64_t to,
                                        struct aborted_txn *txns, size_t *n);
+size_t remote_unique_aborted(struct aborted_txn *txns, size_t n); /* returns how many are left */
 void remote_reads_resume(struct remote_partition *rp, int error);
 int remote_find(struct log_remote *tier, struct log_find *find);
 void remote_finds_resume(struct remote_partition *rp, int error);

@@ -1,4 +1,4 @@
-/* A tiered partition: follows its remote range, loads its manifest, and applies local retention. */
+/* A tiered partition: follows its remote range and its topic's settings, and applies local retention. */
 #include "internal.h"
 
 #include <errno.h>
@@ -29,128 +29,57 @@ void remote_complain(struct remote_partition *rp, const char *fmt, ...)
                rp->partition->topic->name, rp->partition->index, left_out);
 }
 
-/* ---- manifests --------------------------------------------------------------------------------*/
-
-struct image_remote manifest_range(const struct manifest *manifest)
+void remote_note_lost(struct remote_partition *rp, const struct remote_segment *segment, int error)
 {
-    struct image_remote range = {
-        .start = manifest->start,
-        .end = manifest_end(manifest),
-        .manifest = manifest->name.base,
-        .manifest_epoch = manifest->name.epoch,
-        .manifest_mark = manifest->name.mark,
-        .last_epoch = manifest->last_epoch,
-        .n_segments = (int32_t)(manifest->n_segments - manifest->n_in_leaves),
-        .oldest_ms = manifest->n_leaves > 0 ? manifest->leaves[0].oldest_ms
-                                            : remote_segment_time(&manifest->segments[0]),
-    };
-    for (size_t i = 0; i < manifest->n_leaves; i++) {
-        range.n_segments += (int32_t)manifest->leaves[i].n_segments;
-        range.bytes += (int64_t)manifest->leaves[i].bytes;
-    }
-    for (size_t i = manifest->n_in_leaves; i < manifest->n_segments; i++) {
-        range.bytes += manifest->segments[i].bytes;
-    }
-    return range;
-}
-
-static uint64_t manifest_memory(const struct manifest *manifest)
-{
-    return manifest == NULL ? 0
-                            : sizeof *manifest + manifest->producers.len +
-                                  manifest->n_segments * sizeof *manifest->segments;
-}
-
-void manifest_load_set(struct manifest_load *load, struct manifest *manifest)
-{
-    struct remote_storage *storage = load->rp->storage;
-    bucket_cancel(&load->req);
-    storage->manifest_bytes += manifest_memory(manifest) - manifest_memory(load->manifest);
-    manifest_free(load->manifest);
-    *load = (struct manifest_load){ .rp = load->rp,
-                                    .name = manifest ? manifest->name : (struct remote_name){ 0 },
-                                    .manifest = manifest,
-                                    .used_ns = remote_now(storage) };
-}
-
-static void manifest_loaded(struct bucket_request *req, const struct bucket_result *result)
-{
-    struct manifest_load *load = container_of(req, struct manifest_load, req);
-    struct remote_partition *rp = load->rp;
-    struct manifest *manifest = NULL;
-    int error = remote_note_result(rp->storage, REMOTE_FETCH, result, result->data.bytes.len);
-    error = error != 0 ? error : manifest_decode(result->data.bytes, &manifest);
-    if (error == 0 &&
-        !(remote_name_equal(&manifest->name, &load->name) &&
-          uuid_equal(&manifest->topic_id, &rp->id) && manifest->partition == rp->partition->index &&
-          (load != &rp->current || manifest_end(manifest) == rp->range.end))) {
-        manifest_free(manifest);
-        error = -EBADMSG;
-    }
-    remote_wake(rp);
-    if (error == 0) {
-        manifest_load_set(load, manifest);
+    if ((error != -ENOENT && error != -EBADMSG) || segment->name.end <= rp->range.start) {
         return;
     }
-    load->error = error;
-    remote_back_off(rp->storage, &load->backoff);
-    if (manifest_is_lost(load)) {
-        char *key = remote_key(rp->prefix, &load->name);
-        rp->storage->stats.missing++;
-        remote_complain(rp, "the manifest %s %s; until then the partition's disks keep all records",
-                        key,
-                        error == -ENOENT    ? "is missing: check chronik.remote, or put it back"
-                        : error == -ENOTSUP ? "was written by a newer version: upgrade this node"
-                                            : "is damaged: put back a sound copy");
-        free(key);
-    }
-}
-
-const struct manifest *manifest_load_get(struct manifest_load *load, const struct remote_name *name,
-                                         size_t n_segments_max)
-{
-    struct remote_storage *storage = load->rp->storage;
-    if (!remote_name_equal(&load->name, name)) {
-        manifest_load_set(load, NULL);
-        load->name = *name;
-    }
-    load->used_ns = remote_now(storage);
-    if (load->manifest != NULL || load->req.op != NULL || load->used_ns < load->backoff.until_ns) {
-        return load->manifest;
-    }
-    if (storage->bucket == NULL) {
-        load->error = -ENXIO;
-        remote_complain(load->rp, "records are in a bucket, but this node has none: set "
-                                  "chronik.remote as on the other nodes");
-        return NULL;
-    }
-    char *key = remote_key(load->rp->prefix, name);
-    bucket_get(storage->bucket, &load->req, key, 0, manifest_bytes_max(n_segments_max),
-               manifest_loaded);
+    char *key = remote_key_of(rp, &segment->name);
+    rp->storage->stats.missing++;
+    remote_complain(rp,
+                    "the remote segment %s is %s, and its readers get an error: put back a sound "
+                    "copy from=%" PRId64 " to=%" PRId64,
+                    key, error == -ENOENT ? "missing" : "damaged", segment->name.base,
+                    segment->name.end - 1);
     free(key);
-    return NULL;
 }
 
-const struct manifest *remote_manifest(struct remote_partition *rp)
+char *remote_key_of(const struct remote_partition *rp, const struct remote_name *name)
 {
-    struct remote_name name = remote_manifest_name(&rp->range);
-    check(rp->range.manifest > 0);
-    return manifest_load_get(&rp->current, &name, (size_t)rp->range.n_segments);
+    const struct image *image = meta_image(rp->storage->replicas->meta);
+    char *prefix = remote_prefix(image_origin_of(image, remote_topic(rp), name->epoch), &rp->id,
+                                 rp->partition->index);
+    char *key = remote_key(prefix, name);
+    free(prefix);
+    return key;
+}
+
+void remote_get(struct remote_partition *rp, struct bucket_request *req,
+                const struct remote_name *name, uint64_t at, uint64_t len, bucket_done *done)
+{
+    char *key = remote_key_of(rp, name);
+    bucket_get(rp->storage->bucket, req, key, at, len, done);
+    free(key);
 }
 
 /* ---- the step ---------------------------------------------------------------------------------*/
 
-/* Rule T3. A follower's log counts once its leader has accepted it, since it may belong to an
- * abandoned history. On a disk that is short of space, one segment goes each time. */
-static void remote_drop_local(struct remote_partition *rp)
+/* A follower's log counts once its leader has accepted it, since it may belong to an abandoned
+ * history. */
+static bool remote_log_is_accepted(const struct remote_partition *rp)
 {
     const struct partition *p = rp->partition;
-    const struct tiering_config *config = &p->topic->config.tiering;
-    bool is_accepted = p->role == PARTITION_LEADER ||
-                       (p->role == PARTITION_FOLLOWER && !rp->restart.is_wanted &&
-                        (p->following.leader_high_watermark >= 0 || p->following.no_room));
-    if (!is_accepted || rp->range.manifest == 0 || rp->range.on_hold || !config->enabled ||
-        rp->storage->bucket == NULL || p->following.discard.op != NULL) {
+    return !rp->restart.is_wanted && p->following.discard.op == NULL &&
+           (p->role == PARTITION_LEADER ||
+            (p->role == PARTITION_FOLLOWER &&
+             (p->following.leader_high_watermark >= 0 || p->following.no_room)));
+}
+
+/* Rule T3. On a disk that is short of space, one segment goes each time. */
+static void remote_drop_local(struct remote_partition *rp)
+{
+    const struct tiering_config *config = &rp->partition->topic->config.tiering;
+    if (rp->range.on_hold || rp->storage->bucket == NULL || rp->storage->owner.is_foreign) {
         return;
     }
     struct log_limits limits = {
@@ -162,7 +91,8 @@ static void remote_drop_local(struct remote_partition *rp)
     if (rp->leader != NULL && rp->leader->audit.check_from >= 0) {
         limits.below = min_i64(limits.below, rp->leader->audit.check_from);
     }
-    if (rp->leader != NULL && (rp->leader->audit.damaged >= 0 || rp->leader->repair != NULL)) {
+    if (rp->leader != NULL && (rp->leader->audit.damaged >= 0 || rp->leader->repair != NULL ||
+                               rp->leader->is_rewriting)) {
         return;
     }
     if (!log_drop_local(rp->log, &limits) && store_is_short_of_space(log_store(rp->log))) {
@@ -191,15 +121,23 @@ static void remote_step(struct loop_task *task)
             log_move_start(rp->log, rp->range.start, NULL, NULL) == 0) {
             partition_appended(p);
         }
-        audit_step(rp->leader);
-        if (rp->log != NULL) {
+        if (rp->mode == REMOTE_MOUNTED) {
+            mount_step(rp->leader);
+        } else {
+            audit_step(rp->leader);
+        }
+        if (rp->log != NULL && rp->mode != REMOTE_MOUNTED) {
             restart_end_txns(rp);
             uploads_step(rp->leader);
         }
         commit_step(rp->leader);
     }
-    if (rp->log != NULL) {
-        remote_drop_local(rp);
+    if (rp->log != NULL && rp->range.manifest > 0 && remote_log_is_accepted(rp)) {
+        if (rp->mode == REMOTE_TIERED) {
+            remote_drop_local(rp);
+        } else if (remote_keeps_all(rp)) {
+            recall_step(rp);
+        }
     }
     uint64_t ticks =
         storage->manifest_bytes > MANIFESTS_MEMORY ? MANIFEST_CROWDED_TICKS : MANIFEST_IDLE_TICKS;
@@ -218,6 +156,7 @@ static void remote_detach(struct remote_partition *rp, int error)
     }
     log_set_remote(rp->log, NULL);
     restart_cancel(rp);
+    recall_cancel(rp);
     if (rp->leader != NULL) {
         uploads_stop_reading(rp->leader);
     }
@@ -270,11 +209,10 @@ static void remote_leader_free(struct remote_partition *rp)
         return;
     }
     audit_release(leader);
+    mount_release(leader);
     commit_release(leader);
     upload_free(leader->repair);
-    list_each (it, &leader->uploads) {
-        upload_free(container_of(it, struct upload, link));
-    }
+    uploads_clear(leader);
     list_remove(&leader->queue_link);
     if (rp->storage->flush_candidate == leader) {
         rp->storage->flush_candidate = NULL;
@@ -314,19 +252,44 @@ static struct remote_partition *remote_partition_new(struct partition *p)
     list_init(&rp->blocks);
     list_init(&rp->reads);
     list_init(&rp->finds);
+    list_init(&rp->recall_link);
     list_push_back(&rp->storage->partitions, &rp->link);
     rp->storage->n_partitions++;
     return rp;
+}
+
+/* No transaction in the bucket is open, so a restore needs no coordinator's state of them. */
+static enum remote_mode remote_mode_of(const struct partition *p)
+{
+    const struct topic_config *config = &p->topic->config;
+    const struct image_topic *topic =
+        image_topic_by_id(meta_image(p->replicas->meta), &p->topic->id);
+    if (topic->is_mounted) {
+        return REMOTE_MOUNTED;
+    }
+    if (config->tiering.enabled && !config->log.compact) {
+        return REMOTE_TIERED;
+    }
+    return (config->log.compact || topic->internal) && config->tiering.backup &&
+                   strcmp(topic->name, "__transaction_state") != 0
+               ? REMOTE_BACKUP
+               : REMOTE_OFF;
 }
 
 /* A leader's state lasts for its whole epoch, whatever becomes of its log: it alone knows which of
  * the epoch's objects a proposal in flight may still commit (rule T8). */
 void remote_follow(struct partition *p, const struct image_partition *state)
 {
-    if (p->remote == NULL && state->remote == NULL && !p->topic->config.tiering.enabled) {
+    if (p->remote == NULL && state->remote == NULL &&
+        (remote_storage_bucket(p->replicas) == NULL || remote_mode_of(p) == REMOTE_OFF)) {
         return;
     }
     struct remote_partition *rp = p->remote = p->remote ? p->remote : remote_partition_new(p);
+    enum remote_mode mode = remote_mode_of(p);
+    if (mode != rp->mode) {
+        rp->mode = mode;
+        loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
+    }
     bool leads = state->leader == p->replicas->node_id;
     if (rp->leader != NULL && (!leads || rp->leader->epoch != state->leader_epoch)) {
         remote_leader_free(rp);
@@ -337,6 +300,7 @@ void remote_follow(struct partition *p, const struct image_partition *state)
             rp->leader_start = 0;
             manifest_load_set(&rp->current, NULL);
             cache_clear(rp);
+            recall_cancel(rp);
         }
         if (rp->leader != NULL && !commit_applied(rp->leader)) {
             remote_leader_free(rp);
@@ -363,6 +327,17 @@ const struct image_remote *remote_range(const struct remote_partition *rp)
     return rp != NULL && image_remote_is_on(&rp->range) ? &rp->range : NULL;
 }
 
+bool remote_is_recalled(const struct remote_partition *rp)
+{
+    return rp != NULL && rp->log != NULL && rp->mode == REMOTE_OFF && log_start_is_durable(rp->log) &&
+           log_start_offset(rp->log) == log_local_start(rp->log);
+}
+
+bool remote_allows_compaction(const struct remote_partition *rp)
+{
+    return remote_range(rp) == NULL || remote_keeps_all(rp);
+}
+
 void remote_partition_free(struct remote_partition *rp)
 {
     remote_close_log(rp);
@@ -370,6 +345,8 @@ void remote_partition_free(struct remote_partition *rp)
     manifest_load_set(&rp->current, NULL);
     loop_task_cancel(&rp->step);
     list_remove(&rp->link);
+    list_remove(&rp->recall_link);
+    buf_release(&rp->restart.producers);
     rp->storage->n_partitions--;
     free(rp->prefix);
     free(rp);

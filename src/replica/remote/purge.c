@@ -87,12 +87,10 @@ void purge_tick(struct remote_storage *storage)
                              remote_ignore_response, NULL);
             n_requests++;
         } else if (purge->sweep.storage == NULL) {
-            char *prefix = remote_prefix(image_cluster_id(image), image_remote_id(deleted), -1);
             purge->sweep = (struct sweep){ .is_garbage = purge_is_garbage, .done = purge_swept };
             purge->sweeping = topic->id;
             purge->has_found = false;
-            sweep_start(&purge->sweep, storage, prefix);
-            free(prefix);
+            sweep_start_topic(&purge->sweep, storage, deleted, -1);
         }
     }
 }

@@ -115,8 +115,25 @@ static int remote_compare_aborted(const void *a, const void *b)
                : (x->first > y->first) - (x->first < y->first);
 }
 
-/* A transaction may have batches in several blocks and on the disk. Its entries have the same
+/* A transaction may have batches in several segments and on the disk. Its entries have the same
  * marker, or if that was written again, the same first batch. */
+size_t remote_unique_aborted(struct aborted_txn *txns, size_t n)
+{
+    size_t n_kept = 1;
+    if (n <= 1) {
+        return n;
+    }
+    qsort(txns, n, sizeof *txns, remote_compare_aborted);
+    for (size_t i = 1; i < n; i++) {
+        const struct aborted_txn *kept = &txns[n_kept - 1];
+        if (kept->producer_id != txns[i].producer_id ||
+            (kept->last != txns[i].last && kept->first != txns[i].first)) {
+            txns[n_kept++] = txns[i];
+        }
+    }
+    return n_kept;
+}
+
 struct aborted_txn *remote_add_aborted(struct log_remote *tier, int64_t from, int64_t to,
                                        struct aborted_txn *txns, size_t *n)
 {
@@ -133,18 +150,6 @@ struct aborted_txn *remote_add_aborted(struct log_remote *tier, int64_t from, in
             }
         }
     }
-    if (n_all <= 1) {
-        *n = n_all;
-        return txns;
-    }
-    qsort(txns, n_all, sizeof *txns, remote_compare_aborted);
-    *n = 1;
-    for (size_t i = 1; i < n_all; i++) {
-        const struct aborted_txn *kept = &txns[*n - 1];
-        if (kept->producer_id != txns[i].producer_id ||
-            (kept->last != txns[i].last && kept->first != txns[i].first)) {
-            txns[(*n)++] = txns[i];
-        }
-    }
+    *n = remote_unique_aborted(txns, n_all);
     return txns;
 }

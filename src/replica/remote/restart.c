@@ -1,10 +1,11 @@
 /* A replica skips to the end of the remote range: its log is emptied, and continues there with the
- * producers of the manifest.
+ * producers as of that offset.
  *
- *   - A new follower does so instead of copying what the bucket has (rule T6).
- *   - A follower has to when its leader answers OFFSET_MOVED_TO_TIERED_STORAGE (rule T12).
+ *   - A follower does so when its leader answers OFFSET_MOVED_TO_TIERED_STORAGE (rules T6, T12).
+ *     That response has offset and producers, the *seed*, so the follower needs no bucket.
  *   - A leader has to after an unclean election, if its log lacks the range's end (rule T7). Its
- *     records of another history are first copied for the operator.
+ *     records of another history are first copied for the operator. It takes the producers of the
+ *     manifest, as does the leader of a mounted partition whenever the range has grown.
  *
  * After a crash in between, the same conditions hold again. */
 #include "internal.h"
@@ -12,56 +13,85 @@
 #include <chronik/storage/producers.h>
 #include <inttypes.h>
 
+enum { SEED_PRODUCERS_MAX = 100000 }; /* the most recently active ones */
+
+static int64_t restart_offset(const struct remote_partition *rp)
+{
+    return rp->partition->role == PARTITION_FOLLOWER ? rp->restart.offset : rp->range.end;
+}
+
+/* After a clean election the log has the range's history. Its epochs would not show that for sure,
+ * since compaction may have removed the range's last batch. */
 static bool restart_is_needed(const struct remote_partition *rp)
 {
-    const struct image_remote *range = &rp->range;
-    if (rp->log == NULL || log_local_start(rp->log) >= range->end) {
+    const struct partition *p = rp->partition;
+    int64_t offset = restart_offset(rp);
+    if (rp->log == NULL || log_local_start(rp->log) >= offset) {
         return false;
     }
-    if (log_end(rp->log) < range->end) {
+    if (log_end(rp->log) < offset) {
         return true;
     }
-    if (rp->partition->role == PARTITION_BECOMING) {
-        return range->last_epoch >= 0 && log_epoch_at(rp->log, range->end - 1) != range->last_epoch;
+    if (p->role == PARTITION_FOLLOWER) {
+        return log_end(rp->log) == offset;
     }
-    return rp->restart.is_required && log_end(rp->log) == range->end;
+    return p->role == PARTITION_BECOMING && (p->recovering || rp->mode == REMOTE_TIERED) &&
+           rp->range.last_epoch >= 0 && log_epoch_at(rp->log, offset - 1) != rp->range.last_epoch;
 }
 
 bool remote_may_lead(struct remote_partition *rp)
 {
-    if (!rp->restart.is_wanted && restart_is_needed(rp)) {
-        rp->restart.is_wanted = true;
-        remote_wake(rp);
-    } else if (!rp->restart.is_wanted) {
-        remote_wake(rp); /* lost markers are written before a producer continues */
-    }
+    rp->restart.is_wanted |= restart_is_needed(rp);
+    remote_wake(rp); /* also to write lost markers before a producer continues */
     return !rp->restart.is_wanted;
 }
 
-bool remote_skip_ahead(struct remote_partition *rp, bool is_required)
+bool remote_spares_copy(const struct remote_partition *rp)
+{
+    return rp->mode == REMOTE_TIERED && rp->range.manifest > 0 && !rp->range.on_hold;
+}
+
+int64_t remote_seed(const struct remote_partition *rp, struct buf *producers)
+{
+    if (rp->log == NULL || rp->range.end < log_local_start(rp->log) ||
+        rp->range.end > log_end(rp->log)) {
+        return -1;
+    }
+    log_pack_producers_at(rp->log, rp->range.end, SEED_PRODUCERS_MAX, producers);
+    return rp->range.end;
+}
+
+bool remote_skip_ahead(struct remote_partition *rp, int64_t offset, struct bytes producers)
 {
     struct remote_restart *restart = &rp->restart;
-    restart->is_required = is_required;
-    if (!restart->is_wanted && restart_is_needed(rp) &&
-        (is_required || (log_local_start(rp->log) == log_end(rp->log) && rp->storage->bucket))) {
-        restart->is_wanted = true;
+    restart->offset = offset <= rp->range.end ? offset : -1;
+    if (!restart_is_needed(rp)) {
+        return false;
     }
-    if (restart->is_wanted) {
-        fetcher_unfollow(rp->partition);
-        remote_wake(rp);
-    }
-    return restart->is_wanted;
+    restart->is_wanted = true;
+    restart->producers.len = 0;
+    buf_put(&restart->producers, producers.data, producers.len);
+    fetcher_unfollow(rp->partition);
+    remote_wake(rp);
+    return true;
+}
+
+bool remote_is_skipping(const struct remote_partition *rp)
+{
+    return rp != NULL && rp->restart.is_wanted;
 }
 
 bool remote_prepare_copy(struct remote_partition *rp, struct log *copy)
 {
     if (rp->log == NULL || log_end(copy) >= log_local_start(rp->log) ||
-        log_start_offset(rp->log) == log_local_start(rp->log) || rp->range.end <= log_end(copy)) {
-        return log_start_is_durable(copy);
+        log_start_offset(rp->log) == log_local_start(rp->log)) {
+        return rp->recall == NULL && log_start_is_durable(copy);
     }
-    const struct manifest *manifest = remote_manifest(rp);
-    if (manifest != NULL && rp->range.end <= rp->partition->high_watermark) {
-        log_restart(copy, rp->range.end, buf_bytes(&manifest->producers));
+    if (rp->recall == NULL) {
+        struct buf producers = { 0 };
+        log_pack_producers_at(rp->log, log_local_start(rp->log), SEED_PRODUCERS_MAX, &producers);
+        log_restart(copy, log_local_start(rp->log), buf_bytes(&producers));
+        buf_release(&producers);
     }
     return false;
 }
@@ -76,7 +106,13 @@ static void restart_end(struct remote_partition *rp)
 {
     struct partition *p = rp->partition;
     restart_cancel(rp);
-    rp->restart.is_wanted = rp->restart.is_required = false;
+    rp->restart.is_wanted = false;
+    rp->restart.offset = -1;
+    buf_release(&rp->restart.producers);
+    if (p->role == PARTITION_LEADER) {
+        log_begin_epoch(p->log, p->leader_epoch);
+        partition_appended(p);
+    }
     if (p->role == PARTITION_FOLLOWER && p->following.discard.op == NULL) {
         fetcher_follow(p);
     }
@@ -117,38 +153,40 @@ void restart_step(struct remote_partition *rp)
 {
     struct partition *p = rp->partition;
     struct remote_restart *restart = &rp->restart;
+    restart->is_wanted |=
+        rp->mode == REMOTE_MOUNTED && p->role == PARTITION_LEADER && restart_is_needed(rp);
     if (!restart->is_wanted || restart->copy.op != NULL || p->following.discard.op != NULL ||
         log_is_truncating(p->log) || !log_start_is_durable(p->log)) {
         return;
     }
-    bool leads = p->role == PARTITION_BECOMING;
-    if ((!leads && p->role != PARTITION_FOLLOWER) || !restart_is_needed(rp)) {
+    if (p->role == PARTITION_OFFLINE || !restart_is_needed(rp)) {
         restart_end(rp);
         return;
     }
-    const struct manifest *manifest = rp->range.manifest > 0 ? remote_manifest(rp) : NULL;
-    if (rp->range.manifest > 0 && manifest == NULL) {
-        if (rp->current.error != 0 && !leads && !restart->is_required) {
-            restart_end(rp);
-        } else if (rp->current.error != 0) {
-            remote_complain(rp,
-                            "this replica lacks records that the bucket has, and waits for the "
-                            "bucket before it %s",
-                            leads ? "leads" : "follows");
+    bool follows = p->role == PARTITION_FOLLOWER;
+    struct bytes producers = follows ? buf_bytes(&restart->producers) : bytes_of(NULL, 0);
+    if (!follows && rp->range.manifest > 0 && rp->mode != REMOTE_MOUNTED) {
+        const struct manifest *manifest = remote_manifest(rp);
+        if (manifest == NULL && rp->current.error != 0) {
+            remote_complain(rp, "this replica lacks records that the bucket has, and waits for "
+                                "the bucket before it leads");
         }
-        return;
+        if (manifest == NULL) {
+            return;
+        }
+        producers = buf_bytes(&manifest->producers);
     }
-    int64_t end = log_end(rp->log);
-    if (end >= rp->range.end) {
+    int64_t end = log_end(rp->log), offset = restart_offset(rp);
+    recall_cancel(rp);
+    if (end >= offset) {
         restart_truncate(rp);
-    } else if (log_restart(rp->log, rp->range.end,
-                           manifest ? buf_bytes(&manifest->producers) : bytes_of(NULL, 0)) == 0) {
+    } else if (log_restart(rp->log, offset, producers) == 0 && rp->mode != REMOTE_MOUNTED) {
         rp->storage->stats.restarts++;
         restart->has_kept = false;
         diag_info(p->replicas->diag, DIAG_REPLICA,
                   "this replica skips the records that the bucket has topic=%s partition=%" PRId32
                   " from=%" PRId64 " to=%" PRId64,
-                  p->topic->name, p->index, end, rp->range.end);
+                  p->topic->name, p->index, end, offset);
     }
 }
 

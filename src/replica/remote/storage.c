@@ -15,13 +15,25 @@ enum {
 
 /* ---- helpers of all parts ---------------------------------------------------------------------*/
 
+static void storage_count(struct remote_counters *counters, int error, uint64_t bytes)
+{
+    counters->requests++;
+    counters->bytes += error == 0 ? bytes : 0;
+    counters->errors += error != 0;
+}
+
+int remote_count_result(struct remote_partition *rp, enum remote_traffic kind,
+                        const struct bucket_result *result, uint64_t bytes)
+{
+    storage_count(&rp->traffic[kind], result->error, bytes);
+    return remote_note_result(rp->storage, kind, result, bytes);
+}
+
 int remote_note_result(struct remote_storage *storage, enum remote_traffic kind,
                        const struct bucket_result *result, uint64_t bytes)
 {
     uint32_t left_out;
-    storage->stats.of[kind].requests++;
-    storage->stats.of[kind].bytes += result->error == 0 ? bytes : 0;
-    storage->stats.of[kind].errors += result->error != 0;
+    storage_count(&storage->stats.of[kind], result->error, bytes);
     if (result->error != 0 && result->error != -ENOENT &&
         diag_allow(&storage->complaints, remote_now(storage), COMPLAINT_S * NS_PER_S, &left_out)) {
         diag_warn(storage->replicas->diag, DIAG_REPLICA,
@@ -45,6 +57,20 @@ bool remote_take_rate(const struct remote_storage *storage, uint64_t *used_ns, u
         return false;
     }
     *used_ns = max_u64(*used_ns, now_ns) + min_u64(bytes, GIB(1)) * NS_PER_S / rate;
+    return true;
+}
+
+bool remote_buckets_agree(const struct remote_storage *storage)
+{
+    const struct image *image = meta_image(storage->replicas->meta);
+    const char *bucket = NULL;
+    for (size_t i = 0; i < image_broker_count(image); i++) {
+        const char *other = image_broker_at(image, i)->bucket;
+        if (bucket != NULL && other != NULL && strcmp(bucket, other) != 0) {
+            return false;
+        }
+        bucket = other != NULL ? other : bucket;
+    }
     return true;
 }
 
@@ -75,7 +101,7 @@ static void storage_configure(struct remote_storage *storage)
 #undef NUMBER
 }
 
-static void storage_wake_all(struct remote_storage *storage)
+void remote_wake_all(struct remote_storage *storage)
 {
     storage->n_to_scan = storage->n_partitions;
     loop_defer(storage->loop, LOOP_NEXT, &storage->scan);
@@ -90,13 +116,13 @@ static void storage_probed(struct bucket_request *req, const struct bucket_resul
         remote_back_off(storage, &storage->probe_backoff);
         return;
     }
-    storage->is_probed = true;
+    storage->accepts_writes = true;
     diag_info(diag, DIAG_REPLICA, "the bucket accepts writes");
     if (strcmp(status.region, status.configured_region) != 0) {
         diag_warn(diag, DIAG_REPLICA,
                   "the bucket is in another region: set chronik.remote.region=%s", status.region);
     }
-    storage_wake_all(storage);
+    owner_step(storage);
 }
 
 static void storage_scan(struct loop_task *task)
@@ -121,7 +147,7 @@ static void storage_tick(struct timer *timer)
     uint64_t now_ns = remote_now(storage);
     storage_configure(storage);
     timer_set_in(timer, storage->config.tick_ns);
-    if (storage->bucket != NULL && !storage->is_probed && storage->probe.op == NULL &&
+    if (storage->bucket != NULL && !storage->accepts_writes && storage->probe.op == NULL &&
         now_ns >= storage->probe_backoff.until_ns) {
         char *key = mem_sprintf("chronik-check-node-%" PRId32, r->node_id);
         bucket_probe(storage->bucket, &storage->probe, key, storage_probed);
@@ -132,16 +158,17 @@ static void storage_tick(struct timer *timer)
         storage->flush_ns = now_ns + storage->config.flush_ns;
     }
     storage->flush_candidate = NULL;
+    owner_step(storage);
     cache_expire(storage);
     purge_tick(storage);
-    storage_wake_all(storage);
+    remote_wake_all(storage);
 }
 
 void remote_storage_retain(struct replicas *r, int64_t now_ms)
 {
     if (r->remote != NULL && !r->remote->is_stopped) {
         r->remote->retain_ms = now_ms;
-        storage_wake_all(r->remote);
+        remote_wake_all(r->remote);
     }
 }
 
@@ -157,6 +184,8 @@ struct remote_storage *remote_storage_of(struct replicas *r)
         list_init(&storage->upload_queue);
         list_init(&storage->proposals);
         list_init(&storage->blocks);
+        list_init(&storage->recall_queue);
+        list_init(&storage->owner.sweeps);
         timer_init(&storage->tick, r->loop, storage_tick);
         timer_init(&storage->propose, r->loop, commit_send_proposals);
         loop_task_init(&storage->scan, storage_scan);
@@ -210,6 +239,7 @@ void remote_storage_stop(struct replicas *r)
         remote_reads_resume(rp, -EIO);
         remote_finds_resume(rp, -EIO);
         restart_cancel(rp);
+        recall_cancel(rp);
         if (rp->leader != NULL) {
             uploads_stop_reading(rp->leader);
         }

@@ -8,6 +8,9 @@
  * when the disk is short of space. Otherwise records wait for the node's flush, which one partition
  * gets in each interval: requests cost the same however small they are.
  *
+ * A *rewrite* uploads the whole log again, and its manifest replaces all segments. That repairs a
+ * lost manifest, and lets the copy of a compacted topic follow compaction.
+ *
  * What can go wrong: a write fails, and is repeated under the same key; the log cannot be read, or
  * its start has passed the upload, which is then given up. */
 #include "internal.h"
@@ -24,6 +27,7 @@ enum {
      * does not make a long manifest. */
     SEGMENTS_A_FLUSH = 100,
     FLUSH_INTERVALS_MAX = 180,
+    REWRITE_SEGMENTS = 500, /* small ones, for which a backup is written anew */
 };
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
@@ -81,6 +85,15 @@ static struct upload *upload_last(const struct remote_leader *leader)
     return last != NULL ? container_of(last, struct upload, link) : NULL;
 }
 
+void uploads_clear(struct remote_leader *leader)
+{
+    list_each (it, &leader->uploads) {
+        upload_free(container_of(it, struct upload, link));
+    }
+    leader->is_rewriting = false;
+    leader->purged_before = 0;
+}
+
 void uploads_stop_reading(struct remote_leader *leader)
 {
     struct upload *candidates[] = { upload_last(leader), leader->repair };
@@ -97,7 +110,7 @@ static void upload_sent(struct bucket_request *req, const struct bucket_result *
 {
     struct upload *upload = container_of(req, struct upload, req);
     struct remote_partition *rp = upload->leader->rp;
-    if (remote_note_result(rp->storage, REMOTE_COPY, result, upload->segment.bytes) != 0) {
+    if (remote_count_result(rp, REMOTE_COPY, result, upload->segment.bytes) != 0) {
         remote_back_off(rp->storage, &upload->backoff);
         return;
     }
@@ -110,7 +123,7 @@ static void upload_send(struct upload *upload)
 {
     struct remote_partition *rp = upload->leader->rp;
     struct remote_storage *storage = rp->storage;
-    if (upload->state == UPLOAD_SENDING && upload->req.op == NULL &&
+    if (upload->state == UPLOAD_SENDING && upload->req.op == NULL && storage->is_probed &&
         remote_now(storage) >= upload->backoff.until_ns &&
         remote_take_rate(storage, &storage->copy_ns, storage->config.copy_rate,
                          upload->object.bytes.len)) {
@@ -121,6 +134,13 @@ static void upload_send(struct upload *upload)
 }
 
 /* ---- reading ----------------------------------------------------------------------------------*/
+
+/* Returns true if compaction has purged tombstones from `offset` on, whose keys may be in the
+ * bucket or in earlier uploads. */
+static bool uploads_miss_tombstones(const struct remote_leader *leader, int64_t offset)
+{
+    return log_purged_offset(leader->rp->log) > max_i64(offset, leader->purged_before);
+}
 
 static void upload_give_up(struct upload *upload)
 {
@@ -135,8 +155,10 @@ static void upload_seal(struct upload *upload)
     struct remote_partition *rp = leader->rp;
     struct remote_segment *segment = &upload->segment;
     int64_t base = segment->name.base, end = upload->builder.end;
-    /* Below the local start, the log has forgotten its aborted transactions. */
+    /* The log forgets aborted transactions below the local start, and with compaction. */
     if (end == base || log_local_start(rp->log) > base ||
+        (rp->partition->topic->config.log.compact &&
+         log_aborted_forgotten(rp->log) != upload->n_forgotten) ||
         (upload == leader->repair && end != upload->below)) {
         upload_give_up(upload);
         return;
@@ -169,6 +191,7 @@ static void upload_take(struct log_read *read, int error)
     int64_t now_ms = loop_wall_ms(rp->storage->loop);
     bool has_read = batches->len > 0;
     if (error != 0 || log_local_start(rp->log) > read->offset ||
+        uploads_miss_tombstones(upload->leader, read->offset) ||
         !log_knows_aborted(rp->log, read->offset, batches)) {
         chain_release(batches);
         upload_give_up(upload);
@@ -232,6 +255,7 @@ static struct upload *upload_new(struct remote_leader *leader, int64_t base, int
     upload->segment.name.base = upload->builder.end = base;
     upload->below = below;
     upload->reserved = bytes;
+    upload->n_forgotten = log_aborted_forgotten(leader->rp->log);
     upload->builder.row_bytes =
         (uint32_t)min_u64(storage->config.segment_bytes / 8, UPLOAD_ROW_BYTES);
     remote_builder_reserve(&upload->builder, bytes + bytes / 16);
@@ -274,7 +298,9 @@ static bool upload_is_due(struct remote_leader *leader, int64_t next, int64_t be
              age_ns = remote_now(storage) - leader->copied_ns;
     uint64_t undecided = log_bytes_from(rp->log, below);
     int64_t open_base = log_last_segment_base(rp->log);
-    if (store_is_short_of_space(log_store(rp->log)) && leader->n_uploads == 0) {
+    if ((leader->is_rewriting && next < rp->range.end) ||
+        (rp->mode == REMOTE_TIERED && store_is_short_of_space(log_store(rp->log)) &&
+         leader->n_uploads == 0)) {
         return true;
     }
     if (uploads_may_lag(&rp->partition->topic->config, age_ns, bytes)) {
@@ -305,33 +331,86 @@ static void uploads_track_lag(struct remote_leader *leader)
     }
 }
 
+/* Returns the offset of the next batch to be read. */
+static int64_t uploads_end(const struct remote_leader *leader)
+{
+    const struct upload *last = upload_last(leader);
+    if (last == NULL) {
+        return leader->is_rewriting ? log_start_offset(leader->rp->log) : leader->rp->range.end;
+    }
+    return last->state == UPLOAD_READING ? last->builder.end : last->segment.name.end;
+}
+
+int64_t remote_purge_limit(const struct remote_partition *rp)
+{
+    return rp != NULL && rp->log != NULL && rp->leader != NULL && rp->leader->is_rewriting
+               ? uploads_end(rp->leader)
+               : INT64_MAX;
+}
+
+static bool uploads_need_rewrite(const struct remote_leader *leader)
+{
+    const struct remote_partition *rp = leader->rp;
+    uint64_t segment_bytes = rp->storage->config.segment_bytes;
+    if (uploads_miss_tombstones(leader, uploads_end(leader))) {
+        return true;
+    }
+    if (leader->is_rewriting || rp->range.manifest == 0) {
+        return false;
+    }
+    if (rp->range.on_hold) {
+        return (rp->current.error == -ENOENT || rp->current.error == -EBADMSG) &&
+               remote_buckets_agree(rp->storage);
+    }
+    uint64_t wanted =
+        rp->mode == REMOTE_BACKUP ? 2 * log_size(rp->log) + segment_bytes : UINT64_MAX / 2;
+    return leader->needs_rewrite || (uint64_t)rp->range.bytes > wanted ||
+           (uint64_t)rp->range.n_segments > wanted / segment_bytes + REWRITE_SEGMENTS;
+}
+
 void uploads_step(struct remote_leader *leader)
 {
     struct remote_partition *rp = leader->rp;
     struct remote_storage *storage = rp->storage;
-    const struct tiering_config *config = &rp->partition->topic->config.tiering;
-    const struct upload *last = upload_last(leader);
+    bool is_whole = log_local_start(rp->log) == log_start_offset(rp->log);
     uploads_track_lag(leader);
+    if (leader->commit.phase == COMMIT_IDLE && leader->is_rewriting &&
+        (!is_whole || !remote_is_copied(rp))) {
+        uploads_clear(leader);
+    }
+    if (leader->commit.phase == COMMIT_IDLE && is_whole && remote_is_copied(rp) &&
+        !leader_is_in_gap(leader) && uploads_need_rewrite(leader)) {
+        uploads_clear(leader);
+        upload_free(leader->repair);
+        audit_soon(leader);
+        leader->needs_rewrite = false;
+        leader->is_rewriting = rp->range.manifest > 0;
+        leader->purged_before = log_purged_offset(rp->log);
+    }
     list_each (it, &leader->uploads) {
         upload_send(container_of(it, struct upload, link));
     }
     if (leader->repair != NULL) {
         upload_send(leader->repair);
     }
-    if (!storage->is_probed || !config->enabled || config->copy_disabled || rp->range.on_hold ||
-        (last != NULL && last->state == UPLOAD_READING) || leader->n_uploads >= UPLOADS_PENDING ||
-        rp->range.n_segments >= MANIFEST_SEGMENTS_MAX - UPLOADS_PENDING ||
-        leader_is_in_gap(leader) || remote_now(storage) < leader->read_backoff.until_ns) {
+    const struct upload *last = upload_last(leader);
+    int64_t end = uploads_end(leader);
+    bool has_room = leader->is_rewriting
+                        ? end < rp->range.end
+                        : !rp->range.on_hold && leader->n_uploads < UPLOADS_PENDING &&
+                              rp->range.n_segments < MANIFEST_SEGMENTS_MAX - UPLOADS_PENDING;
+    if (!storage->is_probed || !remote_is_copied(rp) || !has_room ||
+        (last != NULL && last->state == UPLOAD_READING) || leader_is_in_gap(leader) ||
+        remote_now(storage) < leader->read_backoff.until_ns) {
         return;
     }
-    int64_t end = last != NULL ? last->segment.name.end : rp->range.end;
     int64_t next = max_i64(end, log_local_start(rp->log));
     int64_t below = partition_visible_end(rp->partition, true);
     if (next >= below || !upload_is_due(leader, next, below)) {
         return;
     }
     const struct buf *producers = last != NULL ? &last->producers : NULL;
-    if (last == NULL && rp->range.manifest > 0) {
+    if (last == NULL && rp->range.manifest > 0 && !leader->is_rewriting) {
         const struct manifest *manifest = remote_manifest(rp);
         if (manifest == NULL) {
             return;
@@ -346,6 +425,9 @@ void uploads_step(struct remote_leader *leader)
     producers_init(upload->table, storage->replicas->seed);
     if (producers != NULL && next == end) { /* else a transaction may have ended between them */
         producers_unpack(upload->table, buf_bytes(producers));
+    }
+    if (last != NULL && leader->is_rewriting && last->link.prev != &leader->uploads) {
+        buf_release(&container_of(last->link.prev, struct upload, link)->producers);
     }
     list_push_back(&leader->uploads, &upload->link);
     leader->n_uploads++;

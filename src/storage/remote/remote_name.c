@@ -5,14 +5,27 @@
 #include <inttypes.h>
 
 /* A cluster id may be any text. */
-char *remote_prefix(const char *cluster_id, const struct uuid *topic_id, int32_t partition)
+static struct buf remote_escape(const char *cluster_id)
 {
-    struct buf prefix = { 0 };
-    char topic[UUID_TEXT_LEN + 1];
+    struct buf id = { 0 };
     for (const unsigned char *c = (const unsigned char *)cluster_id; *c != '\0'; c++) {
         bool is_plain = (*c < 128 && isalnum(*c)) || *c == '-' || *c == '_';
-        buf_printf(&prefix, is_plain ? "%c" : ".%02x", *c);
+        buf_printf(&id, is_plain ? "%c" : ".%02x", *c);
     }
+    return id;
+}
+
+char *remote_owner_key(const char *cluster_id)
+{
+    struct buf key = remote_escape(cluster_id);
+    buf_put(&key, "/owner", sizeof "/owner");
+    return (char *)key.data;
+}
+
+char *remote_prefix(const char *cluster_id, const struct uuid *topic_id, int32_t partition)
+{
+    struct buf prefix = remote_escape(cluster_id);
+    char topic[UUID_TEXT_LEN + 1];
     buf_printf(&prefix, "/%s/", uuid_format(topic_id, topic));
     if (partition >= 0) {
         buf_printf(&prefix, "%" PRId32 "/", partition);

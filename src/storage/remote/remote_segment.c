@@ -189,3 +189,14 @@ bool remote_index_verify(const struct remote_index *index, uint32_t first, uint3
     }
     return batches.len == 0;
 }
+
+int remote_segment_verify(struct bytes object, const struct remote_segment *segment,
+                          struct remote_index *ret_index)
+{
+    bool is_sound =
+        object.len == (uint64_t)segment->index_len + segment->bytes &&
+        remote_index_parse(bytes_part(object, 0, segment->index_len), segment, ret_index) == 0 &&
+        remote_index_verify(ret_index, 0, ret_index->n_rows,
+                            bytes_part(object, segment->index_len, segment->bytes));
+    return is_sound ? 0 : -EBADMSG;
+}

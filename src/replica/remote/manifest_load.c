@@ -1,0 +1,173 @@
+/* Downloads a partition's manifest: the object itself, and then all of its leaves at once. */
+#include "internal.h"
+
+struct leaf_load {
+    struct bucket_request req;
+    struct manifest_load *load;
+};
+
+struct image_remote manifest_range(const struct manifest *manifest)
+{
+    struct image_remote range = {
+        .start = manifest->start,
+        .end = manifest_end(manifest),
+        .manifest = manifest->name.base,
+        .manifest_epoch = manifest->name.epoch,
+        .manifest_mark = manifest->name.mark,
+        .last_epoch = manifest->last_epoch,
+        .n_segments = (int32_t)(manifest->n_segments - manifest->n_in_leaves),
+        .oldest_ms = manifest->n_leaves > 0 ? manifest->leaves[0].oldest_ms
+                                            : remote_segment_time(&manifest->segments[0]),
+    };
+    for (size_t i = 0; i < manifest->n_leaves; i++) {
+        range.n_segments += (int32_t)manifest->leaves[i].n_segments;
+        range.bytes += (int64_t)manifest->leaves[i].bytes;
+    }
+    for (size_t i = manifest->n_in_leaves; i < manifest->n_segments; i++) {
+        range.bytes += manifest->segments[i].bytes;
+    }
+    return range;
+}
+
+static uint64_t manifest_memory(const struct manifest *manifest)
+{
+    return manifest == NULL ? 0
+                            : sizeof *manifest + manifest->producers.len +
+                                  manifest->n_segments * sizeof *manifest->segments;
+}
+
+static void manifest_load_cancel(struct manifest_load *load)
+{
+    bucket_cancel(&load->req);
+    for (size_t i = 0; load->partial != NULL && i < load->partial->n_leaves; i++) {
+        bucket_cancel(&load->leaves[i].req);
+    }
+    manifest_free(load->partial);
+    free(load->leaves);
+    load->partial = NULL;
+    load->leaves = NULL;
+}
+
+void manifest_load_set(struct manifest_load *load, struct manifest *manifest)
+{
+    struct remote_storage *storage = load->rp->storage;
+    manifest_load_cancel(load);
+    storage->manifest_bytes += manifest_memory(manifest) - manifest_memory(load->manifest);
+    manifest_free(load->manifest);
+    *load = (struct manifest_load){ .rp = load->rp,
+                                    .name = manifest ? manifest->name : (struct remote_name){ 0 },
+                                    .manifest = manifest,
+                                    .used_ns = remote_now(storage) };
+}
+
+/* `name`: of the object that has failed. */
+static void manifest_load_fail(struct manifest_load *load, struct remote_name name, int error)
+{
+    struct remote_partition *rp = load->rp;
+    manifest_load_cancel(load);
+    load->error = error;
+    remote_back_off(rp->storage, &load->backoff);
+    remote_wake(rp);
+    if (manifest_is_lost(load)) {
+        char *key = remote_key_of(rp, &name);
+        rp->storage->stats.missing++;
+        remote_complain(rp, "the manifest %s %s; until then the partition's disks keep all records",
+                        key,
+                        error == -ENOENT    ? "is missing: check chronik.remote, or put it back"
+                        : error == -ENOTSUP ? "was written by a newer version: upgrade this node"
+                                            : "is damaged: put back a sound copy");
+        free(key);
+    }
+}
+
+static void manifest_leaf_loaded(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct leaf_load *leaf = container_of(req, struct leaf_load, req);
+    struct manifest_load *load = leaf->load;
+    struct manifest *manifest = load->partial;
+    size_t index = (size_t)(leaf - load->leaves);
+    int error = remote_count_result(load->rp, REMOTE_FETCH, result, result->data.bytes.len);
+    error = error != 0 ? error : manifest_decode_leaf(manifest, index, result->data.bytes);
+    if (error != 0) {
+        manifest_load_fail(load, manifest->leaves[index].name, error);
+    } else if (--load->n_missing == 0) {
+        load->partial = NULL;
+        manifest_load_set(load, manifest);
+        remote_wake(load->rp);
+    }
+}
+
+int manifest_decode_of(const struct remote_partition *rp, const struct remote_name *name,
+                       struct bytes bytes, struct manifest **ret_manifest)
+{
+    struct manifest *manifest;
+    int error = manifest_decode(bytes, &manifest);
+    if (error != 0) {
+        return error;
+    }
+    if (!remote_name_equal(&manifest->name, name) || !uuid_equal(&manifest->topic_id, &rp->id) ||
+        manifest->partition != rp->partition->index) {
+        manifest_free(manifest);
+        return -EBADMSG;
+    }
+    *ret_manifest = manifest;
+    return 0;
+}
+
+static void manifest_loaded(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct manifest_load *load = container_of(req, struct manifest_load, req);
+    struct remote_partition *rp = load->rp;
+    struct manifest *manifest = NULL;
+    int error = remote_count_result(rp, REMOTE_FETCH, result, result->data.bytes.len);
+    error = error != 0 ? error : manifest_decode_of(rp, &load->name, result->data.bytes, &manifest);
+    if (error != 0 || (load == &rp->current && manifest_end(manifest) != rp->range.end)) {
+        manifest_free(manifest);
+        manifest_load_fail(load, load->name, error != 0 ? error : -EBADMSG);
+        return;
+    }
+    if (manifest->n_leaves == 0) {
+        manifest_load_set(load, manifest);
+        remote_wake(rp);
+        return;
+    }
+    manifest_expand(manifest);
+    load->partial = manifest;
+    load->n_missing = manifest->n_leaves;
+    load->leaves = mem_zalloc_array(manifest->n_leaves, sizeof *load->leaves);
+    for (size_t i = 0; i < manifest->n_leaves; i++) {
+        load->leaves[i].load = load;
+        remote_get(rp, &load->leaves[i].req, &manifest->leaves[i].name, 0, manifest->leaves[i].len,
+                   manifest_leaf_loaded);
+    }
+}
+
+const struct manifest *manifest_load_get(struct manifest_load *load, const struct remote_name *name,
+                                         size_t n_segments_max)
+{
+    struct remote_storage *storage = load->rp->storage;
+    if (!remote_name_equal(&load->name, name)) {
+        manifest_load_set(load, NULL);
+        load->name = *name;
+    }
+    load->used_ns = remote_now(storage);
+    if (load->manifest != NULL || load->req.op != NULL || load->partial != NULL ||
+        load->used_ns < load->backoff.until_ns) {
+        return load->manifest;
+    }
+    if (storage->bucket == NULL) {
+        load->error = -ENXIO;
+        remote_complain(load->rp, "records are in a bucket, but this node has none: set "
+                                  "chronik.remote as on the other nodes");
+        return NULL;
+    }
+    remote_get(load->rp, &load->req, name, 0, manifest_bytes_max(n_segments_max), manifest_loaded);
+    return NULL;
+}
+
+const struct manifest *remote_manifest(struct remote_partition *rp)
+{
+    struct remote_name name = remote_manifest_name(&rp->range);
+    check(rp->range.manifest > 0);
+    return manifest_load_get(&rp->current, &name, (size_t)rp->range.n_segments);
+}
