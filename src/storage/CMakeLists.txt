@@ -53,8 +53,11 @@ chronik_layer(storage
     recovery/recovery.c
     remote/log_remote.c
     remote/manifest.c
+    remote/prepend.c
+    remote/prepend_job.c
     remote/remote_name.c
     remote/remote_segment.c
+    remote/restart_records.c
     segment/files.c
     segment/index.c
     segment/index_load.c
@@ -67,6 +70,7 @@ chronik_layer(storage
     segment/writer.c
     transactions/log_txns.c
     transactions/txn_index.c
+    transactions/txn_prepend.c
     transactions/txn_search.c
     transactions/txns.c
     truncate/discard.c

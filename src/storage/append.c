@@ -170,7 +170,9 @@ static int append_admit(struct log *log, struct log_append *append)
     if (error != 0) {
         return error;
     }
-    if (log->frozen && store_takes_changes(store)) {
+    /* A first segment may get the name of one that is being prepended. */
+    bool waits = log->n_segments == 0 && prepend_is_busy(log);
+    if ((log->frozen || waits) && store_takes_changes(store)) {
         append->yields = true;
         return -EAGAIN;
     }

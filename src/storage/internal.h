@@ -41,6 +41,7 @@
 #include "storage/journal/recycler.h"
 #include "storage/journal/tail.h"
 #include "storage/log_dir.h"
+#include "storage/remote/prepend.h"
 #include "storage/scrub.h"
 #include "storage/segment/files.h"
 #include "storage/segment/index_cache.h"
@@ -78,6 +79,7 @@ struct read_hint {
 
 struct writing;
 struct log_op;
+struct prepending;
 
 struct log {
     struct map_node node; /* in the store's map */
@@ -129,6 +131,10 @@ struct log {
     struct list reads;         /* reads and searches in progress */
     struct read_hint hints[8]; /* the latest first */
     struct list dir_link;      /* in checkpoints.new_names: its directory has unsynced entries */
+
+    struct prepending *prepending; /* NULL: no log_prepend() is in progress */
+    uint64_t start_lsn;            /* at least that of the last JOURNAL_LOG_START */
+    uint64_t prepend_lsn;          /* a checkpoint that covers this has the prepended segments */
 
     bool deleted;           /* not in the map any more */
     bool frozen;            /* see log_freeze() */
@@ -182,7 +188,8 @@ struct store {
     struct governor governor;
     struct direct_writes direct;
     struct checkpoints checkpoints;
-    struct list log_ops; /* of struct log_op, by ascending LSN */
+    struct list log_ops;  /* of struct log_op, by ascending LSN */
+    struct list prepends; /* of struct prepending */
     struct removals removals;
     struct discards discards;
     struct list backups; /* backup files of logs that are being fetched again (backup.c) */

@@ -217,6 +217,41 @@ struct producer_txn *producers_txns(const struct producers *producers, size_t *r
     return txns;
 }
 
+/* Returns a copy of the producer with what it had done below `offset`. */
+static struct producer producer_below(const struct producer *p, int64_t offset,
+                                      const struct producer_txn *spanning, size_t n_spanning)
+{
+    struct producer below = *p;
+    while (below.n > 0 && producer_newest(&below)->last_offset >= offset) {
+        below.n--;
+        below.last_timestamp = below.n > 0 ? producer_newest(&below)->timestamp : -1;
+    }
+    below.txn_first_offset = p->txn_first_offset < offset ? p->txn_first_offset : -1;
+    for (size_t i = 0; i < n_spanning; i++) {
+        if (spanning[i].producer_id == p->id) {
+            below.txn_first_offset = spanning[i].first;
+        }
+    }
+    return below;
+}
+
+void producers_copy_below(const struct producers *producers, int64_t offset, size_t max,
+                          const struct producer_txn *spanning, size_t n_spanning,
+                          struct producers *to)
+{
+    map_each (node, &producers->map) {
+        const struct producer *p = producers_of_node(node);
+        struct producer below = producer_below(p, offset, spanning, n_spanning);
+        if (below.n > 0 || below.txn_first_offset >= 0 || p->n == 0) {
+            struct producer *copy = producers_add(to, p->id);
+            below.node = copy->node;
+            below.changed = copy->changed;
+            *copy = below;
+            producers_trim(to, max);
+        }
+    }
+}
+
 /* ---- sequences and batches --------------------------------------------------------------------*/
 
 /* Sequence numbers are counted modulo 2^31. */

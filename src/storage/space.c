@@ -23,14 +23,20 @@ struct space_check {
 
 /* ---- the disk ---------------------------------------------------------------------------------*/
 
-/* Returns the bytes that may be appended before the reserve is reached, if nothing else writes. */
-static uint64_t space_left(const struct store *store)
+uint64_t room_kept(const struct store *store)
 {
     uint64_t reserve = store->config.reserve_bytes;
     if (reserve == UINT64_MAX) {
         reserve = min_u64(RESERVE_MAX, store->space.total / 20);
     }
     uint64_t kept = reserve + store->slabs.unwritten_bytes + journal_growth(store->journal);
+    return kept + store->space.taken;
+}
+
+/* Returns the bytes that may be appended before the reserve is reached, if nothing else writes. */
+static uint64_t space_left(const struct store *store)
+{
+    uint64_t kept = room_kept(store);
     return store->space.available > kept ? store->space.available - kept : 0;
 }
 
@@ -91,6 +97,25 @@ void room_appended(struct store *store)
     if (full || loop_now_ns(store->loop) >= store->space.checked_ns + CHECK_NS) {
         start_measuring(store);
     }
+}
+
+bool room_take(struct store *store, uint64_t bytes)
+{
+    if (space_left(store) <= bytes) {
+        start_measuring(store);
+        return false;
+    }
+    store->space.taken += bytes;
+    store->space.full_at =
+        min_u64(store->space.full_at, store->stats.append_bytes + space_left(store));
+    return true;
+}
+
+void room_return(struct store *store, uint64_t bytes)
+{
+    store->space.taken -= bytes;
+    store->space.available -= min_u64(bytes, store->space.available);
+    start_measuring(store);
 }
 
 static void time_to_measure(struct timer *timer)

@@ -16,6 +16,7 @@ struct space {
     uint64_t want_bytes;
     struct space_check *check;
     uint64_t checked_ns, total, available; /* bytes */
+    uint64_t taken;                        /* see room_take() */
     uint64_t full_at; /* the value of stats.append_bytes at which the reserve is reached */
     struct timer timer;
     uint64_t slabs_seen; /* slabs.opened when writer_free_memory() was last considered */
@@ -28,6 +29,14 @@ void space_work(struct store *store);
 
 /* Call after an append; measures free space when that is due. */
 void room_appended(struct store *store);
+
+/* Sets bytes aside for files that a job writes; returns false if they would reach the reserve. The
+ * job compares the free space with room_kept(), since the last measurement may be old. */
+bool room_take(struct store *store, uint64_t bytes);
+void room_return(struct store *store, uint64_t bytes);
+
+/* Returns the free bytes that are spoken for, including the reserve. */
+uint64_t room_kept(const struct store *store);
 
 /* As store_writable(), for an append of `len` bytes. */
 int room_for(const struct store *store, uint64_t len);

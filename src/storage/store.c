@@ -29,6 +29,7 @@ static void store_work(struct loop_task *task)
     checkpoint_work(store); /* first: it waits for a moment without file operations */
     log_ops_work(store);
     discards_work(store);
+    prepends_work(store);
     removals_work(store);
     space_work(store);
     close_work(store); /* last: the store may be freed */
@@ -207,6 +208,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     governor_init(&store->governor);
     list_init(&store->queued_reads);
     list_init(&store->log_ops);
+    list_init(&store->prepends);
     removals_init(store);
     list_init(&store->discards.waiting);
     list_init(&store->backups);

@@ -212,11 +212,11 @@ void log_epoch_end(const struct log *log, int32_t epoch, int32_t *ret_epoch, int
 
 /* Drops everything at or above `offset`, for a follower that has diverged. Memory changes at once,
  * files once the journal record is durable; then `done` gets 0 or -errno. The log must not be
- * appended to before that. */
+ * appended to before that. -EAGAIN: see log_freeze() and log_prepend(). */
 int log_truncate(struct log *log, int64_t offset, void (*done)(void *arg, int error), void *arg);
 bool log_is_truncating(const struct log *log);
 
-/* Raises the local start (DeleteRecords, or to follow the leader); it never falls. An offset past
+/* Raises the local start (DeleteRecords, or to follow the leader); never lowers it. An offset past
  * the end empties the log, which continues there. `done`, if not NULL, is called once that is
  * durable. */
 int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int error), void *arg);

@@ -68,8 +68,44 @@ int64_t log_expired_end(const struct log *log, const struct log_limits *limits);
 bool log_drop_local(struct log *log, const struct log_limits *limits);
 
 /* Empties the log, and continues it at `offset`, above its end, with that producer state
- * (producers_pack()). Do not append before log_start_is_durable(). -EAGAIN: try again later. -EIO:
- * the store is offline. */
+ * (producers_pack()), for which the journal grows if it has to. Do not append before
+ * log_start_is_durable(). -EAGAIN: try again later. -EIO: the store is offline. */
 int log_restart(struct log *log, int64_t offset, struct bytes producers);
+
+/* Packs the producers for a replica that skips to `offset` and replicates from there; local start
+ * <= offset <= last stable offset. They are the `max` most recently active ones that have
+ * remembered batches below `offset`, with only those; or a transaction that is known to span it,
+ * which is open then; or an epoch from a marker and no batch since. */
+void log_pack_producers_at(struct log *log, int64_t offset, size_t max, struct buf *out);
+
+/* Records to be put back below the local start, embedded like a read. The batches are all that
+ * exist from `start` up to the local start; those outside, and those that the first segment has,
+ * are left out. */
+struct log_prepend {
+    int64_t start;        /* in: the new local start, below the current one */
+    struct chain batches; /* in, taken over: whole verified batches, ascending */
+    const struct aborted_txn
+        *aborted; /* in, copied: those with batches in them; without `stable` */
+    size_t n_aborted;
+    void (*done)(struct log_prepend *prepend, int error);
+    void *op; /* private: NULL unless in progress */
+};
+
+/* Writes the batches as segments in front of the log, and lowers its local start. Producers do not
+ * change. Returns -EINPROGRESS, and `done` gets 0 once that is durable; or an error, which `done`
+ * may get as well:
+ *
+ *   -EAGAIN  the log is frozen or busy, its start has changed, it was truncated, or it is empty and
+ *            begins inside one of the batches, which it has to fetch first
+ *   -ENOSPC  the batches would reach the reserve
+ *   -EIO     the store stops, the log is deleted or damaged, or the batches are invalid
+ *
+ * The local start falls before `done`: from then on log_start_is_durable() is false and truncations
+ * get -EAGAIN, until a checkpoint is complete. While the segments are written, appends to a log
+ * without segments get -EAGAIN. */
+int log_prepend(struct log *log, struct log_prepend *prepend);
+
+/* Suppresses `done`; the local start may have fallen already. Harmless if none is in progress. */
+void log_prepend_cancel(struct log_prepend *prepend);
 
 #endif

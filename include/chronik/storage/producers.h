@@ -152,6 +152,12 @@ bool producers_split(struct bytes packed, struct bytes *ret_snapshot, struct byt
  * begins anew with its next batch. */
 void producers_trim(struct producers *producers, size_t max);
 
+/* Fills an empty table as log_pack_producers_at() describes. `spanning` are the ended transactions
+ * that begin below `offset` and end at or above it. */
+void producers_copy_below(const struct producers *producers, int64_t offset, size_t max,
+                          const struct producer_txn *spanning, size_t n_spanning,
+                          struct producers *to);
+
 /* Returns how many producers have changed after `change`, at most `max`. */
 size_t producers_changed(const struct producers *producers, uint64_t change, size_t max);
 

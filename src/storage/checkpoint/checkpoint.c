@@ -526,6 +526,7 @@ static void save_epochs(struct checkpoint *c, struct log *log)
 
 static void save_log(struct checkpoint *c, struct log *log)
 {
+    log_settle_txns(log);
     for (uint32_t i = 0; i < log->n_segments; i++) {
         save_segment(c, log, log->segments[i]);
     }
@@ -592,6 +593,7 @@ void checkpoint_start(struct store *store)
     if (c->clean) {
         checkpoint_kafka_files(c);
     }
+    prepends_announce(store);
     writer_flush_all(store);
     writer_retry(store);
 }

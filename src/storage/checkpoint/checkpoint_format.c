@@ -16,7 +16,7 @@
  *
  * log:
  *    topic id 16 bytes, partition int32, flags uint32 (1: its directory exists, 2 and 32: see
- *        producers; others are those of log_txns_flags()),
+ *        producers, 64: see pending; others are those of log_txns_flags()),
  *    topic (uint16 length, bytes), damage (the same; empty: none),
  *    log start, end, high watermark, last snapshot, the one before, first offset that was not
  *        compacted: int64 each,
@@ -31,6 +31,8 @@
  *        Flag 2: they are in the last snapshot file; flag 32: in the one before, and those that
  *        have changed since are here. (There is no last one then: releases that do not know this
  *        flag rebuild the producers from the segments.)
+ *    pending, only with flag 64 (from level 8 on): uint32 count, then producer id, first offset and
+ *        marker of each pending aborted transaction, in order of the markers: int64 each
  *
  * removal: topic id 16 bytes, partition int32, base int64 */
 #include "checkpoint_format.h"
@@ -51,10 +53,12 @@ enum {
     LOG_HAS_DIR = 1,
     LOG_PRODUCERS_IN_FILE = 2,
     LOG_PRODUCERS_CHANGED = 32,
+    LOG_PENDING_TXNS = 64,
     SEGMENT_HAS_INDEX_FILES = 1,
     SEGMENT_PURGED_SHIFT = 1,
     SEGMENT_ROW = 84,
     EPOCH_ROW = 12,
+    PENDING_ROW = 24,
     REMOVAL_ROW = 28,
 };
 
@@ -137,9 +141,21 @@ static void image_put_block(struct buf *out, struct buf *block)
     }
 }
 
+static void image_put_pending(struct buf *out, const struct log_txns *t)
+{
+    buf_put_be32(out, (uint32_t)t->n_pending);
+    for (size_t i = 0; i < t->n_pending; i++) {
+        const struct aborted_txn *txn = &t->pending[i];
+        const int64_t numbers[] = { txn->producer_id, txn->first, txn->last };
+        image_put_numbers(out, numbers, countof(numbers));
+    }
+}
+
 void image_add(struct buf *out, const struct log *log)
 {
     struct image_producers producers = image_choose_producers(log);
+    bool has_pending = log_txns(log) != NULL && log_txns(log)->n_pending > 0;
+    producers.flags |= has_pending ? LOG_PENDING_TXNS : 0;
     buf_put(out, log->topic_id.bytes, sizeof log->topic_id.bytes);
     buf_put_be32(out, (uint32_t)log->partition);
     /* the directory exists by the time the image is written */
@@ -163,6 +179,9 @@ void image_add(struct buf *out, const struct log *log)
     }
     image_put_block(out, &producers.entries);
     image_put_block(out, &producers.window);
+    if (has_pending) {
+        image_put_pending(out, log_txns(log));
+    }
 }
 
 struct removal_writer {
@@ -370,6 +389,27 @@ static bool read_producers(struct bytes *rest, struct log *log, uint32_t flags)
            producers_decode_window(log->producers, window) == 0;
 }
 
+static bool read_pending_txns(struct bytes *rest, struct log *log)
+{
+    const uint8_t *at = checkpoint_format_take(rest, 4);
+    uint32_t n = at ? load_be32(at) : 0;
+    int64_t before = 0;
+    if (at == NULL || (at = checkpoint_format_take(rest, (uint64_t)n * PENDING_ROW)) == NULL) {
+        return false;
+    }
+    for (uint32_t i = 0; i < n; i++, at += PENDING_ROW) {
+        const struct aborted_txn txn = { .producer_id = (int64_t)load_be64(at),
+                                         .first = (int64_t)load_be64(at + 8),
+                                         .last = (int64_t)load_be64(at + 16) };
+        if (txn.last < before) {
+            return false;
+        }
+        before = txn.last;
+        log_add_pending_txn(log, &txn);
+    }
+    return true;
+}
+
 static bool read_log(struct bytes *rest, uint16_t version, struct store *store,
                      struct log **ret_log)
 {
@@ -404,7 +444,8 @@ static bool read_log(struct bytes *rest, uint16_t version, struct store *store,
     return topic_name_ok(text_of(log->topic)) && partition >= 0 && log->start >= 0 &&
            log->start <= log->high_watermark && log->high_watermark <= log->end &&
            read_epochs(rest, log) && checkpoint_format_read_segments(rest, log) &&
-           read_producers(rest, log, flags);
+           read_producers(rest, log, flags) &&
+           (!(flags & LOG_PENDING_TXNS) || read_pending_txns(rest, log));
 }
 
 static bool read_removals(struct bytes *rest,

@@ -25,6 +25,7 @@ struct cleaner {
     struct log *log;             /* a reference */
     struct segment **segments;   /* those of `run->files`, with references */
     uint64_t lsn;                /* `segments` are unchanged since this LSN */
+    uint64_t prepend_lsn;        /* of the log, when the compaction began */
     bool running;                /* a job is running */
     uint64_t began_ns, slice_ns; /* start of this compaction, and of this job */
     struct {
@@ -43,6 +44,12 @@ struct cleanable {
     uint64_t clean_bytes, dirty_bytes;
     bool overdue; /* a record is older than max.compaction.lag.ms */
 };
+
+/* A log that lacks older records keeps its tombstones: those records may come back. */
+static bool cleaner_has_all(const struct log *log)
+{
+    return log->first >= log->start && log->prepending == NULL;
+}
 
 /* `decided` is the last stable offset. */
 static bool may_compact(const struct log *log, uint32_t i, int64_t decided, int64_t now_ms)
@@ -89,7 +96,7 @@ static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
     map_each (node, &cleaner->store->logs) {
         struct log *log = container_of(node, struct log, node);
         if (!log->config.compact || log->clean_round == cleaner->round || log->damage != NULL ||
-            !list_empty(&log->ops)) {
+            !list_empty(&log->ops) || !cleaner_has_all(log)) {
             continue;
         }
         struct cleanable cleanable = cleaner_check(log, now_ms);
@@ -159,6 +166,7 @@ static bool cleaner_is_valid(const struct cleaner *cleaner)
     bool same = store_takes_changes(cleaner->store) && !cleaner->store->space.full &&
                 !log->deleted && log->truncation == NULL && log->config.compact &&
                 log->purge_limit >= run->compaction.config.purge_limit;
+    same = same && cleaner_has_all(log) && log->prepend_lsn == cleaner->prepend_lsn;
     for (size_t i = run->from; i < run->n_files && same; i++) {
         same = !cleaner->segments[i]->removed && cleaner->segments[i]->lsn <= cleaner->lsn;
     }
@@ -317,6 +325,7 @@ static void cleaner_begin(struct cleaner *cleaner, struct log *log,
     cleaner->run = run;
     cleaner->log = log_ref(log);
     cleaner->lsn = cleaner->store->checkpoints.saved_lsn;
+    cleaner->prepend_lsn = log->prepend_lsn;
     log->clean_round = cleaner->round;
     cleaner->began_ns = loop_now_ns(cleaner->store->loop);
     cleaner->read_bytes = cleaner->kept_bytes = 0;

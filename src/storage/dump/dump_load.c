@@ -145,7 +145,8 @@ static bool take_record(void *arg, const struct journal_record *record, uint64_t
     if (record->kind == JOURNAL_CREATE && d->topic == NULL) {
         d->topic = text_dup(text_part((const char *)record->payload.data, record->payload.len));
     }
-    if (d->topic == NULL || !dump_wants(s, text_of(d->topic), d->partition)) {
+    if (d->topic == NULL || !dump_wants(s, text_of(d->topic), d->partition) ||
+        record->kind == JOURNAL_PRODUCERS) {
         return true;
     }
     if (record->kind == JOURNAL_APPEND) {

@@ -257,7 +257,7 @@ int journal_record_next(struct bytes *rest, struct journal_record *ret_record)
     }
     uint64_t len = load_be32(from);
     uint8_t kind = from[4];
-    if (kind < JOURNAL_CREATE || kind > JOURNAL_DIRECT) {
+    if (kind < JOURNAL_CREATE || kind > JOURNAL_PRODUCERS) {
         return -EINVAL;
     }
     size_t header = journal_record_header(kind);

@@ -89,7 +89,7 @@ enum journal_kind {
     JOURNAL_EPOCH,
     JOURNAL_TRUNCATE, /* everything at and above `offset` is dropped */
     /* everything below `offset` is dropped; above the end: all. From level 8 on it may have a
-     * payload: the producers at that offset (producers_pack()) */
+     * payload: the length (uint32) of the producers at that offset, which precede it */
     JOURNAL_LOG_START,
     /* the log is deleted; with offset JOURNAL_KEEP_DIR its directory is renamed and kept */
     JOURNAL_DELETE,
@@ -100,6 +100,9 @@ enum journal_kind {
     /* like JOURNAL_APPEND, but the batches are in their segment already; payload: their last bytes,
      * which are not */
     JOURNAL_DIRECT,
+    /* from level 8 on; payload: the bytes from `offset` on of the producers (producers_pack()) of
+     * the JOURNAL_LOG_START that follows */
+    JOURNAL_PRODUCERS,
 };
 
 enum { JOURNAL_NO_EPOCH = -1, JOURNAL_KEEP_DIR = -1 };

@@ -49,6 +49,10 @@ static bool load_snapshot(const struct recovery *r, struct log *log)
     producers_init(all, r->store->seed);
     int error = log->snapshot >= 0 ? producers_load(all, dir, log->snapshot, &whole) : -ENOENT;
     free(dir);
+    if (error != 0 && !log->has_dir && log->producers_new) {
+        producers_free(all);
+        return true; /* log_restart() had no room for a snapshot, and the image has them all */
+    }
     if (error != 0) {
         producers_free(all);
         log_set_producers(log, NULL);

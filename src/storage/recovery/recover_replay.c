@@ -13,6 +13,7 @@
  * checkpoint as it is. */
 #include "recover.h"
 
+#include "storage/remote/restart_records.h"
 #include "storage/transactions/log_txns.h"
 #include "storage/segment/scan.h"
 #include "storage/truncate/log_op_job.h"
@@ -32,7 +33,7 @@ struct replay_log {
     struct log_summary summary; /* from the first pass */
     uint64_t skip;      /* appends, epochs and truncations up to this record number are void */
     struct log *log;    /* NULL: deleted, or not created yet */
-    struct buf parts;   /* of a batch that came in pieces */
+    struct buf parts;   /* of a batch or of producers that came in pieces */
     struct buf pending; /* bytes of `writing` that are not written yet */
     struct segment *writing;
     struct file *file; /* of `writing`; NULL: not open */
@@ -419,11 +420,12 @@ static void replay_start(struct recovery *r, struct replay_log *rl, int64_t offs
 }
 
 /* A log start with a payload: see log_restart(). */
-static void replay_restart(struct recovery *r, struct log *log, const struct journal_record *record)
+static void replay_restart(struct recovery *r, struct log *log, const struct journal_record *record,
+                           struct bytes packed)
 {
     char *dir = log_dir_path(log);
     if (log->start == record->offset && (log->has_dir || make_directory(r, log) == 0)) {
-        int error = producers_save_packed(dir, record->offset, record->payload);
+        int error = producers_save_packed(dir, record->offset, packed);
         if (error != 0 && !file_error_is_full(error)) {
             recovery_fail(r, error, "%s cannot be written", dir);
         }
@@ -431,7 +433,7 @@ static void replay_restart(struct recovery *r, struct log *log, const struct jou
     if (log->start == record->offset && log->end == record->offset) {
         struct producers *producers = mem_alloc(sizeof *producers);
         producers_init(producers, r->store->seed);
-        producers_unpack(producers, record->payload);
+        producers_unpack(producers, packed);
         log_install_producers(log, producers);
         log->producers_in_file = false;
     }
@@ -499,9 +501,14 @@ static void replay(struct recovery *r, const struct journal_record *record, uint
     }
     if (record->kind == JOURNAL_LOG_START) {
         replay_start(r, rl, record->offset, number <= rl->skip);
-        if (record->payload.len > 0) {
-            replay_restart(r, rl->log, record);
+        if (restart_is_whole(&rl->parts, record)) {
+            replay_restart(r, rl->log, record, buf_bytes(&rl->parts));
         }
+        buf_release(&rl->parts);
+        return;
+    }
+    if (record->kind == JOURNAL_PRODUCERS) {
+        restart_add_piece(&rl->parts, record);
         return;
     }
     if (record->kind == JOURNAL_EPOCH && record->epoch == JOURNAL_NO_EPOCH) {
@@ -560,6 +567,7 @@ static int replay_finish(struct recovery *r)
             if (error == 0 && rl->summary.last_direct > 0) {
                 error = recover_trim(r, rl->log);
             }
+            rl->log->start_lsn = r->reader.next_lsn - 1;
             for (uint32_t i = 0; i < rl->log->n_segments; i++) {
                 rl->log->segments[i]->lsn = rl->log->segments[i]->begun_lsn =
                     r->reader.next_lsn - 1;

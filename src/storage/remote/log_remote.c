@@ -1,4 +1,5 @@
-/* What a log does for its remote tier. log_restart() is a log operation (log_ops.c). */
+/* What a log does for its remote tier. log_restart() is a log operation (log_ops.c), and
+ * log_prepend() is in prepend.c. */
 #include "storage/internal.h"
 
 #include "storage/transactions/log_txns.h"
@@ -83,4 +84,21 @@ bool log_drop_local(struct log *log, const struct log_limits *limits)
         offset = log_expired_end(log, &covered);
     }
     return offset > log->start && log_move_start(log, offset, NULL, NULL) == 0;
+}
+
+void log_pack_producers_at(struct log *log, int64_t offset, size_t max, struct buf *out)
+{
+    size_t n;
+    struct aborted_txn *aborted = log_aborted(log, offset, offset, &n);
+    struct producer_txn *spanning = mem_zalloc_array(n, sizeof *spanning);
+    struct producers below;
+    for (size_t i = 0; i < n; i++) {
+        spanning[i] = (struct producer_txn){ aborted[i].producer_id, aborted[i].first };
+    }
+    producers_init(&below, log->store->seed);
+    producers_copy_below(log_producers(log), offset, max, spanning, n, &below);
+    producers_pack(&below, out);
+    producers_release(&below);
+    free(spanning);
+    free(aborted);
 }

@@ -38,6 +38,7 @@ void log_txns_free(struct log_txns *t)
         check(t->search == NULL);
         txns_release(&t->txns);
         free(t->ended);
+        free(t->pending);
         free(t);
     }
 }
@@ -169,6 +170,7 @@ struct aborted_txn *log_aborted(const struct log *log, int64_t from, int64_t to,
             break; /* transactions that end later began after `to` */
         }
     }
+    found = log_add_pending_aborted(log, from, to, found, &n);
     if (from < log->start && log->remote != NULL) {
         found = log->remote->add_aborted(log->remote, from, to, found, &n);
     }

@@ -37,6 +37,8 @@ struct log_txns {
     struct txns txns;
     struct ended_txn *ended; /* in order of their markers */
     size_t n_ended, cap_ended;
+    struct aborted_txn *pending; /* in order of their markers; see txn_prepend.c */
+    size_t n_pending, cap_pending;
     /* of the first `n_in_crc` aborted transactions, as encoded in files; before log_load_txns(),
      * the part of it that the checkpoint has */
     uint32_t crc;
@@ -77,6 +79,21 @@ void log_reopen_txns(struct log *log);
 
 /* Call after the segments of [from, to) were merged: a search may have to restart. */
 void log_compacted_txns(struct log *log, int64_t from, int64_t to);
+
+/* ---- prepended records ------------------------------------------------------------------------*/
+
+/* Adds the aborted transactions of the records that were put below `old_start`. */
+void log_prepend_txns(struct log *log, int64_t old_start, const struct aborted_txn *txns, size_t n);
+
+/* Appends one to the pending transactions. */
+void log_add_pending_txn(struct log *log, const struct aborted_txn *txn);
+
+/* Moves the pending transactions whose markers are committed to the aborted ones. */
+void log_settle_txns(struct log *log);
+
+/* Merges the pending transactions of [from, to) into the `*n` of the array, and returns it. */
+struct aborted_txn *log_add_pending_aborted(const struct log *log, int64_t from, int64_t to,
+                                            struct aborted_txn *found, size_t *n);
 
 /* ---- files ------------------------------------------------------------------------------------*/
 

@@ -12,7 +12,7 @@
  * A compacted segment is read from its .swap file, which replaces the other files once the record
  * is durable.
  *
- * A restart is a new log start whose record brings the producer state; a job saves that as a
+ * A restart is a new log start whose records bring the producer state; a job saves that as a
  * snapshot.
  *
  * One operation per log changes files at a time, and not during a segment write or a removal, or
@@ -21,6 +21,7 @@
 
 #include "log_op_job.h"
 #include "storage/checkpoint/checkpoint_format.h"
+#include "storage/remote/restart_records.h"
 #include "storage/transactions/log_txns.h"
 
 #include <errno.h>
@@ -234,6 +235,9 @@ static void finish_new_start(struct log_op *op)
     struct log *log = op->log;
     struct store *store = log->store;
     bool has_producers = op->job.producers_files.len > 0 && !log->deleted;
+    if (has_producers && prepend_is_busy(log)) {
+        return;
+    }
     if (has_producers && (log->writing != NULL || checkpoint_writing(store) ||
                           log_ops_deleting(store, log->topic, log->partition))) {
         return;
@@ -272,6 +276,8 @@ static void log_op_try(struct log_op *op)
         finish_new_start(op);
     } else if (op->is_noop) {
         log_op_finish(op, 0);
+    } else if (prepend_is_busy(log)) {
+        return;
     } else if (log->writing != NULL || checkpoint_writing(store) || remove_busy(log)) {
         return;
     } else if (op->kind == JOURNAL_TRUNCATE) {
@@ -426,6 +432,12 @@ static uint64_t truncate_tail(struct log *log, int64_t *offset)
     return dropped;
 }
 
+/* Returns true while only memory has the lower start of a log_prepend(). */
+static bool prepend_is_unsaved(const struct log *log)
+{
+    return log->prepend_lsn > log->store->checkpoints.saved_lsn;
+}
+
 int log_truncate(struct log *log, int64_t offset, void (*done)(void *arg, int error), void *arg)
 {
     struct store *store = log->store;
@@ -433,7 +445,7 @@ int log_truncate(struct log *log, int64_t offset, void (*done)(void *arg, int er
     if (!store_takes_changes(store)) {
         return -EIO;
     }
-    if (log->frozen) {
+    if (log->frozen || prepend_is_unsaved(log)) {
         return -EAGAIN;
     }
     direct_fall_back(log);
@@ -527,7 +539,7 @@ bool log_start_is_durable(const struct log *log)
             return false;
         }
     }
-    return true;
+    return !prepend_is_unsaved(log);
 }
 
 static void apply_new_start(struct log_op *op)
@@ -547,6 +559,7 @@ static void apply_new_start(struct log_op *op)
     }
     take_segments(op, 0, n);
     log_set_start(log, offset);
+    log->start_lsn = op->lsn;
     log->epochs_new |= epochs_trim(&log->epochs, offset);
     log->high_watermark = max_i64(log->high_watermark, offset);
     if (!tail_is_empty(&log->tail) || log->write_state != WRITE_NONE) {
@@ -577,19 +590,15 @@ int log_restart(struct log *log, int64_t offset, struct bytes producers)
     if (log->frozen || !list_empty(&log->ops)) {
         return -EAGAIN;
     }
+    if (!restart_has_room(store, producers.len)) {
+        return -EAGAIN;
+    }
     struct producers *table = mem_alloc(sizeof *table);
     struct buf packed = { 0 };
     producers_init(table, store->seed);
     producers_unpack(table, producers);
-    producers_trim(table, journal_payload_max(store->journal) / PRODUCER_PACKED_MAX);
     producers_pack(table, &packed);
-    int error = packed.len > 0 ? room_for(store, packed.len) : 0;
-    if (error != 0 && !room_for_urgent(store, packed.len)) {
-        producers_free(table);
-        buf_release(&packed);
-        return -EAGAIN;
-    }
-    uint64_t lsn = log_journal_payload(log, JOURNAL_LOG_START, offset, buf_bytes(&packed));
+    uint64_t lsn = restart_journal(log, offset, buf_bytes(&packed));
     struct log_op *op = log_op_add(log, JOURNAL_LOG_START, offset, lsn);
     op->job.producers_files = packed;
     apply_new_start(op);

@@ -36,6 +36,9 @@ static inline void remove_directory(struct store *store, char *path)
 /* Makes all removals due, because the disk is full. */
 void removals_make_room(struct store *store);
 
+/* Makes the removals of the log's segments due. Returns true if there are any. */
+bool removals_hasten(const struct log *log);
+
 /* Starts the next removal that is due. */
 void removals_work(struct store *store);
 

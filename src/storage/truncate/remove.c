@@ -103,6 +103,9 @@ void removals_work(struct store *store)
         struct removal *removal = container_of(link, struct removal, link);
         /* A deleted log's whole directory is removed. */
         if ((removal->log != NULL && removal->log->deleted) || is_superseded(removal)) {
+            if (removal->log->prepending != NULL) {
+                store_defer_work(store); /* it waits for this removal */
+            }
             remove_release(removal);
         } else if (store->removals.force ? removal->log != NULL : removal->due_ns <= now) {
             const struct log *log = removal->log;
@@ -126,6 +129,20 @@ void removals_make_room(struct store *store)
         container_of(link, struct removal, link)->due_ns = 0;
     }
     removals_changed(store);
+}
+
+bool removals_hasten(const struct log *log)
+{
+    bool some = false;
+    list_each (link, &log->store->removals.waiting) {
+        struct removal *removal = container_of(link, struct removal, link);
+        some |= removal->log == log;
+        if (removal->log == log && removal->due_ns != 0) {
+            removal->due_ns = 0;
+            removals_changed(log->store);
+        }
+    }
+    return some;
 }
 
 void removals_force(struct store *store)
