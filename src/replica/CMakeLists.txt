@@ -25,6 +25,7 @@ chronik_layer(replica
     follow/refetch.c
     follow/throttle.c
     remote/audit.c
+    remote/bundle_format.c
     remote/cache.c
     remote/commit.c
     remote/find.c
@@ -33,6 +34,10 @@ chronik_layer(replica
     remote/purge.c
     remote/read.c
     remote/restart.c
+    remote/restore.c
+    remote/restore_bundle.c
+    remote/restore_manifest.c
+    remote/restore_upload.c
     remote/storage.c
     remote/sweep.c
     remote/upload.c

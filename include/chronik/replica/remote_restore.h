@@ -13,7 +13,7 @@ struct remote_restore;
 
 struct remote_restore_report {
     /* 0; an error of struct bucket_result; -EBADMSG: a partition has no sound manifest; -ENOTSUP: a
-     * newer version wrote an object. */
+     * newer version wrote a manifest; -EINVAL, -ERANGE: the new id or epoch is not new. */
     int error;
     const char *message; /* with an error: the key, and what is wrong with it */
 
@@ -27,8 +27,8 @@ struct remote_restore_report {
     size_t n_bundled;    /* of them, with records from bundles */
     uint64_t bundled_bytes;
 
-    /* Of the last two kinds of partitions: the earliest and the latest time at which the last
-     * records of one were copied to the bucket. -1: there is no such partition. */
+    /* Of the last two kinds of partitions: the earliest and the latest timestamp at which one
+     * ends. -1: there is no such partition. */
     int64_t oldest_ms, newest_ms;
 };
 
