@@ -25,7 +25,9 @@ chronik_layer(replica
     follow/refetch.c
     follow/throttle.c
     remote/audit.c
+    remote/bundle.c
     remote/bundle_format.c
+    remote/bundle_purge.c
     remote/cache.c
     remote/commit.c
     remote/find.c

@@ -108,6 +108,7 @@ struct remote_storage {
 
     unsigned n_audits;
     struct remote_purge purge;
+    struct bundles *bundles; /* bundle.h; NULL before the probe */
 
     struct list blocks; /* of struct remote_block, the least recently used first */
     uint64_t block_bytes, manifest_bytes;
@@ -116,6 +117,7 @@ struct remote_storage {
         struct {
             uint64_t requests, bytes, errors;
         } of[REMOTE_TRAFFIC_KINDS];
+        uint64_t bundles, bundle_bytes;
         uint64_t missing, repaired, restarts;
     } stats;
 };
@@ -305,6 +307,7 @@ struct remote_leader {
      * when it reaches `mark`. */
     uint64_t copied_ns, mark_ns;
     int64_t mark;
+    int64_t bundled_end; /* of its last part in a bundle */
 
     int64_t wanted_start;
     int64_t retained_ms;  /* the time of the last retention */

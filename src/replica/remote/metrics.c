@@ -67,6 +67,8 @@ void remote_register_metrics(struct remote_storage *storage, struct metrics *met
     COUNTER("chronikd_remote_repaired_total", "Remote segments that were uploaded again.",
             repaired);
     COUNTER("chronikd_remote_skips_total", "Replicas that skipped what the bucket has.", restarts);
+    COUNTER("chronikd_remote_bundles_total", "Bundles written for restores.", bundles);
+    COUNTER("chronikd_remote_bundle_bytes_total", "Bytes of those bundles.", bundle_bytes);
 #undef COUNTER
     metrics_collector(metrics, remote_collect, storage);
 }

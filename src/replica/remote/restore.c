@@ -213,9 +213,9 @@ static bool restore_add_topic(struct remote_restore *restore, const struct image
     layers.topic = &topic->configs;
     topic_config_resolve(&layers, &config);
     bool is_copied = config.tiering.enabled || config.log.compact || topic->internal;
-    restore->topics[restore->n_topics++] = (struct restore_topic){
-        topic->id, &restore->partitions[restore->n_partitions], topic->n_partitions
-    };
+    restore->topics[restore->n_topics++] =
+        (struct restore_topic){ topic->id, &restore->partitions[restore->n_partitions],
+                                topic->n_partitions };
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         const struct image_remote *range = topic->partitions[i].remote;
         restore->partitions[restore->n_partitions++] = (struct restore_partition){

@@ -2,6 +2,7 @@
  *
  * A tick wakes every tiered partition, some in each turn of the loop, and then grants the flush to
  * the partition that has waited longest. An idle partition's step sends nothing. */
+#include "bundle.h"
 #include "internal.h"
 
 #include <errno.h>
@@ -134,6 +135,7 @@ static void storage_tick(struct timer *timer)
     storage->flush_candidate = NULL;
     cache_expire(storage);
     purge_tick(storage);
+    bundles_tick(storage);
     storage_wake_all(storage);
 }
 
@@ -202,6 +204,7 @@ void remote_storage_stop(struct replicas *r)
     timer_cancel(&storage->tick);
     timer_cancel(&storage->propose);
     loop_task_cancel(&storage->scan);
+    bundles_stop(storage);
     bucket_close(storage->bucket);
     storage->bucket = NULL;
     list_each (it, &storage->partitions) {

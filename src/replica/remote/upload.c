@@ -10,6 +10,7 @@
  *
  * What can go wrong: a write fails, and is repeated under the same key; the log cannot be read, or
  * its start has passed the upload, which is then given up. */
+#include "bundle.h"
 #include "internal.h"
 
 #include <chronik/storage/producers.h>
@@ -129,6 +130,37 @@ static void upload_give_up(struct upload *upload)
     upload_free(upload);
 }
 
+void upload_add_batches(struct loop *loop, struct chain *batches, struct remote_builder *builder,
+                        struct producers *table)
+{
+    int64_t now_ms = loop_wall_ms(loop);
+    for (size_t i = 0; i < batches->n; i++) {
+        struct batch batch;
+        for (struct bytes rest = batches->slices[i].bytes; rest.len > 0;
+             rest = bytes_part(rest, batch.raw.len, rest.len - batch.raw.len)) {
+            check(batch_parse(rest, &batch) == KAFKA_NONE);
+            remote_builder_add(builder, &batch);
+            if (table != NULL && batch.producer_id >= 0) {
+                producers_apply(table, &batch, now_ms);
+            }
+        }
+    }
+    loop_spend(loop, batches->len / 1024);
+    chain_release(batches);
+}
+
+struct slice upload_finish(const struct remote_leader *leader, int64_t base,
+                           struct remote_builder *builder, struct remote_segment *segment)
+{
+    size_t n_aborted;
+    struct aborted_txn *aborted = log_aborted(leader->rp->log, base, builder->end, &n_aborted);
+    struct slice object = remote_builder_finish(builder, aborted, n_aborted, segment);
+    free(aborted);
+    segment->name.epoch = leader->epoch;
+    segment->created_ms = max_i64(loop_wall_ms(leader->rp->storage->loop), 0);
+    return object;
+}
+
 static void upload_seal(struct upload *upload)
 {
     struct remote_leader *leader = upload->leader;
@@ -141,13 +173,8 @@ static void upload_seal(struct upload *upload)
         upload_give_up(upload);
         return;
     }
-    size_t n_aborted;
-    struct aborted_txn *aborted = log_aborted(rp->log, base, end, &n_aborted);
     upload->last_epoch = upload->builder.last_epoch;
-    upload->object = remote_builder_finish(&upload->builder, aborted, n_aborted, segment);
-    free(aborted);
-    segment->name.epoch = leader->epoch;
-    segment->created_ms = max_i64(loop_wall_ms(rp->storage->loop), 0);
+    upload->object = upload_finish(leader, base, &upload->builder, segment);
     loop_random(rp->storage->loop, &segment->name.mark, sizeof segment->name.mark);
     if (upload->table != NULL) {
         producers_expire(upload->table, segment->created_ms, rp->storage->config.producer_ms);
@@ -166,7 +193,6 @@ static void upload_take(struct log_read *read, int error)
     struct upload *upload = container_of(read, struct upload, read);
     struct remote_partition *rp = upload->leader->rp;
     struct chain *batches = &read->batches;
-    int64_t now_ms = loop_wall_ms(rp->storage->loop);
     bool has_read = batches->len > 0;
     if (error != 0 || log_local_start(rp->log) > read->offset ||
         !log_knows_aborted(rp->log, read->offset, batches)) {
@@ -174,19 +200,7 @@ static void upload_take(struct log_read *read, int error)
         upload_give_up(upload);
         return;
     }
-    for (size_t i = 0; i < batches->n; i++) {
-        struct batch batch;
-        for (struct bytes rest = batches->slices[i].bytes; rest.len > 0;
-             rest = bytes_part(rest, batch.raw.len, rest.len - batch.raw.len)) {
-            check(batch_parse(rest, &batch) == KAFKA_NONE);
-            remote_builder_add(&upload->builder, &batch);
-            if (upload->table != NULL && batch.producer_id >= 0) {
-                producers_apply(upload->table, &batch, now_ms);
-            }
-        }
-    }
-    loop_spend(rp->storage->loop, batches->len / 1024);
-    chain_release(batches);
+    upload_add_batches(rp->storage->loop, batches, &upload->builder, upload->table);
     bool is_full = upload != upload->leader->repair &&
                    remote_builder_bytes(&upload->builder) >= rp->storage->config.segment_bytes;
     if (has_read && !is_full && upload->builder.end < upload->below) {
@@ -250,8 +264,7 @@ void upload_begin_repair(struct remote_leader *leader, const struct remote_segme
 
 /* ---- deciding ---------------------------------------------------------------------------------*/
 
-/* Returns true while remote.copy.lag.ms and remote.copy.lag.bytes let the records wait. */
-static bool uploads_may_lag(const struct topic_config *topic, uint64_t age_ns, uint64_t bytes)
+bool uploads_may_lag(const struct topic_config *topic, uint64_t age_ns, uint64_t bytes)
 {
     const struct tiering_config *c = &topic->tiering;
     int64_t local_ms =
