@@ -31,10 +31,14 @@ chronik_layer(replica
     remote/cache.c
     remote/commit.c
     remote/find.c
+    remote/manifest_load.c
     remote/metrics.c
+    remote/mount.c
+    remote/owner.c
     remote/partition.c
     remote/purge.c
     remote/read.c
+    remote/recall.c
     remote/restart.c
     remote/restore.c
     remote/restore_bundle.c
