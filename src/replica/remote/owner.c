@@ -26,7 +26,7 @@ static void owner_arrived(struct bucket_request *req, const struct bucket_result
         diag_error(r->diag, DIAG_REPLICA,
                    "the cluster %.*s has taken over this cluster's objects in the bucket; nothing "
                    "is copied or deleted any more, and the disks keep all that they have",
-                   TEXT_ARG(text_part(id, min_u64(id.len, 64))));
+                   (int)min_u64(id.len, 64), id.data);
     }
     if (storage->is_probed == owner->is_foreign) {
         storage->is_probed = !owner->is_foreign;
