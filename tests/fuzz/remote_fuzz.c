@@ -1,8 +1,10 @@
-/* The objects of tiered storage. The input is tried as a key, a manifest and the index of a remote
- * segment; its magic, version and checksum are put right first.
+/* The objects of tiered storage. The input is tried as a key, a manifest, the index of a remote
+ * segment and a bundle; its magic, version and checksum are put right first.
  *
  * Nothing crashes; what is accepted is encoded to the same bytes; and each offset of an index is in
  * the row that the search finds. */
+#include "replica/remote/bundle_format.c" /* needs nothing else of its layer */
+
 #include <chronik/base/crc32c.h>
 #include <chronik/storage/producers.h>
 #include <chronik/storage/remote_format.h>
@@ -57,8 +59,46 @@ static void fuzz_index(uint8_t *data, size_t size)
     remote_index_verify(&index, 0, index.n_rows, bytes_of(data, size));
 }
 
+/* The first byte is the number of parts. */
+static void fuzz_bundle(const uint8_t *input, size_t size)
+{
+    size_t len = BUNDLE_HEADER + (size_t)input[0] * BUNDLE_ENTRY;
+    if (len >= size) {
+        return;
+    }
+    uint8_t *data = mem_dup(input, size), *at = data + size - len;
+    struct bytes parts = bytes_of(data + 1, size - 1 - len), batches;
+    struct bundle_name name = { .parts_len = (uint32_t)parts.len,
+                                .directory_len = (uint32_t)len,
+                                .mark = load_be32(at + 12) };
+    struct bundle_directory directory;
+    struct bundle_builder again = { 0 };
+    struct remote_index index;
+    memcpy(at, "CKrb\0\0\0\1", 8);
+    store_be32(at + 8, crc32c(0, at + 12, len - 12));
+    if (bundle_directory_parse(bytes_of(at, len), &name, &directory) == 0) {
+        for (uint32_t i = 0; i < directory.n_parts; i++) {
+            struct bundle_part part = bundle_directory_part(&directory, i);
+            const struct remote_segment *s = &part.segment;
+            bundle_builder_add(&again, &part, bytes_part(parts, part.at, s->index_len + s->bytes));
+            part.segment.index_crc = crc32c(0, parts.data + part.at, s->index_len);
+            bundle_part_open(parts, &part, &index, &batches);
+        }
+        struct slice object = bundle_builder_finish(&again, &name);
+        check(bytes_equal(object.bytes, bytes_of(data + 1, size - 1)));
+        blob_unref(object.blob);
+    }
+    free(data);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    struct bundle_name bundle;
+    if (bundle_name_parse(text_part((const char *)data, size), &bundle)) {
+        char *key = bundle_key("", &bundle);
+        check(strlen(key) <= size && memcmp(key, data, strlen(key)) == 0);
+        free(key);
+    }
     struct remote_name name;
     if (remote_name_parse(text_part((const char *)data, size), &name)) {
         char *key = remote_key("", &name);
@@ -67,6 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     if (size >= 24) {
         uint8_t *copy = mem_dup(data, size);
+        fuzz_bundle(data, size);
         fuzz_index(copy, size);
         fuzz_manifest(copy, size);
         free(copy);
