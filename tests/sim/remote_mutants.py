@@ -72,8 +72,8 @@ MUTANTS = {
     ),
     "objects-are-deleted-without-the-delay (T5)": (
         "src/replica/remote/audit.c",
-        "    return is_aged;",
-        "    return true;",
+        "    return audit_mark(audit, text, sweep->size);",
+        "    return audit_mark(audit, text, sweep->size) || true;",
         LIVES,
     ),
     "a-replica-skips-without-producers (T6)": (

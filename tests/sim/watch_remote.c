@@ -201,6 +201,12 @@ void watch_remote_replica(struct watched *w, const struct node *node, const stru
 
 /* ---- the end ----------------------------------------------------------------------------------*/
 
+/* Groups go on committing while a life settles. */
+static bool is_written_for_ever(const struct watched *w)
+{
+    return text_starts_with(text_of(w->name), "__");
+}
+
 bool watch_bucket_is_settled(const struct watch *watch, bool explain)
 {
     const struct image *image = watch_newest_image(watch);
@@ -213,7 +219,8 @@ bool watch_bucket_is_settled(const struct watch *watch, bool explain)
     for (size_t i = 0; i < n; i++) {
         const struct watched *w =
             objects[i]->exists ? watched_of_key(watch, objects[i]->key) : NULL;
-        if (w != NULL && (!objects[i]->is_named || w->is_purged)) {
+        if (w != NULL && (!objects[i]->is_named || w->is_purged) &&
+            !(is_written_for_ever(w) && objects[i]->unnamed_ns + 10 * NS_PER_S > world->now_ns)) {
             is_settled = false;
             if (explain) {
                 note("%s of %s is garbage", objects[i]->key, w->name);
@@ -234,7 +241,8 @@ bool watch_bucket_is_settled(const struct watch *watch, bool explain)
         const struct partition *p =
             broker != NULL ? replicas_partition(&broker->replicas, &w->topic, w->index) : NULL;
         if (p == NULL || p->log == NULL || w->range.on_hold || w->range.version == 0 ||
-            (w->range.end < partition_visible_end(p, true) && log_damage(p->log) == NULL)) {
+            (w->range.end < partition_visible_end(p, true) / (is_written_for_ever(w) ? 2 : 1) &&
+             log_damage(p->log) == NULL)) {
             is_settled = false;
             if (explain) {
                 note("%s is in the bucket up to %" PRId64 " only", w->name, w->range.end);

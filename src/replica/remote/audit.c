@@ -1,8 +1,9 @@
 /* A leader compares the objects of its partition with its manifest.
  *
  * Garbage is deleted (rules T5 and T8): what a lower or this leader epoch has written, the range
- * does not name, and no upload or commit in progress can still bring into it. An object that the
- * range once named stays for chronik.remote.delete.delay.ms, for replicas with older metadata.
+ * does not name, and no upload or commit in progress can still bring into it. One sweep marks it,
+ * and the next one deletes it, chronik.remote.delete.delay.ms later: replicas with older metadata
+ * may still read it.
  *
  * A segment that the list lacks is read to make sure, since lists may lag, and is uploaded again if
  * the disk still has its records (rule T11).
@@ -13,7 +14,7 @@
 
 #include <inttypes.h>
 
-enum { AUDITS_MAX = 8, AUDIT_IDLE_DELAYS = 720 };
+enum { AUDITS_MAX = 8, AUDIT_IDLE_DELAYS = 720, AUDIT_MARKS_MAX = 65536 };
 
 static uint64_t audit_delay(const struct remote_leader *leader)
 {
@@ -23,12 +24,8 @@ static uint64_t audit_delay(const struct remote_leader *leader)
 void audit_soon(struct remote_leader *leader)
 {
     struct audit *audit = &leader->audit;
-    uint64_t now_ns = remote_now(leader->rp->storage);
-    if (audit->due_ns > now_ns + audit_delay(leader)) {
-        audit->due_ns = now_ns + audit_delay(leader);
-        audit->mark = leader->rp->range;
-        audit->mark_ns = now_ns;
-    }
+    audit->due_ns = min_u64(audit->due_ns, remote_now(leader->rp->storage) + audit_delay(leader));
+    audit->has_left_garbage = true;
 }
 
 /* ---- garbage ----------------------------------------------------------------------------------*/
@@ -55,25 +52,25 @@ static bool audit_is_pending(const struct remote_leader *leader, const struct re
            (next != NULL && (remote_name_equal(&next->name, name) || audit_is_leaf_of(next, name)));
 }
 
-/* Returns true if no range since the aged one has named this object, which the current range does
- * not name. */
-static bool audit_is_aged(const struct audit *audit, const struct image_remote *range,
-                          const struct remote_name *name)
+static int audit_compare_marks(const void *a, const void *b)
 {
-    const struct image_remote *aged = &audit->aged;
-    if (name->is_manifest) {
-        struct remote_name then = remote_manifest_name(aged);
-        return name->base > range->version ||
-               (name->base <= aged->version && !remote_name_equal(name, &then));
+    return memcmp(a, b, sizeof(uint64_t));
+}
+
+/* Returns true if the last sweep has marked the object; else marks it. */
+static bool audit_mark(struct audit *audit, struct text name, uint64_t size)
+{
+    uint64_t hash = hash_bytes(0, name.data, name.len);
+    if (audit->marked.len > 0 && bsearch(&hash, audit->marked.data, audit->marked.len / sizeof hash,
+                                         sizeof hash, audit_compare_marks) != NULL) {
+        return true;
     }
-    if (aged->version == 0) {
-        return false;
+    if (audit->n_garbage++ < AUDIT_MARKS_MAX) {
+        buf_put(&audit->marking, &hash, sizeof hash);
     }
-    if (image_remote_is_on(range) && name->end > range->start) {
-        return aged->version >= audit->replaced;
-    }
-    return image_remote_is_on(aged) ? name->end <= aged->start
-                                    : aged->version == range->version || name->end <= range->start;
+    audit->garbage_bytes += size;
+    audit->has_left_garbage = true;
+    return false;
 }
 
 static bool audit_is_garbage(struct sweep *sweep, struct text text)
@@ -119,11 +116,7 @@ static bool audit_is_garbage(struct sweep *sweep, struct text text)
     if (name.epoch > leader->epoch || audit_is_pending(leader, &name)) {
         return false;
     }
-    bool is_aged = audit_is_aged(audit, &rp->range, &name);
-    audit->has_left_garbage |= !is_aged;
-    audit->n_garbage += !is_aged;
-    audit->garbage_bytes += is_aged ? 0 : sweep->size;
-    return is_aged;
+    return audit_mark(audit, text, sweep->size);
 }
 
 static void audit_swept(struct sweep *sweep, int error)
@@ -134,7 +127,6 @@ static void audit_swept(struct sweep *sweep, int error)
     rp->storage->n_audits--;
     remote_wake(rp);
     if (error != 0) {
-        audit->due_ns = 0;
         audit->newer.base = audit->only_looks ? 0 : audit->newer.base;
         remote_back_off(rp->storage, &audit->backoff);
         return;
@@ -145,9 +137,17 @@ static void audit_swept(struct sweep *sweep, int error)
         return;
     }
     bool is_same = rp->range.version == audit->before.version;
-    bool is_clean = is_same && !audit->has_left_garbage && audit->aged.version > 0 &&
-                    audit->mark.version == rp->range.version && leader->n_uploads == 0;
-    audit->due_ns = audit->mark_ns + audit_delay(leader) * (is_clean ? AUDIT_IDLE_DELAYS : 1);
+    bool is_clean = audit->has_swept && !audit->has_left_garbage && leader->n_uploads == 0;
+    audit->due_ns =
+        remote_now(rp->storage) + audit_delay(leader) * (is_clean ? AUDIT_IDLE_DELAYS : 1);
+    audit->has_swept = true;
+    buf_release(&audit->marked);
+    audit->marked = audit->marking;
+    audit->marking = (struct buf){ 0 };
+    if (audit->marked.len > 0) {
+        qsort(audit->marked.data, audit->marked.len / sizeof(uint64_t), sizeof(uint64_t),
+              audit_compare_marks);
+    }
     if (rp->range.manifest > 0 && rp->current.manifest != NULL) {
         const struct manifest *manifest = rp->current.manifest;
         size_t n_leaves = 0;
@@ -182,12 +182,7 @@ static void audit_sweep(struct remote_leader *leader, bool only_looks)
 {
     struct remote_partition *rp = leader->rp;
     struct audit *audit = &leader->audit;
-    uint64_t now_ns = remote_now(rp->storage);
-    if (audit->mark.version == 0 || now_ns >= audit->mark_ns + audit_delay(leader)) {
-        audit->aged = audit->mark;
-        audit->mark = rp->range;
-        audit->mark_ns = now_ns;
-    }
+    buf_clear(&audit->marking);
     audit->before = rp->range;
     audit->only_looks = only_looks;
     audit->has_left_garbage = audit->has_seen_manifest = false;
@@ -317,5 +312,7 @@ void audit_release(struct remote_leader *leader)
     leader->rp->storage->n_audits -= audit->sweep.storage != NULL;
     sweep_stop(&audit->sweep);
     bucket_cancel(&audit->check);
+    buf_release(&audit->marked);
+    buf_release(&audit->marking);
     manifest_load_set(&audit->newer_load, NULL);
 }

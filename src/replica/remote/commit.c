@@ -89,7 +89,7 @@ void commit_release(struct remote_leader *leader)
     manifest_free(commit->manifest);
     commit->manifest = NULL;
     commit->n_uploads = 0;
-    commit->has_repair = commit->replaces = false;
+    commit->has_repair = commit->has_new_leaves = false;
     commit->phase = COMMIT_IDLE;
 }
 
@@ -100,12 +100,9 @@ bool commit_applied(struct remote_leader *leader)
     if (commit->phase != COMMIT_PROPOSING || commit->range.version != rp->range.version) {
         return false;
     }
-    if (commit->replaces) {
-        leader->audit.replaced = rp->range.version;
-    }
     if (commit->manifest != NULL) {
         leader->needs_manifest = commit->manifest->start < rp->range.start;
-        leader->needs_leaves &= !commit->replaces || commit->has_repair;
+        leader->needs_leaves &= !commit->has_new_leaves;
         leader->is_rewriting &= commit->n_uploads == 0;
         leader->first_bytes = commit->manifest->segments[0].bytes;
         leader->audit.newer.base = 0;
@@ -271,8 +268,7 @@ static void commit_write(struct remote_leader *leader, const struct manifest *ba
                manifest->n_segments * sizeof *manifest->segments);
     }
     commit->has_repair = repair != NULL && repair->state == UPLOAD_STORED;
-    commit->replaces = commit->has_repair || leader->needs_leaves ||
-                       (leader->is_rewriting && n > 0) || leader->audit.newer.base > 0;
+    commit->has_new_leaves = leader->needs_leaves;
     size_t repaired = commit->has_repair ? manifest_find(manifest, repair->segment.name.end - 1)
                                          : manifest->n_segments;
     if (repaired < manifest->n_segments &&

@@ -346,7 +346,7 @@ struct commit {
     struct manifest *manifest; /* the new one; NULL: the range keeps its manifest, or has none */
     unsigned n_uploads;        /* the leading uploads that it lists */
     bool has_repair;
-    bool replaces;             /* it leaves out objects with records above its start */
+    bool has_new_leaves;       /* none is of the last manifest */
     struct image_remote range; /* while it is proposed */
     struct list link;          /* in storage->proposals */
     struct bucket_request req;
@@ -359,12 +359,9 @@ struct audit {
     uint64_t due_ns;
     struct remote_backoff backoff;
 
-    /* What the range had left behind at `mark_ns` may be deleted once the delay is over. `aged` is
-     * such a range whose delay is over; its version is 0 if there is none. */
-    struct image_remote mark, aged;
-    uint64_t mark_ns;
-    int64_t replaced; /* the version of the last range that has replaced segments with others */
-
+    /* Hashes of the garbage that the last sweep has left, sorted, and that the running one has. */
+    struct buf marked, marking;
+    bool has_swept;
     uint64_t n_garbage, garbage_bytes; /* that the last sweep has left */
 
     /* Of the running sweep: */
