@@ -38,6 +38,7 @@ struct replica_seen {
     int64_t high_watermark;    /* while it leads */
     int64_t start;             /* durable log start, as last seen */
     int32_t leads_epoch;       /* -1: it does not */
+    int64_t known_end;         /* as comparable_from() saw it last */
     int64_t producers_end;     /* where its producers were last looked at, */
     uint64_t producers_cuts;   /* and how often the log had been cut by then */
     int64_t coordinator_end;   /* where the coordinator in it was last looked at, */
@@ -79,6 +80,10 @@ struct watched {
     struct image_remote range; /* the newest on any node, */
     struct stored **named;     /* and the objects that it names */
     size_t n_named, cap_named;
+    struct {
+        int64_t offset, leader_end; /* the highest ones, when replicas have skipped */
+        size_t n_leaders;           /* at the first time */
+    } seed;
     int64_t off_start; /* the start of the last range that was turned off */
     bool is_compacted, has_deletions;
     bool is_purged;    /* its topic is deleted, and its objects may go */

@@ -79,10 +79,28 @@ static uint64_t hash_of(const struct producers *producers, int64_t log_start)
     return hash;
 }
 
+/* Returns the offset from which replicas know the same batches. A seed lacks those that later ones
+ * have displaced from the leader's window, which shows until the replica has these later ones; for
+ * ever, if a new leader has not. */
+static int64_t comparable_from(struct watched *w, struct replica_seen *r, const struct log *log)
+{
+    if (w->prefix != NULL && r->known_end < log->start) {
+        w->seed.offset = max_i64(w->seed.offset, log->start);
+        w->seed.n_leaders = w->seed.n_leaders > 0 ? w->seed.n_leaders : w->n_leaders;
+        for (size_t i = 0; i < NODES_MAX; i++) {
+            w->seed.leader_end = max_i64(w->seed.leader_end, w->replicas[i].end);
+        }
+    }
+    r->known_end = log->end;
+    bool is_exact = w->seed.n_leaders == w->n_leaders && log->end >= w->seed.leader_end;
+    return is_exact ? log->first : max_i64(log->first, w->seed.offset);
+}
+
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,
                      const struct log *log)
 {
     const struct seen_batch *last = last_batch(r, log);
+    int64_t from = comparable_from(w, r, log);
     if (world->rested_ms > 0) {
         return; /* each node forgets producers when it comes to it */
     }
@@ -96,8 +114,8 @@ void watch_producers(struct watched *w, const struct node *node, struct replica_
     r->producers_cuts = log->n_truncations;
     const struct known_state now = {
         .last = *last,
-        .start = log->first,
-        .hash = log->producers != NULL ? hash_of(log->producers, log->first) : 0,
+        .start = from,
+        .hash = log->producers != NULL ? hash_of(log->producers, from) : 0,
         .seen_on = node->id,
     };
     know_state(&w->producers, w, &now, "producers");

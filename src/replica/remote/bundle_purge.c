@@ -13,17 +13,6 @@
 
 enum { BUNDLES_KNOWN_MAX = 100000 };
 
-static bool bundle_purge_is_ours(const struct replicas *r, const struct image *image)
-{
-    for (size_t i = 0; i < image_broker_count(image); i++) {
-        const struct image_broker *broker = image_broker_at(image, i);
-        if (!broker->fenced && (broker->bucket == NULL || broker->bucket[0] != '\0')) {
-            return broker->id == r->node_id;
-        }
-    }
-    return false;
-}
-
 /* A restore leaves out the parts of leader epochs before its manifest's. */
 static bool bundle_part_is_needed(const struct replicas *r, const struct bundle_part *part)
 {
@@ -168,8 +157,7 @@ void bundle_purge_tick(struct bundles *bundles)
     struct remote_storage *storage = bundles->storage;
     struct bundle_purge *purge = &bundles->purge;
     const struct image *image = meta_image(storage->replicas->meta);
-    if (!remote_storage_may_write(storage->replicas) ||
-        !bundle_purge_is_ours(storage->replicas, image)) {
+    if (!remote_storage_may_write(storage->replicas) || !purge_is_ours(storage->replicas, image)) {
         bundle_purge_release(bundles);
         return;
     }

@@ -474,7 +474,8 @@ void mount_release(struct remote_leader *leader);
 void recall_step(struct remote_partition *rp);
 void recall_cancel(struct remote_partition *rp);
 
-/* purge.c */
+/* purge.c. purge_is_ours(): this node deletes what belongs to no leader. */
+bool purge_is_ours(const struct replicas *r, const struct image *image);
 void purge_tick(struct remote_storage *storage);
 void purge_release(struct remote_storage *storage);
 

@@ -49,7 +49,7 @@ static void purge_follow(struct remote_storage *storage, const struct image *ima
     purge->n_topics = n;
 }
 
-static bool purge_is_ours(const struct replicas *r, const struct image *image)
+bool purge_is_ours(const struct replicas *r, const struct image *image)
 {
     for (size_t i = 0; i < image_broker_count(image); i++) {
         const struct image_broker *broker = image_broker_at(image, i);
