@@ -57,7 +57,6 @@ chronik_layer(storage
     remote/prepend_job.c
     remote/remote_name.c
     remote/remote_segment.c
-    remote/restart_records.c
     segment/files.c
     segment/index.c
     segment/index_load.c
@@ -76,6 +75,7 @@ chronik_layer(storage
     truncate/discard.c
     truncate/backup.c
     truncate/remove.c
+    truncate/restart_records.c
     truncate/retention.c
     truncate/log_ops.c
     truncate/log_op_job.c

@@ -332,6 +332,13 @@ static inline bool log_is_blank(const struct log *log)
     return log->start == log->end && log->n_segments == 0;
 }
 
+static inline void log_forget_hints(struct log *log)
+{
+    for (unsigned i = 0; i < countof(log->hints); i++) {
+        log->hints[i].offset = -1;
+    }
+}
+
 /* Appends a new segment, and closes the previous one. */
 struct segment *log_add_segment(struct log *log, int64_t base);
 

@@ -29,9 +29,7 @@ struct log *log_new(struct store *store, const struct uuid *topic_id, struct tex
     list_init(&log->ops);
     list_init(&log->op_waits);
     list_init(&log->dir_link);
-    for (unsigned i = 0; i < countof(log->hints); i++) {
-        log->hints[i].offset = -1;
-    }
+    log_forget_hints(log);
     return log;
 }
 

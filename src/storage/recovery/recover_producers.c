@@ -66,12 +66,24 @@ static bool load_snapshot(const struct recovery *r, struct log *log)
     return true;
 }
 
+/* A checkpoint may have begun before log_restart() made the directory for its snapshot. */
+static void find_restart_dir(struct log *log)
+{
+    char *dir = log_dir_path(log);
+    struct uuid id;
+    log->has_dir = log_dir_id(dir, &id) == 0 && uuid_equal(&id, &log->topic_id);
+    free(dir);
+}
+
 void recovery_load_producers(struct recovery *r)
 {
     map_each (node, &r->store->logs) {
         struct log *log = container_of(node, struct log, node);
         log->producers_in_file =
             log->producers_in_file && !load_snapshot(r, log) && producers_from_files(r, log) != 0;
+        if (!log->has_dir && log->snapshot >= 0) {
+            find_restart_dir(log);
+        }
     }
 }
 

@@ -13,10 +13,10 @@
  * checkpoint as it is. */
 #include "recover.h"
 
-#include "storage/remote/restart_records.h"
 #include "storage/transactions/log_txns.h"
 #include "storage/segment/scan.h"
 #include "storage/truncate/log_op_job.h"
+#include "storage/truncate/restart_records.h"
 
 #include <errno.h>
 

@@ -130,6 +130,7 @@ static void prepend_install(struct prepending *op)
         log_put_segment(log, i, job->segments[i]);
     }
     job->n_segments = 0;
+    log_forget_hints(log); /* they may be of earlier segments with the same bases */
     log_set_start(log, job->start);
     log->compacted = min_i64(log->compacted, job->start);
     prepend_epochs(log, &job->epochs);

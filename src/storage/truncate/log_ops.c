@@ -20,8 +20,8 @@
 #include "storage/internal.h"
 
 #include "log_op_job.h"
+#include "restart_records.h"
 #include "storage/checkpoint/checkpoint_format.h"
-#include "storage/remote/restart_records.h"
 #include "storage/transactions/log_txns.h"
 
 #include <errno.h>
@@ -392,13 +392,6 @@ static void take_segments(struct log_op *op, uint32_t from, uint32_t n)
     log_take_segments(op->log, from, n);
 }
 
-static void forget_hints(struct log *log)
-{
-    for (unsigned i = 0; i < countof(log->hints); i++) {
-        log->hints[i].offset = -1;
-    }
-}
-
 /* Truncates the tail, and lowers `*offset` to the start of the batch that held it. Returns the
  * bytes dropped. */
 static uint64_t truncate_tail(struct log *log, int64_t *offset)
@@ -459,7 +452,7 @@ int log_truncate(struct log *log, int64_t offset, void (*done)(void *arg, int er
     op->is_noop = is_noop;
     log->n_truncations++;
     store->stats.truncations++;
-    forget_hints(log);
+    log_forget_hints(log);
 
     uint32_t keep = log->n_segments;
     while (keep > 0 && log->segments[keep - 1]->base >= offset) {
@@ -516,7 +509,7 @@ void log_replace(struct log *log, uint32_t from, uint32_t n, struct segment *seg
     files_take(&store->files, segment, file);
     /* Tail entries of the replaced segments no longer match the file. */
     tail_drop(&log->tail, &store->slabs, tail_find(&log->tail, end));
-    forget_hints(log);
+    log_forget_hints(log);
 }
 
 static void log_clear(struct log *log, int64_t offset)

@@ -1,11 +1,14 @@
 /* Random operations on a store, compared with a model in memory: appends small and large, with and
- * without producers, truncations, new log starts, deletions and re-creations, compactions, clean
+ * without producers, truncations, new log starts, prepended records,
+ * deletions and re-creations, compactions, clean
  * stops, crashes.
  *
  * A crash may lose what was not durable, in order: what is found must be the state after some
  * prefix of the operations since all was known to be durable, and hold everything acknowledged. */
 #include "dump_fixture.h"
 #include "store_fixture.h"
+
+#include <chronik/storage/log_remote.h>
 
 enum { LOGS = 4, PRODUCERS = 100, ACTIVE = 3, WINDOW = 5 };
 
@@ -37,6 +40,7 @@ struct world {
     size_t n_past[LOGS], cap_past[LOGS];
     int32_t sequence[LOGS][PRODUCERS];
     unsigned waiting; /* for cuts */
+    struct log_prepend prepend;
 };
 
 static const struct log_config SMALL = {
@@ -454,12 +458,9 @@ static void find_state(struct world *w, unsigned i)
              log ? (long long)log_start_offset(log) : -1, log ? (long long)log_end(log) : -1);
 }
 
-static void op_crash(struct world *w)
+static void crash(struct world *w)
 {
     int64_t durable[LOGS];
-    if (prng_percent(&w->prng, 50)) {
-        settle(w);
-    }
     for (unsigned i = 0; i < LOGS; i++) {
         struct log *log = log_of(w, i);
         durable[i] = log != NULL && w->waiting == 0 ? log_durable_end(log) : -1;
@@ -482,6 +483,77 @@ static void op_crash(struct world *w)
     store_each(w->fx.store, configure, NULL);
 }
 
+static void op_crash(struct world *w)
+{
+    if (prng_percent(&w->prng, 50)) {
+        settle(w);
+    }
+    crash(w);
+}
+
+/* ---- prepending -------------------------------------------------------------------------------*/
+
+static void prepend_done(struct log_prepend *prepend, int error)
+{
+    fixture_done(&container_of(prepend, struct world, prepend)->fx, error);
+}
+
+/* Offers all batches from a random offset below the start on. Returns false if there is none. */
+static bool choose_prepend(struct world *w, const struct model *m)
+{
+    int64_t low = m->end;
+    size_t k = m->n;
+    while (k > 0 && m->batches[k - 1].base + m->batches[k - 1].n == low) {
+        low = m->batches[--k].base;
+    }
+    if (low >= m->start) {
+        return false;
+    }
+    w->prepend.start = low + (int64_t)prng_below(&w->prng, (uint64_t)(m->start - low));
+    w->prepend.done = prepend_done;
+    for (; k < m->n; k++) {
+        struct buf raw = fixture_batch(&w->fx, m->batches[k].first, m->batches[k].n, 100);
+        batch_stamp(raw.data, m->batches[k].base, 1);
+        chain_put(&w->prepend.batches, raw.data, raw.len);
+        buf_release(&raw);
+    }
+    return true;
+}
+
+/* The log goes on meanwhile, or crashes. */
+static void op_prepend(struct world *w, unsigned i)
+{
+    struct log *log = log_of(w, i);
+    struct model *m = &w->now[i];
+    bool crashes = prng_percent(&w->prng, 40);
+    w->fx.done = false;
+    if (log == NULL || !choose_prepend(w, m) || log_prepend(log, &w->prepend) != -EINPROGRESS) {
+        return;
+    }
+    trace(w, "prepend", i, w->prepend.start);
+    while (!crashes && !w->fx.done) {
+        op_append(w, (unsigned)prng_below(&w->prng, LOGS));
+        fixture_run_ms(&w->fx, 1);
+    }
+    if (crashes) {
+        fixture_run_ms(&w->fx, prng_below(&w->prng, 8));
+    }
+    assert_true(!w->fx.done || w->fx.done_error == 0);
+    for (size_t k = 0; k < m->n && m->batches[k].base < m->start; k++) {
+        m->batches[k].producer = -1;
+    }
+    m->start = w->prepend.start;
+    if (w->fx.done) {
+        forget_past(w, i);
+    }
+    remember(w, i);
+    if (crashes) {
+        crash(w);
+    } else {
+        settle(w);
+    }
+}
+
 /* ---- the whole --------------------------------------------------------------------------------*/
 
 static void step(struct world *w)
@@ -491,8 +563,10 @@ static void step(struct world *w)
         fixture_run(&w->fx, no_cut);
         resume_sequences(w, i);
     }
-    if (dice < 700) {
+    if (dice < 680) {
         op_append(w, i);
+    } else if (dice < 700) {
+        op_prepend(w, i);
     } else if (dice < 780) {
         fixture_run_ms(&w->fx, prng_below(&w->prng, 4));
     } else if (dice < 830) {

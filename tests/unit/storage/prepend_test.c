@@ -236,14 +236,15 @@ static void offsets_may_have_gaps(void **state)
     assert_int_equal(prepend(fx, far + 100, 0, 0), 0);
     reopen(fx, true);
     assert_int_equal(log_local_start(fx->log), far + 100);
+    assert_int_equal(fixture_follow(fx, fx->log, 2 * far, INT32_MAX, 0, EACH, 20), 0);
     add_batches(fx, 10, 15);
     assert_int_equal(prepend(fx, 3, far, far + EACH), 0);
     reopen(fx, true);
     struct ids ids = fixture_read(fx, fx->log, 3, 700);
-    assert_int_equal(fx->log->n_segments, 2);
-    assert_int_equal(ids.n, 2 * EACH);
+    assert_int_equal(fx->log->n_segments, 3);
+    assert_int_equal(ids.n, 3 * EACH);
     assert_int_equal(ids.offset[EACH], far);
-    assert_int_equal(log_end(fx->log), 2 * far);
+    assert_int_equal(log_end(fx->log), 2 * far + EACH);
     ids_release(&ids);
     fixture_close(fx);
 }
@@ -384,7 +385,7 @@ static void aborted_transactions_are_known_wherever_their_markers_are(void **sta
             fixture_run_durable(fx, fx->log);
         }
         log_set_high_watermark(fx->log, step < 3 ? 102 : 104);
-        reopen(fx, step % 2 == 0);
+        reopen(fx, step % 4 == 0);
     }
     fixture_close(fx);
 }
