@@ -37,7 +37,7 @@ struct log_op {
     void *arg;
     bool durable, running;
     struct segment **gone; /* segments taken out of the log, with references */
-    uint32_t n_gone;
+    uint32_t n_gone, n_removed;
     /* truncation: the last remaining segment, or NULL; replacement: the new segment, with its file
      * open */
     struct segment *segment;
@@ -235,17 +235,15 @@ static void finish_new_start(struct log_op *op)
     struct log *log = op->log;
     struct store *store = log->store;
     bool has_producers = op->job.producers_files.len > 0 && !log->deleted;
-    if (has_producers && prepend_is_busy(log)) {
+    while (op->n_removed < op->n_gone) {
+        remove_segment(log, op->gone[op->n_removed++], log->first < op->offset ? 0 : delay_ns(log));
+        store->stats.deleted_segments++;
+    }
+    if (has_producers &&
+        (log->writing != NULL || checkpoint_writing(store) || prepend_is_busy(log) ||
+         log_ops_deleting(store, log->topic, log->partition))) {
         return;
     }
-    if (has_producers && (log->writing != NULL || checkpoint_writing(store) ||
-                          log_ops_deleting(store, log->topic, log->partition))) {
-        return;
-    }
-    for (uint32_t i = 0; i < op->n_gone; i++) {
-        remove_segment(log, op->gone[i], log->first < op->offset ? 0 : delay_ns(log));
-    }
-    store->stats.deleted_segments += op->n_gone;
     if (!has_producers) {
         log_op_finish(op, 0);
         return;
@@ -573,29 +571,18 @@ int log_move_start(struct log *log, int64_t offset, void (*done)(void *arg, int 
     return 0;
 }
 
-int log_restart(struct log *log, int64_t offset, struct bytes producers)
+int log_move_start_with(struct log *log, int64_t offset, struct bytes producers)
 {
-    struct store *store = log->store;
-    check(!log->deleted && offset > log->end);
-    if (!store_takes_changes(store)) {
+    if (!store_takes_changes(log->store)) {
         return -EIO;
     }
-    if (log->frozen || !list_empty(&log->ops)) {
+    if (log->frozen || !list_empty(&log->ops) || !restart_has_room(log->store, producers.len)) {
         return -EAGAIN;
     }
-    if (!restart_has_room(store, producers.len)) {
-        return -EAGAIN;
-    }
-    struct producers *table = mem_alloc(sizeof *table);
-    struct buf packed = { 0 };
-    producers_init(table, store->seed);
-    producers_unpack(table, producers);
-    producers_pack(table, &packed);
-    uint64_t lsn = restart_journal(log, offset, buf_bytes(&packed));
-    struct log_op *op = log_op_add(log, JOURNAL_LOG_START, offset, lsn);
-    op->job.producers_files = packed;
+    struct log_op *op =
+        log_op_add(log, JOURNAL_LOG_START, offset, restart_journal(log, offset, producers));
+    buf_put(&op->job.producers_files, producers.data, producers.len);
     apply_new_start(op);
-    log_install_producers(log, table);
     return 0;
 }
 

@@ -38,6 +38,10 @@ void log_ops_durable(struct store *store, uint64_t lsn);
 void log_replace(struct log *log, uint32_t from, uint32_t n, struct segment *segment,
                  struct file *file);
 
+/* Like log_move_start(), and saves the packed producers as the snapshot at the offset. -EAGAIN also
+ * while another operation is in progress, or the journal has no room. */
+int log_move_start_with(struct log *log, int64_t offset, struct bytes producers);
+
 /* Removes a log from the store; discard.c decides whether it may be. Its directory is deleted; or,
  * with `to_dir`, renamed to that, for which the files must hold the whole log. `done` follows when
  * that is durable. */
