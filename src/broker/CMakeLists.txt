@@ -33,6 +33,9 @@ chronik_layer(broker
     admin/health.c
     admin/scrape.c
     admin/state_dump.c
+    backup/restore.c
+    backup/source.c
+    backup/writer.c
     lifecycle/broker.c
     lifecycle/directories.c
     lifecycle/report.c

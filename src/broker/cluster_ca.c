@@ -58,6 +58,18 @@ static void ca_wipe_key(struct buf *key)
     buf_release(key);
 }
 
+bool cluster_ca_opens(const struct broker *broker, const struct image *image)
+{
+    bool opens = true;
+    for (unsigned i = 0; opens && i < image_authority_count(image); i++) {
+        const struct image_authority *a = image_authority_at(image, i);
+        struct buf key = { 0 };
+        opens = ca_unseal(broker, a->keys, a->n_keys, &key) >= 0;
+        ca_wipe_key(&key);
+    }
+    return opens;
+}
+
 static struct bytes ca_seal(const struct broker *broker, struct bytes key, struct arena *arena)
 {
     uint8_t salt[CRYPTO_SALT];
@@ -344,7 +356,8 @@ static bool ca_is_active(const struct broker *broker)
     return broker->state >= BROKER_JOINING && broker->state <= BROKER_SERVING &&
            !broker->membership.disconnecting && broker->meta != NULL &&
            meta_broker_epoch(broker->meta) >= 0 &&
-           image_level(meta_image(broker->meta)) >= LEVEL_OF_KEYS;
+           image_level(meta_image(broker->meta)) >= LEVEL_OF_KEYS &&
+           image_restore_stage(meta_image(broker->meta)) != IMAGE_RESTORING;
 }
 
 static void ca_tick(struct timer *timer)

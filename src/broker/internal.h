@@ -116,7 +116,8 @@ void report_name_missing(const struct broker *broker, struct buf *to);
 int stray_logs_expect(const struct broker *broker);
 void stray_logs_move(struct broker *broker, const struct meta_report_directory_response *answer);
 
-/* Starts the replicas and asks to be unfenced, which leads from REPORTING to SERVING. */
+/* Starts the replicas and asks to be unfenced, which leads from REPORTING to SERVING. A cluster
+ * that is being restored waits for that first. */
 void broker_serve(struct broker *broker);
 
 /* Begins to stop because of an error that has been logged. */
@@ -139,6 +140,10 @@ struct broker_load admin_load(struct broker *broker, const struct process_usage 
 /* Opens the bucket of chronik.remote, if that is set. Returns 0, or the exit code after logging the
  * reason. `memory`: the node's, in bytes. */
 int broker_open_bucket(struct broker *broker, uint64_t memory);
+
+/* The same without a broker; chronik.remote must be set. */
+int broker_new_bucket(struct loop *loop, const struct options *from, struct diag *diag,
+                      struct bucket **ret_bucket);
 
 /* Returns chronik.remote, or "". */
 struct text broker_bucket_url(const struct broker *broker);

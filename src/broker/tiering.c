@@ -16,12 +16,10 @@ struct text broker_bucket_url(const struct broker *broker)
     return config_text(&config, SETTING_CHRONIK_REMOTE);
 }
 
-int broker_open_bucket(struct broker *broker, uint64_t memory)
+int broker_new_bucket(struct loop *loop, const struct options *from, struct diag *diag,
+                      struct bucket **ret_bucket)
 {
-    const struct config_layers config = { .file = &broker->options->settings };
-    if (broker_bucket_url(broker).len == 0) {
-        return 0;
-    }
+    const struct config_layers config = options_layers(from);
     struct arena arena = { 0 };
     const struct bucket_options options = {
         .url = tiering_setting(&config, SETTING_CHRONIK_REMOTE, &arena),
@@ -34,15 +32,26 @@ int broker_open_bucket(struct broker *broker, uint64_t memory)
             tiering_setting(&config, SETTING_CHRONIK_REMOTE_CREDENTIALS_ENDPOINT, &arena),
         .variable = process_variable,
     };
-    struct bucket *bucket;
     struct buf why = { 0 };
-    int error = bucket_open(broker->loop, &options, &why, &bucket);
+    int error = bucket_open(loop, &options, &why, ret_bucket);
     arena_release(&arena);
     if (error != 0) {
-        diag_error(broker->diag, DIAG_BROKER, "chronik.remote: %.*s", (int)why.len,
-                   (char *)why.data);
+        diag_error(diag, DIAG_BROKER, "chronik.remote: %.*s", (int)why.len, (char *)why.data);
         buf_release(&why);
         return EXIT_CONFIG;
+    }
+    return 0;
+}
+
+int broker_open_bucket(struct broker *broker, uint64_t memory)
+{
+    struct bucket *bucket;
+    if (broker_bucket_url(broker).len == 0) {
+        return 0;
+    }
+    int exit_code = broker_new_bucket(broker->loop, broker->options, broker->diag, &bucket);
+    if (exit_code != 0) {
+        return exit_code;
     }
     if (bucket_status(bucket).is_exposed) {
         diag_warn(broker->diag, DIAG_BROKER,

@@ -90,6 +90,7 @@ chronik_layer(ctl
     commands/tokens.c
     commands/top.c
     commands/topic_change.c
+    commands/topic_mount.c
     commands/topic_show.c
     commands/topic_traffic.c
     commands/topic_trim.c

@@ -23,7 +23,7 @@ struct bucket *ctl_open_bucket(struct ctl *ctl, struct bucket_options *ret_optio
         .variable = ctl->platform->variable,
         .timeout_ms = (unsigned)min_i64(max_i64(timeout_ms, 0), INT32_MAX),
     };
-    check(loop_new(LOOP_THREADS, &ctl->loop) == 0);
+    check(ctl->loop != NULL || loop_new(LOOP_THREADS, &ctl->loop) == 0);
     int error = bucket_open(ctl->loop, ret_options, &why, &bucket);
     if (error != 0) {
         ctl_fail(ctl, error == -EINVAL ? CTL_USAGE : CTL_FAILED, "%.*s", (int)why.len,

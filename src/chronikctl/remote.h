@@ -6,7 +6,7 @@
 
 #include <chronik/bucket/bucket.h>
 
-/* Creates the loop of an offline command, and opens the bucket. Returns NULL after reporting a
+/* Opens the bucket, and first the loop of an offline command. Returns NULL after reporting a
  * failure. */
 struct bucket *ctl_open_bucket(struct ctl *ctl, struct bucket_options *ret_options);
 

@@ -73,6 +73,7 @@ struct column {
     X(WORD, "COMMAND")                                                                             \
     X(SHELL, "SHELL")                                                                              \
     X(URL, "URL")                                                                                  \
+    X(MOUNT, "URL TOPIC")                                                                          \
     X(FOLDER, "DIR")                                                                               \
     X(FILE, "FILE")
 

@@ -80,13 +80,39 @@ static int serve_once(struct options *options, const struct options_source *sour
     return exit_code;
 }
 
+/* Shows what --restore has found, and asks at a terminal. Returns 0, or the exit code. */
+static int confirm_restore(const struct options *options, struct process_log *log)
+{
+    struct buf found = { 0 };
+    char answer[8] = "";
+    process_ignore_sigpipe();
+    int code = restore_preview(options, &log->diag, &found);
+    if (code == 0 && found.len > 0) {
+        diag_info(&log->diag, DIAG_BROKER, "found a backup %.*s", (int)found.len,
+                  (char *)found.data);
+    }
+    if (code == 0 && found.len > 0 && !options->restore.is_confirmed && isatty(STDIN_FILENO)) {
+        fputs(options->restore.takes
+                  ? "Restore it, and take its records over from the old cluster? [y/N] "
+                  : "Restore it as a copy, which changes nothing of the old cluster? [y/N] ",
+              stderr);
+        if (fgets(answer, sizeof answer, stdin) == NULL || (answer[0] != 'y' && answer[0] != 'Y')) {
+            diag_info(&log->diag, DIAG_BROKER, "nothing was restored");
+            code = EXIT_FATAL;
+        }
+    }
+    buf_release(&found);
+    return code;
+}
+
 /* The options are read again for a restart, since they depend on the contents of the directory,
  * which the last run may have changed. */
 static int serve(struct options *options, const struct options_source *source,
                  struct process_log *log)
 {
     bool again = false;
-    int code = serve_once(options, source, log, &again);
+    int code = confirm_restore(options, log);
+    code = code == 0 ? serve_once(options, source, log, &again) : code;
     while (again) {
         again = false;
         options_release(options);

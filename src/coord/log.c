@@ -67,3 +67,13 @@ enum kafka_error coord_refuse(struct coord_log *log, enum account_kind kind,
                    DIAG_COORD);
     return KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
+
+int64_t coord_offset_limit(const struct coord_log *log, int64_t record_offset,
+                           const struct image_topic *topic, int32_t partition)
+{
+    if (record_offset >= log->restored_end || topic == NULL || topic->restored_ends == NULL) {
+        return INT64_MAX;
+    }
+    bool was_restored = partition >= 0 && partition < topic->n_restored_ends;
+    return was_restored ? topic->restored_ends[partition] : 0;
+}

@@ -435,9 +435,13 @@ static void load_more(struct coord_shard *shard)
 static void shard_load(struct coord_shard *shard)
 {
     const struct partition *p = shard->watch.partition;
+    const struct image_topic *topic =
+        image_topic(image(&shard->log), text_of(machine_of(shard)->topic));
     struct config_layers layers = config(&shard->log);
 
     state_move(SHARD_STATES, &shard->state, SHARD_LOADING);
+    shard->log.restored_end =
+        topic != NULL && p->index < topic->n_restored_ends ? topic->restored_ends[p->index] : 0;
     shard->leader_epoch = shard->log.epoch = p->leader_epoch;
     shard->is_newer = false;
     shard->next = log_start_offset(p->log);

@@ -14,6 +14,9 @@ chronik_layer(meta
     features.c
     message.c
     quota.c
+    backup/backup_format.c
+    backup/backup_keys.c
+    backup/backup_search.c
     config/client_metrics.c
     config/config_alter.c
     config/config_document.c
@@ -33,11 +36,13 @@ chronik_layer(meta
     controller/controller_drain.c
     controller/controller_duties.c
     controller/controller_keys.c
+    controller/controller_mount.c
     controller/controller_moves.c
     controller/controller_partitions.c
     controller/controller_quotas.c
     controller/controller_reassign.c
     controller/controller_remote.c
+    controller/controller_restore.c
     controller/controller_tokens.c
     controller/controller_topics.c
     controller/controller_remove.c
@@ -83,6 +88,8 @@ chronik_layer(meta
     ${commands}
     ${state}
     ${kafka_records}
-  USES chronik_raft chronik_storage chronik_wire chronik_sasl chronik_io)
+  USES chronik_raft chronik_storage chronik_bucket chronik_wire chronik_sasl chronik_io)
 # Only the broker needs it, and it brings all of storage: not into each test of this layer.
 set_source_files_properties(image/kafka_metadata.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# The same for the client of the bucket.
+set_source_files_properties(backup/backup_search.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

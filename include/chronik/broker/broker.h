@@ -14,6 +14,7 @@
 #define CHRONIK_BROKER_BROKER_H
 
 #include <chronik/api/api.h>
+#include <chronik/broker/backup.h>
 #include <chronik/broker/health.h>
 #include <chronik/broker/cluster_ca.h>
 #include <chronik/broker/directories.h>
@@ -71,6 +72,8 @@ struct broker {
     struct broker_retention retention;
     struct cluster_ca ca;
     struct shutdown shutdown;
+    struct backup_writer backup;
+    struct restore *restore;       /* NULL unless the cluster is being restored */
     struct first_user *first_user; /* NULL unless the first user is being created */
 
     /* Monitoring (admin/). */

@@ -7,6 +7,7 @@
 #include <chronik/io/timer.h>
 
 struct broker;
+struct image;
 
 struct cluster_ca {
     struct timer timer;
@@ -38,5 +39,8 @@ void cluster_ca_release(struct broker *broker);
  * the cluster's authority. */
 void cluster_ca_reissue(struct broker *broker);
 bool cluster_ca_certifies(const struct broker *broker, const char *listener);
+
+/* Returns true if this node's secret opens the keys of another image's authorities. */
+bool cluster_ca_opens(const struct broker *broker, const struct image *image);
 
 #endif

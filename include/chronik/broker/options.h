@@ -44,6 +44,12 @@ struct options_dump {
     bool records, json;
 };
 
+/* --restore and its flags; NULL: not given. */
+struct options_restore {
+    char *url, *cluster_id, *key_file;
+    bool takes, is_confirmed;
+};
+
 /* chronik.first.user */
 struct options_user {
     char *name, *password; /* NULL: it is not set */
@@ -143,6 +149,7 @@ struct options {
     bool without_remote; /* --without-remote-storage */
     char *file;          /* the properties file; NULL: none */
     struct options_dump dump;
+    struct options_restore restore;
     char *disk_dir;        /* of --check-disk; NULL: none */
     char *recover_cluster; /* --cluster-id of --recover-voters; NULL: only inspect */
 };

@@ -91,7 +91,8 @@ struct coord_log {
     const struct coord_log_ops *ops;
     struct trusted_clock *trusted_clock; /* NULL: the wall clock is always right */
     int32_t epoch;                       /* of the log's leader, since the state was loaded */
-    struct coord_calls *calls;           /* to other nodes */
+    int64_t restored_end;      /* the records below it are those of a cluster before a restore */
+    struct coord_calls *calls; /* to other nodes */
     struct producer_ids *producer_ids;
     struct share_persister *persister;
 };
@@ -150,6 +151,12 @@ static inline struct config_layers coord_config(struct coord_log *log)
 {
     return log->ops->config(log);
 }
+
+/* Returns the highest offset of a partition that the log's record may refer to. After a restore the
+ * partitions end where their copies did, and the offsets beyond are given to other records.
+ * `topic` may be NULL. */
+int64_t coord_offset_limit(const struct coord_log *log, int64_t record_offset,
+                           const struct image_topic *topic, int32_t partition);
 
 static inline const struct image *coord_image(struct coord_log *log)
 {

@@ -86,6 +86,12 @@ enum { LEVEL_OF_REMOTE_STORAGE = 8 };
  * that name from the bucket. */
 #define UNDELETE_CONFIG "chronik.undelete"
 
+/* With this as the only config of a topic, CreateTopics mounts a topic of another cluster; that
+ * needs ALTER on the cluster. The value is "REMOTE-ID CLUSTER:BELOW-EPOCH,… URL": the topic's id in
+ * the bucket, its origins with their ids as in keys, and the bucket. */
+#define MOUNT_CONFIG    "chronik.mount"
+#define MOUNTED_MESSAGE "the topic is mounted from another cluster, and is read-only"
+
 /* What the level adds, for the operator; NULL: a level of a newer release. */
 const char *meta_level_adds(int16_t level);
 

@@ -246,6 +246,15 @@ uint64_t image_index(const struct image *image);
 /* "" before the cluster was formed. */
 const char *image_cluster_id(const struct image *image);
 
+/* Index of the last entry that changed what a backup must not lag behind in: topics, settings,
+ * users, rules, quotas, tokens, authorities, or whether a partition has a manifest. It is not part
+ * of the state, and is 0 after a snapshot. */
+uint64_t image_revision(const struct image *image);
+
+/* No broker serves in a cluster that is IMAGE_RESTORING. */
+enum image_restore_stage { IMAGE_NOT_RESTORED, IMAGE_RESTORING, IMAGE_RESTORED };
+enum image_restore_stage image_restore_stage(const struct image *image);
+
 /* Brokers, sorted by id. */
 size_t image_broker_count(const struct image *image);
 const struct image_broker *image_broker_at(const struct image *image, size_t i);
@@ -299,6 +308,9 @@ static inline const struct uuid *image_remote_id(const struct image_topic *topic
 /* Returns the cluster id in the key of a topic's object whose name has that leader epoch. */
 const char *image_origin_of(const struct image *image, const struct image_topic *topic,
                             int32_t epoch);
+
+/* Returns false for the one topic that a restore leaves out: the state of transactions. */
+bool image_topic_is_restored(const struct image_topic *topic);
 
 /* Returns the lowest leader epoch that this cluster gives to a topic that is not mounted. */
 static inline int32_t image_first_epoch(const struct image_topic *topic)

@@ -215,6 +215,7 @@ enum meta_request_kind {
     META_UPDATE_DIRECTORIES,
     META_SET_REMOTE,
     META_PURGE_TOPIC,
+    META_RESTORE,
 };
 
 /* The untyped form of the functions below. */
@@ -319,6 +320,13 @@ static inline struct meta_request *meta_purge_topic(struct meta *meta,
                                                     void *arg)
 {
     return meta_ask(meta, META_PURGE_TOPIC, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *meta_restore(struct meta *meta,
+                                                const struct meta_restore_request *request,
+                                                uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_RESTORE, request, deadline_ns, done, arg);
 }
 
 static inline struct meta_request *

@@ -15,6 +15,7 @@
 #include "handlers.h"
 
 #include <chronik/io/offload.h>
+#include <chronik/meta/features.h>
 #include <chronik/wire/api.h>
 #include <inttypes.h>
 
@@ -102,6 +103,12 @@ static enum kafka_error check_header(struct part *part, size_t records_len, int1
     return KAFKA_NONE;
 }
 
+static bool is_mounted(const struct request *request, const struct topic_replicas *topic)
+{
+    const struct image_topic *now = image_topic_by_id(meta_image(request->api->meta), &topic->id);
+    return now != NULL && now->is_mounted;
+}
+
 /* Finds partition and batch; what is wrong with either ends in `part->error`. */
 static void open_part(struct request *request, struct part *part, int32_t index,
                       struct bytes records)
@@ -115,6 +122,10 @@ static void open_part(struct request *request, struct part *part, int32_t index,
     if (part->error == KAFKA_NONE && part->topic->internal) {
         part->error = KAFKA_INVALID_TOPIC_EXCEPTION;
         part->message = "the topic belongs to the coordinators: clients do not write to it";
+    }
+    if (part->error == KAFKA_NONE && is_mounted(request, part->topic)) {
+        part->error = KAFKA_POLICY_VIOLATION;
+        part->message = MOUNTED_MESSAGE;
     }
     if (part->error != KAFKA_NONE) {
         return;

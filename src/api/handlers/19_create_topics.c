@@ -10,6 +10,7 @@
 #include "changes.h"
 #include "handlers.h"
 
+#include <chronik/meta/features.h>
 #include <chronik/wire/api.h>
 
 struct create_state {
@@ -186,6 +187,16 @@ static void create_topics_list_results(struct create_state *state)
     }
 }
 
+static bool create_topics_mounts(const struct create_topics_request_topic *topic)
+{
+    for (int32_t i = 0; i < topic->n_configs; i++) {
+        if (text_is(topic->configs[i].name, MOUNT_CONFIG)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds the topics that the client may create to `ask`. */
 static void create_topics_take(struct create_state *state)
 {
@@ -199,6 +210,10 @@ static void create_topics_take(struct create_state *state)
         struct text name = in->topics[i].name;
         enum kafka_error refused =
             may_create_any ? KAFKA_NONE : authorize(request, ACL_TOPIC, name, ACL_CREATE);
+        /* A mount can read any topic of the bucket, also those of this cluster. */
+        if (refused == KAFKA_NONE && create_topics_mounts(&in->topics[i])) {
+            refused = authorize_cluster(request, ACL_ALTER);
+        }
         if (refused == KAFKA_NONE) {
             int32_t at = state->ask.n_topics++;
             state->to[at] = state->to[i];

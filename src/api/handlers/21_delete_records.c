@@ -107,6 +107,9 @@ static enum kafka_error start_trim(struct trim *trim, const struct topic_replica
     if (now != NULL && now->internal) {
         return KAFKA_INVALID_TOPIC_EXCEPTION;
     }
+    if (now != NULL && now->is_mounted) {
+        return KAFKA_POLICY_VIOLATION;
+    }
     struct partition *p = api_partition(topic, trim->reply->partition_index, &error);
     if (p != NULL) {
         error = partition_check_leader(p, -1);

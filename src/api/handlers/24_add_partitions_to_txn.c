@@ -82,8 +82,9 @@ static bool add_collect(struct request *request, const ADDING *in, RESULT *out,
             int32_t index = in->topics[t].partitions[i];
             bool exists = topic != NULL && index >= 0 && index < topic->n_partitions;
             error = refused != KAFKA_NONE ? refused
-                    : exists              ? KAFKA_NONE
-                                          : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+                    : !exists             ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
+                    : topic->is_mounted   ? KAFKA_POLICY_VIOLATION
+                                          : KAFKA_NONE;
             to->results_by_partition[i].partition_index = index;
             to->results_by_partition[i].partition_error = (int16_t)error;
             ok = ok && error == KAFKA_NONE;

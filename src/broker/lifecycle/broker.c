@@ -70,7 +70,7 @@ static void watchdog_expired(struct timer *timer)
         return;
     }
     struct buf missing = { 0 };
-    if (broker->state == BROKER_REPORTING) {
+    if (broker->state == BROKER_REPORTING && broker->restore == NULL) {
         report_name_missing(broker, &missing);
     } else if (broker->membership.join_client != NULL) {
         join_client_explain(broker, &missing);
@@ -81,6 +81,7 @@ static void watchdog_expired(struct timer *timer)
         broker->diag, DIAG_BROKER, "not serving yet: %s%.*s",
         broker->state == BROKER_RECOVERING       ? "the log directory is being recovered"
         : broker->membership.join_client != NULL ? ""
+        : broker->restore != NULL                ? "the cluster is being restored from the bucket"
         : broker->state == BROKER_JOINING
             ? "waiting for a leader of the metadata group (if most voters are lost for good, "
               "see docs/operate/troubleshooting.md)"

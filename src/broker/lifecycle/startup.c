@@ -86,6 +86,7 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
     process_notify("READY=1");
     fencing_start(broker);
     catch_up_start(&broker->replicas);
+    backup_writer_start(broker);
     log_ends_report_soon(broker); /* partitions may have become undecided meanwhile */
 }
 
@@ -95,6 +96,9 @@ void broker_serve(struct broker *broker)
         .epoch = meta_broker_epoch(broker->meta),
         .fenced = false,
     };
+    if (restore_start(broker)) {
+        return;
+    }
     broker->replicas.returned |= broker->membership.rejoins;
     replicas_start(&broker->replicas, &broker->stores, broker->meta);
     coord_start(&broker->coord, broker->meta);
@@ -146,7 +150,7 @@ static void log_new_cluster(const struct broker *broker)
 {
     const struct options *options = broker->options;
     const char *cluster_id = image_cluster_id(meta_image(broker->meta));
-    if (!store_recovery(broker->store)->fresh) {
+    if (!store_recovery(broker->store)->fresh || options->restore.url != NULL) {
         return;
     }
     if (!cluster_has_others(broker)) {
@@ -189,7 +193,7 @@ static void registered(void *arg, enum kafka_error error, const void *response)
                                                                    : EXIT_FATAL);
         return;
     }
-    if (!directories_registered(broker)) {
+    if (!restore_is_consistent(broker) || !directories_registered(broker)) {
         broker_fail(broker, EXIT_CONFIG);
         return;
     }
@@ -301,6 +305,7 @@ static void register_self(struct broker *broker)
         .accept_loss = options->accept_loss,
         .authorizes = broker->api.authorizer.is_on,
         .bucket = broker_bucket_url(broker),
+        .restores = options->restore.url != NULL && directories_count_logs(broker) == 0,
     };
     arena_init(&arena, 0);
     add_directories(broker, &request, &arena);
@@ -338,6 +343,7 @@ static void controller_changed(void *arg, int32_t controller)
 {
     struct broker *broker = arg;
     diag_info(broker->diag, DIAG_META, "controller node=%" PRId32, controller);
+    backup_writer_controller_changed(broker);
     cluster_ca_notify(broker);
     log_ends_report_soon(broker);
 }

@@ -31,6 +31,11 @@ enum flag_kind {
     FLAG_RECORDS,
     FLAG_JSON,
     FLAG_CLUSTER, /* takes a cluster id */
+    FLAG_RESTORE,
+    FLAG_RESTORE_CLUSTER,
+    FLAG_RESTORE_KEY,
+    FLAG_TAKE,
+    FLAG_YES,
 };
 
 struct flag {
@@ -57,6 +62,15 @@ static const struct flag FLAGS[] = {
       "give up what only this node's lost disk had" },
     { "--without-remote-storage", NULL, FLAG_WITHOUT_REMOTE, NULL, 0,
       "take over Apache Kafka's topics without their records in remote storage" },
+    { "--restore", "URL", FLAG_RESTORE, "chronik.remote", 0,
+      "on new nodes: begin with the topics and users of a cluster's bucket" },
+    { "--restore-cluster", "ID", FLAG_RESTORE_CLUSTER, NULL, 0,
+      "of --restore: which one, if the bucket has several" },
+    { "--restore-key", "FILE|none", FLAG_RESTORE_KEY, NULL, 0,
+      "of --restore: what `chronikctl remote key` has printed there" },
+    { "--take", NULL, FLAG_TAKE, NULL, 0,
+      "of --restore: replace the old cluster, and delete its records when they expire" },
+    { "--yes", NULL, FLAG_YES, NULL, 0, "of --restore: do not ask" },
     { "--override", "KEY=VALUE", FLAG_OVERRIDE, NULL, 0, "any setting; may be repeated" },
     { "--io", "auto|uring|threads", FLAG_SETTING, "chronik.io", 0, "how to read and write files" },
     { "--log-format", "text|json", FLAG_SETTING, "chronik.log.format", 0,
@@ -143,6 +157,13 @@ static int take_partition(struct options *o, const char *value)
     return 0;
 }
 
+static int take_string(char **to, const char *value)
+{
+    free(*to);
+    *to = mem_strdup(value);
+    return 0;
+}
+
 static int take_flag(struct options *o, const struct flag *flag, const char *value)
 {
     switch (flag->kind) {
@@ -172,15 +193,11 @@ static int take_flag(struct options *o, const struct flag *flag, const char *val
         o->without_remote = true;
         return 0;
     case FLAG_DUMP:
-        free(o->dump.dir);
-        o->dump.dir = mem_strdup(value);
         o->action = flag->action;
-        return 0;
+        return take_string(&o->dump.dir, value);
     case FLAG_DISK:
-        free(o->disk_dir);
-        o->disk_dir = mem_strdup(value);
         o->action = flag->action;
-        return 0;
+        return take_string(&o->disk_dir, value);
     case FLAG_PARTITION:
         return take_partition(o, value);
     case FLAG_RECORDS:
@@ -190,8 +207,20 @@ static int take_flag(struct options *o, const struct flag *flag, const char *val
         o->dump.json = true;
         return 0;
     case FLAG_CLUSTER:
-        free(o->recover_cluster);
-        o->recover_cluster = mem_strdup(value);
+        return take_string(&o->recover_cluster, value);
+    case FLAG_RESTORE:
+        take_setting(o, flag, value);
+        return value[0] != '\0' ? take_string(&o->restore.url, value)
+                                : usage(o, "needs a value", flag->name);
+    case FLAG_RESTORE_CLUSTER:
+        return take_string(&o->restore.cluster_id, value);
+    case FLAG_RESTORE_KEY:
+        return take_string(&o->restore.key_file, value);
+    case FLAG_TAKE:
+        o->restore.takes = true;
+        return 0;
+    case FLAG_YES:
+        o->restore.is_confirmed = true;
         return 0;
     }
     return 0;
@@ -258,6 +287,14 @@ static int read_all(struct options *o, const struct options_source *source)
     }
     if (o->recover_cluster != NULL && o->action != OPTIONS_RECOVER) {
         return usage(o, "goes with --recover-voters only", "--cluster-id");
+    }
+    const char *stray = o->restore.cluster_id != NULL ? "--restore-cluster"
+                        : o->restore.key_file != NULL ? "--restore-key"
+                        : o->restore.takes            ? "--take"
+                        : o->restore.is_confirmed     ? "--yes"
+                                                      : NULL;
+    if (stray != NULL && o->restore.url == NULL) {
+        return usage(o, "goes with --restore only", stray);
     }
 
     /* The command line is parsed first, since it names the file, but has the highest precedence:
@@ -353,6 +390,9 @@ void options_release(struct options *o)
     free(o->dump.topic);
     free(o->disk_dir);
     free(o->recover_cluster);
+    free(o->restore.url);
+    free(o->restore.cluster_id);
+    free(o->restore.key_file);
     *o = (struct options){ .node_id = -1 };
 }
 

@@ -1,5 +1,5 @@
 /* chronikctl invite: what another machine needs to join the cluster, in one file for chronikd
- * --join @FILE.
+ * --join @FILE. And chronikctl remote key, which is derived from the same secret.
  *
  * The addresses and the cluster id come from the cluster. No broker reveals the secret: it is read
  * from the files of a node on this machine, so the right to read those files is the right to
@@ -9,6 +9,7 @@
 
 #include <chronik/base/properties.h>
 #include <chronik/io/file.h>
+#include <chronik/meta/backup.h>
 #include <chronik/meta/config.h>
 
 enum { INVITE_FILE_MAX = 64 << 10 /* bytes */ };
@@ -221,4 +222,25 @@ void run_invite(struct ctl *ctl)
                  (int)invitation.servers.len, (char *)invitation.servers.data);
     }
     buf_release(&invitation.servers);
+}
+
+/* ---- the key of backups -----------------------------------------------------------------------*/
+
+void run_remote_key(struct ctl *ctl)
+{
+    struct cluster_view view = { 0 };
+    char key[BACKUP_KEY_LEN + 1];
+    if (!args_has(&ctl->args, FLAG_SECRET_FILE) && !cluster_view_collect(ctl, &view)) {
+        return;
+    }
+    struct text secret = invite_find_secret(ctl, &view);
+    if (secret.data == NULL) {
+        return;
+    }
+    backup_derive_key(text_trim(secret), key);
+    if (ctl->output.json) {
+        output_text(&ctl->output, arena_text(&ctl->arena, text_of(key)));
+    } else {
+        buf_printf(&ctl->out, "%s\n", key);
+    }
 }

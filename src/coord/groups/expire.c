@@ -41,9 +41,12 @@ static bool is_expired(const struct group *group, const struct offset_topic *top
                               : now_ms - since_ms >= group->groups->retention_ms;
 }
 
-static void expire_topic(const struct group *group, const struct offset_topic *topic,
-                         int64_t now_ms, struct coord_batch *batch)
+/* Returns the number of offsets that go. One that a restore has cut is written again, since the next
+ * restore no longer knows where this one ended. */
+static size_t expire_topic(const struct group *group, const struct offset_topic *topic,
+                           int64_t now_ms, struct coord_batch *batch)
 {
+    size_t n = 0;
     const struct groups *groups = group->groups;
     const struct image_topic *now = image_topic(coord_image(groups->log), topic->name);
     map_each (node, &topic->partitions) {
@@ -54,18 +57,22 @@ static void expire_topic(const struct group *group, const struct offset_topic *t
             group->groups->awaits_txn = true; /* a tombstone would take along what that brings */
         } else if (goes) {
             offset_put_tombstone(batch, group->id, topic->name, c->partition);
+            n++;
+        } else if (c->is_cut && !pending_has(group, topic->name, c->partition)) {
+            offset_put_again(batch, group->id, topic->name, c);
         }
     }
+    return n;
 }
 
 /* The tombstones of a group: its offsets, and itself when all of them go. */
 static void expire_group(const struct group *group, int64_t now_ms, struct coord_batch *batch)
 {
-    size_t before = batch->n;
+    size_t n_gone = 0;
     map_each (node, &group->topics) {
-        expire_topic(group, container_of(node, struct offset_topic, node), now_ms, batch);
+        n_gone += expire_topic(group, container_of(node, struct offset_topic, node), now_ms, batch);
     }
-    if (batch->n - before == group->n_offsets && group->pending_offsets.n == 0 &&
+    if (n_gone == group->n_offsets && group->pending_offsets.n == 0 &&
         group->kind->is_unused(group)) {
         group->kind->put_tombstones(group, batch);
     }
@@ -140,7 +147,10 @@ void expire_init(struct groups *groups)
 
 void expire_start(struct groups *groups)
 {
-    timer_set_in(&groups->expire, groups->check_interval_ns);
+    enum { REWRITE_S = 1 }; /* by then the other replicas are in sync */
+    uint64_t delay_ns = groups->check_interval_ns;
+    timer_set_in(&groups->expire,
+                 groups->has_cut ? min_u64(delay_ns, REWRITE_S * NS_PER_S) : delay_ns);
 }
 
 void expire_release(struct groups *groups)

@@ -280,6 +280,7 @@ void groups_loaded(void *state)
         (int32_t)max_i64(0, config_number(&config, SETTING_OFFSET_METADATA_MAX_BYTES));
     groups->session_min_ms = (int32_t)config_number(&config, SETTING_GROUP_MIN_SESSION_TIMEOUT_MS);
     groups->session_max_ms = (int32_t)config_number(&config, SETTING_GROUP_MAX_SESSION_TIMEOUT_MS);
+    pending_abort_restored(groups);
     groups->is_serving = true;
     map_each (node, &groups->map) {
         struct group *group = container_of(node, struct group, node);

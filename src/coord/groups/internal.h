@@ -40,6 +40,7 @@ struct groups {
     struct timer expire;
     struct map_node *cursor;       /* the group to look at next; NULL: no pass is under way */
     bool awaits_txn;               /* this pass has skipped pending offsets */
+    bool has_cut;                  /* a restore has cut an offset: the first pass comes soon */
     struct deleted_topic *deleted; /* their offsets are to be deleted */
     size_t n_deleted, deleted_cap;
 };
@@ -165,6 +166,7 @@ struct committed {
     int64_t record_offset;            /* of its record in the log */
     struct uuid topic_id;
     uint32_t metadata_len;
+    bool is_cut; /* lower than in its record: see coord_offset_limit() */
     char metadata[];
 };
 
@@ -179,6 +181,8 @@ uint64_t offsets_hash(const struct group *group);
 /* Returns true if the offset belongs to a deleted topic whose name has been reused. */
 bool offset_is_stale(const struct image_topic *now, const struct committed *committed);
 
+void offset_put_again(struct coord_batch *batch, struct text group_id, struct text topic,
+                      const struct committed *committed);
 void offset_put_tombstone(struct coord_batch *batch, struct text group_id, struct text topic,
                           int32_t partition);
 
@@ -191,6 +195,9 @@ size_t pending_cost(const struct group_commit *commit);
 void pending_add(struct group *group, const struct coord_record *record,
                  const struct offset_commit_key *key, const struct offset_commit_value *value);
 void pending_end(struct groups *groups, const struct coord_record *marker);
+
+/* Aborts the transactions that were open at a restore: no marker will end them. */
+void pending_abort_restored(struct groups *groups);
 
 bool pending_has(const struct group *group, struct text topic, int32_t partition);
 void pending_remove(struct group *group, struct text topic, int32_t partition);

@@ -14,6 +14,8 @@
 
 #include <chronik/meta/image.h>
 
+enum { OFFSET_PLAIN = 4, OFFSET_WITH_EXPIRY = 1 }; /* versions that Kafka 4.4 writes */
+
 /* ---- keeping ----------------------------------------------------------------------------------*/
 
 static bool offsets_name_is(const struct map_node *node, const void *name)
@@ -101,6 +103,19 @@ static void remove_offset(struct group *group, struct offset_topic *topic, int32
     }
 }
 
+static void offset_cut(struct groups *groups, const struct offset_commit_key *key,
+                       struct committed *committed)
+{
+    int64_t limit =
+        coord_offset_limit(groups->log, committed->record_offset,
+                           image_topic(coord_image(groups->log), key->topic), key->partition);
+    if (committed->offset > limit) {
+        committed->offset = limit;
+        committed->leader_epoch = -1;
+        committed->is_cut = groups->has_cut = true;
+    }
+}
+
 /* Reuses the previous allocation if it has the right size. */
 void offset_put(struct group *group, const struct offset_commit_key *key,
                 const struct offset_commit_value *value, int64_t record_offset)
@@ -131,6 +146,10 @@ void offset_put(struct group *group, const struct offset_commit_key *key,
     committed->topic_id = value->topic_id;
     committed->record_offset = record_offset;
     memcpy(committed->metadata, value->metadata.data, len);
+    committed->is_cut = false;
+    if (record_offset < group->groups->log->restored_end) {
+        offset_cut(group->groups, key, committed);
+    }
 }
 
 void offsets_apply(struct groups *groups, const struct coord_record *record)
@@ -214,10 +233,23 @@ void offset_put_tombstone(struct coord_batch *batch, struct text group_id, struc
     coord_batch_add(batch, &coord_offset_commit_key, &key, NULL, 0, NULL);
 }
 
+void offset_put_again(struct coord_batch *batch, struct text group_id, struct text topic,
+                      const struct committed *c)
+{
+    const struct offset_commit_key key = { group_id, topic, c->partition };
+    const struct offset_commit_value value = { .offset = c->offset,
+                                               .leader_epoch = c->leader_epoch,
+                                               .metadata = text_part(c->metadata, c->metadata_len),
+                                               .commit_timestamp = c->committed_ms,
+                                               .expire_timestamp = c->expires_ms,
+                                               .topic_id = c->topic_id };
+    coord_batch_add(batch, &coord_offset_commit_key, &key, &coord_offset_commit_value,
+                    c->expires_ms >= 0 ? OFFSET_WITH_EXPIRY : OFFSET_PLAIN, &value);
+}
+
 static void put_commit(struct coord_batch *batch, const struct group_commit *commit,
                        const struct group_offset *offset, int64_t now_ms)
 {
-    enum { PLAIN = 4, WITH_EXPIRY = 1 }; /* versions that Kafka 4.4 writes */
     bool expires = commit->retention_ms >= 0;
     const struct offset_commit_key key = { .group = commit->group_id,
                                            .topic = offset->topic,
@@ -233,7 +265,7 @@ static void put_commit(struct coord_batch *batch, const struct group_commit *com
             commit->retention_ms < INT64_MAX - now_ms ? now_ms + commit->retention_ms : INT64_MAX;
     }
     coord_batch_add(batch, &coord_offset_commit_key, &key, &coord_offset_commit_value,
-                    expires ? WITH_EXPIRY : PLAIN, &value);
+                    expires ? OFFSET_WITH_EXPIRY : OFFSET_PLAIN, &value);
     if (commit->in_txn) {
         struct coord_record *record = &batch->records[batch->n - 1];
         record->transactional = true;

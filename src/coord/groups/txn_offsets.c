@@ -145,14 +145,8 @@ void pending_add(struct group *group, const struct coord_record *record,
     list_push_back(&p->partition->offsets, &p->partition_link);
 }
 
-/* The marker's key: int16 version, int16 what. */
-void pending_end(struct groups *groups, const struct coord_record *marker)
+static void txn_offset_end(struct groups *groups, struct transaction *t, bool commit)
 {
-    struct transaction *t = txn_offset_find(groups, marker->producer_id);
-    if (t == NULL || marker->key.len < 4) {
-        return;
-    }
-    bool commit = load_be16(marker->key.data + 2) == MARKER_COMMIT;
     list_each (it, &t->offsets) {
         struct pending_offset *p = container_of(it, struct pending_offset, link);
         struct group *group = p->partition->group;
@@ -166,6 +160,27 @@ void pending_end(struct groups *groups, const struct coord_record *marker)
     }
     map_remove(&groups->transactions, &t->node);
     free(t);
+}
+
+/* The marker's key: int16 version, int16 what. */
+void pending_end(struct groups *groups, const struct coord_record *marker)
+{
+    struct transaction *t = txn_offset_find(groups, marker->producer_id);
+    if (t != NULL && marker->key.len >= 4) {
+        txn_offset_end(groups, t, load_be16(marker->key.data + 2) == MARKER_COMMIT);
+    }
+}
+
+void pending_abort_restored(struct groups *groups)
+{
+    map_each (node, &groups->transactions) {
+        struct transaction *t = container_of(node, struct transaction, node);
+        const struct list *first = list_first(&t->offsets);
+        if (first != NULL && container_of(first, struct pending_offset, link)->record_offset <
+                                 groups->log->restored_end) {
+            txn_offset_end(groups, t, false);
+        }
+    }
 }
 
 bool pending_has(const struct group *group, struct text topic, int32_t partition)

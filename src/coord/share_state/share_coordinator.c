@@ -29,6 +29,7 @@ struct share_entry {
     int64_t snapshot_offset; /* in the log */
     int64_t n_updates;       /* since then */
     int64_t created_ms;
+    bool is_cut; /* since its snapshot: see coord_offset_limit() */
     char group_id[];
 };
 
@@ -46,7 +47,7 @@ struct share_coordinator {
 
     struct timer sweep_timer;
     struct loop_task sweep;
-    bool is_sweeping, sweep_again;
+    bool is_sweeping, sweep_again, has_cut;
     uint64_t sweep_place;   /* map_scan() */
     int64_t swept_end;      /* of the log when the last sweep began */
     int64_t renew_below;    /* snapshots below this offset are renewed */
@@ -123,6 +124,33 @@ static void share_entry_merge(struct share_coordinator *c, struct share_entry *e
     state->n_batches = n;
 }
 
+/* Forgets the records that a restore has lost. The next sweep writes a snapshot of the result, since
+ * the next restore no longer knows where this one ended. */
+static void share_entry_cut(struct share_coordinator *c, struct share_entry *entry, int64_t offset)
+{
+    struct share_state *state = &entry->state;
+    if (offset >= c->log->restored_end) {
+        return;
+    }
+    int64_t limit = coord_offset_limit(c->log, offset,
+                                       image_topic_by_id(coord_image(c->log), &entry->key.topic_id),
+                                       entry->key.partition);
+    if (state->start_offset <= limit &&
+        (state->n_batches == 0 || entry->batches[state->n_batches - 1].last < limit)) {
+        return;
+    }
+    while (state->n_batches > 0 && entry->batches[state->n_batches - 1].first >= limit) {
+        state->n_batches--;
+    }
+    if (state->n_batches > 0) {
+        struct state_batch *last = &entry->batches[state->n_batches - 1];
+        last->last = min_i64(last->last, limit - 1);
+    }
+    state->start_offset = min_i64(state->start_offset, limit);
+    state->n_completed = state->n_batches == 0 ? 0 : -1;
+    entry->is_cut = c->has_cut = true;
+}
+
 static void share_apply_snapshot(struct share_coordinator *c, const struct share_key *key,
                                  const struct share_snapshot_value *value, int64_t offset)
 {
@@ -151,6 +179,8 @@ static void share_apply_snapshot(struct share_coordinator *c, const struct share
         .n_batches = (size_t)value->n_batches,
     };
     share_entry_merge(c, entry, &all);
+    entry->is_cut = false;
+    share_entry_cut(c, entry, offset);
 }
 
 void share_coordinator_apply(void *state, const struct coord_record *record)
@@ -190,6 +220,7 @@ void share_coordinator_apply(void *state, const struct coord_record *record)
             .n_batches = (size_t)update.n_batches,
         };
         share_entry_merge(c, entry, &changes);
+        share_entry_cut(c, entry, record->offset);
         entry->n_updates++;
     }
 }
@@ -392,7 +423,7 @@ static void share_sweep(struct loop_task *task)
             const struct share_entry *entry = container_of(node, struct share_entry, node);
             bool exists = image_topic_by_id(coord_image(c->log), &entry->key.topic_id) != NULL;
             node = node->chain;
-            if (!exists || entry->snapshot_offset < c->renew_below) {
+            if (!exists || entry->is_cut || entry->snapshot_offset < c->renew_below) {
                 loop_spend(c->log->loop, SNAPSHOT_UNITS + entry->state.n_batches);
                 error = share_append_snapshot(c, &entry->key, entry, exists ? &entry->state : NULL);
             }
@@ -442,7 +473,8 @@ void share_coordinator_loaded(void *state)
         ms_to_ns(config_number(&config, SETTING_SHARE_COORDINATOR_STATE_TOPIC_PRUNE_INTERVAL_MS));
     c->swept_end = c->start;
     account_loaded(c->memory.account);
-    timer_set_in(&c->sweep_timer, c->sweep_interval_ns);
+    timer_set_in(&c->sweep_timer,
+                 c->has_cut ? min_u64(c->sweep_interval_ns, NS_PER_S) : c->sweep_interval_ns);
 }
 
 void share_coordinator_free(void *state)

@@ -80,6 +80,7 @@ static const struct request_row {
                                   "several log directories" },
     [META_SET_REMOTE] = { decide_set_remote, .level = LEVEL_OF_REMOTE_STORAGE, "tiered topics" },
     [META_PURGE_TOPIC] = { decide_purge_topic, .level = LEVEL_OF_REMOTE_STORAGE, "tiered topics" },
+    [META_RESTORE] = { decide_restore, .level = LEVEL_OF_REMOTE_STORAGE, "restored topics" },
 };
 
 const struct wire_api *meta_request_schema(enum meta_request_kind kind)

@@ -30,6 +30,8 @@
  *   controller_keys.c        the cluster's certificate authorities
  *   controller_quotas.c      quotas
  *   controller_remote.c      tiered storage
+ *   controller_restore.c     filling a new cluster from a backup
+ *   controller_mount.c       read-only topics of other clusters
  *   controller_duties.c      work without a request: fencing, elections, leader balance
  *   placement.c              assignment of new replicas to brokers
  *   moves.c                  which replicas move next, and why
@@ -81,6 +83,7 @@ struct controller_node {
 struct controller_registrant {
     int32_t node;
     char cluster_id[64]; /* of its directories; "": none */
+    bool restores;
 };
 
 /* A node's report of a directory that is not known yet; borrowed from its request. */
@@ -242,6 +245,13 @@ bool controller_find_deleted(const struct controller *c, struct decision *d,
                              struct meta_create_topics_response_topic *out,
                              const struct image_topic **ret_deleted);
 
+/* If the request's topic is to be mounted (MOUNT_CONFIG), fills in `made`, and gives the request the
+ * configs of such a topic. Returns false, with the error in `out`, if that is impossible. */
+bool controller_prepare_mount(const struct controller *c, struct decision *d,
+                              struct meta_create_topics_request_topic *topic,
+                              struct command_create_partitions_made *made,
+                              struct meta_create_topics_response_topic *out);
+
 /* A size for messages, such as "3.6 TB". */
 const char *controller_size_text(struct arena *arena, uint64_t bytes);
 
@@ -310,7 +320,7 @@ void decision_add_changes(struct decision *d, int item, struct elector *e);
 void controller_note_ends(struct controller *c, int32_t node,
                           const struct meta_broker_state_request *request);
 
-/* Adds commands that import users, ACLs and quotas from Apache Kafka's metadata. */
+/* Adds commands that import users, ACLs and quotas from Apache Kafka's metadata, or a backup. */
 void controller_take_over(const struct controller *c, struct decision *d,
                           const struct image *kafka);
 
@@ -376,6 +386,8 @@ enum decide_result decide_set_remote(struct controller *c, const void *request, 
                                      void *response);
 enum decide_result decide_purge_topic(struct controller *c, const void *request, struct decision *d,
                                       void *response);
+enum decide_result decide_restore(struct controller *c, const void *request, struct decision *d,
+                                  void *response);
 enum decide_result decide_report_damage(struct controller *c, const void *request,
                                         struct decision *d, void *response);
 enum decide_result decide_elect_leaders(struct controller *c, const void *request,

@@ -75,6 +75,7 @@ static bool decide_form_cluster(struct controller *c,
     }
     snprintf(registrant->cluster_id, sizeof registrant->cluster_id, "%.*s",
              TEXT_ARG(request->cluster_id));
+    registrant->restores = request->restores;
 
     const char *found = cluster_id_of_directories(c);
     if (found == NULL) {
@@ -90,6 +91,14 @@ static bool decide_form_cluster(struct controller *c,
         return false;
     }
     add_first_commands(c, d, found);
+    bool restores = false;
+    for (size_t i = 0; i < c->n_registrants; i++) {
+        restores |= c->registrants[i].restores;
+    }
+    if (restores && d->level >= LEVEL_OF_REMOTE_STORAGE) {
+        const struct command_set_restore begin = { .stage = IMAGE_RESTORING };
+        decision_add(d, COMMAND_SET_RESTORE, -1, &begin);
+    }
     if (!all) {
         /* The missing voter may have an older cluster, to which this one yields. Producers keep
          * their ids then, which must not be those of other producers in its logs. */

@@ -31,6 +31,10 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
                         "The topic '%.*s' does not exist.", TEXT_ARG(asked->name));
             return false;
         }
+        if (image_topic(c->image, asked->name)->is_mounted) {
+            REFUSE_ITEM(d, out, KAFKA_POLICY_VIOLATION, MOUNTED_MESSAGE);
+            return false;
+        }
         return true;
     case IMAGE_BROKER:
         target->scope = CONFIG_BROKER;

@@ -273,6 +273,7 @@ static void create_topic(struct creation *k, int32_t item,
     };
     uint8_t random[16];
     if (!creation_is_valid(k, item, out) || !name_is_free(k, topic->name, out) ||
+        !controller_prepare_mount(k->c, k->d, topic, &made, out) ||
         !controller_find_deleted(k->c, k->d, topic, out, &deleted)) {
         return;
     }
@@ -300,6 +301,9 @@ static void create_topic(struct creation *k, int32_t item,
     /* Rule T8: the epochs in the keys of its objects go on rising. */
     for (int32_t i = 0; deleted != NULL && i < out->partitions; i++) {
         partitions[i].leader_epoch = deleted->partitions[i].leader_epoch + 1;
+    }
+    for (int32_t i = 0; made.is_mounted && i < out->partitions; i++) {
+        partitions[i].leader_epoch = IMAGE_EPOCH_MOUNTED;
     }
     prng_fill(&k->c->prng, random, sizeof random);
     out->id = uuid_from_random(random);

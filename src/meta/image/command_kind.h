@@ -25,6 +25,7 @@ enum command_kind {
     COMMAND_SET_DIRECTORIES = 20,
     COMMAND_SET_REMOTE = 21,
     COMMAND_PURGE_TOPIC = 22,
+    COMMAND_SET_RESTORE = 23,
 };
 
 /* Values of command_change_partitions that leave a field unchanged. */

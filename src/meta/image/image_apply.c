@@ -608,6 +608,17 @@ static struct apply_result (*const APPLY[])(struct image *image, const void *bod
     [COMMAND_SET_DIRECTORIES] = set_directories,
     [COMMAND_SET_REMOTE] = image_apply_set_remote,
     [COMMAND_PURGE_TOPIC] = image_apply_purge_topic,
+    [COMMAND_SET_RESTORE] = image_apply_set_restore,
+};
+
+/* The commands that always count for image_revision(). */
+static const bool REVISES[countof(APPLY)] = {
+    [COMMAND_CREATE_PARTITIONS] = true, [COMMAND_DELETE_TOPIC] = true,
+    [COMMAND_CHANGE_CONFIGS] = true,    [COMMAND_SET_CREDENTIAL] = true,
+    [COMMAND_ADD_RULE] = true,          [COMMAND_REMOVE_RULES] = true,
+    [COMMAND_SET_AUTHORITIES] = true,   [COMMAND_SET_QUOTAS] = true,
+    [COMMAND_SET_TOKEN] = true,         [COMMAND_REMOVE_TOKEN] = true,
+    [COMMAND_PURGE_TOPIC] = true,
 };
 
 /* Returns true for a duplicate of a command, or one that its sender has given up; neither is
@@ -648,6 +659,9 @@ static struct apply_result apply_command(struct image *image, const struct comma
                                          int16_t kind, const void *body)
 {
     struct apply_result result;
+    if (REVISES[kind]) {
+        image->revision = image->index;
+    }
     if (id->node < 0) {
         return APPLY[kind](image, body);
     }

@@ -1,4 +1,5 @@
-/* Tiered storage in the image: the remote ranges of partitions, and deleted topics with objects. */
+/* Tiered storage in the image: the remote ranges of partitions, deleted topics with objects, and
+ * the origins of restored and mounted topics. */
 #include "internal.h"
 
 #include "meta/sorted.h"
@@ -128,6 +129,10 @@ static bool change_remote(struct image *image, const struct command_set_remote_c
         (after.start < before->start || after.end < before->end)) {
         return false;
     }
+    if (before == NULL || (before->manifest == 0) != (after.manifest == 0) ||
+        image_remote_is_on(before) != image_remote_is_on(&after)) {
+        image->revision = image->index;
+    }
     free(p->remote);
     p->remote = mem_dup(&after, sizeof after);
     NOTIFY(image, partition_changed, topic, from->partition);
@@ -158,5 +163,30 @@ struct apply_result image_apply_purge_topic(struct image *image, const void *bod
         image_free_topic(image->deleted[i]);
         SORTED_REMOVE(image->deleted, image->n_deleted, i);
     }
+    return (struct apply_result){ .error = KAFKA_NONE };
+}
+
+uint64_t image_revision(const struct image *image)
+{
+    return image->revision;
+}
+
+enum image_restore_stage image_restore_stage(const struct image *image)
+{
+    return image->restore_stage;
+}
+
+bool image_topic_is_restored(const struct image_topic *topic)
+{
+    return strcmp(topic->name, "__transaction_state") != 0;
+}
+
+struct apply_result image_apply_set_restore(struct image *image, const void *body)
+{
+    const struct command_set_restore *c = body;
+    if (c->stage != (int)image->restore_stage + 1 || c->stage > IMAGE_RESTORED) {
+        return (struct apply_result){ .error = KAFKA_INVALID_REQUEST };
+    }
+    image->restore_stage = (enum image_restore_stage)c->stage;
     return (struct apply_result){ .error = KAFKA_NONE };
 }

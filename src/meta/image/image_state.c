@@ -153,8 +153,7 @@ static struct image_state_token *put_tokens(struct arena *arena, const struct im
     return to;
 }
 
-static void image_state_put_all(struct arena *arena, const struct image *image,
-                                struct image_state *to)
+void image_to_state(const struct image *image, struct arena *arena, struct image_state *to)
 {
     *to = (struct image_state){ .index = (int64_t)image->index,
                                 .base = (int64_t)image->base,
@@ -165,6 +164,7 @@ static void image_state_put_all(struct arena *arena, const struct image *image,
                                 .n_reserved = (int32_t)image->n_reserved,
                                 .n_topics = (int32_t)image->n_topics,
                                 .n_resources = (int32_t)image->n_resources,
+                                .restore_stage = (int8_t)image->restore_stage,
                                 .decoy_key = image_decoy_key(image),
                                 .tokens = put_tokens(arena, image),
                                 .n_tokens = (int32_t)image->n_tokens,
@@ -217,7 +217,7 @@ void image_encode(const struct image *image, struct buf *to)
     struct arena arena;
     struct chain chain = { 0 };
     arena_init(&arena, 0);
-    image_state_put_all(&arena, image, &state);
+    image_to_state(image, &arena, &state);
     wire_encode(meta_image_state.request, version, true, &state, &chain);
     buf_put_be16(to, (uint16_t)version);
     chain_copy(&chain, buf_reserve(to, chain.len));
@@ -387,6 +387,7 @@ static bool get_all(struct image *image, const struct image_state *from)
     image->index = (uint64_t)from->index;
     image->base = (uint64_t)from->base;
     image->next_producer_id = from->next_producer_id;
+    image->restore_stage = (enum image_restore_stage)from->restore_stage;
     free(image->cluster_id);
     image->cluster_id = text_dup(from->cluster_id);
     for (int32_t i = 0; i < from->n_features; i++) {
@@ -425,6 +426,16 @@ static bool get_all(struct image *image, const struct image_state *from)
            from->index >= from->base && from->index < INT64_MAX;
 }
 
+struct image *image_from_state(const struct image_state *from)
+{
+    struct image *image = image_new();
+    if (!get_all(image, from)) {
+        image_free(image);
+        return NULL;
+    }
+    return image;
+}
+
 int image_decode(struct bytes from, struct image **ret_image)
 {
     struct image_state state;
@@ -440,11 +451,9 @@ int image_decode(struct bytes from, struct image **ret_image)
     struct bytes body = bytes_part(from, VERSION_BYTES, from.len - VERSION_BYTES);
     struct wire_error error =
         wire_decode(meta_image_state.request, version, true, body, &arena, &state, NULL);
-    struct image *image = image_new();
-    bool valid = version >= 0 && error.result == WIRE_OK && get_all(image, &state);
+    struct image *image = version >= 0 && error.result == WIRE_OK ? image_from_state(&state) : NULL;
     arena_release(&arena);
-    if (!valid) {
-        image_free(image);
+    if (image == NULL) {
         return -EBADMSG;
     }
     *ret_image = image;

@@ -39,7 +39,8 @@ struct resource_entry {
 enum { DECOY_KEY = 32 }; /* bytes */
 
 struct image {
-    uint64_t index, base;
+    uint64_t index, base, revision;
+    enum image_restore_stage restore_stage;
     char *cluster_id;
     int64_t next_producer_id;
     struct image_feature *features; /* by name */
@@ -107,6 +108,7 @@ void image_free_topic(struct image_topic *topic);
 /* image_remote.c: the commands of tiered storage, and the validation of a remote range. */
 struct apply_result image_apply_set_remote(struct image *image, const void *body);
 struct apply_result image_apply_purge_topic(struct image *image, const void *body);
+struct apply_result image_apply_set_restore(struct image *image, const void *body);
 bool image_remote_is_valid(const struct image_remote *remote);
 
 /* Validates the origins and the remote ranges with which a topic is created; and converts such a
@@ -118,6 +120,12 @@ struct image_remote image_first_remote(const struct command_create_partitions_re
  * image_undelete() moves its remote ranges and origins to a new topic with as many partitions. */
 struct image_topic *image_find_undeletable(const struct image *image, const struct uuid *remote_id);
 void image_undelete(struct image *image, struct image_topic *topic);
+
+/* image_state.c: fills a snapshot's record with views into the image; and builds an image from such
+ * a record, or returns NULL if that is invalid. */
+struct image_state;
+void image_to_state(const struct image *image, struct arena *arena, struct image_state *to);
+struct image *image_from_state(const struct image_state *from);
 
 /* For PARTITION_FIELDS and REMOTE_FIELDS: partitions are too many to look up their names in a
  * layout. */

@@ -359,7 +359,7 @@ static void every_honoured_topic_setting_changes_what_the_broker_acts_on(void **
     const struct config_def *table = config_table(CONFIG_TOPIC, &n);
     for (size_t i = 0; i < n; i++) {
         static const char *const TRIES[] = {
-            "12345678", "true", "compact", "LogAppendTime", "0.7", "zstd",
+            "12345678", "false", "true", "compact", "LogAppendTime", "0.7", "zstd",
         };
         struct topic_config before = resolved(s), after;
         /* Quotas are looked up when they are needed (replica/throttle.h). */
@@ -367,7 +367,8 @@ static void every_honoured_topic_setting_changes_what_the_broker_acts_on(void **
             continue;
         }
         for (unsigned t = 0; t < countof(TRIES); t++) {
-            if (parsed(&table[i], TRIES[t]) != NULL) {
+            if (parsed(&table[i], TRIES[t]) != NULL &&
+                !text_is(text_of(table[i].value), TRIES[t])) {
                 put(&s->topic, table[i].name, TRIES[t]);
             }
         }

@@ -1,0 +1,101 @@
+/* The keys of backups and owners in the bucket. */
+#include <chronik/meta/backup.h>
+
+#include <inttypes.h>
+
+enum { NUMBER_DIGITS = 16, MARK_DIGITS = 8 };
+
+static bool backup_is_plain(char c)
+{
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' ||
+           c == '_';
+}
+
+static bool backup_parse_hex(const char *digits, size_t n, uint64_t *ret_value)
+{
+    *ret_value = 0;
+    for (size_t i = 0; i < n; i++) {
+        char c = digits[i];
+        if ((c < '0' || c > '9') && (c < 'a' || c > 'f')) {
+            return false;
+        }
+        *ret_value = *ret_value << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
+    }
+    return true;
+}
+
+void backup_put_id(const char *cluster_id, struct buf *to)
+{
+    for (const char *c = cluster_id; *c != '\0'; c++) {
+        buf_printf(to, backup_is_plain(*c) ? "%c" : ".%02x", (unsigned char)*c);
+    }
+}
+
+char *backup_parse_id(struct text escaped)
+{
+    char *id = mem_zalloc(escaped.len + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < escaped.len; i++) {
+        uint64_t byte;
+        if (backup_is_plain(escaped.data[i])) {
+            id[n++] = escaped.data[i];
+        } else if (escaped.data[i] == '.' && i + 2 < escaped.len &&
+                   backup_parse_hex(escaped.data + i + 1, 2, &byte) && byte != 0 &&
+                   !backup_is_plain((char)byte)) {
+            id[n++] = (char)byte;
+            i += 2;
+        } else {
+            n = 0;
+            break;
+        }
+    }
+    if (n == 0) {
+        free(id);
+        return NULL;
+    }
+    return id;
+}
+
+static char *backup_key_around(const char *before, const char *cluster_id, const char *after)
+{
+    struct buf key = { 0 };
+    buf_printf(&key, "%s", before);
+    backup_put_id(cluster_id, &key);
+    buf_printf(&key, "/%s", after);
+    buf_put_u8(&key, '\0');
+    return (char *)key.data;
+}
+
+char *backup_prefix(const char *cluster_id)
+{
+    return backup_key_around(BACKUP_PREFIX, cluster_id, "");
+}
+
+char *backup_object_key(const char *cluster_id, uint64_t number, uint32_t mark)
+{
+    char *name = mem_sprintf("%016" PRIx64 "-%08" PRIx32, number, mark);
+    char *key = backup_key_around(BACKUP_PREFIX, cluster_id, name);
+    free(name);
+    return key;
+}
+
+char *backup_owner_key(const char *cluster_id)
+{
+    return backup_key_around("", cluster_id, "owner");
+}
+
+char *backup_parse_key(const char *key, uint64_t *ret_number)
+{
+    struct text name = text_of(key);
+    uint64_t mark;
+    if (!text_starts_with(name, BACKUP_PREFIX)) {
+        return NULL;
+    }
+    text_cut(&name, '/');
+    struct text escaped = text_cut(&name, '/');
+    bool is_backup =
+        name.len == NUMBER_DIGITS + 1 + MARK_DIGITS && name.data[NUMBER_DIGITS] == '-' &&
+        backup_parse_hex(name.data, NUMBER_DIGITS, ret_number) && *ret_number < INT64_MAX &&
+        backup_parse_hex(name.data + NUMBER_DIGITS + 1, MARK_DIGITS, &mark);
+    return is_backup ? backup_parse_id(escaped) : NULL;
+}
