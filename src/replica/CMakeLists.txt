@@ -25,14 +25,25 @@ chronik_layer(replica
     follow/refetch.c
     follow/throttle.c
     remote/audit.c
+    remote/bundle.c
+    remote/bundle_format.c
+    remote/bundle_purge.c
     remote/cache.c
     remote/commit.c
     remote/find.c
+    remote/manifest_load.c
     remote/metrics.c
+    remote/mount.c
+    remote/owner.c
     remote/partition.c
     remote/purge.c
     remote/read.c
+    remote/recall.c
     remote/restart.c
+    remote/restore.c
+    remote/restore_bundle.c
+    remote/restore_manifest.c
+    remote/restore_upload.c
     remote/storage.c
     remote/sweep.c
     remote/upload.c
