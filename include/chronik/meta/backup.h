@@ -24,7 +24,6 @@ char *backup_parse_id(struct text escaped);
 
 char *backup_prefix(const char *cluster_id);
 char *backup_object_key(const char *cluster_id, uint64_t number, uint32_t mark);
-char *backup_owner_key(const char *cluster_id);
 
 /* Returns the cluster id in a backup's key, or NULL for any other key. */
 char *backup_parse_key(const char *key, uint64_t *ret_number);

@@ -322,9 +322,10 @@ static inline struct meta_request *meta_purge_topic(struct meta *meta,
     return meta_ask(meta, META_PURGE_TOPIC, request, deadline_ns, done, arg);
 }
 
-static inline struct meta_request *meta_restore(struct meta *meta,
-                                                const struct meta_restore_request *request,
-                                                uint64_t deadline_ns, meta_done *done, void *arg)
+static inline struct meta_request *meta_restore_cluster(struct meta *meta,
+                                                        const struct meta_restore_request *request,
+                                                        uint64_t deadline_ns, meta_done *done,
+                                                        void *arg)
 {
     return meta_ask(meta, META_RESTORE, request, deadline_ns, done, arg);
 }

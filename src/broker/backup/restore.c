@@ -10,6 +10,7 @@
 
 #include <chronik/replica/remote.h>
 #include <chronik/replica/remote_restore.h>
+#include <chronik/storage/remote_format.h>
 
 #include <errno.h>
 #include <inttypes.h>
@@ -128,9 +129,9 @@ static void restore_ask(struct restore *r)
             restore_add_ranges(r, image_topic_at(backup, i), false, &request, &cap);
         }
     }
-    r->asked =
-        meta_restore(broker->meta, &request, loop_now_ns(broker->loop) + RESTORE_ASK_S * NS_PER_S,
-                     restore_answered, r);
+    r->asked = meta_restore_cluster(broker->meta, &request,
+                                    loop_now_ns(broker->loop) + RESTORE_ASK_S * NS_PER_S,
+                                    restore_answered, r);
     free(request.ranges);
     buf_release(&image);
 }
@@ -168,7 +169,7 @@ static void restore_take_next(struct bucket_request *req, const struct bucket_re
         r->ranges = remote_restore_start(broker->loop, bucket, r->backup.image, id, r->epoch,
                                          restore_has_ranges, r);
     } else {
-        char *key = backup_owner_key(r->owners[--r->n_owners]), *line = mem_sprintf("%s\n", id);
+        char *key = remote_owner_key(r->owners[--r->n_owners]), *line = mem_sprintf("%s\n", id);
         struct slice data = { blob_adopt(line, strlen(line)), bytes_of(line, strlen(line)) };
         bucket_put(bucket, req, key, data, restore_take_next);
         blob_unref(data.blob);

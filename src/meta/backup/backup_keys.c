@@ -1,4 +1,4 @@
-/* The keys of backups and owners in the bucket. */
+/* The keys of backups in the bucket. */
 #include <chronik/meta/backup.h>
 
 #include <inttypes.h>
@@ -56,32 +56,27 @@ char *backup_parse_id(struct text escaped)
     return id;
 }
 
-static char *backup_key_around(const char *before, const char *cluster_id, const char *after)
+static char *backup_key_of(const char *cluster_id, const char *name)
 {
     struct buf key = { 0 };
-    buf_printf(&key, "%s", before);
+    buf_printf(&key, BACKUP_PREFIX);
     backup_put_id(cluster_id, &key);
-    buf_printf(&key, "/%s", after);
+    buf_printf(&key, "/%s", name);
     buf_put_u8(&key, '\0');
     return (char *)key.data;
 }
 
 char *backup_prefix(const char *cluster_id)
 {
-    return backup_key_around(BACKUP_PREFIX, cluster_id, "");
+    return backup_key_of(cluster_id, "");
 }
 
 char *backup_object_key(const char *cluster_id, uint64_t number, uint32_t mark)
 {
     char *name = mem_sprintf("%016" PRIx64 "-%08" PRIx32, number, mark);
-    char *key = backup_key_around(BACKUP_PREFIX, cluster_id, name);
+    char *key = backup_key_of(cluster_id, name);
     free(name);
     return key;
-}
-
-char *backup_owner_key(const char *cluster_id)
-{
-    return backup_key_around("", cluster_id, "owner");
 }
 
 char *backup_parse_key(const char *key, uint64_t *ret_number)

@@ -5,6 +5,7 @@
 #include <chronik/meta/backup.h>
 
 #include <chronik/base/arena.h>
+#include <chronik/storage/remote_format.h>
 
 #include <errno.h>
 
@@ -210,7 +211,7 @@ static void search_read_owner(struct backup_search *s)
         search_choose(s);
         return;
     }
-    char *key = backup_owner_key(s->clusters[s->at].id);
+    char *key = remote_owner_key(s->clusters[s->at].id);
     bucket_get(s->bucket, &s->request, key, 0, SEARCH_OWNER_MAX, search_owner_was_read);
     free(key);
 }
