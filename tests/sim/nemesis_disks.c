@@ -43,7 +43,7 @@ void strike_rot(struct life *life)
 
 /* An administrator stops a node to copy its directory; and later the node gets that copy back: when
  * it has long been down, and its records are on other nodes. */
-struct backup {
+struct disk_image {
     struct event event;
     struct life *life;
     struct node *node;
@@ -52,7 +52,7 @@ struct backup {
 
 static void put_back(struct event *event)
 {
-    struct backup *backup = container_of(event, struct backup, event);
+    struct disk_image *backup = container_of(event, struct disk_image, event);
     struct node *node = backup->node;
     if (!backup->life->healed && !watch_can_do_without(backup->life->watch, node)) {
         event_in(event, 500 * NS_PER_MS);
@@ -72,7 +72,7 @@ static void put_back(struct event *event)
 
 static void go_down_for_good(struct event *event)
 {
-    struct backup *backup = container_of(event, struct backup, event);
+    struct disk_image *backup = container_of(event, struct disk_image, event);
     node_kill(backup->node);
     event_init(event, put_back);
     event_in(event, 2 * NS_PER_S);
@@ -80,7 +80,7 @@ static void go_down_for_good(struct event *event)
 
 static void copy(struct event *event)
 {
-    struct backup *backup = container_of(event, struct backup, event);
+    struct disk_image *backup = container_of(event, struct disk_image, event);
     if (backup->node->broker != NULL) { /* it is still stopping */
         event_in(event, 10 * NS_PER_MS);
         return;
@@ -100,8 +100,8 @@ void strike_restore(struct life *life)
         return;
     }
     life->restores = true;
-    struct backup *backup = mem_zalloc(sizeof *backup);
-    *backup = (struct backup){ .life = life, .node = nemesis_node(life) };
+    struct disk_image *backup = mem_zalloc(sizeof *backup);
+    *backup = (struct disk_image){ .life = life, .node = nemesis_node(life) };
     if (chance(50)) {
         node_kill(backup->node);
     } else {

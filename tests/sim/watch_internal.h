@@ -34,19 +34,19 @@ struct denial {
 /* One replica of a partition, dead or alive. */
 struct replica_seen {
     struct batch_list mirror;
-    int64_t end, durable_end;  /* as last seen */
-    int64_t high_watermark;    /* while it leads */
-    int64_t start;             /* durable log start, as last seen */
-    int32_t leads_epoch;       /* -1: it does not */
-    int64_t known_end;         /* as comparable_from() saw it last */
-    int64_t producers_end;     /* where its producers were last looked at, */
-    uint64_t producers_cuts;   /* and how often the log had been cut by then */
-    int64_t coordinator_end;   /* where the coordinator in it was last looked at, */
-    int32_t coordinator_epoch; /* in which epoch */
-    bool alive;                /* seen in this life of its process */
-    bool had_log;              /* in any life: its node knows the topic */
-    int32_t sound_from;        /* in older partition epochs its membership means nothing */
-    bool forgiven;             /* its store knows that it is damaged */
+    int64_t end, durable_end;       /* as last seen */
+    int64_t high_watermark;         /* while it leads */
+    int64_t start;                  /* durable log start, as last seen */
+    int32_t leads_epoch;            /* -1: it does not */
+    int64_t known_start, known_end; /* as comparable_from() saw them last */
+    int64_t producers_end;          /* where its producers were last looked at, */
+    uint64_t producers_cuts;        /* and how often the log had been cut by then */
+    int64_t coordinator_end;        /* where the coordinator in it was last looked at, */
+    int32_t coordinator_epoch;      /* in which epoch */
+    bool alive;                     /* seen in this life of its process */
+    bool had_log;                   /* in any life: its node knows the topic */
+    int32_t sound_from;             /* in older partition epochs its membership means nothing */
+    bool forgiven;                  /* its store knows that it is damaged */
     size_t lost_epochs;    /* what it had as the leader of one of the first epochs was damaged */
     struct uuid directory; /* of its log, as last seen */
     struct denial denial;

@@ -84,13 +84,15 @@ static uint64_t hash_of(const struct producers *producers, int64_t log_start)
  * ever, if a new leader has not. */
 static int64_t comparable_from(struct watched *w, struct replica_seen *r, const struct log *log)
 {
-    if (w->prefix != NULL && r->known_end < log->start) {
+    if (w->prefix != NULL && (r->known_end < log->start || (r->known_start < log->start &&
+                                                            store_is_short_of_space(log->store)))) {
         w->seed.offset = max_i64(w->seed.offset, log->start);
         w->seed.n_leaders = w->seed.n_leaders > 0 ? w->seed.n_leaders : w->n_leaders;
         for (size_t i = 0; i < NODES_MAX; i++) {
             w->seed.leader_end = max_i64(w->seed.leader_end, w->replicas[i].end);
         }
     }
+    r->known_start = log->start;
     r->known_end = log->end;
     bool is_exact = w->seed.n_leaders == w->n_leaders && log->end >= w->seed.leader_end;
     return is_exact ? log->first : max_i64(log->first, w->seed.offset);

@@ -76,6 +76,7 @@ int log_restart(struct log *log, int64_t offset, struct bytes producers);
  * <= offset <= last stable offset. They are the `max` most recently active ones that have
  * remembered batches below `offset`, with only those; or a transaction that is known to span it,
  * which is open then; or an epoch from a marker and no batch since. */
+enum { SEED_PRODUCERS_MAX = 100000 };
 void log_pack_producers_at(struct log *log, int64_t offset, size_t max, struct buf *out);
 
 /* Records to be put back below the local start, embedded like a read. The batches are all that

@@ -30,6 +30,9 @@ static void restart_at_log_start(struct partition *p, int64_t start)
         "this replica ends below the leader's log start offset; emptying it and continuing there "
         "topic=%s partition=%" PRId32 " end=%" PRId64 " start=%" PRId64,
         p->topic->name, p->index, log_end(p->log), start);
+    if (p->remote != NULL) {
+        remote_move_start(p->remote, start);
+    }
     if (log_move_start(p->log, start, NULL, NULL) != 0) {
         fetcher_request_later(p, REPAIR_MS);
     } else {

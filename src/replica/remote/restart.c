@@ -13,8 +13,6 @@
 #include <chronik/storage/producers.h>
 #include <inttypes.h>
 
-enum { SEED_PRODUCERS_MAX = 100000 }; /* the most recently active ones */
-
 static int64_t restart_offset(const struct remote_partition *rp)
 {
     return rp->partition->role == PARTITION_FOLLOWER ? rp->restart.offset : rp->range.end;

@@ -1,8 +1,8 @@
-/* What a log does for its remote tier. log_restart() is a log operation (log_ops.c), and
- * log_prepend() is in prepend.c. */
+/* What a log does for its remote tier, except for log_prepend() (prepend.c). */
 #include "storage/internal.h"
 
 #include "storage/transactions/log_txns.h"
+#include "storage/truncate/log_op_job.h"
 
 void log_set_remote(struct log *log, struct log_remote *remote)
 {
@@ -65,6 +65,17 @@ static int64_t log_safe_snapshot(const struct log *log)
                                                          : -1;
 }
 
+/* A checkpoint may need the space that is about to be freed. So the snapshot is derived from the
+ * current producers; and is left out if even the journal has no room for them. */
+static bool log_drop_at_once(struct log *log, int64_t offset)
+{
+    struct buf producers = { 0 };
+    log_pack_producers_at(log, offset, SEED_PRODUCERS_MAX, &producers);
+    int error = log_move_start_with(log, offset, buf_bytes(&producers));
+    buf_release(&producers);
+    return error == 0 || log_move_start(log, offset, NULL, NULL) == 0;
+}
+
 bool log_drop_local(struct log *log, const struct log_limits *limits)
 {
     int64_t offset = log_expired_end(log, limits);
@@ -72,8 +83,11 @@ bool log_drop_local(struct log *log, const struct log_limits *limits)
         return false;
     }
     if (log->producers != NULL && producers_count(log->producers) > 0 &&
-        log_safe_snapshot(log) < offset && !store_is_short_of_space(log->store)) {
+        log_safe_snapshot(log) < offset) {
         struct log_limits covered = *limits;
+        if (store_is_short_of_space(log->store)) {
+            return log_drop_at_once(log, offset);
+        }
         if (log->snapshot < offset) {
             log->since_snapshot = UINT32_MAX; /* the next checkpoint takes one */
             if (log->store->checkpoints.first_change_ns == 0) {
@@ -101,4 +115,22 @@ void log_pack_producers_at(struct log *log, int64_t offset, size_t max, struct b
     producers_release(&below);
     free(spanning);
     free(aborted);
+}
+
+int log_restart(struct log *log, int64_t offset, struct bytes producers)
+{
+    struct producers *table = mem_alloc(sizeof *table);
+    struct buf valid = { 0 };
+    check(!log->deleted && offset > log->end);
+    producers_init(table, log->store->seed);
+    producers_unpack(table, producers);
+    producers_pack(table, &valid);
+    int error = log_move_start_with(log, offset, buf_bytes(&valid));
+    buf_release(&valid);
+    if (error == 0) {
+        log_install_producers(log, table);
+    } else {
+        producers_free(table);
+    }
+    return error;
 }
