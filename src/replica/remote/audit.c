@@ -119,6 +119,21 @@ static bool audit_is_garbage(struct sweep *sweep, struct text text)
     return audit_mark(audit, text, sweep->size);
 }
 
+/* Returns the offset from which this cluster has written the range's segments. Those of a restored
+ * topic's origins are not checked. */
+static int64_t audit_own_start(const struct remote_partition *rp)
+{
+    const struct manifest *manifest = rp->current.manifest;
+    int32_t epoch = image_first_epoch(remote_topic(rp));
+    int64_t start = rp->range.start;
+    for (size_t i = 0;
+         manifest != NULL && i < manifest->n_segments && manifest->segments[i].name.epoch < epoch;
+         i++) {
+        start = max_i64(start, manifest->segments[i].name.end);
+    }
+    return start;
+}
+
 static void audit_swept(struct sweep *sweep, int error)
 {
     struct remote_leader *leader = container_of(sweep, struct remote_leader, audit.sweep);
@@ -154,6 +169,9 @@ static void audit_swept(struct sweep *sweep, int error)
         for (size_t i = 0; i < manifest->n_leaves; i++) {
             n_leaves += manifest->leaves[i].name.epoch >= image_first_epoch(remote_topic(rp));
         }
+        /* A restored backup becomes independent of its origins. */
+        leader->needs_rewrite |= rp->mode == REMOTE_BACKUP && !leader->is_rewriting &&
+                                 audit_own_start(rp) > rp->range.start;
         leader->needs_leaves |= is_same && audit->n_seen_leaves < n_leaves;
         leader->needs_manifest |= manifest->start < rp->range.start || leader->needs_leaves ||
                                   (is_same && !audit->has_seen_manifest);
@@ -161,21 +179,6 @@ static void audit_swept(struct sweep *sweep, int error)
             audit->check_from = audit->seen_end;
         }
     }
-}
-
-/* Returns the offset from which this cluster has written the range's segments. Those of a restored
- * topic's origins are not checked. */
-static int64_t audit_own_start(const struct remote_partition *rp)
-{
-    const struct manifest *manifest = rp->current.manifest;
-    int32_t epoch = image_first_epoch(remote_topic(rp));
-    int64_t start = rp->range.start;
-    for (size_t i = 0;
-         manifest != NULL && i < manifest->n_segments && manifest->segments[i].name.epoch < epoch;
-         i++) {
-        start = max_i64(start, manifest->segments[i].name.end);
-    }
-    return start;
 }
 
 static void audit_sweep(struct remote_leader *leader, bool only_looks)
