@@ -281,7 +281,7 @@ void audit_step(struct remote_leader *leader)
     struct remote_storage *storage = rp->storage;
     struct audit *audit = &leader->audit;
     uint64_t now_ns = remote_now(storage);
-    if (!storage->is_probed || now_ns < audit->backoff.until_ns || audit->sweep.storage != NULL) {
+    if (!storage->may_write || now_ns < audit->backoff.until_ns || audit->sweep.storage != NULL) {
         return;
     }
     if (leader_is_in_gap(leader)) {

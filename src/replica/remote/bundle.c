@@ -251,7 +251,7 @@ void bundles_tick(struct remote_storage *storage)
     struct bundles *bundles = storage->bundles;
     const char *cluster_id = image_cluster_id(meta_image(storage->replicas->meta));
     if (bundles == NULL) {
-        if (!storage->is_probed || cluster_id[0] == '\0') {
+        if (!storage->may_write || cluster_id[0] == '\0') {
             return;
         }
         bundles = storage->bundles = mem_zalloc(sizeof *bundles);

@@ -427,7 +427,7 @@ static void commit_switch(struct remote_leader *leader)
         if (image_remote_is_on(&rp->range) && (!remote_keeps_all(rp) || commit_is_recalled(rp))) {
             commit_propose(leader, commit_empty_range(-1));
         }
-    } else if (!image_remote_is_on(&rp->range) && rp->storage->is_probed &&
+    } else if (!image_remote_is_on(&rp->range) && rp->storage->may_write &&
                image_level(meta_image(p->replicas->meta)) >= LEVEL_OF_REMOTE_STORAGE &&
                (rp->mode == REMOTE_TIERED || remote_buckets_agree(rp->storage))) {
         if (!leader_is_in_gap(leader)) {
@@ -475,7 +475,7 @@ void commit_step(struct remote_leader *leader)
     }
     if (range.start > rp->range.start || range.on_hold != rp->range.on_hold) {
         commit_propose(leader, range.start < range.end ? range : commit_empty_range(range.start));
-    } else if (!storage->is_probed || now_ns < commit->backoff.until_ns) {
+    } else if (!storage->may_write || now_ns < commit->backoff.until_ns) {
         return;
     } else if (leader->audit.newer.base > 0) {
         commit_adopt(leader);

@@ -83,6 +83,7 @@ struct remote_purge {
     struct sweep sweep;
     struct uuid sweeping;
     bool has_found;
+    uint64_t origins_ns; /* when the origins are to be swept; 0: not planned; UINT64_MAX: done */
 };
 
 struct remote_owner {
@@ -99,7 +100,7 @@ struct remote_storage {
     struct loop *loop;
     struct bucket *bucket; /* NULL: there is none, or the node stops */
     bool accepts_writes;   /* the probe has succeeded */
-    bool is_probed;        /* so it has, and the objects are this cluster's own */
+    bool may_write;        /* so it has, and the objects are this cluster's own */
     bool is_stopped;
     struct bucket_request probe;
     struct remote_backoff probe_backoff;
@@ -456,8 +457,10 @@ void audit_release(struct remote_leader *leader);
 /* Call when objects may have become garbage. */
 void audit_soon(struct remote_leader *leader);
 
-/* sweep.c. `done` is not called from inside sweep_start(), or after sweep_stop(). */
+/* sweep.c. sweep_start() is sweep_add(), which takes over the prefix, and sweep_continue(). `done`
+ * is not called from inside it, or after sweep_stop(). */
 void sweep_start(struct sweep *sweep, struct remote_storage *storage, const char *prefix);
+void sweep_add(struct sweep *sweep, struct remote_storage *storage, char *prefix);
 void sweep_continue(struct sweep *sweep);
 void sweep_stop(struct sweep *sweep);
 

@@ -28,8 +28,8 @@ static void owner_arrived(struct bucket_request *req, const struct bucket_result
                    "is copied or deleted any more, and the disks keep all that they have",
                    (int)min_u64(id.len, 64), id.data);
     }
-    if (storage->is_probed == owner->is_foreign) {
-        storage->is_probed = !owner->is_foreign;
+    if (storage->may_write == owner->is_foreign) {
+        storage->may_write = !owner->is_foreign;
         remote_wake_all(storage);
     }
     struct list sweeps;
@@ -48,7 +48,7 @@ bool owner_is_known(const struct remote_storage *storage)
 void owner_step(struct remote_storage *storage)
 {
     struct remote_owner *owner = &storage->owner;
-    bool is_needed = !storage->is_probed || !list_empty(&owner->sweeps) ||
+    bool is_needed = !storage->may_write || !list_empty(&owner->sweeps) ||
                      owner->n_writes != storage->stats.of[REMOTE_COPY].requests;
     if (!storage->accepts_writes || !is_needed || owner_is_known(storage) ||
         owner->req.op != NULL || remote_now(storage) < owner->backoff.until_ns) {

@@ -3,8 +3,12 @@
  * The metadata keeps such a topic. After chronik.remote.undelete.ms, by a monotonic clock, the
  * active broker with the lowest id has it marked as purging, and deletes everything under its
  * prefix. It looks again after each chronik.remote.delete.delay.ms, since a paused leader may still
- * have been writing. Only when a later look finds nothing does the metadata forget the topic. */
-#include "internal.h"
+ * have been writing. Only when a later look finds nothing does the metadata forget the topic.
+ *
+ * The same broker deletes the bundles and metadata backups of clusters that were taken over. */
+#include "bundle.h"
+
+#include <chronik/meta/backup.h>
 
 static bool purge_is_garbage(struct sweep *sweep, struct text name)
 {
@@ -60,6 +64,56 @@ bool purge_is_ours(const struct replicas *r, const struct image *image)
     return false;
 }
 
+static void purge_origins_swept(struct sweep *sweep, int error)
+{
+    struct remote_storage *storage = container_of(sweep, struct remote_storage, purge.sweep);
+    storage->purge.origins_ns = error == 0 ? UINT64_MAX : 0;
+}
+
+/* Adds the prefixes of the topic's origins that the sweep lacks. */
+static void purge_add_origins(struct remote_storage *storage, const struct image_topic *topic)
+{
+    struct sweep *sweep = &storage->purge.sweep;
+    for (int32_t i = 0; i < topic->n_origins; i++) {
+        char *prefix = bundle_prefix(topic->origins[i].cluster_id);
+        bool is_new = topic->origins[i].is_owned;
+        for (size_t k = 0; k < sweep->n_prefixes; k++) {
+            is_new &= strcmp(sweep->prefixes[k], prefix) != 0;
+        }
+        if (is_new) {
+            sweep_add(sweep, storage, prefix);
+            sweep_add(sweep, storage, backup_prefix(topic->origins[i].cluster_id));
+        } else {
+            free(prefix);
+        }
+    }
+}
+
+/* Once in each process, and late enough for this cluster to have a backup of its own. */
+static void purge_origins(struct remote_storage *storage, const struct image *image)
+{
+    struct remote_purge *purge = &storage->purge;
+    if (purge->origins_ns == 0) {
+        purge->origins_ns =
+            remote_now(storage) + min_u64(storage->config.delete_delay_ns, INT64_MAX);
+    }
+    if (remote_now(storage) < purge->origins_ns || purge->sweep.storage != NULL ||
+        !purge_is_ours(storage->replicas, image)) {
+        return;
+    }
+    purge->origins_ns = UINT64_MAX;
+    purge->sweep = (struct sweep){ .is_garbage = purge_is_garbage, .done = purge_origins_swept };
+    for (size_t i = 0; i < image_topic_count(image); i++) {
+        purge_add_origins(storage, image_topic_at(image, i));
+    }
+    for (size_t i = 0; i < image_deleted_count(image); i++) {
+        purge_add_origins(storage, image_deleted_at(image, i));
+    }
+    if (purge->sweep.storage != NULL) {
+        sweep_continue(&purge->sweep);
+    }
+}
+
 void purge_tick(struct remote_storage *storage)
 {
     enum { REQUESTS_A_TICK = 16 };
@@ -68,11 +122,14 @@ void purge_tick(struct remote_storage *storage)
     const struct image *image = meta_image(r->meta);
     uint64_t now_ns = remote_now(storage);
     unsigned n_requests = 0;
+    if (storage->may_write) {
+        purge_origins(storage, image);
+    }
     if (purge->n_topics + image_deleted_count(image) == 0) {
         return;
     }
     purge_follow(storage, image);
-    bool is_ours = storage->is_probed && purge_is_ours(r, image);
+    bool is_ours = storage->may_write && purge_is_ours(r, image);
     for (size_t i = 0; is_ours && i < purge->n_topics && n_requests < REQUESTS_A_TICK; i++) {
         const struct image_topic *deleted = image_deleted_at(image, i);
         struct purged_topic *topic = &purge->topics[i];

@@ -212,7 +212,7 @@ struct bucket *remote_storage_bucket(struct replicas *r)
 
 bool remote_storage_may_write(const struct replicas *r)
 {
-    return r->remote != NULL && r->remote->bucket != NULL && r->remote->is_probed;
+    return r->remote != NULL && r->remote->bucket != NULL && r->remote->may_write;
 }
 
 void remote_storage_start(struct replicas *r)

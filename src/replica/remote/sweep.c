@@ -102,7 +102,7 @@ void sweep_continue(struct sweep *sweep)
     }
 }
 
-static void sweep_add(struct sweep *sweep, struct remote_storage *storage, char *prefix)
+void sweep_add(struct sweep *sweep, struct remote_storage *storage, char *prefix)
 {
     sweep->storage = storage;
     list_init(&sweep->link);

@@ -124,7 +124,7 @@ static void upload_send(struct upload *upload)
 {
     struct remote_partition *rp = upload->leader->rp;
     struct remote_storage *storage = rp->storage;
-    if (upload->state == UPLOAD_SENDING && upload->req.op == NULL && storage->is_probed &&
+    if (upload->state == UPLOAD_SENDING && upload->req.op == NULL && storage->may_write &&
         remote_now(storage) >= upload->backoff.until_ns &&
         remote_take_rate(storage, &storage->copy_ns, storage->config.copy_rate,
                          upload->object.bytes.len)) {
@@ -412,7 +412,7 @@ void uploads_step(struct remote_leader *leader)
                         ? end < rp->range.end
                         : !rp->range.on_hold && leader->n_uploads < UPLOADS_PENDING &&
                               rp->range.n_segments < MANIFEST_SEGMENTS_MAX - UPLOADS_PENDING;
-    if (!storage->is_probed || !remote_is_copied(rp) || !has_room ||
+    if (!storage->may_write || !remote_is_copied(rp) || !has_room ||
         (last != NULL && last->state == UPLOAD_READING) || leader_is_in_gap(leader) ||
         remote_now(storage) < leader->read_backoff.until_ns) {
         return;
