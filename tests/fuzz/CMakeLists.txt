@@ -11,6 +11,7 @@ function(chronik_fuzz name)
   target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
 endfunction()
 
+chronik_fuzz(backup USES chronik_meta)
 chronik_fuzz(batch USES chronik_wire)
 chronik_fuzz(broker WITH lone_broker.c ../support/walk.c USES sim_world)
 chronik_fuzz(bucket USES chronik_bucket)

@@ -22,6 +22,7 @@
 void backup_put_id(const char *cluster_id, struct buf *to);
 char *backup_parse_id(struct text escaped);
 
+/* The prefix of a cluster's backups, and the key of one. */
 char *backup_prefix(const char *cluster_id);
 char *backup_object_key(const char *cluster_id, uint64_t number, uint32_t mark);
 

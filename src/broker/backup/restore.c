@@ -61,7 +61,7 @@ void restore_stop(struct broker *broker)
 }
 
 /* Frees `r`, unless another node has finished the restore meanwhile. */
-static void restore_fail(struct restore *r, int exit_code, struct text why)
+static void restore_give_up(struct restore *r, int exit_code, struct text why)
 {
     if (restore_stage(r->broker) == IMAGE_RESTORING) {
         diag_error(r->broker->diag, DIAG_BROKER,
@@ -78,14 +78,14 @@ static int restore_exit_code(int error)
 
 /* ---- into the metadata ------------------------------------------------------------------------*/
 
-static void restore_answered(void *arg, enum kafka_error error, const void *response)
+static void restore_was_decided(void *arg, enum kafka_error error, const void *response)
 {
     struct restore *r = arg;
     const struct meta_restore_response *answer = response;
     r->asked = NULL;
     if (error != KAFKA_NONE || answer->error != KAFKA_NONE) {
-        restore_fail(r, EXIT_FATAL,
-                     error != KAFKA_NONE ? text_of(kafka_error_name(error)) : answer->message);
+        restore_give_up(r, EXIT_FATAL,
+                        error != KAFKA_NONE ? text_of(kafka_error_name(error)) : answer->message);
     }
 }
 
@@ -131,7 +131,7 @@ static void restore_ask(struct restore *r)
     }
     r->asked = meta_restore_cluster(broker->meta, &request,
                                     loop_now_ns(broker->loop) + RESTORE_ASK_S * NS_PER_S,
-                                    restore_answered, r);
+                                    restore_was_decided, r);
     free(request.ranges);
     buf_release(&image);
 }
@@ -141,7 +141,7 @@ static void restore_has_ranges(void *arg, const struct remote_restore_report *re
     struct restore *r = arg;
     struct broker *broker = r->broker;
     if (report->error != 0) {
-        restore_fail(r, restore_exit_code(report->error), text_of(report->message));
+        restore_give_up(r, restore_exit_code(report->error), text_of(report->message));
         return;
     }
     for (struct text lines = text_of(report->warnings); lines.len > 0;) {
@@ -157,21 +157,21 @@ static void restore_has_ranges(void *arg, const struct remote_restore_report *re
 /* ---- taking over ------------------------------------------------------------------------------*/
 
 /* The owners come first, so that an old cluster that still runs stops deleting. */
-static void restore_take_next(struct bucket_request *req, const struct bucket_result *result)
+static void restore_write_owner(struct bucket_request *req, const struct bucket_result *result)
 {
     struct restore *r = container_of(req, struct restore, request);
     struct broker *broker = r->broker;
     struct bucket *bucket = remote_storage_bucket(&broker->replicas);
     const char *id = image_cluster_id(meta_image(broker->meta));
     if (result->error != 0) {
-        restore_fail(r, restore_exit_code(result->error), text_of(result->message));
+        restore_give_up(r, restore_exit_code(result->error), text_of(result->message));
     } else if (r->n_owners == 0) {
         r->ranges = remote_restore_start(broker->loop, bucket, r->backup.image, id, r->epoch,
                                          restore_has_ranges, r);
     } else {
         char *key = remote_owner_key(r->owners[--r->n_owners]), *line = mem_sprintf("%s\n", id);
         struct slice data = { blob_adopt(line, strlen(line)), bytes_of(line, strlen(line)) };
-        bucket_put(bucket, req, key, data, restore_take_next);
+        bucket_put(bucket, req, key, data, restore_write_owner);
         blob_unref(data.blob);
         free(key);
     }
@@ -188,7 +188,7 @@ static void restore_add_owner(struct restore *r, const char *id)
     r->owners[r->n_owners++] = id;
 }
 
-static void restore_begin(struct restore *r)
+static void restore_lead(struct restore *r)
 {
     const struct image *backup = r->backup.image;
     size_t n_live = image_topic_count(backup), n = n_live + image_deleted_count(backup);
@@ -205,7 +205,7 @@ static void restore_begin(struct restore *r)
     if (r->broker->options->restore.takes) {
         restore_add_owner(r, image_cluster_id(backup));
     }
-    restore_take_next(&r->request, &(struct bucket_result){ 0 });
+    restore_write_owner(&r->request, &(struct bucket_result){ 0 });
 }
 
 /* ---- on every node ----------------------------------------------------------------------------*/
@@ -219,7 +219,7 @@ static void restore_found(void *arg, const struct backup_result *result)
     r->search = NULL;
     if (exit_code != 0) {
         image_free(result->backup.image);
-        restore_fail(r, exit_code, text_part((char *)text.data, text.len));
+        restore_give_up(r, exit_code, text_part((char *)text.data, text.len));
     } else {
         r->backup = result->backup;
         r->epoch = (int32_t)source_next_epoch(r->backup.image);
@@ -256,7 +256,7 @@ static void restore_poll(struct timer *timer)
         missing.len > 0 && loop_now_ns(broker->loop) - r->started_ns < RESTORE_VOTERS_S * NS_PER_S;
     buf_release(&missing);
     if (!waits && !r->has_begun && r->backup.image != NULL && meta_is_controller(broker->meta)) {
-        restore_begin(r);
+        restore_lead(r);
     }
 }
 

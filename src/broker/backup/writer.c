@@ -23,7 +23,7 @@ static struct broker *writer_broker(struct bucket_request *req)
     return container_of(req, struct broker, backup.request);
 }
 
-static void writer_failed(struct broker *broker, const struct bucket_result *result)
+static void writer_complain(struct broker *broker, const struct bucket_result *result)
 {
     if (!broker->backup.is_failing) {
         diag_warn(broker->diag, DIAG_BROKER,
@@ -96,7 +96,7 @@ static void writer_written(struct bucket_request *req, const struct bucket_resul
 {
     struct broker *broker = writer_broker(req);
     if (result->error != 0) {
-        writer_failed(broker, result);
+        writer_complain(broker, result);
         return;
     }
     if (broker->backup.is_failing) {
@@ -119,7 +119,7 @@ static void writer_write(struct broker *broker, const struct image *image, uint6
     if (secret.len == 0 && image_credential_count(image) > 0 && !w->has_warned) {
         w->has_warned = true;
         diag_warn(broker->diag, DIAG_BROKER,
-                  "whoever can read the bucket can read the hashes of users' passwords: set "
+                  "the hashes of passwords in the bucket are not protected: set "
                   "chronik.cluster.secret.file on every node");
     }
     loop_random(broker->loop, salt, sizeof salt);

@@ -41,8 +41,8 @@ static bool is_expired(const struct group *group, const struct offset_topic *top
                               : now_ms - since_ms >= group->groups->retention_ms;
 }
 
-/* Returns the number of offsets that go. One that a restore has cut is written again, since the next
- * restore no longer knows where this one ended. */
+/* Returns the number of offsets that go. One that a restore has cut is written again, since the
+ * next restore no longer knows where this one ended. */
 static size_t expire_topic(const struct group *group, const struct offset_topic *topic,
                            int64_t now_ms, struct coord_batch *batch)
 {

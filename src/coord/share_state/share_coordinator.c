@@ -124,8 +124,8 @@ static void share_entry_merge(struct share_coordinator *c, struct share_entry *e
     state->n_batches = n;
 }
 
-/* Forgets the records that a restore has lost. The next sweep writes a snapshot of the result, since
- * the next restore no longer knows where this one ended. */
+/* Forgets the records that a restore has lost. The next sweep writes a snapshot of the result,
+ * since the next restore no longer knows where this one ended. */
 static void share_entry_cut(struct share_coordinator *c, struct share_entry *entry, int64_t offset)
 {
     struct share_state *state = &entry->state;

@@ -65,15 +65,16 @@ void backup_search_cancel(struct backup_search *s)
     }
 }
 
-static void search_end(struct backup_search *s, struct backup_result result)
+static void search_conclude(struct backup_search *s, struct backup_result result)
 {
     s->found(s->arg, &result);
     backup_search_cancel(s);
 }
 
 #define SEARCH_FAIL(s, code, ...)                                                                  \
-    search_end(s, (struct backup_result){                                                          \
-                      .error = (code), .message = arena_printf(&(s)->arena, __VA_ARGS__).data })
+    search_conclude(                                                                               \
+        s, (struct backup_result){ .error = (code),                                                \
+                                   .message = arena_printf(&(s)->arena, __VA_ARGS__).data })
 
 /* Accepts NULL. */
 static struct listed_cluster *search_cluster(const struct backup_search *s, const char *id)
@@ -121,7 +122,7 @@ static void search_was_read(struct bucket_request *req, const struct bucket_resu
                                           cluster->backups[0].key, key)
                                  .data;
         }
-        search_end(s, result);
+        search_conclude(s, result);
     }
 }
 

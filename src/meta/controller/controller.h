@@ -245,8 +245,8 @@ bool controller_find_deleted(const struct controller *c, struct decision *d,
                              struct meta_create_topics_response_topic *out,
                              const struct image_topic **ret_deleted);
 
-/* If the request's topic is to be mounted (MOUNT_CONFIG), fills in `made`, and gives the request the
- * configs of such a topic. Returns false, with the error in `out`, if that is impossible. */
+/* If the request's topic is to be mounted (MOUNT_CONFIG), fills in `made`, and gives the request
+ * the configs of one. Returns false, with the error in `out`, if that is impossible. */
 bool controller_prepare_mount(const struct controller *c, struct decision *d,
                               struct meta_create_topics_request_topic *topic,
                               struct command_create_partitions_made *made,

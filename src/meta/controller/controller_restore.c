@@ -9,7 +9,7 @@
 
 #include "placement.h"
 
-/* Producers that got their ids after the backup have lower ones than the backup's next plus this. */
+/* The old cluster has given out fewer producer ids since its backup. */
 static const int64_t RESTORE_PRODUCER_IDS_APART = (int64_t)1 << 40;
 
 struct restoration {

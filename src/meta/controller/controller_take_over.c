@@ -1,5 +1,6 @@
 /* Imports users, ACLs and quotas from Apache Kafka's metadata, when its topics are adopted
- * (controller_adopt.c), or from a backup (controller_restore.c). Each kind is imported only if the cluster has none of it. */
+ * (controller_adopt.c), or from a backup (controller_restore.c). Each kind is imported only if
+ * the cluster has none of it. */
 #include "controller.h"
 
 /* Derives the decoy key for unknown users from all credentials together, which makes it
