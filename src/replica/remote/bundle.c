@@ -75,7 +75,11 @@ static void bundle_begin_round(struct bundles *bundles)
     list_each (it, &storage->partitions) {
         struct remote_partition *rp = container_of(it, struct remote_partition, link);
         const struct partition *p = rp->partition;
-        if (bundle_may_copy(rp) && bundle_next_offset(rp->leader) < p->high_watermark) {
+        if (!bundle_may_copy(rp)) {
+            if (rp->leader != NULL) { /* its parts may be deleted meanwhile */
+                rp->leader->bundled_end = 0;
+            }
+        } else if (bundle_next_offset(rp->leader) < p->high_watermark) {
             w->sources =
                 mem_grow(w->sources, &w->cap_sources, w->n_sources + 1, sizeof *w->sources);
             w->sources[w->n_sources++] =
