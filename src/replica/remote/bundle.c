@@ -23,9 +23,9 @@ enum {
 static bool bundle_may_copy(const struct remote_partition *rp)
 {
     const struct partition *p = rp->partition;
-    const struct tiering_config *config = &p->topic->config.tiering;
-    return rp->leader != NULL && rp->log != NULL && p->role == PARTITION_LEADER && config->backup &&
-           remote_is_copied(rp) && !rp->range.on_hold && !store_is_offline(p->dir.store);
+    return rp->leader != NULL && rp->log != NULL && p->role == PARTITION_LEADER &&
+           remote_is_copied(rp) && p->topic->config.tiering.backup && !rp->range.on_hold &&
+           !store_is_offline(p->dir.store);
 }
 
 static int64_t bundle_next_offset(const struct remote_leader *leader)
@@ -75,7 +75,11 @@ static void bundle_begin_round(struct bundles *bundles)
     list_each (it, &storage->partitions) {
         struct remote_partition *rp = container_of(it, struct remote_partition, link);
         const struct partition *p = rp->partition;
-        if (bundle_may_copy(rp) && bundle_next_offset(rp->leader) < p->high_watermark) {
+        if (!bundle_may_copy(rp)) {
+            if (rp->leader != NULL) { /* its parts may be deleted meanwhile */
+                rp->leader->bundled_end = 0;
+            }
+        } else if (bundle_next_offset(rp->leader) < p->high_watermark) {
             w->sources =
                 mem_grow(w->sources, &w->cap_sources, w->n_sources + 1, sizeof *w->sources);
             w->sources[w->n_sources++] =
