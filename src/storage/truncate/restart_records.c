@@ -7,8 +7,8 @@
 
 bool restart_has_room(struct store *store, size_t len)
 {
-    if (len > store_append_max(store)) {
-        journal_grow(store->journal, len);
+    if (2 * len > store_append_max(store)) { /* other logs may keep half of the journal in use */
+        journal_grow(store->journal, 2 * len);
     }
     return len == 0 || room_for(store, len) == 0 || room_for_urgent(store, len);
 }

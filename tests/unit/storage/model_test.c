@@ -495,7 +495,8 @@ static void op_crash(struct world *w)
 
 static void prepend_done(struct log_prepend *prepend, int error)
 {
-    fixture_done(&container_of(prepend, struct world, prepend)->fx, error);
+    (void)prepend;
+    assert_int_equal(error, 0);
 }
 
 /* Offers all batches from a random offset below the start on. Returns false if there is none. */
@@ -526,26 +527,25 @@ static void op_prepend(struct world *w, unsigned i)
     struct log *log = log_of(w, i);
     struct model *m = &w->now[i];
     bool crashes = prng_percent(&w->prng, 40);
-    w->fx.done = false;
     if (log == NULL || !choose_prepend(w, m) || log_prepend(log, &w->prepend) != -EINPROGRESS) {
         return;
     }
     trace(w, "prepend", i, w->prepend.start);
-    while (!crashes && !w->fx.done) {
+    while (!crashes && w->prepend.op != NULL) {
         op_append(w, (unsigned)prng_below(&w->prng, LOGS));
         fixture_run_ms(&w->fx, 1);
     }
     if (crashes) {
         fixture_run_ms(&w->fx, prng_below(&w->prng, 8));
     }
-    assert_true(!w->fx.done || w->fx.done_error == 0);
     for (size_t k = 0; k < m->n && m->batches[k].base < m->start; k++) {
         m->batches[k].producer = -1;
     }
     m->start = w->prepend.start;
-    if (w->fx.done) {
+    if (w->prepend.op == NULL) {
         forget_past(w, i);
     }
+    log_prepend_cancel(&w->prepend);
     remember(w, i);
     if (crashes) {
         crash(w);

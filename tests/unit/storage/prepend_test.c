@@ -4,11 +4,14 @@
 #include "../../support/txn.h"
 #include "storage/internal.h"
 
+#include <stdatomic.h>
+
 enum { A = 7, B = 8, C = 9, EACH = 5 };
 
 static struct fixture *current;
 static struct log_prepend request;
 static uint64_t disk_available = GIB(100);
+static atomic_bool holds_job;
 static const char *full_at; /* files whose names contain this cannot be renamed */
 
 int __wrap_dir_space(const char *path, struct disk_space *ret_space);
@@ -24,6 +27,9 @@ int __wrap_dir_space(const char *path, struct disk_space *ret_space)
 
 int __wrap_file_rename(const char *from, const char *to)
 {
+    while (holds_job && strstr(from, ".cleaned")) {
+        usleep(100);
+    }
     return full_at != NULL && strstr(from, full_at) ? -ENOSPC : __real_file_rename(from, to);
 }
 
@@ -176,6 +182,7 @@ static void watch_job(struct timer *timer)
 {
     if (prepend_is_busy(current->log)) {
         meanwhile(current);
+        holds_job = false;
     } else {
         timer_set_in(timer, 0);
     }
@@ -184,6 +191,7 @@ static void watch_job(struct timer *timer)
 static void during_job(struct fixture *fx, void (*action)(struct fixture *fx))
 {
     meanwhile = action;
+    holds_job = true;
     timer_init(&watch, fx->loop, watch_job);
     timer_set_in(&watch, 0);
 }
