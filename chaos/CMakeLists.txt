@@ -1,6 +1,6 @@
 # The chaos test's load: producers and consumers that write down what they were told.
 add_subdirectory(check)
-add_executable(chaos_load chaos_load.c consume.c history.c member.c produce.c transact.c)
+add_executable(chaos_load chaos_load.c consume.c history.c kinds.c member.c produce.c transact.c)
 target_link_libraries(chaos_load PRIVATE test_load)
 
 set(chaos_run ${CMAKE_CURRENT_SOURCE_DIR}/run
@@ -11,7 +11,10 @@ chronik_run(chaos/rounds ${chaos_run} --work ${CMAKE_CURRENT_BINARY_DIR}/rounds
 chronik_run(chaos/power ${chaos_run} --work ${CMAKE_CURRENT_BINARY_DIR}/power
             power-cut-all --rounds 2)
 chronik_run(chaos/life ${chaos_run} --work ${CMAKE_CURRENT_BINARY_DIR}/life --life --seed 1)
+chronik_run(chaos/remote ${chaos_run} --work ${CMAKE_CURRENT_BINARY_DIR}/remote
+            --remote builtin --rounds 3 --seed 1)
 set_tests_properties(chaos/power PROPERTIES SKIP_RETURN_CODE 2) # no mounts here
-set_property(TEST chaos/steps chaos/rounds chaos/power chaos/life APPEND PROPERTY LABELS release)
+set_property(TEST chaos/steps chaos/rounds chaos/power chaos/life chaos/remote
+             APPEND PROPERTY LABELS release)
 chronik_run(chaos/queue ${CMAKE_CURRENT_SOURCE_DIR}/queue --binary $<TARGET_FILE:chronikd>
             --records 8000 --consumers 3 --seeds 1 --kill-s 1)

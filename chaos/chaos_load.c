@@ -69,7 +69,7 @@ static void parse(int argc, char **argv, struct options *o)
         { 'p', .number = &o->plain },         { 'c', .number = &o->consumers },
         { 'R', .number = &o->rate },          { 'k', .number = &o->count },
         { 's', .number = &o->record_bytes },  { 'T', .number = &o->timeout_ms },
-        { 'l', .number = &o->life_ms },
+        { 'l', .number = &o->life_ms },       { 'm', .number = &o->mixed },
     };
     letters_parse(argc, argv, options, countof(options), o);
 }

@@ -30,6 +30,7 @@ struct options {
     int rate;              /* -R: records a second and producer; 0: as fast as it goes */
     int count;             /* -k: records of a producer to each partition; 0: until SIGTERM */
     int record_bytes;      /* -s: the largest */
+    int mixed;             /* -m 1: records of all kinds; the same for all clients of a topic */
     int timeout_ms;        /* -T: of a record; of `read`: without one */
     struct client_setting settings[SETTINGS_MAX]; /* -X name=value: of every client */
     size_t n_settings;
@@ -128,8 +129,23 @@ void producer_open(struct producer *p, const struct options *o, struct history *
 void producer_close(struct producer *p);
 
 /* Sends one record to the next partition; false when the client's queue is full. `value` has room
- * for the largest one. */
+ * for kinds_room() bytes. */
 bool producer_send(struct producer *p, char *value);
+
+/* ---- kinds of records ------------------------------------------------------------------------ */
+
+/* The most bytes of any value, and of this one. */
+size_t kinds_room(const struct options *o);
+size_t kinds_max_bytes(const struct options *o, struct record_id id);
+
+const char *kinds_codec(const struct options *o, unsigned process);
+
+/* Hands the value to the client, with its key and headers; false when the queue is full. */
+bool kinds_produce(struct producer *p, struct record_id id, char *value, size_t len);
+
+/* The id that a record claims, and whether it is exactly the record with that id. */
+struct record_id kinds_id(const rd_kafka_message_t *m);
+bool kinds_check(const struct options *o, const rd_kafka_message_t *m, struct record_id id);
 
 /* ---- consumers ------------------------------------------------------------------------------- */
 

@@ -42,12 +42,8 @@ void consumer_close(struct consumer *c)
 /* The value in a record that is what its producer sent to this partition; else -1. */
 static int64_t value_in(const struct consumer *c, const rd_kafka_message_t *m)
 {
-    uint64_t id;
-    if (!record_value_check(m->payload, m->len, (size_t)c->options->record_bytes, &id)) {
-        return -1;
-    }
-    struct record_id parts = record_id_unpack(id);
-    return parts.partition == (unsigned)m->partition ? value_of(process_of(parts), parts.n) : -1;
+    struct record_id id = kinds_id(m);
+    return kinds_check(c->options, m, id) ? value_of(process_of(id), id.n) : -1;
 }
 
 static bool is_record(const rd_kafka_message_t *m)

@@ -15,9 +15,7 @@
 
 static int64_t value_sent(const rd_kafka_message_t *m, unsigned *ret_process)
 {
-    char digits[RECORD_ID_DIGITS + 1] = { 0 };
-    memcpy(digits, m->payload, RECORD_ID_DIGITS);
-    struct record_id id = record_id_unpack(strtoull(digits, NULL, 16));
+    struct record_id id = kinds_id(m);
     *ret_process = process_of(id);
     return value_of(*ret_process, id.n);
 }
@@ -49,6 +47,7 @@ void producer_open(struct producer *p, const struct options *o, struct history *
         { "acks", "all" },
         { "enable.idempotence", idempotent ? "true" : "false" },
         { "max.in.flight", idempotent ? "5" : "1" },
+        { "compression.codec", kinds_codec(o, process) },
         { "retries", "1000000" },
         { "message.timeout.ms", timeout },
         { transacts ? "transactional.id" : NULL, id },
@@ -74,15 +73,14 @@ bool producer_send(struct producer *p, char *value)
     const struct options *o = p->options;
     unsigned partition = p->turn % (unsigned)o->partitions;
     uint32_t n = p->next[partition];
-    uint64_t id = record_id_pack((struct record_id){ .run = p->process / PROCESSES_MAX,
-                                                     .producer = p->process % PROCESSES_MAX,
-                                                     .partition = partition,
-                                                     .n = n,
-                                                     .idempotent = p->idempotent });
-    size_t len = record_value(id, (size_t)o->record_bytes, value);
+    struct record_id id = { .run = p->process / PROCESSES_MAX,
+                            .producer = p->process % PROCESSES_MAX,
+                            .partition = partition,
+                            .n = n,
+                            .idempotent = p->idempotent };
+    size_t len = record_value(record_id_pack(id), kinds_max_bytes(o, id), value);
     history_invoke(p->history, p->process, (int)partition, value_of(p->process, n));
-    if (rd_kafka_produce(p->topic, (int32_t)partition, RD_KAFKA_MSG_F_COPY, value, len, NULL, 0,
-                         p->history) != 0) {
+    if (!kinds_produce(p, id, value, len)) {
         history_unknown(p->history, p->process, (int)partition, value_of(p->process, n), "QUEUE");
         return false;
     }
@@ -227,7 +225,7 @@ static void drain(struct load *load)
 int run_send(const struct options *o)
 {
     struct load load = { .options = o };
-    char *value = mem_alloc((size_t)o->record_bytes);
+    char *value = mem_alloc(kinds_room(o));
     double last = now_seconds();
     load_open(&load, o);
     while (!is_done(&load) && !load.broken) {

@@ -12,7 +12,9 @@ from argparse import Namespace
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+import disks
 import nemesis
+import remote
 import wire
 from broker import Failed, wait_until
 from cluster import Cluster
@@ -20,10 +22,11 @@ from fault import Fault
 from network import NEAR
 from running import judge
 from stage import Stage
-from workload import Load, now_ns
+from workload import BULK, QUICK, Load, now_ns
 
 LOAD: dict[str, Any] = {"idempotent": 3, "plain": 2, "consumers": 2, "rate": 60}
 NEAR_LOAD: dict[str, Any] = {"idempotent": 1, "plain": 1, "consumers": 1, "rate": 60}
+RECORDS_S = 60  # in so much time without faults --records are sent
 ROUNDS = 5  # of a scenario
 SETTLE_S = 60
 MOVE_S = 0.2
@@ -62,7 +65,7 @@ class Round:
 
     def __init__(self, stage: Stage, number: int, faults: list[Fault], target: str) -> None:
         self.faults = faults
-        self.name = self.faults[0].name if len(self.faults) == 1 else "two at once"
+        self.name = faults[0].name if sum(1 for f in faults if f.nodes) == 1 else "two at once"
         self.begin_ns = self.healed_ns = now_ns()
         self.whole_ms = self.gap_ms = 0.0
         self.seconds = nemesis.draw_seconds(stage)
@@ -117,11 +120,12 @@ def parts(options: Namespace) -> tuple[Sequence[str], Sequence[str]]:
 
 
 def start_load(stage: Stage, load: Load) -> None:
-    load.create_topic(stage.replicas)
+    load.create_topic(stage.replicas, **(remote.TOPIC if stage.has("store") else {}))
     stage.cluster.wait_for_isr(stage.topic, stage.replicas)
     if not stage.options.kafka:
         load.transact(2)
-    load.start(**LOAD)
+    rate = stage.options.records // RECORDS_S // (LOAD["idempotent"] + LOAD["plain"])
+    load.start(**{**LOAD, "rate": max(rate, LOAD["rate"])})
     if stage.has("network"):
         load.start(**NEAR_LOAD, inside=stage.network.inside(NEAR))
     for group, strategy in zip(stage.groups, ("range", "cooperative-sticky")):
@@ -152,29 +156,54 @@ def moving_replicas(stage: Stage, partitions: int) -> Iterator[None]:
         thread.join()
 
 
+def draw_rounds(stage: Stage, load: Load) -> Iterator[tuple[list[Fault], str]]:
+    """Until there were enough rounds, and enough records."""
+    options, number = stage.options, 0
+    while number < (options.rounds or ROUNDS) or \
+            sum(load.tail.counts(load.partitions).values()) < options.records:
+        number += 1
+        faults, target = nemesis.draw(stage, options.scenario)
+        yield faults + (remote.draw(stage, number) if stage.has("store") else []), target
+    if stage.has("store"):  # whatever the seed has drawn
+        if stage.has("disks"):
+            yield [disks.PowerCut(stage, nemesis.everybody(stage))], "everybody"
+        remote.see_dropped(stage, load.partitions, 0)
+        lost = disks.LostDisk(stage, nemesis.leader(stage))
+        lost.hit = list(range(options.directories))
+        yield [lost], "leader"
+
+
 def run(options: Namespace, rounds: list[Round]) -> str:
     """Adds to `rounds` as they begin; returns the verdict."""
     print("seed %s" % options.seed, flush=True)
     with Stage(options, *parts(options)) as stage:
         for part, why in stage.missing.items():
             print("without %s: %s" % (part, why), flush=True)
-        load = Load(options.load, stage.bootstrap, options.work, stage.topic, 2 * options.nodes)
+        load = Load(options.load, stage.bootstrap, options.work, stage.topic, 2 * options.nodes,
+                    BULK if options.records else QUICK, bool(options.records or options.remote))
         stage.callback(load.abandon)
         stage.cluster.start()
         start_load(stage, load)
-        failure = None
+        failure, tiers = None, []
         try:
             with moving_replicas(stage, 2 * options.nodes):
-                for number in range(1, (options.rounds or ROUNDS) + 1):
-                    rounds.append(Round(stage, number, *nemesis.draw(stage, options.scenario)))
+                for number, drawn in enumerate(draw_rounds(stage, load), 1):
+                    rounds.append(Round(stage, number, *drawn))
                     rounds[-1].run(stage, load)
+            if stage.has("store"):
+                tiers.append(remote.see_skips(stage, stage.lost_votes))
         except Failed as why:
             print("\n%s" % why, flush=True)
             failure = why
         load.finish()
-        summary = [judge(load)]  # which says more, if records were lost
+        if tiers:
+            tiers.append(remote.see_dropped(stage, load.partitions, 0.9))
+            fetched = remote.fetched(stage)
+        summary = [judge(load), *tiers]  # which says more, if records were lost
         if failure:
             raise failure
+        if tiers:
+            summary.append(remote.see_downloads(stage, fetched))
         stop_all(stage.cluster)
         if stage.has("disks"):
             summary.append(stage.disks.see_loss())

@@ -11,6 +11,8 @@ import shutil
 from argparse import Namespace
 from collections.abc import Callable, Sequence
 
+import remote
+import s3_programs
 from broker import Skipped
 from clocks import Clocks
 from cluster import Cluster, KafkaAlone
@@ -32,11 +34,13 @@ class Stage(contextlib.ExitStack):
     network: Network
     clocks: Clocks
     strace: str
+    store: s3_programs.Store
 
     topic = "chaos"
     groups = ("eager", "cooperative")
     # Members come and go all the time: a group soon has them, and soon misses them.
-    settings = {"group.initial.rebalance.delay.ms": 0, "group.min.session.timeout.ms": 1000}
+    settings: dict[str, object] = {"group.initial.rebalance.delay.ms": 0,
+                                   "group.min.session.timeout.ms": 1000}
 
     def __init__(self, options: Namespace, wanted: Sequence[str] = (),
                  needed: Sequence[str] = ()) -> None:
@@ -66,13 +70,14 @@ class Stage(contextlib.ExitStack):
         self._add("network", lambda: self.enter_context(Network(self.nodes)))
         self._add("clocks", lambda: Clocks(work, self.nodes, program))
         self._add("strace", find_strace)
+        if self.options.remote:
+            self._add_store()
         if self.options.kafka:
             self.cluster = KafkaAlone(work, self.disks.data(1))
         else:
-            self.cluster = Cluster(work, self.options.binary, self.founders, self.settings,
-                                   self.options.io,
-                                   self.network if self.has("network") else None,
-                                   self.data)
+            self.cluster = (remote.Nodes if self.has("store") else Cluster)(
+                work, self.options.binary, self.founders, self.settings, self.options.io,
+                self.network if self.has("network") else None, self.data)
         self.callback(self.cluster.kill_all)
         if self.has("disks"):
             self.callback(self.disks.thaw)
@@ -81,6 +86,13 @@ class Stage(contextlib.ExitStack):
                 broker.inside = broker.inside + self.clocks.inside(node)
             if self.options.io is None and node % 2 == 1:
                 broker.io = "threads"  # strace sees no other; and both are worth a try
+
+    def _add_store(self) -> None:
+        self.store = s3_programs.STORES[self.options.remote](self.options.work)
+        self.callback(self.store.kill)
+        self.store.start()
+        self.topic = "t"
+        self.settings = {**self.settings, **remote.SETTINGS, "chronik.remote": self.store.url}
 
     def _add(self, part: str, make: Callable[[], object]) -> None:
         if part in self.wanted or part in self.needed:

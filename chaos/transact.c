@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { WAIT_MS = 5000, RECORDS_MOST = 12, PAUSE_MS = 50 };
+enum { WAIT_MS = 5000, RECORDS_MOST = 12, RECORDS_MOST_MIXED = 100, PAUSE_MS = 50 };
 
 /* A call until it has an answer that counts; NULL: it went well. */
 static rd_kafka_error_t *insist(struct producer *p,
@@ -51,7 +51,7 @@ static bool note_end(struct producer *p, const char *asked, rd_kafka_error_t *er
 
 static bool one_transaction(struct producer *p, struct prng *prng)
 {
-    char *value = mem_alloc((size_t)p->options->record_bytes);
+    char *value = mem_alloc(kinds_room(p->options));
     const char *asked = prng_below(prng, 8) == 0 ? "abort" : "commit";
     rd_kafka_error_t *error = rd_kafka_begin_transaction(p->rk);
     if (error != NULL) {
@@ -59,7 +59,8 @@ static bool one_transaction(struct producer *p, struct prng *prng)
         free(value);
         return false;
     }
-    for (uint64_t n = prng_below(prng, RECORDS_MOST) + 1; n > 0; n--) {
+    uint64_t most = p->options->mixed ? RECORDS_MOST_MIXED : RECORDS_MOST;
+    for (uint64_t n = prng_below(prng, most) + 1; n > 0; n--) {
         producer_send(p, value);
     }
     free(value);

@@ -20,6 +20,8 @@ QUICK: Mapping[str, str | int] = {
     "linger.ms": 1,
     "batch.num.messages": 20,
 }
+# Batches that are worth compressing, and cheap enough for many records.
+BULK: Mapping[str, str | int] = {**QUICK, "linger.ms": 20, "batch.num.messages": 200}
 FIRST_READER = 1000  # number of a process that no other client gets
 GAVE_UP = 1  # exit code of a client that met what may not be, and has written that down
 ACKED = re.compile(rb'"time":(\d+),"type":"ok","f":"send","value":\[\["send",(\d+),')
@@ -31,12 +33,14 @@ class Load:
     """Clients of one topic; several commands add to one history."""
 
     def __init__(self, program: str, bootstrap: str, work: str, topic: str = "chaos",
-                 partitions: int = 3, settings: Mapping[str, str | int] = QUICK) -> None:
+                 partitions: int = 3, settings: Mapping[str, str | int] = QUICK,
+                 mixed: bool = False) -> None:
         self.program = program
         self.bootstrap = bootstrap
         self.topic = topic
         self.partitions = partitions
         self.settings = settings
+        self.mixed = mixed  # records of all kinds
         self.history = os.path.join(work, "history.jsonl")
         self.errors = os.path.join(work, "load.log")
         self.processes = 0  # so many have a number in the history
@@ -47,7 +51,8 @@ class Load:
     def _command(self, command: str, *arguments: object) -> list[str]:
         settings = [word for pair in self.settings.items() for word in ("-X", "%s=%s" % pair)]
         return [self.program, command, "-b", self.bootstrap, "-t", self.topic,
-                "-n", str(self.partitions), "-H", self.history, *settings, *map(str, arguments)]
+                "-n", str(self.partitions), "-H", self.history, *settings,
+                *(["-m", "1"] if self.mixed else []), *map(str, arguments)]
 
     def _run(self, command: str, *arguments: object, seconds: float = 120) -> None:
         try:

@@ -87,8 +87,8 @@ class Listener(http.server.ThreadingHTTPServer):
 
 
 class S3Server:
-    def __init__(self, certificate=None):
-        self.objects = {}
+    def __init__(self, certificate=None, port=None, objects=None):
+        self.objects = {} if objects is None else objects
         self.requests = []     # (kind, key)
         self.intercept = None  # gets each request first; returns true if it has answered
         self.keys = {ACCESS_KEY: (SECRET_KEY, None, float("inf"))}  # secret, token, end
@@ -103,7 +103,7 @@ class S3Server:
         self.page = 1000
         self.lifecycle = self.versioning = ""
         self.lock = threading.Lock()
-        self.port = free_ports(1)[0]
+        self.port = port or free_ports(1)[0]
         self.tls = None
         if certificate:
             self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
