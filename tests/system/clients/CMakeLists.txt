@@ -40,6 +40,7 @@ client_test(logins ${CMAKE_CURRENT_SOURCE_DIR}/logins_test $<TARGET_FILE:chronik
 client_test(secure ${CMAKE_CURRENT_SOURCE_DIR}/secure_test $<TARGET_FILE:chronikctl>)
 
 client_test(java_tools ${with_broker} ${CMAKE_CURRENT_SOURCE_DIR}/java_tools_test)
+client_test(java_tiered ${CMAKE_CURRENT_SOURCE_DIR}/java_tiered_test $<TARGET_FILE:chronikd>)
 client_test(kafka_scripts ${with_broker} ${CMAKE_CURRENT_SOURCE_DIR}/java_tools_test
             console_clients headers_and_nulls topics recreation delete_records topic_configs
             broker_configs cluster unregister reassignment elections features log_dirs
