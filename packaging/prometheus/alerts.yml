@@ -210,3 +210,43 @@ groups:
       summary: "Topics have no second replica: a lost disk loses their records"
       description: "chronikctl status names them."
       runbook: docs/operate/troubleshooting.md#warnings-of-status
+  - alert: ChronikdRemoteCopyLags
+    for: 5m
+    labels: {severity: warning}
+    expr: "chronikd_remote_copy_lag_seconds{job=\"chronikd\"} > 3600"
+    annotations:
+      summary: "Records on {{$labels.instance}} have waited {{$value | humanizeDuration}} for the bucket"
+      description: "Look for failed requests in its log, and for open transactions. With many slow partitions, lower chronik.remote.flush.interval.ms."
+      runbook: docs/operate/tiered-storage.md#when-records-are-copied
+  - alert: ChronikdRemoteObjectsMissing
+    for: 0m
+    labels: {severity: critical}
+    expr: "increase(chronikd_remote_missing_total{job=\"chronikd\"}[15m]) > 0 or chronikd_remote_partitions_on_hold{job=\"chronikd\"} > 0"
+    annotations:
+      summary: "{{$labels.instance}} finds objects in the bucket missing or damaged"
+      description: "chronikctl remote audit names them. Put them back, and check the bucket's lifecycle rules."
+      runbook: docs/operate/tiered-storage.md#when-the-bucket-fails
+  - alert: ChronikdRemoteRequestsFail
+    for: 15m
+    labels: {severity: warning}
+    expr: "rate(kafka_server_brokertopicmetrics_remotecopyerrors_total{job=\"chronikd\",topic=\"\"}[5m]) > 0 or rate(kafka_server_brokertopicmetrics_remotefetcherrors_total{job=\"chronikd\",topic=\"\"}[5m]) > 0 or rate(kafka_server_brokertopicmetrics_remotedeleteerrors_total{job=\"chronikd\",topic=\"\"}[5m]) > 0 or rate(chronikd_remote_list_errors_total{job=\"chronikd\"}[5m]) > 0"
+    annotations:
+      summary: "Requests of {{$labels.instance}} to the bucket keep failing"
+      description: "Its log names the response and the remedy; chronikctl remote check tries the bucket."
+      runbook: docs/operate/tiered-storage.md#when-the-bucket-fails
+  - alert: ChronikdRemoteCredentialsExpire
+    for: 1m
+    labels: {severity: warning}
+    expr: "chronikd_remote_credentials_expire_seconds{job=\"chronikd\"} < 120 and on (job, instance) rate(kafka_server_brokertopicmetrics_remotecopyrequests_total{job=\"chronikd\",topic=\"\"}[5m]) + rate(kafka_server_brokertopicmetrics_remotefetchrequests_total{job=\"chronikd\",topic=\"\"}[5m]) > 0"
+    annotations:
+      summary: "The temporary credentials of {{$labels.instance}} for the bucket are not renewed"
+      description: "Its log says why the service that issues them fails."
+      runbook: docs/operate/object-stores.md#credentials
+  - alert: ChronikdRemoteTakenOver
+    for: 0m
+    labels: {severity: critical}
+    expr: "chronikd_remote_taken_over{job=\"chronikd\"} > 0"
+    annotations:
+      summary: "Another cluster has taken over the bucket of {{$labels.instance}}"
+      description: "A cluster was restored from this one's bucket. Move the clients to one of the two, and stop the other."
+      runbook: docs/operate/tiered-storage.md#when-the-bucket-fails

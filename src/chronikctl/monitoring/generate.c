@@ -243,7 +243,8 @@ void run_generate_alerts(struct ctl *ctl)
         text_put_json(text_of(query), out);
         generate_put(out, "\n    annotations:\n      summary: ", ALERTS[i].summary);
         generate_put(out, "\n      description: ", ALERTS[i].advice);
-        buf_printf(out, "\n      runbook: docs/operate/troubleshooting.md#%s\n", ALERTS[i].section);
+        buf_printf(out, "\n      runbook: docs/operate/%s%s\n",
+                   strchr(ALERTS[i].section, '#') ? "" : "troubleshooting.md#", ALERTS[i].section);
         free(query);
     }
     free(labels);

@@ -7,6 +7,8 @@ import json
 import pathlib
 import re
 
+from s3_server import S3Server
+
 # What people choose in Grafana, and its own variables.
 CHOSEN = {"$job": "chronikd", "$__rate_interval": "1m", "$topic": ".*", "$group": ".*",
           "$node": ".*"}
@@ -20,6 +22,10 @@ class Query:
     where: str          # "cluster.json: Brokers"
     text: str
     may_be_empty: bool  # while all is well
+
+    @property
+    def needs_bucket(self) -> bool:
+        return "_remote" in self.text
 
 
 @dataclasses.dataclass
@@ -36,6 +42,12 @@ class Selector:
             return equal != operator.startswith("!")
 
         return name == self.name and all(fits(*wanted) for wanted in self.labels)
+
+
+def settings_for(store: S3Server) -> dict[str, str]:
+    """Of a node that has all metrics of tiered storage: the store issues temporary credentials."""
+    return {"chronik.remote": store.url, "chronik.remote.credentials": "instance",
+            "chronik.remote.credentials.endpoint": store.endpoint}
 
 
 def of_boards(folder: pathlib.Path) -> list[Query]:
