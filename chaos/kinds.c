@@ -40,7 +40,7 @@ bool kinds_produce(struct producer *p, struct record_id id, char *value, size_t 
 {
     size_t n = n_headers(p->options, id), key = key_len(p->options, id);
     rd_kafka_headers_t *headers = n > 0 ? rd_kafka_headers_new(n) : NULL;
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && i < countof(HEADERS); i++) {
         rd_kafka_header_add(headers, HEADERS[i], -1, value, RECORD_ID_DIGITS);
     }
     const rd_kafka_vu_t parts[] = {

@@ -6,7 +6,7 @@ from __future__ import annotations
 import os
 import signal
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import s3_programs
 import tiered
@@ -17,7 +17,7 @@ from fault import Fault
 if TYPE_CHECKING:
     from stage import Stage
 
-TOPIC = {"remote.storage.enable": "true", "local.retention.ms": 1000,
+TOPIC = {"remote.storage.enable": "true", "local.retention.ms": 1000, "segment.ms": 2000,
          "internal.segment.bytes": 1 << 20}
 SETTINGS = {"chronik.remote.access.key": s3_programs.ACCESS_KEY,
             "chronik.remote.secret.key": s3_programs.SECRET_KEY,
@@ -40,7 +40,7 @@ class StoreKill(Fault):
     name = "store-kill"
 
     def where(self) -> str:
-        return self.stage.store.name
+        return str(self.stage.store.name)
 
     def inflict(self) -> None:
         self.stage.store.kill()
@@ -50,10 +50,17 @@ class StoreKill(Fault):
 
 
 class StoreStop(StoreKill):
+    """SIGTERM, and SIGKILL if it has not ended when it is over: SeaweedFS takes half a minute, and
+    answers with errors meanwhile."""
+
     name = "store-stop"
 
     def inflict(self) -> None:
-        self.stage.store.stop()
+        os.kill(self.stage.store.pid(), signal.SIGTERM)
+
+    def heal(self) -> None:
+        self.stage.store.kill()
+        super().heal()
 
 
 class StorePause(StoreKill):
@@ -75,8 +82,7 @@ def draw(stage: Stage, number: int) -> list[Fault]:
 
 def see_dropped(stage: Stage, partitions: int, share: float) -> str:
     """More than that share of each partition is in the bucket, and not on its leader's disk."""
-    cluster = stage.cluster
-    assert isinstance(cluster, Nodes)
+    cluster = cast(Nodes, stage.cluster)
 
     def least() -> float:
         return float(min(cluster.offset(tiered.LOCAL, p) / cluster.offset(tiered.LATEST, p)
