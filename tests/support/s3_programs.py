@@ -13,6 +13,7 @@ import sys
 import urllib.parse
 
 from broker import Broker, Failed, Skipped, free_ports, wait_until
+from certificates import openssl
 
 ACCESS_KEY, SECRET_KEY = "AKIDTEST", "the/secret+of=a-test"
 BUCKET = "records"
@@ -44,7 +45,8 @@ class Store(Broker):
             ["curl", "-s", "--noproxy", "*", "-m", "20", *self.trust,
              "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", ACCESS_KEY + ":" + SECRET_KEY,
              "-H", "x-amz-content-sha256: " + payload, "-X", method, "--data-binary", body,
-             *options, self.url + path], capture_output=True, text=True, check=False).stdout
+             "-H", "Content-Type: application/octet-stream", *options, self.url + path],
+            capture_output=True, text=True, check=False).stdout
 
     def request(self, method, path, body=""):
         """Returns the status."""
@@ -71,7 +73,8 @@ class Store(Broker):
     def start(self):
         super().start()
         self.make_bucket()
-        wait_until(lambda: self.request("PUT", "/ready", "x") == "200", 30, "a first write", 0.2)
+        for _ in range(2):  # SeaweedFS holds the second one until it has made its volumes
+            wait_until(lambda: self.request("PUT", "/ready", "x") == "200", 30, "a write", 0.2)
         if self.request("DELETE", "/ready") != "204":
             raise Failed("%s deletes nothing" % self.name)
 
@@ -125,8 +128,9 @@ class MinIO(Store):
     def command(self):
         certificates = os.path.join(self.work, "minio.certs")
         os.makedirs(certificates, exist_ok=True)
-        for name in ("public.crt", "private.key") if self.certificate else ():
-            shutil.copy(self.certificate, os.path.join(certificates, name))
+        if self.certificate:
+            openssl("pkey", "-in", self.certificate, "-out", certificates + "/private.key")
+            openssl("x509", "-in", self.certificate, "-out", certificates + "/public.crt")
         return ["env", "MINIO_ROOT_USER=" + ACCESS_KEY, "MINIO_ROOT_PASSWORD=" + SECRET_KEY,
                 "MINIO_UPDATE=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_BROWSER=off",
                 "HOME=" + self.work, "minio", "server", "--quiet", "--certs-dir", certificates,
