@@ -1,6 +1,6 @@
 /* The arena: a chain of blocks, each twice the size of the one before, up to 64 KiB. A larger
  * allocation gets its own block, linked after the newest one so that the newest one's free space
- * stays usable. The first two blocks, which suffice for most requests, fit malloc's thread
+ * stays usable. The first two blocks, which suffice for most uses, fit malloc's thread
  * cache. */
 #include <chronik/base/arena.h>
 
@@ -13,7 +13,11 @@ struct arena_block {
     _Alignas(16) uint8_t data[];
 };
 
-enum { BLOCK_MIN = 1024 - sizeof(struct arena_block), BLOCK_MAX = 64 * 1024 };
+enum {
+    BLOCK_MIN = 1024 - sizeof(struct arena_block),
+    BLOCK_SPARE = ARENA_SPARE_BYTES - sizeof(struct arena_block),
+    BLOCK_MAX = 64 * 1024,
+};
 
 void arena_init(struct arena *arena, size_t budget)
 {
@@ -74,6 +78,41 @@ static struct arena_block *new_block(size_t len)
     struct arena_block *block = mem_alloc(sizeof *block + len);
     block->len = len;
     return block;
+}
+
+void arena_init_spare(struct arena *arena, struct arena_spares *spares)
+{
+    struct arena_block *block = spares->blocks;
+    if (block != NULL) {
+        spares->blocks = block->next;
+        spares->n--;
+    } else {
+        block = new_block(BLOCK_SPARE);
+    }
+    block->next = NULL;
+    *arena = (struct arena){ .blocks = block };
+    use_block(arena, block);
+}
+
+void arena_release_spare(struct arena *arena, struct arena_spares *spares, unsigned spares_max)
+{
+    for (struct arena_block *b = arena->blocks, *next; b != NULL; b = next) {
+        next = b->next;
+        if (b->len == BLOCK_SPARE && spares->n < spares_max) {
+            b->next = spares->blocks;
+            spares->blocks = b;
+            spares->n++;
+        } else {
+            free(b);
+        }
+    }
+    *arena = (struct arena){ .budget = arena->budget };
+}
+
+void arena_spares_release(struct arena_spares *spares)
+{
+    arena_release(&(struct arena){ .blocks = spares->blocks });
+    *spares = (struct arena_spares){ 0 };
 }
 
 void *arena_alloc_slow(struct arena *arena, size_t len)

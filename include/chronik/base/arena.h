@@ -23,6 +23,22 @@ void arena_init(struct arena *arena, size_t budget);
 void arena_reset(struct arena *arena);
 void arena_release(struct arena *arena);
 
+/* First blocks that are kept for the next arenas. malloc's thread cache keeps only seven of a size,
+ * and is slow when hundreds of arenas begin and end together. For one thread; starts zeroed. */
+struct arena_spares {
+    struct arena_block *blocks;
+    unsigned n;
+};
+
+enum { ARENA_SPARE_BYTES = 2048 }; /* of such a block, with its header */
+
+/* Starts an arena without a budget, in a spare block if there is one. */
+void arena_init_spare(struct arena *arena, struct arena_spares *spares);
+
+/* As arena_release(), but keeps such blocks while there are fewer than `spares_max`. */
+void arena_release_spare(struct arena *arena, struct arena_spares *spares, unsigned spares_max);
+void arena_spares_release(struct arena_spares *spares);
+
 /* Takes over all memory of another arena, which is empty afterwards. */
 void arena_take(struct arena *arena, struct arena *from);
 

@@ -108,6 +108,7 @@ struct server {
     unsigned n_unauthenticated;  /* in both lists */
     struct map ips;              /* struct ip_count */
     uint64_t seed;
+    struct arena_spares spares; /* for requests */
 
     uint64_t partial_bytes; /* of partial frames; a part of counters.memory_bytes */
     struct list partials;   /* struct conn with a partial frame, oldest progress first */
@@ -180,10 +181,10 @@ static inline size_t conn_decode_budget(struct bytes frame)
     return min_u64(8 * frame.len + KIB(4), frame.len + MIB(64));
 }
 
-/* Encodes the reply as a frame, into request->encoded. */
-void conn_encode(struct request *request);
+/* Encodes the reply as a frame, at the end of `to`. */
+void conn_encode(struct request *request, struct chain *to);
 
-/* The same in jobs; `done` is called on the loop, even if the connection has closed. */
+/* The same in jobs, the reply into request->encoded; `done` is called on the loop, even if the connection has closed. */
 void conn_decode_in_job(struct request *request, struct bytes frame,
                         void (*done)(struct request *request, struct wire_error error));
 void conn_encode_in_job(struct request *request,

@@ -41,7 +41,7 @@ static void conn_job_decode(struct job *job)
 static void conn_job_encode(struct job *job)
 {
     struct conn_job *j = container_of(job, struct conn_job, job);
-    conn_encode(j->request);
+    conn_encode(j->request, &j->request->encoded);
 }
 
 static void conn_job_done(struct job *job)
@@ -70,10 +70,10 @@ void conn_decode_in_job(struct request *request, struct bytes frame,
     conn_job_start(request, frame, conn_job_decode, done);
 }
 
-void conn_encode(struct request *request)
+void conn_encode(struct request *request, struct chain *to)
 {
     request->encoded_error =
-        frame_put_response(&request->encoded, request->entry->wire, request->header.api_version,
+        frame_put_response(to, request->entry->wire, request->header.api_version,
                            request->header.correlation_id, request->reply);
 }
 

@@ -17,21 +17,32 @@
 /* Bytes of arena memory above which a job does the work instead of the loop. */
 enum { DECODED_ON_LOOP = 64 * 1024, ENCODED_ON_LOOP = 256 * 1024 };
 
+/* Arena blocks that are kept for later requests. AddressSanitizer has to see every free. */
+#ifndef __has_feature
+#define __has_feature(feature) 0
+#endif
+#if defined(__SANITIZE_ADDRESS__) || __has_feature(address_sanitizer)
+enum { SPARES_MAX = 0 };
+#else
+enum { SPARES_MAX = 1024 };
+#endif
+
 /* ---- the queue --------------------------------------------------------------------------------*/
 
 /* A request lies in its own arena. While a job works on it, the job's completion frees it. */
 static void request_free(struct request *request)
 {
     struct arena arena = request->arena;
+    struct server *server = request->server;
     if (request->in_job) {
         request->conn = NULL;
         return;
     }
     chain_release(&request->encoded);
     request_release_chains(request);
-    server_memory_sub(request->server, request->frame_bytes);
+    server_memory_sub(server, request->frame_bytes);
     blob_unref(request->frame);
-    arena_release(&arena);
+    arena_release_spare(&arena, &server->spares, SPARES_MAX);
 }
 
 static void request_finished(struct request *request)
@@ -88,7 +99,7 @@ static struct request *request_new(struct conn *conn, const struct request_heade
                                    const struct api_entry *entry, size_t frame_bytes)
 {
     struct arena arena;
-    arena_init(&arena, 0);
+    arena_init_spare(&arena, &conn->server->spares);
     struct request *request = arena_zalloc(&arena, sizeof *request);
     request->arena = arena;
     request->server = conn->server;
@@ -287,73 +298,82 @@ static void conn_encode_done(struct request *request, struct wire_error error)
     request_finished(request);
 }
 
-/* Returns false if a job encodes the reply; the connection advances when the job is done. */
-static bool conn_encode_reply(struct conn *conn, struct request *request)
+/* Appends the reply to `out`. Returns false if a job encodes it; the connection advances when the
+ * job is done. */
+static bool conn_encode_reply(struct conn *conn, struct request *request, struct chain *out)
 {
     /* Encoding moves the references to shared blobs of records, and counts none. */
     bool is_long = request->arena.used > ENCODED_ON_LOOP;
-    if (request->in_job || request->encoded.len > 0) {
-        return !request->in_job;
+    if (request->in_job) {
+        return false;
+    }
+    if (request->encoded.len > 0) {
+        chain_append(out, &request->encoded);
+        return true;
     }
     if (conn->server->buckets.limited != 0) {
         conn_charge_reply(conn, request);
     }
     if (request->raw_sasl) {
-        conn_encode_raw_sasl(request, &request->encoded);
+        conn_encode_raw_sasl(request, out);
     } else if (is_long) {
         conn_encode_in_job(request, conn_encode_done);
         return false;
     } else {
-        conn_encode(request);
+        conn_encode(request, out);
     }
     return true;
 }
 
-static void conn_send_reply(struct conn *conn, struct request *request)
+/* Encodes and frees the finished requests at the head of the queue, up to one that closes the
+ * connection. Returns the outcome of the last one. */
+static enum request_outcome conn_take_replies(struct conn *conn, struct chain *out)
 {
-    if (request->encoded_error != 0) {
-        api_count_error(request->api, request->header.api_key,
-                        (enum kafka_error)request->encoded_error);
-    }
-    conn->server->counters.bytes_out += request->encoded.len;
-    stream_send(conn->stream, &request->encoded);
-    if (stream_queued(conn->stream) > NET_HIGH_WATER) {
-        conn_pause(conn, PAUSE_OUTPUT);
-    }
-}
-
-bool conn_send_replies(struct conn *conn)
-{
+    enum request_outcome outcome = REQUEST_OPEN;
     struct list *first;
-    while ((first = list_first(&conn->requests)) != NULL) {
+    while (outcome != REQUEST_CLOSE && outcome != REQUEST_LAST &&
+           (first = list_first(&conn->requests)) != NULL) {
         struct request *request = container_of(first, struct request, link);
-        if (request->outcome == REQUEST_OPEN) {
+        size_t before = out->len;
+        bool replies = request->outcome == REQUEST_REPLY || request->outcome == REQUEST_LAST;
+        if (request->outcome == REQUEST_OPEN ||
+            (replies && !conn_encode_reply(conn, request, out))) {
             break;
         }
-        enum request_outcome outcome = request->outcome;
-        size_t reply_len = 0;
-        if (outcome == REQUEST_REPLY || outcome == REQUEST_LAST) {
-            if (!conn_encode_reply(conn, request)) {
-                break;
-            }
-            reply_len = request->encoded.len;
-            conn_send_reply(conn, request);
+        if (request->encoded_error != 0) {
+            api_count_error(request->api, request->header.api_key,
+                            (enum kafka_error)request->encoded_error);
         }
+        outcome = request->outcome;
         list_remove(&request->link);
         conn->n_requests--;
         conn->n_exclusive -= request_is_pipelined(request) ? 0 : 1;
         conn->active_ns = loop_now_ns(conn->server->loop);
-        connection_count(&conn->client, request, reply_len, conn->active_ns);
+        connection_count(&conn->client, request, out->len - before, conn->active_ns);
         request_free(request);
-        if (outcome == REQUEST_CLOSE) {
-            conn_abort(conn);
-            return false;
+    }
+    return outcome;
+}
+
+bool conn_send_replies(struct conn *conn)
+{
+    struct chain out = { 0 }; /* one for all: small replies share their memory and their iovec */
+    enum request_outcome outcome = conn_take_replies(conn, &out);
+    if (out.len > 0) {
+        conn->server->counters.bytes_out += out.len;
+        stream_send(conn->stream, &out);
+        if (stream_queued(conn->stream) > NET_HIGH_WATER) {
+            conn_pause(conn, PAUSE_OUTPUT);
         }
-        if (outcome == REQUEST_LAST) {
-            conn_pause(conn, PAUSE_CLOSING);
-            stream_close_after_flush(conn->stream);
-            return false;
-        }
+    }
+    if (outcome == REQUEST_CLOSE) {
+        conn_abort(conn);
+        return false;
+    }
+    if (outcome == REQUEST_LAST) {
+        conn_pause(conn, PAUSE_CLOSING);
+        stream_close_after_flush(conn->stream);
+        return false;
     }
     if (!list_empty(&conn->unauthenticated) && login_is_done(&conn->client.login)) {
         server_drop_unauthenticated(conn->server, conn);

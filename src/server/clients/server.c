@@ -206,6 +206,7 @@ void server_free(struct server *server)
         free(listener);
     }
     map_release(&server->ips);
+    arena_spares_release(&server->spares);
     token_buckets_release(&server->buckets);
     free(server);
 }

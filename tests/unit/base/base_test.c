@@ -56,6 +56,33 @@ static void arena_keeps_pieces_apart(void **state)
     arena_release(&arena);
 }
 
+static void arenas_reuse_a_bounded_number_of_spare_blocks(void **state)
+{
+    (void)state;
+    struct arena_spares spares = { 0 };
+    struct arena arenas[3];
+    void *first[3];
+    for (unsigned i = 0; i < countof(arenas); i++) {
+        arena_init_spare(&arenas[i], &spares);
+        first[i] = arena_zalloc(&arenas[i], 8);
+        for (size_t len = 100; len < 100000; len *= 2) {
+            assert_non_null(arena_zalloc(&arenas[i], len));
+        }
+    }
+    for (unsigned i = 0; i < countof(arenas); i++) {
+        arena_release_spare(&arenas[i], &spares, 2);
+        assert_int_equal(spares.n, min_u64(i + 1, 2));
+    }
+
+    arena_init_spare(&arenas[0], &spares);
+    assert_int_equal(spares.n, 1);
+    assert_int_equal(arenas[0].used, 0);
+    assert_ptr_equal(arena_alloc(&arenas[0], 8), first[1]);
+    arena_release(&arenas[0]);
+    arena_spares_release(&spares);
+    assert_int_equal(spares.n, 0);
+}
+
 static void chains_join_small_pieces_and_share_large_ones(void **state)
 {
     (void)state;
@@ -479,6 +506,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(arena_honours_its_budget),
         cmocka_unit_test(arena_keeps_pieces_apart),
+        cmocka_unit_test(arenas_reuse_a_bounded_number_of_spare_blocks),
         cmocka_unit_test(chains_join_small_pieces_and_share_large_ones),
         cmocka_unit_test(chains_give_room_for_many_small_pieces),
         cmocka_unit_test(maps_find_and_keep_the_order_of_insertion),
