@@ -21,7 +21,7 @@
 #define PARTS(max, ...)        { max, LISTS(__VA_ARGS__), NULL }
 #define LIST(name)             { name, name }
 #define SHORT                  { 0, NULL, NULL }
-#define PRODUCE_PARTS          { 128, LISTS(LIST("topics.partitions")), produce_count_items }
+#define PRODUCE_PARTS          { 512, LISTS(LIST("topics.partitions")), produce_count_items }
 /* clang-format on */
 
 const struct api_entry api_table[] = {

@@ -111,6 +111,9 @@ const struct image *meta_image(const struct meta *meta);
 int32_t meta_controller(const struct meta *meta); /* -1: unknown */
 bool meta_is_controller(const struct meta *meta);
 
+/* Notes why the bucket has refused this node's first write; NULL: it has accepted one. */
+void meta_note_bucket(struct meta *meta, const char *fault);
+
 /* If this node is the controller, transfers that role to another serving voter. Returns true while
  * the transfer is in progress: call it again after some milliseconds, until it is done or no other
  * voter is left. */

@@ -24,13 +24,15 @@ void run_remote_list(struct ctl *ctl)
     int64_t **start = offsets_at(ctl, &topics, OFFSETS_EARLIEST, false);
     int64_t **local = offsets_at(ctl, &topics, OFFSETS_EARLIEST_LOCAL, false);
     int64_t **tiered = offsets_at(ctl, &topics, OFFSETS_LATEST_TIERED, false);
+    int64_t **stable = offsets_at(ctl, &topics, OFFSETS_LATEST, true);
     int64_t **end = offsets_at(ctl, &topics, OFFSETS_LATEST, false);
     for (size_t i = 0; i < topics.n; i++) {
-        int64_t all = 0, on_disk = 0, remote = 0;
+        int64_t all = 0, on_disk = 0, remote = 0, held = 0;
         bool is_known = true;
         for (int32_t p = 0; p < topics.items[i].metadata->n_partitions; p++) {
             is_known &= end[i][p] != OFFSETS_UNKNOWN;
             all += end[i][p] - start[i][p];
+            held += end[i][p] - stable[i][p];
             on_disk += end[i][p] - local[i][p];
             remote += max_i64(tiered[i][p] + 1 - start[i][p], 0);
         }
@@ -39,5 +41,6 @@ void run_remote_list(struct ctl *ctl)
         output_number(&ctl->output, is_known ? on_disk : -1);
         output_number(&ctl->output, is_known ? remote : -1);
         output_number(&ctl->output, is_known ? all - remote : -1);
+        output_number(&ctl->output, is_known ? held : -1);
     }
 }

@@ -24,8 +24,8 @@ static const struct {
     { "confluent.", "It belongs to another distribution." },
     { "cruise.control.", "Classes cannot be loaded; /metrics serves the metrics." },
     { "kafka.rest.", "It belongs to another distribution." },
-    { "rlmm.config.", "There is no remote storage." },
-    { "rsm.config.", "There is no remote storage." },
+    { "rlmm.config.", "Tiered storage keeps its metadata in the bucket." },
+    { "rsm.config.", "Tiered storage needs no plugin: see chronik.remote." },
 };
 
 /* "listener.name.internal.ssl.key.password" is "ssl.key.password" of one listener, and SASL

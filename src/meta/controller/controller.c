@@ -422,6 +422,7 @@ void controller_forget(struct controller *c)
 void controller_release(struct controller *c)
 {
     controller_forget(c);
+    free(c->bucket_fault);
     free(c->nodes);
     free(c->registrants);
     free(c->ends);

@@ -99,6 +99,7 @@ struct controller {
     size_t n_nodes, nodes_cap;
     unsigned n_voters;                /* among those nodes */
     const struct image_configs *file; /* this node's properties file; NULL: empty */
+    char *bucket_fault; /* why the bucket has not accepted a write of this node; or NULL */
     int32_t default_partitions;
     int16_t default_replication;
     uint64_t snapshot_and_log_bytes; /* of the last snapshot, and of all entries since */

@@ -5,6 +5,17 @@
 /* Beyond so many partitions of deleted topics, no further topic is tiered. */
 enum { DELETED_PARTITIONS_MAX = 50000 };
 
+/* Returns true if a partition has had a range, which shows that the bucket has worked. */
+static bool remote_was_used(const struct image *image)
+{
+    for (size_t i = 0; i < image_topic_count(image); i++) {
+        if (image_topic_at(image, i)->partitions[0].remote != NULL) {
+            return true;
+        }
+    }
+    return image_deleted_count(image) > 0;
+}
+
 void controller_offer_tiering(const struct controller *c, struct decision *d,
                               struct config_target *target)
 {
@@ -29,6 +40,12 @@ void controller_offer_tiering(const struct controller *c, struct decision *d,
                     .data;
             return;
         }
+    }
+    if (c->bucket_fault != NULL && !remote_was_used(c->image)) {
+        target->tiering_fault =
+            arena_printf(d->arena, "The bucket has not accepted a write yet: %s", c->bucket_fault)
+                .data;
+        return;
     }
     int64_t n_deleted = 0;
     for (size_t i = 0; i < image_deleted_count(c->image); i++) {

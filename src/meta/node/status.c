@@ -16,6 +16,12 @@ bool meta_is_controller(const struct meta *meta)
     return meta->role.ready;
 }
 
+void meta_note_bucket(struct meta *meta, const char *fault)
+{
+    free(meta->controller.bucket_fault);
+    meta->controller.bucket_fault = fault != NULL ? mem_strdup(fault) : NULL;
+}
+
 const struct token_buckets *meta_token_buckets(const struct meta *meta)
 {
     return &meta->queue.buckets;

@@ -27,6 +27,9 @@ static bool restart_is_needed(const struct remote_partition *rp)
     if (rp->log == NULL || log_local_start(rp->log) >= offset) {
         return false;
     }
+    if (p->role != PARTITION_FOLLOWER && rp->mode == REMOTE_OFF && !remote_keeps_all(rp)) {
+        return false; /* the operator has given up what only the bucket has */
+    }
     if (log_end(rp->log) < offset) {
         return true;
     }
@@ -167,7 +170,8 @@ void restart_step(struct remote_partition *rp)
         const struct manifest *manifest = remote_manifest(rp);
         if (manifest == NULL && rp->current.error != 0) {
             remote_complain(rp, "this replica lacks records that the bucket has, and waits for "
-                                "the bucket before it leads");
+                                "the bucket before it leads; remote.log.delete.on.disable=true "
+                                "with remote.storage.enable=false gives them up");
         }
         if (manifest == NULL) {
             return;

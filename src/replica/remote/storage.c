@@ -113,6 +113,7 @@ static void storage_probed(struct bucket_request *req, const struct bucket_resul
     struct remote_storage *storage = container_of(req, struct remote_storage, probe);
     struct diag *diag = storage->replicas->diag;
     struct bucket_status status = bucket_status(storage->bucket);
+    meta_note_bucket(storage->replicas->meta, result->error != 0 ? result->message : NULL);
     if (remote_note_result(storage, REMOTE_COPY, result, 0) != 0) {
         remote_back_off(storage, &storage->probe_backoff);
         return;

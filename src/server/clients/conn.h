@@ -184,7 +184,8 @@ static inline size_t conn_decode_budget(struct bytes frame)
 /* Encodes the reply as a frame, at the end of `to`. */
 void conn_encode(struct request *request, struct chain *to);
 
-/* The same in jobs, the reply into request->encoded; `done` is called on the loop, even if the connection has closed. */
+/* The same in jobs, the reply into request->encoded; `done` is called on the loop, even if the
+ * connection has closed. */
 void conn_decode_in_job(struct request *request, struct bytes frame,
                         void (*done)(struct request *request, struct wire_error error));
 void conn_encode_in_job(struct request *request,
