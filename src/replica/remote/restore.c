@@ -102,7 +102,7 @@ void restore_job_end(struct restore_job *job)
 
 static void restore_send(struct restore_job *job);
 
-static void restore_answered(struct bucket_request *req, const struct bucket_result *result)
+static void restore_got_result(struct bucket_request *req, const struct bucket_result *result)
 {
     struct restore_job *job = container_of(req, struct restore_job, req);
     int error = result->error;
@@ -123,16 +123,16 @@ static void restore_send(struct restore_job *job)
 {
     struct bucket *bucket = job->restore->bucket;
     if (job->verb == RESTORE_GET) {
-        bucket_get(bucket, &job->req, job->key, job->at, job->len, restore_answered);
+        bucket_get(bucket, &job->req, job->key, job->at, job->len, restore_got_result);
     } else if (job->verb == RESTORE_LIST) {
-        bucket_list(bucket, &job->req, job->key, job->token, restore_answered);
+        bucket_list(bucket, &job->req, job->key, job->token, restore_got_result);
     } else {
-        bucket_put(bucket, &job->req, job->key, job->object, restore_answered);
+        bucket_put(bucket, &job->req, job->key, job->object, restore_got_result);
     }
 }
 
-static void restore_begin(struct restore_job *job, enum restore_verb verb, char *key,
-                          restore_then *then)
+static void restore_request(struct restore_job *job, enum restore_verb verb, char *key,
+                            restore_then *then)
 {
     free(job->key);
     free(job->token);
@@ -147,19 +147,19 @@ void restore_get(struct restore_job *job, char *key, uint64_t at, size_t len, re
 {
     job->at = at;
     job->len = len;
-    restore_begin(job, RESTORE_GET, key, then);
+    restore_request(job, RESTORE_GET, key, then);
 }
 
 void restore_list(struct restore_job *job, char *key, restore_then *then)
 {
-    restore_begin(job, RESTORE_LIST, key, then);
+    restore_request(job, RESTORE_LIST, key, then);
 }
 
 void restore_put(struct restore_job *job, char *key, struct slice object, restore_then *then)
 {
     blob_unref(job->object.blob);
     job->object = object;
-    restore_begin(job, RESTORE_PUT, key, then);
+    restore_request(job, RESTORE_PUT, key, then);
 }
 
 bool restore_list_on(struct restore_job *job, const struct bucket_result *result)

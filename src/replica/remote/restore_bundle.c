@@ -246,7 +246,7 @@ static void restore_load_ahead(struct remote_restore *restore)
 }
 
 /* Takes the bundle's next part. Returns false if it has none. */
-static bool restore_take_next(struct remote_restore *restore, const struct restore_bundle *bundle)
+static bool restore_next_part(struct remote_restore *restore, const struct restore_bundle *bundle)
 {
     const struct bundle_name *name = &bundle->name;
     if (bundle->data.blob == NULL) {
@@ -277,7 +277,7 @@ bool restore_collect(struct remote_restore *restore)
         if (!bundle->is_loaded) {
             return false;
         }
-        if (!restore_take_next(restore, bundle)) {
+        if (!restore_next_part(restore, bundle)) {
             restore->loaded_bytes -= bundle->is_useful ? restore_bundle_len(bundle) : 0;
             blob_unref(bundle->data.blob);
             bundle->data = (struct slice){ 0 };
