@@ -165,7 +165,7 @@ struct bucket_op *bucket_submit(struct bucket *bucket, struct bucket_request *re
     op->kind = kind;
     op->key = arena_printf(&op->arena, "%s%s", bucket->prefix, key).data;
     op->checksum = bucket->checksum;
-    op->queue = kind == OP_GET ? &bucket->reads : &bucket->others;
+    op->queue = kind == OP_GET || kind == OP_LIST ? &bucket->reads : &bucket->others;
     timer_init(&op->backoff, bucket->loop, bucket_op_backed_off);
     bucket->refs++;
     list_push_back(&op->queue->waiting, &op->link);

@@ -205,11 +205,13 @@ class Case:
 
     def __init__(self, options):
         self.options, self.cluster, self.store = options, None, s3_server.S3Server()
+        self.clusters = []  # all that have to stop at the end
         self.store.crc32c = "ignored"  # too slow in Python
 
     def start(self, ids=(1,), topic=DROPPED, replication=None, url=None, partitions=1, **settings):
         self.cluster = Tiered(self.options, url or self.store.url, ids,
                               {name.replace("_", "."): to for name, to in settings.items()})
+        self.clusters.append(self.cluster)
         self.cluster.start()
         if topic:
             self.cluster.make_topic("t", partitions, replication or len(ids), topic)
@@ -228,29 +230,30 @@ class Case:
         self.store.intercept = refuse
 
 
-def passes(scenario, options):
+def passes(scenario, options, kind):
     options = argparse.Namespace(**{**vars(options),
                                     "work": os.path.join(options.work, scenario.__name__)})
     shutil.rmtree(options.work, ignore_errors=True)
     os.makedirs(options.work)
-    case = Case(options)
+    case = kind(options)
     with case.store:
         try:
             scenario(case)
-            for node in case.cluster.running():
-                same(case.cluster[node].stop(), 0, "the exit code of node %d" % node)
+            for cluster in case.clusters:
+                for node in cluster.running():
+                    same(cluster[node].stop(), 0, "the exit code of node %d" % node)
         except (Failed, OSError) as failure:
             print("FAILED %s: %s; see %s" % (scenario.__name__, failure, options.work), flush=True)
             return False
         finally:
-            if case.cluster is not None:
-                case.cluster.kill_all()
+            for cluster in case.clusters:
+                cluster.kill_all()
     shutil.rmtree(options.work)
     print("%s: passed" % scenario.__name__, flush=True)
     return True
 
 
-def main(scenarios, doc):
+def main(scenarios, doc, kind=Case):
     release = pathlib.Path(__file__).resolve().parents[2] / "build/release/src"
     parser = argparse.ArgumentParser(description=doc.split("\n", maxsplit=1)[0])
     parser.add_argument("names", nargs="*")
@@ -264,7 +267,7 @@ def main(scenarios, doc):
         print("\n".join(s.__name__ for s in scenarios))
         return 0
     try:
-        return 0 if wanted and all([passes(scenario, options) for scenario in wanted]) else 1
+        return 0 if wanted and all([passes(scenario, options, kind) for scenario in wanted]) else 1
     except Skipped as reason:
         print("skipped: %s" % reason)
         return 77

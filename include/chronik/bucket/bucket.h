@@ -2,7 +2,7 @@
  *
  * Requests are asynchronous. Each completes exactly once unless it is cancelled, and never inside
  * the call that begins it. Requests may complete in any order. The number in flight is limited, for
- * reads and for all others separately; the limits fall while the store is overloaded.
+ * reads and lists apart from all others; the limits fall while the store is overloaded.
  *
  * A request is repeated a few times after a transient failure, and once after a correction of the
  * clock, the region or the credentials. Keys are relative to the URL's prefix, and must pass

@@ -90,8 +90,8 @@ struct remote_owner {
     struct bucket_request req;
     struct remote_backoff backoff;
     uint64_t asked_ns, valid_ns; /* the last request; the end of its result's validity */
-    uint64_t n_writes;           /* of the node at that result */
-    bool is_foreign;
+    uint64_t n_writes;           /* of the node at the last step */
+    bool is_wanted, is_foreign;
     struct list sweeps; /* that wait for a valid result */
 };
 
@@ -100,7 +100,7 @@ struct remote_storage {
     struct loop *loop;
     struct bucket *bucket; /* NULL: there is none, or the node stops */
     bool accepts_writes;   /* the probe has succeeded */
-    bool may_write;        /* so it has, and the objects are this cluster's own */
+    bool may_write;        /* and no other cluster has taken the objects over */
     bool is_stopped;
     struct bucket_request probe;
     struct remote_backoff probe_backoff;

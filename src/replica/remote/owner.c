@@ -21,7 +21,7 @@ static void owner_arrived(struct bucket_request *req, const struct bucket_result
     owner->is_foreign = result->error == 0 && !text_is(id, image_cluster_id(meta_image(r->meta)));
     owner->backoff = (struct remote_backoff){ 0 };
     owner->valid_ns = owner->asked_ns + OWNER_TICKS * storage->config.tick_ns;
-    owner->n_writes = storage->stats.of[REMOTE_COPY].requests;
+    owner->is_wanted = false;
     if (owner->is_foreign && !was_foreign) {
         diag_error(r->diag, DIAG_REPLICA,
                    "the cluster %.*s has taken over this cluster's objects in the bucket; nothing "
@@ -48,10 +48,13 @@ bool owner_is_known(const struct remote_storage *storage)
 void owner_step(struct remote_storage *storage)
 {
     struct remote_owner *owner = &storage->owner;
-    bool is_needed = !storage->may_write || !list_empty(&owner->sweeps) ||
-                     owner->n_writes != storage->stats.of[REMOTE_COPY].requests;
-    if (!storage->accepts_writes || !is_needed || owner_is_known(storage) ||
-        owner->req.op != NULL || remote_now(storage) < owner->backoff.until_ns) {
+    uint64_t n_writes = storage->stats.of[REMOTE_COPY].requests;
+    owner->is_wanted |=
+        !owner_is_known(storage) &&
+        (!storage->may_write || n_writes != owner->n_writes || !list_empty(&owner->sweeps));
+    owner->n_writes = n_writes;
+    if (!storage->accepts_writes || !owner->is_wanted || owner->req.op != NULL ||
+        remote_now(storage) < owner->backoff.until_ns) {
         return;
     }
     char *key = remote_owner_key(image_cluster_id(meta_image(storage->replicas->meta)));
