@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum {
-    BUCKET_READS_MAX = 16, /* requests in flight */
+    BUCKET_READS_MAX = 32, /* requests in flight */
     BUCKET_OTHERS_MAX = 8,
     FOLDER_REQUESTS_MAX = 1, /* a share that hangs must leave threads for other jobs */
     BUCKET_ATTEMPTS = 4,

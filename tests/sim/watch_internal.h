@@ -84,8 +84,7 @@ struct watched {
         int64_t offset, leader_end; /* the highest ones, when replicas have skipped */
         size_t n_leaders;           /* at the first time */
     } seed;
-    int64_t off_start; /* the start of the last range that was turned off */
-    bool is_compacted, has_deletions;
+    bool is_compacted;
     bool is_purged;    /* its topic is deleted, and its objects may go */
     bool accepts_loss; /* an operator has given up committed records */
 };

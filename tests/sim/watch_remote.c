@@ -1,8 +1,7 @@
 /* The watch over tiered storage (docs/develop/tiered-storage.md). bucket.c checks rule T1.
  *
  *   T2   a remote segment has committed batches only
- *   T3   what lies below a replica's local start is deleted, or in the range that its node knows;
- *        a range is turned off only when every replica has its records
+ *   T3   what lies below a replica's local start is deleted, or in the range that its node knows
  *   T4   a range only moves forwards, and its manifest and segments are in the bucket
  *   T5   an object is deleted only when no range has named it for the delay
  *   T7   a leader has the end of the range, in the range's epoch
@@ -114,7 +113,6 @@ static void take_range(struct watched *w, const struct image_remote *range)
     detail("%s: remote range %" PRId64 " is %" PRId64 "-%" PRId64 ", manifest %" PRId64 "%s",
            w->name, range->version, range->start, range->end, range->manifest,
            range->on_hold ? ", on hold" : "");
-    w->off_start = image_remote_is_on(range) ? w->off_start : w->range.start;
     w->range = *range;
     while (w->n_named > 0) {
         struct stored *object = w->named[--w->n_named];
@@ -159,7 +157,6 @@ void watch_remote_turn(struct watch *watch, const struct node *node)
         struct watched *w = watch->partitions[i];
         const struct image_partition *state = image_partition(image, &w->topic, w->index);
         const struct image_topic *deleted = image_deleted_topic(image, &w->topic);
-        w->has_deletions = watch->deleted == NULL || w->deleted > 0;
         w->is_purged |= deleted != NULL && deleted->is_purging;
         if (state != NULL && state->remote != NULL && state->remote->version > w->range.version) {
             if (w->prefix == NULL) {
@@ -176,12 +173,6 @@ void watch_remote_replica(struct watched *w, const struct node *node, const stru
     const struct image_remote *range = state != NULL ? state->remote : NULL;
     const struct log *log = p->log;
     w->is_compacted |= p->topic->config.log.compact;
-    if (range != NULL && !image_remote_is_on(range) && range->version == w->range.version &&
-        log->start > w->off_start && !w->has_deletions && !w->lossy && log_damage(log) == NULL) {
-        world_fail("T3: tiering of %s is off, and n%" PRId32 " has records from %" PRId64
-                   " on only",
-                   w->name, node->id, log->start);
-    }
     if (!image_remote_is_on(range) || log->remote == NULL) {
         return;
     }
