@@ -5,7 +5,7 @@
  * in sync: each of them has an empty log, and the records are in the bucket. */
 #include "controller.h"
 
-#include "meta/image/layout.h"
+#include "meta/image/internal.h"
 
 #include "placement.h"
 
@@ -19,6 +19,7 @@ struct restoration {
     const struct image *backup;
     struct placement placement;
     int32_t n_ranges; /* of the request that are used up */
+    bool is_invalid;  /* a topic's command would be rejected */
 };
 
 static void restore_begin_placement(struct restoration *r)
@@ -128,6 +129,7 @@ static void restore_topic(struct restoration *r, const struct image_topic *topic
         p->remote = restore_next_range(r, topic, i);
         made.restored_ends[i] = p->remote != NULL ? max_i64(p->remote->end, 0) : 0;
     }
+    r->is_invalid |= !image_origins_are_valid(&command);
     decision_add(r->d, COMMAND_CREATE_PARTITIONS, -1, &command);
 }
 
@@ -221,7 +223,12 @@ enum decide_result decide_restore(struct controller *c, const void *in, struct d
     restore_tokens(&r);
     restore_authorities(&r);
     decision_add(d, COMMAND_ALLOCATE_PRODUCER_IDS, -1, &skip);
-    decision_add(d, COMMAND_SET_RESTORE, 0, &done);
+    if (r.is_invalid || r.n_ranges != r.request->n_ranges) {
+        decision_release(d);
+        REFUSE_ITEM(d, response, KAFKA_INVALID_REQUEST, "the remote ranges do not fit the backup");
+    } else {
+        decision_add(d, COMMAND_SET_RESTORE, 0, &done);
+    }
     image_free(backup);
     return DECIDE_DONE;
 }

@@ -104,12 +104,12 @@ static void damage_is_noticed(void **state)
     end(&t);
 }
 
-/* Partition 1 of t has the records [5, 20). */
-static int16_t restore(struct decide_case *t, const struct image *source)
+/* Partition 1 of t has the records [5, end). */
+static int16_t restore(struct decide_case *t, const struct image *source, int64_t end)
 {
     struct buf image = { 0 };
     struct meta_restore_request_range range = {
-        .topic_id = { { 1 } }, .partition = 1, .version = 1, .start = 5, .end = 20, .manifest = 9
+        .topic_id = { { 1 } }, .partition = 1, .version = 1, .start = 5, .end = end, .manifest = 9
     };
     image_encode(source, &image);
     const struct meta_restore_request request = {
@@ -128,10 +128,12 @@ static void only_a_waiting_cluster_is_restored_and_only_once(void **state)
     (void)state;
     begin_source(&source);
     begin_at_level(&t, 2);
-    assert_int_equal(restore(&t, source.image), KAFKA_INVALID_REQUEST);
+    assert_int_equal(restore(&t, source.image, 20), KAFKA_INVALID_REQUEST);
     apply_one(t.image, COMMAND_SET_RESTORE, &(struct command_set_restore){ IMAGE_RESTORING });
-    assert_int_equal(restore(&t, source.image), KAFKA_NONE);
-    assert_int_equal(restore(&t, source.image), KAFKA_NONE);
+    assert_int_equal(restore(&t, source.image, 4), KAFKA_INVALID_REQUEST);
+    assert_int_equal(image_credential_count(t.image), 0);
+    assert_int_equal(restore(&t, source.image, 20), KAFKA_NONE);
+    assert_int_equal(restore(&t, source.image, 20), KAFKA_NONE);
     assert_int_equal(t.d.n, 0);
 
     image_encode(t.image, &snapshot);
