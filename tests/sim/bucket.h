@@ -12,6 +12,9 @@
 #define BUCKET_URL             "https://store/bucket"
 #define BUCKET_CREDENTIALS_URL "https://store/keys"
 
+/* Begins the refusal of a tiered topic that a later attempt may create. */
+#define BUCKET_UNTRIED "The bucket has not accepted a write yet"
+
 /* Chances are once in so many requests; 0: never. */
 struct bucket_faults {
     uint64_t latency_ns;

@@ -1,6 +1,8 @@
 /* Making topics: the request is repeated until a broker answers that the topic is there. */
 #include "workload.h"
 
+#include "bucket.h"
+
 #include "world.h"
 
 enum { CREATE_VERSION = 5, CONFIGS_MAX = 16 };
@@ -25,7 +27,8 @@ static void answered(void *arg, const void *response)
         return;
     }
     if (error != KAFKA_REQUEST_TIMED_OUT && error != KAFKA_INVALID_REPLICATION_FACTOR &&
-        error != KAFKA_NOT_CONTROLLER) {
+        error != KAFKA_NOT_CONTROLLER &&
+        !text_starts_with(in->topics[0].error_message, BUCKET_UNTRIED)) {
         world_fail("cannot make topic %s: %s %.*s", maker->topic,
                    kafka_error_name((enum kafka_error)error),
                    TEXT_ARG(in->topics[0].error_message));
