@@ -357,7 +357,7 @@ void isr_progress(struct partition *p, int32_t broker, int64_t broker_epoch,
         return;
     }
     f->log_start = ends->log_start;
-    f->is_recalled = ends->is_recalled;
+    f->recalled = ends->recalled;
     f->end = ends->end;
     f->durable_end = ends->durable_end;
 

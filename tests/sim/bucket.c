@@ -196,7 +196,7 @@ static void list_objects(struct transfer *t)
     for (size_t i = object_position(after[0] != '\0' ? after : prefix);
          i < service->n_objects && text_starts_with(text_of(service->objects[i]->key), prefix);
          i++) {
-        const struct stored *object = service->objects[i];
+        struct stored *object = service->objects[i];
         if (!object->exists || world->now_ns < object->written_ns + service->faults.list_lag_ns) {
             continue;
         }
@@ -207,6 +207,7 @@ static void list_objects(struct transfer *t)
                        object->key);
             break;
         }
+        object->was_listed |= strlen(prefix) < (size_t)(strrchr(object->key, '/') - object->key);
         buf_printf(out, "<Contents><Key>%s</Key><Size>%zu</Size></Contents>", object->key,
                    object->data.len);
     }

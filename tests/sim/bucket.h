@@ -15,6 +15,8 @@
 /* Begins the refusal of a tiered topic that a later attempt may create. */
 #define BUCKET_UNTRIED "The bucket has not accepted a write yet"
 
+enum { LIST_LAG_MAX_MS = 1000 };
+
 /* Chances are once in so many requests; 0: never. */
 struct bucket_faults {
     uint64_t latency_ns;
@@ -32,6 +34,7 @@ struct stored {
     struct buf data;
     bool exists;
     uint64_t hash, written_ns;
+    bool was_listed;     /* with all of its topic */
     bool is_named;       /* by a remote range, as watch_remote.c knows it */
     uint64_t unnamed_ns; /* when that ended; 0: it never was */
 };

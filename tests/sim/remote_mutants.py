@@ -42,9 +42,15 @@ MUTANTS = {
     ),
     "tiering-ends-before-followers-have-all (T3)": (
         "src/replica/remote/commit.c",
-        "isr->followers[i].in_isr && isr->followers[i].is_recalled;",
+        "isr->followers[i].in_isr && isr->followers[i].recalled == rp->range.version;",
         "true;",
         LIVES,
+    ),
+    "tiering-ends-after-it-was-turned-on-again (T3)": (
+        "src/meta/image/image_remote.c",
+        "range->version += 2;",
+        "range->version += 0;",
+        "meta-remote_test",
     ),
     "a-former-leader-changes-the-range (T4)": (
         "src/meta/image/image_remote.c",

@@ -14,7 +14,7 @@ static void draw_bucket_faults(struct bucket_faults *faults)
         .hang = chance(30) ? between(10, 200) : 0,
         .flipped_bit = chance(30) ? between(3, 50) : 0,
         .outage_ns = chance(30) ? between(500, 4000) * NS_PER_MS : 0,
-        .list_lag_ns = chance(30) ? between(1, 1000) * NS_PER_MS : 0,
+        .list_lag_ns = chance(30) ? between(1, LIST_LAG_MAX_MS) * NS_PER_MS : 0,
         .keys_ns = chance(15) ? between(2, 8) * NS_PER_S : 0,
         .clock_offset_ms = chance(30) ? (int64_t)between(0, 7200000) - 3600000 : 0,
         .page = chance(50) ? 1000 : (unsigned)between(5, 30),

@@ -84,6 +84,7 @@ struct watched {
         int64_t offset, leader_end; /* the highest ones, when replicas have skipped */
         size_t n_leaders;           /* at the first time */
     } seed;
+    uint64_t purged_ns;
     bool is_compacted;
     bool is_purged;    /* its topic is deleted, and its objects may go */
     bool accepts_loss; /* an operator has given up committed records */

@@ -157,7 +157,10 @@ void watch_remote_turn(struct watch *watch, const struct node *node)
         struct watched *w = watch->partitions[i];
         const struct image_partition *state = image_partition(image, &w->topic, w->index);
         const struct image_topic *deleted = image_deleted_topic(image, &w->topic);
-        w->is_purged |= deleted != NULL && deleted->is_purging;
+        if (!w->is_purged && deleted != NULL && deleted->is_purging) {
+            w->is_purged = true;
+            w->purged_ns = world->now_ns;
+        }
         if (state != NULL && state->remote != NULL && state->remote->version > w->range.version) {
             if (w->prefix == NULL) {
                 w->prefix = remote_prefix(image_cluster_id(image), &w->topic, w->index);
@@ -198,6 +201,19 @@ static bool is_written_for_ever(const struct watched *w)
     return text_starts_with(text_of(w->name), "__");
 }
 
+/* A life's delays are shorter than its pauses and than the lag of its lists. So a purge may miss
+ * what a former leader writes around its time; in reality that would have to be a day late. */
+static bool is_left_over(const struct watched *w, const struct stored *object)
+{
+    if (w->is_purged) {
+        return object->was_listed ||
+               object->written_ns + LIST_LAG_MAX_MS * NS_PER_MS < w->purged_ns;
+    }
+    uint64_t used_ns = max_u64(object->written_ns, object->unnamed_ns);
+    return !object->is_named &&
+           !(is_written_for_ever(w) && used_ns + 30 * NS_PER_S > world->now_ns);
+}
+
 bool watch_bucket_is_settled(const struct watch *watch, bool explain)
 {
     const struct image *image = watch_newest_image(watch);
@@ -210,8 +226,7 @@ bool watch_bucket_is_settled(const struct watch *watch, bool explain)
     for (size_t i = 0; i < n; i++) {
         const struct watched *w =
             objects[i]->exists ? watched_of_key(watch, objects[i]->key) : NULL;
-        if (w != NULL && (!objects[i]->is_named || w->is_purged) &&
-            !(is_written_for_ever(w) && objects[i]->unnamed_ns + 10 * NS_PER_S > world->now_ns)) {
+        if (w != NULL && is_left_over(w, objects[i])) {
             is_settled = false;
             if (explain) {
                 note("%s of %s is garbage", objects[i]->key, w->name);

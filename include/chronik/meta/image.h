@@ -105,7 +105,7 @@ enum image_recovery { IMAGE_RECOVERED = 0, IMAGE_RECOVERING = 1, IMAGE_UNDECIDED
  * lists them (docs/develop/tiered-storage.md). `start` is the partition's log start offset. Both
  * are -1 once tiering was turned off. */
 struct image_remote {
-    int64_t version; /* rises by one with each change */
+    int64_t version; /* rises with each change */
     int64_t start, end;
     int64_t manifest; /* its number; 0 if and only if the range is empty */
     int32_t manifest_epoch, manifest_mark;

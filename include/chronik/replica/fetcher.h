@@ -51,7 +51,7 @@ struct following {
     struct buf refused;            /* records of a throttled stream that found no room */
     int64_t leader_high_watermark;
     int64_t reported_durable, reported_start;
-    bool reported_recalled;
+    int64_t reported_recalled;
     /* The logs match up to this offset, but the leader knows it under `same_epoch`, since
      * compaction has left the leader nothing of the later epochs. */
     int64_t same_end;

@@ -26,7 +26,7 @@ struct follower {
     bool in_isr;          /* of the committed set */
     bool eligible;        /* has left the set, but may still be elected (KIP-966) */
     bool proposed;        /* member of the pending proposal */
-    bool is_recalled;     /* as reported */
+    int64_t recalled;     /* as reported */
     int64_t broker_epoch; /* of its last fetch; -1: no fetch in this leader epoch */
     int64_t log_start;    /* its durable log start, as reported */
     int64_t end;          /* its end, as reported; -1: unknown */
@@ -78,7 +78,7 @@ void isr_follower_starts(struct partition *p, int32_t broker, int64_t broker_epo
 /* A follower's report. */
 struct isr_ends {
     int64_t log_start, end, durable_end;
-    bool is_recalled; /* see remote_is_recalled() */
+    int64_t recalled; /* see remote_recalled_version() */
 };
 
 /* Records a follower's progress since isr_follower_starts(). */

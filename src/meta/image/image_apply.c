@@ -442,6 +442,7 @@ static struct apply_result change_configs(struct image *image, const void *body)
     if (configs == NULL) {
         return refused(fits ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_INVALID_REQUEST);
     }
+    bool was_tiered = image_configs_are_tiered(configs);
     for (int32_t i = 0; i < c->n_changes; i++) {
         const struct command_change_configs_change *change = &c->changes[i];
         if (change->value.data != NULL) {
@@ -451,7 +452,11 @@ static struct apply_result change_configs(struct image *image, const void *body)
         }
     }
     if (type == IMAGE_TOPIC) {
-        image_find_topic(image, &image_topic(image, c->name)->id)->adopted = false;
+        struct image_topic *topic = image_find_topic(image, &image_topic(image, c->name)->id);
+        topic->adopted = false;
+        if (!was_tiered && image_configs_are_tiered(configs)) {
+            image_void_proposals(image, topic);
+        }
     } else {
         image_tidy_configs(image, type, c->name);
     }

@@ -110,6 +110,23 @@ bool image_origins_are_valid(const struct command_create_partitions *c)
             made->n_restored_ends <= c->n_partitions);
 }
 
+bool image_configs_are_tiered(const struct image_configs *configs)
+{
+    return text_is(image_config(configs, text_of("remote.storage.enable")), "true");
+}
+
+/* The next version would look like the proposed one to the leader. */
+void image_void_proposals(struct image *image, struct image_topic *topic)
+{
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        struct image_remote *range = topic->partitions[i].remote;
+        if (image_remote_is_on(range)) {
+            range->version += 2;
+            NOTIFY(image, partition_changed, topic, i);
+        }
+    }
+}
+
 /* Rule T4: only the leader changes the range, from the version that it knows, and only forwards. */
 static bool change_remote(struct image *image, const struct command_set_remote_change *from)
 {

@@ -125,7 +125,7 @@ bool feed_verify(struct feed_writer *w, struct feed_entry *entry, struct partiti
     isr_follower_starts(p, feed->follower, feed->broker_epoch, entry->offset);
     if (entry->durable_end >= 0) {
         entry->reported = (struct isr_ends){ entry->log_start, entry->offset, entry->durable_end,
-                                             entry->is_recalled };
+                                             entry->recalled };
         isr_progress(p, feed->follower, feed->broker_epoch, &entry->reported);
     }
     return true;

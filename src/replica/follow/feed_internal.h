@@ -37,7 +37,7 @@ struct feed_entry {
     int64_t sent_high_watermark, sent_log_start;
     int64_t durable_end;      /* reported for this epoch before it was verified; -1: nothing */
     int64_t log_start;        /* of the follower */
-    bool is_recalled;         /* of the follower: see remote_is_recalled() */
+    int64_t recalled;         /* of the follower: see remote_recalled_version() */
     struct isr_ends reported; /* the follower's last report in this epoch; end -1: none */
 
     struct chunk chunks[CHUNKS]; /* in flight; a ring */

@@ -78,7 +78,7 @@ static void feed_note_progress(struct feed *feed, const struct uuid *topic_id, i
         return;
     }
     entry->log_start = from->log_start;
-    entry->is_recalled = from->is_recalled;
+    entry->recalled = from->recalled;
     if (!entry->verified) { /* the report followed a fetch that is not verified yet */
         entry->durable_end = from->durable_end;
         return;
@@ -92,7 +92,7 @@ static void feed_note_progress(struct feed *feed, const struct uuid *topic_id, i
     /* Kept also while the replica is not assigned: it may be assigned back, and the follower does
      * not repeat a report. */
     entry->reported =
-        (struct isr_ends){ from->log_start, from->end, from->durable_end, from->is_recalled };
+        (struct isr_ends){ from->log_start, from->end, from->durable_end, from->recalled };
     struct partition *p = feed_find_partition(entry, &error);
     if (p != NULL) {
         isr_progress(p, feed->follower, broker_epoch, &entry->reported);

@@ -184,14 +184,14 @@ static void fetcher_send_progress(struct fetcher *fetcher)
         struct partition *p = container_of(it, struct partition, following.progress);
         p->following.reported_durable = log_durable_end(p->log);
         p->following.reported_start = durable_start(p);
-        p->following.reported_recalled = remote_is_recalled(p->remote);
+        p->following.reported_recalled = remote_recalled_version(p->remote);
         partitions[i] = (struct replica_progress_request_partition){
             .partition = p->index,
             .leader_epoch = p->leader_epoch,
             .log_start = p->following.reported_start,
             .end = log_end(p->log),
             .durable_end = p->following.reported_durable,
-            .is_recalled = p->following.reported_recalled,
+            .recalled = p->following.reported_recalled,
         };
         topics[i] = (struct replica_progress_request_topic){
             .topic_id = p->topic->id,
@@ -316,7 +316,7 @@ void fetcher_durable_moved(struct partition *p)
     struct fetcher *fetcher = p->following.fetcher;
     bool moved = log_durable_end(p->log) != p->following.reported_durable ||
                  durable_start(p) != p->following.reported_start ||
-                 remote_is_recalled(p->remote) != p->following.reported_recalled;
+                 remote_recalled_version(p->remote) != p->following.reported_recalled;
     if (p->following.streaming && moved && list_empty(&p->following.progress)) {
         list_push_back(&fetcher->progress, &p->following.progress);
         fetcher_defer(fetcher);

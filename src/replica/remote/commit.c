@@ -411,9 +411,9 @@ static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
 static bool commit_is_recalled(const struct remote_partition *rp)
 {
     const struct isr *isr = &rp->partition->isr;
-    bool is_recalled = remote_is_recalled(rp);
+    bool is_recalled = remote_recalled_version(rp) == rp->range.version;
     for (unsigned i = 0; i < isr->n_followers; i++) {
-        is_recalled &= isr->followers[i].in_isr && isr->followers[i].is_recalled;
+        is_recalled &= isr->followers[i].in_isr && isr->followers[i].recalled == rp->range.version;
     }
     return is_recalled;
 }

@@ -327,10 +327,12 @@ const struct image_remote *remote_range(const struct remote_partition *rp)
     return rp != NULL && image_remote_is_on(&rp->range) ? &rp->range : NULL;
 }
 
-bool remote_is_recalled(const struct remote_partition *rp)
+int64_t remote_recalled_version(const struct remote_partition *rp)
 {
-    return rp != NULL && rp->log != NULL && rp->mode == REMOTE_OFF && log_start_is_durable(rp->log) &&
-           log_start_offset(rp->log) == log_local_start(rp->log);
+    bool is_recalled = rp != NULL && rp->log != NULL && rp->mode == REMOTE_OFF &&
+                       log_start_is_durable(rp->log) &&
+                       log_start_offset(rp->log) == log_local_start(rp->log);
+    return is_recalled ? rp->range.version : 0;
 }
 
 bool remote_allows_compaction(const struct remote_partition *rp)

@@ -76,6 +76,23 @@ static void a_range_moves_forwards_by_its_leader_only(void **state)
     end(&t);
 }
 
+static void turning_tiering_on_voids_a_proposal_to_turn_it_off(void **state)
+{
+    struct decide_case t;
+    struct command_change_configs_change change = { text_of("remote.storage.enable"),
+                                                    text_of("TRUE") };
+    const struct command_change_configs command = {
+        .type = IMAGE_TOPIC, .name = text_of("t"), .changes = &change, .n_changes = 1
+    };
+    (void)state;
+    begin_tiered(&t);
+    assert_true(set_range(&t, 0, 1, 0, 20));
+    assert_int_equal(apply_one(t.image, COMMAND_CHANGE_CONFIGS, &command).error, KAFKA_NONE);
+    assert_false(set_range(&t, 0, 2, -1, -1));
+    assert_true(set_range(&t, 0, 4, 0, 30));
+    end(&t);
+}
+
 static void a_deleted_topic_returns_with_its_ranges(void **state)
 {
     struct decide_case t;
@@ -131,6 +148,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_range_moves_forwards_by_its_leader_only),
+        cmocka_unit_test(turning_tiering_on_voids_a_proposal_to_turn_it_off),
         cmocka_unit_test(a_deleted_topic_returns_with_its_ranges),
         cmocka_unit_test(a_purge_is_final_and_survives_snapshots),
     };
