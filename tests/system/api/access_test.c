@@ -194,6 +194,7 @@ static const struct {
     { &wire_delete_share_group_offsets, "read topic" },
     { &wire_metadata, "create cluster" },
     { &wire_metadata, "create topic" },
+    { &wire_create_topics, "alter cluster" },
     { &wire_create_topics, "describe-configs topic" },
     { &wire_list_groups, "describe cluster" },
     { &wire_list_groups, "describe group" },
@@ -426,7 +427,15 @@ static void who_makes_a_topic_may_not_see_its_settings(void **state)
     out = CALL(&guest, create_topics, 7, &in);
     assert_error(out->topics[0].topic_config_error, KAFKA_NONE);
     assert_true(out->topics[0].n_configs > 0);
-    assert_int_equal(delete_rules(&admin, "User:guest", ACL_ALLOW), 2);
+
+    /* A mount can read every topic of the bucket. */
+    struct create_topics_request_config mount = { text_of("chronik.mount"), text_of("") };
+    topic.configs = &mount;
+    topic.n_configs = 1;
+    assert_error(CALL(&guest, create_topics, 7, &in)->topics[0].error, C);
+    add_rule(&admin, "User:guest", ACL_ALLOW, text_of("alter cluster"), NULL);
+    assert_error(CALL(&guest, create_topics, 7, &in)->topics[0].error, KAFKA_INVALID_CONFIG);
+    assert_int_equal(delete_rules(&admin, "User:guest", ACL_ALLOW), 3);
     client_close(&guest);
     client_close(&admin);
 }
