@@ -80,7 +80,7 @@ static void turning_tiering_on_voids_a_proposal_to_turn_it_off(void **state)
 {
     struct decide_case t;
     struct command_change_configs_change change = { text_of("remote.storage.enable"),
-                                                    text_of("TRUE") };
+                                                    text_of("true") };
     const struct command_change_configs command = {
         .type = IMAGE_TOPIC, .name = text_of("t"), .changes = &change, .n_changes = 1
     };
