@@ -50,6 +50,7 @@ struct following {
     bool no_room;                  /* waits for room in the store */
     struct buf refused;            /* records of a throttled stream that found no room */
     int64_t leader_high_watermark;
+    int64_t leader_start; /* the log start offset that a leader has sent last */
     int64_t reported_durable, reported_start;
     int64_t reported_recalled;
     /* The logs match up to this offset, but the leader knows it under `same_epoch`, since

@@ -89,7 +89,10 @@ int64_t remote_purge_limit(const struct remote_partition *rp);
  * the local start. Returns false while the copy must not be appended to. */
 bool remote_prepare_copy(struct remote_partition *rp, struct log *copy);
 
-/* On a leader, requests that log start offset. On a follower, notes the leader's. */
+/* Call when `following.leader_start` has changed. Accepts NULL. */
+void remote_note_leader_start(struct remote_partition *rp);
+
+/* On a leader, requests that log start offset. */
 void remote_move_start(struct remote_partition *rp, int64_t offset);
 
 #endif

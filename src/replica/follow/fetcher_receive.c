@@ -30,9 +30,6 @@ static void restart_at_log_start(struct partition *p, int64_t start)
         "this replica ends below the leader's log start offset; emptying it and continuing there "
         "topic=%s partition=%" PRId32 " end=%" PRId64 " start=%" PRId64,
         p->topic->name, p->index, log_end(p->log), start);
-    if (p->remote != NULL) {
-        remote_move_start(p->remote, start);
-    }
     if (log_move_start(p->log, start, NULL, NULL) != 0) {
         fetcher_request_later(p, REPAIR_MS);
     } else {
@@ -45,13 +42,8 @@ static void apply_leader_state(struct partition *p, const struct fetch_response_
     p->following.leader_high_watermark = from->high_watermark;
     if (from->log_start_offset > log_end(p->log)) {
         restart_at_log_start(p, from->log_start_offset); /* records in flight were deleted too */
-    } else if (from->log_start_offset > log_start_offset(p->log)) {
-        if (p->remote != NULL) {
-            remote_move_start(p->remote, from->log_start_offset);
-        }
-        if (from->log_start_offset > log_local_start(p->log)) {
-            log_move_start(p->log, from->log_start_offset, NULL, NULL);
-        }
+    } else if (from->log_start_offset > log_local_start(p->log)) {
+        log_move_start(p->log, from->log_start_offset, NULL, NULL);
     }
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }
@@ -190,6 +182,11 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
 {
     bool same_epoch = from->current_leader.leader_epoch == p->leader_epoch;
     int64_t end = log_end(p->log);
+    if (same_epoch && from->log_start_offset >= 0 &&
+        from->log_start_offset != p->following.leader_start) {
+        p->following.leader_start = from->log_start_offset;
+        remote_note_leader_start(p->remote);
+    }
     if (from->error == KAFKA_OFFSET_OUT_OF_RANGE && same_epoch && from->log_start_offset >= 0) {
         handle_out_of_range(p, from->log_start_offset);
     } else if (from->error == KAFKA_KAFKA_STORAGE_ERROR) {

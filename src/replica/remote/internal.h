@@ -220,7 +220,6 @@ struct remote_partition {
     enum remote_mode mode;
     struct remote_counters traffic[REMOTE_TRAFFIC_KINDS];
     struct image_remote range; /* `version` 0 and `end` -1 if there is none */
-    int64_t leader_start;      /* of a follower: the highest log start that a leader has sent */
 
     struct log *log; /* that the tier is attached to; NULL unless tiering is on */
     struct log_remote tier;

@@ -181,12 +181,20 @@ static void remote_log_deleted(struct log_remote *tier)
     remote_close_log(container_of(tier, struct remote_partition, tier));
 }
 
+/* A follower's metadata may be older than the deletions that its leader has told it of. */
 static void remote_attach(struct remote_partition *rp)
 {
+    int64_t known = rp->partition->following.leader_start;
     rp->log = rp->partition->log;
-    rp->tier.start =
-        rp->range.manifest > 0 ? max_i64(rp->range.start, rp->leader_start) : INT64_MAX;
+    rp->tier.start = rp->range.manifest > 0 ? max_i64(rp->range.start, known) : INT64_MAX;
     log_set_remote(rp->log, &rp->tier);
+}
+
+void remote_note_leader_start(struct remote_partition *rp)
+{
+    if (rp != NULL && rp->log != NULL) {
+        remote_attach(rp);
+    }
 }
 
 void remote_move_start(struct remote_partition *rp, int64_t offset)
@@ -194,9 +202,6 @@ void remote_move_start(struct remote_partition *rp, int64_t offset)
     if (rp->leader != NULL) {
         rp->leader->wanted_start = max_i64(rp->leader->wanted_start, offset);
         remote_wake(rp);
-    } else if (rp->log != NULL) {
-        rp->leader_start = max_i64(rp->leader_start, offset);
-        remote_attach(rp);
     }
 }
 
@@ -297,7 +302,6 @@ void remote_follow(struct partition *p, const struct image_partition *state)
     if (state->remote != NULL && state->remote->version != rp->range.version) {
         rp->range = *state->remote;
         if (rp->range.manifest == 0) {
-            rp->leader_start = 0;
             manifest_load_set(&rp->current, NULL);
             cache_clear(rp);
             recall_cancel(rp);
@@ -309,6 +313,7 @@ void remote_follow(struct partition *p, const struct image_partition *state)
     }
     if (leads && rp->leader == NULL) {
         remote_leader_new(rp, state->leader_epoch);
+        p->following.leader_start = 0;
     }
     if (rp->log != p->log || !image_remote_is_on(&rp->range)) {
         remote_detach(rp, -EAGAIN);
