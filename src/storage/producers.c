@@ -159,6 +159,34 @@ size_t producers_count(const struct producers *producers)
     return producers->map.n;
 }
 
+/* Returns true if the seed's entry has more to say than `p`, and gives it the rest from `p`. */
+static bool producer_complete(struct producer *seed, const struct producer *p, int64_t offset)
+{
+    if (p == NULL || p->epoch != seed->epoch) {
+        return p == NULL || p->epoch < seed->epoch;
+    }
+    for (unsigned i = 0; i < p->n; i++) {
+        if (p->batches[i].last_offset >= offset) {
+            producers_push(seed, p->batches[i]);
+        }
+    }
+    seed->txn_first_offset = p->txn_first_offset;
+    seed->last_timestamp = max_i64(seed->last_timestamp, p->last_timestamp);
+    seed->coordinator_epoch = (int32_t)max_i64(seed->coordinator_epoch, p->coordinator_epoch);
+    return true;
+}
+
+void producers_fill_below(struct producers *producers, struct producers *seed, int64_t offset)
+{
+    map_each (node, &seed->map) {
+        struct producer *from = producers_of_node(node);
+        if (!producer_complete(from, producers_find(producers, from->id), offset)) {
+            producers_forget(seed, from);
+        }
+    }
+    producers_take(producers, seed);
+}
+
 void producers_take(struct producers *producers, struct producers *newer)
 {
     map_each (node, &newer->map) {

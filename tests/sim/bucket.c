@@ -157,6 +157,7 @@ static void put_object(struct transfer *t, const char *key)
     } else if (object->hash != crc) {
         world_fail("T1: %s is written again with other bytes", key);
     }
+    object->was_listed &= object->exists;
     object->written_ns = object->exists ? object->written_ns : world->now_ns;
     object->exists = true;
     buf_release(&object->data);

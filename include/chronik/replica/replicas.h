@@ -25,6 +25,7 @@ struct topic_replicas {
     struct uuid id;
     char *name;
     bool internal;              /* a coordinator's: clients do not write to it */
+    bool is_mounted;            /* read-only */
     struct topic_config config; /* resolved: topic over broker over default */
     int32_t n_partitions;
     struct partition **partitions; /* NULL where this node holds no replica */

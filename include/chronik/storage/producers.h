@@ -109,6 +109,10 @@ size_t producers_count(const struct producers *producers);
  * must have the same seed. */
 void producers_take(struct producers *producers, struct producers *newer);
 
+/* Takes the batches below `offset` from `seed`, which producers_copy_below() has made, and empties
+ * that. Both tables must have the same seed of hashes. */
+void producers_fill_below(struct producers *producers, struct producers *seed, int64_t offset);
+
 /* A batch that producer state refers to, which compaction must keep. */
 struct producer_pin {
     int64_t producer_id;

@@ -103,12 +103,6 @@ static enum kafka_error check_header(struct part *part, size_t records_len, int1
     return KAFKA_NONE;
 }
 
-static bool is_mounted(const struct request *request, const struct topic_replicas *topic)
-{
-    const struct image_topic *now = image_topic_by_id(meta_image(request->api->meta), &topic->id);
-    return now != NULL && now->is_mounted;
-}
-
 /* Finds partition and batch; what is wrong with either ends in `part->error`. */
 static void open_part(struct request *request, struct part *part, int32_t index,
                       struct bytes records)
@@ -123,7 +117,7 @@ static void open_part(struct request *request, struct part *part, int32_t index,
         part->error = KAFKA_INVALID_TOPIC_EXCEPTION;
         part->message = "the topic belongs to the coordinators: clients do not write to it";
     }
-    if (part->error == KAFKA_NONE && is_mounted(request, part->topic)) {
+    if (part->error == KAFKA_NONE && part->topic->is_mounted) {
         part->error = KAFKA_POLICY_VIOLATION;
         part->message = MOUNTED_MESSAGE;
     }

@@ -267,8 +267,7 @@ static struct remote_partition *remote_partition_new(struct partition *p)
 static enum remote_mode remote_mode_of(const struct partition *p)
 {
     const struct topic_config *config = &p->topic->config;
-    const struct image_topic *topic =
-        image_topic_by_id(meta_image(p->replicas->meta), &p->topic->id);
+    const struct topic_replicas *topic = p->topic;
     if (topic->is_mounted) {
         return REMOTE_MOUNTED;
     }

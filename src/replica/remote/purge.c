@@ -5,10 +5,8 @@
  * prefix. It looks again after each chronik.remote.delete.delay.ms, since a paused leader may still
  * have been writing. Only when a later look finds nothing does the metadata forget the topic.
  *
- * The same broker deletes the bundles and metadata backups of clusters that were taken over. */
+ * The same broker deletes the bundles of clusters that were taken over. */
 #include "bundle.h"
-
-#include <chronik/meta/backup.h>
 
 static bool purge_is_garbage(struct sweep *sweep, struct text name)
 {
@@ -82,14 +80,13 @@ static void purge_add_origins(struct remote_storage *storage, const struct image
         }
         if (is_new) {
             sweep_add(sweep, storage, prefix);
-            sweep_add(sweep, storage, backup_prefix(topic->origins[i].cluster_id));
         } else {
             free(prefix);
         }
     }
 }
 
-/* Once in each process, and late enough for this cluster to have a backup of its own. */
+/* Once in each process, and late enough for the old cluster to have stopped writing. */
 static void purge_origins(struct remote_storage *storage, const struct image *image)
 {
     struct remote_purge *purge = &storage->purge;

@@ -419,7 +419,7 @@ static void replay_start(struct recovery *r, struct replay_log *rl, int64_t offs
     epochs_trim(&log->epochs, offset);
 }
 
-/* A log start with a payload: see log_restart(). */
+/* A log start with a payload: see log_move_start_with(). */
 static void replay_restart(struct recovery *r, struct log *log, const struct journal_record *record,
                            struct bytes packed)
 {
@@ -430,12 +430,16 @@ static void replay_restart(struct recovery *r, struct log *log, const struct jou
             recovery_fail(r, error, "%s cannot be written", dir);
         }
     }
+    struct producers *seed = mem_alloc(sizeof *seed);
+    producers_init(seed, r->store->seed);
+    producers_unpack(seed, packed);
     if (log->start == record->offset && log->end == record->offset) {
-        struct producers *producers = mem_alloc(sizeof *producers);
-        producers_init(producers, r->store->seed);
-        producers_unpack(producers, packed);
-        log_install_producers(log, producers);
+        log_install_producers(log, seed);
         log->producers_in_file = false;
+    } else { /* direct appends below the offset were not replayed if their files are gone */
+        producers_fill_below(log_producers(log), seed, record->offset);
+        producers_free(seed);
+        log->producers_new = true;
     }
     free(dir);
 }
