@@ -164,12 +164,12 @@ class Rig(contextlib.ExitStack):
         self.store = self.link = self.url = None
         self.settings = {}
 
-    def folder(self):
+    def folder(self, parent=None):
         return self.enter_context(tempfile.TemporaryDirectory(prefix="remote-bench-",
-                                                              dir=self.options.work))
+                                                              dir=parent or self.options.work))
 
     def start_store(self, tls=False, link=False):
-        work = self.folder()
+        work = self.folder(self.options.store_work)
         authority = Authority(work, "authority") if tls else None
         self.store = s3_programs.STORES[self.options.store](work, authority)
         self.callback(self.store.kill)
@@ -183,6 +183,12 @@ class Rig(contextlib.ExitStack):
                          "chronik.remote.access.key": s3_programs.ACCESS_KEY,
                          "chronik.remote.secret.key": s3_programs.SECRET_KEY,
                          **({"chronik.remote.truststore": authority.certificate} if tls else {})}
+
+    def set_store_aside(self):
+        """The store runs only while no node needs the processor, as if it had its own."""
+        for thread in os.listdir("/proc/%d/task" % self.store.pid()):
+            with contextlib.suppress(ProcessLookupError):
+                os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
 
     def slow_down(self, rate=0):
         self.link.delay_s, self.link.rate = self.options.delay_ms / 1000, rate

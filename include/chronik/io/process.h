@@ -8,9 +8,9 @@
 /* Raises RLIMIT_NOFILE to its hard limit; returns the limit then in force. */
 uint64_t process_raise_file_limit(void);
 
-/* Makes malloc keep up to 32 MiB of freed memory, since the kernel has to zero each page that it
+/* Makes malloc keep up to so much freed memory, since the kernel has to zero each page that it
  * hands out again. */
-void process_keep_memory(void);
+void process_keep_memory(int mebibytes);
 
 /* Keeps OpenSSL from freeing its state at exit, when a job may still be hashing a password. */
 void process_keep_openssl(void);

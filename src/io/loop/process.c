@@ -34,10 +34,10 @@ uint64_t process_raise_file_limit(void)
     return now;
 }
 
-void process_keep_memory(void)
+void process_keep_memory(int mebibytes)
 {
     mallopt(M_MMAP_THRESHOLD, 32 << 20);
-    mallopt(M_TRIM_THRESHOLD, 32 << 20);
+    mallopt(M_TRIM_THRESHOLD, mebibytes << 20);
 }
 
 void process_keep_openssl(void)
