@@ -186,6 +186,8 @@ class Rig(contextlib.ExitStack):
 
     def set_store_aside(self):
         """The store runs only while no node needs the processor, as if it had its own."""
+        with contextlib.suppress(OSError):  # a session is a scheduling group, if the kernel has them
+            pathlib.Path("/proc/%d/autogroup" % self.store.pid()).write_text("19", "ascii")
         for thread in os.listdir("/proc/%d/task" % self.store.pid()):
             with contextlib.suppress(ProcessLookupError):
                 os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
