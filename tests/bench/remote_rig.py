@@ -186,7 +186,7 @@ class Rig(contextlib.ExitStack):
 
     def set_store_aside(self):
         """The store runs only while no node needs the processor, as if it had its own."""
-        with contextlib.suppress(OSError):  # a session is a scheduling group, if the kernel has them
+        with contextlib.suppress(OSError):  # most kernels schedule a session as a group
             pathlib.Path("/proc/%d/autogroup" % self.store.pid()).write_text("19", "ascii")
         for thread in os.listdir("/proc/%d/task" % self.store.pid()):
             with contextlib.suppress(ProcessLookupError):

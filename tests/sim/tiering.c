@@ -31,7 +31,8 @@ static void add_tiering(char *configs, size_t size, bool is_enabled)
     check(len + (size_t)more < size);
 }
 
-/* Not with an older release, or metadata that is lost or goes back. Compacted topics are backed up. */
+/* Not with an older release, or metadata that is lost or goes back. Compacted topics are backed
+ * up. */
 bool plan_draw_tiering(struct life_plan *plan)
 {
     struct tiering_plan *tiering = &plan->tiering;

@@ -77,7 +77,8 @@ bool remote_skip_ahead(struct remote_partition *rp, int64_t offset, struct bytes
 /* The next four accept NULL. remote_is_skipping(): remote_skip_ahead() is in progress. */
 bool remote_is_skipping(const struct remote_partition *rp);
 
-/* Returns the range's version if it is being turned off, and the log has all records again; else 0. */
+/* Returns the range's version if it is being turned off, and the log has all records again; else
+ * 0. */
 int64_t remote_recalled_version(const struct remote_partition *rp);
 
 bool remote_allows_compaction(const struct remote_partition *rp);

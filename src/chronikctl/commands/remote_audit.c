@@ -1,8 +1,8 @@
 /* chronikctl remote audit: compares the newest manifest of each partition with its objects.
  *
  * The cluster may be running. An object that is gone counts as missing only if the partition's
- * newest manifest still lists it afterwards. Only one partition's objects are in memory. A restored partition has objects under the ids of
- * several clusters. */
+ * newest manifest still lists it afterwards. Only one partition's objects are in memory. A restored
+ * partition has objects under the ids of several clusters. */
 #include "../remote.h"
 
 #include <chronik/storage/remote_format.h>

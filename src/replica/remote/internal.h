@@ -119,10 +119,12 @@ struct remote_storage {
     struct loop_task scan;
     int64_t retain_ms; /* of the last remote_storage_retain() */
 
-    unsigned n_uploads;                    /* whose data is in memory */
-    uint64_t upload_bytes;                 /* reserved for them */
-    struct list upload_queue;              /* of struct remote_leader, waiting for that memory */
-    uint64_t copy_ns, fetch_ns;            /* the rate limits have been used up to then */
+    unsigned n_uploads;         /* whose data is in memory */
+    uint64_t upload_bytes;      /* reserved for them */
+    struct buf spares[2];       /* of ended uploads: touching new memory costs more than the copy */
+    uint64_t spare_ns;          /* when the last one was kept */
+    struct list upload_queue;   /* of struct remote_leader, waiting for that memory */
+    uint64_t copy_ns, fetch_ns; /* the rate limits have been used up to then */
     struct remote_leader *flush_candidate; /* with the oldest records that await a flush */
     uint64_t flush_ns;                     /* the next flush is due */
 
@@ -333,6 +335,7 @@ struct upload {
 
     /* While it sends: */
     struct slice object;
+    size_t capacity; /* of its blob's memory, at least */
     struct bucket_request req;
     struct remote_backoff backoff;
 };

@@ -1,4 +1,5 @@
-/* A tiered partition: follows its remote range and its topic's settings, and applies local retention. */
+/* A tiered partition: follows its remote range and its topic's settings, and applies local
+ * retention. */
 #include "internal.h"
 
 #include <errno.h>

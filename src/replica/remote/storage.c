@@ -12,6 +12,7 @@ enum {
     SCAN_PARTITIONS = 256, /* in one turn */
     COMPLAINT_S = 30,
     BACKOFF_TICKS_MAX = 30,
+    SPARE_TICKS = 5,
 };
 
 /* ---- helpers of all parts ---------------------------------------------------------------------*/
@@ -142,6 +143,13 @@ static void storage_scan(struct loop_task *task)
     }
 }
 
+static void storage_free_spares(struct remote_storage *storage)
+{
+    for (size_t i = 0; i < countof(storage->spares); i++) {
+        buf_release(&storage->spares[i]);
+    }
+}
+
 static void storage_tick(struct timer *timer)
 {
     struct remote_storage *storage = container_of(timer, struct remote_storage, tick);
@@ -160,6 +168,9 @@ static void storage_tick(struct timer *timer)
         storage->flush_ns = now_ns + storage->config.flush_ns;
     }
     storage->flush_candidate = NULL;
+    if (now_ns > storage->spare_ns + SPARE_TICKS * storage->config.tick_ns) {
+        storage_free_spares(storage);
+    }
     owner_step(storage);
     cache_expire(storage);
     purge_tick(storage);
@@ -255,6 +266,7 @@ void remote_storage_free(struct replicas *r)
     remote_storage_stop(r);
     if (r->remote != NULL) {
         purge_release(r->remote);
+        storage_free_spares(r->remote);
         free(r->remote);
         r->remote = NULL;
     }

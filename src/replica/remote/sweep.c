@@ -1,5 +1,6 @@
 /* Lists the objects under a prefix, and deletes those that the owner chooses: a page, then its
- * deletions, then the next page. The first failure ends the sweep. Deletions wait until the objects' owner is known (owner.c). */
+ * deletions, then the next page. The first failure ends the sweep. Deletions wait until the
+ * objects' owner is known (owner.c). */
 #include "internal.h"
 
 enum { SWEEP_PAGES_MAX = 1000000 }; /* of a store whose list never ends */

@@ -36,7 +36,14 @@ enum {
 static void upload_release_memory(struct upload *upload)
 {
     struct remote_storage *storage = upload->leader->rp->storage;
-    blob_unref(upload->object.blob);
+    struct blob *blob = upload->object.blob;
+    struct buf *spare = &storage->spares[storage->spares[0].data != NULL];
+    if (blob != NULL && blob->refs == 1 && spare->data == NULL) {
+        *spare = (struct buf){ .data = blob->data, .cap = upload->capacity };
+        blob->data = NULL;
+        storage->spare_ns = remote_now(storage);
+    }
+    blob_unref(blob);
     upload->object = (struct slice){ 0 };
     if (upload->reserved == 0) {
         return;
@@ -196,6 +203,7 @@ static void upload_seal(struct upload *upload)
         return;
     }
     upload->last_epoch = upload->builder.last_epoch;
+    upload->capacity = upload->builder.object.cap;
     upload->object = upload_finish(leader, base, &upload->builder, segment);
     loop_random(rp->storage->loop, &segment->name.mark, sizeof segment->name.mark);
     if (upload->table != NULL) {
@@ -272,6 +280,9 @@ static struct upload *upload_new(struct remote_leader *leader, int64_t base, int
     upload->n_forgotten = log_aborted_forgotten(leader->rp->log);
     upload->builder.row_bytes =
         (uint32_t)min_u64(storage->config.segment_bytes / 8, UPLOAD_ROW_BYTES);
+    struct buf *spare = &storage->spares[storage->spares[1].data != NULL];
+    upload->builder.object = *spare;
+    *spare = (struct buf){ 0 };
     remote_builder_reserve(&upload->builder, bytes + bytes / 16);
     storage->n_uploads++;
     storage->upload_bytes += bytes;
