@@ -519,25 +519,19 @@ static bool suits_queue(const struct life_plan *plan)
            plan->restore_ns + plan->forget_ns + plan->accept_ns + plan->outlive_ns == 0;
 }
 
-/* A life with a bucket is otherwise like one of a lower seed. */
+/* A life with a bucket has one to three drives a machine, and is otherwise like one of a lower seed. */
 static void draw_life(struct life_plan *plan, uint64_t seed)
 {
-    static const uint64_t KINDS[] = { 0,
-                                      0,
-                                      0,
-                                      0,
-                                      0,
-                                      LIFE_SEEDS_WITH_DRIVES,
-                                      LIFE_SEEDS_WITH_DRIVES,
-                                      LIFE_SEEDS_WITH_RULES,
-                                      LIFE_SEEDS_WITH_QUEUE };
+    static const uint64_t KINDS[] = {
+        0, 0, 0, 0, 0, 0, 0, LIFE_SEEDS_WITH_RULES, LIFE_SEEDS_WITH_QUEUE
+    };
     bool has_bucket = seed >= LIFE_SEEDS_WITH_BUCKET;
     seed = has_bucket ? KINDS[seed % countof(KINDS)] : seed;
     do {
         *plan = (struct life_plan){ 0 };
         plan_draw(plan, seed);
         plan_draw_rare(plan);
-        if (seed >= LIFE_SEEDS_WITH_DRIVES && seed < LIFE_SEEDS_WITH_RULES) {
+        if (has_bucket || (seed >= LIFE_SEEDS_WITH_DRIVES && seed < LIFE_SEEDS_WITH_RULES)) {
             plan_draw_drives(plan);
         }
         plan->has_queue = seed >= LIFE_SEEDS_WITH_QUEUE;
