@@ -249,4 +249,4 @@ groups:
     annotations:
       summary: "Another cluster has taken over the bucket of {{$labels.instance}}"
       description: "A cluster was restored from this one's bucket. Move the clients to one of the two, and stop the other."
-      runbook: docs/operate/restore.md#restoring-a-cluster-from-its-bucket
+      runbook: docs/operate/restore.md#what-returns

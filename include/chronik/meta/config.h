@@ -172,6 +172,9 @@ void config_set_release(struct image_configs *set);
 /* The value, or NULL; valid until the set is changed. The set may be NULL. */
 const char *config_set_get(const struct image_configs *set, struct text name);
 
+/* Returns true if a topic's own settings, which may be NULL, have remote.storage.enable=true. */
+bool config_set_is_tiered(const struct image_configs *set);
+
 /* ---- resolving --------------------------------------------------------------------------------*/
 
 /* Every layer may be NULL: empty. */

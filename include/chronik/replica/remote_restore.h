@@ -25,11 +25,8 @@ struct remote_restore_report {
     size_t n_partitions; /* that were looked for */
     size_t n_newer;      /* of them, with a newer manifest than the backup names */
     size_t n_bundled;    /* of them, with records from bundles */
-    uint64_t bundled_bytes;
-
-    /* Of the last two kinds of partitions: the earliest and the latest timestamp at which one
-     * ends. -1: there is no such partition. */
-    int64_t oldest_ms, newest_ms;
+    /* The latest timestamp at which one of the last two kinds ends; -1: there is none. */
+    int64_t newest_ms;
 };
 
 /* The report is valid until remote_restore_free(), which the callback may call. */

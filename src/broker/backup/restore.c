@@ -149,8 +149,14 @@ static void restore_has_ranges(void *arg, const struct remote_restore_report *re
         diag_warn(broker->diag, DIAG_BROKER, "%.*s", TEXT_ARG(line));
     }
     diag_info(broker->diag, DIAG_BROKER,
-              "found the records in the bucket partitions=%zu newer_than_backup=%zu damaged=%zu",
-              report->n_partitions, report->n_newer, report->n_warnings);
+              "found the records in the bucket partitions=%zu newer_than_backup=%zu "
+              "from_bundles=%zu damaged=%zu",
+              report->n_partitions, report->n_newer, report->n_bundled, report->n_warnings);
+    if (report->newest_ms > r->backup.time_ms) {
+        diag_info(broker->diag, DIAG_BROKER,
+                  "the newest record is younger than the backup age_s=%" PRId64,
+                  max_i64(loop_wall_ms(broker->loop) - report->newest_ms, 0) / 1000);
+    }
     restore_ask(r);
 }
 

@@ -147,19 +147,17 @@ static bool exceeds_retention(int64_t local, int64_t whole)
 static enum kafka_error check_tiering(struct alter *a, const struct topic_config *config)
 {
     const struct tiering_config *tiering = &config->tiering;
-    struct config_layers layers = layers_with(a->target, a->target->own);
-    struct topic_config before;
+    bool was_tiered = config_set_is_tiered(a->target->own);
     const char *fault = NULL;
-    topic_config_resolve(&layers, &before);
     if (!tiering->enabled) {
-        if (before.tiering.enabled && !tiering->delete_on_disable && !tiering->fetch_on_disable) {
+        if (was_tiered && !tiering->delete_on_disable && !tiering->fetch_on_disable) {
             fault =
                 "Turning remote.storage.enable off deletes the records that are only in the "
                 "bucket: confirm it with remote.log.delete.on.disable=true, fetch them first with "
                 "chronik.remote.fetch.on.disable=true, or keep them "
                 "readable with remote.log.copy.disable=true instead.";
         }
-    } else if (!before.tiering.enabled && !a->target->may_tier) {
+    } else if (!was_tiered && !a->target->may_tier) {
         fault = a->target->tiering_fault != NULL
                     ? a->target->tiering_fault
                     : "remote.storage.enable needs a bucket: set chronik.remote on every node.";

@@ -68,3 +68,8 @@ const char *config_set_get(const struct image_configs *set, struct text name)
     size_t at = set != NULL ? place_of(set, name, &found) : 0;
     return found ? set->items[at].value : NULL;
 }
+
+bool config_set_is_tiered(const struct image_configs *set)
+{
+    return text_is(text_of(config_set_get(set, text_of("remote.storage.enable"))), "true");
+}

@@ -157,7 +157,13 @@ static bool parse_whole(const struct config_def *def, struct text value, struct 
     if (!text_to_i64(value, &n) || n > max || n < -max - 1 || !config_value_in_range(def, n)) {
         return false;
     }
-    buf_printf(out, "%lld", (long long)n);
+    char first = value.data[n < 0];
+    if (first >= '1' &&
+        first <= '9') { /* as printf would write it, which costs more than all else */
+        buf_put(out, value.data, value.len);
+    } else {
+        buf_printf(out, "%lld", (long long)n);
+    }
     return true;
 }
 

@@ -442,7 +442,7 @@ static struct apply_result change_configs(struct image *image, const void *body)
     if (configs == NULL) {
         return refused(fits ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_INVALID_REQUEST);
     }
-    bool was_tiered = image_configs_are_tiered(configs);
+    bool was_tiered = config_set_is_tiered(configs);
     for (int32_t i = 0; i < c->n_changes; i++) {
         const struct command_change_configs_change *change = &c->changes[i];
         if (change->value.data != NULL) {
@@ -454,7 +454,7 @@ static struct apply_result change_configs(struct image *image, const void *body)
     if (type == IMAGE_TOPIC) {
         struct image_topic *topic = image_find_topic(image, &image_topic(image, c->name)->id);
         topic->adopted = false;
-        if (!was_tiered && image_configs_are_tiered(configs)) {
+        if (!was_tiered && config_set_is_tiered(configs)) {
             image_void_proposals(image, topic);
         }
     } else {

@@ -110,11 +110,6 @@ bool image_origins_are_valid(const struct command_create_partitions *c)
             made->n_restored_ends <= c->n_partitions);
 }
 
-bool image_configs_are_tiered(const struct image_configs *configs)
-{
-    return text_is(image_config(configs, text_of("remote.storage.enable")), "true");
-}
-
 /* The next version would look like the proposed one to the leader. */
 void image_void_proposals(struct image *image, struct image_topic *topic)
 {

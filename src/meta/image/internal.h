@@ -110,7 +110,6 @@ struct apply_result image_apply_set_remote(struct image *image, const void *body
 struct apply_result image_apply_purge_topic(struct image *image, const void *body);
 struct apply_result image_apply_set_restore(struct image *image, const void *body);
 bool image_remote_is_valid(const struct image_remote *remote);
-bool image_configs_are_tiered(const struct image_configs *configs);
 
 /* Call when a topic becomes tiered. Its disks may drop records from then on, so an earlier proposal
  * to turn a range off must fail (rule T3). */

@@ -52,15 +52,12 @@ void restore_warn(struct remote_restore *restore, const char *fmt, ...)
 static void restore_report(struct remote_restore *restore)
 {
     struct remote_restore_report *report = &restore->report;
-    report->oldest_ms = report->newest_ms = -1;
+    report->newest_ms = -1;
     for (size_t i = 0; i < restore->n_partitions; i++) {
         const struct restore_partition *p = &restore->partitions[i];
         report->n_partitions += p->is_wanted;
         report->n_bundled += p->is_bundled;
         report->newest_ms = max_i64(report->newest_ms, p->newest_ms);
-        if (p->newest_ms >= 0 && (report->oldest_ms < 0 || p->newest_ms < report->oldest_ms)) {
-            report->oldest_ms = p->newest_ms;
-        }
     }
     buf_put_u8(&restore->message, '\0');
     buf_put_u8(&restore->warnings, '\0');

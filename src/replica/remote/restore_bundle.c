@@ -171,7 +171,6 @@ static void restore_extend(struct remote_restore *restore, struct restore_partit
             chain->aborted[chain->n_aborted++] = txn;
         }
     }
-    restore->report.bundled_bytes += batches.len;
     for (; batches.len > 0;
          batches = bytes_part(batches, batch.raw.len, batches.len - batch.raw.len)) {
         check(batch_parse(batches, &batch) == KAFKA_NONE);
