@@ -137,7 +137,9 @@ static bool follower_is_current(const struct partition *p, const struct follower
 static bool may_join(const struct partition *p, const struct follower *f)
 {
     return !f->in_isr && f->durable_end >= p->high_watermark && f->durable_end >= p->epoch_start &&
-           f->log_start >= log_start_offset(p->log) && follower_is_current(p, f);
+           f->log_start >= log_start_offset(p->log) &&
+           f->log_start <= remote_highest_start(p->remote, log_start_offset(p->log)) &&
+           follower_is_current(p, f);
 }
 
 /* Returns true if the follower is in the maximal set, or is about to be proposed. The latter keeps

@@ -55,6 +55,11 @@ const struct image *meta_image(const struct meta *meta)
     return (const struct image *)meta;
 }
 
+void meta_note_bucket(struct meta *meta, const char *fault)
+{
+    (void)meta, (void)fault;
+}
+
 struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *request,
                               uint64_t deadline_ns, meta_done *done, void *arg)
 {

@@ -254,12 +254,14 @@ static void check_start(const struct watched *w, const struct node *node, struct
 }
 
 /* Retention deletes what is committed, and older than the topic keeps it by a clock that is
- * right; those of brokers may be a second ahead. A damaged log may have lost its start. */
+ * right; those of brokers may be a second ahead. A damaged log may have lost its start, and
+ * a replica that was away while tiering was turned off may lack it. */
 static void check_retention(const struct watch *watch, struct watched *w, const struct node *node,
                             const struct log *log)
 {
     int64_t start = log_start_offset(log), now_ms = sound_wall_ms() + 1000;
-    if (watch->deleted == NULL || start <= w->deleted || log->damage != NULL) {
+    if (watch->deleted == NULL || start <= w->deleted || log->damage != NULL ||
+        (w->prefix != NULL && !image_has(w->isr, w->n_isr, node->id))) {
         return;
     }
     if (start > w->committed_end) {

@@ -34,10 +34,11 @@ struct denial {
 /* One replica of a partition, dead or alive. */
 struct replica_seen {
     struct batch_list mirror;
-    int64_t end, durable_end;       /* as last seen */
-    int64_t high_watermark;         /* while it leads */
-    int64_t start;                  /* durable log start, as last seen */
-    int32_t leads_epoch;            /* -1: it does not */
+    int64_t end, durable_end; /* as last seen */
+    int64_t high_watermark;   /* while it leads */
+    int64_t start;            /* durable log start, as last seen */
+    int32_t leads_epoch;      /* -1: it does not */
+    const struct store *known_store;
     int64_t known_start, known_end; /* as comparable_from() saw them last */
     int64_t producers_end;          /* where its producers were last looked at, */
     uint64_t producers_cuts;        /* and how often the log had been cut by then */
@@ -81,8 +82,9 @@ struct watched {
     struct stored **named;     /* and the objects that it names */
     size_t n_named, cap_named;
     struct {
-        int64_t offset, leader_end; /* the highest ones, when replicas have skipped */
-        size_t n_leaders;           /* at the first time */
+        int64_t offset, leader_end; /* the highest ones, when local starts have risen */
+        size_t n_leaders;
+        bool is_inexact;
     } seed;
     uint64_t purged_ns;
     bool is_compacted;

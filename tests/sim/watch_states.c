@@ -79,22 +79,25 @@ static uint64_t hash_of(const struct producers *producers, int64_t log_start)
     return hash;
 }
 
-/* Returns the offset from which replicas know the same batches. A seed lacks those that later ones
- * have displaced from the leader's window, which shows until the replica has these later ones; for
- * ever, if a new leader has not. */
+/* Returns the offset from which replicas know the same batches. The producers at a local start, as
+ * of a seed, lack batches that later ones had displaced from their windows. That shows until a
+ * replica has these later ones; for ever, if they are lost. */
 static int64_t comparable_from(struct watched *w, struct replica_seen *r, const struct log *log)
 {
-    if (w->prefix != NULL && (r->known_end < log->start || (r->known_start < log->start &&
-                                                            store_is_short_of_space(log->store)))) {
+    if (w->seed.n_leaders != w->n_leaders || log->end < r->known_end) {
+        w->seed.is_inexact |= w->committed_end < w->seed.leader_end;
+    }
+    if (w->prefix != NULL && (r->known_start < log->start || r->known_store != log->store)) {
         w->seed.offset = max_i64(w->seed.offset, log->start);
-        w->seed.n_leaders = w->seed.n_leaders > 0 ? w->seed.n_leaders : w->n_leaders;
         for (size_t i = 0; i < NODES_MAX; i++) {
             w->seed.leader_end = max_i64(w->seed.leader_end, w->replicas[i].end);
         }
     }
+    w->seed.n_leaders = w->n_leaders;
+    r->known_store = log->store;
     r->known_start = log->start;
     r->known_end = log->end;
-    bool is_exact = w->seed.n_leaders == w->n_leaders && log->end >= w->seed.leader_end;
+    bool is_exact = !w->seed.is_inexact && !w->lossy && log->end >= w->seed.leader_end;
     return is_exact ? log->first : max_i64(log->first, w->seed.offset);
 }
 

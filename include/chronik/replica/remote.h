@@ -74,12 +74,16 @@ int64_t remote_seed(const struct remote_partition *rp, struct buf *producers);
  * the node's own metadata does not cover the offset yet. */
 bool remote_skip_ahead(struct remote_partition *rp, int64_t offset, struct bytes producers);
 
-/* The next four accept NULL. remote_is_skipping(): remote_skip_ahead() is in progress. */
+/* The next five accept NULL. remote_is_skipping(): remote_skip_ahead() is in progress. */
 bool remote_is_skipping(const struct remote_partition *rp);
 
 /* Returns the range's version if it is being turned off, and the log has all records again; else
  * 0. */
 int64_t remote_recalled_version(const struct remote_partition *rp);
+
+/* Returns the highest local start with which a replica lacks nothing, if the leader's log starts at
+ * `log_start` (rule T6). A replica that was away while tiering was off may have a higher one. */
+int64_t remote_highest_start(const struct remote_partition *rp, int64_t log_start);
 
 bool remote_allows_compaction(const struct remote_partition *rp);
 

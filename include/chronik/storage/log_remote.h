@@ -62,9 +62,8 @@ struct log_limits {
  * start. */
 int64_t log_expired_end(const struct log *log, const struct log_limits *limits);
 
-/* Removes the segments that are beyond the limits from the disk, as far as a snapshot has their
- * producers; for the others it requests a snapshot, so call it again later. On a disk that is short
- * of space it does not wait for one. Returns true if the local start has moved. */
+/* Removes the segments that are beyond the limits from the disk, and keeps their producers. Returns
+ * true if the local start has moved; if the log was busy, a later call does it. */
 bool log_drop_local(struct log *log, const struct log_limits *limits);
 
 /* Empties the log, and continues it at `offset`, above its end, with that producer state

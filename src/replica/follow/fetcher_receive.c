@@ -209,6 +209,10 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
                                "delete.retention.ms")) {
             fetcher_request_later(p, BROKEN_MS);
         }
+    } else if (log_local_start(p->log) > remote_highest_start(p->remote, from->log_start_offset) &&
+               partition_refetch(p, DISCARD_REFETCH,
+                                 "it lacks records that are no longer in the bucket")) {
+        return;
     } else if (from->records.view.len == 0) {
         apply_leader_state(p, from);
     } else if (handle_records(p, from)) {

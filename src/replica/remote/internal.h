@@ -477,6 +477,7 @@ void mount_release(struct remote_leader *leader);
 
 /* recall.c. recall_step() needs an attached log. */
 void recall_step(struct remote_partition *rp);
+void recall_note_start(struct remote_partition *rp); /* call when the tier's start is set */
 void recall_cancel(struct remote_partition *rp);
 
 /* purge.c. purge_is_ours(): this node deletes what belongs to no leader. */

@@ -189,6 +189,7 @@ static void remote_attach(struct remote_partition *rp)
     rp->log = rp->partition->log;
     rp->tier.start = rp->range.manifest > 0 ? max_i64(rp->range.start, known) : INT64_MAX;
     log_set_remote(rp->log, &rp->tier);
+    recall_note_start(rp);
 }
 
 void remote_note_leader_start(struct remote_partition *rp)
@@ -338,6 +339,11 @@ int64_t remote_recalled_version(const struct remote_partition *rp)
                        log_start_is_durable(rp->log) &&
                        log_start_offset(rp->log) == log_local_start(rp->log);
     return is_recalled ? rp->range.version : 0;
+}
+
+int64_t remote_highest_start(const struct remote_partition *rp, int64_t log_start)
+{
+    return rp == NULL || rp->range.version == 0 ? INT64_MAX : max_i64(rp->range.end, log_start);
 }
 
 bool remote_allows_compaction(const struct remote_partition *rp)

@@ -47,6 +47,14 @@ void recall_cancel(struct remote_partition *rp)
     }
 }
 
+void recall_note_start(struct remote_partition *rp)
+{
+    const struct recall *recall = rp->recall;
+    if (recall != NULL && recall->prepend.op != NULL && recall->prepend.start < rp->tier.start) {
+        recall_cancel(rp); /* deleted records would return */
+    }
+}
+
 static void recall_end(struct remote_partition *rp, int error)
 {
     recall_cancel(rp);

@@ -53,51 +53,25 @@ int64_t log_first_segment_end(const struct log *log)
     return log_segment_end(log, 0);
 }
 
-/* A truncation rebuilds the producers from a snapshot and the batches after it. Returns the offset
- * of the newest snapshot that no truncation can remove. */
-static int64_t log_safe_snapshot(const struct log *log)
-{
-    if (log->store->checkpoints.running != NULL) {
-        return -1; /* it may not have written the snapshots yet */
-    }
-    return log->snapshot <= log->high_watermark          ? log->snapshot
-           : log->snapshot_before <= log->high_watermark ? log->snapshot_before
-                                                         : -1;
-}
-
-/* A checkpoint may need the space that is about to be freed. So the snapshot is derived from the
- * current producers; and is left out if even the journal has no room for them. */
-static bool log_drop_at_once(struct log *log, int64_t offset)
-{
-    struct buf producers = { 0 };
-    log_pack_producers_at(log, offset, SEED_PRODUCERS_MAX, &producers);
-    int error = log_move_start_with(log, offset, buf_bytes(&producers));
-    buf_release(&producers);
-    return error == 0 || log_move_start(log, offset, NULL, NULL) == 0;
-}
-
+/* A truncation rebuilds the producers from a snapshot and the batches after it, so the new start
+ * gets a snapshot. A disk that is short of space does not wait until the journal has room for
+ * that. */
 bool log_drop_local(struct log *log, const struct log_limits *limits)
 {
     int64_t offset = log_expired_end(log, limits);
+    struct buf producers = { 0 };
     if (offset <= log->start || !list_empty(&log->ops) || !store_takes_changes(log->store)) {
         return false;
     }
-    if (log->producers != NULL && producers_count(log->producers) > 0 &&
-        log_safe_snapshot(log) < offset) {
-        struct log_limits covered = *limits;
-        if (store_is_short_of_space(log->store)) {
-            return log_drop_at_once(log, offset);
-        }
-        if (log->snapshot < offset) {
-            log->since_snapshot = UINT32_MAX; /* the next checkpoint takes one */
-            if (log->store->checkpoints.first_change_ns == 0) {
-                store_changed(log->store);
-            }
-        }
-        covered.below = min_i64(limits->below, log_safe_snapshot(log));
-        offset = log_expired_end(log, &covered);
+    if (log->producers != NULL) {
+        log_pack_producers_at(log, offset, SEED_PRODUCERS_MAX, &producers);
     }
-    return offset > log->start && log_move_start(log, offset, NULL, NULL) == 0;
+    int error = log_move_start_with(log, offset, buf_bytes(&producers));
+    buf_release(&producers);
+    if (error != 0 && store_is_short_of_space(log->store)) {
+        error = log_move_start(log, offset, NULL, NULL);
+    }
+    return error == 0;
 }
 
 void log_pack_producers_at(struct log *log, int64_t offset, size_t max, struct buf *out)

@@ -186,10 +186,10 @@ static void a_follower_joins_when_it_has_deleted_as_much(void **state)
     delete_below(6);
     assert_int_equal(p->low_watermark, 6);
     begins(2, 10);
-    isr_progress(p, 2, epoch_of(&fx, 2), &(struct isr_ends){ 5, 10, 10 });
+    isr_progress(p, 2, epoch_of(&fx, 2), &(struct isr_ends){ 5, 10, 10, 0 });
     run_ms(&fx, 1);
     assert_int_equal(fx.nodes[1].meta.n_asked, 0);
-    isr_progress(p, 2, epoch_of(&fx, 2), &(struct isr_ends){ 6, 10, 10 });
+    isr_progress(p, 2, epoch_of(&fx, 2), &(struct isr_ends){ 6, 10, 10, 0 });
     run_ms(&fx, 1);
     assert_int_equal(fx.nodes[1].meta.n_asked, 1);
     end();
@@ -415,14 +415,14 @@ static void consumers_are_sent_to_a_replica_in_their_rack(void **state)
     assert_int_equal(isr_preferred(p, TEXT_NULL, 5), -1);
     assert_int_equal(isr_preferred(p, b, 10), 2);
     assert_int_equal(isr_preferred(p, b, 11), -1); /* it has not so much */
-    isr_progress(p, 2, epoch_of(&fx, 2), &(struct isr_ends){ 6, 10, 10 });
+    isr_progress(p, 2, epoch_of(&fx, 2), &(struct isr_ends){ 6, 10, 10, 0 });
     assert_int_equal(isr_preferred(p, b, 5), -1); /* nor any more what is older */
     assert_int_equal(isr_preferred(p, b, 6), 2);
     give_racks("bbb");
     assert_int_equal(isr_preferred(p, b, 6), -1); /* the leader is as near */
     give_racks("abb");
     put_records(&fx, 1, 1);
-    isr_progress(p, 3, epoch_of(&fx, 3), &(struct isr_ends){ 0, 11, 10 });
+    isr_progress(p, 3, epoch_of(&fx, 3), &(struct isr_ends){ 0, 11, 10, 0 });
     assert_int_equal(isr_preferred(p, b, 6), 3); /* it has more */
     change(&fx, 1, "12");
     tell(&fx, 1);

@@ -23,7 +23,7 @@ static void both_have(int64_t offset)
 {
     for (int32_t id = 2; id <= 3; id++) {
         isr_follower_starts(p, id, epoch_of(&fx, id), offset);
-        isr_progress(p, id, epoch_of(&fx, id), &(struct isr_ends){ 0, offset, offset });
+        isr_progress(p, id, epoch_of(&fx, id), &(struct isr_ends){ 0, offset, offset, 0 });
     }
     run_ms(&fx, 1);
 }
