@@ -378,6 +378,15 @@ bool consumer_is_done(const struct consumer *c)
     return true;
 }
 
+void consumer_drop_unfinished(const struct consumer *c)
+{
+    for (unsigned k = 0; k < c->history->n_keys; k++) {
+        if (!reads_from(c, k, (unsigned)c->only)) {
+            history_has_no_table(c->history, (unsigned)c->only, k);
+        }
+    }
+}
+
 void consumer_explain(const struct consumer *c)
 {
     for (unsigned k = 0; k < c->history->n_keys; k++) {

@@ -448,6 +448,9 @@ static void judge(struct life *life)
         watch_is_compacted(life->watch, true);
         return;
     }
+    for (unsigned i = 0; i < life->plan.n_nodes && life->plan.n_names > 0; i++) {
+        consumer_drop_unfinished(life->copies[i]);
+    }
     history_finish(&life->history);
     watch_finish(life->watch);
 }

@@ -81,6 +81,9 @@ void consumer_abandon(struct consumer *consumer);
  * there is something? */
 bool consumer_is_done(const struct consumer *consumer);
 
+/* For a reader of tables that is done: forgets those whose replicas have left its node. */
+void consumer_drop_unfinished(const struct consumer *consumer);
+
 /* Says on the trace what it waits for. */
 void consumer_explain(const struct consumer *consumer);
 

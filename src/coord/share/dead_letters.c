@@ -275,6 +275,9 @@ static void dead_letters_start(struct dead_letters *letters, const struct topic_
     buf_put(&letters->group_id, sp->key.group_id.data, sp->key.group_id.len);
     letters->now_ms = loop_wall_ms(sp->manager->loop);
     letters->max_bytes = min_u64(queue->config.max_message_bytes, LETTER_BYTES_MAX);
+    /* The nodes of a cluster mostly have journals of one size. */
+    letters->max_bytes =
+        min_u64(letters->max_bytes, store_append_max(log_store(share_partition_log(sp))));
     letters->max_inflated = p->topic->config.max_decompressed_bytes;
     letters->end = INT64_MAX;
     letters->read = (struct log_read){
