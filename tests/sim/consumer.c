@@ -381,7 +381,7 @@ bool consumer_is_done(const struct consumer *c)
 void consumer_drop_unfinished(const struct consumer *c)
 {
     for (unsigned k = 0; k < c->history->n_keys; k++) {
-        if (!reads_from(c, k, (unsigned)c->only)) {
+        if (!reads_from(c, k, (unsigned)c->only) || !is_done(c, k)) {
             history_has_no_table(c->history, (unsigned)c->only, k);
         }
     }

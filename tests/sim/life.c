@@ -522,7 +522,8 @@ static bool suits_queue(const struct life_plan *plan)
            plan->restore_ns + plan->forget_ns + plan->accept_ns + plan->outlive_ns == 0;
 }
 
-/* A life with a bucket has one to three drives a machine, and is otherwise like one of a lower seed. */
+/* A life with a bucket has one to three drives a machine, and is otherwise like one of a lower
+ * seed. */
 static void draw_life(struct life_plan *plan, uint64_t seed)
 {
     static const uint64_t KINDS[] = {

@@ -254,14 +254,13 @@ static void check_start(const struct watched *w, const struct node *node, struct
 }
 
 /* Retention deletes what is committed, and older than the topic keeps it by a clock that is
- * right; those of brokers may be a second ahead. A damaged log may have lost its start, and
- * a replica that was away while tiering was turned off may lack it. */
+ * right; those of brokers may be a second ahead. A damaged log may have lost its start. */
 static void check_retention(const struct watch *watch, struct watched *w, const struct node *node,
                             const struct log *log)
 {
     int64_t start = log_start_offset(log), now_ms = sound_wall_ms() + 1000;
     if (watch->deleted == NULL || start <= w->deleted || log->damage != NULL ||
-        (w->prefix != NULL && !image_has(w->isr, w->n_isr, node->id))) {
+        watch_may_lack_records(w, node)) {
         return;
     }
     if (start > w->committed_end) {

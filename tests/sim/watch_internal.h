@@ -87,7 +87,7 @@ struct watched {
         bool is_inexact;
     } seed;
     uint64_t purged_ns;
-    bool is_compacted;
+    bool is_compacted, was_off;
     bool is_purged;    /* its topic is deleted, and its objects may go */
     bool accepts_loss; /* an operator has given up committed records */
 };
@@ -151,6 +151,8 @@ void watch_forget_states(struct watch *watch);
 void watch_raft_turn(struct watch *watch, struct node *node);
 void watch_rules_turn(struct watch *watch, const struct node *node);  /* its image has changed */
 void watch_remote_turn(struct watch *watch, const struct node *node); /* likewise */
+/* Returns true for a replica that may have been away while tiering was off (rule T6). */
+bool watch_may_lack_records(const struct watched *w, const struct node *node);
 void watch_remote_replica(struct watched *w, const struct node *node, const struct partition *p);
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,
                      const struct log *log);

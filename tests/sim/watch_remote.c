@@ -114,6 +114,7 @@ static void take_range(struct watched *w, const struct image_remote *range)
            w->name, range->version, range->start, range->end, range->manifest,
            range->on_hold ? ", on hold" : "");
     w->range = *range;
+    w->was_off |= !image_remote_is_on(range);
     while (w->n_named > 0) {
         struct stored *object = w->named[--w->n_named];
         object->is_named = false;
@@ -170,6 +171,11 @@ void watch_remote_turn(struct watch *watch, const struct node *node)
     }
 }
 
+bool watch_may_lack_records(const struct watched *w, const struct node *node)
+{
+    return w->was_off && w->n_isr > 0 && !image_has(w->isr, w->n_isr, node->id);
+}
+
 void watch_remote_replica(struct watched *w, const struct node *node, const struct partition *p)
 {
     const struct image_partition *state = partition_metadata(p);
@@ -179,7 +185,7 @@ void watch_remote_replica(struct watched *w, const struct node *node, const stru
     if (!image_remote_is_on(range) || log->remote == NULL) {
         return;
     }
-    if (log->first < log->start && log->start > range->end) {
+    if (log->first < log->start && log->start > range->end && !watch_may_lack_records(w, node)) {
         world_fail("T3: %s on n%" PRId32 " has records from %" PRId64
                    " on, the bucket up to %" PRId64,
                    w->name, node->id, log->start, range->end);

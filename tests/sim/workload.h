@@ -81,7 +81,7 @@ void consumer_abandon(struct consumer *consumer);
  * there is something? */
 bool consumer_is_done(const struct consumer *consumer);
 
-/* For a reader of tables that is done: forgets those whose replicas have left its node. */
+/* For a reader of tables that was done: forgets those that it has begun to read again since. */
 void consumer_drop_unfinished(const struct consumer *consumer);
 
 /* Says on the trace what it waits for. */
