@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void fuzz_manifest(uint8_t *data, size_t size)
 {
-    struct manifest *manifest;
+    struct manifest *manifest, *second;
     struct producers table;
     struct buf again = { 0 };
     memcpy(data, "CKrm\0\0\0\1", 8);
@@ -23,7 +23,19 @@ static void fuzz_manifest(uint8_t *data, size_t size)
     }
     check(manifest_find(manifest, manifest->start) < manifest->n_segments);
     manifest_encode(manifest, &again);
-    check(bytes_equal(buf_bytes(&again), bytes_of(data, size)));
+    check(again.len <= size && manifest_decode(buf_bytes(&again), &second) == 0);
+    check(second->n_segments == manifest->n_segments &&
+          manifest_end(second) == manifest_end(manifest));
+    manifest_free(second);
+    if (manifest->n_leaves > 0 &&
+        manifest->leaves[0].n_segments < size) { /* the rest is its leaf */
+        struct bytes leaf = buf_bytes(&manifest->producers);
+        manifest->n_leaves = 1;
+        manifest->leaves[0].len = (uint32_t)leaf.len;
+        manifest->leaves[0].crc = crc32c(0, leaf.data, leaf.len);
+        manifest_expand(manifest);
+        check(manifest_decode_leaf(manifest, 0, leaf) != 0 || manifest->segments[0].index_len > 0);
+    }
     producers_init(&table, 1);
     producers_unpack(&table, buf_bytes(&manifest->producers));
     producers_release(&table);

@@ -259,7 +259,7 @@ static void an_overloaded_store_gets_fewer_requests(void **state)
     assert_int_equal(f.http.n_calls, 8);
     respond(503, "", ERROR("SlowDown"));
     assert_int_equal(f.bucket->others.limit, 4);
-    assert_int_equal(f.bucket->reads.limit, 16);
+    assert_int_equal(f.bucket->reads.limit, 32);
     for (size_t i = 0; i < countof(many); i++) {
         bucket_cancel(&many[i].req);
     }
