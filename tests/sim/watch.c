@@ -242,7 +242,8 @@ static void check_cut(const struct watched *w, const struct node *node,
 static void check_start(const struct watched *w, const struct node *node, struct replica_seen *r,
                         const struct log *log)
 {
-    if (log_start_offset(log) < r->start && !w->lossy && !r->forgiven &&
+    bool is_undone = log->first < log->start && r->start <= r->own_start;
+    if (log_start_offset(log) < r->start && !w->lossy && !r->forgiven && !is_undone &&
         image_has(w->isr, w->n_isr, node->id)) {
         world_fail("log start: %s on n%" PRId32 ", which is in sync, goes back from %" PRId64
                    " to %" PRId64,

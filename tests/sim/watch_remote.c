@@ -114,7 +114,6 @@ static void take_range(struct watched *w, const struct image_remote *range)
            w->name, range->version, range->start, range->end, range->manifest,
            range->on_hold ? ", on hold" : "");
     w->range = *range;
-    w->was_off |= !image_remote_is_on(range);
     while (w->n_named > 0) {
         struct stored *object = w->named[--w->n_named];
         object->is_named = false;
@@ -181,11 +180,17 @@ void watch_remote_replica(struct watched *w, const struct node *node, const stru
     const struct image_partition *state = partition_metadata(p);
     const struct image_remote *range = state != NULL ? state->remote : NULL;
     const struct log *log = p->log;
+    struct replica_seen *r = &w->replicas[node->id - 1];
     w->is_compacted |= p->topic->config.log.compact;
+    w->was_off |= range != NULL && !image_remote_is_on(range);
+    if (state != NULL && (!image_remote_is_on(range) || range->manifest == 0)) {
+        r->own_start = log->start;
+    }
     if (!image_remote_is_on(range) || log->remote == NULL) {
         return;
     }
-    if (log->first < log->start && log->start > range->end && !watch_may_lack_records(w, node)) {
+    if (log->first < log->start && log->start > max_i64(range->end, r->own_start) &&
+        !watch_may_lack_records(w, node)) {
         world_fail("T3: %s on n%" PRId32 " has records from %" PRId64
                    " on, the bucket up to %" PRId64,
                    w->name, node->id, log->start, range->end);

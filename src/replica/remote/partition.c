@@ -343,7 +343,13 @@ int64_t remote_recalled_version(const struct remote_partition *rp)
 
 int64_t remote_highest_start(const struct remote_partition *rp, int64_t log_start)
 {
-    return rp == NULL || rp->range.version == 0 ? INT64_MAX : max_i64(rp->range.end, log_start);
+    if (rp == NULL || rp->range.version == 0) {
+        return INT64_MAX;
+    }
+    const struct commit *commit = rp->leader != NULL ? &rp->leader->commit : NULL;
+    bool may_be_off =
+        commit != NULL && commit->phase == COMMIT_PROPOSING && !image_remote_is_on(&commit->range);
+    return may_be_off ? log_start : max_i64(rp->range.end, log_start);
 }
 
 bool remote_allows_compaction(const struct remote_partition *rp)
