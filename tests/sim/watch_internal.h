@@ -38,8 +38,8 @@ struct replica_seen {
     int64_t high_watermark;   /* while it leads */
     int64_t start;            /* durable log start, as last seen */
     int32_t leads_epoch;      /* -1: it does not */
-    /* Its start when the bucket had nothing. A deletion that no later leader knows of may have raised
-     * it, and is undone when the bucket gets those records. */
+    /* Its start when the bucket had nothing. A deletion that no later leader knows of may have
+     * raised it, and is undone when the bucket gets those records. */
     int64_t own_start;
     const struct store *known_store;
     int64_t known_start, known_end; /* as comparable_from() saw them last */
