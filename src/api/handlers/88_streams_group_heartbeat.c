@@ -13,7 +13,7 @@
 #include <chronik/coord/streams.h>
 
 enum {
-    CREATE_AT_ONCE = 10, /* topics in one request to the controller */
+    CREATE_AT_ONCE = 4, /* topics in one request to the controller */
     CREATE_PARTITIONS =
         200, /* after so many no topic is added to it: they are opened in one turn */
     CREATE_TIMEOUT_MS = 5000,
