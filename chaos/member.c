@@ -186,8 +186,14 @@ static void read_some(struct member *m)
         if (message == NULL) {
             return;
         }
-        m->behind = m->behind || message->err == RD_KAFKA_RESP_ERR_NO_ERROR;
-        consumer_note(&m->consumer, &message, 1);
+        bool is_record = message->err == RD_KAFKA_RESP_ERR_NO_ERROR;
+        m->behind = m->behind || is_record;
+        /* librdkafka 2.0.2 pauses and resumes the partitions that stay in a cooperative rebalance,
+         * and may then deliver the last record once more. */
+        if (!m->cooperative || !is_record ||
+            message->offset + 1 != m->consumer.next[message->partition]) {
+            consumer_note(&m->consumer, &message, 1);
+        }
         rd_kafka_message_destroy(message);
     }
 }
