@@ -284,14 +284,14 @@ def varint(value):
     return out + bytes([value])
 
 
-def batch(value, n=1, producer=(-1, -1, -1), in_txn=False, key=None):
+def batch(value, n=1, producer=(-1, -1, -1), in_txn=False, key=None, ahead_ms=0):
     """A batch of `n` records of this value; `producer`: id, epoch, and the first sequence."""
     records = b""
     for i in range(n):
         record = b"\0\0" + varint(i) + (b"\1" if key is None else varint(len(key)) + key)
         record += varint(len(value)) + value + b"\0"
         records += varint(len(record)) + record
-    now_ms = int(time.time() * 1000)
+    now_ms = int(time.time() * 1000) + ahead_ms
     rest = struct.pack(">hiqqqhii", 16 * in_txn, n - 1, now_ms, now_ms, *producer, n) + records
     return struct.pack(">qiibI", 0, 9 + len(rest), -1, 2, crc32c(rest)) + rest
 

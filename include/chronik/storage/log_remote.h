@@ -56,6 +56,7 @@ int64_t log_first_segment_end(const struct log *log);
 /* Limits of retention; -1: none. Only segments that end at or below `below` expire. */
 struct log_limits {
     int64_t now_ms, ms, bytes, below;
+    bool is_local; /* the records stay in the remote tier */
 };
 
 /* Returns the offset after the committed segments that are beyond the limits; at least the local

@@ -363,7 +363,7 @@ static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
 {
     struct remote_partition *rp = leader->rp;
     const struct log_config *config = &rp->partition->topic->config.log;
-    struct log_limits limits = { now_ms, -1, config->retention_bytes, INT64_MAX };
+    struct log_limits limits = { now_ms, -1, config->retention_bytes, INT64_MAX, false };
     int64_t too_old_ms = config->retention_ms >= 0 ? now_ms - config->retention_ms : INT64_MIN;
     uint64_t limit = config->retention_bytes >= 0 ? (uint64_t)config->retention_bytes : UINT64_MAX;
     uint64_t bytes = log_bytes_from(rp->log, rp->range.end);

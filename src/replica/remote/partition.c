@@ -88,6 +88,7 @@ static void remote_drop_local(struct remote_partition *rp)
         .ms = config->copy_disabled ? -1 : config->local_retention_ms,
         .bytes = config->copy_disabled ? -1 : config->local_retention_bytes,
         .below = rp->range.end,
+        .is_local = true,
     };
     if (rp->leader != NULL && rp->leader->audit.check_from >= 0) {
         limits.below = min_i64(limits.below, rp->leader->audit.check_from);

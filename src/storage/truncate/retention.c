@@ -31,6 +31,11 @@ static struct log_retired describe_segment(const struct log *log, uint32_t i,
 {
     const struct segment *s = log->segments[i];
     int64_t age_ms = limits->now_ms - (s->max_timestamp >= 0 ? s->max_timestamp : s->modified_ms);
+    if (age_ms < 0 && limits->is_local) {
+        /* One timestamp in the future would keep all later segments on the disk. The last append
+         * is in the future too if the clock has been set back since. */
+        age_ms = llabs(limits->now_ms - s->modified_ms);
+    }
     return (struct log_retired){
         .base = s->base,
         .end = log_segment_end(log, i),
@@ -66,7 +71,7 @@ static void delete_old(struct log *log, int64_t now_ms)
 {
     const struct store *store = log->store;
     const struct log_limits limits = { now_ms, log->config.retention_ms,
-                                       log->config.retention_bytes, INT64_MAX };
+                                       log->config.retention_bytes, INT64_MAX, false };
     uint32_t n = count_expired(log, &limits);
     if (n == 0) {
         return;
