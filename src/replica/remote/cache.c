@@ -1,7 +1,7 @@
 /* Downloads from the bucket, in memory, shared by all readers of the node.
  *
  * A first read takes the segment's index and a sixteenth of a segment. A reader that goes on gets
- * blocks of three eighths of a segment, and a window ahead of it that doubles up to three segments,
+ * blocks of three eighths of a segment, and a window ahead of it that doubles up to four segments,
  * or 64 KiB. A download goes on when its fetch has given up, so a slow first read ends too.
  *
  * A block is pinned while it is on its way, while responses refer to it, and for a few ticks until
@@ -197,7 +197,7 @@ static struct remote_block *cache_download_rows(const struct remote_block *index
         block->end_row = end;
         block->base = from.base;
         block->end = to.end;
-        block->window = min_u64(window, max_u64(3 * whole, KIB(64)));
+        block->window = min_u64(window, max_u64(4 * whole, KIB(64)));
     }
     return block;
 }
