@@ -251,6 +251,7 @@ static void close_log(struct partition *p)
     if (p->log != NULL) {
         log_discard_cancel(&p->following.discard);
         log_listen(p->log, NULL, NULL);
+        p->forgotten = partition_aborted_forgotten(p) + 1;
     }
     fetcher_unfollow(p);
     following_release(&p->following);
@@ -485,6 +486,11 @@ enum kafka_error partition_check_replica(const struct partition *p, int32_t clie
 int64_t partition_visible_end(const struct partition *p, bool committed)
 {
     return committed ? log_last_stable_offset(p->log, p->high_watermark) : p->high_watermark;
+}
+
+uint32_t partition_aborted_forgotten(const struct partition *p)
+{
+    return p->forgotten + log_aborted_forgotten(p->log);
 }
 
 bool partition_offsets_available(const struct partition *p, bool committed)

@@ -108,10 +108,11 @@ class Tiered(Cluster):
         wait_until(lambda: self.offset(LOCAL, partition) == self.offset(LATEST, partition), 30,
                    "the leader's disk has no record")
 
-    def fetch(self, offset, partition=0, committed=False, max_bytes=1 << 20):
+    def fetch(self, offset, partition=0, committed=False, max_bytes=1 << 20, min_bytes=1,
+              wait_ms=100):
         """The error, the aborted transactions, and the batches with their base offsets."""
-        body = struct.pack(">iiiibi", -1, 100, 1, max_bytes, committed, 1) + wire.string("t")
-        body += struct.pack(">iiqi", 1, partition, offset, max_bytes)
+        body = struct.pack(">iiiibi", -1, wait_ms, min_bytes, max_bytes, committed, 1)
+        body += wire.string("t") + struct.pack(">iiqi", 1, partition, offset, max_bytes)
         with self.connect(self.leader(partition)) as connection:
             answer = wire.Reader(wire.request(connection, 1, 4, body))
         answer.at = 19

@@ -35,8 +35,9 @@ struct partition {
     struct replicas *replicas;
     struct topic_replicas *topic;
     int32_t index;
-    unsigned role;   /* enum partition_role, moved along PARTITION_STATES */
-    struct log *log; /* NULL: the directory is offline */
+    unsigned role;      /* enum partition_role, moved along PARTITION_STATES */
+    struct log *log;    /* NULL: the directory is offline */
+    uint32_t forgotten; /* partition_aborted_forgotten() when this log was opened */
     struct replica_dir dir;
     struct remote_partition *remote; /* NULL unless it is tiered, was, or is to be */
 
@@ -134,6 +135,10 @@ int partition_delete_records(struct partition *p, int64_t offset);
 /* Returns the end of what consumers may read: the high watermark, or with `committed`
  * (read_committed) the last stable offset. */
 int64_t partition_visible_end(const struct partition *p, bool committed);
+
+/* Like log_aborted_forgotten(), for readers that outlive a log: it also rises when another log
+ * takes the place of this one, as in a move between directories. */
+uint32_t partition_aborted_forgotten(const struct partition *p);
 
 /* Returns true if ListOffsets(latest) may be answered: not before the high watermark has reached
  * the start of the leader's epoch, since offsets that a client has seen must not go back

@@ -33,7 +33,7 @@ struct fetch_entry {
     struct log_read read;
     struct chain batches; /* collected so far */
     int64_t next;         /* offset behind them */
-    uint32_t forgotten;   /* log_aborted_forgotten() before they were read */
+    uint32_t forgotten;   /* partition_aborted_forgotten() before they were read */
     enum kafka_error error;
     int32_t diverging_epoch; /* -1: not diverging (KIP-595) */
     int64_t diverging_end;

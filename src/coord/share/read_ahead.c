@@ -61,8 +61,9 @@ static bool read_ahead_parse(struct share_partition *sp, int error)
     struct log *log = share_partition_log(sp);
     const struct chain *batches = &ahead->read.batches;
     if (error != 0 || log == NULL || batches->len == 0 ||
-        (ahead->committed && (ahead->forgotten != log_aborted_forgotten(log) ||
-                              !log_knows_aborted(log, ahead->read.offset, batches)))) {
+        (ahead->committed &&
+         (ahead->forgotten != partition_aborted_forgotten(sp->watch.partition) ||
+          !log_knows_aborted(log, ahead->read.offset, batches)))) {
         bool is_broken = log != NULL && ((error != 0 && error != -ERANGE && error != -EAGAIN) ||
                                          log_damage(log) != NULL);
         read_ahead_drop(sp);
@@ -118,7 +119,7 @@ static bool read_ahead_start(struct share_partition *sp, int64_t offset, int64_t
     uint64_t each = ahead->record_bytes > 0 ? ahead->record_bytes : AHEAD_RECORD_GUESS;
     uint64_t bytes = min_u64(each * (uint64_t)n_records, AHEAD_READ_MAX);
     ahead->committed = sp->settings.config.read_committed;
-    ahead->forgotten = log_aborted_forgotten(p->log);
+    ahead->forgotten = partition_aborted_forgotten(p);
     ahead->read = (struct log_read){
         .offset = offset,
         .below = partition_visible_end(p, ahead->committed),

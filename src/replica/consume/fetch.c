@@ -211,7 +211,7 @@ static bool read_entry(struct fetch *fetch, struct fetch_entry *entry)
         return false;
     }
     if (had == 0) {
-        entry->forgotten = log_aborted_forgotten(p->log);
+        entry->forgotten = partition_aborted_forgotten(p);
     }
     if ((room == 0 || own == 0) && !first) {
         fetch->full = fetch->full || most < fetch->max_bytes; /* no waiting for more */
@@ -391,7 +391,7 @@ static bool fetch_is_still_decided(const struct fetch_entry *entry)
 {
     const struct partition *p = entry->watch.partition;
     return p == NULL || p->log == NULL ||
-           (log_aborted_forgotten(p->log) == entry->forgotten &&
+           (partition_aborted_forgotten(p) == entry->forgotten &&
             entry->next <= partition_visible_end(p, true));
 }
 
