@@ -101,9 +101,13 @@ class Nodes(tiered.Tiered):
         return megabytes * 1000
 
     def touch(self, topic, partitions):
-        """Each partition gets a few records."""
-        result(self.loadgen("round", topic, partitions=partitions, size=1000, ms=1, warmup_ms=0,
-                            requests=-(-partitions // 1000)))
+        """Each partition gets a few records. A load that is too short ends within its round."""
+        for ms in (1, 10, 100, 1000, 10000):
+            result(self.loadgen("round", topic, partitions=partitions, size=1000, ms=ms,
+                                warmup_ms=0, requests=-(-partitions // 1000)))
+            if self.offset(tiered.LATEST, partitions - 1) > 0:
+                return
+        raise Failed("the last partition has no record")
 
     def consume(self, topic, n_records):
         """MB/s."""
