@@ -31,6 +31,11 @@ class Store:
 
     def start(self, seed):
         self.runs += 1
+        # A kill can interrupt a write to the acknowledgement log. The torn line would otherwise
+        # be joined to the first line of this run.
+        with open(self.acked_path, "a+b") as acked:
+            acked.seek(0)
+            acked.truncate(acked.read().rfind(b"\n") + 1)
         with open(self.output_path, "ab") as output:
             self.process = subprocess.Popen(self._arguments("write", seed), stdout=output,
                                             stderr=subprocess.STDOUT, start_new_session=True)
