@@ -2,6 +2,8 @@
  * change of the coordinator. */
 #include "group_fixture.h"
 
+#include "coord/groups/classic/classic.h"
+
 #include <chronik/base/random.h>
 
 #define NEW text_of("")
@@ -365,6 +367,22 @@ static void a_silent_member_is_removed(void **state)
     fixture_sync(&fx, "g", &join->out, true);
     fixture_run_until(&fx, is_empty, &fx);
     assert_error(fixture_heartbeat(&fx, "g", join->out.member_id, 1), KAFKA_UNKNOWN_MEMBER_ID);
+    fixture_close(&fx);
+}
+
+/* Otherwise a member could be removed right after it has received its partitions. */
+static void a_late_sync_renews_the_session(void **state)
+{
+    struct group_fixture fx;
+    (void)state;
+    fixture_open(&fx, NULL);
+    struct pair pair = make_pair(&fx, "g");
+    struct classic_member *member =
+        classic_member(classic_find(fx.groups, text_of("g")), pair.other->out.member_id);
+    member_set_session(member, 1);
+    assert_error(fixture_sync(&fx, "g", &pair.other->out, false)->out.error, KAFKA_NONE);
+    fixture_run_ms(&fx, 5);
+    assert_string_equal(fixture_state(&fx, "g"), "Stable");
     fixture_close(&fx);
 }
 
@@ -878,6 +896,7 @@ int main(void)
         cmocka_unit_test(a_member_that_does_not_join_in_time_is_removed),
         cmocka_unit_test(a_member_that_does_not_sync_in_time_is_removed),
         cmocka_unit_test(a_silent_member_is_removed),
+        cmocka_unit_test(a_late_sync_renews_the_session),
         cmocka_unit_test(the_leader_may_ask_for_a_rebalance_and_others_with_new_metadata),
         cmocka_unit_test(the_protocol_that_most_prefer_is_chosen_among_those_that_all_know),
         cmocka_unit_test(a_rebalance_keeps_the_kind_of_a_group_whose_members_have_left),

@@ -163,6 +163,7 @@ void groups_sync(struct groups *groups, struct group_sync *sync)
     member_finish_sync(member, KAFKA_REBALANCE_IN_PROGRESS); /* from an abandoned connection */
     member->sync = sync;
     if (group->state == GROUP_STABLE) {
+        member_set_session(member, member->session_ms);
         member_finish_sync(member, KAFKA_NONE);
     } else if (leads_now) {
         sync_lead(group, in);
