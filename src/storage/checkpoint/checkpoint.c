@@ -447,7 +447,7 @@ static void save_segment(struct checkpoint *c, struct log *log, struct segment *
 static void forget_snapshot(struct checkpoint *c, const struct log *log, int64_t offset)
 {
     const struct segment *segment = log_segment_of(log, offset, NULL);
-    if (offset >= 0 && (segment == NULL || segment->base != offset)) {
+    if (offset >= 0 && offset != log->start && (segment == NULL || segment->base != offset)) {
         add_file(c, log_file_path(log, LOG_FILE_SNAPSHOT, offset))->remove = true;
         add_file(c, log_file_path(log, LOG_FILE_WINDOW, offset))->remove = true;
     }

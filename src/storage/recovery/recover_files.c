@@ -224,8 +224,10 @@ static bool file_belongs_to_log(const struct log *log, const struct log_file_nam
     if (segment != NULL && segment->base == name->offset) {
         return true;
     }
+    /* A truncation needs the snapshot at the start, where no segment may begin yet. */
     return (name->kind == LOG_FILE_SNAPSHOT || name->kind == LOG_FILE_WINDOW) &&
-           (name->offset == log->snapshot || name->offset == log->snapshot_before);
+           (name->offset == log->snapshot || name->offset == log->snapshot_before ||
+            name->offset == log->start);
 }
 
 int recover_remove_leftovers(const struct log *log)

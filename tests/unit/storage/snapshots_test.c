@@ -4,6 +4,8 @@
 
 #include "storage/internal.h"
 
+#include <chronik/storage/log_remote.h>
+
 enum { MANY = 20000 };
 
 static const struct log_config SMALL = {
@@ -142,11 +144,34 @@ static void a_store_stops_while_its_disk_is_full(void **state)
     fixture_close(fx);
 }
 
+/* Only the journal has the records after the start, so recovery finds no segment there. */
+static void the_snapshot_at_the_start_outlives_a_crash(void **state)
+{
+    struct fixture *fx = *state;
+    struct buf packed = { 0 };
+    fixture_open(fx);
+    add_producers(fx, 3);
+    log_pack_producers_at(fx->log, 3, 3, &packed);
+    assert_int_equal(log_move_start_with(fx->log, 3, buf_bytes(&packed)), 0);
+    buf_release(&packed);
+    checkpoint(fx);
+    assert_int_equal(fixture_append_producer(fx, fx->log, 0, 1, 10, 7, 0), 0);
+    fixture_run_durable(fx, fx->log);
+
+    fixture_crash(fx);
+    fixture_open(fx);
+    assert_int_equal(log_truncate(fx->log, 3, fixture_done, fx), 0);
+    fixture_run_done(fx);
+    expect_producers(fx, 3);
+    fixture_close(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(a_small_write_costs_no_more_where_there_are_many_producers),
         BOTH_BACKENDS(producers_outlive_their_segments),
+        BOTH_BACKENDS(the_snapshot_at_the_start_outlives_a_crash),
         BOTH_BACKENDS(a_store_stops_while_its_disk_is_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
