@@ -2,7 +2,7 @@
  *
  * A first read takes the segment's index and a sixteenth of a segment. A reader that goes on gets
  * blocks of three eighths of a segment, and a window ahead of it that doubles up to four segments,
- * or 64 KiB. A download goes on when its fetch has given up, so a slow first read ends too.
+ * or 16 blocks. A download goes on when its fetch has given up, so a slow first read ends too.
  *
  * A block is pinned while it is on its way, while responses refer to it, and for a few ticks until
  * it has been read to its end. Readers that find only pinned blocks wait, so they do not evict each
@@ -13,6 +13,7 @@
 
 enum {
     BLOCKS_MAX = 2048, /* each is charged at least this part of the memory */
+    BLOCKS_AHEAD = 16, /* in the window, however small segments are */
     INDEXES_AHEAD = 8, /* on their way, for one reader */
     BLOCK_PINNED_TICKS = 5,
     BLOCK_IDLE_TICKS = 60,
@@ -178,9 +179,8 @@ static struct remote_block *cache_download_rows(const struct remote_block *index
                                                 uint64_t window, bool is_ahead)
 {
     struct remote_partition *rp = index->rp;
-    uint64_t whole = rp->storage->config.segment_bytes, len = 0;
-    uint64_t wanted =
-        min_u64(window > 0 ? whole / 8 * 3 : whole / 16, rp->storage->config.memory / 8);
+    uint64_t whole = rp->storage->config.segment_bytes, memory = rp->storage->config.memory;
+    uint64_t wanted = min_u64(window > 0 ? whole / 8 * 3 : whole / 16, memory / 8), len = 0;
     uint32_t first = remote_index_find(&index->index, offset), end = first;
     struct remote_row from = remote_index_row(&index->index, first), to;
     do {
@@ -197,7 +197,7 @@ static struct remote_block *cache_download_rows(const struct remote_block *index
         block->end_row = end;
         block->base = from.base;
         block->end = to.end;
-        block->window = min_u64(window, max_u64(4 * whole, KIB(64)));
+        block->window = min_u64(window, max_u64(4 * whole, BLOCKS_AHEAD * (memory / BLOCKS_MAX)));
     }
     return block;
 }
