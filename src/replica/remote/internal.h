@@ -31,6 +31,8 @@
 
 /* ---- the node ---------------------------------------------------------------------------------*/
 
+enum { UPLOADS_IN_MEMORY = 8 };
+
 enum remote_traffic { REMOTE_COPY, REMOTE_FETCH, REMOTE_DELETE, REMOTE_LIST, REMOTE_TRAFFIC_KINDS };
 
 struct remote_counters {
@@ -119,14 +121,17 @@ struct remote_storage {
     struct loop_task scan;
     int64_t retain_ms; /* of the last remote_storage_retain() */
 
-    unsigned n_uploads;         /* whose data is in memory */
-    uint64_t upload_bytes;      /* reserved for them */
-    struct buf spares[2];       /* of ended uploads: touching new memory costs more than the copy */
-    uint64_t spare_ns;          /* when the last one was kept */
-    struct list upload_queue;   /* of struct remote_leader, waiting for that memory */
-    uint64_t copy_ns, fetch_ns; /* the rate limits have been used up to then */
+    unsigned n_uploads;                    /* whose data is in memory */
+    uint64_t upload_bytes;                 /* reserved for them */
+    struct list upload_queue;              /* of struct remote_leader, waiting for that memory */
+    uint64_t copy_ns, fetch_ns;            /* the rate limits have been used up to then */
     struct remote_leader *flush_candidate; /* with the oldest records that await a flush */
     uint64_t flush_ns;                     /* the next flush is due */
+
+    /* Buffers of ended uploads: touching new memory costs more than the copy into it. */
+    struct buf spares[UPLOADS_IN_MEMORY];
+    size_t n_spares;
+    uint64_t spare_ns; /* when the last one was kept */
 
     struct list proposals; /* of struct remote_leader */
     struct timer propose;

@@ -145,8 +145,8 @@ static void storage_scan(struct loop_task *task)
 
 static void storage_free_spares(struct remote_storage *storage)
 {
-    for (size_t i = 0; i < countof(storage->spares); i++) {
-        buf_release(&storage->spares[i]);
+    while (storage->n_spares > 0) {
+        buf_release(&storage->spares[--storage->n_spares]);
     }
 }
 

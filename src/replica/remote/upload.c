@@ -20,8 +20,7 @@
 #include <errno.h>
 
 enum {
-    UPLOADS_IN_MEMORY = 8, /* of the node */
-    UPLOADS_PENDING = 64,  /* of a partition, until the range has them */
+    UPLOADS_PENDING = 64, /* of a partition, until the range has them */
     UPLOAD_READ_BYTES = 1 << 20,
     UPLOAD_ROW_BYTES = 64 << 10,
     /* A partition waits one more flush interval for so many segments, so that a trickle of records
@@ -37,9 +36,9 @@ static void upload_release_memory(struct upload *upload)
 {
     struct remote_storage *storage = upload->leader->rp->storage;
     struct blob *blob = upload->object.blob;
-    struct buf *spare = &storage->spares[storage->spares[0].data != NULL];
-    if (blob != NULL && blob->refs == 1 && spare->data == NULL) {
-        *spare = (struct buf){ .data = blob->data, .cap = upload->capacity };
+    if (blob != NULL && blob->refs == 1 && storage->n_spares < countof(storage->spares)) {
+        storage->spares[storage->n_spares++] =
+            (struct buf){ .data = blob->data, .cap = upload->capacity };
         blob->data = NULL;
         storage->spare_ns = remote_now(storage);
     }
@@ -280,9 +279,9 @@ static struct upload *upload_new(struct remote_leader *leader, int64_t base, int
     upload->n_forgotten = log_aborted_forgotten(leader->rp->log);
     upload->builder.row_bytes =
         (uint32_t)min_u64(storage->config.segment_bytes / 8, UPLOAD_ROW_BYTES);
-    struct buf *spare = &storage->spares[storage->spares[1].data != NULL];
-    upload->builder.object = *spare;
-    *spare = (struct buf){ 0 };
+    if (storage->n_spares > 0) {
+        upload->builder.object = storage->spares[--storage->n_spares];
+    }
     remote_builder_reserve(&upload->builder, bytes + bytes / 16);
     storage->n_uploads++;
     storage->upload_bytes += bytes;
