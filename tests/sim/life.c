@@ -412,7 +412,9 @@ static void judge(struct life *life)
     if (!run_until(life, books_are_read, life->plan.liveness_ns, "committed offsets read")) {
         return;
     }
-    if (!run_until(life, is_whole, life->plan.liveness_ns, "all replicas in sync")) {
+    /* A throttled replica may have 2 MB to copy at 30 KB/s. */
+    uint64_t copy_ns = life->plan.liveness_ns * (life->plan.throttle_bytes > 0 ? 3 : 1);
+    if (!run_until(life, is_whole, copy_ns, "all replicas in sync")) {
         watch_is_whole(life->watch, true);
         return;
     }
