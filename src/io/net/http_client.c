@@ -17,6 +17,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/resource.h>
 
 #define LIBCURL "libcurl.so.4"
 
@@ -26,6 +27,7 @@ enum {
     HTTP_STALL_RATE = 1024,           /* bytes per second; a slower transfer has stalled */
     HTTP_TIMEOUTS_IN_ALL = 30,        /* a whole transfer may take so many timeouts */
     HTTP_IDLE_CONNECTIONS = 32,
+    HTTP_NICE = 5, /* on a processor that the loop wants too, transfers get a quarter */
 };
 
 #define LIBCURL_FUNCTIONS(X)                                                                       \
@@ -203,6 +205,7 @@ static void http_client_run(void *arg)
 {
     struct http_client *client = arg;
     const struct libcurl *curl = &client->curl;
+    setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + HTTP_NICE); /* of this thread */
     while (true) {
         struct list submitted;
         int n;

@@ -335,6 +335,7 @@ struct upload {
     struct producers *table; /* NULL for a repair */
     int64_t below;
     uint32_t n_forgotten; /* log_aborted_forgotten() at its beginning */
+    bool reads_files;     /* its last read was not served by the tail */
     struct log_read read;
     struct loop_task resume;
 

@@ -20,8 +20,9 @@
 #include <errno.h>
 
 enum {
-    UPLOADS_PENDING = 64, /* of a partition, until the range has them */
-    UPLOAD_READ_BYTES = 1 << 20,
+    UPLOADS_PENDING = 64,          /* of a partition, until the range has them */
+    UPLOAD_TAIL_BYTES = 256 << 10, /* for each turn, so that small requests wait little */
+    UPLOAD_FILE_BYTES = 1 << 20,   /* for each read of a file */
     UPLOAD_ROW_BYTES = 64 << 10,
     /* A partition waits one more flush interval for so many segments, so that a trickle of records
      * does not make a long manifest. */
@@ -249,13 +250,15 @@ static void upload_read(struct loop_task *task)
     upload->read = (struct log_read){
         .offset = upload->builder.end,
         .below = upload->below,
-        .max_bytes = min_u64(left > 0 ? left : whole, UPLOAD_READ_BYTES),
+        .max_bytes = min_u64(left > 0 ? left : whole,
+                             upload->reads_files ? UPLOAD_FILE_BYTES : UPLOAD_TAIL_BYTES),
         .at_least_one = true,
         .is_local = true,
         .done = upload_take,
     };
     int error = log_read(rp->log, &upload->read);
-    if (error != -EINPROGRESS) {
+    upload->reads_files = error == -EINPROGRESS;
+    if (!upload->reads_files) {
         upload_take(&upload->read, error);
     }
 }
