@@ -238,10 +238,16 @@ static void check_cut(const struct watched *w, const struct node *node,
     }
 }
 
-/* What was deleted does not come back where others may read it. */
+/* What was deleted does not come back where others may read it. A follower reads from the bucket
+ * only once its leader has answered. */
 static void check_start(const struct watched *w, const struct node *node, struct replica_seen *r,
-                        const struct log *log)
+                        const struct partition *p)
 {
+    const struct log *log = p->log;
+    if (log->first < log->start && p->role == PARTITION_FOLLOWER &&
+        p->following.leader_high_watermark < 0) {
+        return;
+    }
     bool is_undone = log->first < log->start && r->start <= r->own_start;
     if (log_start_offset(log) < r->start && !w->lossy && !r->forgiven && !is_undone &&
         image_has(w->isr, w->n_isr, node->id)) {
@@ -285,11 +291,12 @@ static void check_retention(const struct watch *watch, struct watched *w, const 
 }
 
 static void follow_log(struct watch *watch, const struct node *node, struct watched *w,
-                       struct replica_seen *r, struct log *log)
+                       struct replica_seen *r, const struct partition *p)
 {
+    struct log *log = p->log;
     struct taking taking = { node, w, r };
     forgive_damage(node, w, r, log);
-    check_start(w, node, r, log);
+    check_start(w, node, r, p);
     if (!r->alive) {
         check_recovered(watch, node, w, r, log);
         r->alive = r->had_log = true;
@@ -644,7 +651,7 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
     if (node->n_drives > 1) {
         check_assignment(node, p);
     }
-    follow_log(watch, node, w, r, p->log);
+    follow_log(watch, node, w, r, p);
     if (!is_thinned(watch, p->log)) { /* followers of compacted logs learn of fewer batches */
         watch_producers(w, node, r, p->log);
     }

@@ -66,6 +66,11 @@ static enum kafka_error fetch_check_offset(const struct partition *p, struct fet
     if (entry->offset < log_start_offset(p->log)) {
         return KAFKA_OFFSET_OUT_OF_RANGE;
     }
+    /* The metadata may be older than a deletion of records in the bucket. */
+    if (entry->offset < log_local_start(p->log) && p->role == PARTITION_FOLLOWER &&
+        p->following.leader_high_watermark < 0) {
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
     if (last >= 0) {
         log_epoch_end(p->log, last, &epoch, &end);
     }

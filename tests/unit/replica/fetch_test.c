@@ -5,6 +5,7 @@
 #include "../meta/image_case.h"
 
 #include <chronik/replica/fetch.h>
+#include <chronik/storage/log_remote.h>
 
 #include "storage/transactions/log_txns.h"
 
@@ -319,6 +320,31 @@ static void a_follower_that_is_not_in_sync_resets_no_reader(void **state)
     end();
 }
 
+static void ignore_change(struct log_remote *remote)
+{
+    (void)remote;
+}
+
+/* Its metadata may name records in the bucket that have been deleted since. */
+static void a_follower_reads_nothing_remote_before_its_leader_answers(void **state)
+{
+    struct log_remote remote = { .start = 0, .changed = ignore_change };
+    (void)state;
+    begin(2);
+    change(&fx, 2, "12");
+    tell(&fx, 1);
+    struct log *log = partition_at(&fx, 1)->log;
+    assert_int_equal(log_move_start(log, 10, NULL, NULL), 0);
+    log_set_remote(log, &remote);
+    start(0);
+    fetch.any_replica = true;
+    run_until(&fx, is_done);
+    assert_int_equal(entry->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    log_set_remote(log, NULL);
+    finish();
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -328,6 +354,7 @@ int main(void)
         cmocka_unit_test(records_are_not_shown_when_their_marker_is_cut_off_meanwhile),
         cmocka_unit_test(followers_know_what_is_decided),
         cmocka_unit_test(a_follower_that_is_not_in_sync_resets_no_reader),
+        cmocka_unit_test(a_follower_reads_nothing_remote_before_its_leader_answers),
         cmocka_unit_test(a_reader_whose_log_was_replaced_is_told_where),
         cmocka_unit_test(nothing_of_a_topic_is_shown_as_of_one_that_has_its_name_since),
         cmocka_unit_test(a_reader_gets_little_while_memory_is_scarce),
