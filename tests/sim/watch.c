@@ -226,11 +226,14 @@ static void forgive_damage(const struct node *node, const struct watched *w, str
     }
 }
 
-/* An in-sync replica does not cut off what is committed. */
+/* An in-sync replica does not cut off what is committed. A new leader may, if the bucket has all
+ * of that (rule T7). */
 static void check_cut(const struct watched *w, const struct node *node,
-                      const struct replica_seen *r, const struct log *log)
+                      const struct replica_seen *r, const struct partition *p)
 {
-    if (log_end(log) < w->committed_end && r->end > log_end(log) && !w->lossy && !r->forgiven &&
+    const struct log *log = p->log;
+    int64_t kept = max_i64(log_end(log), p->role == PARTITION_BECOMING ? r->skips_to : 0);
+    if (kept < w->committed_end && r->end > log_end(log) && !w->lossy && !r->forgiven &&
         image_has(w->isr, w->n_isr, node->id)) {
         world_fail("truncation: %s on n%" PRId32 ", which is in sync, is cut at %" PRId64
                    ", committed is %" PRId64 " (by n%" PRId32 ")",
@@ -261,13 +264,15 @@ static void check_start(const struct watched *w, const struct node *node, struct
 }
 
 /* Retention deletes what is committed, and older than the topic keeps it by a clock that is
- * right; those of brokers may be a second ahead. A damaged log may have lost its start. */
+ * right; those of brokers may be a second ahead. A damaged log may have lost its start; a log
+ * that is being set aside has no remote tier. */
 static void check_retention(const struct watch *watch, struct watched *w, const struct node *node,
-                            const struct log *log)
+                            const struct partition *p)
 {
+    const struct log *log = p->log;
     int64_t start = log_start_offset(log), now_ms = sound_wall_ms() + 1000;
     if (watch->deleted == NULL || start <= w->deleted || log->damage != NULL ||
-        watch_may_lack_records(w, node)) {
+        p->following.discard.op != NULL || watch_may_lack_records(w, node)) {
         return;
     }
     if (start > w->committed_end) {
@@ -294,6 +299,7 @@ static void follow_log(struct watch *watch, const struct node *node, struct watc
                        struct replica_seen *r, const struct partition *p)
 {
     struct log *log = p->log;
+    const struct image_remote *range = remote_range(p->remote);
     struct taking taking = { node, w, r };
     forgive_damage(node, w, r, log);
     check_start(w, node, r, p);
@@ -303,8 +309,9 @@ static void follow_log(struct watch *watch, const struct node *node, struct watc
         r->producers_end = r->coordinator_end = -1;
         r->end = log_end(log);
     }
+    r->skips_to = remote_is_skipping(p->remote) && range != NULL ? range->end : 0;
     if (log_end(log) < r->end) {
-        check_cut(w, node, r, log);
+        check_cut(w, node, r, p);
         r->mirror.n = list_find(&r->mirror, log_end(log));
     }
     if (list_end(&r->mirror) <= log_local_start(log)) {
@@ -337,7 +344,8 @@ static void check_later_leaders(const struct watched *w, const struct node *node
     for (size_t i = (size_t)epoch + 1; i < w->n_leaders && !w->lossy; i++) {
         int32_t leader = w->leaders[i];
         const struct replica_seen *r = leader > 0 ? &w->replicas[leader - 1] : NULL;
-        if (r != NULL && r->end < end && !r->forgiven && i >= r->lost_epochs) {
+        if (r != NULL && max_i64(r->end, r->skips_to) < end && !r->forgiven &&
+            i >= r->lost_epochs) {
             world_fail("high watermark: %s on n%" PRId32 " is %" PRId64 " in epoch %" PRId32
                        "; n%" PRId32 ", the leader of epoch %zu, ends at %" PRId64,
                        w->name, node->id, end, epoch, leader, i, r->end);
@@ -658,7 +666,7 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
     watch_coordinator(w, node, r, p);
     follow_role(watch, w, node, r, p);
     watch_remote_replica(w, node, p);
-    check_retention(watch, w, node, p->log);
+    check_retention(watch, w, node, p);
     check_new_state(watch, w, node);
 }
 

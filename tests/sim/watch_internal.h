@@ -35,6 +35,7 @@ struct denial {
 struct replica_seen {
     struct batch_list mirror;
     int64_t end, durable_end; /* as last seen */
+    int64_t skips_to;         /* the end of the remote range while it skips there; else 0 */
     int64_t high_watermark;   /* while it leads */
     int64_t start;            /* durable log start, as last seen */
     int32_t leads_epoch;      /* -1: it does not */
