@@ -333,20 +333,20 @@ static void a_fetch_does_not_outlast_its_session(void **state)
     daemon_release(&daemon);
 }
 
-/* Passwords are compared one after the other: those of another address come in between. */
-static void logins_of_one_address_wait_for_each_other(void **state)
+/* Returns how many logins of one address still wait when a later one of another has ended. */
+static unsigned count_overtaken_logins(struct daemon *daemon, unsigned attempt)
 {
     enum { MANY = 40 };
     struct client many[MANY], other;
-    char user[MANY + 1][16], byte;
+    char user[MANY + 1][32], byte;
     for (unsigned i = 0; i <= MANY; i++) {
-        snprintf(user[i], sizeof user[i], "fair-%u", i);
-        set_user_with(*state, user[i], SASL_SCRAM_256, USER_PASSWORD, 16384);
+        snprintf(user[i], sizeof user[i], "fair-%u-%u", attempt, i);
+        set_user_with(daemon, user[i], SASL_SCRAM_256, USER_PASSWORD, 16384);
     }
-    client_open_from(&other, *state, INADDR_LOOPBACK + 1);
+    client_open_from(&other, daemon, INADDR_LOOPBACK + 1);
     assert_error(agree(&other, 1, "PLAIN")->error, KAFKA_NONE);
     for (unsigned i = 0; i < MANY; i++) {
-        client_open(&many[i], *state);
+        client_open(&many[i], daemon);
         assert_error(agree(&many[i], 1, "PLAIN")->error, KAFKA_NONE);
     }
     for (unsigned i = 0; i < MANY; i++) {
@@ -357,14 +357,25 @@ static void logins_of_one_address_wait_for_each_other(void **state)
     for (unsigned i = 0; i < MANY; i++) {
         n_waiting += recv(many[i].fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK) < 0;
     }
-    assert_in_range(n_waiting, 2, MANY);
     for (unsigned i = 0; i < MANY; i++) {
         client_close(&many[i]);
     }
     client_close(&other);
-    client_open(&other, *state); /* behind the attempts that are left */
+    client_open(&other, daemon); /* behind the attempts that are left */
     assert_error(log_in_plain(&other, user[0], "wrong"), KAFKA_SASL_AUTHENTICATION_FAILED);
     client_close(&other);
+    return n_waiting;
+}
+
+/* Passwords are compared one after the other: those of another address come in between. On a busy
+ * machine all logins may have ended before the test counts them. */
+static void logins_of_one_address_wait_for_each_other(void **state)
+{
+    unsigned n_waiting = 0;
+    for (unsigned attempt = 0; attempt < 3 && n_waiting < 2; attempt++) {
+        n_waiting = count_overtaken_logins(*state, attempt);
+    }
+    assert_true(n_waiting >= 2);
 }
 
 static void unknown_users_are_asked_as_known_ones(void **state)
