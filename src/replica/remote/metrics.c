@@ -140,9 +140,12 @@ static void remote_collect(struct buf *out, void *arg)
     remote_write_gauge(out, "chronikd_remote_taken_over",
                        "1 if another cluster has taken over this cluster's objects.",
                        storage->owner.is_foreign);
-    remote_write_gauge(
-        out, "chronikd_remote_memory_bytes", "Memory of uploads, downloads and manifests.",
-        (double)(storage->upload_bytes + storage->block_bytes + storage->manifest_bytes));
+    uint64_t memory = storage->upload_bytes + storage->block_bytes + storage->manifest_bytes;
+    for (size_t i = 0; i < storage->n_spares; i++) {
+        memory += storage->spares[i].cap;
+    }
+    remote_write_gauge(out, "chronikd_remote_memory_bytes",
+                       "Memory of uploads, downloads and manifests.", (double)memory);
     uint64_t expires_ns = storage->bucket != NULL ? bucket_status(storage->bucket).expires_ns : 0;
     if (expires_ns > 0) {
         remote_write_gauge(out, "chronikd_remote_credentials_expire_seconds",
