@@ -77,6 +77,8 @@ struct read_hint {
     uint64_t position;
 };
 
+enum { READ_HINTS = 8 };
+
 struct writing;
 struct log_op;
 struct prepending;
@@ -129,7 +131,7 @@ struct log {
     uint64_t clean_round;      /* the last cleaner round that took this log */
     bool uncleanable;          /* the last compaction made no progress, and that was reported */
     struct list reads;         /* reads and searches in progress */
-    struct read_hint hints[8]; /* the latest first */
+    struct read_hint *hints;   /* READ_HINTS, the latest first; NULL until a file is read */
     struct list dir_link;      /* in checkpoints.new_names: its directory has unsynced entries */
 
     struct prepending *prepending; /* NULL: no log_prepend() is in progress */
@@ -334,9 +336,8 @@ static inline bool log_is_blank(const struct log *log)
 
 static inline void log_forget_hints(struct log *log)
 {
-    for (unsigned i = 0; i < countof(log->hints); i++) {
-        log->hints[i].offset = -1;
-    }
+    free(log->hints);
+    log->hints = NULL;
 }
 
 /* Appends a new segment, and closes the previous one. */

@@ -29,7 +29,6 @@ struct log *log_new(struct store *store, const struct uuid *topic_id, struct tex
     list_init(&log->ops);
     list_init(&log->op_waits);
     list_init(&log->dir_link);
-    log_forget_hints(log);
     return log;
 }
 
@@ -56,6 +55,7 @@ void log_unref(struct log *log)
     list_remove(&log->dir_link);
     free(log->topic);
     free(log->damage);
+    free(log->hints);
     free(log);
 }
 

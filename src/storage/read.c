@@ -234,8 +234,14 @@ static bool read_is_valid(struct read_op *op, int error)
 
 static void read_save_hint(struct log *log, int64_t base, int64_t offset, uint64_t position)
 {
+    if (log->hints == NULL) {
+        log->hints = mem_zalloc_array(READ_HINTS, sizeof *log->hints);
+        for (unsigned i = 0; i < READ_HINTS; i++) {
+            log->hints[i].offset = -1;
+        }
+    }
     if (log->hints[0].base != base || log->hints[0].offset != offset) {
-        memmove(log->hints + 1, log->hints, sizeof log->hints - sizeof log->hints[0]);
+        memmove(log->hints + 1, log->hints, (READ_HINTS - 1) * sizeof *log->hints);
         log->hints[0] = (struct read_hint){ offset, base, position };
     }
 }
@@ -560,7 +566,7 @@ static void read_index_ready(struct index_wait *wait, int error)
 static bool use_hint(struct read_op *op)
 {
     const struct log *log = op->log;
-    for (unsigned i = 0; i < countof(log->hints); i++) {
+    for (unsigned i = 0; log->hints != NULL && i < READ_HINTS; i++) {
         const struct read_hint *hint = &log->hints[i];
         uint32_t k;
         if (hint->offset != op->read->offset) {
