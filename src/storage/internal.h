@@ -308,6 +308,20 @@ static inline bool log_key_is(const struct log_key *key, const struct uuid *topi
  * index. NULL if the log has no segment. */
 struct segment *log_segment_of(const struct log *log, int64_t offset, uint32_t *ret_index);
 
+static inline bool log_has_segment_at(const struct log *log, int64_t base)
+{
+    const struct segment *segment = log_segment_of(log, base, NULL);
+    return segment != NULL && segment->base == base;
+}
+
+/* Returns true if recovery or a truncation may begin at the producers' snapshot of that offset. The
+ * start has one even where no segment begins yet. */
+static inline bool log_needs_snapshot(const struct log *log, int64_t offset)
+{
+    return offset == log->snapshot || offset == log->snapshot_before || offset == log->start ||
+           log_has_segment_at(log, offset);
+}
+
 /* Returns the offset after segment `i`. */
 static inline int64_t log_segment_end(const struct log *log, uint32_t i)
 {

@@ -444,15 +444,6 @@ static void save_segment(struct checkpoint *c, struct log *log, struct segment *
     };
 }
 
-static void forget_snapshot(struct checkpoint *c, const struct log *log, int64_t offset)
-{
-    const struct segment *segment = log_segment_of(log, offset, NULL);
-    if (offset >= 0 && offset != log->start && (segment == NULL || segment->base != offset)) {
-        add_file(c, log_file_path(log, LOG_FILE_SNAPSHOT, offset))->remove = true;
-        add_file(c, log_file_path(log, LOG_FILE_WINDOW, offset))->remove = true;
-    }
-}
-
 /* Takes over `content`. */
 static struct small_file *add_producers(struct checkpoint *c, const struct snapshot *snapshot,
                                         enum log_file_kind kind, struct buf *content)
@@ -481,10 +472,15 @@ static void reference_snapshot(struct checkpoint *c, struct log *log, int64_t of
     producers->saved.change = change;
     producers->saved.repeated = 0;
     log->producers_new = producers->changes != change;
-    if (log->snapshot != offset) {
-        forget_snapshot(c, log, log->snapshot_before);
-        log->snapshot_before = log->snapshot;
-        log->snapshot = offset;
+    if (log->snapshot == offset) {
+        return;
+    }
+    int64_t oldest = log->snapshot_before;
+    log->snapshot_before = log->snapshot;
+    log->snapshot = offset;
+    if (oldest >= 0 && !log_needs_snapshot(log, oldest)) {
+        add_file(c, log_file_path(log, LOG_FILE_SNAPSHOT, oldest))->remove = true;
+        add_file(c, log_file_path(log, LOG_FILE_WINDOW, oldest))->remove = true;
     }
 }
 

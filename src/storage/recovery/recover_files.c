@@ -217,17 +217,13 @@ void recover_swap_indexes(struct log *log)
 
 static bool file_belongs_to_log(const struct log *log, const struct log_file_name *name)
 {
-    struct segment *segment = log_segment_of(log, name->offset, NULL);
     if (name->state != LOG_FILE_LIVE) {
         return false;
     }
-    if (segment != NULL && segment->base == name->offset) {
-        return true;
+    if (name->kind == LOG_FILE_SNAPSHOT || name->kind == LOG_FILE_WINDOW) {
+        return log_needs_snapshot(log, name->offset);
     }
-    /* A truncation needs the snapshot at the start, where no segment may begin yet. */
-    return (name->kind == LOG_FILE_SNAPSHOT || name->kind == LOG_FILE_WINDOW) &&
-           (name->offset == log->snapshot || name->offset == log->snapshot_before ||
-            name->offset == log->start);
+    return log_has_segment_at(log, name->offset);
 }
 
 int recover_remove_leftovers(const struct log *log)

@@ -86,9 +86,7 @@ void remove_directory_later(struct store *store, char *path, uint64_t delay_ns)
  * may continue with a batch that straddles its start: see log_is_blank(). */
 static bool is_superseded(const struct removal *removal)
 {
-    const struct log *log = removal->log;
-    const struct segment *segment = log != NULL ? log_segment_of(log, removal->base, NULL) : NULL;
-    return segment != NULL && segment->base == removal->base;
+    return removal->log != NULL && log_has_segment_at(removal->log, removal->base);
 }
 
 void removals_work(struct store *store)

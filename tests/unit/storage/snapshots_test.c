@@ -5,6 +5,7 @@
 #include "storage/internal.h"
 
 #include <chronik/storage/log_remote.h>
+#include <unistd.h>
 
 enum { MANY = 20000 };
 
@@ -166,12 +167,40 @@ static void the_snapshot_at_the_start_outlives_a_crash(void **state)
     fixture_close(fx);
 }
 
+/* Each clean stop writes a snapshot, and the start lies within a segment. */
+static void checkpoints_keep_two_snapshots_and_that_at_the_start(void **state)
+{
+    struct fixture *fx = *state;
+    struct buf packed = { 0 };
+    char *paths[4];
+    fixture_open(fx);
+    for (int64_t end = 1; end <= 4; end++) {
+        assert_int_equal(fixture_append_producer(fx, fx->log, 0, 1, 10, end, 0), 0);
+        fixture_run_durable(fx, fx->log);
+        paths[end - 1] = log_file_path(fx->log, LOG_FILE_SNAPSHOT, end);
+        if (end == 2) {
+            log_pack_producers_at(fx->log, 1, 1, &packed);
+            assert_int_equal(log_move_start_with(fx->log, 1, buf_bytes(&packed)), 0);
+            buf_release(&packed);
+        }
+        fixture_close(fx);
+        if (end < 4) {
+            fixture_open(fx);
+        }
+    }
+    for (int64_t offset = 1; offset <= 4; offset++) {
+        assert_int_equal(access(paths[offset - 1], F_OK), offset == 2 ? -1 : 0);
+        free(paths[offset - 1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(a_small_write_costs_no_more_where_there_are_many_producers),
         BOTH_BACKENDS(producers_outlive_their_segments),
         BOTH_BACKENDS(the_snapshot_at_the_start_outlives_a_crash),
+        BOTH_BACKENDS(checkpoints_keep_two_snapshots_and_that_at_the_start),
         BOTH_BACKENDS(a_store_stops_while_its_disk_is_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
