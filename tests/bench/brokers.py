@@ -7,16 +7,23 @@ behind: stop() waits for the process and removes the directory.
 import os
 import pathlib
 import random
+import re
 import resource
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import time
 
-CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"  # for Kafka, which has to be formatted
 HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "support"))
+
+import wire  # noqa: E402
+
+CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"  # for Kafka, which has to be formatted
+API_VERSIONS = 18
 
 
 def free_port():
@@ -79,6 +86,7 @@ class Broker:
     tls = 0
     with_turn_clock = False
     patience_s = 60
+    partitions_max = sys.maxsize  # of a new topic
 
     def __init__(self, tools, folder):
         self.tools = tools
@@ -116,6 +124,14 @@ class Broker:
     def load(self, mode, *args):
         return self.tools.run("loadgen", mode, "--connect", self.address, "--tls", self.tls,
                               "--pid", self.pid, *args)
+
+    def has_api(self, key):
+        return True
+
+    def durable_write_us(self):
+        """The median of a small write to its disk, as chronikd --check-disk measures it; None for
+        a broker whose latency is not compared with that."""
+        return None
 
     def longest_turn_ms(self):
         """The CPU time of its longest turn since the last call; None without an event loop."""
@@ -193,6 +209,11 @@ class Chronikd(Broker):
         return ["env", f"LD_PRELOAD={self.tools.folder / 'libturn_clock.so'}",
                 f"TURN_CLOCK={self.folder / 'turn'}", str(self.program), str(config)]
 
+    def durable_write_us(self):
+        done = subprocess.run([self.program, "--check-disk", self.folder], check=True, text=True,
+                              capture_output=True)
+        return float(re.search(r"one after the other +([\d.]+)", done.stdout)[1]) * 1000
+
     def cpu_ticks(self):
         files = (f"/proc/{self.pid}/task/{self.pid}/stat", f"/proc/{self.pid}/stat")
         lines = (pathlib.Path(name).read_text(encoding="ascii") for name in files)
@@ -211,6 +232,19 @@ class OldChronikd(Chronikd):
     """Another build, to compare with."""
 
     name = "old"
+
+    def __init__(self, tools, folder, program):
+        super().__init__(tools, folder, program)
+        self.start()
+        try:
+            with wire.connect(self.address) as connection:
+                versions = wire.request(connection, API_VERSIONS, 0, b"")
+        finally:
+            self.stop()
+        self.api_keys = {key for key, _, _ in struct.iter_unpack(">hhh", versions[6:])}
+
+    def has_api(self, key):
+        return key in self.api_keys
 
 
 class ChronikdOffloading(Chronikd):
@@ -250,6 +284,7 @@ class Kafka(Broker):
     name = "Kafka"
     settings = ""
     protocol = "PLAINTEXT"
+    partitions_max = 9999  # one request of its controller writes at most 10,000 records
 
     @staticmethod
     def class_path(build):

@@ -33,6 +33,13 @@ def produce(row):
     return run
 
 
+def lone_record(broker, o):
+    write_us = None if o.quick else broker.durable_write_us()
+    line = produce(8)(broker, o)
+    return {**line, "write_us": write_us, "beyond_us": line["p50_us"] - write_us} if write_us \
+        else line
+
+
 def rounds(broker, o):
     result = {}
     for n in (100, 1000):
@@ -120,8 +127,9 @@ def with_longest_turn(broker, prepare, load):
     return line
 
 
-def rebalance(members, partitions, rounds):
+def rebalance(members, wanted_partitions, rounds):
     def run(broker, o):
+        partitions = min(wanted_partitions, broker.partitions_max)
         if broker.tls:
             return {}  # the members speak plain text only
         return with_longest_turn(
@@ -172,7 +180,7 @@ ROWS = [
     (5, "produce 100 B x 1000, 1 conn x 8", produce(5), True, True),
     (6, "produce 1 KiB x 1000, 1 conn x 8", produce(6), True, True),
     (7, "produce one record, 64 conns x 16", produce(7), True, True),
-    (8, "produce one record, 1 conn, closed loop", produce(8), True, True),
+    (8, "produce one record, 1 conn, closed loop", lone_record, True, True),
     (13, "a record to each of 100 and of 1,000 partitions", rounds, True, True),
     (14, "hot fetch of 1 MiB", hot_fetch, True, True),
     (16, "10,000 partitions", many_partitions, False, False),
@@ -191,18 +199,22 @@ ROWS = [
     (32, "hot fetch of 1 MiB, 200 conns", crowd_of_consumers, False, False),
 ]
 
+# row: the key of an API that older builds lack (ConsumerGroupHeartbeat, ShareFetch)
+APIS = {26: 68, 27: 68, 28: 68, 29: 78}
+
 # row: (number, unit, factor, more is better, first mark or None)
 COLUMNS = {
     1: [("cpu_s_gb", "CPU-s/GB", 1, False, 2.0), ("mb_s", "MB/s", 1, True, None),
         ("p99_us", "p99 us", 1, False, None)],
     2: [("cpu_s_m", "CPU-s/M", 1, False, 4.0), ("requests_s", "k requests/s", 1e-3, True, None),
-        ("p99_us", "p99 us", 1, False, None)],
+        ("p50_us", "p50 us", 1, False, None), ("p99_us", "p99 us", 1, False, None)],
     5: [("records_s", "M records/s", 1e-6, True, None), ("cpu_s_gb", "CPU-s/GB", 1, False, None)],
     6: [("mb_s", "MB/s", 1, True, None), ("cpu_s_gb", "CPU-s/GB", 1, False, None),
         ("bytes_a_byte", "bytes written a byte", 1, False, 1.25)],
     7: [("requests_s", "k requests/s", 1e-3, True, 300), ("p50_us", "p50 us", 1, False, None),
         ("p99_us", "p99 us", 1, False, None)],
-    8: [("p50_us", "p50 us", 1, False, "disk"), ("p99_us", "p99 us", 1, False, None),
+    8: [("p50_us", "p50 us", 1, False, None), ("write_us", "of these, a write", 1, False, None),
+        ("beyond_us", "the rest", 1, False, 60), ("p99_us", "p99 us", 1, False, None),
         ("p99.9_us", "p99.9 us", 1, False, None), ("cpu_s_m", "CPU-s/M", 1, False, None)],
     13: [("p50_ms_100", "ms, 100", 1, False, 1.0), ("p99_ms_100", "p99 ms", 1, False, None),
          ("p50_ms_1000", "ms, 1,000", 1, False, 6.0), ("p99_ms_1000", "p99 ms", 1, False, None)],

@@ -1,6 +1,7 @@
 """Rows 9 to 12 and 21 to 25 of the benchmark: three nodes of chronikd on this machine, durable,
 three replicas, acks=all. `tests/bench/run --nodes 3` prints them; with --kafka all but those of
 nodes that go away (21 to 23) beside three nodes of Apache Kafka."""
+import contextlib
 import os
 import pathlib
 import re
@@ -17,6 +18,7 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "support")]
 import brokers  # noqa: E402
 import wire  # noqa: E402
 from cluster import Cluster, KafkaCluster  # noqa: E402
+from figures import ratio, show_mark, spread  # noqa: E402
 
 FAILOVER_ROUNDS = 10
 CREATE_ROUNDS = 5
@@ -150,37 +152,29 @@ def controller_gap_ms(bench):
 # ---- the whole ----------------------------------------------------------------------------------
 
 
-def show(values):
-    return " / ".join(f"{v:,.0f}" if v >= 100 else f"{v:.3g}"
-                      for v in (min(values), statistics.median(values), max(values)))
-
-
-def ratio(ours, theirs, more):
-    """How many times better ours are; 0: not known."""
-    ours, theirs = statistics.median(ours), statistics.median(theirs)
-    return (ours / theirs if more else theirs / ours) if ours and theirs else 0
-
-
 def print_row(row, title, columns, lines, others):
     """`others`: the lines of each broker to compare with, by its name."""
     noisy = "!" if max(line["foreign_percent"] for line in lines) > 5 else ""
     print(f"\n{row:>3}  {title}")
     for key, unit, more, mark in columns:
         values = [line[key] for line in lines]
-        median = statistics.median(values)
-        met = mark is None or (median >= mark if more else median <= mark)
         said = "" if mark is None else \
-            f"  first mark {'>=' if more else '<='}{mark} {'met' if met else 'MISSED'}"
+            f"  first mark {show_mark(mark, statistics.median(values), more)}"
         for name, their_lines in others.items():
             theirs = [line[key] for line in their_lines]
-            said = f"  {name} {show(theirs)}  vs {name} {ratio(values, theirs, more):.2f}{said}"
-        print(f"     {unit:<14} {show(values)}{noisy}{said}")
+            said = f"  {name} {spread(theirs)}  vs {name} {ratio(values, theirs, more):.2f}{said}"
+        print(f"     {unit:<14} {spread(values)}{noisy}{said}")
 
 
-def measure(bench, wanted):
-    """For each of ROWS the lines of the generator; none for those that are not wanted."""
-    return [[function(bench) for _ in range(bench.o.repeats)] if row in wanted else []
-            for row, _, function, _ in ROWS]
+def measure(o, benches, wanted):
+    """The clusters take each row in turns. Returns, by the name of each, the generator's lines for
+    each of ROWS; none for a row that is not wanted."""
+    lines = {name: [[] for _ in ROWS] for name in benches}
+    for i, (row, _, function, _) in enumerate(ROWS):
+        for repeat in range(o.repeats if row in wanted else 0):
+            for name in sorted(benches, reverse=repeat % 2 == 1):
+                lines[name][i].append(function(benches[name]))
+    return lines
 
 
 def print_rows(ours, others):
@@ -197,21 +191,17 @@ def print_rows(ours, others):
     return behind
 
 
-def measure_other(o, tools, work, wanted):
-    """The last part of `work` names the broker: Kafka, or old."""
-    is_kafka = work.name == "Kafka"
-    work.mkdir()
-    bench = Bench(o, tools, KafkaCluster(str(work)) if is_kafka else Cluster(str(work), str(o.old)))
+@contextlib.contextmanager
+def running(o, tools, work, make_cluster, *args):
+    work.mkdir(parents=True)
+    bench = Bench(o, tools, make_cluster(str(work), *args))
     try:
         bench.cluster.start()
-        if is_kafka:
-            bench.load("produce", "--connections", 8, "--inflight", 8,
-                       "--warmup-ms", int(o.kafka_warmup_s * 1000))
-        return measure(bench, wanted)
+        yield bench
     finally:
         bench.cluster.kill_all()
         shutil.rmtree(work)
-        os.sync()  # what is left to write would slow chronikd down
+        os.sync()  # what is left to write would slow the next cluster down
 
 
 def main(o):
@@ -223,22 +213,24 @@ def main(o):
         wanted &= {int(n) for n in o.rows.split(",")}
     if not wanted:
         return True, []
-    work, ok, others = o.dir / "three", True, {}
+    work, ok, lines = o.dir / "three", True, {}
+    compares = wanted.intersection(row for row, *_ in ROWS)
     shutil.rmtree(work, ignore_errors=True)
-    work.mkdir(parents=True)
-    bench = Bench(o, tools, Cluster(str(work), str(o.broker)))
-    try:
-        for name, asked in (("Kafka", o.kafka), ("old", o.old)):
-            if asked and wanted.intersection(row for row, *_ in ROWS):
-                others[name] = measure_other(o, tools, work / name, wanted)
-        bench.cluster.start()
-        behind = print_rows(measure(bench, wanted), others)
+    if o.kafka and compares:  # by itself: its threads and its writes go on between the loads
+        with running(o, tools, work / "Kafka", KafkaCluster) as kafka:
+            kafka.load("produce", "--connections", 8, "--inflight", 8,
+                       "--warmup-ms", int(o.kafka_warmup_s * 1000))
+            lines = measure(o, {"Kafka": kafka}, wanted)
+    programs = {"chronikd": o.broker, **({"old": o.old} if o.old and compares else {})}
+    with contextlib.ExitStack() as stack:
+        benches = {name: stack.enter_context(running(o, tools, work / name, Cluster, str(program)))
+                   for name, program in programs.items()}
+        lines.update(measure(o, benches, wanted))
+        behind = print_rows(lines.pop("chronikd"), lines)
         if 23 in wanted:
             print("\n 23  longest time without a new topic, the controller is killed\n"
-                  f"     ms         {show(controller_gap_ms(bench))}")
-    finally:
-        bench.cluster.kill_all()
-        shutil.rmtree(work, ignore_errors=True)
+                  f"     ms         {spread(controller_gap_ms(benches['chronikd']))}")
+    work.rmdir()
     for row, case in ((21, "kill"), (22, "pause")):
         if row in wanted:
             ok = print_failover(o, row, case) and ok
