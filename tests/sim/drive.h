@@ -87,7 +87,7 @@ struct drive {
     uint64_t n_faults;       /* that have happened */
     bool harmed;             /* a request has failed, or what is stored has changed by itself, */
     bool rotten;             /* the latter */
-    bool crammed;            /* something else has taken the broker's reserve since it began */
+    bool crammed;            /* something else, or an earlier start, has taken the reserve */
     uint64_t sync_failed_ns; /* when the running process was told that a sync had; 0: never */
     unsigned sync_failed_mount;
 };

@@ -176,9 +176,9 @@ void node_start(struct node *node)
     /* A start after a crash takes a journal chunk until the next checkpoint. The reserve of a life
      * has room for one, so an earlier start may have used it up. */
     struct drive *drive = &node->machine.drive;
-    drive->crammed |= node->started_beside_filler && drive_room(drive) < LIFE_RESERVE_BYTES;
     drive->crammed &= drive->taken > 0;
-    node->started_beside_filler = drive->taken > 0;
+    drive->crammed |= node->started_on_full_drive && drive_room(drive) < LIFE_RESERVE_BYTES;
+    node->started_on_full_drive = drive->taken > 0 || drive_room(drive) < 2 * LIFE_RESERVE_BYTES;
     node->lives++;
     node->ended = node->served = false;
     struct machine *was = machine_enter(&node->machine);

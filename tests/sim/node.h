@@ -28,7 +28,7 @@ struct node {
     bool stopping;     /* asked to stop */
     bool ended;        /* by itself, and not started again */
     bool served;       /* the process has, at some time */
-    bool started_beside_filler;      /* something else had space of its drive at the last start */
+    bool started_on_full_drive;      /* the last start may have taken its chunk from the reserve */
     int16_t level;                   /* highest that its release knows (meta/features.h) */
     uint64_t raft_entries;           /* after so many a snapshot is taken, and so many are kept */
     uint64_t direct_bytes;           /* appends from this size on are placed */
