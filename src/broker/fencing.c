@@ -144,6 +144,7 @@ static void watch_disk(struct broker *broker)
         revoke_lease(broker);
         update_self_fence(broker);
         fencing_request(broker);
+        log_ends_report_soon(broker); /* none are reported while the disk hangs */
     }
     if (hangs) {
         meta_resign(broker->meta);
