@@ -381,3 +381,8 @@ const char *fixture_state(struct group_fixture *fx, const char *group)
     }
     return described.group_state.data;
 }
+
+bool fixture_group_is_empty(void *fx)
+{
+    return strcmp(fixture_state(fx, "g"), "Empty") == 0;
+}

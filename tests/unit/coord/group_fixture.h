@@ -102,6 +102,9 @@ int64_t fixture_offset(struct group_fixture *fx, const char *group,
                        const char *topic);                              /* -1: none */
 const char *fixture_state(struct group_fixture *fx, const char *group); /* NULL: no group */
 
+/* A condition to run until: the group "g" has no members. */
+bool fixture_group_is_empty(void *fx);
+
 #define assert_error(actual, expected)                                                             \
     assert_string_equal(kafka_error_name((enum kafka_error)(actual)), kafka_error_name(expected))
 
