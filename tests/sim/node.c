@@ -124,10 +124,12 @@ static void forget(struct node *node)
 static void ended(struct machine *machine)
 {
     struct node *node = machine->program;
+    const struct meta *meta = node->broker->meta;
+    bool must_stop = node->stopping || (meta != NULL && meta->voters.superseded);
     node->exit_code = broker_finish(node->broker);
     note("%s ends with code %d", machine->name, node->exit_code);
     bool lacks_room = machine->drive.crammed && node->exit_code == EXIT_STORAGE &&
-                      (!node->served || node->stopping); /* one that serves goes on */
+                      (!node->served || must_stop); /* one that serves goes on */
     if (node->exit_code != 0 && !machine->drive.harmed && !lacks_room &&
         !(machine->drive.mounts[0].unmounted && node->exit_code == EXIT_STORAGE) &&
         !(node->joins_again && node->exit_code == EXIT_CONFIG)) { /* it has asked another cluster */
