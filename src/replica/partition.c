@@ -168,6 +168,9 @@ static void partition_advance(struct loop_task *task)
         state_move(PARTITION_STATES, &p->role, PARTITION_LEADER);
         p->leads_since_ns = loop_now_ns(p->replicas->loop);
         p->replicas->n_leaders++;
+        if (p->remote != NULL) {
+            remote_wake(p->remote); /* before any request: the log start, lost markers */
+        }
         isr_consider(p);
         notify_watches(p);
     }

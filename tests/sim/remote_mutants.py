@@ -136,6 +136,12 @@ MUTANTS = {
         "return range != NULL && entry->offset < 0 &&",
         COPIES, "a_follower_that_cannot_be_compared_begins_anew",
     ),
+    "a-new-leader-serves-below-its-range (T9)": (
+        "src/replica/partition.c",
+        "            remote_wake(p->remote); /* before any request: the log start, lost markers */\n",
+        "",
+        LIVES,
+    ),
     "a-download-is-not-verified (T11)": (
         "src/storage/remote/remote_segment.c",
         "row.len > batches.len || crc32c(0, batches.data, row.len) != row.crc",

@@ -500,6 +500,12 @@ static void follow_role(struct watch *watch, struct watched *w, const struct nod
     if (p->role != PARTITION_LEADER || p->high_watermark == r->high_watermark) {
         return;
     }
+    const struct image_remote *range = remote_range(p->remote);
+    if (r->high_watermark < 0 && range != NULL && log_start_offset(p->log) < range->start &&
+        !p->log->frozen && store_takes_changes(log_store(p->log))) {
+        world_fail("election: %s on n%" PRId32 " begins at %" PRId64 ", its range at %" PRId64,
+                   w->name, node->id, log_start_offset(p->log), range->start);
+    }
     if (p->high_watermark < r->high_watermark) {
         world_fail("high watermark: %s on n%" PRId32 " goes back from %" PRId64 " to %" PRId64,
                    w->name, node->id, r->high_watermark, p->high_watermark);

@@ -53,6 +53,9 @@ void remote_storage_retain(struct replicas *r, int64_t now_ms);
 void remote_follow(struct partition *p, const struct image_partition *state);
 void remote_partition_free(struct remote_partition *rp);
 
+/* Has the partition do its pending work in this turn, and not only at the next tick. */
+void remote_wake(struct remote_partition *rp);
+
 /* Call before the partition gives up a log that stays in its store. */
 void remote_close_log(struct remote_partition *rp);
 

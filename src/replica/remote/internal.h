@@ -242,11 +242,6 @@ struct remote_partition {
     struct remote_leader *leader; /* NULL unless the metadata names this node */
 };
 
-static inline void remote_wake(struct remote_partition *rp)
-{
-    loop_defer(rp->storage->loop, LOOP_ADVANCE, &rp->step);
-}
-
 static inline struct remote_name remote_manifest_name(const struct image_remote *range)
 {
     return (struct remote_name){ .is_manifest = true,

@@ -149,6 +149,11 @@ static void remote_step(struct loop_task *task)
     }
 }
 
+void remote_wake(struct remote_partition *rp)
+{
+    loop_defer(rp->storage->loop, LOOP_ADVANCE, &rp->step);
+}
+
 /* ---- the log ----------------------------------------------------------------------------------*/
 
 static void remote_detach(struct remote_partition *rp, int error)

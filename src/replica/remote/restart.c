@@ -43,7 +43,7 @@ static bool restart_is_needed(const struct remote_partition *rp)
 bool remote_may_lead(struct remote_partition *rp)
 {
     rp->restart.is_wanted |= restart_is_needed(rp);
-    remote_wake(rp); /* also to write lost markers before a producer continues */
+    remote_wake(rp);
     return !rp->restart.is_wanted;
 }
 
