@@ -109,6 +109,11 @@ static void remote_step(struct loop_task *task)
     struct remote_partition *rp = container_of(task, struct remote_partition, step);
     struct remote_storage *storage = rp->storage;
     struct partition *p = rp->partition;
+    if (rp->leader != NULL && p->role == PARTITION_LEADER && rp->log != NULL &&
+        rp->range.start > log_local_start(rp->log) &&
+        log_move_start(rp->log, rp->range.start, NULL, NULL) == 0) {
+        partition_appended(p); /* also on a node that stops, which may still be elected */
+    }
     if (storage->is_stopped || p->log == NULL) {
         return;
     }
@@ -119,10 +124,6 @@ static void remote_step(struct loop_task *task)
     }
     restart_step(rp);
     if (rp->leader != NULL && p->role == PARTITION_LEADER) {
-        if (rp->log != NULL && rp->range.start > log_local_start(rp->log) &&
-            log_move_start(rp->log, rp->range.start, NULL, NULL) == 0) {
-            partition_appended(p);
-        }
         if (rp->mode == REMOTE_MOUNTED) {
             mount_step(rp->leader);
         } else {
