@@ -82,13 +82,6 @@ void remove_directory_later(struct store *store, char *path, uint64_t delay_ns)
     remove_add(store, removal);
 }
 
-/* Returns true if the log has a new segment of the same name, whose files must stay. An emptied log
- * may continue with a batch that straddles its start: see log_is_blank(). */
-static bool is_superseded(const struct removal *removal)
-{
-    return removal->log != NULL && log_has_segment_at(removal->log, removal->base);
-}
-
 void removals_work(struct store *store)
 {
     uint64_t now = loop_now_ns(store->loop), next = UINT64_MAX;
@@ -99,16 +92,16 @@ void removals_work(struct store *store)
     store->removals.changed = false;
     list_each (link, &store->removals.waiting) {
         struct removal *removal = container_of(link, struct removal, link);
-        /* A deleted log's whole directory is removed. */
-        if ((removal->log != NULL && removal->log->deleted) || is_superseded(removal)) {
-            if (removal->log->prepending != NULL) {
+        const struct log *log = removal->log;
+        /* A deleted log's whole directory is removed. An emptied log may have a new segment of the
+         * same name, if it continues with a batch that straddles its start: see log_is_blank(). */
+        if (log != NULL && (log->deleted || log_has_segment_at(log, removal->base))) {
+            if (log->prepending != NULL) {
                 store_defer_work(store); /* it waits for this removal */
             }
             remove_release(removal);
-        } else if (store->removals.force ? removal->log != NULL : removal->due_ns <= now) {
-            const struct log *log = removal->log;
-            removal->keep_snapshot = log != NULL && (log->snapshot == removal->base ||
-                                                     log->snapshot_before == removal->base);
+        } else if (store->removals.force ? log != NULL : removal->due_ns <= now) {
+            removal->keep_snapshot = log != NULL && log_needs_snapshot(log, removal->base);
             store->removals.running = removal;
             store_job_start(store, &removal->job, remove_run, remove_done);
             return;
