@@ -75,7 +75,7 @@ class Group:
 
 
 def one_becomes_three_becomes_five(test):
-    """Under a producer and a group, with kills of a new node and of the one that votes."""
+    """Under a producer and a group, with kills of a new node and of the first one."""
     test.cluster = cluster = Cluster(test.work, test.options.binary, ids=(1,), io=test.options.io,
                                      overrides={**SECRET, "group.initial.rebalance.delay.ms": 0})
     cluster.start()
@@ -87,6 +87,8 @@ def one_becomes_three_becomes_five(test):
         new = join(test, n)
         group.go_on()
         replicate(test, sorted(cluster.nodes))
+        with cluster.connect(1) as connection:  # two voters, on the way there, tolerate no kill
+            wait_until(lambda: len(wire.quorum(connection)[1]) >= 3, 30, "three nodes vote")
         for victim in (new[0], 1):
             cluster[victim].kill()
             if victim != 1:
