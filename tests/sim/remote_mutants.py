@@ -138,8 +138,8 @@ MUTANTS = {
     ),
     "a-new-leader-serves-below-its-range (T9)": (
         "src/replica/partition.c",
-        "            remote_wake(p->remote); /* before any request: the log start, lost markers */\n",
-        "",
+        "remote_wake(p->remote); /* before any request",
+        "/* before any request",
         LIVES,
     ),
     "a-download-is-not-verified (T11)": (
