@@ -312,13 +312,16 @@ static void follow_log(struct watch *watch, const struct node *node, struct watc
     r->skips_to = remote_is_skipping(p->remote) && range != NULL ? range->end : 0;
     if (log_end(log) < r->end) {
         check_cut(w, node, r, p);
-        r->mirror.n = list_find(&r->mirror, log_end(log));
+        size_t cut = list_find(&r->mirror, log_end(log));
+        r->cut_short = cut < r->mirror.n ? max_i64(log_end(log) - r->mirror.items[cut].base, 0) : 0;
+        r->mirror.n = cut;
     }
+    r->cut_short = log_is_truncating(log) ? r->cut_short : 0;
     if (list_end(&r->mirror) <= log_local_start(log)) {
         r->mirror.n = 0; /* what is left of it was never compared with what was deleted elsewhere */
     }
     r->end = log_end(log);
-    r->durable_end = log_durable_end(log);
+    r->durable_end = min_i64(log_durable_end(log), r->end - r->cut_short);
     if (list_end(&r->mirror) < log_end(log)) {
         int64_t from = max_i64(list_end(&r->mirror), log_local_start(log));
         read_tail(watch, log, max_i64(from, tail_start(&log->tail)), take_new, &taking);

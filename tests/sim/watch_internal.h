@@ -36,9 +36,10 @@ struct replica_seen {
     struct batch_list mirror;
     int64_t end, durable_end; /* as last seen */
     int64_t skips_to;         /* the end of the remote range while it skips there; else 0 */
-    int64_t high_watermark;   /* while it leads */
-    int64_t start;            /* durable log start, as last seen */
-    int32_t leads_epoch;      /* -1: it does not */
+    int64_t cut_short; /* offsets below `end` that a truncation within a batch has yet to remove */
+    int64_t high_watermark; /* while it leads */
+    int64_t start;          /* durable log start, as last seen */
+    int32_t leads_epoch;    /* -1: it does not */
     /* Its start when the bucket had nothing. A deletion that no later leader knows of may have
      * raised it, and is undone when the bucket gets those records. */
     int64_t own_start;
