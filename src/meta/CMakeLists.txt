@@ -12,6 +12,7 @@ chronik_layer(meta
     acl_names.c
     token_bucket.c
     features.c
+    history.c
     message.c
     quota.c
     backup/backup_format.c

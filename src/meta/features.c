@@ -45,6 +45,7 @@ const char *meta_level_adds(int16_t level)
         [6] = "share groups (queues), with dead-letter queues",
         [7] = "several log directories on a node; several journal writes in flight",
         [8] = "tiered storage: records in a bucket",
+        [9] = "older copies of disks and buckets are recognized; deletions of topics are recorded",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }

@@ -42,7 +42,7 @@ enum image_resource {
     IMAGE_BROKER = 4, /* the name is the broker's id; "" is the default of all brokers */
     IMAGE_CLIENT_METRICS = 16,
     IMAGE_GROUP = 32,
-    IMAGE_AGREED = -1, /* not Kafka's: settings from files that must be equal on all nodes */
+    IMAGE_AGREED = -1, /* not Kafka's: values that all nodes must share; "": from files */
 };
 
 /* Explicit settings, sorted by name; defaults are not included. */

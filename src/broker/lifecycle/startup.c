@@ -456,7 +456,7 @@ static bool configs_are_of_all_topics(const struct broker *broker, enum image_re
 {
     int64_t id;
     bool is_ours = name.len == 0 || (text_to_i64(name, &id) && id == broker->node_id);
-    return type == IMAGE_AGREED || (type == IMAGE_BROKER && is_ours);
+    return is_ours && (type == IMAGE_AGREED || type == IMAGE_BROKER);
 }
 
 static void configs_changed(void *arg, enum image_resource type, struct text name)

@@ -14,6 +14,8 @@
  * proposed after the request arrived; an empty entry, if there is no other. */
 #include "internal.h"
 
+#include "meta/history.h"
+
 #include <chronik/wire/codec.h>
 
 #include <errno.h>
@@ -228,6 +230,9 @@ void meta_controller_role(struct meta *meta)
         return;
     }
     if (meta->queue.controller_term != meta->role.term) {
+        uint8_t random[16];
+        loop_random(meta->loop, random, sizeof random);
+        meta->queue.timeline = uuid_from_random(random);
         meta->queue.controller_term = meta->role.term;
         meta->queue.role_logged = meta->queue.level_logged = false;
         controller_forget(c);
@@ -297,10 +302,16 @@ static void gather_reports(struct meta *meta)
 
 /* Returns false if this node cannot propose now, because it is transferring leadership or storing a
  * new term. No further work is queued in this turn then; the end of either queues it. */
-static bool queue_propose(struct meta *meta, const struct decision *d)
+static bool queue_propose(struct meta *meta, struct decision *d)
 {
     struct buf entry = { 0 };
     uint64_t index = 0;
+    struct history_mark mark = history_mark_of(meta->image);
+    if (!uuid_equal(&mark.timeline, &meta->queue.timeline)) {
+        struct command_change_configs begin =
+            history_begin_timeline(meta->image, &meta->queue.timeline, d->arena);
+        decision_add(d, COMMAND_CHANGE_CONFIGS, -1, &begin);
+    }
     decision_encode(d, image_base(meta->image), &entry);
     int error = raft_node_submit(meta->replica.node, meta_now_ms(meta), buf_bytes(&entry), &index);
     buf_release(&entry);
