@@ -91,6 +91,7 @@ chronik_layer(ctl
     commands/top.c
     commands/topic_change.c
     commands/topic_mount.c
+    commands/topic_replicas.c
     commands/topic_show.c
     commands/topic_traffic.c
     commands/topic_trim.c

@@ -281,6 +281,20 @@ const char *cluster_view_state(const struct node_view *node)
                                                       : "online";
 }
 
+bool cluster_view_takes_replicas(const struct node_view *node)
+{
+    const char *state = cluster_view_state(node);
+    return strcmp(state, "online") == 0 || strcmp(state, "catching up") == 0;
+}
+
+int64_t cluster_view_room(const struct node_view *node)
+{
+    if (node->total <= 0 || node->free < 0) {
+        return INT64_MAX;
+    }
+    return node->total / 100 * node->disk_limit - (node->total - node->free);
+}
+
 struct text cluster_view_word(const struct output *output, const char *word)
 {
     return text_of(!output->json && strcmp(word, "resting") == 0 ? "cordoned" : word);

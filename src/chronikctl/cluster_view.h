@@ -45,6 +45,12 @@ bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_view);
 /* "offline", "unreachable", "disk failed", "draining", "resting", "catching up" or "online". */
 const char *cluster_view_state(const struct node_view *node);
 
+/* Returns true if the node is online or catching up. */
+bool cluster_view_takes_replicas(const struct node_view *node);
+
+/* The bytes that the node can take below chronik.disk.limit; INT64_MAX: unknown. */
+int64_t cluster_view_room(const struct node_view *node);
+
 /* A state or duty for this output: "resting", which JSON keeps, is "cordoned" in a table. */
 struct text cluster_view_word(const struct output *output, const char *word);
 

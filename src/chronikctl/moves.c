@@ -47,6 +47,16 @@ bool moves_find(struct ctl *ctl, const struct topics *topics, struct move *moves
     return ok;
 }
 
+void moves_put(struct ctl *ctl, const struct move *moves, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        output_text(&ctl->output, moves[i].topic);
+        output_number(&ctl->output, moves[i].partition);
+        output_ids(&ctl->output, moves[i].now->replica_nodes, moves[i].now->n_replica_nodes);
+        output_ids(&ctl->output, moves[i].nodes, moves[i].n_nodes);
+    }
+}
+
 /* ---- beginning --------------------------------------------------------------------------------*/
 
 static void moves_report_refused(struct ctl *ctl,

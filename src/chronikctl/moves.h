@@ -18,6 +18,9 @@ void moves_sort(struct move *moves, size_t n);
 /* Fills in `now`; false: there is no such partition (reported). */
 bool moves_find(struct ctl *ctl, const struct topics *topics, struct move *moves, size_t n);
 
+/* Adds a row for each: topic, partition, and its replicas before and after. */
+void moves_put(struct ctl *ctl, const struct move *moves, size_t n);
+
 struct moves_pace {
     bool all_at_once; /* otherwise a few at a time for each node */
     int64_t rate;     /* bytes a second that a node may get, and send; 0: any */

@@ -66,6 +66,13 @@ void settings_put_of(struct ctl *ctl, bool of_groups, const struct text *names, 
 /* settings.c: the value of a group's setting; null if it has none, or after reporting a failure. */
 struct text settings_group_value(struct ctl *ctl, struct text group, const char *name);
 
+/* settings.c: min.insync.replicas as it is set, however few replicas the topic has; 0 after
+ * reporting a failure. */
+int64_t settings_min_isr(struct ctl *ctl, struct text topic);
+
+/* topic_replicas.c: runs topic alter --replicas. */
+void topic_alter_replicas(struct ctl *ctl);
+
 /* Selects the partitions for a request to a node. */
 typedef bool topics_pick(const struct topic *topic, const struct metadata_response_partition *p,
                          int32_t node, const void *arg);

@@ -33,11 +33,10 @@ static void balance_take_nodes(struct ctl *ctl, const struct cluster_view *view,
             rack++;
         }
         b->nodes[i] = (struct balance_node){
-            .is_open = strcmp(state, "online") == 0 || strcmp(state, "catching up") == 0,
+            .is_open = cluster_view_takes_replicas(from),
             .rack = rack,
             .total = is_known ? from->total : 0,
-            .room = is_known ? from->total / 100 * from->disk_limit - (from->total - from->free)
-                             : INT64_MAX,
+            .room = cluster_view_room(from),
         };
         if (!b->nodes[i].is_open) {
             ctl_note(ctl, "node %d is %s: its replicas stay where they are", from->id, state);

@@ -181,12 +181,7 @@ void run_partition_move(struct ctl *ctl)
         !moves_find(ctl, &topics, moves, n) || !partition_check_nodes(ctl, moves, n)) {
         return;
     }
-    for (size_t i = 0; i < n; i++) {
-        output_text(&ctl->output, moves[i].topic);
-        output_number(&ctl->output, moves[i].partition);
-        output_ids(&ctl->output, moves[i].now->replica_nodes, moves[i].now->n_replica_nodes);
-        output_ids(&ctl->output, moves[i].nodes, moves[i].n_nodes);
-    }
+    moves_put(ctl, moves, n);
     if (!ctl_confirm(ctl, args_has(&ctl->args, FLAG_CANCEL) ? "cancel these reassignments"
                                                             : "reassign these partitions")) {
         return;

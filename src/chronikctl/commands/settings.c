@@ -63,14 +63,31 @@ settings_read(struct ctl *ctl, const struct settings_owners *of, struct text *ke
     return response;
 }
 
-struct text settings_group_value(struct ctl *ctl, struct text group, const char *name)
+/* Returns NULL if the resource has no such setting, or after reporting a failure. */
+static const struct describe_configs_response_config *
+settings_read_one(struct ctl *ctl, int8_t type, struct text owner, const char *name)
 {
     struct text key = text_of(name);
-    const struct settings_owners of = { SETTINGS_OF_GROUP, &group, 1, CLIENT_ANY };
+    const struct settings_owners of = { type, &owner, 1, CLIENT_ANY };
     const struct describe_configs_response *response = settings_read(ctl, &of, &key, 1);
-    bool has_value =
-        response != NULL && response->n_results == 1 && response->results->n_configs == 1;
-    return has_value ? response->results->configs->value : TEXT_NULL;
+    bool exists = response != NULL && response->n_results == 1 && response->results->n_configs == 1;
+    return exists ? response->results->configs : NULL;
+}
+
+struct text settings_group_value(struct ctl *ctl, struct text group, const char *name)
+{
+    const struct describe_configs_response_config *config =
+        settings_read_one(ctl, SETTINGS_OF_GROUP, group, name);
+    return config != NULL ? config->value : TEXT_NULL;
+}
+
+int64_t settings_min_isr(struct ctl *ctl, struct text topic)
+{
+    const struct describe_configs_response_config *config =
+        settings_read_one(ctl, SETTINGS_OF_TOPIC, topic, "min.insync.replicas");
+    int64_t n;
+    return config != NULL && config->n_synonyms > 0 && text_to_i64(config->synonyms->value, &n) ? n
+                                                                                                : 0;
 }
 
 static const char *settings_origin(int8_t source)
@@ -373,8 +390,16 @@ void run_topic_alter(struct ctl *ctl)
 {
     struct settings_changes changes = settings_from_args(ctl);
     struct topics topics;
+    if (changes.n == 0 && args_has(&ctl->args, FLAG_REPLICAS)) {
+        topic_alter_replicas(ctl);
+        return;
+    }
     if (changes.n == 0) {
-        ctl_fail(ctl, CTL_USAGE, "no change given: NAME=VALUE or --unset NAME");
+        ctl_fail(ctl, CTL_USAGE, "no change given: NAME=VALUE, --unset NAME or --replicas N");
+        return;
+    }
+    if (args_has(&ctl->args, FLAG_REPLICAS) || args_has(&ctl->args, FLAG_RATE)) {
+        ctl_fail(ctl, CTL_USAGE, "--replicas and --rate do not go with settings: use two commands");
         return;
     }
     if (args_has(&ctl->args, FLAG_FETCH) && !settings_end_tiering(&changes)) {

@@ -107,6 +107,7 @@ static void rules_cover_words_without_a_row(void **state)
         { "topic list -qi", "topic list --quiet --internal" },
         { "status --wait=false", "status" },
         { "topic alter a partitions=6", "topic grow a --partitions 6" },
+        { "topic alter-config a --set replication.factor=3", "topic alter a --replicas 3" },
         { "topic set a retention.ms 1000", "topic alter a -s retention.ms=1000" },
         { "config set retention.ms=1d --topic a", "topic alter a -s retention.ms=1d" },
         { "partition describe a", "topic describe a" },
