@@ -4,6 +4,7 @@
  * same report answers DescribeHealth and is counted for /metrics, so that the two always agree.
  * Checks of the whole cluster run on the controller alone. */
 #include "broker/internal.h"
+#include "health_report.h"
 
 #include <chronik/storage/stats.h>
 #include <chronik/wire/api.h>
@@ -16,29 +17,53 @@ enum {
     WEEK_S = 7 * DAY_S,
     CLOCK_OFFSET_MAX_S = 5, /* far above the delay of a message between busy nodes */
     TOPICS_NAMED_MAX = 3,
+    FINDINGS_MAX = 8, /* notes of one check in a response, and as many faults */
 };
 
-struct health_report {
-    struct broker *broker;
-    struct request *request; /* NULL: the warnings are only counted */
-    const struct image *image;
-    struct arena *arena;
-    const char *check; /* that is running */
-    struct describe_health_response_warning warnings[32];
-    int32_t n_warnings;
-};
-
-static void health_warn(struct health_report *report, struct text message, struct text remedy)
+static void health_warn(struct health_report *report, struct text message, struct text remedy,
+                        bool is_fault)
 {
-    if (report->n_warnings < (int32_t)countof(report->warnings)) {
-        report->warnings[report->n_warnings++] = (struct describe_health_response_warning){
-            .check = text_of(report->check), .message = message, .remedy = remedy
+    int32_t *n = is_fault ? &report->n_faults : &report->n_notes;
+    if (++*n <= FINDINGS_MAX && report->request != NULL) {
+        struct describe_health_response *out = report->request->reply;
+        out->warnings[out->n_warnings++] = (struct describe_health_response_warning){
+            .check = text_of(report->check),
+            .message = message,
+            .remedy = remedy,
+            .is_fault = is_fault,
         };
     }
 }
 
-/* "3 days", "90 minutes": the largest unit of which there are two. */
-static const char *health_duration(struct arena *arena, double seconds)
+void health_note(struct health_report *report, struct text message, struct text remedy)
+{
+    health_warn(report, message, remedy, false);
+}
+
+void health_fault(struct health_report *report, struct text message, struct text remedy)
+{
+    health_warn(report, message, remedy, true);
+}
+
+void health_pass(struct health_report *report, struct text message)
+{
+    if (report->request != NULL) {
+        struct describe_health_response *out = report->request->reply;
+        check(out->n_passes == 0 || !text_is(out->passes[out->n_passes - 1].check, report->check));
+        out->passes[out->n_passes++] = (struct describe_health_response_pass){
+            .check = text_of(report->check),
+            .message = message,
+        };
+    }
+}
+
+bool health_may_name(const struct health_report *report, const char *topic)
+{
+    return report->request != NULL &&
+           permits(report->request, ACL_TOPIC, text_of(topic), ACL_DESCRIBE);
+}
+
+const char *health_duration(struct arena *arena, double seconds)
 {
     static const struct {
         double seconds;
@@ -87,7 +112,7 @@ static void health_check_clock(struct health_report *report)
     int32_t id = report->broker->node_id;
     double offset_s = health_clock_offset_s(report->broker);
     if (fabs(offset_s) > CLOCK_OFFSET_MAX_S) {
-        health_warn(report,
+        health_note(report,
                     arena_printf(report->arena, "node %" PRId32 " is %s %s the other nodes", id,
                                  health_duration(report->arena, fabs(offset_s)),
                                  offset_s > 0 ? "ahead of" : "behind"),
@@ -129,7 +154,7 @@ static void health_check_disk(struct health_report *report)
 {
     double full_in_s = health_disk_full_in_s(report->broker);
     if (full_in_s < WEEK_S) {
-        health_warn(report,
+        health_note(report,
                     arena_printf(
                         report->arena, "the disk of node %" PRId32 " is full in %s at today's rate",
                         report->broker->node_id, health_duration(report->arena, full_in_s)),
@@ -143,7 +168,7 @@ static void health_check_directories(struct health_report *report)
     const struct image_broker *self = broker_self(report->broker);
     for (unsigned i = 0; self != NULL && i < self->n_directories; i++) {
         if (self->directories[i].offline) {
-            health_warn(report,
+            health_note(report,
                         arena_printf(report->arena,
                                      "the log directory %s of node %" PRId32 " is offline",
                                      self->directories[i].path, self->id),
@@ -164,7 +189,7 @@ static void health_check_certificates(struct health_report *report)
             continue;
         }
         const char *span = health_duration(report->arena, fabs((double)(expiry_s - now_s)));
-        health_warn(report,
+        health_note(report,
                     arena_printf(
                         report->arena, "the certificate of listener %s on node %" PRId32 " %s %s%s",
                         listener, broker->node_id, expiry_s > now_s ? "expires in" : "expired",
@@ -200,7 +225,7 @@ static void health_check_clients(struct health_report *report)
     size_t n = connections_hammering(connections, now_ns, &worst);
     if (n > 0) {
         const char *client = health_quote(arena, worst->client_id);
-        health_warn(report,
+        health_note(report,
                     arena_printf(arena,
                                  "client %s at %s sends node %" PRId32
                                  " %.0f requests a second without data (%s)%s",
@@ -217,7 +242,7 @@ static void health_check_clients(struct health_report *report)
     if (connections->churn.closes.previous.requests >
         HAMMER_CLOSES_PER_S * (TRAFFIC_WINDOW_NS / NS_PER_S)) {
         net_format_ip(&connections->churn.address, host);
-        health_warn(report,
+        health_note(report,
                     arena_printf(arena,
                                  "node %" PRId32 " gets %.0f short connections a second, among "
                                  "them those of client %s at %s",
@@ -235,7 +260,7 @@ static void health_check_clients(struct health_report *report)
 static void health_check_size(struct health_report *report)
 {
     if (image_broker_count(report->image) == 2) {
-        health_warn(report, text_of("with two nodes, writes stop while one of them is down"),
+        health_note(report, text_of("with two nodes, writes stop while one of them is down"),
                     text_of("add a third node: chronikctl invite"));
     }
 }
@@ -263,7 +288,7 @@ static void health_check_tokens(struct health_report *report)
         }
     }
     if (n > 0) {
-        health_warn(
+        health_note(
             report,
             arena_printf(report->arena, "%zu delegation %s in %s", n,
                          n == 1 ? "token expires" : "tokens expire soon, the first",
@@ -286,14 +311,13 @@ static void health_check_copies(struct health_report *report)
         if (image_replication(topic) > 1) {
             continue;
         }
-        if (n++ < TOPICS_NAMED_MAX && report->request != NULL &&
-            permits(report->request, ACL_TOPIC, text_of(topic->name), ACL_DESCRIBE)) {
+        if (n++ < TOPICS_NAMED_MAX && health_may_name(report, topic->name)) {
             names = arena_printf(report->arena, "%.*s%s%s", TEXT_ARG(names),
                                  n_named++ > 0 ? ", " : ": ", topic->name);
         }
     }
     if (n > 0) {
-        health_warn(report,
+        health_note(report,
                     arena_printf(report->arena, "%zu %s no second replica%.*s%s", n,
                                  n == 1 ? "topic has" : "topics have", TEXT_ARG(names),
                                  n_named > 0 && n_named < n ? ", …" : ""),
@@ -326,6 +350,7 @@ static void health_run(struct health_report *report, size_t i)
         (!HEALTH_CHECKS[i].is_cluster_wide || meta_is_controller(broker->meta))) {
         report->image = meta_image(broker->meta);
         report->check = HEALTH_CHECKS[i].name;
+        report->n_notes = report->n_faults = 0;
         HEALTH_CHECKS[i].run(report);
     }
 }
@@ -341,7 +366,7 @@ static void health_collect(struct buf *out, void *arg)
         health_run(&report, i);
         metrics_write_value(out, NAME,
                             arena_printf(&arena, "check=\"%s\"", HEALTH_CHECKS[i].name).data,
-                            report.n_warnings);
+                            report.n_notes + report.n_faults);
     }
     arena_release(&arena);
 }
@@ -391,21 +416,21 @@ static void health_describe(struct request *request)
 {
     struct broker *broker = container_of(request->api, struct broker, api);
     struct describe_health_response *out = request->reply;
-    struct health_report *report = request_alloc(request, 1, sizeof *report);
+    struct health_report report = { .broker = broker,
+                                    .request = request,
+                                    .arena = &request->arena };
     if (broker->state < BROKER_SERVING) {
         struct buf reason = { 0 };
         health_explain_wait(broker, &reason);
         out->waiting_for = arena_text(&request->arena, text_part((char *)reason.data, reason.len));
         buf_release(&reason);
     }
-    report->broker = broker;
-    report->request = request;
-    report->arena = &request->arena;
+    out->warnings =
+        request_alloc(request, countof(HEALTH_CHECKS) * 2 * FINDINGS_MAX, sizeof *out->warnings);
+    out->passes = request_alloc(request, countof(HEALTH_CHECKS), sizeof *out->passes);
     for (size_t i = 0; i < countof(HEALTH_CHECKS); i++) {
-        health_run(report, i);
+        health_run(&report, i);
     }
-    out->warnings = report->warnings;
-    out->n_warnings = report->n_warnings;
     if (broker->state == BROKER_SERVING) {
         struct process_usage usage;
         process_usage(&usage);

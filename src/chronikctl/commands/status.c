@@ -28,9 +28,20 @@ struct status {
     struct buf remedies;   /* printed below the table */
     struct buf *fault;     /* gets the first bad check; may be NULL */
     bool is_bad;
+    /* For each node of the view; empty if the node has sent none. */
+    struct describe_health_response *reports;
+    struct buf reported; /* the checks of these that have a row, each between newlines */
 };
 
 enum status_state { STATUS_OK, STATUS_NOTE, STATUS_BAD };
+
+static enum status_state status_state_of(bool is_bad, bool is_noted)
+{
+    if (is_bad) {
+        return STATUS_BAD;
+    }
+    return is_noted ? STATUS_NOTE : STATUS_OK;
+}
 
 /* Adds the row of a check, with the texts in `what` and `next`. */
 static void status_put(struct status *s, const char *check, enum status_state state, int64_t n)
@@ -426,7 +437,8 @@ static void status_check_level(struct status *s)
     status_put(s, "level", may_rise ? STATUS_NOTE : STATUS_OK, may_rise);
 }
 
-/* The checks of DescribeHealth, each with its text for no warning. */
+/* The checks that every node with DescribeHealth makes, each with its text for no warning. The
+ * responses name the others. */
 static const struct {
     const char *check, *fine;
 } STATUS_WARNINGS[] = {
@@ -454,15 +466,13 @@ static void status_count_directories(struct status *s)
 }
 
 /* Shows the node with the busiest event loop. Older releases do not tell their load. */
-static void status_put_load(struct status *s, struct client_call *const *calls)
+static void status_put_load(struct status *s)
 {
     const struct describe_health_response *most = NULL;
     int32_t at = -1;
     for (size_t i = 0; i < s->view.n_nodes; i++) {
-        const struct describe_health_response *health =
-            calls[i] != NULL ? calls[i]->response : NULL;
-        if (health != NULL && health->threads >= 0 &&
-            (most == NULL || health->loop_busy > most->loop_busy)) {
+        const struct describe_health_response *health = &s->reports[i];
+        if (health->threads >= 0 && (most == NULL || health->loop_busy > most->loop_busy)) {
             most = health;
             at = s->view.nodes[i].id;
         }
@@ -480,16 +490,14 @@ static void status_put_load(struct status *s, struct client_call *const *calls)
     status_put(s, "load", STATUS_OK, 0);
 }
 
-/* Adds one check from the warnings of all nodes; a remedy that several give is printed once. */
-static void status_put_warnings(struct status *s, struct client_call *const *calls, size_t check)
+/* Appends the faults, or the notes, that all nodes have for a check, after `n` others. Returns the
+ * new count. A remedy that several nodes give is printed once. */
+static int64_t status_add_warnings(struct status *s, struct text check, bool faults, int64_t n)
 {
-    int64_t n = 0;
     for (size_t i = 0; i < s->view.n_nodes; i++) {
-        const struct describe_health_response *health =
-            calls[i] != NULL ? calls[i]->response : NULL;
-        for (int32_t k = 0; health != NULL && k < health->n_warnings; k++) {
-            const struct describe_health_response_warning *w = &health->warnings[k];
-            if (!text_is(w->check, STATUS_WARNINGS[check].check) || n++ > NAMED_MAX) {
+        for (int32_t k = 0; k < s->reports[i].n_warnings; k++) {
+            const struct describe_health_response_warning *w = &s->reports[i].warnings[k];
+            if (!text_equal(w->check, check) || w->is_fault != faults || n++ > NAMED_MAX) {
                 continue;
             }
             buf_printf(&s->what, n > NAMED_MAX ? "; …" : "%s%.*s", n > 1 ? "; " : "",
@@ -501,12 +509,29 @@ static void status_put_warnings(struct status *s, struct client_call *const *cal
             }
         }
     }
+    return n;
+}
+
+/* Adds the row of a check that the nodes make, unless it has one. */
+static void status_put_reported(struct status *s, struct text check, struct text fine)
+{
+    struct text key = arena_printf(&s->ctl->arena, "\n%.*s\n", TEXT_ARG(check));
+    if (s->reported.len > 0 &&
+        memmem(s->reported.data, s->reported.len, key.data, key.len) != NULL) {
+        return;
+    }
+    buf_printf(&s->reported, "%s", key.data);
+    int64_t n_faults = status_add_warnings(s, check, true, 0);
+    int64_t n = status_add_warnings(s, check, false, n_faults);
     text_hide_controls(s->next.data, s->next.len, "");
-    buf_printf(&s->what, "%s", n == 0 ? STATUS_WARNINGS[check].fine : "");
-    if (n == 0 && strcmp(STATUS_WARNINGS[check].check, "log-directories") == 0) {
+    if (n == 0) {
+        buf_printf(&s->what, "%.*s", TEXT_ARG(fine));
+    }
+    if (n == 0 && text_is(check, "log-directories")) {
         status_count_directories(s);
     }
-    status_put(s, STATUS_WARNINGS[check].check, n > 0 ? STATUS_NOTE : STATUS_OK, n);
+    status_put(s, arena_printf(&s->ctl->arena, "%.*s", TEXT_ARG(check)).data,
+               status_state_of(n_faults > 0, n > 0), n);
 }
 
 /* Apache Kafka and older releases have no DescribeHealth: then these checks are left out. */
@@ -514,6 +539,7 @@ static void status_check_warnings(struct status *s)
 {
     struct client_call **calls = arena_zalloc_array(&s->ctl->arena, s->view.n_nodes, sizeof *calls);
     bool is_known = false;
+    s->reports = ctl_items(s->ctl, s->view.n_nodes, describe_health_response);
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         const struct node_view *node = &s->view.nodes[i];
         if (!node->is_offline && node->error == 0 && node->level >= 0) {
@@ -525,12 +551,22 @@ static void status_check_warnings(struct status *s)
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         const struct describe_health_response *health =
             calls[i] != NULL && calls[i]->error == 0 ? calls[i]->response : NULL;
-        calls[i] = health != NULL && health->error == KAFKA_NONE ? calls[i] : NULL;
-        is_known = is_known || calls[i] != NULL;
+        bool has_report = health != NULL && health->error == KAFKA_NONE;
+        s->reports[i] = has_report ? *health : describe_health_response_default;
+        is_known = is_known || has_report;
     }
-    status_put_load(s, calls);
+    status_put_load(s);
     for (size_t i = 0; is_known && i < countof(STATUS_WARNINGS); i++) {
-        status_put_warnings(s, calls, i);
+        status_put_reported(s, text_of(STATUS_WARNINGS[i].check), text_of(STATUS_WARNINGS[i].fine));
+    }
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct describe_health_response *report = &s->reports[i];
+        for (int32_t k = 0; k < report->n_passes; k++) {
+            status_put_reported(s, report->passes[k].check, report->passes[k].message);
+        }
+        for (int32_t k = 0; k < report->n_warnings; k++) {
+            status_put_reported(s, report->warnings[k].check, text_of(""));
+        }
     }
 }
 
@@ -573,6 +609,7 @@ static bool status_put_checks(struct ctl *ctl, const struct cluster_view *view, 
     buf_release(&s.what);
     buf_release(&s.next);
     buf_release(&s.remedies);
+    buf_release(&s.reported);
     return !s.is_bad;
 }
 

@@ -1,0 +1,44 @@
+/* What a health check uses to add its findings to the report of this node.
+ *
+ * A check is a function in any file of src/broker, with its declaration below and a row in
+ * HEALTH_CHECKS (health.c). It runs on the loop while the node serves, for every DescribeHealth and
+ * every scrape of the metrics, so it reads only memory.
+ *
+ * A message names the node where that matters. A remedy is a plain act, or "what it does: command"
+ * ready to be run. Texts are constants, or lie in the report's arena. */
+#ifndef CHRONIK_SRC_BROKER_ADMIN_HEALTH_REPORT_H
+#define CHRONIK_SRC_BROKER_ADMIN_HEALTH_REPORT_H
+
+#include <chronik/base/arena.h>
+#include <chronik/broker/broker.h>
+
+struct health_report {
+    struct broker *broker;
+    const struct image *image;
+    struct arena *arena;
+
+    /* Private to health.c. */
+    struct request *request; /* NULL: the findings are only counted */
+    const char *check;       /* that is running */
+    int32_t n_notes, n_faults;
+};
+
+/* Something that does no harm yet. The cluster stays "Healthy". */
+void health_note(struct health_report *report, struct text message, struct text remedy);
+
+/* Something that ends "Healthy", and makes `chronikctl status` fail. */
+void health_fault(struct health_report *report, struct text message, struct text remedy);
+
+/* What the check's row says if no node has a note or a fault; at most once per check. Without it, a
+ * check that finds nothing has no row. */
+void health_pass(struct health_report *report, struct text message);
+
+/* Returns true if the reader of the report may learn the topic's name. */
+bool health_may_name(const struct health_report *report, const char *topic);
+
+/* "3 days", "90 minutes": the largest unit of which there are two. */
+const char *health_duration(struct arena *arena, double seconds);
+
+/* ---- the checks outside health.c --------------------------------------------------------------*/
+
+#endif
