@@ -30,6 +30,7 @@ target_link_libraries(work PRIVATE sim_world)
 # of the planted bugs (docs/develop/simulator.md) need more than 800 lives to be noticed.
 set(outside "uv_|io_uring|fsync|fdatasync|recv|sendmsg|epoll|getrandom|SSL_|RAND_")
 chronik_run(sim/linked sh -c "! nm -D $<TARGET_FILE:sim> | grep -E ' U (${outside})'")
+chronik_run(sim/exemptions ${CMAKE_CURRENT_SOURCE_DIR}/exemptions_test)
 set(replayed 20)
 set(lives 900)
 set(ruled 20)
@@ -53,7 +54,7 @@ chronik_run(sim/queue sim --seed 2000000 --seeds ${queued})
 chronik_run(sim/tiered sim --seed 3000000 --seeds ${tiered})
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
-set_tests_properties(sim/power sim/work PROPERTIES LABELS release)
+set_tests_properties(sim/power sim/work sim/exemptions PROPERTIES LABELS release)
 set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/drives sim/queue sim/tiered
   PROPERTIES LABELS "release;sanitized")
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first

@@ -158,7 +158,7 @@ static bool finds_its_place(struct consumer *c, unsigned node, unsigned k,
                             const struct fetch_response_partition *in)
 {
     const struct history_key *key = &c->history->keys[k];
-    if (c->only >= 0 && world->machines[c->only]->drive.harmed) {
+    if (c->only >= 0 && excused(EXEMPT_TABLE_REFETCHED, world->machines[c->only]->drive.harmed)) {
         return true; /* the node repairs its log: the place will be there again */
     }
     if (key->n_names > 0 && in->diverging_epoch.epoch >= 0 &&
@@ -381,7 +381,8 @@ bool consumer_is_done(const struct consumer *c)
 void consumer_drop_unfinished(const struct consumer *c)
 {
     for (unsigned k = 0; k < c->history->n_keys; k++) {
-        if (!reads_from(c, k, (unsigned)c->only) || !is_done(c, k)) {
+        if (!reads_from(c, k, (unsigned)c->only) ||
+            excused(EXEMPT_TABLE_UNFINISHED, !is_done(c, k))) {
             history_has_no_table(c->history, (unsigned)c->only, k);
         }
     }

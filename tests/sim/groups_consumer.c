@@ -183,7 +183,8 @@ static void count_calm_beat(struct member *m, bool has_news)
     bool is_over = true;
     bool ghost_stays = group->has_ghost && group->n_coordinator_loads != world->n_coordinator_loads;
     group->n_coordinator_loads = world->n_coordinator_loads;
-    if (has_news || ghost_stays || !m->in_order || !consumer_member_is_quiet(m)) {
+    if (has_news || !m->in_order || !consumer_member_is_quiet(m) ||
+        excused(EXEMPT_GHOST_MEMBER, ghost_stays)) {
         subscribers_disturb(group);
     }
     m->consumer.n_calm_beats += group->is_writable;

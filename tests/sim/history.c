@@ -210,7 +210,8 @@ static void check_table(const struct history_key *key, unsigned node, bool anew)
     for (unsigned i = 0; i < key->n_names; i++) {
         const struct row *last = &key->rows[i], *found = &key->found[node][i];
         bool deleted = last->offset < 0 || is_tombstone(key, last->value);
-        bool gone = deleted && (found->offset < 0 || (anew && found->offset < last->offset));
+        bool gone = deleted && (found->offset < 0 || excused(EXEMPT_TABLE_REFETCHED,
+                                                             anew && found->offset < last->offset));
         if (found->offset != last->offset && !gone) {
             world_fail("table: n%u has offset %" PRId64 " of %s-%" PRId32 " as the last one of "
                        "name %u; it is %s at %" PRId64,

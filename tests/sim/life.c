@@ -112,6 +112,16 @@ static bool run_until(struct life *life, bool (*done)(struct life *life), uint64
     return !world->failed;
 }
 
+/* The same within the time of liveness, or three times that if the exemption applies. */
+static bool run_slowly_until(struct life *life, bool (*done)(struct life *life),
+                             enum exemption exemption, bool applies, const char *what)
+{
+    uint64_t limit_ns = life->plan.liveness_ns, end_ns = world->now_ns + limit_ns;
+    bool ok = run_until(life, done, applies ? 3 * limit_ns : limit_ns, what);
+    excused(exemption, ok && applies && world->now_ns > end_ns);
+    return ok;
+}
+
 static bool topics_are_there(struct life *life)
 {
     for (unsigned i = 0; i < life->plan.n_topics; i++) {
@@ -179,7 +189,7 @@ static void make_topics(struct life *life)
                                           plan->replication, plan->topic_configs);
         for (unsigned p = 0; p < plan->n_partitions; p++) {
             unsigned key = history_add_key(&life->history, name, (int32_t)p);
-            bool loses = plan->lossy || plan->accept_ns > 0;
+            bool loses = excused(EXEMPT_CLIENTS_LOSE, plan->lossy || plan->accept_ns > 0);
             life->history.keys[key].lossy = loses;
             judge_allow(life->history.judge, key, loses ? KEY_REPLACED : 0);
             life->history.tombstones_expire = plan->tombstones_expire;
@@ -378,7 +388,8 @@ static void raise_dedupe_buffer(struct life *life)
 {
     enum { KEY_BYTES = 27 }; /* an entry at the default load factor */
     if (life->plan.keys_bytes > 0 &&
-        watch_largest_batch(life->watch) > life->plan.keys_bytes / KEY_BYTES) {
+        excused(EXEMPT_DEDUPE_BUFFER,
+                watch_largest_batch(life->watch) > life->plan.keys_bytes / KEY_BYTES)) {
         struct machine *was = machine_enter(life->clients);
         operator_set(&life->client, 0, NULL, "log.cleaner.dedupe.buffer.size", "1048576");
         machine_leave(was);
@@ -413,8 +424,8 @@ static void judge(struct life *life)
         return;
     }
     /* A throttled replica may have 2 MB to copy at 30 KB/s. */
-    uint64_t copy_ns = life->plan.liveness_ns * (life->plan.throttle_bytes > 0 ? 3 : 1);
-    if (!run_until(life, is_whole, copy_ns, "all replicas in sync")) {
+    if (!run_slowly_until(life, is_whole, EXEMPT_THROTTLED, life->plan.throttle_bytes > 0,
+                          "all replicas in sync")) {
         watch_is_whole(life->watch, true);
         return;
     }
@@ -437,7 +448,7 @@ static void judge(struct life *life)
         txns_read(life->txns);
     }
     /* Quotas may slow it down: two readers of 10 MB share 300 KB/s. */
-    if (!run_until(life, all_is_read, 3 * life->plan.liveness_ns, "reading everything")) {
+    if (!run_slowly_until(life, all_is_read, EXEMPT_QUOTA, true, "reading everything")) {
         consumer_explain(life->final);
         if (life->rules != NULL) {
             consumer_explain(life->consumer);
@@ -583,6 +594,7 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
         .faults = life->n_faults,
         .virtual_ns = life->world.now_ns,
     };
+    memcpy(ret_result->excused, life->world.excused, sizeof ret_result->excused);
     memcpy(ret_result->why, life->world.why, sizeof ret_result->why);
     network = NULL;
     store_service_close();

@@ -159,6 +159,7 @@ struct life {
 
 struct life_result {
     bool ok, skipped;
+    bool excused[EXEMPT_COUNT];
     char why[512];
     uint64_t hash, events, acknowledged, reads, faults;
     uint64_t virtual_ns;

@@ -1,7 +1,9 @@
 /* Runs lives: sim [--seed S] [--seeds N] [--seconds T] [--jobs J] [--first] [--twice]
  *                      [--disasters] [--verbose] [--detail]
  *
- * One line for each seed that fails, and a last line with counts; exit code 1 when one has failed.
+ * One line for each seed that fails, one for each exemption, and a last line with counts; exit
+ * code 1 when one has failed.
+ *
  * Lives run in child processes, J at a time, a few dozen lives each: one that crashes is one
  * failure, and nothing it leaves behind matters. */
 #include "life.h"
@@ -15,6 +17,7 @@
 
 struct totals {
     uint64_t lives, bad, events, acknowledged, reads, faults, virtual_ns;
+    uint64_t excused[EXEMPT_COUNT]; /* lives */
 };
 
 struct run {
@@ -96,6 +99,20 @@ static void add(struct totals *totals, const struct life_result *result)
     totals->reads += result->reads;
     totals->faults += result->faults;
     totals->virtual_ns += result->virtual_ns;
+    for (unsigned i = 0; i < EXEMPT_COUNT; i++) {
+        totals->excused[i] += result->excused[i];
+    }
+}
+
+static void print_exemptions(const struct totals *totals)
+{
+    printf("lives that were excused (tests/sim/exemptions.def):\n");
+    for (unsigned i = EXEMPT_NONE + 1; i < EXEMPT_COUNT; i++) {
+        if (totals->excused[i] > 0 || totals->lives > 1) {
+            printf("%8llu  %-20s %s\n", (unsigned long long)totals->excused[i], exemption_name(i),
+                   exemption_text(i));
+        }
+    }
 }
 
 struct child {
@@ -236,6 +253,7 @@ int main(int argc, char **argv)
         run_all(&run, &totals, started);
     }
     double took = now_s() - started;
+    print_exemptions(&totals);
     printf("%llu lives, %llu failed, in %.1f s (%.0f a minute); %.1f virtual s, %llu events, "
            "%llu acknowledged, %llu reads, %llu faults\n",
            (unsigned long long)totals.lives, (unsigned long long)totals.bad, took,

@@ -130,9 +130,11 @@ static void ended(struct machine *machine)
     note("%s ends with code %d", machine->name, node->exit_code);
     bool lacks_room = machine->drive.crammed && node->exit_code == EXIT_STORAGE &&
                       (!node->served || must_stop); /* one that serves goes on */
-    if (node->exit_code != 0 && !machine->drive.harmed && !lacks_room &&
-        !(machine->drive.mounts[0].unmounted && node->exit_code == EXIT_STORAGE) &&
-        !(node->joins_again && node->exit_code == EXIT_CONFIG)) { /* it has asked another cluster */
+    if (node->exit_code != 0 && !excused(EXEMPT_EXIT_FULL_DISK, lacks_room) &&
+        !excused(EXEMPT_EXIT_UNMOUNTED,
+                 machine->drive.mounts[0].unmounted && node->exit_code == EXIT_STORAGE) &&
+        !excused(EXEMPT_EXIT_OTHER_CLUSTER, node->joins_again && node->exit_code == EXIT_CONFIG) &&
+        !excused(EXEMPT_EXIT_FAILED_DISK, machine->drive.harmed)) {
         world_fail("%s ends with code %d, and nothing is wrong with its drive", machine->name,
                    node->exit_code);
     }

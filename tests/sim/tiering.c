@@ -91,7 +91,8 @@ static void tiering_altered(void *arg, const void *response)
     const struct incremental_alter_configs_response *in = response;
     int16_t error = in != NULL ? in->responses[0].error : KAFKA_REQUEST_TIMED_OUT;
     if (error == KAFKA_INVALID_CONFIG &&
-        !text_starts_with(in->responses[0].error_message, BUCKET_UNTRIED)) {
+        !excused(EXEMPT_UNTRIED_BUCKET,
+                 text_starts_with(in->responses[0].error_message, BUCKET_UNTRIED))) {
         world_fail("tiering is refused: %.*s", TEXT_ARG(in->responses[0].error_message));
     }
     op->n_settled += op->is_settling && error == KAFKA_NONE;

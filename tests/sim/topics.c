@@ -28,7 +28,8 @@ static void answered(void *arg, const void *response)
     }
     if (error != KAFKA_REQUEST_TIMED_OUT && error != KAFKA_INVALID_REPLICATION_FACTOR &&
         error != KAFKA_NOT_CONTROLLER &&
-        !text_starts_with(in->topics[0].error_message, BUCKET_UNTRIED)) {
+        !excused(EXEMPT_UNTRIED_BUCKET,
+                 text_starts_with(in->topics[0].error_message, BUCKET_UNTRIED))) {
         world_fail("cannot make topic %s: %s %.*s", maker->topic,
                    kafka_error_name((enum kafka_error)error),
                    TEXT_ARG(in->topics[0].error_message));

@@ -24,9 +24,8 @@ struct txn_seen *seen_begin(struct seen_txns *seen, unsigned writer)
 
 void seen_end(struct txn_seen *txn, enum txn_end end)
 {
-    end = end == TXN_ABORTED && txn->may_be_cut ? TXN_UNKNOWN : end;
     txn->end = end;
-    if (end == TXN_ABORTED && txn->along != 0) {
+    if (end == TXN_ABORTED && txn->along != 0 && !excused(EXEMPT_LATE_COMMIT, txn->may_be_cut)) {
         world_fail("aborted: transaction %u of x%u was aborted, and a reader has seen of it",
                    txn->number, txn->writer);
     }
@@ -49,7 +48,7 @@ static void seen_read(struct seen_txns *seen, struct bytes value, bool final, bo
     }
     struct txn_seen *txn = seen->all[number];
     uint32_t *bits = final ? &txn->final : &txn->along;
-    if (txn->end == TXN_ABORTED || !(txn->asked || txn->may_be_cut)) {
+    if ((txn->end == TXN_ABORTED || !txn->asked) && !excused(EXEMPT_LATE_COMMIT, txn->may_be_cut)) {
         world_fail("%s: a reader has seen record %u of transaction %u of x%u",
                    txn->end == TXN_ABORTED ? "aborted" : "early", index, number, txn->writer);
     } else if ((*bits >> index & 1) != 0 && !again) {

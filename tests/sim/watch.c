@@ -42,6 +42,12 @@ static struct watched *find_partition(struct watch *watch, const struct partitio
     return w;
 }
 
+/* Returns true if the replica is excused for committed records that it lacks. */
+static bool may_lack(const struct watched *w, const struct replica_seen *r)
+{
+    return excused(EXEMPT_DAMAGED_LOG, r->forgiven) || excused(EXEMPT_UNCLEAN_ELECTION, w->lossy);
+}
+
 /* ---- contents ---------------------------------------------------------------------------------*/
 
 struct content_key {
@@ -172,7 +178,8 @@ static void take_recovered(struct watch *watch, void *arg, const struct seen_bat
     if (same) {
         return;
     }
-    if (b->base < t->r->durable_end && i < mirror->n && !t->r->forgiven) {
+    if (b->base < t->r->durable_end && i < mirror->n &&
+        !excused(EXEMPT_DAMAGED_LOG, t->r->forgiven)) {
         world_fail("recovery: %s on n%" PRId32 " has something else at offset %" PRId64, t->w->name,
                    t->node->id, b->base);
     }
@@ -187,7 +194,8 @@ static void check_recovered(struct watch *watch, const struct node *node, struct
     struct taking taking = { node, w, r };
     bool may_be_new = w->moves && !image_has(w->isr, w->n_isr, node->id); /* taken away, and back */
     if (log_durable_end(log) < r->durable_end && log_start_offset(log) <= r->durable_end &&
-        !r->forgiven && !node->machine.drive.rotten && !may_be_new) {
+        !excused(EXEMPT_DAMAGED_LOG, r->forgiven) && !excused(EXEMPT_MOVED_BACK, may_be_new) &&
+        !excused(EXEMPT_ROTTEN_DRIVE, node->machine.drive.rotten)) {
         world_fail("recovery: %s on n%" PRId32 " ends at %" PRId64 ", it was durable up to %" PRId64
                    " (%s)",
                    w->name, node->id, log_durable_end(log), r->durable_end,
@@ -232,9 +240,9 @@ static void check_cut(const struct watched *w, const struct node *node,
                       const struct replica_seen *r, const struct partition *p)
 {
     const struct log *log = p->log;
-    int64_t kept = max_i64(log_end(log), p->role == PARTITION_BECOMING ? r->skips_to : 0);
-    if (kept < w->committed_end && r->end > log_end(log) && !w->lossy && !r->forgiven &&
-        image_has(w->isr, w->n_isr, node->id)) {
+    bool skips = p->role == PARTITION_BECOMING && r->skips_to >= w->committed_end;
+    if (log_end(log) < w->committed_end && image_has(w->isr, w->n_isr, node->id) &&
+        !excused(EXEMPT_LEADER_SKIPS, skips) && !may_lack(w, r)) {
         world_fail("truncation: %s on n%" PRId32 ", which is in sync, is cut at %" PRId64
                    ", committed is %" PRId64 " (by n%" PRId32 ")",
                    w->name, node->id, log_end(log), w->committed_end, w->committed_by);
@@ -247,18 +255,17 @@ static void check_start(const struct watched *w, const struct node *node, struct
                         const struct partition *p)
 {
     const struct log *log = p->log;
-    if (log->first < log->start && p->role == PARTITION_FOLLOWER &&
-        p->following.leader_high_watermark < 0) {
-        return;
-    }
+    bool is_unconfirmed = log->first < log->start && p->role == PARTITION_FOLLOWER &&
+                          p->following.leader_high_watermark < 0;
     bool is_undone = log->first < log->start && r->start <= r->own_start;
-    if (log_start_offset(log) < r->start && !w->lossy && !r->forgiven && !is_undone &&
-        image_has(w->isr, w->n_isr, node->id)) {
+    if (log_start_offset(log) < r->start && image_has(w->isr, w->n_isr, node->id) &&
+        !excused(EXEMPT_START_UNCONFIRMED, is_unconfirmed) && !may_lack(w, r) &&
+        !excused(EXEMPT_START_UNDONE, is_undone)) {
         world_fail("log start: %s on n%" PRId32 ", which is in sync, goes back from %" PRId64
                    " to %" PRId64,
                    w->name, node->id, r->start, log_start_offset(log));
     }
-    if (log_start_is_durable(log)) {
+    if (log_start_is_durable(log) && !is_unconfirmed) {
         r->start = log_start_offset(log);
     }
 }
@@ -271,8 +278,9 @@ static void check_retention(const struct watch *watch, struct watched *w, const 
 {
     const struct log *log = p->log;
     int64_t start = log_start_offset(log), now_ms = sound_wall_ms() + 1000;
-    if (watch->deleted == NULL || start <= w->deleted || log->damage != NULL ||
-        p->following.discard.op != NULL || watch_may_lack_records(w, node)) {
+    if (watch->deleted == NULL || start <= w->deleted ||
+        excused(EXEMPT_DAMAGED_LOG, log->damage != NULL || p->following.discard.op != NULL) ||
+        watch_may_lack_records(w, node)) {
         return;
     }
     if (start > w->committed_end) {
@@ -344,11 +352,11 @@ static int64_t most_before(const struct watched *w, const int64_t *offsets, int3
 static void check_later_leaders(const struct watched *w, const struct node *node, int32_t epoch,
                                 int64_t end)
 {
-    for (size_t i = (size_t)epoch + 1; i < w->n_leaders && !w->lossy; i++) {
+    for (size_t i = (size_t)epoch + 1; i < w->n_leaders; i++) {
         int32_t leader = w->leaders[i];
         const struct replica_seen *r = leader > 0 ? &w->replicas[leader - 1] : NULL;
-        if (r != NULL && max_i64(r->end, r->skips_to) < end && !r->forgiven &&
-            i >= r->lost_epochs) {
+        if (r != NULL && r->end < end && !excused(EXEMPT_LEADER_SKIPS, r->skips_to >= end) &&
+            !may_lack(w, r) && !excused(EXEMPT_DAMAGED_LOG, i < r->lost_epochs)) {
             world_fail("high watermark: %s on n%" PRId32 " is %" PRId64 " in epoch %" PRId32
                        "; n%" PRId32 ", the leader of epoch %zu, ends at %" PRId64,
                        w->name, node->id, end, epoch, leader, i, r->end);
@@ -383,16 +391,13 @@ static void check_has_committed(const struct watched *w, const struct node *node
 {
     int64_t committed = most_before(w, w->committed_in, epoch);
     int64_t deleted = most_before(w, w->deleted_in, epoch);
-    if (w->lossy || r->forgiven) {
-        return;
-    }
-    if (log_start_offset(log) < deleted) {
+    if (log_start_offset(log) < deleted && !may_lack(w, r)) {
         world_fail("election: %s on n%" PRId32 " begins at %" PRId64 ", deleted is %" PRId64
                    " before epoch %" PRId32,
                    w->name, node->id, log_start_offset(log), deleted, epoch);
         return;
     }
-    if (log_end(log) < committed) {
+    if (log_end(log) < committed && !may_lack(w, r)) {
         world_fail("election: %s on n%" PRId32 " ends at %" PRId64 ", committed is %" PRId64
                    " before epoch %" PRId32,
                    w->name, node->id, log_end(log), committed, epoch);
@@ -403,7 +408,8 @@ static void check_has_committed(const struct watched *w, const struct node *node
         const struct seen_batch *b = &w->committed.items[i];
         size_t j = list_find(&r->mirror, b->base);
         if (j < r->mirror.n && r->mirror.items[j].base <= b->base &&
-            (r->mirror.items[j].crc != b->crc || r->mirror.items[j].epoch != b->epoch)) {
+            (r->mirror.items[j].crc != b->crc || r->mirror.items[j].epoch != b->epoch) &&
+            !may_lack(w, r)) {
             world_fail("election: %s on n%" PRId32 " has something else at committed %" PRId64,
                        w->name, node->id, b->base);
         }
@@ -456,8 +462,9 @@ static void check_in_sync(struct watch *watch, struct watched *w, const struct n
     }
     for (unsigned i = 0; i < state->n_isr; i++) {
         const struct replica_seen *r = replica_of(watch, w, state->isr[i]);
-        if (r->durable_end < p->high_watermark && !r->forgiven && !w->lossy &&
-            state->epoch >= r->sound_from && is_still_in_sync(watch, w, state->isr[i])) {
+        if (r->durable_end < p->high_watermark && !may_lack(w, r) &&
+            !excused(EXEMPT_FORMER_MEMBER,
+                     state->epoch < r->sound_from || !is_still_in_sync(watch, w, state->isr[i]))) {
             world_fail("high watermark: %s on n%" PRId32 " is %" PRId64 ", n%" PRId32
                        " is in sync and durable up to %" PRId64,
                        w->name, node->id, p->high_watermark, state->isr[i], r->durable_end);
@@ -562,9 +569,9 @@ static void check_new_state(struct watch *watch, struct watched *w, const struct
     tell_state(w, state);
     w->n_isr = state->n_isr;
     memcpy(w->isr, state->isr, state->n_isr * sizeof *w->isr);
-    for (unsigned i = 0; i < state->n_isr && !w->lossy; i++) {
+    for (unsigned i = 0; i < state->n_isr; i++) {
         const struct replica_seen *r = replica_of(watch, w, state->isr[i]);
-        if (r->durable_end < w->committed_end && !r->forgiven) {
+        if (r->durable_end < w->committed_end && !may_lack(w, r)) {
             world_fail("in-sync set: %s has n%" PRId32 ", durable up to %" PRId64
                        "; committed is %" PRId64 " (by n%" PRId32 ")",
                        w->name, state->isr[i], r->durable_end, w->committed_end, w->committed_by);
@@ -669,9 +676,7 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
         check_assignment(node, p);
     }
     follow_log(watch, node, w, r, p);
-    if (!is_thinned(watch, p->log)) { /* followers of compacted logs learn of fewer batches */
-        watch_producers(w, node, r, p->log);
-    }
+    watch_producers(w, node, r, p->log, is_thinned(watch, p->log));
     watch_coordinator(w, node, r, p);
     follow_role(watch, w, node, r, p);
     watch_remote_replica(w, node, p);

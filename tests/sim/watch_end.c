@@ -149,8 +149,9 @@ static bool log_is_compacted(struct log *log)
         bytes += segment->bytes;
         dirty += end > log->compacted ? segment->bytes : 0;
     }
-    return !log->config.compact || log->damage != NULL ||
-           (double)dirty <= (double)bytes * log->config.min_cleanable_ratio;
+    return !log->config.compact ||
+           (double)dirty <= (double)bytes * log->config.min_cleanable_ratio ||
+           excused(EXEMPT_DAMAGED_AT_END, log->damage != NULL);
 }
 
 int64_t watch_largest_batch(const struct watch *watch)
@@ -395,7 +396,8 @@ static void check_equal(const struct watched *w, int32_t broker, const struct ba
         }
         /* Of either, some may not have been seen: what is read from files only. */
         const struct seen_batch *a = i < mirror->n ? &mirror->items[i] : NULL;
-        if (a != NULL && a->base <= b->last && (a->epoch != b->epoch || a->crc != b->crc)) {
+        if (a != NULL && a->base <= b->last && (a->epoch != b->epoch || a->crc != b->crc) &&
+            !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy)) {
             world_fail("end: %s on n%" PRId32 " has something else at committed offset %" PRId64,
                        w->name, broker, b->base);
             return;
@@ -410,7 +412,7 @@ void watch_finish(struct watch *watch)
         const struct watched *w = watch->partitions[i];
         const struct image_partition *p = image_partition(image, &w->topic, w->index);
         /* Others may have been added a moment ago, with what was never committed. */
-        for (unsigned r = 0; p != NULL && r < p->n_isr && !w->lossy; r++) {
+        for (unsigned r = 0; p != NULL && r < p->n_isr; r++) {
             check_equal(w, p->isr[r], &w->replicas[p->isr[r] - 1].mirror);
         }
     }

@@ -160,7 +160,7 @@ void watch_remote_turn(struct watch *watch, const struct node *node); /* likewis
 bool watch_may_lack_records(const struct watched *w, const struct node *node);
 void watch_remote_replica(struct watched *w, const struct node *node, const struct partition *p);
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,
-                     const struct log *log);
+                     const struct log *log, bool is_thinned);
 void watch_coordinator(struct watched *w, const struct node *node, struct replica_seen *r,
                        const struct partition *p);
 

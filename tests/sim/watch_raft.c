@@ -81,12 +81,12 @@ static void check_image(struct raft_history *history, const struct node *node,
     if (index == seen->applied) {
         return;
     }
-    if (index < seen->applied && meta->caught_up) {
+    if (index < seen->applied && !excused(EXEMPT_METADATA_CATCHES_UP, !meta->caught_up)) {
         world_fail("metadata: n%" PRId32 " goes back from index %" PRIu64 " to %" PRIu64, node->id,
                    seen->applied, index);
     }
     seen->applied = index;
-    if (history == NULL) {
+    if (history == NULL || excused(EXEMPT_METADATA_CATCHES_UP, !seen->is_certain)) {
         return;
     }
     room_for_index(history, index);
@@ -126,5 +126,5 @@ void watch_raft_turn(struct watch *watch, struct node *node)
     /* Until it has caught up, an observer may hear the controller of one history and get the state
      * of another. */
     seen->is_certain = meta->votes || meta->caught_up || watch->n_histories < 2;
-    check_image(seen->is_certain ? history : NULL, node, meta, seen);
+    check_image(history, node, meta, seen);
 }

@@ -38,12 +38,12 @@ static void check_written(void *arg, const struct stored *object)
         name.is_manifest || name.is_leaf) {
         return;
     }
-    if (name.end > w->committed_end && !w->accepts_loss) {
+    if (name.end > w->committed_end && !excused(EXEMPT_ACCEPTED_LOSS, w->accepts_loss)) {
         world_fail("T2: %s has %s, committed is %" PRId64, w->name, object->key, w->committed_end);
     }
     const uint8_t *data = object->data.data;
     size_t at = 24 + 24 * ((size_t)load_be32(data + 8) + load_be32(data + 12)), k = 0;
-    for (; at < object->data.len && !w->lossy && !w->accepts_loss; at += b.raw.len) {
+    for (; at < object->data.len; at += b.raw.len) {
         check(batch_parse(bytes_of(data + at, object->data.len - at), &b) == KAFKA_NONE);
         while (k < w->committed.n && w->committed.items[k].last < b.base_offset) {
             k++;
@@ -51,7 +51,9 @@ static void check_written(void *arg, const struct stored *object)
         const struct seen_batch *known = k < w->committed.n ? &w->committed.items[k] : NULL;
         if (known != NULL && known->base <= b.base_offset &&
             (known->epoch != b.leader_epoch ||
-             (known->crc != 0 && known->crc != b.crc && !w->is_compacted))) {
+             (known->crc != 0 && known->crc != b.crc && !w->is_compacted)) &&
+            !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy) &&
+            !excused(EXEMPT_ACCEPTED_LOSS, w->accepts_loss)) {
             world_fail("T2: %s has something else at committed offset %" PRId64, object->key,
                        b.base_offset);
         }
@@ -137,7 +139,7 @@ static void take_range(struct watched *w, const struct image_remote *range)
         world_fail("T9: the range of %s counts other segments than its manifest has", w->name);
     }
     for (size_t i = manifest_find(manifest, next); i < manifest->n_segments; i++) {
-        if (manifest->segments[i].name.base > next && !w->lossy) {
+        if (manifest->segments[i].name.base > next && !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy)) {
             world_fail("T4: the manifest of %s has a gap at %" PRId64, w->name, next);
         }
         name_object(w, &manifest->segments[i].name);
@@ -172,7 +174,8 @@ void watch_remote_turn(struct watch *watch, const struct node *node)
 
 bool watch_may_lack_records(const struct watched *w, const struct node *node)
 {
-    return w->was_off && w->n_isr > 0 && !image_has(w->isr, w->n_isr, node->id);
+    return excused(EXEMPT_AWAY_WHILE_OFF,
+                   w->was_off && w->n_isr > 0 && !image_has(w->isr, w->n_isr, node->id));
 }
 
 void watch_remote_replica(struct watched *w, const struct node *node, const struct partition *p)
@@ -218,11 +221,21 @@ static bool is_left_over(const struct watched *w, const struct stored *object)
 {
     if (w->is_purged) {
         return object->was_listed ||
-               object->written_ns + LIST_LAG_MAX_MS * NS_PER_MS < w->purged_ns;
+               !excused(EXEMPT_LATE_OBJECT,
+                        object->written_ns + LIST_LAG_MAX_MS * NS_PER_MS >= w->purged_ns);
     }
     uint64_t used_ns = max_u64(object->written_ns, object->unnamed_ns);
     return !object->is_named &&
-           !(is_written_for_ever(w) && used_ns + 30 * NS_PER_S > world->now_ns);
+           !excused(EXEMPT_STILL_WRITTEN,
+                    is_written_for_ever(w) && used_ns + 30 * NS_PER_S > world->now_ns);
+}
+
+static bool is_uploaded(const struct watched *w, const struct partition *p)
+{
+    int64_t end = partition_visible_end(p, true);
+    return w->range.end >= end ||
+           excused(EXEMPT_STILL_WRITTEN, is_written_for_ever(w) && w->range.end >= end / 2) ||
+           excused(EXEMPT_DAMAGED_AT_END, log_damage(p->log) != NULL);
 }
 
 bool watch_bucket_is_settled(const struct watch *watch, bool explain)
@@ -258,8 +271,7 @@ bool watch_bucket_is_settled(const struct watch *watch, bool explain)
         const struct partition *p =
             broker != NULL ? replicas_partition(&broker->replicas, &w->topic, w->index) : NULL;
         if (p == NULL || p->log == NULL || w->range.on_hold || w->range.version == 0 ||
-            (w->range.end < partition_visible_end(p, true) / (is_written_for_ever(w) ? 2 : 1) &&
-             log_damage(p->log) == NULL)) {
+            !is_uploaded(w, p)) {
             is_settled = false;
             if (explain) {
                 note("%s is in the bucket up to %" PRId64 " only", w->name, w->range.end);

@@ -77,10 +77,11 @@ static void judge_given(const struct given *given, enum denied right, struct tex
         const struct watched *w = given->watch->partitions[i];
         const struct replica_seen *r = &w->replicas[given->node];
         uint64_t since_ns = r->denial.since_ns[right];
-        bool loses = w->lossy || drive->harmed; /* then other records may have been there */
         if (since_ns != 0 && text_equal(topic_of(w), topic) &&
             (partition < 0 || partition == w->index) &&
-            (given->asked_ns > since_ns || (!loses && reaches(records, r->denial.end)))) {
+            (given->asked_ns > since_ns ||
+             (reaches(records, r->denial.end) && !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy) &&
+              !excused(EXEMPT_DAMAGED_LOG, drive->harmed)))) {
             world_fail("access: n%u lets a client %s %s, and has denied it since %.6f s",
                        given->node + 1, acl_operation_word(OPERATIONS[right]), w->name,
                        (double)since_ns / 1e9);

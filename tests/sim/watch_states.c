@@ -18,6 +18,7 @@ struct known_state {
     int64_t start;
     uint64_t hash;
     int32_t seen_on;
+    enum exemption exemption; /* why it may differ from others */
 };
 
 static bool is_same_log(const struct map_node *node, const void *arg)
@@ -40,17 +41,24 @@ static const struct seen_batch *last_batch(const struct replica_seen *r, const s
 static void know_state(struct map *states, const struct watched *w, const struct known_state *now,
                        const char *of)
 {
-    struct map_node *found = map_find(states, now->last.crc, is_same_log, now);
+    uint64_t key = hash_u64((uint64_t)now->last.last, (uint64_t)now->start);
+    struct map_node *found = map_find(states, key, is_same_log, now);
     if (found == NULL) {
         struct known_state *known = mem_dup(now, sizeof *now);
-        map_insert(states, &known->node, now->last.crc);
+        map_insert(states, &known->node, key);
         return;
     }
-    const struct known_state *known = container_of(found, struct known_state, node);
-    if (known->hash != now->hash) {
+    struct known_state *known = container_of(found, struct known_state, node);
+    if (known->hash != now->hash && !excused(now->exemption, true) &&
+        !excused(known->exemption, true)) {
         world_fail("%s: %s on n%" PRId32 " does not know what n%" PRId32
                    " knew at the same end, %" PRId64,
                    of, w->name, now->seen_on, known->seen_on, now->last.last + 1);
+    }
+    if (known->exemption != EXEMPT_NONE) {
+        known->hash = now->hash;
+        known->seen_on = now->seen_on;
+        known->exemption = now->exemption;
     }
 }
 
@@ -102,28 +110,35 @@ static int64_t comparable_from(struct watched *w, struct replica_seen *r, const 
 }
 
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,
-                     const struct log *log)
+                     const struct log *log, bool is_thinned)
 {
     const struct seen_batch *last = last_batch(r, log);
     int64_t from = comparable_from(w, r, log);
-    if (world->rested_ms > 0) {
-        return; /* each node forgets producers when it comes to it */
-    }
-    if (node->machine.drive.rotten) {
-        return; /* of a snapshot that has rotted, only the newest batch of each producer is known */
-    }
     if (last == NULL || (r->producers_end == log->end && r->producers_cuts == log->n_truncations)) {
         return;
     }
     r->producers_end = log->end;
     r->producers_cuts = log->n_truncations;
-    const struct known_state now = {
+    struct known_state now = {
         .last = *last,
         .start = from,
         .hash = log->producers != NULL ? hash_of(log->producers, from) : 0,
         .seen_on = node->id,
     };
+    if (is_thinned) {
+        now.exemption = EXEMPT_PRODUCERS_COMPACTED;
+    } else if (world->rested_ms > 0) {
+        now.exemption = EXEMPT_PRODUCERS_EXPIRE;
+    } else if (node->machine.drive.rotten) {
+        now.exemption = EXEMPT_ROTTEN_DRIVE;
+    }
     know_state(&w->producers, w, &now, "producers");
+    if (from > log->first && now.exemption == EXEMPT_NONE) {
+        now.start = log->first;
+        now.hash = log->producers != NULL ? hash_of(log->producers, log->first) : 0;
+        now.exemption = EXEMPT_PRODUCERS_SEEDED;
+        know_state(&w->producers, w, &now, "producers");
+    }
 }
 
 /* ---- coordinators -----------------------------------------------------------------------------*/

@@ -63,6 +63,38 @@ void world_fail(const char *fmt, ...)
     }
 }
 
+/* ---- exemptions -------------------------------------------------------------------------------*/
+
+static const struct {
+    const char *name, *text;
+} EXEMPTIONS[EXEMPT_COUNT] = {
+#define EXEMPTION(name, what, page, words) [EXEMPT_##name] = { #name, what },
+#include "exemptions.def"
+#undef EXEMPTION
+};
+
+const char *exemption_name(enum exemption exemption)
+{
+    return EXEMPTIONS[exemption].name;
+}
+
+const char *exemption_text(enum exemption exemption)
+{
+    return EXEMPTIONS[exemption].text;
+}
+
+bool excused(enum exemption exemption, bool applies)
+{
+    if (!applies || exemption == EXEMPT_NONE) {
+        return false;
+    }
+    if (!world->excused[exemption]) {
+        note("excused by %s: %s", exemption_name(exemption), exemption_text(exemption));
+    }
+    world->excused[exemption] = true;
+    return true;
+}
+
 /* ---- events -----------------------------------------------------------------------------------*/
 
 void event_init(struct event *event, void (*run)(struct event *event))

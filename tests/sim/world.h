@@ -15,6 +15,14 @@ struct machine;
 
 enum { WORLD_MACHINES_MAX = 16, TRACE_LINES = 4096 };
 
+enum exemption {
+    EXEMPT_NONE,
+#define EXEMPTION(name, what, page, words) EXEMPT_##name,
+#include "exemptions.def"
+#undef EXEMPTION
+    EXEMPT_COUNT,
+};
+
 struct trace_line {
     uint64_t at_ns;
     char text[400];
@@ -39,6 +47,7 @@ struct world {
     bool verbose; /* lines go to stderr as well */
     bool detail;  /* and so do those of detail() */
 
+    bool excused[EXEMPT_COUNT];
     bool failed; /* the life is over: something that must hold does not */
     char why[512];
 };
@@ -57,6 +66,13 @@ bool world_step(uint64_t until_ns);
 
 /* Something that must hold does not. The first reason counts. */
 void world_fail(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+
+/* For a check that does not hold: returns `applies`, and then counts the life as excused.
+ * EXEMPT_NONE never applies. */
+bool excused(enum exemption exemption, bool applies);
+
+const char *exemption_name(enum exemption exemption);
+const char *exemption_text(enum exemption exemption);
 
 /* ---- events -----------------------------------------------------------------------------------*/
 
