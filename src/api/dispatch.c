@@ -249,13 +249,27 @@ bool api_is_listed(const struct api *api, const struct image_broker *broker)
     return b != NULL && b->left_ns > 0 && loop_now_ns(api->loop) - b->left_ns < LISTED_S * NS_PER_S;
 }
 
+static bool api_serves_client(const struct request *request, const struct image_broker *broker)
+{
+    return broker != NULL && !broker->fenced && api_endpoint(broker, request->listener) != NULL;
+}
+
 int32_t api_controller(const struct request *request)
 {
     const struct api *api = request->api;
-    int32_t id = meta_controller(api->meta);
-    const struct image_broker *broker = image_broker(meta_image(api->meta), id);
-    bool lacks_listener = broker != NULL && api_endpoint(broker, request->listener) == NULL;
-    return lacks_listener ? api->node_id : id;
+    const struct image *image = meta_image(api->meta);
+    const int32_t preferred[] = { meta_controller(api->meta), api->node_id };
+    for (size_t i = 0; i < countof(preferred); i++) {
+        if (api_serves_client(request, image_broker(image, preferred[i]))) {
+            return preferred[i];
+        }
+    }
+    for (size_t i = 0; i < image_broker_count(image); i++) {
+        if (api_serves_client(request, image_broker_at(image, i))) {
+            return image_broker_at(image, i)->id;
+        }
+    }
+    return api->node_id;
 }
 
 const struct image_topic *api_topic(const struct api *api, const struct uuid *id, struct text name,

@@ -4,6 +4,7 @@
 
 #include <chronik/meta/config.h>
 #include <chronik/meta/features.h>
+#include <errno.h>
 
 enum { DISK_LIMIT = 85 }; /* %, of brokers that have no such setting */
 
@@ -385,6 +386,9 @@ bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_view)
         view.quorum = described->topics->partitions;
     }
     view.controller = view.quorum ? view.quorum->leader_id : view.topics.metadata->controller_id;
+    if (quorum->error == -ETIMEDOUT) {
+        view.controller = -1; /* Metadata names a broker also while there is no controller */
+    }
     cluster_view_add_nodes(ctl, &view, cluster->error == 0 ? cluster->response : NULL);
     cluster_view_count_replicas(ctl, &view);
     cluster_view_query_nodes(ctl, &view);

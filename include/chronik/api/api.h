@@ -118,9 +118,8 @@ void api_broker_changed(struct api *api, const struct image_broker *broker);
  * 5511). */
 bool api_is_listed(const struct api *api, const struct image_broker *broker);
 
-/* Returns the node to which the client should send controller requests: the controller, or this
- * node (which forwards them) if the controller lacks the client's listener. -1: no known
- * controller. */
+/* Returns the node to which the client should send controller requests: the controller if it serves
+ * the client's listener. Else, as during an election, it is a broker that does, and forwards them. */
 int32_t api_controller(const struct request *request);
 
 /* Looks up a topic by id, or by name if the id is zero. Returns NULL if it is unknown, and sets

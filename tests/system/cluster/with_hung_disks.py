@@ -73,7 +73,8 @@ def a_node_whose_disk_hangs_gives_up_its_leaderships(test):
                 if error != NOT_LEADER_OR_FOLLOWER:
                     raise Failed("the next producer was answered with %d" % error)
             for node in others:
-                wait_until(lambda: cluster.metadata(node)["controller"] in others, 20,
+                leader = "kafka_server_raftmetrics_current_leader"
+                wait_until(lambda: int(cluster[node].metrics()[leader]) in others, 20,
                            "another node is the controller")
             test.note("the cluster goes on after %.0f ms", (time.monotonic() - begin) * 1000)
             for partition in led[:2] * 3:
