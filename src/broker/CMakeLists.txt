@@ -26,6 +26,7 @@ chronik_layer(broker
     first_user.c
     lease.c
     log_ends.c
+    readiness.c
     retention.c
     tiering.c
     admin/admin.c

@@ -43,7 +43,7 @@ static void signals_ping_watchdog(struct timer *timer)
     struct signals *signals = container_of(timer, struct signals, watchdog);
     process_notify("WATCHDOG=1");
     process_notify(signals_status(signals->broker));
-    if (signals->broker->state == BROKER_SERVING) {
+    if (signals->broker->state == BROKER_SERVING && !signals->broker->readiness.awaits_vote) {
         process_notify("READY=1"); /* again: the first may have been lost */
     }
     timer_set_in(timer, signals->watchdog_ns / 2);

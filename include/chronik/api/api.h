@@ -119,7 +119,7 @@ void api_broker_changed(struct api *api, const struct image_broker *broker);
 bool api_is_listed(const struct api *api, const struct image_broker *broker);
 
 /* Returns the node to which the client should send controller requests: the controller if it serves
- * the client's listener. Else, as during an election, it is a broker that does, and forwards them. */
+ * the client's listener. Else, as during an election, a broker that does, and forwards them. */
 int32_t api_controller(const struct request *request);
 
 /* Looks up a topic by id, or by name if the id is zero. Returns NULL if it is unknown, and sets

@@ -23,6 +23,7 @@
 #include <chronik/broker/log_ends.h>
 #include <chronik/broker/membership.h>
 #include <chronik/broker/options.h>
+#include <chronik/broker/readiness.h>
 #include <chronik/broker/retention.h>
 #include <chronik/broker/shutdown.h>
 #include <chronik/coord/coord.h>
@@ -68,6 +69,7 @@ struct broker {
     struct membership membership;
     struct lease lease;
     struct fencing fencing;
+    struct readiness readiness;
     struct log_end_reporter log_ends;
     struct broker_retention retention;
     struct cluster_ca ca;

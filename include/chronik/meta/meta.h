@@ -130,6 +130,15 @@ int64_t meta_broker_epoch(const struct meta *meta);
  * Raft promises. */
 struct uuid meta_directory_id(const struct meta *meta);
 
+enum meta_vote {
+    META_VOTE_SETTLED,  /* the node votes, or there are enough voters without it */
+    META_VOTE_EXPECTED, /* the voters are changing, or the single voter may be joined by two more */
+    META_VOTE_MISSING,  /* the group is short of this node's vote, or its members are not known */
+};
+
+/* Returns the state of this node's vote. */
+enum meta_vote meta_own_vote(const struct meta *meta);
+
 /* meta_votes() returns true if the node is a voter, as far as this node knows. meta_voters() gets
  * the voters and returns their number; each address is the one at the node's promotion, and is
  * valid until the next turn. */

@@ -46,7 +46,9 @@ static void admin_readyz(struct broker *broker, struct http_request *request)
     const char *uncertified = server_uncertified(broker->server, &all);
     const char *reason = admin_not_ready_reason(broker, uncertified == NULL || !all);
     reply.status = reason == NULL && r->catch_up.done ? 200 : 503;
-    if (reason == NULL && !r->catch_up.done) {
+    if (reason == NULL && broker->readiness.awaits_vote) {
+        buf_printf(&reply.body, "waiting for its vote on the metadata");
+    } else if (reason == NULL && !r->catch_up.done) {
         buf_printf(&reply.body, "catching up: %" PRIu64 " partitions",
                    r->catch_up.behind.partitions);
     } else {

@@ -234,6 +234,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     timer_init(&broker->membership.save_again, broker->loop, cluster_save_dismissal);
     list_init(&broker->scrapes);
     fencing_init(broker);
+    readiness_init(broker);
     metrics_init(&broker->metrics);
     metrics_init(&broker->cluster_metrics);
     replicas_init(&broker->replicas, loop, broker->diag, -1, &options->settings);

@@ -160,7 +160,7 @@ void broker_stop(struct broker *broker)
     broker_retention_stop(broker);
     cluster_ca_stop(broker);
     fencing_stop(broker);
-    catch_up_stop(&broker->replicas);
+    readiness_stop(broker);
     full_disk_stop(&broker->replicas);
     timer_set_in(&broker->watchdog, limit_ns);
     if (hand_over) {

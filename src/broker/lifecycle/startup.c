@@ -83,9 +83,8 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
     broker_retention_start(broker);
     log_serving(broker);
     features_changed(broker);
-    process_notify("READY=1");
     fencing_start(broker);
-    catch_up_start(&broker->replicas);
+    readiness_start(broker);
     backup_writer_start(broker);
     log_ends_report_soon(broker); /* partitions may have become undecided meanwhile */
 }

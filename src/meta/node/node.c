@@ -147,8 +147,8 @@ static void meta_node_work(struct loop_task *task)
         meta_requests_work(meta);
     }
     if (meta_runs(meta)) {
-        meta_reconfig_work(meta);
         meta_feeds_work(meta);
+        meta_reconfig_work(meta);
     }
 }
 

@@ -2,7 +2,9 @@
  * none that is drained or removed, and a replacement for a voter that stays away.
  *
  * It periodically describes the servers to reconfig_next() (chronik/raft/reconfig.h), and makes the
- * one change that this returns. It keeps no state, so the next controller simply continues.
+ * one change that this returns. It keeps no plan, so the next controller simply continues. A set
+ * between two changes may tolerate no failure, so each further change follows as soon as Raft
+ * allows it.
  *
  * What can go wrong: a voter has just gone and may return, or is silent and may be alive. A change
  * needs the other voters, so none is made until that voter is heard or has been away for
@@ -79,14 +81,15 @@ static void voter_plan_add_member(const struct meta *meta, struct voter_plan *k,
     uint64_t replace_ns = ms_to_ns(config_number(&layers, SETTING_CHRONIK_VOTER_REPLACE_MS));
     struct reconfig_server *s = &k->servers[k->n++];
     bool votes = member->role == RAFT_MEMBER_VOTER;
+    uint64_t match = raft_node_match(meta->replica.node, member->id);
     *s = (struct reconfig_server){
         .id = member->id,
         .member = true,
         .role = member->role,
         .leads = member->id == meta->replica.config.id,
         .lost = meta_member_is_lost(meta, member),
-        .caught_up = raft_node_match(meta->replica.node, member->id) + LAG_MAX >=
-                     raft_node_last(meta->replica.node),
+        .caught_up = match >= raft_node_members_index(meta->replica.node) &&
+                     match + LAG_MAX >= raft_node_last(meta->replica.node),
     };
     describe_node(meta, node, s);
     k->n_voters += votes;
@@ -184,6 +187,10 @@ static void log_reconfig_step(const struct meta *meta, const struct reconfig_ser
 static bool reconfig_take_step(struct meta *meta)
 {
     struct voter_plan k = { 0 };
+    if (!meta_runs(meta) || !meta->role.ready || image_level(meta->image) < LEVEL_OF_VOTERS ||
+        !raft_node_members_committed(meta->replica.node)) {
+        return false;
+    }
     k.n_members = raft_node_members(meta->replica.node, k.members);
     k.servers = mem_zalloc_array(k.n_members + meta->peers.n, sizeof *k.servers);
     for (size_t i = 0; i < k.n_members; i++) {
@@ -200,6 +207,7 @@ static bool reconfig_take_step(struct meta *meta)
     if (!k.waits) {
         step = reconfig_next(k.servers, k.n, voters_wanted(meta, &k));
     }
+    meta->voters.is_changing &= k.n_members > k.n_voters;
     if (step.action != RECONFIG_NONE) {
         const struct reconfig_server *s = &k.servers[step.server];
         int error = step.action == RECONFIG_TRANSFER
@@ -210,6 +218,7 @@ static bool reconfig_take_step(struct meta *meta)
         if (error == 0) {
             log_reconfig_step(meta, s, step.action);
         }
+        meta->voters.is_changing = error == 0 && step.action != RECONFIG_TRANSFER;
         meta_after_raft(meta, error);
     }
     free(k.servers);
@@ -219,9 +228,7 @@ static bool reconfig_take_step(struct meta *meta)
 static void voter_reconfig_tick(struct timer *timer)
 {
     struct meta *meta = container_of(timer, struct meta, reconfig);
-    bool may = meta_runs(meta) && meta->role.ready && image_level(meta->image) >= LEVEL_OF_VOTERS &&
-               raft_node_members_committed(meta->replica.node);
-    bool more = may && reconfig_take_step(meta);
+    bool more = reconfig_take_step(meta);
     timer_set_in(timer, (more ? CHECK_BUSY_MS : CHECK_IDLE_MS) * NS_PER_MS);
 }
 
@@ -234,8 +241,49 @@ void meta_reconfig_work(struct meta *meta)
 {
     bool keeps = meta->role.leads && meta->transport != NULL && meta->peers.n > 1;
     if (!keeps) {
+        meta->voters.is_changing = false;
         timer_cancel(&meta->reconfig);
-    } else if (!timer_is_set(&meta->reconfig)) {
+    } else if (!timer_is_set(&meta->reconfig) ||
+               (meta->voters.is_changing && reconfig_take_step(meta))) {
         timer_set_in(&meta->reconfig, CHECK_BUSY_MS * NS_PER_MS);
     }
+}
+
+/* ---- a node's own vote ------------------------------------------------------------------------*/
+
+/* Returns true if enough brokers serve for three voters. Some may have process.roles=broker, which
+ * only the controller learns. */
+static bool voters_may_grow(const struct meta *meta)
+{
+    struct config_layers layers = controller_layers(&meta->controller);
+    unsigned n = 0;
+    for (size_t i = 0; i < image_broker_count(meta->image); i++) {
+        const struct image_broker *b = image_broker_at(meta->image, i);
+        n += !b->fenced && !is_unwanted(meta->image, b->id);
+    }
+    return reconfig_voter_target(n, 1) > 1 && config_number(&layers, SETTING_CHRONIK_VOTERS) != 1;
+}
+
+enum meta_vote meta_own_vote(const struct meta *meta)
+{
+    if (!meta->voters.may_vote || meta->transport == NULL ||
+        image_level(meta->image) < LEVEL_OF_VOTERS || is_unwanted(meta->image, meta->node_id)) {
+        return META_VOTE_SETTLED;
+    }
+    struct raft_member members[RAFT_MEMBERS_MAX];
+    size_t n_members = meta_members(meta, members), n_voters = 0;
+    bool is_listed = false; /* as a standby, or with the replica that it has lost */
+    for (size_t i = 0; i < n_members; i++) {
+        n_voters += members[i].role == RAFT_MEMBER_VOTER;
+        is_listed |= node_of_raft_id(members[i].id) == meta->node_id;
+    }
+    if (meta->votes) {
+        bool is_halfway = n_voters == 2 && n_members > n_voters;
+        return is_halfway || !raft_node_members_committed(meta->replica.node) ? META_VOTE_EXPECTED
+                                                                              : META_VOTE_SETTLED;
+    }
+    if (n_voters == 1) {
+        return voters_may_grow(meta) ? META_VOTE_EXPECTED : META_VOTE_SETTLED;
+    }
+    return is_listed || n_voters < 3 ? META_VOTE_MISSING : META_VOTE_SETTLED;
 }

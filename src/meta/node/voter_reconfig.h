@@ -6,7 +6,8 @@
 
 void meta_reconfig_init(struct meta *meta);
 
-/* Starts the periodic check when this node becomes the controller, and stops it afterwards. */
+/* Starts the periodic check when this node becomes the controller, and stops it afterwards.
+ * Continues a series of changes. */
 void meta_reconfig_work(struct meta *meta);
 
 #endif

@@ -384,7 +384,8 @@ def a_node_with_old_metadata_ends_no_other_one(test):
     for _ in range(test.rounds(4)):
         cluster[3].kill()
         lose_disk(test, 2)
-        cluster.start([2])
+        cluster[2].launch()  # it gets no vote while another voter is down
+        wait_until(lambda: "serving cluster=" in cluster[2].output(), 60, "node 2 serves")
         cluster.start([3])
         cluster.wait_for([2])
 

@@ -3,10 +3,13 @@
 
 import os
 import re
+import shutil
+import socket
 
 import kafka_tools
 import wire
 from broker import Failed, Skipped, wait_until
+from cluster import Cluster
 from with_joiners import SECRET, join, replicate
 
 
@@ -58,6 +61,57 @@ def a_dead_voter_is_replaced(test):
     cluster.wait_for_isr("topic", len(cluster.nodes), 60)
     test.write()
     test.check()
+
+
+def a_wiped_node_is_ready_when_it_votes(test):
+    """A rolling restart stops the next node as soon as systemd or /readyz reports this one."""
+    cluster = test.cluster
+    test.begin()
+    wiped = cluster[3]
+    for asks_systemd in (True, False):
+        wiped.kill()
+        shutil.rmtree(wiped.directory)
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            name = "chronikd-test-%d" % wiped.port
+            systemd.bind("\0" + name)
+            systemd.settimeout(60)
+            wiped.inside = ["env", "NOTIFY_SOCKET=@" + name]
+            wiped.launch()
+            if asks_systemd:
+                while systemd.recv(100) != b"READY=1":
+                    pass
+            else:
+                cluster.wait_for([3])
+        cluster[1].kill()
+        wait_until(lambda: cluster.controller() in (2, 3), 30, "two nodes have a controller")
+        cluster.start([1])
+        cluster.wait_for([3])
+        wait_until(lambda: re.search(r"this node votes.* ready[:,] ", wiped.output(), re.S), 30,
+                   "the log has the vote, and then that the node is ready")
+        cluster.wait_for_isr("topic", 3, 60)
+    test.write()
+    test.check()
+
+
+def the_third_node_is_ready_when_three_vote(test):
+    test.cluster = cluster = Cluster(test.work, test.options.binary, ids=(1,), io=test.options.io,
+                                     overrides=SECRET)
+    cluster.start()
+    join(test, 1)
+    join(test, 1)
+    cluster[1].kill()
+    wait_until(lambda: cluster.controller() in (2, 3), 30, "the new nodes have a controller")
+
+
+def metadata_names_a_broker_while_there_is_no_controller(test):
+    cluster = test.cluster
+    cluster.start()
+    cluster[2].kill()
+    cluster[3].kill()
+    wait_until(lambda: cluster.controller() == -1, 30, "there is no controller")
+    seen = cluster.metadata(1)
+    if seen["controller"] not in seen["brokers"]:
+        raise Failed("Metadata says %r" % seen)
 
 
 def kafkas_tools_choose_voters(test):
@@ -113,5 +167,8 @@ log.dirs=%s
 
 ALL = [
     a_dead_voter_is_replaced,
+    a_wiped_node_is_ready_when_it_votes,
+    the_third_node_is_ready_when_three_vote,
+    metadata_names_a_broker_while_there_is_no_controller,
     kafkas_tools_choose_voters,
 ]

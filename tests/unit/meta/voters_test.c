@@ -79,6 +79,23 @@ static void an_observer_votes_in_the_place_of_a_dead_voter(void **state)
     assert_equal_images(k);
 }
 
+static bool observer_is_added(struct cluster *k)
+{
+    struct raft_member members[RAFT_MEMBERS_MAX];
+    size_t n = meta_members(k->nodes[leader_of(k)].c.meta, members);
+    return node_of_raft_id(members[n - 1].id) == ID;
+}
+
+static void a_change_follows_the_previous_one_without_the_timer(void **state)
+{
+    struct cluster *k = *state;
+    begin(k);
+    lose_a_follower(k);
+    assert_true(run_until(k, observer_is_added));
+    timer_set_in(&k->nodes[leader_of(k)].c.meta->reconfig, 3600 * NS_PER_S);
+    assert_true(run_until(k, observer_votes));
+}
+
 /* It hears that its vote is gone, throws its replica away, and waits with a new one. */
 static bool the_dead_one_waits_again(struct cluster *k)
 {
@@ -198,6 +215,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_CLUSTER(an_observer_votes_in_the_place_of_a_dead_voter),
+        WITH_CLUSTER(a_change_follows_the_previous_one_without_the_timer),
         WITH_CLUSTER(three_voters_do_not_become_one),
         WITH_CLUSTER(a_voter_that_comes_back_too_late_has_none),
         WITH_CLUSTER(a_voter_that_comes_back_with_a_higher_term_has_none_either),

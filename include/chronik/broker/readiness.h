@@ -1,0 +1,24 @@
+/* When a serving node reports that it is ready, so that a rolling restart may stop the next one.
+ *
+ * First it has its vote on the metadata, if the cluster needs it: systemd is notified then. After
+ * that its replicas are in sync (chronik/replica/catch_up.h): the log and /readyz say so. */
+#ifndef CHRONIK_BROKER_READINESS_H
+#define CHRONIK_BROKER_READINESS_H
+
+#include <chronik/io/timer.h>
+
+struct broker;
+
+struct readiness {
+    struct timer timer;
+    uint64_t overdue_ns; /* when the wait for the vote is logged, or given up */
+    bool awaits_vote;
+};
+
+void readiness_init(struct broker *broker);
+
+/* Call it when the node begins to serve. */
+void readiness_start(struct broker *broker);
+void readiness_stop(struct broker *broker);
+
+#endif
