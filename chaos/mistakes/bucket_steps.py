@@ -1,0 +1,170 @@
+"""What operators do to buckets, and with restores. Each step needs a site with a store."""
+
+import contextlib
+import dataclasses
+import time
+
+import wire
+
+from . import remedies
+from .clients import LATEST, MOUNTED, VALUE, Unavailable
+from .disk_steps import chosen, stopped
+from .sequence import Layout, Step
+from .site import BUCKET, TIERED, Cluster, Site, attempts
+from .store import Objects, Store
+
+
+def store_of(site: Site) -> Store:
+    assert site.store
+    return site.store
+
+
+def swap_bucket(site: Site, step: Step) -> None:
+    """The URL leads to another bucket: from the next start on, or with an odd variant at once."""
+    machines = chosen(site, step) if step.variant % 2 else stopped(site, step)
+    store_of(site).misled |= {machine.name for machine in machines}
+
+
+def replace_objects(site: Site, objects: Objects) -> None:
+    with site.destroying():
+        store_of(site).objects = objects
+
+
+def empty_bucket(site: Site, step: Step) -> None:
+    site.main.await_uploads()
+    if step.variant % 2 == 0:
+        stopped(site, step)
+    replace_objects(site, {})
+
+
+def back_up_bucket(site: Site, _: Step) -> None:
+    site.main.await_uploads()
+    site.bucket_copy = store_of(site).objects.copy()
+
+
+def older_bucket(site: Site, step: Step) -> None:
+    if site.bucket_copy is not None:
+        site.main.await_uploads()
+        if step.variant % 2 == 0:
+            stopped(site, step)
+        replace_objects(site, site.bucket_copy.copy())
+
+
+def delete_manifests(site: Site) -> None:
+    """Those of the second tiered topic, which is known by the records in its segments."""
+    objects, partitions = store_of(site).objects.copy(), site.main.ledger.partitions
+    prefixes = tuple(key.rpartition("/")[0] + "/m-" for key, data in objects.items()
+                     if "/s-" in key and TIERED[1] + "-0" in map(partitions.get,
+                                                                 VALUE.findall(data)))
+    replace_objects(site, {key: data for key, data in objects.items()
+                           if not key.startswith(prefixes)})
+
+
+def trim(site: Site, _: Step) -> None:
+    """Deletes all records of the first tiered topic on purpose."""
+    site.main.await_uploads()
+    ledger = site.main.ledger
+    with site.main.clients() as clients, contextlib.suppress(Unavailable):
+        values: set[bytes] = set()
+        clients.read(TIERED[0], 0, values)
+        ledger.destroyed |= values
+        clients.call_leader(wire.delete_records, TIERED[0], 0, LATEST)
+    time.sleep(1.5)  # the objects go
+
+
+def mount_topic(site: Site, _: Step) -> None:
+    """A second cluster mounts the first tiered topic, and runs from now on."""
+    if len(site.clusters) == 1:
+        site.main.await_uploads()
+        url = store_of(site).url
+        reader = Cluster(site, "reader", Layout(), {"chronik.remote": url})
+        reader.start()
+        for _attempt in attempts(2):
+            if reader.ctl("topic", "mount", url, TIERED[0], "--as", MOUNTED,
+                          "--cluster-id=" + site.main.id).returncode == 0:
+                break
+
+
+# ---- restores ------------------------------------------------------------------------------------
+
+
+def has_backup(site: Site) -> bool:
+    site.main.await_uploads()
+    return store_of(site).has_backup(site.main.id)
+
+
+def begin_restore(site: Site, nodes: int, *flags: str, has_settings: bool = True) -> Cluster:
+    """New machines get the manual's command. They owe all of the old cluster's records that the
+    bucket has."""
+    old, url = site.main, store_of(site).url
+    settings = {name: value for name, value in old.settings.items()
+                if has_settings and name != "cluster.id"}
+    new = Cluster(site, "restored", dataclasses.replace(old.layout, nodes=nodes),
+                  {**settings, "chronik.remote": url})
+    copies = old.copies()
+    new.ledger.partitions = {value: old.ledger.partitions[value] for value in old.ledger.owed()
+                             if value not in copies or BUCKET in copies[value]}
+    for machine in new.machines:
+        machine.once = ["--restore", url, "--yes", *flags]
+    return new
+
+
+def take_over(site: Site, new: Cluster) -> None:
+    new.start()
+    remedies.follow(new)
+    site.main.scrap()
+    site.main = new
+    new.id = new.ctl("cluster", "id").stdout.strip()
+
+
+def restore(site: Site, step: Step) -> None:
+    """All machines are lost: with variant 1 their settings too, with 2 one topic's manifests."""
+    if has_backup(site):
+        site.main.halt()
+        if step.variant == 2:
+            delete_manifests(site)
+        take_over(site, begin_restore(site, site.main.layout.nodes, "--take",
+                                      has_settings=step.variant != 1))
+
+
+def restore_beside(site: Site, _: Step) -> None:
+    """The original runs on for a while."""
+    if has_backup(site):
+        new = begin_restore(site, 1, "--take")
+        new.start()
+        remedies.follow(new)
+        site.main.use()
+        take_over(site, new)
+
+
+def delete_topics(cluster: Cluster) -> None:
+    if cluster.serving():
+        cluster.ctl("topic", "delete", *TIERED, "--yes")
+        time.sleep(2)  # the objects go, if the cluster takes them for its own
+
+
+def drill(site: Site, step: Step) -> None:
+    """A restore without --take is tried, cleaned up and thrown away."""
+    if has_backup(site):
+        copy = begin_restore(site, 1, has_settings=step.variant != 1)
+        copy.start()
+        remedies.follow(copy)
+        delete_topics(copy)
+        copy.scrap()
+
+
+def restore_twice(site: Site, _: Step) -> None:
+    """Two machines get the same command, without --peers. The one that the bucket does not name as
+    the owner is cleaned up and thrown away."""
+    if has_backup(site):
+        site.main.halt()
+        both = [begin_restore(site, 1, "--take") for _ in range(2)]
+        for cluster in both:
+            cluster.launch()
+        for cluster in both:
+            cluster.start()
+        owner = store_of(site).objects.get(site.main.id + "/owner", b"").decode()
+        both.sort(key=lambda one: bool(one.serving()) and one.ctl("cluster", "id").stdout in owner)
+        delete_topics(both[0])
+        both[0].scrap()
+        take_over(site, both[1])

@@ -1,0 +1,219 @@
+"""An operator who does what the messages say, and nothing else.
+
+Commands and flags are taken as printed. ACTS has the sentences that ask for work on a machine. An
+act returns False if it is impossible or done already; then the next remedy has its turn."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from .judge import Message, Observation, check_cure, check_health, check_records
+from .machine import Machine
+from .site import Cluster
+
+ADVICE = ("copies", "restorable", "level", "disk-growth", "clients", "reassigning", "balance",
+          "spare-replicas")
+LOSSY = re.compile(r"--accept-loss|--unclean|--restore-partial|stray drop|topic trim|"
+                   r"partition repair|drop-strays|remote accept")
+READ_ONLY = re.compile(r"chronikctl (status|balance|\w+ (list|describe|quorum|check|audit|key))")
+RUNS_MAX = 2  # of one remedy
+REMEDIES_MAX = 60
+
+
+@dataclass
+class Remedy:
+    cluster: Cluster
+    message: Message
+    match: re.Match[str]
+    act: Callable[[Remedy], bool]
+
+    def is_lossy(self) -> bool:
+        return LOSSY.search(self.match[0]) is not None
+
+    def named_slots(self) -> list[tuple[Machine, int]]:
+        return [(machine, slot) for machine in self.cluster.machines for slot in machine.disks
+                if self.message.has_word(machine.mount_point(slot))]
+
+    def machines(self) -> list[Machine]:
+        """Those that the message comes from or names; otherwise all."""
+        ids = {self.message.node} if self.message.node else {
+            int(node) for node in re.findall(r"node (\d)", self.message.text)}
+        return [machine for machine in self.cluster.machines if machine.node_id in ids or not ids]
+
+
+def run_commands(remedy: Remedy) -> bool:
+    commands = [command for command in remedy.match[0].split("; ") if not READ_ONLY.match(command)]
+    if not commands or not remedy.cluster.serving():
+        return False
+    for command in commands:
+        done = remedy.cluster.ctl(*shlex.split(command)[1:])
+        if "there is no terminal: add --yes" in done.stderr:
+            done = remedy.cluster.ctl(*shlex.split(command)[1:], "--yes")
+        remedy.cluster.site.log("  exit code %d: %s" % (done.returncode,
+                                                        (done.stdout + done.stderr).strip()))
+    return True
+
+
+def add_flags(remedy: Remedy, *flags: str) -> bool:
+    """All nodes of a restore have the same flags."""
+    machines = remedy.cluster.machines if "--restore" in flags[0] else remedy.machines()
+    machines = [machine for machine in machines if flags[0] not in machine.once]
+    for machine in machines:
+        machine.halt(True)
+        machine.once = [*machine.once, *flags]
+    return bool(machines)
+
+
+def start_with_flag(remedy: Remedy) -> bool:
+    return add_flags(remedy, remedy.match[1])
+
+
+def name_cluster(remedy: Remedy) -> bool:
+    return add_flags(remedy, "--restore-cluster", remedy.cluster.site.main.id)
+
+
+def start_nodes(remedy: Remedy) -> bool:
+    """Those that are switched off, or have ended."""
+    machines = [machine for machine in remedy.cluster.machines if not machine.alive()]
+    for machine in machines:
+        machine.halt()
+        machine.is_switched_off = False
+    return bool(machines)
+
+
+def restart_nodes(remedy: Remedy) -> bool:
+    for machine in remedy.machines():
+        machine.halt(True)
+    return True
+
+
+def mount_disks(remedy: Remedy) -> bool:
+    """A disk that is in the wrong place changes places with the one in its own."""
+    wanted = [machine.disks[slot] for machine, slot in remedy.named_slots()]
+    wrong = [(machine, slot) for machine in remedy.cluster.machines
+             for slot, disk in machine.disks.items() if machine.mounted.get(slot) is not disk and
+             (disk in wanted or machine.mounted.get(slot) in wanted)]
+    for machine, slot in wrong:
+        machine.halt(True)
+        machine.attach(slot, machine.disks[slot])
+    return bool(wrong)
+
+
+def list_directories(remedy: Remedy) -> bool:
+    missing = [(machine, slot) for machine, slot in remedy.named_slots()
+               if slot not in machine.log_dirs and slot <= remedy.cluster.layout.disks]
+    for machine, slot in missing:
+        machine.halt(True)
+        machine.log_dirs.insert(slot - 1, slot)
+    return bool(missing)
+
+
+def bring_back(remedy: Remedy) -> bool:
+    return mount_disks(remedy) or list_directories(remedy)
+
+
+def replace_disks(remedy: Remedy) -> bool:
+    frozen = [(machine, slot) for machine in remedy.machines()
+              for slot, disk in machine.disks.items() if disk.frozen]
+    for machine, slot in frozen:
+        machine.halt()
+        with remedy.cluster.site.destroying():
+            machine.install(slot)
+    return bool(frozen)
+
+
+def free_space(remedy: Remedy) -> bool:
+    fillers = [path for machine in remedy.machines() for path in machine.fillers()]
+    for path in fillers:
+        os.unlink(path)
+    return bool(fillers)
+
+
+def correct_bucket(remedy: Remedy) -> bool:
+    cluster, store = remedy.cluster, remedy.cluster.site.store
+    if store is None:
+        return False
+    wrong = [machine for machine in cluster.machines
+             if machine.name in store.misled or "chronik.remote" not in machine.settings]
+    for machine in wrong:
+        machine.halt(True)
+        machine.settings["chronik.remote"] = store.url
+        store.misled.discard(machine.name)
+    return bool(wrong)
+
+
+COMMAND = r"chronikctl [^;)`\n]+?(?=[;)`\n]|[.,] |$)"
+ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
+    (r"%s(; %s)*" % (COMMAND, COMMAND), run_commands),
+    (r"(?:once|them up) with (--[a-z-]+)", start_with_flag),
+    (r"name one with --restore-cluster", name_cluster),
+    (r"\bstart (node|the nodes|(the )?voters)|start again|a leader of the metadata", start_nodes),
+    (r"restart (the )?node", restart_nodes),
+    (r"disk mounted\?|mount (the|its) disk|belongs to another node", mount_disks),
+    (r"(bring|put) (it|that) back", bring_back),
+    (r"replace (its|the) disk|the disk hangs", replace_disks),
+    (r"free space|No space left", free_space),
+    (r"chronik\.remote\b(?!\.)", correct_bucket),
+]
+
+
+def printed(cluster: Cluster, seen: Observation) -> Iterator[Remedy]:
+    """Yields the remedies of refusals, of `status`, and of the logs that `status` refers to, each
+    in the printed order."""
+    logged = [Message(line, node=machine.node_id) for machine in cluster.machines
+              if any("node %d; its log" % machine.node_id in one.text for one in seen.messages)
+              for line in machine.logged("error")]
+    for message in seen.messages + logged:
+        if message.check not in ADVICE:
+            remedies = [Remedy(cluster, message, match, act) for pattern, act in ACTS
+                        for match in re.finditer(pattern, message.text, re.IGNORECASE)]
+            yield from sorted(remedies, key=lambda remedy: remedy.match.start())
+
+
+def run_first(remedies: list[Remedy], seen: Observation, done: list[str]) -> bool:
+    for remedy in remedies:
+        cluster, message = remedy.cluster, remedy.message
+        name = "[%s] %s" % (message.check or message.node, remedy.match[0])
+        if done.count(name) < RUNS_MAX and remedy.act(remedy):
+            cluster.site.log("  remedy " + name)
+            done.append(name)
+            if remedy.is_lossy():
+                cluster.ledger.note_flag(message, seen)
+            return True
+    return False
+
+
+def follow(cluster: Cluster, gives_up: bool = False) -> None:
+    """Runs remedies until the cluster is cured, or raises a Violation. A remedy that loses records
+    has its turn when no other one has been left for a while; with `gives_up` it comes first."""
+    patience = cluster.site.options.patience
+    done: list[str] = []
+    acted_at, pause = time.monotonic(), 0.1
+    cluster.probed.clear()
+    while True:
+        idle = time.monotonic() - acted_at
+        seen = cluster.observe()
+        violation = (check_records(cluster.ledger, seen) or check_health(seen) or
+                     check_cure(cluster.ledger, seen))
+        is_down = not any(machine.alive() for machine in cluster.machines)
+        may_lose = violation and (gives_up or is_down or idle > patience / 6)
+        remedies = [one for one in printed(cluster, seen) if may_lose or not one.is_lossy()]
+        remedies.sort(key=lambda remedy: remedy.is_lossy() != gives_up)
+        if len(done) < REMEDIES_MAX and run_first(remedies, seen, done):
+            if cluster.is_blank():
+                return
+            cluster.start()
+            cluster.probed.clear()
+            acted_at, pause = time.monotonic(), 0.3
+        elif violation is None:
+            cluster.ledger.note_cure(seen)
+            return
+        elif idle > patience or is_down:
+            raise violation
+        time.sleep(pause)
+        pause = min(pause * 2, 1.5)

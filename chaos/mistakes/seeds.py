@@ -1,0 +1,94 @@
+"""Runs sequences in parallel, each in a process with mounts of its own, and shrinks failures."""
+
+import argparse
+import functools
+import itertools
+import multiprocessing
+import os
+import shutil
+import signal
+import sys
+from dataclasses import replace
+
+from broker import Failed
+
+from . import trial
+from .sequence import Sequence, shrink
+
+
+def parse_sequence(text: str) -> Sequence:
+    try:
+        sequence = Sequence.parse(text)
+    except (TypeError, ValueError) as error:
+        raise argparse.ArgumentTypeError(str(error)) from error
+    for step in sequence.steps:
+        if step.name not in trial.KINDS:
+            raise argparse.ArgumentTypeError("no step %s; there are %s" % (
+                step.name, ", ".join(trial.KINDS)))
+    return sequence
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    group = parser.add_argument_group("operators' mistakes")
+    group.add_argument("--operator", action="store_true",
+                       help="draw mistakes, and follow the printed remedies (needs root)")
+    group.add_argument("--seeds", type=int, default=1, metavar="N", help="from --seed on")
+    group.add_argument("--replay", type=parse_sequence, action="append", metavar="SEQUENCE",
+                       help="run this sequence instead of a seed's; may be repeated")
+    group.add_argument("--jobs", type=int, default=4 * (os.cpu_count() or 1), metavar="N",
+                       help="sequences at a time; they mostly wait")
+    group.add_argument("--no-shrink", action="store_true", help="report failures as drawn")
+    group.add_argument("--patience", type=float, default=20, metavar="SECONDS",
+                       help="the time after a step or a remedy within which the rules have to hold")
+    group.add_argument("--ctl", help="a chronikctl; without it, that of the daemon's build")
+
+
+def run_one(options: argparse.Namespace, job: tuple[str, Sequence]) -> tuple[bool, str]:
+    """Returns whether the sequence has passed, and the report."""
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent sends SIGTERM then
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # thaws and unmounts on the way out
+    name, sequence = job
+    work = os.path.join(options.work, name)
+    failure = trial.run(options, sequence, work)
+    if failure is None:
+        if not options.replay:
+            shutil.rmtree(work)
+        return True, "%s passed: %s" % (name, sequence)
+    violation, n_begun = failure
+    numbers = itertools.count(1)
+    kept = work
+
+    def fails(candidate: Sequence) -> bool:
+        nonlocal violation, kept
+        path = "%s.%d" % (work, next(numbers))
+        found = trial.run(options, candidate, path)
+        if found is None or found[0].kind != violation.kind:
+            shutil.rmtree(path)
+            return False
+        violation, kept = found[0], path
+        return True
+
+    shortest = replace(sequence, steps=sequence.steps[:n_begun])
+    if not options.no_shrink:
+        shortest = shrink(shortest, fails)
+    return False, "%s FAILED: %.400s\n    chaos/run --operator --replay '%s'\n    %s/transcript" % (
+        name, " ".join(str(violation).replace(kept + "/", "").split()), shortest, kept)
+
+
+def run(options: argparse.Namespace, _: object) -> str:
+    options.ctl = options.ctl or os.path.abspath(
+        os.path.join(options.binary, "..", "..", "chronikctl", "chronikctl"))
+    if options.replay:
+        jobs = [("replay-%d" % i, sequence) for i, sequence in enumerate(options.replay, 1)]
+    else:
+        first = int(options.seed)
+        jobs = [("seed-%d" % seed, trial.draw(str(seed)))
+                for seed in range(first, first + options.seeds)]
+    n_failed = 0
+    with multiprocessing.Pool(min(options.jobs, len(jobs)), maxtasksperchild=1) as pool:
+        for has_passed, report in pool.imap_unordered(functools.partial(run_one, options), jobs):
+            print(report, flush=True)
+            n_failed += not has_passed
+    if n_failed:
+        raise Failed("%d of %d sequences broke a rule" % (n_failed, len(jobs)))
+    return "%d sequences kept the three rules" % len(jobs)

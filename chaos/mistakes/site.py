@@ -1,0 +1,311 @@
+"""What an operator has: clusters, a bucket, and copies of both; and how each is observed."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import glob
+import itertools
+import json
+import os
+import pathlib
+import re
+import subprocess
+import time
+from argparse import Namespace
+from collections.abc import Callable, Iterator
+
+from .clients import GROUPS, LATEST, MOUNTED, NOT_COPIED, VALUE, Clients, Unavailable
+from .judge import (UNRELATED_CHECKS, Copies, Ledger, Message, Observation, Place, Violation,
+                    check_health, check_records)
+from .machine import Hardware, Machine
+from .sequence import Layout
+from .store import Objects, Store
+
+BUCKET = Place(("bucket", "chronik.remote"))
+TIERED = ("archive", "audit")
+AGE_MS = 30 * 24 * 3600 * 1000
+REFUSAL_CODES = (1, 74, 78)
+
+
+def attempts(seconds: float) -> Iterator[None]:
+    """Yields for that long, at growing intervals."""
+    end, pause = time.monotonic() + seconds, 0.03
+    yield
+    while time.monotonic() < end:
+        time.sleep(pause)
+        pause = min(pause * 1.6, 1.5)
+        yield
+
+
+class Site(contextlib.ExitStack):
+    """Use as a context, and call build() in it."""
+
+    hardware: Hardware
+    main: Cluster  # steps act on it
+
+    def __init__(self, options: Namespace, layout: Layout, work: str) -> None:
+        super().__init__()
+        self.options, self.layout, self.work = options, layout, work
+        self.began = time.monotonic()
+        self.store: Store | None = None
+        self.clusters: list[Cluster] = []
+        self.machines: list[Machine] = []
+        self.bucket_copy: Objects | None = None
+        self.numbers = itertools.count(1)
+
+    def build(self) -> None:
+        self.hardware = self.enter_context(Hardware(self.work))
+        if self.layout.bucket != "none":
+            self.store = Store(self.layout.bucket)
+            self.enter_context(self.store)
+        self.callback(self._scrap)
+        settings = {"chronik.remote": self.store.url} if self.store else {}
+        if self.layout.pinned:
+            settings["cluster.id"] = "PinnedByTheOperator00A"
+        if self.layout.aged:
+            settings["log.retention.hours"] = "-1"
+        self.main = Cluster(self, "main", self.layout, settings)
+
+    def _scrap(self) -> None:
+        """Leaves a list of all files and objects for the reader of a failure."""
+        lines = sorted(self.store.objects.copy()) if self.store else []
+        for machine in self.machines:
+            machine.halt()
+            for slot, directory in machine.directories():
+                lines += sorted("%s disk%d %s %d" % (machine.name, slot, path, path.stat().st_size)
+                                for path in pathlib.Path(directory).rglob("*") if path.is_file())
+            machine.scrap()
+        pathlib.Path(self.work, "files").write_text("\n".join(lines) + "\n", encoding="utf-8")
+
+    def log(self, text: str) -> None:
+        with open(os.path.join(self.work, "transcript"), "a", encoding="utf-8") as file:
+            print(time.strftime("%T"), "%5.1f" % (time.monotonic() - self.began),
+                  text.replace(self.work + "/", ""), file=file)
+
+    def new_machine(self, name: str, node: int, layout: Layout) -> Machine:
+        root = os.path.join(self.work, "%s.%d" % (name, node))
+        self.machines.append(Machine(self.hardware, root, self.options.binary, node, layout))
+        return self.machines[-1]
+
+    @contextlib.contextmanager
+    def destroying(self) -> Iterator[None]:
+        """Surrounds the operator's own act, and none of a node."""
+        before = [(cluster, cluster.copies()) for cluster in self.clusters]
+        yield
+        for cluster, copies in before:
+            cluster.ledger.note_step(copies, cluster.copies())
+
+
+class Cluster:
+    def __init__(self, site: Site, role: str, layout: Layout, settings: dict[str, str]) -> None:
+        self.site, self.layout = site, layout
+        self.name = "%s%d" % (role, next(site.numbers))
+        self.settings = settings  # as they should be
+        self.ledger = Ledger()
+        self.id = ""
+        self.wanted: dict[str, tuple[list[list[int]], dict[str, str]]] = {}  # topics to create
+        self.probed: set[str] = set()  # writes and commits that have succeeded in this round
+        self.last_report = ""
+        self.machines = [site.new_machine(self.name, node, layout)
+                         for node in range(1, layout.nodes + 1)]
+        for machine in self.machines:
+            machine.settings = dict(settings)
+            machine.peers = ",".join("%d@127.0.0.1:%d" % (peer.node_id, peer.peer_port)
+                                     for peer in self.machines)
+        site.clusters.append(self)
+
+    def switched_on(self) -> list[Machine]:
+        return [machine for machine in self.machines if not machine.is_switched_off]
+
+    def serving(self) -> list[Machine]:
+        return [machine for machine in self.machines if machine.serves()]
+
+    def is_blank(self) -> bool:
+        """Returns true if the cluster has run, and no node would find a disk of it."""
+        return bool(self.id) and not any(machine.sees_data() for machine in self.switched_on())
+
+    def clients(self) -> Clients:
+        return Clients([machine.port for machine in self.serving()])
+
+    def launch(self, but: Machine | None = None) -> None:
+        """Starts the nodes that the operator has stopped."""
+        for machine in self.switched_on():
+            if machine.process is None and machine is not but:
+                machine.launch()
+
+    def start(self, but: Machine | None = None) -> None:
+        """Like launch(), and gives each node time to serve or to refuse."""
+        self.launch(but)
+        for _ in attempts(self.site.options.patience / 4):
+            if all(machine.serves() for machine in self.machines if machine.alive()):
+                break
+
+    def halt(self) -> None:
+        for machine in self.machines:
+            machine.halt()
+
+    def scrap(self) -> None:
+        for machine in self.machines:
+            machine.scrap()
+        self.site.clusters.remove(self)
+
+    def ctl(self, *words: str) -> subprocess.CompletedProcess[str]:
+        machines = self.serving() or self.machines
+        environment = {"CHRONIK_BROKERS": ",".join(machine.bootstrap for machine in machines),
+                       "HOME": self.site.work, "AWS_ACCESS_KEY_ID": "operator",
+                       "AWS_SECRET_ACCESS_KEY": "unchecked"}
+        try:
+            return subprocess.run([self.site.options.ctl, *words], env=environment, text=True,
+                                  stdin=subprocess.DEVNULL, capture_output=True, check=False,
+                                  timeout=self.site.options.patience)
+        except subprocess.TimeoutExpired:
+            return subprocess.CompletedProcess(words, 1, "", "it did not end")
+
+    # ---- applications ----------------------------------------------------------------------------
+
+    def want_first_topics(self) -> None:
+        nodes = [machine.node_id for machine in self.machines]
+        rings = [nodes[i:] + nodes[:i] for i in range(len(nodes))]
+        self.wanted["clicks"] = [[node] for node in nodes] * self.layout.disks, {}
+        if len(nodes) > 1:
+            self.wanted["orders"] = rings, {}
+            self.wanted["pairs"] = [ring[:2] for ring in rings], {"min.insync.replicas": "1"}
+        for i, topic in enumerate(TIERED if self.site.store else ()):
+            self.wanted[topic] = [rings[i % len(rings)]], {"remote.storage.enable": "true",
+                                                           "local.retention.bytes": "0"}
+
+    def want_new_topic(self) -> None:
+        if nodes := sorted({machine.node_id for machine in self.serving()}):
+            self.wanted["new%d" % next(self.site.numbers)] = [nodes, nodes[::-1]], {}
+
+    def _probe(self, seen: Observation) -> None:
+        def attempt(what: str, request: Callable[[], None], is_repeated: bool = False) -> None:
+            try:
+                if is_repeated or what not in self.probed:
+                    request()
+                    self.probed.add(what)
+            except Unavailable as error:
+                seen.failed_probes.append("%s: %s" % (what, error))
+
+        if self.wanted:
+            with self.clients() as clients:
+                for topic, shape in self.wanted.items():
+                    attempt("create " + topic, functools.partial(clients.create, topic, *shape))
+        age_ms = AGE_MS * self.layout.aged
+        with self.clients() as clients:
+            for topic, index in clients.leaders:
+                self.wanted.pop(topic, None)
+                attempt("read %s-%d" % (topic, index),
+                        functools.partial(clients.read, topic, index, seen.readable), True)
+            own = [(topic, index) for topic, index in clients.leaders
+                   if not topic.startswith(("__", MOUNTED))]
+            for topic, index in own:
+                attempt("write %s-%d" % (topic, index),
+                        functools.partial(clients.write, topic, index, self.ledger, age_ms))
+            for group in GROUPS if own else ():
+                attempt("commit " + group, functools.partial(clients.commit, group, own[0][0]))
+            if clients.first is None or self.wanted:
+                seen.failed_probes.append("metadata: missing or incomplete")
+
+    def await_uploads(self) -> None:
+        """Gives the bucket time to get the records, the manifests and a backup."""
+        for _ in attempts(self.site.options.patience / 4):
+            with self.clients() as clients, contextlib.suppress(Unavailable):
+                if all(clients.offset(topic, 0, NOT_COPIED) == clients.offset(topic, 0, LATEST)
+                       for topic in TIERED if (topic, 0) in clients.leaders):
+                    break
+        time.sleep(0.3)
+
+    # ---- observing -------------------------------------------------------------------------------
+
+    def copies(self) -> Copies:
+        """Searches the bytes of segments and objects. A journal also has bytes of deleted records,
+        so --dump-log reads that."""
+        found: Copies = {}
+
+        def add(data: bytes, place: Place) -> None:
+            for value in VALUE.findall(data):
+                found.setdefault(value, set()).add(place)
+
+        for machine in self.machines:
+            for slot, directory in machine.directories():
+                place = Place((machine.mount_point(slot),), machine.node_id)
+                if os.path.isdir(os.path.join(directory, "journal")):
+                    add(subprocess.run([machine.binary, "--dump-log", directory, "--records"],
+                                       capture_output=True, check=False).stdout, place)
+                for path in glob.glob(os.path.join(directory, "*", "*.log")):
+                    with contextlib.suppress(FileNotFoundError):
+                        if "-delete/" not in path:
+                            add(pathlib.Path(path).read_bytes(), place)
+        if store := self.site.store:
+            for data in [*store.objects.copy().values(), *store.other.copy().values()]:
+                add(data, BUCKET)
+        return found
+
+    def _refusals(self, serving: list[Machine]) -> Iterator[Message]:
+        for machine in self.switched_on():
+            if machine in serving:
+                machine.once = []
+                continue
+            lines = machine.logged("error")
+            if machine.alive():
+                lines = [machine.readiness(), *lines, *machine.logged("warn")[-2:]]
+            elif machine.process.returncode not in REFUSAL_CODES or not lines:
+                raise Violation("rule 2, a node ended without a refusal", "%s, with %d: %s" % (
+                    machine.name, machine.process.returncode, machine.output()[-400:]))
+            yield Message("\n".join(lines), node=machine.node_id)
+
+    def _status(self, seen: Observation) -> None:
+        done = self.ctl("status", "--json", "--timeout", "2s")
+        seen.is_healthy = done.returncode == 0
+        for row in map(json.loads, done.stdout.splitlines()):
+            if "check" not in row:
+                seen.messages.append(Message(row["message"], "error"))
+            elif row["state"] != "ok":
+                text = "%s\n%s" % (row["what"], row["next"] or "")
+                seen.messages.append(Message(text, row["check"], None,
+                                             self._details(row["check"], text)))
+
+    def _details(self, check: str, text: str) -> str:
+        if check == "offline" and "…" in text:
+            with self.clients() as clients:
+                return " ".join("%s-%d" % key for key, node in clients.leaders.items() if node < 0)
+        if re.search(r"chronikctl stray", text):
+            return self.ctl("stray", "list").stdout
+        return ""
+
+    def observe(self) -> Observation:
+        serving = self.serving()
+        seen = Observation(is_serving=bool(serving), messages=list(self._refusals(serving)))
+        if serving:
+            earlier = set(self.ledger.partitions)
+            self._probe(seen)
+            seen.readable |= self.ledger.partitions.keys() - earlier  # the next look reads them
+            self._status(seen)
+        if unreadable := self.ledger.owed() - seen.readable:
+            seen.copies = self.copies()
+        lines = ["  %s: %s; unreadable: %s; failed: %s" % (
+            self.name, "Healthy" if seen.is_healthy else "not healthy",
+            self.ledger.describe(unreadable) if unreadable else "none", seen.failed_probes[:3])]
+        lines += ["[%s] %s" % (message.check or message.node, message.text.replace("\n", " / "))
+                  for message in seen.messages if message.check not in UNRELATED_CHECKS]
+        if (report := "\n        ".join(lines)) != self.last_report:
+            self.site.log(report)
+            self.last_report = report
+        return seen
+
+    def use(self) -> None:
+        """A round of writes and reads. Rules 1 and 3 have to hold within the patience."""
+        self.probed.clear()
+        self.want_new_topic()
+        settled_at = time.monotonic() + 1
+        for _ in attempts(self.site.options.patience):
+            seen = self.observe()
+            violation = check_records(self.ledger, seen) or check_health(seen)
+            if not violation and (seen.is_healthy or not seen.is_serving or
+                                  time.monotonic() > settled_at):
+                return
+            time.sleep(0.1 if seen.is_healthy else 0.5)
+        if violation:
+            raise violation

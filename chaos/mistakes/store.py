@@ -1,0 +1,45 @@
+"""The object store: the tests' S3 server, on which each machine may see another bucket."""
+
+import copy
+import re
+import time
+
+from s3_server import Handler, Refusal, S3Server
+
+Objects = dict[str, bytes]
+
+
+class Store(S3Server):
+    """A machine's access key selects its bucket, so all machines have the same URL. `kind` is
+    "plain"; "locked", which wants a checksum with each write, as S3 with Object Lock does; or
+    "limited", which takes one change of a key a second, as GCS and R2 do."""
+
+    def __init__(self, kind: str) -> None:
+        super().__init__()
+        self.kind = kind
+        self.crc32c = "ignored"  # too slow in Python
+        self.other: Objects = {}  # the wrong bucket
+        self.misled: set[str] = set()  # the access keys that get it
+        self.changed_at: dict[str, float] = {}
+
+    def authenticate(self, request: Handler) -> None:
+        """Signatures have tests of their own, and cost time."""
+
+    def answer(self, request: Handler) -> tuple[object, ...]:
+        has_checksum = any(name in request.headers
+                           for name in ("Content-MD5", "x-amz-checksum-crc32c"))
+        if self.kind == "locked" and request.kind == "PUT" and not has_checksum:
+            raise Refusal(400, "InvalidRequest")
+        if self.kind == "limited" and request.kind in ("PUT", "DELETE"):
+            if time.monotonic() < self.changed_at.get(request.key, 0) + 1:
+                raise Refusal(429, "SlowDown")
+            self.changed_at[request.key] = time.monotonic()
+        view = self
+        key = re.search(r"Credential=([^/]+)", request.headers.get("Authorization", ""))
+        if key and key[1] in self.misled:
+            view = copy.copy(self)
+            view.objects = self.other
+        return S3Server.answer(view, request)
+
+    def has_backup(self, cluster_id: str) -> bool:
+        return any(key.startswith("metadata/%s/" % cluster_id) for key in self.objects.copy())
