@@ -130,3 +130,14 @@ struct text text_visible(struct text t)
     }
     return t;
 }
+
+struct text text_cut_line(struct text *rest)
+{
+    size_t len = 0;
+    while (len < rest->len && rest->data[len] != '\n' && rest->data[len] != '\r') {
+        len++;
+    }
+    bool ends_in_cr = len < rest->len && rest->data[len] == '\r' &&
+                      (len + 1 == rest->len || rest->data[len + 1] != '\n');
+    return text_part(text_cut(rest, ends_in_cr ? '\r' : '\n').data, len);
+}

@@ -30,6 +30,8 @@ int broker_new_bucket(struct loop *loop, const struct options *from, struct diag
         .credentials = tiering_setting(&config, SETTING_CHRONIK_REMOTE_CREDENTIALS, &arena),
         .credentials_endpoint =
             tiering_setting(&config, SETTING_CHRONIK_REMOTE_CREDENTIALS_ENDPOINT, &arena),
+        .addressing = tiering_setting(&config, SETTING_CHRONIK_REMOTE_ADDRESSING, &arena),
+        .headers = tiering_setting(&config, SETTING_CHRONIK_REMOTE_HEADERS, &arena),
         .variable = process_variable,
     };
     struct buf why = { 0 };
@@ -41,6 +43,18 @@ int broker_new_bucket(struct loop *loop, const struct options *from, struct diag
         return EXIT_CONFIG;
     }
     return 0;
+}
+
+int broker_check_bucket(struct loop *loop, const struct options *options, struct diag *diag)
+{
+    const struct config_layers config = options_layers(options);
+    struct bucket *bucket = NULL;
+    if (config_text(&config, SETTING_CHRONIK_REMOTE).len == 0) {
+        return 0;
+    }
+    int exit_code = broker_new_bucket(loop, options, diag, &bucket);
+    bucket_close(bucket);
+    return exit_code;
 }
 
 int broker_open_bucket(struct broker *broker, uint64_t memory)

@@ -13,7 +13,8 @@ enum {
     BUCKET_OTHERS_MAX = 8,
     FOLDER_REQUESTS_MAX = 1, /* a share that hangs must leave threads for other jobs */
     BUCKET_ATTEMPTS = 4,
-    BUCKET_BACKOFF_MS = 100, /* doubles with each failure */
+    BUCKET_BACKOFF_MS = 100,       /* doubles with each failure */
+    BUCKET_RATE_LIMITED_MS = 1000, /* some stores take one write a second for each key */
 };
 
 static void bucket_drop_ref(struct bucket *bucket)
@@ -51,7 +52,7 @@ void bucket_op_fail(struct bucket_op *op, int error, const char *fmt, ...)
         [OP_LIFECYCLE] = "GET ?lifecycle",
         [OP_VERSIONING] = "GET ?versioning",
     };
-    char why[640];
+    char why[1024];
     va_list args;
     va_start(args, fmt);
     vsnprintf(why, sizeof why, fmt, args);
@@ -113,7 +114,8 @@ void bucket_op_attempted(struct bucket_op *op, enum bucket_verdict verdict)
     } else if (verdict == VERDICT_TRANSIENT && ++op->n_failures < BUCKET_ATTEMPTS) {
         uint64_t delay_ns = (BUCKET_BACKOFF_MS * NS_PER_MS) << (op->n_failures - 1), jitter;
         loop_random(bucket->loop, &jitter, sizeof jitter);
-        timer_set_in(&op->backoff, delay_ns / 2 + jitter % delay_ns);
+        uint64_t least_ns = op->is_rate_limited ? BUCKET_RATE_LIMITED_MS * NS_PER_MS : delay_ns / 2;
+        timer_set_in(&op->backoff, least_ns + jitter % delay_ns);
     } else if (verdict == VERDICT_CONTINUE || (op->next_step != NULL && op->next_step(op))) {
         bucket_op_requeue(op);
     } else {

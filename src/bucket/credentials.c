@@ -1,11 +1,13 @@
 /* Finds the keys for a bucket, and renews temporary ones.
  *
+ *     profile        read the shared files                                         INI
  *     web identity   read the token file, POST AssumeRoleWithWebIdentity to STS    XML
  *     container      read the token file if there is one, GET the endpoint         JSON
  *     instance       PUT for a session token, GET the role, GET its keys (IMDSv2)  JSON
  *
  * The first request after half of the keys' lifetime begins a renewal, so an idle bucket sends
- * nothing. The old keys stay in use while renewals fail. Token files are read anew each time. */
+ * nothing. The old keys stay in use while renewals fail. Token files are read anew each time.
+ * A profile does not say when its keys end: it is read again after a few seconds, or a refusal. */
 #include "credentials.h"
 
 #include "http_text.h"
@@ -20,6 +22,7 @@
 enum {
     CREDENTIALS_RESPONSE_MAX = 64 << 10, /* bytes; also of a token file */
     CREDENTIALS_RETRY_MS = 5000,
+    CREDENTIALS_PROFILE_MS = 5000,
     CREDENTIALS_LIFETIME_MIN_MS = 2000, /* for keys that are issued as expired */
 };
 
@@ -30,18 +33,26 @@ struct credentials_fetch {
     const char *token_file;
     int file_error;
     struct buf token;
+    struct aws_profile_source source; /* without a name: no profile is read */
+    struct aws_profile profile;
     unsigned n_responses;
     struct http_call call;
     struct arena arena;
 };
 
-const char *option_or_variable(const char *value, const struct bucket_options *options,
-                               const char *variable)
+static const char *credentials_copy(struct arena *arena, const char *string)
 {
-    if ((value == NULL || value[0] == '\0') && variable != NULL && options->variable != NULL) {
-        value = options->variable(variable);
-    }
-    return value != NULL && value[0] != '\0' ? value : NULL;
+    return string != NULL ? arena_printf(arena, "%s", string).data : NULL;
+}
+
+static struct aws_profile_source credentials_copy_source(struct arena *arena,
+                                                         const struct aws_profile_source *source)
+{
+    return (struct aws_profile_source){
+        .name = credentials_copy(arena, source->name),
+        .config_file = credentials_copy(arena, source->config_file),
+        .credentials_file = credentials_copy(arena, source->credentials_file),
+    };
 }
 
 const char *credentials_describe(const struct credentials *credentials)
@@ -49,6 +60,7 @@ const char *credentials_describe(const struct credentials *credentials)
     static const char *const WORDS[] = {
         [CREDENTIALS_SETTINGS] = "the settings",
         [CREDENTIALS_ENVIRONMENT] = "the environment",
+        [CREDENTIALS_PROFILE] = "a profile",
         [CREDENTIALS_WEB_IDENTITY] = "a web identity",
         [CREDENTIALS_CONTAINER] = "the container's endpoint",
         [CREDENTIALS_INSTANCE] = "the instance metadata",
@@ -187,12 +199,27 @@ static void credentials_responded(struct http_call *call, struct http_response *
     }
 }
 
-static void credentials_read_token(struct job *job)
+static void credentials_read_files(struct job *job)
 {
     struct credentials_fetch *fetch = container_of(job, struct credentials_fetch, job);
     if (fetch->token_file != NULL) {
         fetch->file_error = file_load(fetch->token_file, CREDENTIALS_RESPONSE_MAX, &fetch->token);
     }
+    if (fetch->source.name != NULL) {
+        fetch->profile = aws_profile_load(&fetch->source, &fetch->arena);
+    }
+}
+
+static void credentials_take_profile(struct credentials_fetch *fetch)
+{
+    struct credentials *credentials = fetch->credentials;
+    const char *const *values = fetch->profile.values, *problem = fetch->profile.problem;
+    if (problem == NULL && !credentials_set_keys(credentials, values[AWS_KEY_ACCESS],
+                                                 values[AWS_KEY_SECRET], values[AWS_KEY_TOKEN])) {
+        problem = "its keys have characters that are not printable";
+    }
+    credentials->renew_ns = loop_now_ns(credentials->loop) + CREDENTIALS_PROFILE_MS * NS_PER_MS;
+    credentials_fetch_end(fetch, problem);
 }
 
 static void credentials_ask(struct job *job)
@@ -211,10 +238,13 @@ static void credentials_ask(struct job *job)
     if (fetch->token_file != NULL && (fetch->file_error != 0 || !http_value_is_valid(token))) {
         const char *why = fetch->file_error != 0 ? strerror(-fetch->file_error) : "it has no token";
         credentials_fetch_end(fetch, arena_printf(arena, "%s: %s", fetch->token_file, why).data);
+    } else if (credentials->source == CREDENTIALS_PROFILE) {
+        credentials_take_profile(fetch);
     } else if (credentials->source == CREDENTIALS_WEB_IDENTITY) {
         struct buf form = { 0 };
-        buf_printf(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&"
-                          "RoleSessionName=chronikd&RoleArn=");
+        buf_printf(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleSessionName=");
+        http_put_escaped(&form, text_of(credentials->session));
+        buf_printf(&form, "&RoleArn=");
         http_put_escaped(&form, text_of(credentials->role));
         buf_printf(&form, "&WebIdentityToken=");
         http_put_escaped(&form, token);
@@ -233,22 +263,21 @@ static void credentials_ask(struct job *job)
 bool credentials_prepare(struct credentials *credentials)
 {
     uint64_t now_ns = loop_now_ns(credentials->loop);
-    if (credentials->source >= CREDENTIALS_WEB_IDENTITY && credentials->fetch == NULL &&
+    if (credentials->source >= CREDENTIALS_PROFILE && credentials->fetch == NULL &&
         now_ns >= credentials->renew_ns) {
         struct credentials_fetch *fetch = credentials->fetch = mem_zalloc(sizeof *fetch);
         fetch->credentials = credentials;
         fetch->in_job = true;
-        if (credentials->token_file != NULL) {
-            fetch->token_file = arena_printf(&fetch->arena, "%s", credentials->token_file).data;
-        }
-        job_start(credentials->loop, &fetch->job, credentials_read_token, credentials_ask);
+        fetch->token_file = credentials_copy(&fetch->arena, credentials->token_file);
+        fetch->source = credentials_copy_source(&fetch->arena, &credentials->profile);
+        job_start(credentials->loop, &fetch->job, credentials_read_files, credentials_ask);
     }
     return credentials->fetch == NULL || now_ns < credentials->expires_ns;
 }
 
 bool credentials_reject(struct credentials *credentials, unsigned generation)
 {
-    if (credentials->source < CREDENTIALS_WEB_IDENTITY) {
+    if (credentials->source < CREDENTIALS_PROFILE) {
         return false;
     }
     if (generation == credentials->generation) {
@@ -260,63 +289,98 @@ bool credentials_reject(struct credentials *credentials, unsigned generation)
 
 /* ---- choosing the source ----------------------------------------------------------------------*/
 
-static const char *credentials_copy(struct credentials *credentials, const char *string)
+/* Takes fixed keys. `names` are those of the three values, for messages. Returns what is wrong, or
+ * NULL. */
+static const char *credentials_take_fixed(struct credentials *credentials,
+                                          const char *const names[3], const char *const values[3])
 {
-    return string != NULL ? arena_printf(&credentials->strings, "%s", string).data : NULL;
+    struct arena *arena = &credentials->strings;
+    for (size_t i = 0; i < 3; i++) {
+        struct text value = text_of(values[i]);
+        if (value.len == 0 && i < 2) {
+            return arena_printf(arena, "%s is set: set %s too", names[1 - i], names[i]).data;
+        }
+        for (size_t at = 0; at < value.len; at++) {
+            if (!http_value_is_valid(text_part(value.data + at, 1))) {
+                return arena_printf(arena,
+                                    "character %zu of %s is not printable (0x%02x): remove it",
+                                    at + 1, names[i], (unsigned char)value.data[at])
+                    .data;
+            }
+        }
+    }
+    bool ok = credentials_set_keys(credentials, values[0], values[1], values[2]);
+    return ok ? NULL : "a key or token is longer than 16 KiB";
+}
+
+/* Returns false unless there are both a role and a token file. */
+static bool credentials_choose_identity(struct credentials *credentials, struct s3_env *env,
+                                        const char *region)
+{
+    struct arena *arena = &credentials->strings;
+    const char *role = s3_env_find(env, NULL, "AWS_ROLE_ARN", AWS_KEY_ROLE);
+    const char *file = s3_env_find(env, NULL, "AWS_WEB_IDENTITY_TOKEN_FILE", AWS_KEY_TOKEN_FILE);
+    const char *session = s3_env_get(env, NULL, "AWS_ROLE_SESSION_NAME");
+    if (role == NULL || file == NULL) {
+        return false;
+    }
+    credentials->source = CREDENTIALS_WEB_IDENTITY;
+    credentials->role = credentials_copy(arena, role);
+    credentials->token_file = credentials_copy(arena, file);
+    credentials->session = session != NULL ? credentials_copy(arena, session) : "chronikd";
+    credentials->endpoint =
+        s3_env_get(env, env->options->credentials_endpoint, "AWS_ENDPOINT_URL_STS");
+    if (credentials->endpoint == NULL) {
+        credentials->endpoint =
+            arena_printf(arena, "https://sts.%s.%s", region, aws_domain(region)).data;
+    }
+    return true;
 }
 
 /* Returns what is wrong, or NULL. */
-static const char *credentials_choose(struct credentials *credentials,
-                                      const struct bucket_options *options, const char *region)
+static const char *credentials_choose(struct credentials *credentials, struct s3_env *env,
+                                      const char *region)
 {
-    const char *access = option_or_variable(options->access_key, options, NULL);
-    const char *secret = option_or_variable(options->secret_key, options, NULL), *token = NULL;
-    credentials->source = CREDENTIALS_SETTINGS;
-    if (access == NULL && secret == NULL) {
+    static const char *const SETTINGS[3] = { "chronik.remote.access.key",
+                                             "chronik.remote.secret.key", "" };
+    static const char *const VARIABLES[3] = { "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
+                                              "AWS_SESSION_TOKEN" };
+    const char *keys[3] = { s3_env_get(env, env->options->access_key, NULL),
+                            s3_env_get(env, env->options->secret_key, NULL) };
+    if (keys[0] != NULL || keys[1] != NULL) {
+        credentials->source = CREDENTIALS_SETTINGS;
+        return credentials_take_fixed(credentials, SETTINGS, keys);
+    }
+    for (size_t i = 0; i < countof(keys); i++) {
+        keys[i] = s3_env_get(env, NULL, VARIABLES[i]);
+    }
+    if (keys[0] != NULL || keys[1] != NULL) {
         credentials->source = CREDENTIALS_ENVIRONMENT;
-        access = option_or_variable(NULL, options, "AWS_ACCESS_KEY_ID");
-        secret = option_or_variable(NULL, options, "AWS_SECRET_ACCESS_KEY");
-        token = option_or_variable(NULL, options, "AWS_SESSION_TOKEN");
+        return credentials_take_fixed(credentials, VARIABLES, keys);
     }
-    if (access != NULL || secret != NULL) {
-        return credentials_set_keys(credentials, access, secret, token)
-                   ? NULL
-                   : "an access key and a secret key are both needed, in printable characters";
-    }
-    credentials->role =
-        credentials_copy(credentials, option_or_variable(NULL, options, "AWS_ROLE_ARN"));
-    credentials->token_file = credentials_copy(
-        credentials, option_or_variable(NULL, options, "AWS_WEB_IDENTITY_TOKEN_FILE"));
-    if (credentials->role == NULL || credentials->token_file == NULL) {
-        credentials->source = CREDENTIALS_NONE;
-        return NULL;
-    }
-    credentials->source = CREDENTIALS_WEB_IDENTITY;
-    credentials->endpoint =
-        option_or_variable(options->credentials_endpoint, options, "AWS_ENDPOINT_URL_STS");
-    if (credentials->endpoint == NULL) {
-        credentials->endpoint =
-            arena_printf(&credentials->strings, "https://sts.%s.%s", region, aws_domain(region))
-                .data;
+    /* A named profile may have no keys yet: the program that writes them may start later. */
+    if (!credentials_choose_identity(credentials, env, region) &&
+        (env->names_profile || env->profile.has_credentials)) {
+        credentials->source = CREDENTIALS_PROFILE;
+        credentials->profile = credentials_copy_source(&credentials->strings, &env->source);
     }
     return NULL;
 }
 
-static const char *credentials_choose_container(struct credentials *credentials,
-                                                const struct bucket_options *options)
+static const char *credentials_choose_container(struct credentials *credentials, struct s3_env *env)
 {
-    const char *path = option_or_variable(NULL, options, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
-    const char *token = option_or_variable(NULL, options, "AWS_CONTAINER_AUTHORIZATION_TOKEN");
+    const char *path = s3_env_get(env, NULL, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+    const char *token = s3_env_get(env, NULL, "AWS_CONTAINER_AUTHORIZATION_TOKEN");
     credentials->source = CREDENTIALS_CONTAINER;
-    credentials->endpoint = option_or_variable(options->credentials_endpoint, options,
-                                               "AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    credentials->endpoint =
+        s3_env_get(env, env->options->credentials_endpoint, "AWS_CONTAINER_CREDENTIALS_FULL_URI");
     if (credentials->endpoint == NULL && path != NULL && path[0] == '/') {
         credentials->endpoint =
             arena_printf(&credentials->strings, "http://169.254.170.2%s", path).data;
     }
-    credentials->authorization = credentials_copy(credentials, token);
+    credentials->authorization = credentials_copy(&credentials->strings, token);
     credentials->token_file = credentials_copy(
-        credentials, option_or_variable(NULL, options, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"));
+        &credentials->strings, s3_env_get(env, NULL, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"));
     if (token != NULL && !http_value_is_valid(text_of(token))) {
         return "AWS_CONTAINER_AUTHORIZATION_TOKEN may have only printable characters";
     }
@@ -326,17 +390,17 @@ static const char *credentials_choose_container(struct credentials *credentials,
                  "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI, which ECS and EKS set";
 }
 
-int credentials_init(struct credentials *credentials, const struct bucket_options *options,
-                     const char *region, struct buf *why)
+int credentials_init(struct credentials *credentials, struct s3_env *env, const char *region,
+                     struct buf *why)
 {
-    const char *kind = option_or_variable(options->credentials, options, NULL), *fault = NULL;
+    const char *kind = s3_env_get(env, env->options->credentials, NULL), *fault = NULL;
     if (kind == NULL || strcmp(kind, "auto") == 0) {
-        fault = credentials_choose(credentials, options, region);
+        fault = credentials_choose(credentials, env, region);
     } else if (strcmp(kind, "container") == 0) {
-        fault = credentials_choose_container(credentials, options);
+        fault = credentials_choose_container(credentials, env);
     } else if (strcmp(kind, "instance") == 0) {
-        const char *endpoint = option_or_variable(options->credentials_endpoint, options,
-                                                  "AWS_EC2_METADATA_SERVICE_ENDPOINT");
+        const char *endpoint = s3_env_get(env, env->options->credentials_endpoint,
+                                          "AWS_EC2_METADATA_SERVICE_ENDPOINT");
         credentials->source = CREDENTIALS_INSTANCE;
         credentials->endpoint = endpoint != NULL ? endpoint : "http://169.254.169.254";
     } else if (strcmp(kind, "none") != 0) {

@@ -1,9 +1,9 @@
-/* The keys that sign requests: fixed ones, or temporary ones that a service issues. */
+/* The keys that sign requests: fixed ones, or temporary ones from a file or a service. */
 #ifndef CHRONIK_SRC_BUCKET_CREDENTIALS_H
 #define CHRONIK_SRC_BUCKET_CREDENTIALS_H
 
-#include <chronik/base/arena.h>
-#include <chronik/bucket/bucket.h>
+#include "s3_env.h"
+
 #include <chronik/io/http_client.h>
 #include <chronik/io/job.h>
 
@@ -11,7 +11,8 @@ enum credentials_source {
     CREDENTIALS_NONE,
     CREDENTIALS_SETTINGS,
     CREDENTIALS_ENVIRONMENT,
-    CREDENTIALS_WEB_IDENTITY, /* this one and the following are temporary */
+    CREDENTIALS_PROFILE, /* this one and the following are renewed */
+    CREDENTIALS_WEB_IDENTITY,
     CREDENTIALS_CONTAINER,
     CREDENTIALS_INSTANCE,
 };
@@ -34,16 +35,17 @@ struct credentials {
     unsigned generation; /* counts the sets of keys */
     char *problem;       /* why the last fetch failed, or NULL */
 
-    /* Of temporary keys: */
+    /* Of keys that are renewed: */
     struct arena strings;
-    const char *endpoint, *role, *token_file, *authorization;
+    const char *endpoint, *role, *session, *token_file, *authorization;
+    struct aws_profile_source profile;
     struct credentials_fetch *fetch; /* in progress, or NULL */
     uint64_t renew_ns, expires_ns;
 };
 
 /* Chooses the source, and sends nothing. Returns 0, or -EINVAL with a message in `why`. */
-int credentials_init(struct credentials *credentials, const struct bucket_options *options,
-                     const char *region, struct buf *why);
+int credentials_init(struct credentials *credentials, struct s3_env *env, const char *region,
+                     struct buf *why);
 
 /* Free the HTTP client first. A zeroed struct is fine. */
 void credentials_release(struct credentials *credentials);
@@ -60,10 +62,6 @@ const char *credentials_describe(const struct credentials *credentials);
 
 /* Takes the keys from the last response of a fetch. Returns false if it has none. */
 bool credentials_accept(struct credentials *credentials, const struct http_response *response);
-
-/* Returns `value` if it is set and not empty, else likewise the variable, else NULL. */
-const char *option_or_variable(const char *value, const struct bucket_options *options,
-                               const char *variable);
 
 static inline const char *aws_domain(const char *region)
 {

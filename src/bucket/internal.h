@@ -26,6 +26,14 @@ struct bucket_queue {
 
 enum { REGION_MAX = 63 }; /* bytes */
 
+struct s3_header {
+    const char *name;
+    const char *value;  /* NULL: the header is not sent */
+    bool is_for_writes; /* it is sent with a PUT only */
+};
+
+enum { S3_POLICY_HEADERS_MAX = 10 };
+
 struct bucket {
     struct loop *loop;
     struct arena strings;
@@ -44,6 +52,11 @@ struct bucket {
     char region[REGION_MAX + 1];
     const char *configured_region;
     int64_t clock_offset_ms;
+    bool is_in_host;     /* the bucket's name is in the host's name, and not in the path */
+    bool may_be_in_host; /* if the store demands it */
+    struct s3_header headers[S3_POLICY_HEADERS_MAX];
+    bool writes_tags;
+    struct text ignored[S3_FAILURES]; /* for the end of a message: variables without effect */
 };
 
 struct bucket_op {
@@ -58,10 +71,12 @@ struct bucket_op {
     struct slice body; /* of OP_PUT */
     enum bucket_checksum checksum;
     bool has_wrong_checksum; /* on purpose, for a probe */
+    unsigned probe_objects;  /* a bit for each step of a probe that has written its object */
 
     struct bucket_queue *queue;
     bool is_running, in_job;
     unsigned n_failures;
+    bool is_rate_limited; /* the store has answered 429 */
     struct timer backoff;
     struct job job;
 
@@ -111,12 +126,18 @@ void s3_build(struct bucket_op *op);
 
 bool s3_region_is_valid(struct text region);
 
+/* Returns true for a storage class whose objects cannot be read before they are restored. */
+static inline bool s3_is_archive_class(struct text name)
+{
+    return text_is(name, "GLACIER") || text_is(name, "DEEP_ARCHIVE");
+}
+
 void folder_start(struct bucket_op *op);
 
 /* ---- s3_response.c ----------------------------------------------------------------------------*/
 
-/* Sets the result from the response, which is not trusted. Corrects the bucket's clock, region and
- * credentials if the response calls for it. */
+/* Sets the result from the response, which is not trusted. Corrects the bucket's clock, region,
+ * addressing and credentials if the response calls for it. */
 enum bucket_verdict s3_interpret(struct bucket_op *op, struct http_response *response);
 
 #endif

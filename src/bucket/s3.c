@@ -14,78 +14,21 @@
 #include <stdio.h>
 
 enum {
-    S3_TIMEOUT_MS = 10000,
     S3_DOCUMENT_MAX = 64 << 10, /* bytes of an error */
     S3_LIST_MAX = 4 << 20,      /* bytes of a page, or of lifecycle rules */
 };
 
-/* ---- opening ----------------------------------------------------------------------------------*/
-
-bool s3_region_is_valid(struct text region)
-{
-    return region.len <= REGION_MAX && bucket_key_is_valid(region) &&
-           memchr(region.data, '/', region.len) == NULL &&
-           memchr(region.data, '.', region.len) == NULL;
-}
-
-static void s3_credentials_changed(struct credentials *credentials)
-{
-    struct bucket *bucket = container_of(credentials, struct bucket, credentials);
-    loop_defer(bucket->loop, LOOP_ADVANCE, &bucket->dispatch);
-}
-
-int s3_open(struct bucket *bucket, const struct bucket_options *options, struct buf *why)
-{
-    const char *endpoint = option_or_variable(NULL, options, "AWS_ENDPOINT_URL_S3");
-    endpoint = option_or_variable(endpoint, options, "AWS_ENDPOINT_URL");
-    if (bucket->url.scheme == BUCKET_S3 && endpoint != NULL) {
-        struct bucket_url url;
-        bool has_slash = endpoint[strlen(endpoint) - 1] == '/';
-        struct text text = arena_printf(&bucket->strings, "%s%s%.*s", endpoint,
-                                        has_slash ? "" : "/", TEXT_ARG(bucket->url.name));
-        if (bucket_url_parse(text, &url) != NULL || url.host.len == 0 || url.prefix.len > 0) {
-            buf_printf(why, "AWS_ENDPOINT_URL has to be https://HOST[:PORT], or http://");
-            return -EINVAL;
-        }
-        bucket->url.scheme = url.scheme;
-        bucket->url.host = url.host;
-    }
-    const char *region = option_or_variable(options->region, options, "AWS_REGION");
-    region = option_or_variable(region, options, "AWS_DEFAULT_REGION");
-    region = region != NULL ? region : "us-east-1";
-    if (!s3_region_is_valid(text_of(region))) {
-        buf_printf(why, "the region has to be a name like eu-west-1");
-        return -EINVAL;
-    }
-    snprintf(bucket->region, sizeof bucket->region, "%s", region);
-    bucket->configured_region = arena_printf(&bucket->strings, "%s", region).data;
-
-    const struct http_client_options http = {
-        .truststore = option_or_variable(options->truststore, options, "AWS_CA_BUNDLE"),
-        .timeout_ms = options->timeout_ms > 0 ? options->timeout_ms : S3_TIMEOUT_MS,
-    };
-    int error = credentials_init(&bucket->credentials, options, region, why);
-    if (error == 0) {
-        error = http_client_new(bucket->loop, &http, why, &bucket->http);
-    }
-    bucket->credentials.loop = bucket->loop;
-    bucket->credentials.http = bucket->http;
-    bucket->credentials.changed = s3_credentials_changed;
-    return error;
-}
-
-/* ---- requests ---------------------------------------------------------------------------------*/
-
-/* Amazon's certificates do not cover a bucket with a dot in the host's name. */
 static void s3_locate(struct bucket_op *op, const char **ret_host, const char **ret_path)
 {
     const struct bucket *bucket = op->bucket;
     struct text name = bucket->url.name, host = bucket->url.host;
-    bool is_in_host = bucket->url.scheme == BUCKET_S3 && memchr(name.data, '.', name.len) == NULL;
+    bool is_in_host = bucket->is_in_host;
     bool has_key = op->kind == OP_GET || op->kind == OP_PUT || op->kind == OP_DELETE;
     if (bucket->url.scheme == BUCKET_S3) {
-        host = arena_printf(&op->arena, "%.*s%ss3.%s.%s", is_in_host ? (int)name.len : 0, name.data,
-                            is_in_host ? "." : "", bucket->region, aws_domain(bucket->region));
+        host = arena_printf(&op->arena, "s3.%s.%s", bucket->region, aws_domain(bucket->region));
+    }
+    if (is_in_host) {
+        host = arena_printf(&op->arena, "%.*s.%.*s", TEXT_ARG(name), TEXT_ARG(host));
     }
     *ret_host = arena_printf(&op->arena, "%.*s", TEXT_ARG(host)).data;
     *ret_path = arena_printf(&op->arena, "/%.*s%s%s", is_in_host ? 0 : (int)name.len, name.data,
@@ -111,6 +54,42 @@ static const char *s3_query(struct bucket_op *op)
     const char *copy = arena_printf(&op->arena, "%.*s", (int)query.len, (char *)query.data).data;
     buf_release(&query);
     return copy;
+}
+
+static int s3_compare_headers(const void *a, const void *b)
+{
+    return strcmp(((const struct s3_header *)a)->name, ((const struct s3_header *)b)->name);
+}
+
+/* Appends the headers that are signed, in the order that the signature needs. */
+static void s3_put_headers(const struct bucket_op *op, const struct sigv4_request *request,
+                           const char *host, struct buf *out)
+{
+    char range[48];
+    snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, op->at, op->at + op->len - 1);
+    const struct s3_header own[] = {
+        { "content-md5", op->checksum == BUCKET_MD5 ? op->digest : NULL, true },
+        { "content-type", "application/octet-stream", true },
+        { "host", host, false },
+        { "range", op->kind == OP_GET || op->is_reading_back ? range : NULL, false },
+        { "x-amz-checksum-crc32c", op->checksum == BUCKET_CRC32C ? op->digest : NULL, true },
+        { "x-amz-content-sha256", request->payload_hash, false },
+        { "x-amz-date", request->time, false },
+        { "x-amz-security-token", op->bucket->credentials.keys.token, false },
+    };
+    struct s3_header sent[countof(own) + S3_POLICY_HEADERS_MAX];
+    bool is_write = strcmp(request->method, "PUT") == 0;
+    size_t n = 0;
+    for (size_t i = 0; i < countof(sent); i++) {
+        struct s3_header header = i < countof(own) ? own[i] : op->bucket->headers[i - countof(own)];
+        if (header.value != NULL && (is_write || !header.is_for_writes)) {
+            sent[n++] = header;
+        }
+    }
+    qsort(sent, n, sizeof *sent, s3_compare_headers);
+    for (size_t i = 0; i < n; i++) {
+        buf_printf(out, "%s:%s\n", sent[i].name, sent[i].value);
+    }
 }
 
 static void s3_responded(struct http_call *call, struct http_response *response)
@@ -143,23 +122,7 @@ void s3_build(struct bucket_op *op)
     op->signed_region = request.region;
     op->signed_generation = credentials->generation;
 
-    if (is_put && op->checksum == BUCKET_MD5) {
-        buf_printf(&headers, "content-md5:%s\n", op->digest);
-    }
-    if (is_put) {
-        buf_printf(&headers, "content-type:application/octet-stream\n");
-    }
-    buf_printf(&headers, "host:%s\n", host);
-    if (is_get) {
-        buf_printf(&headers, "range:bytes=%" PRIu64 "-%" PRIu64 "\n", op->at, op->at + op->len - 1);
-    }
-    if (is_put && op->checksum == BUCKET_CRC32C) {
-        buf_printf(&headers, "x-amz-checksum-crc32c:%s\n", op->digest);
-    }
-    buf_printf(&headers, "x-amz-content-sha256:%s\nx-amz-date:%s\n", request.payload_hash, time);
-    if (credentials->keys.token != NULL) {
-        buf_printf(&headers, "x-amz-security-token:%s\n", credentials->keys.token);
-    }
+    s3_put_headers(op, &request, host, &headers);
     request.headers = text_part((char *)headers.data, headers.len);
     if (credentials->keys.access != NULL) {
         buf_printf(&signature, "authorization:");
@@ -217,7 +180,8 @@ void s3_start(struct bucket_op *op)
 {
     struct bucket *bucket = op->bucket;
     if (bucket->credentials.source != CREDENTIALS_NONE && bucket->credentials.keys.access == NULL) {
-        bucket_op_fail(op, -EACCES, "%s", bucket->credentials.problem);
+        bucket_op_fail(op, -EACCES, "%s%.*s", bucket->credentials.problem,
+                       TEXT_ARG(bucket->ignored[S3_FAILURE_ACCESS]));
         bucket_op_attempted(op, VERDICT_FINAL);
     } else if (op->kind == OP_PUT && op->digest == NULL) {
         op->in_job = true;

@@ -12,11 +12,17 @@
 
 enum {
     S3_READ_BACK = 64,         /* bytes at the end of an object */
+    S3_MESSAGE_MAX = 400,      /* bytes that are quoted of the store's message */
     S3_TOKEN_MAX = 4096,       /* bytes of a continuation token */
     S3_CLOCK_SLACK_MS = 60000, /* a smaller offset cannot be the cause of a refusal */
 };
 
-enum s3_correction { CORRECTED_CLOCK = 1, CORRECTED_REGION = 2, CORRECTED_CREDENTIALS = 4 };
+enum s3_correction {
+    CORRECTED_CLOCK = 1,
+    CORRECTED_REGION = 2,
+    CORRECTED_CREDENTIALS = 4,
+    CORRECTED_ADDRESSING = 8,
+};
 
 /* ---- successes --------------------------------------------------------------------------------*/
 
@@ -80,7 +86,7 @@ static void s3_take_list(struct bucket_op *op, struct text body)
     }
 }
 
-/* Rules with a tag do not apply, since objects are written without tags. */
+/* Rules with a tag count only if objects are written with tags. */
 static void s3_take_lifecycle(struct bucket_op *op, struct text body)
 {
     struct bucket_rules *rules = &op->result.rules;
@@ -90,14 +96,13 @@ static void s3_take_lifecycle(struct bucket_op *op, struct text body)
         bool overlaps =
             prefix.len == 0 || memcmp(prefix.data, ours, min_u64(prefix.len, strlen(ours))) == 0;
         if (!overlaps || !text_is(xml_find(rule, "Status"), "Enabled") ||
-            xml_find(rule, "Tag").len > 0) {
+            (xml_find(rule, "Tag").len > 0 && !op->bucket->writes_tags)) {
             continue;
         }
         rules->expires |= xml_find(expiration, "Days").len + xml_find(expiration, "Date").len > 0;
         rules->expires_versions |= xml_find(rule, "NoncurrentVersionExpiration").len > 0;
         for (struct text move; (move = xml_next(&rule, "Transition")).data != NULL;) {
-            struct text to = xml_find(move, "StorageClass");
-            rules->archives |= text_is(to, "GLACIER") || text_is(to, "DEEP_ARCHIVE");
+            rules->archives |= s3_is_archive_class(xml_find(move, "StorageClass"));
         }
     }
 }
@@ -126,57 +131,98 @@ static enum bucket_verdict s3_succeeded(struct bucket_op *op, struct http_respon
 
 #define S3_CHECK_KEYS "check the access key and the secret key"
 #define S3_DAMAGED    "the data was damaged on its way to the store"
+#define S3_IN_HOST                                                                                 \
+    "the store wants the bucket in the host's name: give the store by its name, and set "          \
+    "chronik.remote.addressing=virtual (--addressing)"
+#define S3_ACCOUNT "the account or the bucket is disabled: ask the store's provider"
+#define S3_QUOTA   "raise the bucket's quota, or shorten the retention"
+#define S3_KMS     "check the KMS key, and allow kms:GenerateDataKey and kms:Decrypt for it"
 
 static const struct s3_error {
     const char *code;
     int error;
-    bool renews; /* new credentials may help */
+    unsigned correction; /* enum s3_correction: the one that may help, or 0 */
     const char *remedy;
 } S3_ERRORS[] = {
-    { "NoSuchKey", -ENOENT, false, "the object does not exist" },
-    { "NoSuchBucket", -ENXIO, false, "create the bucket, or correct the URL" },
-    { "InvalidBucketName", -ENXIO, false, "correct the URL" },
-    { "InvalidAccessKeyId", -EACCES, true, S3_CHECK_KEYS },
-    { "SignatureDoesNotMatch", -EACCES, false, S3_CHECK_KEYS },
-    { "ExpiredToken", -EACCES, true, "the credentials have expired: renew them" },
-    { "InvalidToken", -EACCES, true, "check the session token" },
-    { "RequestTimeTooSkewed", -EACCES, false, "set this machine's clock" },
-    { "InvalidObjectState", -EACCES, false,
+    { "NoSuchKey", -ENOENT, 0, "the object does not exist" },
+    { "NoSuchBucket", -ENXIO, 0, "create the bucket, or correct the URL" },
+    { "InvalidBucketName", -ENXIO, 0, "correct the URL" },
+    { "InvalidAccessKeyId", -EACCES, CORRECTED_CREDENTIALS, S3_CHECK_KEYS },
+    { "SignatureDoesNotMatch", -EACCES, 0, S3_CHECK_KEYS },
+    { "ExpiredToken", -EACCES, CORRECTED_CREDENTIALS, "the credentials have expired: renew them" },
+    { "InvalidToken", -EACCES, CORRECTED_CREDENTIALS, "check the session token" },
+    { "RequestTimeTooSkewed", -EACCES, 0, "set this machine's clock" },
+    { "InvalidObjectState", -EACCES, 0,
       "the object is in an archive class: restore it, and remove the lifecycle rule" },
-    { "AuthorizationHeaderMalformed", -EACCES, false, "check the region" },
-    { "PermanentRedirect", -ENXIO, false, "check the region and the URL's host" },
-    { "BadDigest", -EBADMSG, false, S3_DAMAGED },
-    { "InvalidDigest", -EBADMSG, false, S3_DAMAGED },
-    { "XAmzContentChecksumMismatch", -EBADMSG, false, S3_DAMAGED },
-    { "XAmzContentSHA256Mismatch", -EBADMSG, false, S3_DAMAGED },
-    { "RequestTimeout", -EAGAIN, false, "the network is slow" },
-    { "IncompleteBody", -EAGAIN, false, "the network is unreliable" },
-    { "OperationAborted", -EAGAIN, false, "try again later" },
+    { "AuthorizationHeaderMalformed", -EACCES, 0, "check the region" },
+    { "PermanentRedirect", -ENXIO, 0, "check the region and the URL's host" },
+    { "SecondLevelDomainForbidden", -EACCES, CORRECTED_ADDRESSING, S3_IN_HOST },
+    { "PathStyleDomainForbidden", -EACCES, CORRECTED_ADDRESSING, S3_IN_HOST },
+    { "VirtualHostDomainRequired", -EACCES, CORRECTED_ADDRESSING, S3_IN_HOST },
+    { "InvalidPathAccess", -EACCES, CORRECTED_ADDRESSING, S3_IN_HOST },
+    { "AccountProblem", -EACCES, 0, S3_ACCOUNT },
+    { "AllAccessDisabled", -EACCES, 0, S3_ACCOUNT },
+    { "NotSignedUp", -EACCES, 0, S3_ACCOUNT },
+    { "UserSuspended", -EACCES, 0, S3_ACCOUNT },
+    { "QuotaExceeded", -EACCES, 0, S3_QUOTA },
+    { "XMinioAdminBucketQuotaExceeded", -EACCES, 0, S3_QUOTA },
+    { "KMS.DisabledException", -EACCES, 0, S3_KMS },
+    { "KMS.NotFoundException", -EACCES, 0, S3_KMS },
+    { "AccessControlListNotSupported", -EACCES, 0, "remove the header x-amz-acl" },
+    { "BadDigest", -EBADMSG, 0, S3_DAMAGED },
+    { "InvalidDigest", -EBADMSG, 0, S3_DAMAGED },
+    { "XAmzContentChecksumMismatch", -EBADMSG, 0, S3_DAMAGED },
+    { "XAmzContentSHA256Mismatch", -EBADMSG, 0, S3_DAMAGED },
+    { "RequestTimeout", -EAGAIN, 0, "the network is slow" },
+    { "IncompleteBody", -EAGAIN, 0, "the network is unreliable" },
+    { "OperationAborted", -EAGAIN, 0, "try again later" },
 };
 
-static struct s3_error s3_classify(struct bucket_op *op, int status, struct text code)
+/* Returns the remedy for a 401 or 403 whose code is not in the table. */
+static const char *s3_denial_remedy(struct bucket_op *op, struct text code, const char *message)
 {
     static const char *const RIGHTS[OP_KINDS] = {
-        [OP_GET] = "allow s3:GetObject",
-        [OP_PUT] = "allow s3:PutObject",
+        [OP_GET] = "allow s3:GetObject, and s3:ListBucket for the whole bucket",
+        [OP_PUT] =
+            ("allow s3:PutObject, or put the headers that the bucket's policy demands, such as "
+             "x-amz-server-side-encryption, into chronik.remote.headers (--bucket-headers)"),
         [OP_LIST] = "allow s3:ListBucket",
         [OP_DELETE] = "allow s3:DeleteObject",
         [OP_LIFECYCLE] = "allow s3:GetLifecycleConfiguration",
         [OP_VERSIONING] = "allow s3:GetBucketVersioning",
     };
+    if (op->bucket->credentials.source == CREDENTIALS_NONE) {
+        return "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
+               "AWS_PROFILE";
+    }
+    if (code.len == 0) {
+        return "the refusal is not in S3's form: check the URL, and any gateway before the store";
+    }
+    if (strstr(message, "perform: kms:") != NULL) {
+        return S3_KMS;
+    }
+    if (!text_is(code, "AccessDenied")) {
+        return "look this code up in the store's manual";
+    }
+    const char *right = RIGHTS[op->is_reading_back ? OP_GET : op->kind];
+    if (strstr(message, "explicit deny") == NULL) {
+        return right;
+    }
+    return arena_printf(&op->arena, "a policy forbids the request: meet its conditions%s, or %s",
+                        op->bucket->url.scheme == BUCKET_HTTP ? ", such as https://" : "", right)
+        .data;
+}
+
+static struct s3_error s3_classify(struct bucket_op *op, int status, struct text code,
+                                   const char *message)
+{
     for (size_t i = 0; i < countof(S3_ERRORS); i++) {
         if (text_is(code, S3_ERRORS[i].code)) {
             return S3_ERRORS[i];
         }
     }
     if (status == 401 || status == 403) {
-        bool is_signed = op->bucket->credentials.source != CREDENTIALS_NONE;
-        return (struct s3_error){
-            .error = -EACCES,
-            .remedy = is_signed ? RIGHTS[op->is_reading_back ? OP_GET : op->kind]
-                                : "there are no credentials: set AWS_ACCESS_KEY_ID and "
-                                  "AWS_SECRET_ACCESS_KEY",
-        };
+        return (struct s3_error){ .error = -EACCES, .remedy = s3_denial_remedy(op, code, message) };
     }
     if (status == 408 || status == 429 || (status >= 500 && status != 501)) {
         return (struct s3_error){ .error = -EAGAIN,
@@ -190,7 +236,8 @@ static struct s3_error s3_classify(struct bucket_op *op, int status, struct text
 }
 
 /* Returns true if something was wrong that a repetition of the request gets right. */
-static bool s3_correct(struct bucket_op *op, const struct http_response *response, bool renews)
+static bool s3_correct(struct bucket_op *op, const struct http_response *response,
+                       unsigned correction)
 {
     struct bucket *bucket = op->bucket;
     struct text region = http_response_header(response, "x-amz-bucket-region");
@@ -209,7 +256,12 @@ static bool s3_correct(struct bucket_op *op, const struct http_response *respons
         snprintf(bucket->region, sizeof bucket->region, "%.*s", TEXT_ARG(region));
         op->corrected |= CORRECTED_REGION;
     }
-    if (renews && credentials_reject(&bucket->credentials, op->signed_generation)) {
+    if (correction == CORRECTED_ADDRESSING && bucket->may_be_in_host) {
+        bucket->is_in_host = true;
+        op->corrected |= CORRECTED_ADDRESSING;
+    }
+    if (correction == CORRECTED_CREDENTIALS &&
+        credentials_reject(&bucket->credentials, op->signed_generation)) {
         op->corrected |= CORRECTED_CREDENTIALS;
     }
     return op->corrected != before;
@@ -219,24 +271,35 @@ static enum bucket_verdict s3_refused(struct bucket_op *op, const struct http_re
 {
     struct text error = xml_find(http_body_text(response), "Error");
     struct text code = text_head(xml_find(error, "Code"), 64);
-    struct s3_error kind = s3_classify(op, response->status, code);
+    const char *words =
+        xml_unescape(text_head(xml_find(error, "Message"), S3_MESSAGE_MAX), &op->arena);
+    struct s3_error kind = s3_classify(op, response->status, code, words);
     const char *problem = op->bucket->credentials.problem;
     if ((op->kind == OP_GET && response->status == 416) ||
         (op->kind == OP_DELETE && kind.error == -ENOENT) ||
         (op->kind == OP_LIFECYCLE && text_is(code, "NoSuchLifecycleConfiguration"))) {
         return VERDICT_FINAL;
     }
-    if (s3_correct(op, response, kind.renews)) {
+    if (s3_correct(op, response, kind.correction)) {
         return VERDICT_CONTINUE;
     }
     if (kind.error == -ENOENT && op->kind != OP_GET) {
         kind.error = -EPROTO;
     }
-    const char *words = xml_unescape(text_head(xml_find(error, "Message"), 200), &op->arena);
-    bool quotes = kind.error == -EPROTO && words[0] != '\0';
-    bucket_op_fail(op, kind.error, "%d%s%.*s%s%s%s: %s", response->status, code.len > 0 ? " " : "",
-                   TEXT_ARG(code), quotes ? " (" : "", quotes ? words : "", quotes ? ")" : "",
-                   kind.renews && problem != NULL ? problem : kind.remedy);
+    if (kind.correction == CORRECTED_CREDENTIALS && problem != NULL) {
+        kind.remedy = problem;
+    }
+    struct text quote = TEXT_NULL, ignored = TEXT_NULL;
+    if (words[0] != '\0' && kind.error != -ENOENT) {
+        quote = arena_printf(&op->arena, "; the store says \"%s\"", words);
+    }
+    if (kind.error == -EACCES || kind.error == -ENXIO) {
+        ignored = op->bucket->ignored[S3_FAILURE_ACCESS];
+    }
+    bucket_op_fail(op, kind.error, "%d%s%.*s: %s%.*s%.*s", response->status,
+                   code.len > 0 ? " " : "", TEXT_ARG(code), kind.remedy, TEXT_ARG(quote),
+                   TEXT_ARG(ignored));
+    op->is_rate_limited = response->status == 429;
     return kind.error == -EAGAIN ? VERDICT_TRANSIENT : VERDICT_FINAL;
 }
 
@@ -246,8 +309,8 @@ enum bucket_verdict s3_interpret(struct bucket_op *op, struct http_response *res
     if (response->error == -EKEYREJECTED) {
         bucket_op_fail(op, -EACCES,
                        "%s: check the host's name, or give a truststore with the "
-                       "store's certificate authority",
-                       response->problem);
+                       "store's certificate authority%.*s",
+                       response->problem, TEXT_ARG(bucket->ignored[S3_FAILURE_CERTIFICATE]));
         return VERDICT_FINAL;
     }
     if (response->error == -EMSGSIZE) {
@@ -255,7 +318,8 @@ enum bucket_verdict s3_interpret(struct bucket_op *op, struct http_response *res
         return VERDICT_FINAL;
     }
     if (response->error != 0) {
-        bucket_op_fail(op, -EAGAIN, "%s: check the URL and the network", response->problem);
+        bucket_op_fail(op, -EAGAIN, "%s: check the URL and the network%.*s", response->problem,
+                       TEXT_ARG(bucket->ignored[S3_FAILURE_NETWORK]));
         return VERDICT_TRANSIENT;
     }
     int64_t date_ms = http_response_date(response);

@@ -89,12 +89,14 @@ const char *bucket_url_parse(struct text text, struct bucket_url *ret_url)
     if (url.scheme != BUCKET_S3) {
         url.host = text_cut(&rest, '/');
         if (url_host_name(url.host).data == NULL) {
-            return "its host or port is not valid";
+            return "its host or port is not valid; in a URL an IPv6 address stands in brackets";
         }
     }
     url.name = text_cut(&rest, '/');
     if (url.name.len == 0) {
-        return "it names no bucket";
+        return "it names no bucket: write s3://BUCKET or https://HOST/BUCKET, also for a store "
+               "that "
+               "has the bucket in the host's name";
     }
     if (url.name.len > URL_BUCKET_MAX || !bucket_key_is_valid(url.name)) {
         return "the bucket's name may have only letters, digits, '-', '_' and '.'";
@@ -108,15 +110,20 @@ const char *bucket_url_parse(struct text text, struct bucket_url *ret_url)
     return NULL;
 }
 
+bool bucket_url_has_address(const struct bucket_url *url)
+{
+    struct text host = url_host_name(url->host);
+    bool is_v4 = host.len > 0;
+    for (size_t i = 0; i < host.len; i++) {
+        is_v4 = is_v4 && !isalpha((unsigned char)host.data[i]);
+    }
+    return is_v4 || text_starts_with(url->host, "[");
+}
+
 bool bucket_url_is_exposed(const struct bucket_url *url)
 {
-    if (url->scheme != BUCKET_HTTP) {
-        return false;
-    }
     struct text host = url_host_name(url->host);
-    bool is_loopback = text_starts_with(host, "127.");
-    for (size_t i = 0; i < host.len; i++) {
-        is_loopback = is_loopback && !isalpha((unsigned char)host.data[i]);
-    }
-    return !is_loopback && !text_is(host, "localhost") && !text_is(host, "::1");
+    bool is_loopback = (text_starts_with(host, "127.") && bucket_url_has_address(url)) ||
+                       text_is(host, "localhost") || text_is(host, "::1");
+    return url->scheme == BUCKET_HTTP && !is_loopback;
 }

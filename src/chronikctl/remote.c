@@ -20,6 +20,8 @@ struct bucket *ctl_open_bucket(struct ctl *ctl, struct bucket_options *ret_optio
         .truststore = args_value(args, FLAG_TRUSTSTORE),
         .credentials = args_value(args, FLAG_CREDENTIALS),
         .credentials_endpoint = args_value(args, FLAG_CREDENTIALS_ENDPOINT),
+        .addressing = args_value(args, FLAG_ADDRESSING),
+        .headers = args_value(args, FLAG_BUCKET_HEADERS),
         .variable = ctl->platform->variable,
         .timeout_ms = (unsigned)min_i64(max_i64(timeout_ms, 0), INT32_MAX),
     };

@@ -50,6 +50,30 @@ static int print(const struct options *options)
     return ok ? EXIT_CLEAN : EXIT_FATAL;
 }
 
+/* Returns 0, or the exit code. */
+static int open_loop(const struct options *options, struct process_log *log, struct loop **ret_loop)
+{
+    int error = loop_new(options->io, ret_loop);
+    if (error != 0) {
+        diag_error(&log->diag, DIAG_BROKER,
+                   "io_uring is refused here: %s; use --io=threads or --io=auto", strerror(-error));
+        return EXIT_UNAVAILABLE;
+    }
+    return 0;
+}
+
+/* Takes the steps of a start that touch no port or directory. Returns 0, or the exit code. */
+static int check_start(const struct options *options, struct process_log *log)
+{
+    struct loop *loop;
+    int code = open_loop(options, log, &loop);
+    if (code == 0) {
+        code = broker_check_bucket(loop, options, &log->diag);
+        loop_free(loop);
+    }
+    return code;
+}
+
 static int serve_once(struct options *options, const struct options_source *source,
                       struct process_log *log, bool *ret_again)
 {
@@ -62,14 +86,9 @@ static int serve_once(struct options *options, const struct options_source *sour
     process_ignore_sigpipe();
     process_raise_file_limit();
     int code = preflight(options, log);
+    code = code == 0 ? open_loop(options, log, &loop) : code;
     if (code != 0) {
         return code;
-    }
-    int error = loop_new(options->io, &loop);
-    if (error != 0) {
-        diag_error(&log->diag, DIAG_BROKER,
-                   "io_uring is refused here: %s; use --io=threads or --io=auto", strerror(-error));
-        return EXIT_UNAVAILABLE;
     }
     if (broker_start(&broker, loop, log, options) == 0) {
         signals_start(&signals, &broker, source);
@@ -169,6 +188,9 @@ int main(int argc, char **argv)
     process_log_init(&log, options.log_json, DIAG_INFO);
     memcpy(log.diag.level, options.log_levels, sizeof log.diag.level);
     log_option_messages(&options, &log);
+    if (code == 0 && options.action == OPTIONS_CHECK) {
+        code = check_start(&options, &log);
+    }
     if (code == 0) {
         code = options.action == OPTIONS_SERVE     ? serve(&options, &source, &log)
                : options.action == OPTIONS_DUMP    ? dump_log(&options.dump, print_bytes)

@@ -66,7 +66,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.plain_path, _, self.raw_query = self.path.partition("?")
         self.query = dict(urllib.parse.parse_qsl(self.raw_query, keep_blank_values=True))
-        self.key = self.plain_path[1:].partition("/")[2]
+        self.bucket, _, self.key = self.plain_path[1:].partition("/")
+        label, self.in_host, _ = self.headers["Host"].partition(".localhost")
+        if self.in_host:
+            self.bucket, self.key = label, self.plain_path[1:]
         self.kind = ("LIST" if "list-type" in self.query else
                      next(iter(self.query), self.command).upper())
         store.requests.append((self.kind, self.key))
@@ -241,7 +244,7 @@ class S3Server:
         if first in ("sts", "container", "latest"):
             return self.answer_for_credentials(request)
         self.authenticate(request)
-        if first != BUCKET:
+        if request.bucket != BUCKET:
             raise Refusal(404, "NoSuchBucket")
         if request.kind in self.denied:
             raise Refusal(403, "AccessDenied")

@@ -9,6 +9,9 @@
  * non-breaking spaces. */
 struct text text_visible(struct text t);
 
+/* Like text_cut(), for a line that ends in LF, CRLF or CR. */
+struct text text_cut_line(struct text *rest);
+
 enum { UTF8_MAX = 4 }; /* bytes of a character */
 
 /* Encodes a code point; returns the end of the output. */

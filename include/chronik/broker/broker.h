@@ -102,6 +102,10 @@ struct broker {
 int broker_start(struct broker *broker, struct loop *loop, struct process_log *log,
                  const struct options *options);
 
+/* Checks the bucket's settings and environment as a start does, and sends nothing. Returns 0, or
+ * the exit code after logging the reason. */
+int broker_check_bucket(struct loop *loop, const struct options *options, struct diag *diag);
+
 /* Begins a clean stop (SIGTERM); a second call ends the loop at once. */
 void broker_stop(struct broker *broker);
 

@@ -20,22 +20,26 @@ struct bucket_op;
 /* NULL or "": not set. */
 struct bucket_options {
     const char *url;
-    const char *region;     /* else $AWS_REGION, $AWS_DEFAULT_REGION, us-east-1 */
+    const char *region;     /* else $AWS_REGION, $AWS_DEFAULT_REGION, the profile's, us-east-1 */
     const char *truststore; /* a PEM file with the trusted authorities; else the system's */
     const char *access_key, *secret_key;
 
     /* "auto", the default: the keys above, else those of the environment, else a web identity, else
-     * none. "container" and "instance" ask the metadata service of that kind, which is never asked
-     * otherwise. "none": requests are not signed. */
+     * those of a profile in ~/.aws, else none. "container" and "instance" ask the metadata service
+     * of that kind, which is never asked otherwise. "none": requests are not signed. */
     const char *credentials;
     const char *credentials_endpoint; /* the URL of that service, instead of the usual one */
+    bool is_anonymous;                /* requests go to the same store, and are not signed */
+
+    const char *addressing; /* "path", "virtual" (the bucket in the host's name), or "auto" */
+    const char *headers;    /* "NAME=VALUE,…": those that the bucket's policy demands */
 
     const char *(*variable)(const char *name); /* reads the environment; NULL: it is empty */
     unsigned timeout_ms;                       /* of a stalled transfer; 0: ten seconds */
 };
 
-/* Sends nothing. Returns 0, or with a message in `why`: -EINVAL for wrong options, -ELIBACC without
- * libcurl. */
+/* Sends nothing, and blocks while it reads a profile. Returns 0, or with a message in `why`:
+ * -EINVAL for wrong options, -ELIBACC without libcurl. */
 int bucket_open(struct loop *loop, const struct bucket_options *options, struct buf *why,
                 struct bucket **ret_bucket);
 
@@ -110,9 +114,9 @@ void bucket_delete(struct bucket *bucket, struct bucket_request *req, const char
 void bucket_get_lifecycle(struct bucket *bucket, struct bucket_request *req, bucket_done *done);
 void bucket_get_versioning(struct bucket *bucket, struct bucket_request *req, bucket_done *done);
 
-/* Finds the first checksum that the store enforces, by writing a small object with right and wrong
- * ones, and uses it for all later writes. Deletes the object. The result is that of the first
- * request that should have succeeded and failed. */
+/* Finds the first checksum that the store enforces, by writing small objects KEY-N with right and
+ * wrong ones, and uses it for all later writes. Tries to delete the objects. The result is that of
+ * the first write that should have succeeded and failed. */
 void bucket_probe(struct bucket *bucket, struct bucket_request *req, const char *key,
                   bucket_done *done);
 

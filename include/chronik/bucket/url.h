@@ -22,6 +22,9 @@ struct bucket_url {
  * password in it. */
 const char *bucket_url_parse(struct text text, struct bucket_url *ret_url);
 
+/* Returns true if the host is given by its IP address. */
+bool bucket_url_has_address(const struct bucket_url *url);
+
 /* Returns true if requests would cross a network without encryption. */
 bool bucket_url_is_exposed(const struct bucket_url *url);
 

@@ -1,5 +1,5 @@
 /* chronikctl remote check: tries each kind of request on a bucket, and reads the bucket's rules.
- * It writes two small objects under the prefix, and deletes them. */
+ * It writes a few small objects under the prefix, and deletes them. */
 #include "../remote.h"
 
 #include <errno.h>
@@ -99,9 +99,13 @@ static void trial_read_unsigned(struct trial *trial)
     struct bucket_options options = trial->options;
     struct bucket *bucket;
     struct buf why = { 0 };
-    options.credentials = "none";
+    options.is_anonymous = true;
     options.region = bucket_status(trial->bucket).region;
-    check(bucket_open(trial->ctl->loop, &options, &why, &bucket) == 0);
+    if (bucket_open(trial->ctl->loop, &options, &why, &bucket) != 0) { /* the profile has changed */
+        trial_row(trial, "privacy", "note", "unknown: %.*s", (int)why.len, (char *)why.data);
+        buf_release(&why);
+        return;
+    }
     bucket_get(bucket, &trial->req, trial->key, 0, trial->content.len, trial_done);
     int error = trial_wait(trial);
     if (error == 0) {
@@ -120,11 +124,9 @@ static bool trial_write(struct trial *trial, bool is_folder)
 {
     static const char *const CHECKSUMS[] = { [BUCKET_CRC32C] = "CRC-32C", [BUCKET_MD5] = "MD5" };
     struct ctl *ctl = trial->ctl;
-    bucket_probe(trial->bucket, &trial->req, arena_printf(&ctl->arena, "%s-0", trial->key).data,
-                 trial_done);
-    /* A failure to delete has a row of its own. */
-    if (trial_wait(trial) != 0 && !text_starts_with(text_of(trial->result.message), "DELETE")) {
-        return trial_succeeds(trial, "write");
+    bucket_probe(trial->bucket, &trial->req, trial->key, trial_done);
+    if (!trial_succeeds(trial, "write")) {
+        return false;
     }
     uint64_t began_ns = loop_clock_ns(ctl->loop);
     bucket_put(trial->bucket, &trial->req, trial->key, (struct slice){ NULL, trial->content },

@@ -3,6 +3,9 @@
 #include "bucket/internal.h"
 #include "outcome.h"
 
+#include <chronik/io/file.h>
+#include <unistd.h>
+
 #define assert_has(text, part) assert_non_null(strstr(text, part))
 #define ERROR(code)            "<Error><Code>" code "</Code></Error>"
 #define DATE                   "Date: Sat, 01 Jan 2050 00:00:00 GMT\r\n"
@@ -302,7 +305,7 @@ static void settings_come_before_the_environment(void **state)
     assert_has(next_call()->headers, "Credential=ID/");
     assert_null(strstr(next_call()->headers, "security-token"));
     assert_int_equal(open_with((struct bucket_options){ 0 }), 0);
-    key[0] = '\n';
+    key[1] = '\n';
     begin_get();
     assert_has(next_call()->headers, "Credential=ENV/");
     assert_has(next_call()->headers, "x-amz-security-token:t\n");
@@ -311,6 +314,48 @@ static void settings_come_before_the_environment(void **state)
     assert_int_equal(open_with((struct bucket_options){ .access_key = "ID" }), -EINVAL);
     assert_int_equal(open_with((struct bucket_options){ .credentials = "guess" }), -EINVAL);
     assert_int_equal(open_with((struct bucket_options){ .credentials = "container" }), -EINVAL);
+}
+
+static void a_profile_names_the_store_and_is_read_again(void **state)
+{
+#define PROFILE(id)                                                                                \
+    "[default]\nregion=other\n[profile a]\nregion = r1\nservices = own\n"                          \
+    "s3 =\n  addressing_style = virtual\naws_access_key_id=" id "\naws_secret_access_key=x\n"      \
+    "[services own]\ns3 =\n endpoint_url = https://store.test\nsqs =\n endpoint_url = wrong\n"
+    static const char FIRST[] = PROFILE("FIRST"), SECOND[] = PROFILE("SECOND");
+    char path[] = "/tmp/chronik-profile-XXXXXX";
+    (void)state;
+    close(mkstemp(path));
+    assert_int_equal(file_replace(path, bytes_of(FIRST, strlen(FIRST))), 0);
+    f.environment = (const char *[]){ "AWS_CONFIG_FILE", path, "AWS_PROFILE", "a", NULL };
+    assert_int_equal(open_with((struct bucket_options){ .url = "s3://records" }), 0);
+    begin_get();
+    assert_string_equal(next_call()->url, "https://records.store.test/k");
+    assert_has(next_call()->headers, "Credential=FIRST/");
+    assert_has(next_call()->headers, "/r1/s3/");
+    respond(404, "", ERROR("NoSuchKey"));
+
+    assert_int_equal(file_replace(path, bytes_of(SECOND, strlen(SECOND))), 0);
+    for (int round = 0; round < 2; round++) { /* the keys outlast their file */
+        f.bucket->credentials.renew_ns = 0;
+        begin_get();
+        assert_has(next_call()->headers, "Credential=SECOND/");
+        respond(404, "", ERROR("NoSuchKey"));
+        file_remove(path);
+    }
+}
+
+static void a_failed_delete_fails_no_probe(void **state)
+{
+    (void)state;
+    open_url(NULL);
+    bucket_probe(f.bucket, &f.out.req, "k", outcome_done);
+    respond(200, "", "");
+    respond(400, "", ERROR("BadDigest"));
+    assert_string_equal(next_call()->method, "DELETE");
+    respond(403, "", ERROR("AccessDenied"));
+    assert_int_equal(outcome_wait(&f.out), 0);
+    assert_int_equal(bucket_status(f.bucket).checksum, BUCKET_CRC32C);
 }
 
 static void old_keys_serve_while_their_renewal_fails(void **state)
@@ -363,6 +408,8 @@ int main(void)
         TEST(an_overloaded_store_gets_fewer_requests),
         TEST(no_metadata_service_is_asked_by_default),
         TEST(settings_come_before_the_environment),
+        TEST(a_profile_names_the_store_and_is_read_again),
+        TEST(a_failed_delete_fails_no_probe),
         TEST(old_keys_serve_while_their_renewal_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
