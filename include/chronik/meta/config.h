@@ -128,6 +128,9 @@ const struct config_def *config_table(enum config_scope scope, size_t *ret_n);
  * NULL. Prefixed names ("listener.name.x.…") are looked up without the prefix. */
 const char *config_kafka_only(struct text name);
 
+/* For such a name that asks for a protection: the consequence and the remedy. Else NULL. */
+const char *config_missing_protection(struct text name);
+
 /* True if a request may set the name on a broker, as with Apache Kafka, and changes nothing here by
  * that. What would protect something there is refused. */
 bool config_is_idle(struct text name);

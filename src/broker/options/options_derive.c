@@ -157,6 +157,22 @@ static const struct {
     { "quota.producer.default", OLD_QUOTA },
 };
 
+/* Returns false for a value that turns a protection off, or names what chronikd does anyway. */
+static bool value_asks_for_protection(const char *value)
+{
+    static const char *const HARMLESS[] = {
+        "",       "false",
+        "none",   "KRAFT_ACL",
+        "ZK_ACL", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
+    };
+    for (unsigned i = 0; i < countof(HARMLESS); i++) {
+        if (options_same_name(text_of(value), text_of(HARMLESS[i]))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void refuse_unprotected(struct options *o)
 {
     for (unsigned i = 0; i < countof(GUARDS); i++) {
@@ -171,6 +187,11 @@ static void refuse_unprotected(struct options *o)
     }
     for (size_t i = 0; i < o->foreign.n; i++) {
         const char *name = o->foreign.items[i].name;
+        const char *why = config_missing_protection(text_of(name));
+        if (why != NULL && value_asks_for_protection(o->foreign.items[i].value)) {
+            /* The value may be a key, and is not shown. */
+            options_log(o, DIAG_ERROR, "%s: %s: %s", options_origin(o, name), name, why);
+        }
         /* "listener.name.external.max.connections" */
         if (text_starts_with(text_of(name), "listener.name.") &&
             strstr(name, ".max.connection") != NULL) {

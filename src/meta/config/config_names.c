@@ -85,6 +85,48 @@ const char *config_kafka_only(struct text name)
     return NULL;
 }
 
+#define PLAIN_BUCKET                                                                               \
+    "records would reach the bucket without this encryption: remove the line, and have the "       \
+    "store encrypt them (chronik.remote.headers=x-amz-server-side-encryption=AES256)"
+#define NO_AUDIT_LOG "no audit log would be written: remove the line"
+
+/* Names that begin with `prefix` and contain `part`. */
+static const struct {
+    const char *prefix, *part, *why;
+} PROTECTIONS[] = {
+    { "confluent.", ".sse.", PLAIN_BUCKET },
+    { "confluent.", "fips", "no FIPS mode would be enforced: remove the line" },
+    { "confluent.", "schema.validation",
+      "records of any schema would be accepted: remove the line" },
+    { "confluent.authorizer.", "provider",
+      "only ACLs would be enforced, and no roles or groups: remove the line" },
+    { "confluent.multitenant.", "listener.names",
+      "tenants would not be kept apart: remove the line, and use ACLs" },
+    { "confluent.security.event.", ".enable", NO_AUDIT_LOG },
+    { "confluent.security.event.", "router.config", NO_AUDIT_LOG },
+    { "principal.builder.", "class",
+      "classes cannot be loaded, and ACLs would see other names of users: remove the line" },
+    { "rsm.config.", ".sse", PLAIN_BUCKET },
+    { "rsm.config.", "encryption.enable", PLAIN_BUCKET },
+    { "rsm.config.", "kms", PLAIN_BUCKET },
+    { "rsm.config.storage.", "encryption", PLAIN_BUCKET },
+    { "security.", "providers",
+      "classes cannot be loaded, and OpenSSL alone would check certificates: remove the line" },
+};
+
+const char *config_missing_protection(struct text name)
+{
+    struct text base = without_listener(name);
+    for (size_t i = 0; i < countof(PROTECTIONS); i++) {
+        const char *part = PROTECTIONS[i].part;
+        if (text_starts_with(base, PROTECTIONS[i].prefix) &&
+            memmem(base.data, base.len, part, strlen(part)) != NULL) {
+            return PROTECTIONS[i].why;
+        }
+    }
+    return NULL;
+}
+
 bool config_is_idle(struct text name)
 {
     static const char *const MEANT[] = { ".class", "config.providers", "per.ip.overrides" };
@@ -97,7 +139,8 @@ bool config_is_idle(struct text name)
             return false;
         }
     }
-    return why != NULL && why != NO_LONGER_KAFKAS && (def == NULL || def->update == CONFIG_STATIC);
+    return config_missing_protection(name) == NULL && why != NULL && why != NO_LONGER_KAFKAS &&
+           (def == NULL || def->update == CONFIG_STATIC);
 }
 
 static bool is_known(struct text name)

@@ -273,6 +273,10 @@ static void what_would_leave_the_broker_open_is_refused(void **state)
         { "client.quota.callback.class=a.B", "no client would be slowed down" },
         { "max.connections.per.ip.overrides=127.0.0.1:5", "one limit holds for all addresses" },
         { "listener.name.external.max.connections=5", "limits hold for all listeners together" },
+        { "rsm.config.encryption.enabled=true", "enabled: records would reach the bucket" },
+        { "confluent.tier.s3.sse.customer.encryption.key=k", "key: records would reach" },
+        { "confluent.security.event.logger.enable=true", "no audit log" },
+        { "listener.name.a.principal.builder.class=a.B", "ACLs would see other names" },
         { "remote.log.storage.system.enable=true", "name the bucket with chronik.remote" },
     };
     for (unsigned i = 0; i < countof(OPEN); i++) {
@@ -281,7 +285,8 @@ static void what_would_leave_the_broker_open_is_refused(void **state)
         unlink(s->file);
         free(s->argv[--s->argc]);
     }
-    file(s, "max.connection.creation.rate=2147483647\ncreate.topic.policy.class.name=\n");
+    file(s, "max.connection.creation.rate=2147483647\ncreate.topic.policy.class.name=\n"
+            "rsm.config.encryption.enabled=False\nrsm.config.encryption.key.pair.id=a\n");
     assert_int_equal(run(s), 0);
 }
 
