@@ -1,6 +1,8 @@
 /* Views of text. */
 #include <chronik/base/text.h>
 
+#include <ctype.h>
+
 bool text_equal(struct text a, struct text b)
 {
     if (a.data == NULL || b.data == NULL) {
@@ -95,6 +97,23 @@ bool text_to_i64(struct text t, int64_t *ret_n)
     return true;
 }
 
+/* Returns true if the text has the shape of a whole IPv6 address, perhaps with a zone. */
+static bool text_is_ipv6(struct text t)
+{
+    struct text address = text_cut(&t, '%');
+    size_t n_colons = 0, gap_end = 0;
+    for (size_t i = 0; i < address.len; i++) {
+        char c = address.data[i];
+        if (!isxdigit((unsigned char)c) && c != ':' && c != '.') {
+            return false;
+        }
+        n_colons += c == ':';
+        gap_end = c == ':' && i > 0 && address.data[i - 1] == ':' ? i + 1 : gap_end;
+    }
+    return (gap_end > 0 || n_colons == 7) &&
+           (address.data[address.len - 1] != ':' || gap_end == address.len);
+}
+
 bool text_to_host_port(struct text t, struct text *ret_host, uint16_t *ret_port)
 {
     size_t colon = t.len;
@@ -110,11 +129,30 @@ bool text_to_host_port(struct text t, struct text *ret_host, uint16_t *ret_port)
     bool bracketed = host.len >= 2 && host.data[0] == '[' && host.data[host.len - 1] == ']';
     if (bracketed) {
         host = text_part(host.data + 1, host.len - 2);
-    } else if (host.len > 0 && memchr(host.data, ':', host.len) != NULL) {
-        return false; /* an IPv6 address needs its brackets */
+    } else if (host.len > 0 && memchr(host.data, ':', host.len) != NULL && !text_is_ipv6(host)) {
+        return false;
     }
     *ret_host = host;
     *ret_port = (uint16_t)port;
+    return true;
+}
+
+bool text_to_address(struct text t, uint16_t usual_port, struct text *ret_host, uint16_t *ret_port)
+{
+    enum { PRIVILEGED_PORTS = 1024 };
+    struct text host;
+    uint16_t port;
+    if (!text_to_host_port(t, &host, &port) || (port < PRIVILEGED_PORTS && text_is_ipv6(t))) {
+        bool bracketed = t.len >= 2 && t.data[0] == '[' && t.data[t.len - 1] == ']';
+        host = bracketed ? text_part(t.data + 1, t.len - 2) : t;
+        port = usual_port;
+    }
+    if (host.len == 0 || port == 0 ||
+        (memchr(host.data, ':', host.len) != NULL && !text_is_ipv6(host))) {
+        return false;
+    }
+    *ret_host = host;
+    *ret_port = port;
     return true;
 }
 

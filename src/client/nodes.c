@@ -23,10 +23,9 @@ static bool nodes_parse_one(struct client *client, struct text address)
         size_t len = (size_t)(scheme - address.data) + 3;
         address = text_part(scheme + 3, address.len - len);
     }
-    struct text host = address;
-    uint16_t port = DEFAULT_PORT;
-    bool is_name = memchr(address.data, ':', address.len) == NULL;
-    if ((!is_name && !text_to_host_port(address, &host, &port)) || host.len == 0 || port == 0) {
+    struct text host;
+    uint16_t port;
+    if (!text_to_address(address, DEFAULT_PORT, &host, &port)) {
         return false;
     }
     nodes_add(client, -1, host, port);

@@ -47,8 +47,13 @@ struct text text_head(struct text t, size_t max);
 /* Parses a decimal integer with an optional sign. Returns false on overflow or other characters. */
 bool text_to_i64(struct text t, int64_t *ret_n);
 
-/* Splits "host:port" or "[v6]:port"; returns false for anything else. The host may be empty. */
+/* Splits "host:port", "[v6]:port" or "v6:port" at the last colon; returns false for anything else.
+ * The host may be empty. */
 bool text_to_host_port(struct text t, struct text *ret_host, uint16_t *ret_port);
+
+/* Like text_to_host_port(), for an address to connect to, whose port may be left out. Without
+ * brackets, a last number below 1024 is part of an IPv6 address. */
+bool text_to_address(struct text t, uint16_t usual_port, struct text *ret_host, uint16_t *ret_port);
 
 bool text_is_utf8(struct text t);
 

@@ -144,11 +144,8 @@ static void add_seed(struct options *o, const struct options_source *source, str
     enum { NODES_PORT = 9093 };
     struct text host;
     uint16_t port;
-    if (!text_to_host_port(entry, &host, &port)) {
-        host = entry;
-        port = NODES_PORT;
-    }
-    if (host.len == 0 || port == 0 || memchr(host.data, '@', host.len) != NULL) {
+    if (!text_to_address(entry, NODES_PORT, &host, &port) ||
+        memchr(host.data, '@', host.len) != NULL) {
         options_refuse(o, SEEDS, "'%.*s' is not host:port", TEXT_ARG(entry));
         return;
     }

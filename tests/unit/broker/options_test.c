@@ -222,6 +222,35 @@ static void secrets_are_not_repeated(void **state)
     buf_release(&out);
 }
 
+static void an_ipv6_address_needs_no_brackets(void **state)
+{
+    static const struct {
+        const char *text, *host;
+        uint16_t port;
+    } CASES[] = {
+        { "::1:9092", "::1", 9092 },
+        { "::1", "::1", 7 },
+        { "[::1]", "::1", 7 },
+        { "fd00::1:2", "fd00::1:2", 7 },
+        { "fe80::1%eth0:9092", "fe80::1%eth0", 9092 },
+        { "1:2:3:4:5:6:7:8:80", "1:2:3:4:5:6:7:8", 80 },
+        { "a:9092:9092", NULL, 0 },
+        { "a:b", NULL, 0 },
+    };
+    for (size_t i = 0; i < countof(CASES); i++) {
+        struct text host = TEXT_NULL;
+        uint16_t port = 0;
+        assert_int_equal(text_to_address(text_of(CASES[i].text), 7, &host, &port),
+                         CASES[i].host != NULL);
+        assert_true(text_equal(host, text_of(CASES[i].host)));
+        assert_int_equal(port, CASES[i].port);
+    }
+    struct fixture *s = *state;
+    file(s, "listeners=PLAINTEXT://:::9092\nadvertised.listeners=PLAINTEXT://fd00::2:9092\n");
+    assert_int_equal(run(s), 0);
+    is_listener(s->options.listeners, "PLAINTEXT", "::", 9092, "fd00::2", 9092);
+}
+
 static void the_secret_may_lie_in_a_file(void **state)
 {
     struct fixture *s = *state;
@@ -468,7 +497,7 @@ static void bad_listeners_are_refused(void **state)
         { "listeners=9092", "is not NAME://host:port" },
         { "listeners=PLAINTEXT://host", "is not NAME://host:port" },
         { "listeners=PLAINTEXT://host:99999", "is not NAME://host:port" },
-        { "listeners=PLAINTEXT://::1:9092", "is not NAME://host:port" },
+        { "listeners=PLAINTEXT://::1", "is not NAME://host:port" },
         { "listeners=://h:1", "is not NAME://host:port" },
         { "listeners=CONTROLLER://:9093", "none is for clients" },
         { "listeners=PLAINTEXT://:1,PLAINTEXT://:2", "comes twice" },
@@ -633,6 +662,7 @@ int main(void)
         FIXTURE_TEST(settings_that_change_nothing_are_noted_once),
         FIXTURE_TEST(a_setting_that_comes_twice_is_warned_about),
         FIXTURE_TEST(secrets_are_not_repeated),
+        FIXTURE_TEST(an_ipv6_address_needs_no_brackets),
         FIXTURE_TEST(the_secret_may_lie_in_a_file),
         FIXTURE_TEST(the_secret_before_may_be_named_too),
         FIXTURE_TEST(a_secret_is_not_previous_to_none),

@@ -279,7 +279,7 @@ static void many_calls_share_a_connection(void **state)
 static void addresses_that_cannot_be_are_refused(void **state)
 {
     (void)state;
-    static const char *const BAD[] = { "", " , ", "a:b", "::1", "host:0", ":9092", "host:70000" };
+    static const char *const BAD[] = { "", " , ", "a:b", "::1:", "host:0", ":9092", "host:70000" };
     struct loop *loop;
     assert_int_equal(loop_new(LOOP_THREADS, &loop), 0);
     for (unsigned i = 0; i < countof(BAD); i++) {
