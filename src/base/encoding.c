@@ -101,7 +101,7 @@ int32_t utf16_unescape(struct text t, size_t *ret_len)
 
 void encoding_to_utf8(struct buf *file)
 {
-    static const char MARK[] = "\xef\xbb\xbf";
+    static const char MARK[] = UTF8_MARK;
     enum { MARK_BYTES = sizeof MARK - 1 };
     enum order order = order_of(buf_bytes(file));
     if (order != NOT_UTF16) {
@@ -111,6 +111,29 @@ void encoding_to_utf8(struct buf *file)
         file->len -= MARK_BYTES;
         memmove(file->data, file->data + MARK_BYTES, file->len);
     }
+}
+
+struct text encoding_first_line(struct buf *file)
+{
+    encoding_to_utf8(file);
+    struct text rest = text_trim(text_part((char *)file->data, file->len));
+    return text_trim(text_cut(&rest, '\n'));
+}
+
+bool encoding_begins_as_utf16(struct bytes data)
+{
+    enum { SAMPLE_MIN = 4, SAMPLE_MAX = 8 }; /* bytes */
+    data.len = min_u64(data.len, SAMPLE_MAX);
+    enum order order = order_of(data);
+    if (order == NOT_UTF16 || data.len < 2) {
+        return false;
+    }
+    bool is_ascii = data.len >= SAMPLE_MIN;
+    for (size_t at = 0; at + 1 < data.len; at += 2) {
+        uint32_t code = unit_at(data, at, order);
+        is_ascii = is_ascii && code >= '\t' && code <= '~';
+    }
+    return is_ascii || unit_at(data, 0, order) == 0xfeff;
 }
 
 struct text text_visible(struct text t)

@@ -13,6 +13,7 @@
 #include "http_text.h"
 #include "xml.h"
 
+#include <chronik/base/encoding.h>
 #include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
 #include <chronik/io/timer.h>
@@ -204,6 +205,7 @@ static void credentials_read_files(struct job *job)
     struct credentials_fetch *fetch = container_of(job, struct credentials_fetch, job);
     if (fetch->token_file != NULL) {
         fetch->file_error = file_load(fetch->token_file, CREDENTIALS_RESPONSE_MAX, &fetch->token);
+        encoding_to_utf8(&fetch->token);
     }
     if (fetch->source.name != NULL) {
         fetch->profile = aws_profile_load(&fetch->source, &fetch->arena);

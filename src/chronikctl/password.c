@@ -1,6 +1,7 @@
 /* Passwords from a file, the terminal, or standard input. */
 #include "password.h"
 
+#include <chronik/base/encoding.h>
 #include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
 #include <chronik/io/process.h>
@@ -12,14 +13,13 @@ struct text password_read(struct ctl *ctl, const char *what, const char *path)
 {
     struct buf content = { 0 }, access = { 0 };
     int error = file_load(path, PASSWORD_FILE_MAX, &content);
-    struct text rest = text_part((char *)content.data, content.len);
-    struct text password = error == 0 ? text_trim(text_cut(&rest, '\n')) : TEXT_NULL;
+    struct text password = encoding_first_line(&content);
     if (error != 0) {
         process_explain_access(path, error, &access);
         ctl_fail(ctl, CTL_FAILED, "cannot read the %s from %s: %s%.*s", what, path,
                  strerror(-error), (int)access.len, (char *)access.data);
     } else if (password.len == 0) {
-        ctl_fail(ctl, CTL_FAILED, "%s has no %s: its first line is empty", path, what);
+        ctl_fail(ctl, CTL_FAILED, "%s has no %s: it is empty", path, what);
     }
     password = password.len > 0 ? arena_text(&ctl->arena, password) : TEXT_NULL;
     buf_release(&content);

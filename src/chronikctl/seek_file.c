@@ -1,7 +1,10 @@
 /* Plans of offsets, as kafka-consumer-groups --export writes them: lines TOPIC,PARTITION,OFFSET, or
  * GROUP,TOPIC,PARTITION,OFFSET. Names may be quoted, as in any CSV file; spreadsheets separate by
- * semicolons or tabs where the comma is taken, and rpk by spaces. */
+ * semicolons or tabs where the comma is taken, and rpk by spaces. A heading, empty rows and empty
+ * columns at the end are skipped. */
 #include "seek.h"
+
+#include <chronik/base/encoding.h>
 
 enum { SEEK_FIELDS = 4 };
 
@@ -23,24 +26,44 @@ static struct text seek_take_field(struct text *rest, char separator, struct are
     return text_part(field, len);
 }
 
+/* Returns true if the fields name the last three columns, in their order. */
+static bool seek_is_heading(const struct text fields[3], struct arena *arena)
+{
+    static const char *const NAMES[] = { "topic", "partition", "offset" };
+    for (size_t i = 0; i < countof(NAMES); i++) {
+        if (strcasestr(arena_printf(arena, "%.*s", TEXT_ARG(fields[i])).data, NAMES[i]) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 const char *seek_read_line(struct text line, const struct topics *topics, struct text group,
                            struct arena *arena, struct seek_line *ret_line)
 {
-    struct text rest = text_trim(line), fields[SEEK_FIELDS];
+    struct text rest = text_trim(line), fields[SEEK_FIELDS] = { { 0 } };
     size_t n = 0;
     int64_t partition;
     *ret_line = (struct seek_line){ .to.kind = SEEK_OFFSET };
-    if (rest.len == 0) {
+    if (rest.len == 0 || (rest.len <= strlen("sep=;") && text_starts_with(rest, "sep="))) {
         return NULL;
     }
     const char *separators = ",;\t ";
     while (separators[1] != '\0' && memchr(rest.data, *separators, rest.len) == NULL) {
         separators++;
     }
-    for (char separator = *separators; rest.data != NULL && n < SEEK_FIELDS;) {
-        fields[n++] = seek_take_field(&rest, separator, arena);
+    for (size_t i = 0; rest.data != NULL; i++) {
+        struct text field = text_visible(seek_take_field(&rest, *separators, arena));
+        if (i < SEEK_FIELDS) {
+            fields[i] = field;
+        }
+        n = field.len > 0 ? i + 1 : n;
     }
-    if (n < 3 || rest.data != NULL || !text_to_i64(fields[n - 2], &partition) ||
+    bool fits = n == 3 || n == SEEK_FIELDS;
+    if (n == 0 || (fits && seek_is_heading(fields + n - 3, arena))) {
+        return NULL;
+    }
+    if (!fits || !text_to_i64(fields[n - 2], &partition) ||
         !text_to_i64(fields[n - 1], &ret_line->to.n)) {
         return "it has to be TOPIC,PARTITION,OFFSET";
     }

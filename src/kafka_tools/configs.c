@@ -4,6 +4,7 @@
 
 #include "chronikctl/topics.h"
 
+#include <chronik/base/encoding.h>
 #include <chronik/base/properties.h>
 #include <chronik/io/file.h>
 #include <chronik/meta/config.h>
@@ -248,6 +249,7 @@ static bool configs_read_file(struct kafka *k, struct configs *c, const char *pa
     struct buf content = { 0 };
     struct text name, value;
     int error = file_load(path, CONFIGS_FILE_MAX, &content);
+    encoding_to_utf8(&content);
     struct properties file = { .rest = arena_text(&k->ctl.line,
                                                   text_part((char *)content.data, content.len)) };
     buf_release(&content);

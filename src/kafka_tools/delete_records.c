@@ -62,10 +62,11 @@ static void delete_records_run(struct kafka *k)
     }
     for (size_t at = 0; at < json_array_size(partitions); at++) {
         const json_t *p = json_array_get(partitions, at);
-        if (kafka_json_text(p, "topic").data == NULL ||
-            kafka_json_number(json_object_get(p, "partition"), -1) < 0 ||
-            kafka_json_number(json_object_get(p, "offset"), -2) < -1) {
-            kafka_failed(k, "each of the partitions needs a topic, a partition and an offset");
+        if (!kafka_json_check_partition(k, partitions, at)) {
+            return;
+        }
+        if (kafka_json_number(json_object_get(p, "offset"), -2) < -1) {
+            kafka_json_refuse(k, partitions, at, "offset", "an offset, or -1 for the end");
             return;
         }
         for (size_t next = at + 1; next < json_array_size(partitions); next++) {

@@ -40,3 +40,28 @@ int64_t kafka_json_number(const json_t *value, int64_t without)
                ? n
                : without;
 }
+
+void kafka_json_refuse(struct kafka *k, const json_t *list, size_t at, const char *field,
+                       const char *wanted)
+{
+    const json_t *value = json_object_get(json_array_get(list, at), field);
+    char *shown = value != NULL ? json_dumps(value, JSON_ENCODE_ANY) : NULL;
+    kafka_failed(k, "entry %zu of \"partitions\": \"%s\" is %.100s: it has to be %s", at + 1, field,
+                 shown != NULL ? shown : "missing", wanted);
+    free(shown);
+}
+
+bool kafka_json_check_partition(struct kafka *k, const json_t *list, size_t at)
+{
+    const json_t *entry = json_array_get(list, at);
+    int64_t partition = kafka_json_number(json_object_get(entry, "partition"), -1);
+    if (kafka_json_text(entry, "topic").len == 0) {
+        kafka_json_refuse(k, list, at, "topic", "a name in quotes");
+        return false;
+    }
+    if (partition < 0 || partition > INT32_MAX) {
+        kafka_json_refuse(k, list, at, "partition", "the number of a partition");
+        return false;
+    }
+    return true;
+}

@@ -16,4 +16,11 @@ struct text kafka_json_text(const json_t *object, const char *name);
 /* An integer, which may be in quotes; otherwise `without`. */
 int64_t kafka_json_number(const json_t *value, int64_t without);
 
+/* Reports what is wrong with a field of an entry of "partitions"; `wanted` is what it has to be. */
+void kafka_json_refuse(struct kafka *k, const json_t *list, size_t at, const char *field,
+                       const char *wanted);
+
+/* Returns false, after reporting it, unless that entry has a topic and a partition. */
+bool kafka_json_check_partition(struct kafka *k, const json_t *list, size_t at);
+
 #endif

@@ -69,15 +69,18 @@ static struct leader_election_part *leader_election_read(struct kafka *k, size_t
     }
     n = json_array_size(partitions);
     struct leader_election_part *parts = ctl_items(&k->ctl, n + 1, leader_election_part);
-    *ret_n = n;
     n = 0;
     for (size_t at = 0; at < json_array_size(partitions); at++) {
         const json_t *p = json_array_get(partitions, at);
+        if (!kafka_json_check_partition(k, partitions, at)) {
+            return NULL;
+        }
         parts[n++] = (struct leader_election_part){ kafka_json_text(p, "topic"),
                                                     (int32_t)kafka_json_number(
                                                         json_object_get(p, "partition"), -1) };
     }
     qsort(parts, n, sizeof *parts, leader_election_compare);
+    *ret_n = n;
     return parts;
 }
 

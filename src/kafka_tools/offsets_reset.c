@@ -154,7 +154,7 @@ static bool reset_add_file(struct kafka *k, const struct topics *topics, const s
     struct text rest = content;
     for (int number = 1; rest.data != NULL; number++) {
         const char *why =
-            seek_read_line(text_cut(&rest, '\n'), topics, group->id, &k->ctl.arena, &line);
+            seek_read_line(text_cut_line(&rest), topics, group->id, &k->ctl.arena, &line);
         if (why != NULL) {
             kafka_failed(k, "%s, line %d: %s", kafka_value(k, "from-file"), number, why);
             return false;

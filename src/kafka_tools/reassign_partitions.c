@@ -126,10 +126,11 @@ static bool reassign_read_file(struct kafka *k, struct reassign *r)
         struct reassign_part *part = &r->parts[r->n++];
         part->name = kafka_json_text(j, "topic");
         part->partition = (int32_t)kafka_json_number(json_object_get(j, "partition"), -1);
-        if (part->name.len == 0 || part->partition < 0 ||
-            !reassign_read_nodes(k, json_object_get(j, "replicas"), part)) {
-            kafka_failed(k, "each of the partitions needs a topic, a partition, and replicas, none "
-                            "of them twice");
+        if (!kafka_json_check_partition(k, list, at)) {
+            return false;
+        }
+        if (!reassign_read_nodes(k, json_object_get(j, "replicas"), part)) {
+            kafka_json_refuse(k, list, at, "replicas", "a list of broker ids, none of them twice");
             return false;
         }
         reassign_read_dirs(json_object_get(j, "log_dirs"), part, &r->dirs);

@@ -2,6 +2,7 @@
  * unknown key. After a failure the retries back off. */
 #include <chronik/sasl/issuer.h>
 
+#include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
 #include <chronik/io/job.h>
 #include <chronik/io/timer.h>
@@ -100,6 +101,7 @@ struct jwk_set *issuer_read_file(const char *path, const char **ret_why)
 {
     struct buf content = { 0 };
     int error = file_load(path, KEYS_MAX, &content);
+    encoding_to_utf8(&content);
     struct jwk_set *set = NULL;
     if (error != 0) {
         *ret_why = strerror(-error);

@@ -12,6 +12,8 @@ struct text text_visible(struct text t);
 /* Like text_cut(), for a line that ends in LF, CRLF or CR. */
 struct text text_cut_line(struct text *rest);
 
+#define UTF8_MARK "\xef\xbb\xbf" /* the byte-order mark */
+
 enum { UTF8_MAX = 4 }; /* bytes of a character */
 
 /* Encodes a code point; returns the end of the output. */
@@ -25,5 +27,11 @@ int32_t utf16_unescape(struct text t, size_t *ret_len);
 /* Converts UTF-16, with or without a byte-order mark, to UTF-8, and drops the mark. Other content
  * is left unchanged. */
 void encoding_to_utf8(struct buf *file);
+
+/* For a file with a secret: converts it, and returns its first line that is not blank, trimmed. */
+struct text encoding_first_line(struct buf *file);
+
+/* Returns true if the data begins with a byte-order mark or with ASCII characters in UTF-16. */
+bool encoding_begins_as_utf16(struct bytes data);
 
 #endif

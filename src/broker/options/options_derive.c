@@ -100,10 +100,15 @@ static char *read_secret(struct options *o, enum broker_setting setting,
         }
         struct text rest = text_part((char *)content.data, content.len);
         secret = text_trim(text_cut(&rest, '\n'));
+        /* A first line that can be a secret counts byte by byte: keys are derived from it. */
+        if (text_visible(secret).len == 0 || encoding_begins_as_utf16(buf_bytes(&content)) ||
+            memchr(secret.data, '\0', secret.len) != NULL) {
+            secret = encoding_first_line(&content);
+        }
         if (error == 0 && secret.len == 0) {
-            options_refuse(o, name, "its first line is empty");
+            options_refuse(o, name, "it is empty");
         } else if (secret.len > 0 && memchr(secret.data, '\0', secret.len) != NULL) {
-            options_refuse(o, name, "it is not plain text, perhaps UTF-16: save it as UTF-8");
+            options_refuse(o, name, "it is not text: write one with openssl rand -hex 16");
         }
         free(file);
     }
@@ -119,6 +124,12 @@ static void derive_secrets(struct options *o)
     o->previous_secret = read_secret(o, SETTING_CHRONIK_CLUSTER_SECRET_PREVIOUS,
                                      SETTING_CHRONIK_CLUSTER_SECRET_PREVIOUS_FILE);
     load_stored_secret(o);
+    if (text_starts_with(text_of(o->secret), UTF8_MARK) && o->previous_secret == NULL) {
+        o->previous_secret = mem_strdup(o->secret + strlen(UTF8_MARK));
+        options_log(o, DIAG_WARN,
+                    "the cluster secret begins with a byte-order mark; nodes that have it without "
+                    "the mark are accepted, but have another restore key: give all the same file");
+    }
     if (o->secret != NULL && strlen(o->secret) < GUESSED_BELOW) {
         options_log(o, DIAG_WARN,
                     "the cluster secret has %zu characters: any host that reaches the port for "

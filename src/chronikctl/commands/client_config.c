@@ -10,6 +10,7 @@
 #include "../authorities.h"
 #include "../password.h"
 
+#include <chronik/base/encoding.h>
 #include <chronik/base/pem.h>
 #include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
@@ -229,6 +230,7 @@ static bool client_config_given(struct ctl *ctl, struct text *ret_pem)
     }
     char *path = text_dup(location);
     int error = file_load(path, TRUSTED_MAX, &content);
+    encoding_to_utf8(&content);
     *ret_pem = arena_text(&ctl->arena, text_part((char *)content.data, content.len));
     bool is_pem = error == 0 && memmem(content.data, content.len, "-----BEGIN ", 11) != NULL;
     if (!is_pem) {

@@ -98,7 +98,7 @@ static bool group_add_targets_from_file(struct ctl *ctl, const struct topics *to
     for (int number = 1; rest.data != NULL; number++) {
         struct seek_line line;
         const char *why =
-            seek_read_line(text_cut(&rest, '\n'), topics, group->id, &ctl->arena, &line);
+            seek_read_line(text_cut_line(&rest), topics, group->id, &ctl->arena, &line);
         if (why == NULL && line.topic != NULL &&
             group_has_target(seek, line.topic, line.partition)) {
             why = "that partition stands there twice";
@@ -114,7 +114,11 @@ static bool group_add_targets_from_file(struct ctl *ctl, const struct topics *to
                      commit != NULL ? commit->offset : -1);
         }
     }
-    return true;
+    if (seek->n == 0) {
+        ctl_fail(ctl, CTL_FAILED, "%s has no line for the group %.*s: write TOPIC,PARTITION,OFFSET",
+                 path, TEXT_ARG(group->id));
+    }
+    return seek->n > 0;
 }
 
 void run_group_seek(struct ctl *ctl)

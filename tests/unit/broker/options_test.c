@@ -248,7 +248,7 @@ static void an_ipv6_address_needs_no_brackets(void **state)
     struct fixture *s = *state;
     file(s, "listeners=PLAINTEXT://:::9092\nadvertised.listeners=PLAINTEXT://fd00::2:9092\n");
     assert_int_equal(run(s), 0);
-    is_listener(s->options.listeners, "PLAINTEXT", "::", 9092, "fd00::2", 9092);
+    is_listener(s->options.listeners, "PLAINTEXT", "", 9092, "fd00::2", 9092);
 }
 
 static void the_secret_may_lie_in_a_file(void **state)
@@ -261,6 +261,14 @@ static void the_secret_may_lie_in_a_file(void **state)
     env(s, setting);
     assert_int_equal(run(s), 0);
     assert_string_equal(s->options.secret, "from the file");
+    static const char UTF16[] = "\xff\xfe\n\0k\0e\0y\0\r\0\n\0", MARKED[] = "\xef\xbb\xbfkey\r\n";
+    assert_int_equal(file_replace(s->file, bytes_of(UTF16, sizeof UTF16 - 1)), 0);
+    assert_int_equal(run(s), 0);
+    assert_string_equal(s->options.secret, "key");
+    assert_int_equal(file_replace(s->file, bytes_of(MARKED, sizeof MARKED - 1)), 0);
+    assert_int_equal(run(s), 0);
+    assert_string_equal(s->options.secret, "\xef\xbb\xbfkey");
+    assert_string_equal(s->options.previous_secret, "key");
     unlink(s->file);
     refused(s, "cannot read it");
 }
