@@ -92,7 +92,6 @@ static bool console_take(void *arg, struct text line, struct format_fields *fiel
 {
     const struct console_line *form = arg;
     struct text headers = TEXT_NULL, key = TEXT_NULL;
-    line.len -= line.len > 0 && line.data[line.len - 1] == '\r';
     if (form->has_headers && !console_cut(form, &line, form->headers_delimiter, &headers)) {
         *ret_why = "No headers delimiter found";
         return false;

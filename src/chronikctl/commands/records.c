@@ -151,6 +151,7 @@ void run_produce(struct ctl *ctl)
         .options = { .memory = flags_memory(ctl),
                      .linger_ms = 5,
                      .timeout_ms = PRODUCE_TIMEOUT_MS },
+        .skips_blank = true,
         .take = has_json ? records_take_json : records_take_formatted,
         .arg = &format,
         .key = bytes_of(key, key != NULL ? strlen(key) : 0),
@@ -161,6 +162,8 @@ void run_produce(struct ctl *ctl)
         return;
     }
     produce.delimiter = has_json ? '\n' : format.end;
+    struct text last = format.n_parts > 0 ? format.parts[format.n_parts - 1].text : TEXT_NULL;
+    produce.keeps_cr = last.len > 0 && last.data[last.len - 1] == '\r';
     if (!format_is_readable(&format, &why)) {
         ctl_fail(ctl, CTL_USAGE, "%.*s", (int)why.len, (char *)why.data);
     } else if (await_topic(ctl, args->names[0], &topics, &is_made)) {

@@ -5,6 +5,7 @@
  * cluster ends the command. */
 #include "produce.h"
 
+#include <chronik/base/encoding.h>
 #include <errno.h>
 
 /* ---- the end ----------------------------------------------------------------------------------*/
@@ -81,6 +82,23 @@ static void produce_put_prompt(struct produce *p)
     }
 }
 
+/* Drops what an editor has added to a line. Returns false, and ends the input, if it is UTF-16. */
+static bool produce_strip_line(struct produce *p, struct text *line)
+{
+    if (p->n_lines == 1 && encoding_begins_as_utf16(bytes_of(line->data, line->len))) {
+        ctl_fail(
+            p->ctl, CTL_FAILED,
+            "the input is UTF-16: save it as UTF-8, or pass it through iconv -f UTF-16 -t UTF-8");
+        produce_end(p);
+        return false;
+    }
+    if (p->n_lines == 1 && text_starts_with(*line, UTF8_MARK)) {
+        *line = text_part(line->data + strlen(UTF8_MARK), line->len - strlen(UTF8_MARK));
+    }
+    line->len -= !p->keeps_cr && line->len > 0 && line->data[line->len - 1] == '\r';
+    return true;
+}
+
 static void produce_line(struct produce *p, struct text line)
 {
     const char *why = NULL;
@@ -93,8 +111,13 @@ static void produce_line(struct produce *p, struct text line)
     buf_clear(&p->taken_bytes);
     buf_clear(&p->taken_headers);
     p->n_lines++;
+    if (p->delimiter == '\n' && !produce_strip_line(p, &line)) {
+        return;
+    }
     if (!p->take(p->arg, line, &fields, &why)) {
-        produce_refuse(p, p->n_lines, "INVALID_RECORD", text_of(why));
+        if (!p->skips_blank || text_trim(line).len > 0) {
+            produce_refuse(p, p->n_lines, "INVALID_RECORD", text_of(why));
+        }
         return;
     }
     if (fields.partition >= producer_partitions(p->producer)) {

@@ -16,7 +16,9 @@ struct produce {
     struct ctl *ctl;
     const char *topic;
     struct producer_options options;
-    int delimiter; /* as in struct input */
+    int delimiter;    /* as in struct input */
+    bool keeps_cr;    /* `take` gets the CR of a line that ends in CRLF */
+    bool skips_blank; /* a blank line that `take` refuses is no error */
     produce_take *take;
     void *arg;
     unsigned max_refused; /* records: then it ends; 0: PRODUCE_REFUSED */

@@ -5,7 +5,7 @@
  *
  * Bytes that are not UTF-8 are in value_base64 instead of value; so are keys, and values of
  * headers. The input of produce may also have a value that is JSON itself, which is then taken
- * as it stands, and headers as an object: {"source":"web"}. */
+ * as it stands, and headers as an object: {"source":"web"}; or be what `kcat -J` prints. */
 #ifndef CHRONIK_CHRONIKCTL_RECORDS_RECORD_JSON_H
 #define CHRONIK_CHRONIKCTL_RECORDS_RECORD_JSON_H
 
@@ -14,8 +14,8 @@
 void record_json_put(struct text topic, int32_t partition, const struct record *record,
                      struct buf *out);
 
-/* Parses key, value, headers and timestamp_ms of an object, and ignores other members. Returns
- * false with a static reason in `*ret_why`. */
+/* Parses key, value, headers and timestamp_ms of an object. Unknown members are ignored only beside
+ * a value. Returns false with a reason in `*ret_why`, valid until `fields->bytes` changes. */
 bool record_json_take(struct text line, struct format_fields *fields, const char **ret_why);
 
 #endif
