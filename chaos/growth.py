@@ -89,10 +89,10 @@ class Change(Round):
         leaving = list(cluster.nodes)[:len(cluster.nodes) - self.wanted]
         for node in leaving:
             drain(stage, node)
+        stage.replicas = 3 if self.wanted > 2 else 1  # two copies would stop at each restart
         super().run(stage, load)
         for node in leaving:
             remove(stage, load, node)
-        stage.replicas = 3 if self.wanted > 2 else 1  # two copies would stop at each restart
         settle(stage, load)
         voters = 5 if self.wanted == MOST else 3 if self.wanted > 2 else 1
         wait_until(lambda: voters <= len(cluster.voters()) <= max(voters, 5), 30,
