@@ -32,6 +32,7 @@ chronik_layer(broker
     admin/admin.c
     admin/disk_history.c
     admin/health.c
+    admin/health_directories.c
     admin/scrape.c
     admin/state_dump.c
     backup/restore.c
@@ -41,6 +42,7 @@ chronik_layer(broker
     lifecycle/directories.c
     lifecycle/report.c
     lifecycle/shutdown.c
+    lifecycle/stamps.c
     lifecycle/startup.c
     lifecycle/stray.c
     membership/abandon.c

@@ -116,6 +116,10 @@ void report_name_missing(const struct broker *broker, struct buf *to);
 int stray_logs_expect(const struct broker *broker);
 void stray_logs_move(struct broker *broker, const struct meta_report_directory_response *answer);
 
+/* After --accept-loss, moves aside the logs of newer or foreign directories whose partitions have
+ * gone on without them; then calls `done`. */
+void stray_logs_move_forked(struct broker *broker, void (*done)(struct broker *broker));
+
 /* Starts the replicas and asks to be unfenced, which leads from REPORTING to SERVING. A cluster
  * that is being restored waits for that first. */
 void broker_serve(struct broker *broker);

@@ -63,6 +63,7 @@ chronik_layer(meta
     image/image_apply.c
     image/image_authorities.c
     image/image_compare.c
+    image/image_history.c
     image/image_state.c
     image/image_remote.c
     image/image_tokens.c

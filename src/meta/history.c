@@ -130,6 +130,14 @@ enum history_case history_compare(const struct image *image, const struct histor
     return mark->index < expected ? HISTORY_OLDER : HISTORY_SAME;
 }
 
+enum history_case history_of_directory(const struct image *image,
+                                       const struct image_directory *directory, struct text mark)
+{
+    struct history_mark parsed = { 0 };
+    history_mark_parse(mark, &parsed);
+    return history_compare(image, &parsed, directory != NULL ? directory->stamped : 0);
+}
+
 static const struct {
     const char *name;
     enum history_outcome outcomes[HISTORY_MANIFEST + 1];

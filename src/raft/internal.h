@@ -100,6 +100,7 @@ struct raft_peer {
     uint64_t sent_committed; /* the highest commit index sent to it */
     struct raft_append_entries_result answer; /* the last response sent to it */
     uint64_t answered_ms;                     /* when that was sent; 0 if none on this connection */
+    uint64_t went_back_term; /* in which it has rejected entries that it had acknowledged */
 };
 
 struct raft_node {

@@ -225,6 +225,11 @@ int raft_node_receive(struct raft_node *node, uint64_t now_ms, uint64_t peer, ui
         p->answered_ms = 0;
     }
     message.server_id = peer;
+    if (message.type == RAFT_APPEND_ENTRIES_RESULT) {
+        const struct raft_append_entries_result *result = &message.append_entries_result;
+        bool went_back = result->rejected > 0 && result->rejected <= raft_node_match(node, peer);
+        p->went_back_term = went_back ? result->term : 0;
+    }
     if (message.type == RAFT_REQUEST_VOTE) {
         message.request_vote.candidate_id = peer;
     }
@@ -419,4 +424,9 @@ uint64_t raft_node_match(const struct raft_node *node, uint64_t id)
 {
     raft_index match = 0;
     return raft_match_index(&node->raft, id, &match) == 0 ? match : 0;
+}
+
+bool raft_node_went_back(struct raft_node *node, uint64_t id)
+{
+    return node->role.leads && raft_peer(node, id)->went_back_term == node->role.term;
 }

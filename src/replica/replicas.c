@@ -252,16 +252,13 @@ void replicas_release(struct replicas *r)
     strays_release(r);
 }
 
-/* In a known directory, a log that is not assigned to this node was deleted or moved while the node
- * was down. */
-static void drop_if_foreign(struct log *log, void *arg)
+static void discard_if_unassigned(struct log *log, void *arg)
 {
     struct replicas *r = arg;
-    if (image_places(meta_image(r->meta), log_topic_id(log), log_partition(log), r->node_id)) {
-        return;
+    const struct image *image = meta_image(r->meta);
+    if (!image_places(image, log_topic_id(log), log_partition(log), r->node_id)) {
+        stray_add(r, log, stray_reason(image, log), true);
     }
-    const struct image_topic *topic = image_topic_by_id(meta_image(r->meta), log_topic_id(log));
-    stray_add(r, log, topic != NULL ? DISCARD_MOVED : DISCARD_DELETED, true);
 }
 
 /* Only Kafka's rack-aware selector is built in; with any other class, consumers read from
@@ -285,7 +282,7 @@ void replicas_start(struct replicas *r, const struct stores *stores, struct meta
     r->rack_aware = selects_by_rack(r);
     log_dirs_start(r);
     remote_storage_start(r);
-    stores_each(stores, drop_if_foreign, r);
+    stores_each(stores, discard_if_unassigned, r);
     for (size_t i = 0; i < image_topic_count(image); i++) {
         replicas_topic_changed(r, image_topic_at(image, i));
     }

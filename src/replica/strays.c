@@ -123,6 +123,14 @@ bool stray_is_pending(const struct replicas *r, const struct store *store,
     return stray_find(r, store, topic_id, index) != NULL;
 }
 
+enum discard_reason stray_reason(const struct image *image, const struct log *log)
+{
+    if (image_partition(image, log_topic_id(log), log_partition(log)) != NULL) {
+        return DISCARD_MOVED;
+    }
+    return image_has_deleted(image, log_topic_id(log)) ? DISCARD_DELETED : DISCARD_UNASSIGNED;
+}
+
 void stray_add(struct replicas *r, const struct log *log, enum discard_reason reason, bool at_once)
 {
     if (r->log_dirs.several &&

@@ -12,6 +12,7 @@ chronik_layer(storage
     read.c
     scrub.c
     space.c
+    stamp.c
     store.c
     store_metrics.c
     stores.c

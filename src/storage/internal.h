@@ -172,6 +172,7 @@ struct store {
     unsigned state;
     int error; /* STORE_FAILED: why */
     struct store_identity identity;
+    char *stamp; /* as it was loaded; or NULL */
     struct store_recovery recovery;
     struct file *lock;
     uint64_t seed; /* of hashes */
@@ -221,6 +222,9 @@ struct store {
 
 /* Takes the directory offline. `what`: a static text that names the failed action. */
 void store_fail(struct store *store, int error, const char *what);
+
+/* Loads the stamp, after the identity. Blocking; 0 or -errno. */
+int stamp_load(struct store *store);
 
 /* Has store_work() run in the advance step. Every event that another part may wait for ends so. */
 static inline void store_defer_work(struct store *store)

@@ -276,6 +276,7 @@ void store_free(struct store *store)
     loop_task_cancel(&store->work);
     free(store->path);
     free(store->mount);
+    free(store->stamp);
     free(store);
 }
 

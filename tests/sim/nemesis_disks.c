@@ -146,6 +146,7 @@ static void forget(struct event *event)
     for (unsigned i = 0; i < life->plan.n_nodes && !life->healed; i++) {
         node_kill(&life->nodes[i]);
         drive_clear(&life->nodes[i].machine.drive, "/data/raft", "");
+        life->nodes[i].lost_metadata = true;
         nemesis_revive(life, &life->nodes[i]);
     }
     if (!life->healed) {

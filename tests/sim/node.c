@@ -39,6 +39,9 @@ static void turned(struct machine *machine)
 {
     struct node *node = machine->program;
     node->served |= node_serves(node);
+    if (node->lost_metadata && node_serves(node)) {
+        node->lost_metadata = node->broker->stores.n_missing > 0 || stamps_index(node->broker) == 0;
+    }
     make_more_happen(node);
     if (node->watch != NULL) {
         watch_turn(node->watch, node);
@@ -160,7 +163,7 @@ static int choose_arguments(struct node *node, char **argv)
             argv[argc++] = node->argv[i];
         }
     }
-    if (node->accepts_loss) {
+    if (node->accepts_loss || node->lost_metadata) {
         argv[argc++] = accepts_loss;
         node->accepts_loss = false;
     }

@@ -26,6 +26,7 @@
 #include <chronik/broker/readiness.h>
 #include <chronik/broker/retention.h>
 #include <chronik/broker/shutdown.h>
+#include <chronik/broker/stamps.h>
 #include <chronik/coord/coord.h>
 #include <chronik/io/http.h>
 #include <chronik/io/process.h>
@@ -66,6 +67,7 @@ struct broker {
 
     /* The broker's own parts, each with a header of its name. */
     struct broker_directories directories;
+    struct stamps stamps;
     struct membership membership;
     struct lease lease;
     struct fencing fencing;

@@ -24,6 +24,7 @@ struct broker_directories {
     struct broker_directory items[STORES_MAX]; /* of options->data_dirs */
     struct store *usable[STORES_MAX];          /* the items of broker->stores */
     unsigned n_opening, n_closing;
+    size_t n_rejected; /* open, but not used: the controller expects others at their paths */
     bool are_closed;
 };
 

@@ -62,6 +62,11 @@ const char *history_case_name(enum history_case relation);
 enum history_case history_compare(const struct image *image, const struct history_mark *mark,
                                   int64_t expected);
 
+/* The same for the text of a log directory's mark, which may be null. `directory` is NULL if the
+ * image does not have it. */
+enum history_case history_of_directory(const struct image *image,
+                                       const struct image_directory *directory, struct text mark);
+
 enum history_place { HISTORY_LOG_DIRECTORY, HISTORY_BUCKET, HISTORY_BACKUP, HISTORY_MANIFEST };
 
 enum history_outcome {

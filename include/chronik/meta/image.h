@@ -68,11 +68,12 @@ struct image_endpoint {
 
 struct image_directory {
     struct uuid id;
-    bool known;    /* its topics have been adopted or rejected (docs/develop/architecture.md) */
-    bool offline;  /* it has failed, hangs, or was missing at the start; so are its replicas */
-    char *path;    /* at the broker's last registration; NULL if unknown, as below level 3 */
-    char *mount;   /* mount point of its file system */
-    int64_t bytes; /* size of that file system */
+    bool known;      /* its topics have been adopted or rejected (docs/develop/architecture.md) */
+    bool offline;    /* it has failed, hangs, or was missing at the start; so are its replicas */
+    char *path;      /* at the broker's last registration; NULL if unknown, as below level 3 */
+    char *mount;     /* mount point of its file system */
+    int64_t bytes;   /* size of that file system */
+    int64_t stamped; /* an index that its mark has reached (meta/history.h); 0: none is known */
 };
 
 struct image_broker {
@@ -292,6 +293,11 @@ const struct image_topic *image_topic(const struct image *image, struct text nam
 /* Returns true for the name of a coordinator's internal topic, whether or not the topic exists. */
 bool image_name_is_internal(struct text name);
 const struct image_topic *image_topic_by_id(const struct image *image, const struct uuid *id);
+
+/* Returns true if this metadata has deleted the topic. It remembers at least IMAGE_TOMBSTONES_MIN
+ * deletions; below LEVEL_OF_HISTORY only those since the snapshot that it was decoded from. */
+enum { IMAGE_TOMBSTONES_MIN = 10000 };
+bool image_has_deleted(const struct image *image, const struct uuid *topic_id);
 
 /* Deleted topics that may still have objects in the bucket, the oldest first. image_deleted_topic()
  * returns NULL if there is none with that id. */

@@ -207,4 +207,8 @@ bool raft_node_members_committed(const struct raft_node *node);
 /* Returns the last index that a member has on disk; 0 if this node is not the leader. */
 uint64_t raft_node_match(const struct raft_node *node, uint64_t id);
 
+/* Returns true on a leader if the server lacks entries that it has acknowledged in this term, as
+ * after a restore of its disk. Only the leader of a later term can bring it up to date. */
+bool raft_node_went_back(struct raft_node *node, uint64_t id);
+
 #endif

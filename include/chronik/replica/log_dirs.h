@@ -12,6 +12,7 @@
 #define CHRONIK_REPLICA_LOG_DIRS_H
 
 #include <chronik/io/timer.h>
+#include <chronik/meta/config.h>
 #include <chronik/meta/image.h>
 #include <chronik/storage/stores.h>
 
@@ -68,6 +69,10 @@ struct log *log_dirs_find(const struct stores *stores, const struct image_broker
 
 /* Returns the store with that configured or absolute path, or NULL. */
 struct store *log_dirs_by_path(const struct replicas *r, struct text path);
+
+/* Returns true if that list of paths has the store's. */
+bool log_dirs_is_listed(const struct replicas *r, enum broker_setting list,
+                        const struct store *store);
 
 /* Returns true if the directory gets no new replicas: it is cordoned (KIP-1066), or drained. */
 bool log_dirs_is_cordoned(const struct replicas *r, const struct store *store);

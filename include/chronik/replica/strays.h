@@ -11,6 +11,7 @@
 #include <chronik/io/timer.h>
 #include <chronik/storage/discard.h>
 
+struct image;
 struct replicas;
 
 struct strays {
@@ -20,6 +21,10 @@ struct strays {
 
 void strays_init(struct replicas *r);
 void strays_release(struct replicas *r);
+
+/* Returns why a log has no replica on this node: DISCARD_MOVED or DISCARD_DELETED if the metadata
+ * has ordered that, and otherwise DISCARD_UNASSIGNED. */
+enum discard_reason stray_reason(const struct image *image, const struct log *log);
 
 /* Discards a log that no partition uses: `at_once` if the reason holds, else after a delay. */
 void stray_add(struct replicas *r, const struct log *log, enum discard_reason reason, bool at_once);

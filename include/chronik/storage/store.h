@@ -143,6 +143,15 @@ const struct store_identity *store_identity(const struct store *store);
 void store_set_identity(struct store *store, const char *cluster_id, int32_t node_id,
                         void (*done)(void *arg, int error), void *arg);
 
+/* Returns the stamp that the directory had when it was opened, or NULL. A stamp is a text of the
+ * broker's; a directory without a cluster id has none. */
+const char *store_stamp(const struct store *store);
+
+/* Replaces the stamp durably, one call at a time. -EINPROGRESS: `done` follows, with 0 or -errno;
+ * any error but a full disk takes the directory offline. -EIO: the store is closing or offline. */
+int store_set_stamp(struct store *store, const char *text, void (*done)(void *arg, int error),
+                    void *arg);
+
 /* The log of a partition, or NULL. */
 struct log *store_find(const struct store *store, const struct uuid *topic_id, int32_t partition);
 

@@ -163,21 +163,6 @@ static void health_check_disk(struct health_report *report)
     }
 }
 
-static void health_check_directories(struct health_report *report)
-{
-    const struct image_broker *self = broker_self(report->broker);
-    for (unsigned i = 0; self != NULL && i < self->n_directories; i++) {
-        if (self->directories[i].offline) {
-            health_note(report,
-                        arena_printf(report->arena,
-                                     "the log directory %s of node %" PRId32 " is offline",
-                                     self->directories[i].path, self->id),
-                        text_of("repair or replace its disk, then restart the node "
-                                "(docs/operate/disks.md)"));
-        }
-    }
-}
-
 static void health_check_certificates(struct health_report *report)
 {
     const struct broker *broker = report->broker;

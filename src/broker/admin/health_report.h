@@ -41,4 +41,6 @@ const char *health_duration(struct arena *arena, double seconds);
 
 /* ---- the checks outside health.c --------------------------------------------------------------*/
 
+void health_check_directories(struct health_report *report);
+
 #endif

@@ -119,17 +119,20 @@ bool directories_registered(struct broker *broker)
     size_t n = 1;
     for (size_t i = 1; i < stores->n; i++) {
         struct store *store = stores->items[i];
-        if (self == NULL || image_directory(self, &store_identity(store)->directory_id) != NULL) {
+        const struct image_directory *known =
+            self != NULL ? image_directory(self, &store_identity(store)->directory_id) : NULL;
+        if (self == NULL || (known != NULL && !known->offline)) {
             stores->items[n++] = store;
             continue;
         }
         diag_error(
             broker->diag, DIAG_STORE,
-            "this is not the directory that the node had at this path, and it stays offline: "
+            "this is %s the directory that the node had at this path, and it stays offline: "
             "mount the disk and start again. If the disk is lost, and another one is mounted "
             "there, start once with --accept-loss data=%s",
-            store_path(store));
+            known != NULL ? "an older copy of" : "not", store_path(store));
     }
+    broker->directories.n_rejected = stores->n - n;
     stores->n_missing += stores->n - n;
     stores->n = n;
     return true;
@@ -183,20 +186,34 @@ static void log_recovery(struct broker *broker, size_t i)
     }
 }
 
-/* Returns true if the node has served, and the disk with its metadata may just not be mounted. It
- * would found a second cluster with the logs of the other disks. */
-static bool metadata_disk_is_missing(const struct broker *broker)
+/* A founder would form new metadata beside its logs, without users, ACLs and settings. It may only
+ * get the metadata from other voters. No node gives up a vote that is merely in another place. */
+static void start_without_metadata(struct broker *broker)
 {
-    const struct options *options = broker->options;
-    bool has_gap = broker->stores.n_missing > 0; /* or a directory is new */
-    for (size_t i = 0; i < broker->stores.n; i++) {
-        has_gap |= store_identity(broker->stores.items[i])->cluster_id[0] == '\0';
+    struct buf why = { 0 };
+    stamps_explain_missing(broker, &why);
+    if (stamps_find_metadata_elsewhere(broker)) {
+        diag_error(broker->diag, DIAG_BROKER, "%.*s", (int)why.len, (const char *)why.data);
+        broker_fail(broker, EXIT_STORAGE);
+    } else if (!broker->membership.founder) {
+        diag_warn(broker->diag, DIAG_BROKER, "%.*s Otherwise it comes from the voters",
+                  (int)why.len, (const char *)why.data);
+        broker_join(broker);
+    } else if (broker->options->n_voters > 1) {
+        buf_printf(&why, " Otherwise it comes from the other voters. If all have lost it, start "
+                         "each once with --accept-loss, which gives up users, ACLs and settings");
+        buf_put_u8(&why, '\0');
+        broker_move(broker, BROKER_JOINING);
+        check(rejoin_start(broker, (const char *)why.data));
+    } else {
+        diag_error(broker->diag, DIAG_BROKER,
+                   "%.*s If it is lost, start with --join HOST:PORT of another node; if this node "
+                   "is alone, start once with --accept-loss, which gives up users, ACLs, settings, "
+                   "and the partitions of directories that are missing",
+                   (int)why.len, (const char *)why.data);
+        broker_fail(broker, EXIT_STORAGE);
     }
-    char *kafkas = report_kafka_dir(broker);
-    bool has_metadata = file_exists(options->raft_dir) || file_exists(kafkas);
-    free(kafkas);
-    return has_gap && !has_metadata && broker->membership.founder && !options->accept_loss &&
-           directories_identity(broker).cluster_id[0] != '\0';
+    buf_release(&why);
 }
 
 static void directories_opened(struct broker *broker)
@@ -229,19 +246,10 @@ static void directories_opened(struct broker *broker)
         log_recovery(broker, i);
     }
     broker->api.node_id = broker->replicas.node_id = broker->node_id;
-    if (!metadata_disk_is_missing(broker)) {
-        broker_join(broker);
-    } else if (broker->options->n_voters > 1) {
-        broker_move(broker, BROKER_JOINING);
-        check(rejoin_start(broker, "the metadata is missing, although other log directories belong "
-                                   "to a cluster"));
+    if (stamps_miss_metadata(broker) && !broker->options->accept_loss) {
+        start_without_metadata(broker);
     } else {
-        diag_error(broker->diag, DIAG_BROKER,
-                   "%s is missing, although other log directories belong to a cluster: is its disk "
-                   "mounted? If the disk is lost, start with --join HOST:PORT of another node; a "
-                   "node that is alone, once with --accept-loss",
-                   broker->options->raft_dir);
-        broker_fail(broker, EXIT_STORAGE);
+        broker_join(broker);
     }
 }
 
@@ -416,14 +424,16 @@ void directories_close(struct broker *broker)
         if (!directory->is_open) {
             continue;
         }
-        /* A clean shutdown records a broker epoch: the current one or, before the registration, the
-         * previous one if that ended cleanly. */
-        const struct store_recovery *recovery = store_recovery(directory->store);
+        /* A clean shutdown records a broker epoch: the current one or, if the directory was not
+         * used in it, the previous one if that ended cleanly. */
+        struct store *store = directory->store;
+        bool was_used =
+            epoch >= 0 && stores_by_id(&broker->stores, &store_identity(store)->directory_id);
         timer_cancel(&directory->timeout);
-        directory->is_open = !store_is_offline(directory->store); /* a failure is logged once */
+        directory->is_open = !store_is_offline(store); /* a failure is logged once */
         all->n_closing++;
-        store_close(directory->store, epoch < 0 && recovery->clean ? recovery->broker_epoch : epoch,
-                    directory_closed, directory);
+        store_close(store, was_used ? epoch : store_recovery(store)->broker_epoch, directory_closed,
+                    directory);
     }
     directories_closed_one(broker);
 }

@@ -155,6 +155,7 @@ void broker_stop(struct broker *broker)
                      !broker->restarts; /* a restart has no controller to ask */
     broker_move(broker, BROKER_STOPPING);
     join_client_stop(broker);
+    stamps_stop(broker);
     restore_stop(broker);
     backup_writer_stop(broker);
     broker_retention_stop(broker);

@@ -94,6 +94,7 @@ void broker_serve(struct broker *broker)
     struct meta_broker_state_request request = {
         .epoch = meta_broker_epoch(broker->meta),
         .fenced = false,
+        .stamped = stamps_index(broker),
     };
     if (restore_start(broker)) {
         return;
@@ -108,8 +109,7 @@ void broker_serve(struct broker *broker)
 
 /* ---- the directory's topics -------------------------------------------------------------------*/
 
-/* Only a directory that the cluster does not know may bring topics. In a known one, an unassigned
- * log was deleted or moved while the node was down. */
+/* Only a directory that the cluster does not know may bring topics. */
 static void report_or_serve(struct broker *broker)
 {
     uint64_t unknown = report_unknown_stores(broker);
@@ -117,13 +117,27 @@ static void report_or_serve(struct broker *broker)
         broker->replicas.returned |=
             (unknown >> i & 1) != 0 && !store_recovery(broker->stores.items[i])->fresh;
     }
-    broker_move(broker, BROKER_REPORTING);
     if (unknown == 0) {
         report_note_adopted(broker);
         stray_logs_move(broker, NULL);
     } else {
         report_start(broker);
     }
+}
+
+static void stamp_directories(struct broker *broker)
+{
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        enum history_case relation = stamps_compare(broker, broker->stores.items[i]);
+        if (history_outcome(HISTORY_LOG_DIRECTORY, relation) != HISTORY_USE) {
+            broker->replicas.returned = true;
+            diag_warn(broker->diag, DIAG_STORE,
+                      "the log directory is not where the metadata left it: its logs are compared "
+                      "with the other replicas, and records that differ are kept data=%s stamp=%s",
+                      store_path(broker->stores.items[i]), history_case_name(relation));
+        }
+    }
+    stamps_start(broker, report_or_serve);
 }
 
 /* ---- joining ---------------------------------------------------------------------------------*/
@@ -140,7 +154,8 @@ static void identity_written(void *arg, int error)
         broker_fail(broker, EXIT_STORAGE);
         return;
     }
-    report_or_serve(broker);
+    broker_move(broker, BROKER_REPORTING);
+    stray_logs_move_forked(broker, stamp_directories);
 }
 
 /* Logs a hint for an operator that forgot --join; or, with several voters, advises cluster.id, so
@@ -256,6 +271,7 @@ static void add_directories(const struct broker *broker,
             request->further[request->n_further++] = (struct meta_register_broker_request_further){
                 .id = store_identity(store)->directory_id,
                 .damaged = store_recovery(store)->damaged,
+                .mark = stamps_mark(broker, store),
                 .path = arena_text(arena, text_of(placed ? place.path : store_path(store))),
                 .mount = arena_text(arena, text_of(placed ? place.mount : "")),
                 .bytes = (int64_t)place.bytes,
@@ -292,6 +308,7 @@ static void register_self(struct broker *broker)
         .cluster_id = text_of(identity.cluster_id),
         .previous_epoch = directories_clean_epoch(broker),
         .damaged = store_recovery(broker->store)->damaged,
+        .mark = stamps_mark(broker, broker->store),
         .rack = broker_rack_of(broker),
         .endpoints = endpoints,
         .n_endpoints = (int32_t)options->n_listeners,
@@ -353,6 +370,7 @@ static void topic_created(void *arg, const struct image_topic *topic)
 {
     struct broker *broker = arg;
     if (broker->replicas.started) {
+        stamps_renew(broker);
         replicas_topic_changed(&broker->replicas, topic);
         coord_topic_changed(&broker->coord, topic);
     }
@@ -369,6 +387,9 @@ static void partition_changed(void *arg, const struct image_topic *topic, int32_
 {
     struct broker *broker = arg;
     if (broker->replicas.started) {
+        if (topic->partitions[partition].led_since == image_index(meta_image(broker->meta))) {
+            stamps_renew(broker);
+        }
         replicas_partition_changed(&broker->replicas, topic, partition);
         coord_topic_changed(&broker->coord, topic);
         log_ends_partition_changed(broker, &topic->partitions[partition]);
@@ -461,6 +482,7 @@ static bool configs_are_of_all_topics(const struct broker *broker, enum image_re
 static void configs_changed(void *arg, enum image_resource type, struct text name)
 {
     struct broker *broker = arg;
+    stamps_renew(broker);
     if (broker->replicas.started && type == IMAGE_TOPIC) {
         replicas_topic_config_changed(&broker->replicas, name);
     } else if (broker->replicas.started && configs_are_of_all_topics(broker, type, name)) {

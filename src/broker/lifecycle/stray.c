@@ -1,9 +1,12 @@
-/* Stray logs: keeps the files of topics that the cluster does not adopt, for example because
- * another topic has their name.
+/* Sets aside, before the node serves, the logs that it must neither use nor delete:
+ *
+ *   - those of a topic or partition that the metadata does not have, and never deleted
+ *   - those that the cluster does not adopt, for example because another topic has their name
+ *   - those that went on in a history that the cluster has lost
  *
  * A directory is known to the cluster once the controller has decided on its report, and unassigned
- * logs in a known directory are deleted. This node may crash before it has received the decision or
- * moved all stray logs; until then a marker file in the directory prevents the deletion. */
+ * logs in a known directory count as moved. This node may crash before it has received the decision
+ * or moved all stray logs; until then a marker file in the directory prevents their deletion. */
 
 #include <chronik/io/file.h>
 #include <chronik/storage/discard.h>
@@ -16,8 +19,10 @@ struct stray_logs {
     struct broker *broker;
     /* Valid only during the scan of the logs. */
     const struct meta_report_directory_response *answer;
+    bool has_marker;
     unsigned n_moving; /* logs being moved, plus one during the scan */
     bool failed;
+    void (*done)(struct broker *broker);
 };
 
 struct stray_log {
@@ -38,7 +43,7 @@ int stray_logs_expect(const struct broker *broker)
     return error;
 }
 
-/* Counts down `n_moving`; at zero the node begins to serve. */
+/* Counts down `n_moving`; at zero the start goes on. */
 static void stray_logs_one_done(struct stray_logs *stray_logs, int error)
 {
     struct broker *broker = stray_logs->broker;
@@ -49,15 +54,45 @@ static void stray_logs_one_done(struct stray_logs *stray_logs, int error)
     if (!stray_logs->failed && broker->state == BROKER_REPORTING) {
         /* A marker that survives is harmless: unassigned logs are kept once more. */
         char *path = stray_marker_path(broker);
-        if (file_remove(path) == 0) {
+        if (stray_logs->has_marker && file_remove(path) == 0) {
             dir_sync(broker->options->data_dir);
         }
         free(path);
 
-        broker_serve(broker);
+        stray_logs->done(broker);
     }
     free(stray_logs);
 }
+
+static void stray_log_moved(struct discard *discard, int error)
+{
+    struct stray_log *one = container_of(discard, struct stray_log, discard);
+    struct stray_logs *stray_logs = one->stray_logs;
+    free(one);
+    stray_logs_one_done(stray_logs, error);
+}
+
+static void stray_log_move(struct stray_logs *stray_logs, struct log *log,
+                           enum discard_reason reason, struct text why)
+{
+    struct text topic = log_topic(log);
+    int32_t partition = log_partition(log);
+    struct stray_log *one = mem_zalloc(sizeof *one);
+    one->stray_logs = stray_logs;
+    one->discard = (struct discard){ .reason = reason, .done = stray_log_moved };
+    stray_logs->n_moving++;
+    int error = log_discard(log, &one->discard);
+    if (error != -EINPROGRESS) {
+        stray_log_moved(&one->discard, error);
+        return;
+    }
+    diag_error(stray_logs->broker->diag, DIAG_BROKER,
+               "a partition in the directory was not taken over: %.*s; its files are kept in %s "
+               "topic=%.*s partition=%" PRId32,
+               TEXT_ARG(why), one->discard.dir, TEXT_ARG(topic), partition);
+}
+
+/* ---- logs without a replica -------------------------------------------------------------------*/
 
 static struct text stray_log_reason(const struct stray_logs *stray_logs,
                                     const struct uuid *topic_id)
@@ -71,47 +106,57 @@ static struct text stray_log_reason(const struct stray_logs *stray_logs,
     return text_of("the cluster has no replica of it on this node");
 }
 
-static void stray_log_moved(struct discard *discard, int error)
-{
-    struct stray_log *one = container_of(discard, struct stray_log, discard);
-    struct stray_logs *stray_logs = one->stray_logs;
-    free(one);
-    stray_logs_one_done(stray_logs, error);
-}
-
-static void stray_log_move(struct log *log, void *arg)
+static void stray_log_move_unassigned(struct log *log, void *arg)
 {
     struct stray_logs *stray_logs = arg;
-    struct broker *broker = stray_logs->broker;
-    struct text topic = log_topic(log), why = stray_log_reason(stray_logs, log_topic_id(log));
-    int32_t partition = log_partition(log);
-    if (image_places(meta_image(broker->meta), log_topic_id(log), partition, broker->node_id)) {
-        return;
+    const struct broker *broker = stray_logs->broker;
+    const struct image *image = meta_image(broker->meta);
+    if (!image_places(image, log_topic_id(log), log_partition(log), broker->node_id) &&
+        (stray_logs->has_marker || stray_reason(image, log) == DISCARD_UNASSIGNED)) {
+        stray_log_move(stray_logs, log, DISCARD_UNASSIGNED,
+                       stray_log_reason(stray_logs, log_topic_id(log)));
     }
-    struct stray_log *one = mem_zalloc(sizeof *one);
-    one->stray_logs = stray_logs;
-    one->discard = (struct discard){ .reason = DISCARD_UNASSIGNED, .done = stray_log_moved };
-    stray_logs->n_moving++;
-    int error = log_discard(log, &one->discard);
-    if (error != -EINPROGRESS) {
-        stray_log_moved(&one->discard, error);
-        return;
-    }
-    diag_error(broker->diag, DIAG_BROKER,
-               "a partition in the directory was not taken over: %.*s; its files are kept in %s "
-               "topic=%.*s partition=%" PRId32,
-               TEXT_ARG(why), one->discard.dir, TEXT_ARG(topic), partition);
 }
 
 void stray_logs_move(struct broker *broker, const struct meta_report_directory_response *answer)
 {
     struct stray_logs *stray_logs = mem_zalloc(sizeof *stray_logs);
-    *stray_logs = (struct stray_logs){ .broker = broker, .answer = answer, .n_moving = 1 };
     char *path = stray_marker_path(broker);
-    bool there = file_exists(path);
+    *stray_logs = (struct stray_logs){ .broker = broker,
+                                       .answer = answer,
+                                       .has_marker = file_exists(path),
+                                       .n_moving = 1,
+                                       .done = broker_serve };
     free(path);
-    if (there) {
-        stores_each(&broker->stores, stray_log_move, stray_logs);
+    stores_each(&broker->stores, stray_log_move_unassigned, stray_logs);
+    stray_logs_one_done(stray_logs, 0);
+}
+
+/* ---- logs of a lost history -------------------------------------------------------------------*/
+
+/* If the other replicas have gone on without this one, both histories may have given one leader
+ * epoch to different records, and no comparison of epochs would show it. */
+static void stray_log_move_forked(struct log *log, void *arg)
+{
+    struct stray_logs *stray_logs = arg;
+    int32_t self = stray_logs->broker->node_id;
+    const struct image_partition *p = image_partition(meta_image(stray_logs->broker->meta),
+                                                      log_topic_id(log), log_partition(log));
+    if (p != NULL && p->leader >= 0 && !image_has(p->elr, p->n_elr, self)) {
+        stray_log_move(stray_logs, log, DISCARD_DIVERGED,
+                       text_of("the other replicas have gone on from other metadata"));
+    }
+}
+
+void stray_logs_move_forked(struct broker *broker, void (*done)(struct broker *broker))
+{
+    struct stray_logs *stray_logs = mem_zalloc(sizeof *stray_logs);
+    *stray_logs = (struct stray_logs){ .broker = broker, .n_moving = 1, .done = done };
+    for (size_t i = 0; i < broker->stores.n && broker->options->accept_loss; i++) {
+        struct store *store = broker->stores.items[i];
+        if (history_outcome(HISTORY_LOG_DIRECTORY, stamps_compare(broker, store)) == HISTORY_HOLD) {
+            store_each(store, stray_log_move_forked, stray_logs);
+        }
     }
     stray_logs_one_done(stray_logs, 0);
 }

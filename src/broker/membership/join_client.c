@@ -111,6 +111,7 @@ void join_client_opened(struct broker *broker, struct peer_link *link)
         .accept_loss = broker->options->accept_loss,
         .host = text_of(own.host),
         .port = own.port,
+        .mark = stamps_mark(broker, broker->store),
     };
     a->link = link;
     wire_encode(server_peer_join.request, 0, true, &request, &frame);

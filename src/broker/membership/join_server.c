@@ -81,7 +81,8 @@ int join_server_receive(struct join_server *join_server, struct bytes frame)
                                                      .bytes = request.bytes,
                                                      .accept_loss = request.accept_loss,
                                                      .node_host = request.host,
-                                                     .node_port = request.port };
+                                                     .node_port = request.port,
+                                                     .mark = request.mark };
         join_server->asked =
             meta_admit_node(broker->meta, &ask, loop_now_ns(broker->loop) + CONTROLLER_S * NS_PER_S,
                             join_server_decided, join_server);

@@ -59,7 +59,7 @@ static const struct flag FLAGS[] = {
     { "--secure", NULL, FLAG_SECURE, "chronik.secure", 0,
       "clients are encrypted, log in, and need rights" },
     { "--accept-loss", NULL, FLAG_ACCEPT_LOSS, NULL, 0,
-      "give up what only this node's lost disk had" },
+      "go on without a disk or metadata that is lost, or with an older copy" },
     { "--without-remote-storage", NULL, FLAG_WITHOUT_REMOTE, NULL, 0,
       "take over Apache Kafka's topics without their records in remote storage" },
     { "--restore", "URL", FLAG_RESTORE, "chronik.remote", 0,

@@ -13,7 +13,7 @@
  *   controller_brokers.c     registration, fencing on request, controlled shutdown
  *   controller_admit.c       ids for nodes that want to join
  *   controller_rejoin.c      nodes that return with another disk
- *   controller_directories.c brokers with several log directories
+ *   controller_directories.c log directories: missing, older, foreign, offline
  *   controller_adopt.c       adoption of the topics in log directories
  *   controller_take_over.c   users, ACLs and quotas from Apache Kafka's metadata
  *   controller_topics.c      creating and deleting topics, adding partitions
@@ -53,6 +53,7 @@
 #include <chronik/meta/command.h>
 #include <chronik/meta/config.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/history.h>
 #include <chronik/meta/meta.h>
 
 /* The reason for an automatic reassignment; the first that applies wins. */
@@ -291,8 +292,26 @@ bool controller_may_rejoin(const struct controller *c,
 bool controller_has_several_directories(const struct controller *c, const struct decision *d,
                                         const struct meta_register_broker_request *request);
 
-/* Fills in the directories of such a broker's command. Returns the fates of those that it has in
- * the image; or NULL, with the reason for a refusal in the response. */
+#define FOREIGN_DIRECTORY                                                                          \
+    "the log directory %.*s belongs to another cluster with the same cluster.id, as when nodes "   \
+    "have started without their disks: stop all nodes, mount the disks of one cluster, and start " \
+    "them. To give up the metadata of that directory, and keep its logs as topics or strays, "     \
+    "start once with --accept-loss"
+
+/* A count of partitions, and the names of the first: "orders-3, orders-7 and 10 more". */
+struct partition_names {
+    size_t n;
+    struct text text;
+};
+
+/* `where` follows the name, and may be empty. */
+void partition_names_add(struct partition_names *names, const struct image_topic *topic,
+                         int32_t partition, struct text where, struct arena *arena);
+struct text partition_names_text(const struct partition_names *names, struct arena *arena);
+
+/* Judges the directories of a registration, and fills them into its command. Returns the fates of
+ * those that the broker has in the image; or NULL, with the reason for a refusal in the
+ * response. */
 const enum directory_fate *
 controller_register_directories(const struct controller *c,
                                 const struct meta_register_broker_request *request,

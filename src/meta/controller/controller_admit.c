@@ -47,6 +47,9 @@ static bool may_be_admitted(const struct controller *c,
     if (image_cluster_id(c->image)[0] == '\0') {
         REFUSE_ITEM(d, r, KAFKA_BROKER_NOT_AVAILABLE,
                     "that cluster has not formed yet: start the rest of its nodes first");
+    } else if (!request->accept_loss &&
+               history_of_directory(c->image, NULL, request->mark) == HISTORY_FOREIGN) {
+        REFUSE_ITEM(d, r, KAFKA_KAFKA_STORAGE_ERROR, FOREIGN_DIRECTORY, TEXT_ARG(request->path));
     } else if (has < 0 && !keeps_ids && image_broker(c->image, request->node_id) != NULL) {
         REFUSE_ITEM(
             d, r, KAFKA_INVALID_REGISTRATION,

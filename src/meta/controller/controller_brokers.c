@@ -187,29 +187,26 @@ static struct log_end *damaged_logs(const struct meta_register_broker_request *r
     return logs;
 }
 
-/* `fates` is NULL if the broker has one log directory, and had one. */
+/* A broker that is ahead of the metadata keeps its places, as after a clean stop: its logs may be
+ * the most complete ones. */
 static void leave_partitions(struct controller *c,
                              const struct meta_register_broker_request *request, struct decision *d,
-                             const enum directory_fate *fates)
+                             const enum directory_fate *fates, bool is_ahead)
 {
     const struct image_broker *b = image_broker(c->image, d->id.node);
     struct elector e;
     if (b == NULL) {
         return;
     }
-    bool lost = false;
-    for (unsigned i = 0; fates == NULL && i < b->n_directories; i++) {
-        lost |= !uuid_is_among(&b->directories[i].id, request->directories,
-                               (size_t)request->n_directories);
-    }
     controller_elector(c, d, &e);
-    e.directories = (struct elector_directories){ fates != NULL ? b : NULL, fates };
-    e.lost = lost;
+    e.directories = (struct elector_directories){
+        .broker = b, .fates = fates, .assigns = controller_has_several_directories(c, d, request)
+    };
     e.accepts_loss = request->accept_loss;
     e.damaged = damaged_logs(request, d->arena);
     e.n_damaged = (size_t)request->n_damaged_logs;
-    elector_restart(&e, b->id, request->previous_epoch == b->epoch,
-                    fates != NULL || (!lost && !request->damaged));
+    elector_restart(&e, b->id, is_ahead || request->previous_epoch == b->epoch,
+                    e.directories.assigns || !request->damaged);
     controller_add_changes(c, d, &e);
 }
 
@@ -231,16 +228,13 @@ enum decide_result decide_register_broker(struct controller *c, const void *in, 
     }
     struct command_register_broker *command =
         decision_command_of(d, COMMAND_REGISTER_BROKER, request);
-    const enum directory_fate *fates = NULL;
     bool forms = image_cluster_id(c->image)[0] == '\0';
     bool several = controller_has_several_directories(c, d, request);
     if (several && !forms && d->level < LEVEL_OF_DIRECTORIES) {
         REFUSE_ITEM(d, r, KAFKA_UNSUPPORTED_VERSION, SEVERAL_DIRECTORIES_NEED_LEVEL);
         return DECIDE_DONE;
     }
-    if (several) {
-        fates = controller_register_directories(c, request, d, r, command);
-    }
+    const enum directory_fate *fates = controller_register_directories(c, request, d, r, command);
     if (r->error != KAFKA_NONE || (forms && !decide_form_cluster(c, request, d, r))) {
         return r->error != KAFKA_NONE ? DECIDE_DONE : DECIDE_LATER;
     }
@@ -248,7 +242,7 @@ enum decide_result decide_register_broker(struct controller *c, const void *in, 
         /* The cluster has just formed at a lower level. The broker sees that, and ends. */
         command = decision_command_of(d, COMMAND_REGISTER_BROKER, request);
     }
-    leave_partitions(c, request, d, fates);
+    leave_partitions(c, request, d, fates, command->is_ahead);
     command->id = d->id.node;
     decision_add(d, COMMAND_REGISTER_BROKER, 0, command);
     return DECIDE_DONE;
@@ -273,9 +267,11 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
     if (decision_is_duplicate(c, d, 0) || (stays && request->n_ends == 0)) {
         return DECIDE_DONE;
     }
-    const struct command_set_broker_state command = {
-        .id = b->id, .epoch = b->epoch, .fenced = request->fenced, .stopping = request->stopping
-    };
+    const struct command_set_broker_state command = { .id = b->id,
+                                                      .epoch = b->epoch,
+                                                      .fenced = request->fenced,
+                                                      .stopping = request->stopping,
+                                                      .stamped = request->stamped };
     struct elector e;
     controller_elector(c, d, &e);
     if (stays) { /* the broker has only reported log ends that an election depends on */

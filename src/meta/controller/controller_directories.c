@@ -1,7 +1,8 @@
-/* Brokers with several log directories (KIP-858).
+/* The log directories of brokers.
  *
- * A broker chooses the directory of each replica, and assigns the replica to it here. It also says
- * which directories have failed; their replicas are treated as those of a fenced broker.
+ * A broker with several (KIP-858) chooses the directory of each replica, and assigns the replica to
+ * it here. It also says which directories have failed; their replicas are treated as those of a
+ * fenced broker.
  *
  * A directory that a registration no longer lists is one of two things:
  *
@@ -9,6 +10,9 @@
  *             to be mounted, or had the only copy of a partition. That other one is not used.
  *   lost      another directory has replaced it, or its path was removed from log.dirs. Its
  *             replicas leave the in-sync and eligible sets, and are fetched again.
+ *
+ * A directory that it does list has a mark, for which chronik/meta/history.h gives the outcome. An
+ * older copy is offline, too, in the same cases as a replacement.
  *
  * A registration that would lose records, or drop a working directory with replicas, is refused
  * unless the operator accepts the loss. */
@@ -25,6 +29,7 @@ struct directory_registration {
     struct meta_register_broker_request_further *open; /* the first one, then the further ones */
     bool *unused;                                      /* of each of these */
     size_t n_open;
+    bool several; /* the broker has, or had, more than one */
 };
 
 static void registration_list_open(struct directory_registration *g)
@@ -33,8 +38,11 @@ static void registration_list_open(struct directory_registration *g)
     g->n_open = 1 + (size_t)request->n_further;
     g->open = arena_zalloc_array(g->d->arena, g->n_open, sizeof *g->open);
     g->unused = arena_zalloc_array(g->d->arena, g->n_open, sizeof *g->unused);
-    g->open[0] = (struct meta_register_broker_request_further){ .id = request->directories[0],
-                                                                .damaged = request->damaged };
+    g->open[0] = (struct meta_register_broker_request_further){
+        .id = request->n_directories > 0 ? request->directories[0] : UUID_ZERO,
+        .damaged = request->damaged,
+        .mark = request->mark,
+    };
     if (request->n_places > 0) {
         g->open[0].path = request->places[0].path;
         g->open[0].mount = request->places[0].mount;
@@ -45,29 +53,50 @@ static void registration_list_open(struct directory_registration *g)
     }
 }
 
-/* Counts the replicas that a directory has or, if unassigned, may have; and of these the last
- * copies. */
+/* Counts the replicas that a directory has or, if unassigned, may have; and names the last copies
+ * among these. */
 static size_t count_replicas(const struct directory_registration *g,
-                             const struct image_directory *directory, size_t *ret_last_copies)
+                             const struct image_directory *directory,
+                             struct partition_names *last_copies)
 {
     const struct image *image = g->c->image;
     int32_t id = g->before->id;
     size_t n = 0;
-    *ret_last_copies = 0;
     for (size_t t = 0; t < image_topic_count(image); t++) {
         const struct image_topic *topic = image_topic_at(image, t);
-        for (const struct image_partition *p = topic->partitions;
-             p < topic->partitions + topic->n_partitions; p++) {
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            const struct image_partition *p = &topic->partitions[i];
             const struct image_directory *own = image_replica_directory(g->before, p);
             bool counts = image_has(p->isr, p->n_isr, id) || image_has(p->elr, p->n_elr, id);
-            if (image_has(p->replicas, p->n_replicas, id) && (own ? own == directory : counts)) {
-                n++;
-                *ret_last_copies += controller_is_last_copy(g->c, p, id) ||
-                                    (counts && p->recovery == IMAGE_UNDECIDED);
+            if (!image_has(p->replicas, p->n_replicas, id) || !(own ? own == directory : counts)) {
+                continue;
+            }
+            n++;
+            if (controller_is_last_copy(g->c, p, id) ||
+                (counts && p->recovery == IMAGE_UNDECIDED)) {
+                partition_names_add(last_copies, topic, i, text_of(""), g->d->arena);
             }
         }
     }
     return n;
+}
+
+/* Adds a reason to the refusal. It has all of them, since one --accept-loss accepts them all. */
+static void registration_refuse(struct directory_registration *g, struct text why)
+{
+    bool is_first = g->r->error == KAFKA_NONE;
+    REFUSE_ITEM(g->d, g->r, KAFKA_KAFKA_STORAGE_ERROR, "%.*s%s%.*s",
+                TEXT_ARG(is_first ? text_of("") : g->r->message), is_first ? "" : ". Also, ",
+                TEXT_ARG(why));
+}
+
+/* Returns true if the open directory has the path of the registered one, but lies on a file system
+ * further up. */
+static bool lost_its_mount(const struct meta_register_broker_request_further *open,
+                           const struct image_directory *directory)
+{
+    return directory->path != NULL && directory->mount != NULL &&
+           text_is(open->path, directory->path) && open->mount.len < strlen(directory->mount);
 }
 
 /* Decides about a directory that the broker had and no longer lists. May refuse the
@@ -76,15 +105,19 @@ static enum directory_fate judge_missing(struct directory_registration *g,
                                          const struct image_directory *directory)
 {
     const char *path = directory->path != NULL ? directory->path : "";
-    size_t at = 0, last_copies, n = count_replicas(g, directory, &last_copies);
+    struct arena *arena = g->d->arena;
+    struct partition_names last = { 0 };
+    size_t at = 0, n = count_replicas(g, directory, &last);
     while (at < g->n_open && !text_is(g->open[at].path, path)) {
         at++;
     }
     bool is_replaced = at < g->n_open;
-    bool loses = last_copies > 0 && !g->request->accept_loss;
-    bool is_unmounted =
-        is_replaced && directory->mount != NULL && g->open[at].mount.len < strlen(directory->mount);
+    bool loses = last.n > 0 && !g->request->accept_loss;
+    bool is_unmounted = is_replaced && lost_its_mount(&g->open[at], directory);
 
+    if (!g->several && image_reserved_for(g->c->image, &g->open[0].id) == g->before->id) {
+        return DIRECTORY_LOST; /* controller_may_rejoin() has judged it */
+    }
     if (is_replaced && at > 0 && (is_unmounted || loses) &&
         image_directory(g->before, &g->open[at].id) == NULL) {
         g->unused[at] = true;
@@ -94,22 +127,97 @@ static enum directory_fate judge_missing(struct directory_registration *g,
         return DIRECTORY_OFFLINE;
     }
     if (is_unmounted) {
-        REFUSE_ITEM(g->d, g->r, KAFKA_KAFKA_STORAGE_ERROR,
-                    "%s was a file system of its own: is the disk mounted?", directory->mount);
+        registration_refuse(g, arena_printf(arena,
+                                            "%s was a file system of its own: is the disk mounted?",
+                                            directory->mount));
     } else if (loses) {
-        REFUSE_ITEM(g->d, g->r, KAFKA_KAFKA_STORAGE_ERROR,
-                    "the log directory %s is gone, and has the only copy of %zu partition%s: bring "
-                    "it back, or give them up with --accept-loss",
-                    path, last_copies, last_copies > 1 ? "s" : "");
-    } else if (n > 0 && !is_replaced && !directory->offline && !g->request->accept_loss) {
-        REFUSE_ITEM(g->d, g->r, KAFKA_KAFKA_STORAGE_ERROR,
-                    "%s is no longer in log.dirs, and has %zu replica%s: put it back, and drain it "
-                    "first (kafka-configs.sh --alter --broker %d --add-config "
-                    "chronik.drained.log.dirs=%s); or start once with --accept-loss, and they are "
-                    "fetched from other nodes",
-                    path, n, n > 1 ? "s" : "", (int)g->before->id, path);
+        registration_refuse(g, arena_printf(arena,
+                                            "the log directory %s is gone, and has the only copy "
+                                            "of %zu partition%s (%.*s): bring "
+                                            "it back, or give them up with --accept-loss",
+                                            path, last.n, last.n > 1 ? "s" : "",
+                                            TEXT_ARG(partition_names_text(&last, arena))));
+    } else if (g->several && n > 0 && !is_replaced && !directory->offline &&
+               !g->request->accept_loss) {
+        registration_refuse(
+            g, arena_printf(
+                   arena,
+                   "%s is no longer in log.dirs, and has %zu replica%s: put it back, and drain it "
+                   "first (kafka-configs.sh --alter --broker %d --add-config "
+                   "chronik.drained.log.dirs=%s); or start once with --accept-loss, and they are "
+                   "fetched from other nodes",
+                   path, n, n > 1 ? "s" : "", (int)g->before->id, path));
     }
     return DIRECTORY_LOST;
+}
+
+/* Decides about a directory whose id the broker lists again, at `at`. A copy that was made while
+ * the broker ran has a current mark, so one under a mount point counts as older unless it has seen
+ * the last stop. May refuse the registration. */
+static enum directory_fate judge_listed(struct directory_registration *g, size_t at,
+                                        const struct image_directory *directory)
+{
+    const struct meta_register_broker_request_further *open = &g->open[at];
+    enum history_case relation = history_of_directory(g->c->image, directory, open->mark);
+    bool is_unmounted =
+        lost_its_mount(open, directory) && g->request->previous_epoch != g->before->epoch;
+    if (history_outcome(HISTORY_LOG_DIRECTORY, relation) != HISTORY_REFETCH && !is_unmounted) {
+        return open->damaged ? DIRECTORY_DAMAGED : DIRECTORY_ONLINE;
+    }
+    struct partition_names last = { 0 };
+    count_replicas(g, directory, &last);
+    if (g->request->accept_loss || (last.n == 0 && !is_unmounted)) {
+        return DIRECTORY_OLDER;
+    }
+    if (at > 0) {
+        g->unused[at] = true;
+        return DIRECTORY_OFFLINE;
+    }
+    struct arena *arena = g->d->arena;
+    struct text lost = text_of("");
+    if (last.n > 0) {
+        lost = arena_printf(arena, ", which gives up the later records of %.*s",
+                            TEXT_ARG(partition_names_text(&last, arena)));
+    }
+    registration_refuse(g, arena_printf(arena,
+                                        "the log directory %.*s is an older copy of the one that "
+                                        "this node used last: is the disk mounted? Bring that one "
+                                        "back, or start once with --accept-loss%.*s",
+                                        TEXT_ARG(open->path), TEXT_ARG(lost)));
+    return DIRECTORY_OLDER;
+}
+
+/* Returns true if the metadata knows the open directory at `at`, and lacks entries that it has
+ * seen. That needs the operator's consent, as does any foreign directory. One that the metadata
+ * does not know, as after a recovery of the voters, may be newer: its logs are reported anyway. */
+static bool judge_ahead(struct directory_registration *g, size_t at)
+{
+    const struct meta_register_broker_request_further *open = &g->open[at];
+    const struct image_directory *directory =
+        g->before != NULL ? image_directory(g->before, &open->id) : NULL;
+    enum history_case relation = history_of_directory(g->c->image, directory, open->mark);
+    bool is_known = directory != NULL && directory->known;
+    if (g->unused[at] || history_outcome(HISTORY_LOG_DIRECTORY, relation) != HISTORY_HOLD) {
+        return false;
+    }
+    if (g->request->accept_loss) {
+        return is_known;
+    }
+    if (relation == HISTORY_FOREIGN) {
+        registration_refuse(g, arena_printf(g->d->arena, FOREIGN_DIRECTORY, TEXT_ARG(open->path)));
+        return true;
+    }
+    if (is_known) {
+        registration_refuse(
+            g, arena_printf(g->d->arena,
+                            "the metadata is an older copy, and lacks changes that the log "
+                            "directory %.*s has seen: is the disk with the newer metadata mounted? "
+                            "Bring that back, or start once with --accept-loss, which gives up the "
+                            "later changes of users, ACLs and settings, and keeps all logs as "
+                            "topics or strays",
+                            TEXT_ARG(open->path)));
+    }
+    return is_known;
 }
 
 static void command_add_directory(struct command_register_broker *command,
@@ -166,23 +274,31 @@ controller_register_directories(const struct controller *c,
                                 struct command_register_broker *command)
 {
     const struct image_broker *before = image_broker(c->image, d->id.node);
-    struct directory_registration g = {
-        .c = c, .request = request, .before = before, .d = d, .r = r
-    };
+    struct directory_registration g = { .c = c,
+                                        .request = request,
+                                        .before = before,
+                                        .d = d,
+                                        .r = r,
+                                        .several =
+                                            controller_has_several_directories(c, d, request) };
     size_t n_before = before != NULL ? before->n_directories : 0;
     enum directory_fate *fates = arena_zalloc_array(d->arena, n_before, sizeof *fates);
 
     registration_list_open(&g);
     for (size_t i = 0; i < n_before; i++) {
-        const struct meta_register_broker_request_further *open = g.open;
-        while (open < g.open + g.n_open && !uuid_equal(&open->id, &before->directories[i].id)) {
-            open++;
+        const struct image_directory *directory = &before->directories[i];
+        size_t at = 0;
+        while (at < g.n_open && !uuid_equal(&g.open[at].id, &directory->id)) {
+            at++;
         }
-        fates[i] = open == g.open + g.n_open ? judge_missing(&g, &before->directories[i])
-                   : open->damaged           ? DIRECTORY_DAMAGED
-                                             : DIRECTORY_ONLINE;
+        fates[i] = at < g.n_open ? judge_listed(&g, at, directory) : judge_missing(&g, directory);
     }
-    command_list_directories(command, &g, fates);
+    for (size_t i = 0; i < g.n_open && !command->is_ahead; i++) {
+        command->is_ahead = judge_ahead(&g, i);
+    }
+    if (g.several) {
+        command_list_directories(command, &g, fates);
+    }
     if (command->n_offline < request->unopened) {
         REFUSE_ITEM(d, r, KAFKA_KAFKA_STORAGE_ERROR,
                     "a log directory cannot be opened, and this node has never used it: repair it, "
@@ -212,7 +328,7 @@ static bool change_offline(struct controller *c, struct decision *d, const struc
                                                          .n_offline = request->n_offline };
         struct elector e;
         controller_elector(c, d, &e);
-        e.directories = (struct elector_directories){ b, fates };
+        e.directories = (struct elector_directories){ b, fates, .assigns = true };
         elector_change_directories(&e);
         controller_add_changes(c, d, &e);
         decision_add(d, COMMAND_SET_DIRECTORIES, 0, &command);

@@ -73,12 +73,6 @@ bool controller_is_last_copy(const struct controller *c, const struct image_part
            !has_other_replica(c, p->elr, p->n_elr, broker);
 }
 
-/* A count of partitions, and the names of the first: "orders-3, orders-7 and 10 more". */
-struct partition_names {
-    size_t n;
-    struct text text;
-};
-
 /* The partitions that lose data with a broker's directory. */
 struct disk_loss {
     struct partition_names alone;   /* no other replica is complete; the next two divide these */
@@ -89,9 +83,8 @@ struct disk_loss {
 
 enum { NAMED_MAX = 10 };
 
-/* `where` follows the name, and may be empty. */
-static void add_partition_name(struct partition_names *names, const struct image_topic *topic,
-                               int32_t partition, struct text where, struct arena *arena)
+void partition_names_add(struct partition_names *names, const struct image_topic *topic,
+                         int32_t partition, struct text where, struct arena *arena)
 {
     if (names->n++ < NAMED_MAX) {
         names->text =
@@ -100,7 +93,7 @@ static void add_partition_name(struct partition_names *names, const struct image
     }
 }
 
-static struct text names_text(const struct partition_names *names, struct arena *arena)
+struct text partition_names_text(const struct partition_names *names, struct arena *arena)
 {
     return names->n > NAMED_MAX ? arena_printf(arena, "%.*s and %zu more", TEXT_ARG(names->text),
                                                names->n - NAMED_MAX)
@@ -141,11 +134,11 @@ static void weigh_loss(const struct controller *c, const struct image_broker *b,
             }
             if (controller_is_last_copy(c, p, broker)) {
                 struct text copies = other_copies(c, p, broker, arena);
-                add_partition_name(&loss->alone, topic, i, text_of(""), arena);
-                add_partition_name(copies.len > 0 ? &loss->older : &loss->empty, topic, i, copies,
-                                   arena);
+                partition_names_add(&loss->alone, topic, i, text_of(""), arena);
+                partition_names_add(copies.len > 0 ? &loss->older : &loss->empty, topic, i, copies,
+                                    arena);
             } else if (p->recovery == IMAGE_UNDECIDED && image_has(p->elr, p->n_elr, broker)) {
-                add_partition_name(&loss->unknown, topic, i, text_of(""), arena);
+                partition_names_add(&loss->unknown, topic, i, text_of(""), arena);
             }
         }
     }
@@ -156,11 +149,11 @@ static struct text explain_loss(const struct disk_loss *loss, struct arena *aren
     struct text older = text_of(""), empty = text_of("");
     if (loss->older.n > 0) {
         older = arena_printf(arena, ". %zu would go on with an older copy (%.*s)", loss->older.n,
-                             TEXT_ARG(names_text(&loss->older, arena)));
+                             TEXT_ARG(partition_names_text(&loss->older, arena)));
     }
     if (loss->empty.n > 0) {
         empty = arena_printf(arena, ". %zu would begin empty (%.*s)", loss->empty.n,
-                             TEXT_ARG(names_text(&loss->empty, arena)));
+                             TEXT_ARG(partition_names_text(&loss->empty, arena)));
     }
     return arena_printf(arena, "%.*s%.*s", TEXT_ARG(older), TEXT_ARG(empty));
 }
@@ -198,7 +191,7 @@ bool controller_may_rejoin(const struct controller *c,
                     "node %d has the only copy of %zu partition%s (%.*s), and this is not the disk "
                     "that it is on: bring that back, or give them up with --accept-loss%.*s",
                     (int)b->id, loss.alone.n, loss.alone.n > 1 ? "s" : "",
-                    TEXT_ARG(names_text(&loss.alone, d->arena)),
+                    TEXT_ARG(partition_names_text(&loss.alone, d->arena)),
                     TEXT_ARG(explain_loss(&loss, d->arena)));
     } else if (loss.unknown.n > 0 && !request->accept_loss) {
         REFUSE_ITEM(d, r, KAFKA_BROKER_NOT_AVAILABLE,
@@ -206,7 +199,7 @@ bool controller_may_rejoin(const struct controller *c,
                     "partition%s (%.*s): bring it back; or go on without it: "
                     "chronikctl partition elect --unclean",
                     (int)b->id, loss.unknown.n, loss.unknown.n > 1 ? "s" : "",
-                    TEXT_ARG(names_text(&loss.unknown, d->arena)));
+                    TEXT_ARG(partition_names_text(&loss.unknown, d->arena)));
     }
     return r->error == KAFKA_NONE;
 }

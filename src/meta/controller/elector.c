@@ -469,8 +469,8 @@ static bool other_replica_is_up(const struct elector *e, const struct plan *plan
     return false;
 }
 
-/* Accepts the loss: the most complete of the other replicas will lead; without any, the partition
- * starts empty. */
+/* Accepts the loss: the most complete of the other replicas, or of an older copy, will lead;
+ * without any, the partition starts empty. */
 static void plan_accept_loss(const struct elector *e, struct plan *plan, int32_t broker)
 {
     for (unsigned i = 0; i < plan->now->n_replicas; i++) {
@@ -479,7 +479,7 @@ static void plan_accept_loss(const struct elector *e, struct plan *plan, int32_t
             elector_add(&plan->elr, id);
         }
     }
-    if (plan->elr.n == 0) {
+    if (plan->elr.n == 0 || plan_fate(e, plan) == DIRECTORY_OLDER) {
         elector_add(&plan->elr, broker);
     }
     plan->leader = NO_LEADER;
@@ -500,7 +500,8 @@ static void plan_unproven(struct elector *e, struct plan *plan,
     elector_drop(&plan->isr, broker->ids[0]);
     update_eligible(e, plan);
     elector_drop(&plan->elr, broker->ids[0]);
-    if (lost && e->accepts_loss && plan->isr.n + plan->elr.n == 0) {
+    bool is_replaced = lost || plan_fate(e, plan) == DIRECTORY_OLDER;
+    if (is_replaced && e->accepts_loss && plan->isr.n + plan->elr.n == 0) {
         plan_accept_loss(e, plan, broker->ids[0]);
     } else {
         plan_elect(e, plan);

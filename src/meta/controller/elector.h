@@ -77,6 +77,7 @@ enum directory_fate {
     DIRECTORY_ONLINE,
     DIRECTORY_OFFLINE, /* its replicas do not serve, but have all that they had */
     DIRECTORY_DAMAGED, /* they may lack acknowledged records */
+    DIRECTORY_OLDER,   /* an older copy has taken its place */
     DIRECTORY_LOST,    /* they are made anew in other directories */
 };
 
@@ -84,6 +85,7 @@ enum directory_fate {
 struct elector_directories {
     const struct image_broker *broker; /* NULL: the event changes no directory */
     const enum directory_fate *fates;
+    bool assigns; /* it has several, or had, so the metadata names the one of each replica */
 };
 
 /* Collects the partition changes of one event. */

@@ -58,7 +58,8 @@ bool plan_serves(const struct elector *e, const struct plan *plan, int32_t id)
 void plan_register_directory(const struct elector *e, struct plan *plan)
 {
     const struct image_broker *b = e->directories.broker;
-    const struct image_directory *own = b != NULL ? image_replica_directory(b, plan->now) : NULL;
+    const struct image_directory *own =
+        e->directories.assigns ? image_replica_directory(b, plan->now) : NULL;
     if (own != NULL && plan_fate(e, plan) == DIRECTORY_LOST) {
         plan_set_directory(e, plan, b->id, &UUID_ZERO);
     } else if (own != NULL && b->n_directories == 1) {

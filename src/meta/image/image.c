@@ -42,6 +42,7 @@ void image_free(struct image *image)
         image_free_topic(image->deleted[i]);
     }
     free(image->deleted);
+    free(image->tombstones);
     for (size_t i = 0; i < image->n_brokers; i++) {
         layout_release(&BROKER_LAYOUT, &image->brokers[i]->broker);
         free(image->brokers[i]->results);

@@ -74,7 +74,7 @@ static struct apply_result apply_form_cluster(struct image *image, const void *b
 
 /* A directory that was known at the broker's last registration stays known. A replacement for a
  * lost directory is known at once, and brings no topics: it is empty or outdated, and any log in it
- * that is not assigned to the broker has since been deleted. */
+ * that is not assigned to the broker was deleted, was moved, or becomes a stray. */
 static struct image_directory *apply_directories_of(const struct image *image,
                                                     const struct image_broker *before,
                                                     const struct command_register_broker *c)
@@ -90,6 +90,7 @@ static struct image_directory *apply_directories_of(const struct image *image,
         if (i < c->n_places) {
             layout_import(&DIRECTORY_LAYOUT, &to[i], place, &c->places[i]);
         }
+        to[i].stamped = known != NULL ? known->stamped : 0;
     }
     return to;
 }
@@ -123,6 +124,9 @@ static struct apply_result register_broker(struct image *image, const void *body
     apply_offline(b, c->offline, c->n_offline);
     image_unreserve_id(image, c->id);
     depose(image, c->id);
+    if (c->is_ahead) {
+        image_skip_history_of(image, b);
+    }
     NOTIFY(image, broker_changed, b);
     return (struct apply_result){ .value = b->epoch };
 }
@@ -154,6 +158,11 @@ static struct apply_result set_broker_state(struct image *image, const void *bod
     }
     b->fenced = c->fenced;
     b->stopping = c->stopping;
+    for (unsigned i = 0; i < b->n_directories; i++) {
+        if (!b->directories[i].offline) {
+            b->directories[i].stamped = max_i64(b->directories[i].stamped, c->stamped);
+        }
+    }
     if (b->fenced) {
         depose(image, b->id);
     }
@@ -348,6 +357,7 @@ static struct apply_result apply_delete_topic(struct image *image, const void *b
         return refused(KAFKA_UNKNOWN_TOPIC_ID);
     }
     NOTIFY(image, topic_deleted, topic);
+    image_add_tombstone(image, &topic->id);
     image_remove_topic(image, topic);
     return APPLIED;
 }
@@ -492,6 +502,9 @@ static struct apply_result set_features(struct image *image, const void *body)
     bool reached = before < LEVEL_OF_MOVES && image_level(image) >= LEVEL_OF_MOVES;
     for (size_t i = 0; reached && i < image->n_topics; i++) {
         image->topics[i]->by_default = image->topics[i]->internal;
+    }
+    if (before < LEVEL_OF_HISTORY && image_level(image) >= LEVEL_OF_HISTORY) {
+        image->n_tombstones = 0; /* snapshots had none so far, so they differ between nodes */
     }
     NOTIFY(image, features_changed);
     return APPLIED;

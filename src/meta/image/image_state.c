@@ -175,6 +175,8 @@ void image_to_state(const struct image *image, struct arena *arena, struct image
                                 .n_authorities = (int32_t)image->n_authorities,
                                 .quotas = put_quotas(arena, image),
                                 .n_quotas = (int32_t)quotas_count(image->quotas) };
+    to->tombstones = image->tombstones;
+    to->n_tombstones = (int32_t)image->n_tombstones;
     to->rules = put_rules(arena, image, &to->n_rules);
     to->features = layout_export_array(&FEATURE_LAYOUT, image->features, image->n_features,
                                        state_schema("features"), arena);
@@ -401,6 +403,9 @@ static bool get_all(struct image *image, const struct image_state *from)
     }
     for (int32_t i = 0; i < from->n_reserved; i++) {
         image_reserve_id(image, from->reserved[i].id, &from->reserved[i].directory);
+    }
+    for (int32_t i = 0; i < from->n_tombstones; i++) {
+        image_add_tombstone(image, &from->tombstones[i]);
     }
     for (int32_t i = 0; i < from->n_deleted_topics; i++) { /* first: names may be in use again */
         if (!get_topic(image, &from->deleted_topics[i])) {

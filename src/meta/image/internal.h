@@ -54,6 +54,8 @@ struct image {
     struct map topics_by_id;
     struct image_topic **deleted; /* with objects in the bucket; the oldest first */
     size_t n_deleted, deleted_cap;
+    struct uuid *tombstones; /* ids of deleted topics; the oldest first */
+    size_t n_tombstones, tombstones_cap;
     struct resource_entry *resources; /* by type and name */
     size_t n_resources;
     struct image_credential **credentials; /* by user and mechanism */
@@ -104,6 +106,16 @@ struct image_topic *image_add_topic(struct image *image, const struct uuid *id, 
 /* A topic that was ever tiered moves to `deleted`, unless it is mounted; any other is freed. */
 void image_remove_topic(struct image *image, struct image_topic *topic);
 void image_free_topic(struct image_topic *topic);
+
+/* Records the deletion of a topic, for image_has_deleted(). */
+void image_add_tombstone(struct image *image, const struct uuid *topic_id);
+
+/* For an image that has lost entries. The first makes a partition undecided, and skips the leader
+ * epochs that those entries may have used; the second skips such producer ids. The third does both
+ * for a broker whose directories have seen the entries, and has it report their topics. */
+void image_forget_leader(const struct image *image, struct image_partition *p);
+void image_skip_producer_ids(struct image *image);
+void image_skip_history_of(struct image *image, struct image_broker *b);
 
 /* image_remote.c: the commands of tiered storage, and the validation of a remote range. */
 struct apply_result image_apply_set_remote(struct image *image, const void *body);

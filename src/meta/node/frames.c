@@ -326,6 +326,9 @@ static int receive_raft(struct meta *meta, struct meta_peer *peer, uint64_t from
         meta_liveness_heard(meta, peer, raft_frame_sender(frame));
         meta_quorum_heard(meta, peer);
     }
+    if (error == 0 && raft_node_went_back(meta->replica.node, from)) {
+        meta_resign(meta);
+    }
     return error == -EBADMSG ? error : 0;
 }
 

@@ -9,6 +9,7 @@
 #include "internal.h"
 
 #include <chronik/base/states.h>
+#include <chronik/meta/history.h>
 
 #include <errno.h>
 #include <inttypes.h>
@@ -90,6 +91,16 @@ void meta_restore(struct meta *meta, uint64_t index, struct bytes state)
     int error = image_decode(state, &after);
     if (error != 0) {
         entry_failed(meta, index, error);
+        return;
+    }
+    /* In a snapshot that does not continue the image, topics would appear deleted. */
+    struct history_mark mark = history_mark_of(before);
+    if (meta->caught_up &&
+        history_outcome(HISTORY_LOG_DIRECTORY, history_compare(after, &mark, 0)) == HISTORY_HOLD) {
+        image_free(after);
+        meta_fail(meta, -ESTALE,
+                  "the voters lack entries that this node has applied, as after their restore from "
+                  "an older copy: start the node again, and it says how to go on");
         return;
     }
     meta->image = after;

@@ -16,7 +16,6 @@
 #include "meta/image/internal.h"
 
 #include <chronik/io/file.h>
-#include <chronik/meta/adoption.h>
 #include <chronik/meta/unsafe_recovery.h>
 
 #include <errno.h>
@@ -174,27 +173,6 @@ static struct image *unsafe_recovery_image(struct unsafe_recovery *s)
     return image;
 }
 
-static void forget_leader(const struct image *image, struct image_partition *p)
-{
-    enum { EPOCHS_UNKNOWN = 1 << 16 };
-    int32_t eligible[IMAGE_REPLICAS_MAX], n = 0;
-    for (unsigned i = 0; i < p->n_replicas; i++) {
-        if (image_broker(image, p->replicas[i]) != NULL) { /* else the broker was removed */
-            eligible[n++] = p->replicas[i];
-        }
-    }
-    int64_t next = min_i64((int64_t)p->leader_epoch + EPOCHS_UNKNOWN, IMAGE_EPOCH_ADOPTED_MAX);
-    p->leader_epoch = (int32_t)max_i64(p->leader_epoch, next);
-    p->epoch++;
-    p->led_since = image->index;
-    p->last_leader = p->leader >= 0 ? p->leader : p->last_leader;
-    p->leader = -1;
-    p->recovery = IMAGE_UNDECIDED;
-    image_set_lists(p, (struct id_list){ p->replicas, p->n_replicas }, (struct id_list){ NULL, 0 },
-                    (struct id_list){ eligible, n }, (struct id_list){ p->adding, p->n_adding },
-                    (struct id_list){ p->removing, p->n_removing });
-}
-
 /* Gives the broker an epoch and an incarnation that no process has. */
 static void end_registration(const struct image *image, struct broker_entry *entry)
 {
@@ -212,12 +190,10 @@ static void end_registration(const struct image *image, struct broker_entry *ent
 
 static void skip_unknown_history(struct image *image)
 {
-    int64_t next_id = image->next_producer_id;
-    image->next_producer_id =
-        max_i64(next_id, min_i64(next_id, PRODUCER_ID_MAX) + PRODUCER_IDS_UNUSED);
+    image_skip_producer_ids(image);
     for (size_t t = 0; t < image->n_topics; t++) {
         for (int32_t i = 0; i < image->topics[t]->n_partitions; i++) {
-            forget_leader(image, &image->topics[t]->partitions[i]);
+            image_forget_leader(image, &image->topics[t]->partitions[i]);
         }
     }
     for (size_t i = 0; i < image->n_brokers; i++) {

@@ -35,10 +35,6 @@ void replica_request_assignment(struct partition *p, bool urgent);
 /* Returns true if the store is offline, or hangs. */
 bool log_dirs_is_offline(const struct replicas *r, const struct store *store);
 
-/* Returns true if that list of paths has the store's. */
-bool log_dirs_is_listed(const struct replicas *r, enum broker_setting list,
-                        const struct store *store);
-
 /* Returns the store for a new or moving replica; NULL: all are offline or cordoned. */
 struct store *log_dirs_choose(struct replicas *r);
 

@@ -259,6 +259,9 @@ void recovery_run(struct job *job)
         error = save_identity(r);
     }
     if (error == 0) {
+        error = stamp_load(store);
+    }
+    if (error == 0) {
         error = recover_logs(r);
     }
     if (error == 0) {

@@ -51,7 +51,9 @@ def a_single_node_s_topics_become_a_cluster_s(test):
     finally:
         alone.kill()
     shutil.rmtree(os.path.join(cluster[1].directory, "raft"))
+    cluster[1].flags = ["--accept-loss"]
     cluster.start()
+    cluster[1].flags = []
     begin = time.monotonic()
     for load in loads:
         wait_until(lambda: len(cluster.partitions(load.topic)) == 3, 60,

@@ -98,6 +98,7 @@ def no_voter_is_left(test):
     recover_voters(left, 74, "no copy of the metadata")
     shutil.rmtree(os.path.join(left.directory, "raft"))
     os.remove(os.path.join(left.directory, "chronik-voters"))
+    left.flags = ["--accept-loss"]
     cluster.start()
     test.check()
     test.write()
@@ -119,7 +120,7 @@ def no_voter_and_three_others_are_left(test):
         shutil.rmtree(cluster.nodes.pop(node).directory)
     peers = ",".join("%d@127.0.0.1:%d" % (node, cluster[node].node_port) for node in left)
     for node in left:
-        cluster[node].node_id, cluster[node].flags = node, ["--peers", peers]
+        cluster[node].node_id, cluster[node].flags = node, ["--peers", peers, "--accept-loss"]
         shutil.rmtree(os.path.join(cluster[node].directory, "raft"))
         os.remove(os.path.join(cluster[node].directory, "chronik-voters"))
     cluster.start()

@@ -4,3 +4,5 @@ foreach(suite directories file_systems with_kafka)
               --binary $<TARGET_FILE:chronikd> --ctl $<TARGET_FILE:chronikctl>
               --work ${CMAKE_CURRENT_BINARY_DIR}/${suite})
 endforeach()
+chronik_scenarios(histories histories_test --binary $<TARGET_FILE:chronikd>
+                  --ctl $<TARGET_FILE:chronikctl> --work ${CMAKE_CURRENT_BINARY_DIR}/histories)

@@ -15,6 +15,7 @@ target_compile_definitions(meta-kafka_metadata_test PRIVATE
 chronik_test(meta/meta_cluster_test USES chronik_meta test_leap)
 chronik_test(meta/history_test USES chronik_meta test_leap)
 chronik_test(meta/levels_test USES chronik_meta)
+chronik_test(meta/timelines_test USES chronik_meta)
 chronik_test(meta/observer_test USES chronik_meta test_leap)
 chronik_test(meta/voters_test USES chronik_meta test_leap)
 chronik_test(meta/meta_test USES chronik_meta)

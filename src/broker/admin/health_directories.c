@@ -1,0 +1,44 @@
+/* The health of this node's log directories. */
+#include "health_report.h"
+
+#include "broker/internal.h"
+
+#include <inttypes.h>
+
+static void health_report_offline(struct health_report *report, const char *path)
+{
+    const struct broker *broker = report->broker;
+    struct text remedy =
+        text_of("repair or replace its disk, then restart the node (docs/operate/disks.md)");
+    if (broker->directories.n_rejected > 0) {
+        remedy = arena_printf(report->arena,
+                              "mount the disk at %s, then restart the node; if it is lost, start "
+                              "once with --accept-loss, which gives up what only that disk had",
+                              path);
+    }
+    health_fault(report,
+                 arena_printf(report->arena, "the log directory %s of node %" PRId32 " is offline",
+                              path, broker->node_id),
+                 remedy);
+}
+
+void health_check_directories(struct health_report *report)
+{
+    const struct broker *broker = report->broker;
+    const struct image_broker *self = broker_self(broker);
+    for (unsigned i = 0; self != NULL && i < self->n_directories; i++) {
+        if (self->directories[i].offline) {
+            health_report_offline(report, self->directories[i].path);
+        }
+    }
+    if (log_dirs_is_listed(&broker->replicas, SETTING_CHRONIK_DRAINED_LOG_DIRS, broker->store)) {
+        health_note(report,
+                    arena_printf(report->arena,
+                                 "the metadata of node %" PRId32 " stays in %s, and its own files "
+                                 "in %s: a drain moves only replicas",
+                                 broker->node_id, broker->options->raft_dir,
+                                 store_path(broker->store)),
+                    text_of("before the directory leaves log.dirs, stop the node and move them "
+                            "(docs/operate/disks.md#moving-the-metadata)"));
+    }
+}
