@@ -163,22 +163,6 @@ void partition_note_refusal(struct partition *p, const struct produce *produce,
                   loop_now_ns(p->replicas->loop));
 }
 
-/* Kafka's: key {version 0, 1 for a commit}, value {version 0, epoch of the coordinator}. */
-static struct bytes build_marker(struct batch_builder *builder, const struct txn_marker *marker,
-                                 int64_t now_ms)
-{
-    uint8_t key[4] = { 0 }, value[6] = { 0 };
-    store_be16(key + 2, marker->committed);
-    store_be32(value + 2, (uint32_t)marker->coordinator_epoch);
-    batch_builder_init(builder);
-    builder->attributes = BATCH_TRANSACTIONAL | BATCH_CONTROL;
-    builder->producer_id = marker->producer_id;
-    builder->producer_epoch = marker->epoch;
-    batch_builder_add(builder, now_ms, bytes_of(key, sizeof key), bytes_of(value, sizeof value),
-                      bytes_of(NULL, 0), 0);
-    return batch_builder_finish(builder);
-}
-
 /* Returns true for a delayed marker that would end the producer's next transaction. */
 static bool is_late(const struct partition *p, const struct txn_marker *marker)
 {
@@ -192,7 +176,11 @@ enum produce_outcome partition_end_txn(struct partition *p, const struct txn_mar
     struct batch_builder builder;
     struct log_append append;
     struct batch batch;
-    struct bytes bytes = build_marker(&builder, marker, loop_wall_ms(p->replicas->loop));
+    batch_builder_init(&builder);
+    builder.producer_id = marker->producer_id;
+    builder.producer_epoch = marker->epoch;
+    struct bytes bytes = batch_build_marker(&builder, marker->committed, marker->coordinator_epoch,
+                                            loop_wall_ms(p->replicas->loop));
     check(batch_parse(bytes, &batch) == KAFKA_NONE);
     enum kafka_error error =
         is_late(p, marker) ? KAFKA_INVALID_PRODUCER_EPOCH : append_own(p, &batch, &append);

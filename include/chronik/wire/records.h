@@ -202,6 +202,13 @@ void record_header_put(struct buf *headers, struct bytes key, struct bytes value
 /* Writes header and payload to `b->out` and returns a view of it: valid until the next reset. */
 struct bytes batch_builder_finish(struct batch_builder *b);
 
+/* Adds Kafka's transaction marker to an empty builder that has its producer, and finishes. */
+struct bytes batch_build_marker(struct batch_builder *b, bool committed, int32_t coordinator_epoch,
+                                int64_t timestamp);
+
+/* Appends a batch that covers offsets but has no records, producer or time; see batch_stamp(). */
+void batch_put_empty(int32_t last_offset_delta, struct buf *out);
+
 /* Replaces `out` by a copy of a validated batch whose records are in another codec: for a topic
  * whose compression.type is not the producer's. Everything but codec, length and CRC stays. 0 or
  * -errno of codec_decompress(). Safe to call in a job, with a scratch of its own. */

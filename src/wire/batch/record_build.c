@@ -100,27 +100,56 @@ static void finish_header(struct buf *out, size_t start)
     store_be32(batch + BATCH_CRC_FROM - 4, crc32c(0, batch + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
 }
 
-struct bytes batch_builder_finish(struct batch_builder *b)
+static void builder_put_header(const struct batch_builder *b, int32_t last_offset_delta,
+                               struct buf *out)
 {
-    struct buf *out = &b->out;
-    check(b->count > 0 && (b->attributes & 7) == 0);
-    buf_clear(out);
     buf_put_be64(out, (uint64_t)b->base_offset);
     buf_put_be32(out, 0); /* length */
     buf_put_be32(out, (uint32_t)b->leader_epoch);
     buf_put_u8(out, 2);   /* magic */
     buf_put_be32(out, 0); /* CRC */
     buf_put_be16(out, (uint16_t)(b->attributes | (int16_t)b->codec));
-    buf_put_be32(out, (uint32_t)(b->count - 1));
+    buf_put_be32(out, (uint32_t)last_offset_delta);
     buf_put_be64(out, (uint64_t)b->base_timestamp);
     buf_put_be64(out, (uint64_t)b->max_timestamp);
     buf_put_be64(out, (uint64_t)b->producer_id);
     buf_put_be16(out, (uint16_t)b->producer_epoch);
     buf_put_be32(out, (uint32_t)b->base_sequence);
     buf_put_be32(out, (uint32_t)b->count);
+}
+
+struct bytes batch_builder_finish(struct batch_builder *b)
+{
+    struct buf *out = &b->out;
+    check(b->count > 0 && (b->attributes & 7) == 0);
+    buf_clear(out);
+    builder_put_header(b, b->count - 1, out);
     codec_compress(b->codec, b->level, buf_bytes(&b->payload), out);
     finish_header(out, 0);
     return buf_bytes(out);
+}
+
+/* Key {version 0, 1 for a commit}, value {version 0, epoch of the coordinator}. */
+struct bytes batch_build_marker(struct batch_builder *b, bool committed, int32_t coordinator_epoch,
+                                int64_t timestamp)
+{
+    uint8_t key[4] = { 0 }, value[6] = { 0 };
+    store_be16(key + 2, committed);
+    store_be32(value + 2, (uint32_t)coordinator_epoch);
+    b->attributes = BATCH_TRANSACTIONAL | BATCH_CONTROL;
+    batch_builder_add(b, timestamp, bytes_of(key, sizeof key), bytes_of(value, sizeof value),
+                      bytes_of(NULL, 0), 0);
+    return batch_builder_finish(b);
+}
+
+void batch_put_empty(int32_t last_offset_delta, struct buf *out)
+{
+    struct batch_builder b;
+    size_t at = out->len;
+    batch_builder_init(&b);
+    b.base_timestamp = b.max_timestamp = -1;
+    builder_put_header(&b, last_offset_delta, out);
+    finish_header(out, at);
 }
 
 int batch_recompress(const struct batch *b, enum codec codec, size_t max_inflated,
