@@ -25,6 +25,10 @@ chronik_layer(storage
     compaction/cleaning.c
     compaction/compaction.c
     compaction/offset_map.c
+    repair/losses.c
+    repair/repair_job.c
+    repair/repairs.c
+    repair/salvage.c
     dump/dump.c
     dump/dump_found.c
     dump/dump_load.c

@@ -16,7 +16,8 @@ static bool store_is_idle(const struct store *store)
 {
     return store->writer.n_writing == 0 && store->reads == 0 && store->jobs == 0 &&
            list_empty(&store->log_ops) && list_empty(&store->discards.waiting) &&
-           list_empty(&store->prepends) && !files_busy(&store->files) &&
+           list_empty(&store->prepends) && list_empty(&store->repairs) &&
+           !files_busy(&store->files) &&
            (store->checkpoints.running == NULL || store_offline(store));
 }
 

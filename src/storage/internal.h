@@ -17,6 +17,7 @@
  *   checkpoint/      records what is durable in files, so that the journal may drop it
  *   compaction/      retains the last record of each key
  *   remote/          the formats of remote storage, and what a log does for its remote tier
+ *   repair/          gives up the unreadable batches of a log that has no other copy
  *   recovery/        rebuilds the logs from checkpoint and journal, at a start
  *   dump/            prints the contents of a directory
  *
@@ -42,6 +43,7 @@
 #include "storage/journal/tail.h"
 #include "storage/log_dir.h"
 #include "storage/remote/prepend.h"
+#include "storage/repair/repairs.h"
 #include "storage/scrub.h"
 #include "storage/segment/files.h"
 #include "storage/segment/index_cache.h"
@@ -102,7 +104,10 @@ struct log {
     int64_t snapshot, snapshot_before;
     int64_t compacted; /* below this offset each key has at most one record */
     bool has_dir;
-    bool damage_persists; /* it is saved in the checkpoint; a read would find other damage again */
+    bool
+        damage_persists; /* records may be missing; other damage makes the log suspect at a start */
+    bool suspect;        /* see log_is_suspect() */
+    char *damage;        /* NULL: none */
     struct tail tail;
 
     /* The members above are all that a checkpoint reads of an idle log: it prefetches them. */
@@ -112,7 +117,6 @@ struct log {
     struct journal_owner owner;
     void (*moved)(void *arg);
     void *moved_arg;
-    char *damage; /* NULL: none */
 
     struct list watermark_link; /* in store->watermarks */
     struct list write_link;     /* in a list of the writer */
@@ -140,6 +144,7 @@ struct log {
 
     bool deleted;           /* not in the map any more */
     bool frozen;            /* see log_freeze() */
+    bool repairing;         /* compaction waits */
     bool vanished;          /* its directory was removed after a clean stop */
     bool appeared;          /* its directory was added after a clean stop */
     bool flush_pending;     /* the running checkpoint waits for its unwritten entries */
@@ -178,7 +183,7 @@ struct store {
     uint64_t seed; /* of hashes */
 
     struct map logs;
-    uint64_t n_damaged;
+    uint64_t n_damaged; /* logs, with the suspect ones */
     struct recycler *recycler;
     struct slabs slabs;
     struct journal *journal;
@@ -193,6 +198,7 @@ struct store {
     struct checkpoints checkpoints;
     struct list log_ops;  /* of struct log_op, by ascending LSN */
     struct list prepends; /* of struct prepending */
+    struct list repairs;  /* of struct repair_op; the first one is in progress */
     struct removals removals;
     struct discards discards;
     struct list backups; /* backup files of logs that are being fetched again (backup.c) */
@@ -371,6 +377,9 @@ void log_put_segment(struct log *log, uint32_t at, struct segment *segment);
  * `damage`. */
 void log_set_damage(struct log *log, char *damage);
 void log_set_damage_at(struct log *log, const struct segment *segment, uint64_t at);
+
+/* Marks the log as neither damaged nor suspect. */
+void log_clear_damage(struct log *log);
 
 /* Sets the durable end and notifies the listener. */
 void log_set_durable(struct log *log, int64_t end);

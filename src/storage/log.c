@@ -143,7 +143,9 @@ void log_set_damage(struct log *log, char *damage)
         return;
     }
     log->damage = damage;
-    store->n_damaged++;
+    store->n_damaged += !log->suspect && !log->deleted;
+    log->suspect = false;
+    checkpoint_request(store);
     if (!log->deleted && store->events->damaged != NULL) {
         store->events->damaged(store->arg, log);
     }
@@ -153,6 +155,15 @@ void log_set_damage_at(struct log *log, const struct segment *segment, uint64_t 
 {
     log_set_damage(log, mem_sprintf("segment %020lld is damaged at byte %llu",
                                     (long long)segment->base, (unsigned long long)at));
+}
+
+void log_clear_damage(struct log *log)
+{
+    log->store->n_damaged -= log->damage != NULL || log->suspect;
+    free(log->damage);
+    log->damage = NULL;
+    log->damage_persists = log->suspect = false;
+    store_changed(log->store);
 }
 
 void log_set_durable(struct log *log, int64_t end)

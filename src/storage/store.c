@@ -30,6 +30,7 @@ static void store_work(struct loop_task *task)
     log_ops_work(store);
     discards_work(store);
     prepends_work(store);
+    repairs_work(store);
     removals_work(store);
     space_work(store);
     close_work(store); /* last: the store may be freed */
@@ -148,14 +149,15 @@ static void install_recovered_state(struct store *store, struct recovery *r)
     }
     map_each (node, &store->logs) {
         struct log *log = container_of(node, struct log, node);
-        store->n_damaged += log->damage != NULL;
+        log->suspect &= log->damage == NULL;
+        store->n_damaged += log->damage != NULL || log->suspect;
+        store->recovery.damaged_logs += log->damage != NULL;
         log_count_producers(log);
     }
     if (store->config.producers != NULL) {
         account_loaded(store->config.producers);
     }
     store->recovery.logs = store->logs.n;
-    store->recovery.damaged_logs = store->n_damaged;
     store->recovery.duration_ns = loop_clock_ns(store->loop) - r->began_ns;
     if (r->replayed) {
         store_changed(store);
@@ -209,6 +211,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     list_init(&store->queued_reads);
     list_init(&store->log_ops);
     list_init(&store->prepends);
+    list_init(&store->repairs);
     removals_init(store);
     list_init(&store->discards.waiting);
     list_init(&store->backups);
@@ -335,9 +338,24 @@ uint64_t store_copy_rate(struct store *store)
     return governor_copy_rate(&store->governor, loop_now_ns(store->loop));
 }
 
+/* Appends that wait for room, or for their turn to be written directly, depend on background work.
+ * A busy disk may take long for that, so only the time beyond BACKGROUND_NS counts. */
 uint64_t store_write_pending_ns(const struct store *store)
 {
-    return store->journal != NULL ? journal_write_pending_ns(store->journal) : 0;
+    static const uint64_t BACKGROUND_NS = 30 * NS_PER_S;
+    if (store->journal == NULL) {
+        return 0;
+    }
+    uint64_t ns =
+        max_u64(journal_write_pending_ns(store->journal), writer_direct_pending_ns(store));
+    int room = store_writable(store);
+    bool waits = room == -EAGAIN || (room == 0 && store->slabs.unrecorded_bytes > 0);
+    uint64_t now_ns = loop_now_ns(store->loop),
+             due_ns = store->checkpoints.began_ns + BACKGROUND_NS;
+    if (waits && store->checkpoints.running != NULL && now_ns > due_ns) {
+        ns = max_u64(ns, now_ns - due_ns);
+    }
+    return ns;
 }
 
 struct identity_job {

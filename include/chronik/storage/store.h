@@ -176,7 +176,7 @@ uint64_t store_append_max(const struct store *store);
 /* Bytes of records in memory: the tails, and buffers that responses still refer to. */
 uint64_t store_held(const struct store *store);
 
-/* Returns the age of the oldest journal write in flight, in ns, or 0. Detects a hanging disk. */
+/* Returns the age of the oldest write that appends wait for, in ns, or 0: a disk may hang. */
 uint64_t store_write_pending_ns(const struct store *store);
 
 /* Returns the rate, in bytes a second, at which replicas that are far behind may be copied from or

@@ -16,7 +16,8 @@
  *
  * log:
  *    topic id 16 bytes, partition int32, flags uint32 (1: its directory exists, 2 and 32: see
- *        producers, 64: see pending; others are those of log_txns_flags()),
+ *        producers, 64: see pending, 128: a read has found damage, which some releases ignore;
+ *        others are those of log_txns_flags()),
  *    topic (uint16 length, bytes), damage (the same; empty: none),
  *    log start, end, high watermark, last snapshot, the one before, first offset that was not
  *        compacted: int64 each,
@@ -54,6 +55,7 @@ enum {
     LOG_PRODUCERS_IN_FILE = 2,
     LOG_PRODUCERS_CHANGED = 32,
     LOG_PENDING_TXNS = 64,
+    LOG_SUSPECT = 128,
     SEGMENT_HAS_INDEX_FILES = 1,
     SEGMENT_PURGED_SHIFT = 1,
     SEGMENT_ROW = 84,
@@ -156,6 +158,7 @@ void image_add(struct buf *out, const struct log *log)
     struct image_producers producers = image_choose_producers(log);
     bool has_pending = log_txns(log) != NULL && log_txns(log)->n_pending > 0;
     producers.flags |= has_pending ? LOG_PENDING_TXNS : 0;
+    producers.flags |= log->suspect || log->damage != NULL ? LOG_SUSPECT : 0;
     buf_put(out, log->topic_id.bytes, sizeof log->topic_id.bytes);
     buf_put_be32(out, (uint32_t)log->partition);
     /* the directory exists by the time the image is written */
@@ -427,6 +430,7 @@ static bool read_log(struct bytes *rest, uint16_t version, struct store *store,
                               partition, &config);
     *ret_log = log;
     log->has_dir = (flags & LOG_HAS_DIR) != 0;
+    log->suspect = (flags & LOG_SUSPECT) != 0;
     if (damage.len > 0) {
         log->damage = text_dup(text_part((const char *)damage.data, damage.len));
         log->damage_persists = true;

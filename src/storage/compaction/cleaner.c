@@ -96,7 +96,7 @@ static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
     map_each (node, &cleaner->store->logs) {
         struct log *log = container_of(node, struct log, node);
         if (!log->config.compact || log->clean_round == cleaner->round || log->damage != NULL ||
-            !list_empty(&log->ops) || !cleaner_has_all(log)) {
+            log->repairing || !list_empty(&log->ops) || !cleaner_has_all(log)) {
             continue;
         }
         struct cleanable cleanable = cleaner_check(log, now_ms);
@@ -166,7 +166,8 @@ static bool cleaner_is_valid(const struct cleaner *cleaner)
     bool same = store_takes_changes(cleaner->store) && !cleaner->store->space.full &&
                 !log->deleted && log->truncation == NULL && log->config.compact &&
                 log->purge_limit >= run->compaction.config.purge_limit;
-    same = same && cleaner_has_all(log) && log->prepend_lsn == cleaner->prepend_lsn;
+    same =
+        same && !log->repairing && cleaner_has_all(log) && log->prepend_lsn == cleaner->prepend_lsn;
     for (size_t i = run->from; i < run->n_files && same; i++) {
         same = !cleaner->segments[i]->removed && cleaner->segments[i]->lsn <= cleaner->lsn;
     }
@@ -373,6 +374,11 @@ void store_clean(struct store *store, const struct store_cleaning *config)
         cleaner->round++;
         next_log(cleaner);
     }
+}
+
+bool cleaner_works_on(const struct log *log)
+{
+    return log->store->cleaner != NULL && log->store->cleaner->log == log;
 }
 
 void cleaner_stop(struct store *store)

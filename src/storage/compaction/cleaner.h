@@ -2,10 +2,16 @@
 #ifndef CHRONIK_SRC_STORAGE_COMPACTION_CLEANER_H
 #define CHRONIK_SRC_STORAGE_COMPACTION_CLEANER_H
 
+#include <stdbool.h>
+
+struct log;
 struct store;
 struct metrics;
 
 void cleaner_metrics(struct store *store, const char *labels, struct metrics *metrics);
+
+/* Returns true until a compaction of the log has ended, and has removed its partial output. */
+bool cleaner_works_on(const struct log *log);
 
 /* Aborts the current compaction and starts no other. */
 void cleaner_stop(struct store *store);

@@ -266,6 +266,7 @@ void writer_init(struct store *store)
     list_init(&store->writer.aging);
     list_init(&store->writer.ready);
     list_init(&store->writer.stuck);
+    list_init(&store->writer.writing);
     loop_task_init(&store->writer.submit, writer_submit);
     timer_init(&store->writer.timer, store->loop, aging_expired);
 }

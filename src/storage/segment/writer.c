@@ -21,6 +21,8 @@ enum {
 
 /* One write of one log. */
 struct writing {
+    struct list link; /* in writer.writing */
+    uint64_t began_ns;
     struct log *log;         /* a reference */
     struct segment *segment; /* a reference */
     uint64_t until;          /* covers the entries below this number */
@@ -56,6 +58,7 @@ static void end_writing(struct writing *w)
     if (w->direct_until > 0) {
         governor_bulk_end(&store->governor, loop_now_ns(store->loop));
     }
+    list_remove(&w->link);
     blob_unref(w->blob);
     segment_unref(w->segment);
     free(w->path);
@@ -412,6 +415,8 @@ void writer_start(struct log *log, bool alone)
     w->log = log_ref(log);
     w->alone = alone;
     log->writing = w;
+    w->began_ns = loop_now_ns(store->loop);
+    list_push_back(&store->writer.writing, &w->link);
     store->writer.n_writing++;
     writer_move(log, WRITE_BUSY);
     writer_choose(w);
@@ -428,4 +433,18 @@ void writer_start(struct log *log, bool alone)
         w->stray_path = log_renamed_path(log, LOG_DIR_STRAY);
         job_start_on_disk(store->loop, store->path, &w->job, make_dir, made_dir);
     }
+}
+
+/* A direct append may also wait behind other logs' writes that use up the governor's limit. */
+uint64_t writer_direct_pending_ns(const struct store *store)
+{
+    bool all_wait =
+        store->slabs.unrecorded_bytes > 0 && !governor_admits(&store->governor, IO_SEGMENT_WRITES);
+    list_each (link, (struct list *)&store->writer.writing) {
+        const struct writing *w = container_of(link, struct writing, link);
+        if (all_wait || writer_has_direct(w->log)) {
+            return loop_now_ns(store->loop) - w->began_ns;
+        }
+    }
+    return 0;
 }

@@ -26,6 +26,7 @@ enum write_state {
 /* The logs with unwritten entries. */
 struct writer {
     struct list aging, ready, gathering, stuck; /* of struct log */
+    struct list writing;                        /* of struct writing, the oldest first */
     unsigned n_writing;
     unsigned n_flushing;     /* logs with `flush_pending` */
     struct sync_batch batch; /* of short direct writes */
@@ -61,6 +62,9 @@ void writer_retry(struct store *store);
 
 /* The running checkpoint no longer waits for this log's entries. */
 void writer_flushed(struct log *log);
+
+/* Returns the age of the write that direct appends wait for, in ns, or 0. */
+uint64_t writer_direct_pending_ns(const struct store *store);
 
 void writer_init(struct store *store);
 

@@ -485,8 +485,8 @@ void log_replace(struct log *log, uint32_t from, uint32_t n, struct segment *seg
                  struct file *file)
 {
     struct store *store = log->store;
-    check(from + n < log->n_segments && segment->base == log->segments[from]->base);
-    int64_t end = log->segments[from + n]->base;
+    check(from + n <= log->n_segments && segment->base == log->segments[from]->base);
+    int64_t end = log_segment_end(log, from + n - 1);
 
     /* Journals a compacted segment, whose index is in memory. With its CRCs recovery recognises
      * index files of the replaced segment, and rebuilds them. */
@@ -600,7 +600,7 @@ void log_op_delete(struct log *log, const char *to_dir, void (*done)(void *arg, 
         log->remote->deleted(log->remote);
     }
     map_remove(&store->logs, &log->node);
-    store->n_damaged -= log->damage != NULL;
+    store->n_damaged -= log->damage != NULL || log->suspect;
     tail_truncate(&log->tail, &store->slabs, log->tail.first);
     take_segments(op, 0, log->n_segments);
     list_remove(&log->dir_link);

@@ -32,9 +32,9 @@ void log_ops_work(struct store *store);
 /* The journal is durable up to `lsn`. */
 void log_ops_durable(struct store *store, uint64_t lsn);
 
-/* Replaces `n` segments from index `from` on, which are unchanged since the last checkpoint, by a
- * compacted segment whose batches lie within their offsets. Takes over the segment and its open
- * file, which is synced and named LOG_FILE_SWAP. */
+/* Replaces `n` closed segments from index `from` on, which are unchanged since the last checkpoint,
+ * by a rewritten segment whose batches lie within their offsets. Takes over the segment and its
+ * open file, which is synced and named LOG_FILE_SWAP. */
 void log_replace(struct log *log, uint32_t from, uint32_t n, struct segment *segment,
                  struct file *file);
 

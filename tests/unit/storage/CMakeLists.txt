@@ -19,5 +19,7 @@ target_link_options(storage-find_test PRIVATE -Wl,--wrap=codec_decompress)
 target_link_options(storage-prepend_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_rename)
 target_link_options(storage-snapshots_test PRIVATE -Wl,--wrap=file_replace)
 target_link_options(storage-space_test PRIVATE -Wl,--wrap=dir_space)
+chronik_test(storage/repair_test USES storage_fixture)
+target_link_options(storage-repair_test PRIVATE -Wl,--wrap=file_read_at)
 chronik_test(storage/damage_test USES storage_fixture)
 set_tests_properties(storage/damage_test PROPERTIES COST 900) # the slowest begin first
