@@ -75,6 +75,7 @@ chronik_layer(api
     handlers/94_unregister_controller.c
     handlers/32120_describe_connections.c
     handlers/32121_describe_health.c
+    handlers/32122_repair_partition.c
     handlers/acls.c
     handlers/alter.c
     handlers/group_heartbeat.c

@@ -172,6 +172,7 @@ const struct api_entry api_table[] = {
       SHORT },
     { &wire_describe_health, handle_describe_health, API_PRIVATE | API_ANYTIME,
       NEEDS(CLUSTER(DESCRIBE), TOPIC(DESCRIBE)), SHORT },
+    { &wire_repair_partition, handle_repair_partition, API_PRIVATE, WHOLE(ALTER), SHORT },
 };
 
 const unsigned api_table_count = countof(api_table);

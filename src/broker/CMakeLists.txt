@@ -33,6 +33,8 @@ chronik_layer(broker
     admin/disk_history.c
     admin/health.c
     admin/health_directories.c
+    admin/health_disks.c
+    admin/health_partitions.c
     admin/scrape.c
     admin/state_dump.c
     backup/restore.c

@@ -5,7 +5,7 @@
  * cases it fences itself:
  *
  *   no controller was heard for a session   it may have been fenced without its knowledge
- *   a journal write does not return         it acknowledges nothing and delays its clients, so it
+ *   a write to its disk is stalled          it acknowledges nothing, or applies no metadata, so it
  *                                           asks to be fenced until the disk works again
  *
  * Meanwhile produce requests are refused (NOT_LEADER_OR_FOLLOWER), so that clients look for another
@@ -31,6 +31,11 @@ enum { REQUEST_TIMEOUT_S = 5, DISK_REPORT_S = 5 };
 static uint64_t session_ns(const struct broker *broker)
 {
     return ms_to_ns(broker_setting(broker, SETTING_BROKER_SESSION_TIMEOUT_MS));
+}
+
+uint64_t fencing_hang_ns(const struct broker *broker)
+{
+    return max_u64(session_ns(broker), broker->fencing.has_others ? 0 : DISK_HANG_NS);
 }
 
 static void update_self_fence(struct broker *broker)
@@ -95,8 +100,8 @@ void fencing_broker_changed(struct broker *broker, const struct image_broker *ch
 {
     if (changed->id == broker->node_id) {
         fencing_request(broker);
-    } else if (broker->state == BROKER_SERVING && !timer_is_set(&broker->fencing.timer)) {
-        fencing_start(broker); /* this node was alone */
+    } else if (broker->state == BROKER_SERVING && !broker->fencing.has_others) {
+        fencing_start(broker);
     }
 }
 
@@ -125,21 +130,26 @@ void fencing_contact_changed(struct broker *broker, bool lost)
 }
 
 /* A disk that the node can do without only takes its own directory offline. Otherwise the metadata
- * is usually on the same disk, so this node also resigns as controller. */
+ * is usually on the same disk, so this node also resigns as controller. A lone node has no
+ * successor, and its clients wait. */
 static void watch_disk(struct broker *broker)
 {
-    bool hangs = false;
+    uint64_t limit_ns = fencing_hang_ns(broker);
+    bool hangs = meta_write_pending_ns(broker->meta) > limit_ns;
     for (size_t i = 0; i < broker->stores.n; i++) {
         const struct store *store = broker->stores.items[i];
-        bool is_late = store_write_pending_ns(store) > session_ns(broker);
+        bool is_late = store_write_pending_ns(store) > limit_ns;
         bool is_vital = directory_is_vital(broker, store);
         hangs = hangs || (is_late && is_vital);
         log_dirs_set_hanging(&broker->replicas, i, is_late && !is_vital);
     }
+    if (!broker->fencing.has_others) {
+        return;
+    }
     if (hangs != broker->fencing.disk_hangs) {
         broker->fencing.disk_hangs = hangs;
         diag_warn(broker->diag, DIAG_BROKER,
-                  hangs ? "the journal's write does not return: produce requests are refused"
+                  hangs ? "a write is stalled: produce requests are refused"
                         : "the disk works again");
         revoke_lease(broker);
         update_self_fence(broker);
@@ -190,14 +200,16 @@ static void fencing_tick(struct timer *timer)
     struct broker *broker = container_of(timer, struct broker, fencing.timer);
     uint64_t now = loop_now_ns(broker->loop);
     int64_t wall_ms = loop_wall_ms(broker->loop);
-    if (was_paused(broker, now, wall_ms)) {
-        revoke_lease(broker);
-    } else {
+    if (!was_paused(broker, now, wall_ms)) {
         watch_disk(broker);
+    } else if (broker->fencing.has_others) {
+        revoke_lease(broker);
     }
-    report_disk_space(broker, now);
-    lease_renew(broker);
-    fencing_lease_granted(broker); /* a controller of an older release sends no grants */
+    if (broker->fencing.has_others) {
+        report_disk_space(broker, now);
+        lease_renew(broker);
+        fencing_lease_granted(broker); /* a controller of an older release sends no grants */
+    }
     broker->fencing.checked_ns = now;
     broker->fencing.checked_wall_ms = wall_ms;
     timer_set_in(timer, session_ns(broker) / 3);
@@ -211,12 +223,15 @@ void fencing_init(struct broker *broker)
 
 void fencing_start(struct broker *broker)
 {
-    if (cluster_has_others(broker)) { /* a lone node has no successor */
-        broker->fencing.checked_ns = loop_now_ns(broker->loop);
-        broker->fencing.checked_wall_ms = loop_wall_ms(broker->loop);
+    broker->fencing.has_others = cluster_has_others(broker);
+    broker->fencing.checked_ns = loop_now_ns(broker->loop);
+    broker->fencing.checked_wall_ms = loop_wall_ms(broker->loop);
+    if (broker->fencing.has_others) {
         replicas_trust(&broker->replicas, broker->fencing.checked_ns + session_ns(broker) * 2 / 3);
         fencing_tick(&broker->fencing.timer);
         fencing_request(broker);
+    } else if (broker->stores.n > 1) {
+        fencing_tick(&broker->fencing.timer);
     }
 }
 

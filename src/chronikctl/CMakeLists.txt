@@ -77,6 +77,7 @@ chronik_layer(ctl
     commands/groups.c
     commands/invite.c
     commands/log_dump.c
+    commands/partition_repair.c
     commands/partitions.c
     commands/profiles.c
     commands/queues.c

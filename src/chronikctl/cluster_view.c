@@ -153,6 +153,7 @@ static void cluster_view_count_replicas(struct ctl *ctl, struct cluster_view *vi
             for (int32_t r = 0; r < p->n_replica_nodes; r++) {
                 struct node_view *node = cluster_view_add(ctl, view, p->replica_nodes[r]);
                 node->holds++;
+                node->prefers += r == 0;
                 node->lacks += p->n_isr_nodes < p->n_replica_nodes &&
                                cluster_view_is_out_of_sync(topic, p, node->id, view);
             }
@@ -208,10 +209,8 @@ static void cluster_view_read_versions(struct cluster_view *view, struct node_vi
 
 /* The settings that are read from each node. */
 static const enum broker_setting CLUSTER_VIEW_SETTINGS[] = {
-    SETTING_CHRONIK_DUTY,
-    SETTING_CHRONIK_VOTER,
-    SETTING_CHRONIK_DISK_LIMIT,
-    SETTING_CHRONIK_ADMIN_LISTENER,
+    SETTING_CHRONIK_DUTY,       SETTING_CHRONIK_VOTER,          SETTING_CHRONIK_VOTERS,
+    SETTING_CHRONIK_DISK_LIMIT, SETTING_CHRONIK_ADMIN_LISTENER,
 };
 
 static struct client_call *cluster_view_request_settings(struct ctl *ctl, int32_t node)
@@ -239,6 +238,8 @@ static void cluster_view_read_settings(struct node_view *node,
             node->duty = c->value;
         } else if (text_is(c->name, config_broker_setting(SETTING_CHRONIK_VOTER)->name)) {
             node->vote = c->value;
+        } else if (text_is(c->name, config_broker_setting(SETTING_CHRONIK_VOTERS)->name)) {
+            text_to_i64(c->value, &node->n_voters);
         } else if (text_is(c->name, config_broker_setting(SETTING_CHRONIK_ADMIN_LISTENER)->name)) {
             text_to_host_port(c->value, &node->admin_host, &node->admin_port);
         } else if (!text_to_i64(c->value, &node->disk_limit)) {

@@ -11,6 +11,7 @@ struct node_view {
     struct text rack;
     struct text duty;       /* null: unknown */
     struct text vote;       /* chronik.voter; null: unknown */
+    int64_t n_voters;       /* chronik.voters; 0: automatic, or unknown */
     struct text admin_host; /* where it listens for monitoring; null: unknown, or nowhere */
     uint16_t admin_port;    /* the default, unless its settings differ */
     bool is_offline;        /* fenced by the controller */
@@ -24,6 +25,7 @@ struct node_view {
     struct text fullest;  /* its path */
     int64_t disk_limit;   /* chronik.disk.limit: how full that may get, in % */
     int32_t leads, holds; /* partitions */
+    int32_t prefers;      /* partitions whose preferred leader it is */
     int32_t lacks;        /* partitions of which its replica should be in sync, and is not */
     int64_t behind;       /* largest lag of those replicas, in records; -1: unknown */
 };

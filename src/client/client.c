@@ -218,7 +218,7 @@ void client_on_response(struct client_call *call)
     client->preferred = call->node < 0 ? call->at : client->preferred;
     call->connection = NULL;
     if (client_may_retry(error) && again_ns < call->deadline_ns) {
-        stall_retrying(client, call->deadline_ns - client->timeout_ns, call->api->name, -1, error);
+        stall_retrying(client, call->began_ns, call->api->name, -1, error);
         call->n_tried = 0;
         call->has_looked_up = false;
         if (error == KAFKA_NOT_CONTROLLER) {
@@ -254,7 +254,8 @@ void client_begin(struct client *client, struct client_call *call)
     call->pending_error = 0;
     call->n_tried = 0;
     call->is_sent = call->is_resent = call->has_looked_up = call->is_redirected = false;
-    call->deadline_ns = loop_now_ns(client->loop) + client->timeout_ns;
+    call->began_ns = loop_now_ns(client->loop);
+    call->deadline_ns = call->began_ns + client->timeout_ns;
     call->from = -1;
     list_init(&call->link);
     timer_init(&call->timer, client->loop, client_retry_or_expire);
@@ -368,5 +369,13 @@ const char *client_error_text(int error)
         return "timed out";
     default:
         return strerror(-error);
+    }
+}
+
+void client_set_timeout(struct client_call *call, uint64_t timeout_ns)
+{
+    if (call->pending_error == 0) {
+        call->deadline_ns = call->began_ns + timeout_ns;
+        timer_set_at(&call->timer, call->deadline_ns);
     }
 }

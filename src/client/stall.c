@@ -56,8 +56,8 @@ void stall_check(struct timer *timer)
         const char *state;
         const struct client_call *call = connection_oldest_call(node->connection, &state);
         const struct fetch_request *poll = call && call->api == &wire_fetch ? call->request : NULL;
-        if (call != NULL && stall_is_due(client, call->deadline_ns - client->timeout_ns,
-                                         poll != NULL ? (uint64_t)poll->max_wait_ms : 0)) {
+        if (call != NULL &&
+            stall_is_due(client, call->began_ns, poll != NULL ? (uint64_t)poll->max_wait_ms : 0)) {
             buf_printf(&text, "%s", text.len > 0 ? " and " : "");
             if (node->known.id >= 0) {
                 buf_printf(&text, "node %d at ", node->known.id);

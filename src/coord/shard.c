@@ -269,6 +269,7 @@ static void shard_fail(struct coord_shard *shard, const char *what)
     machine_of(shard)->state_free(shard->machine);
     shard->machine = NULL;
     state_move(SHARD_STATES, &shard->state, SHARD_FAILED);
+    shard->has_failed = true;
     timer_set_in(&shard->retry, RETRY_S * NS_PER_S);
 }
 
@@ -327,6 +328,7 @@ static void shard_loaded(struct coord_shard *shard)
     const struct partition *p = shard->watch.partition;
     uint64_t took_ns = loop_clock_ns(shard->log.loop) - shard->load_began_ns;
     state_move(SHARD_STATES, &shard->state, SHARD_ACTIVE);
+    shard->has_failed = false;
     codec_scratch_release(&shard->scratch);
     shard->topic->coord->loads_total++;
     shard->topic->coord->loaded_records_total += shard->n_loaded;
@@ -544,4 +546,18 @@ void shard_free(struct coord_shard *shard)
     loop_task_cancel(&shard->look);
     batch_builder_release(&shard->builder);
     free(shard);
+}
+
+const struct partition *coord_stalled_partition(const struct coord *coord, enum coord_kind kind,
+                                                int32_t partition)
+{
+    enum { LONG_LOAD_S = 5 };
+    const struct coord_shard *shard = coord->topics[kind].shards[partition];
+    if (shard == NULL) {
+        return NULL;
+    }
+    bool is_late = shard->has_failed ||
+                   loop_now_ns(coord->loop) > shard->load_began_ns + LONG_LOAD_S * NS_PER_S;
+    bool stalls = shard->state == SHARD_FAILED || (shard->state == SHARD_LOADING && is_late);
+    return stalls ? shard->watch.partition : NULL;
 }

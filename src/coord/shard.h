@@ -33,7 +33,8 @@ struct coord_shard {
     size_t slice, n_applied; /* progress: bytes of that slice */
     int64_t next;            /* offset to be applied next */
     uint64_t load_began_ns, n_loaded;
-    bool is_newer; /* the log has records that this release cannot read */
+    bool has_failed; /* the last load that has ended */
+    bool is_newer;   /* the log has records that this release cannot read */
     struct codec_scratch scratch;
 };
 

@@ -63,6 +63,7 @@ struct raft_store {
     struct list pending_snapshots; /* further local snapshots, waiting */
     struct list removals;
     bool opened, busy, removing, failed;
+    uint64_t due_ns; /* when the write in progress began, or is retried */
 
     struct disk_request write, remove;
     struct raft_vote_head vote; /* being written */
@@ -99,6 +100,7 @@ static void retry_job(struct timer *timer)
 static void wait_for_space(struct raft_store *store, struct timer *retry)
 {
     timer_set_in(retry, NS_PER_S);
+    store->due_ns = loop_now_ns(store->loop) + NS_PER_S;
     loop_defer(store->loop, LOOP_ADVANCE, &store->close_task);
 }
 
@@ -559,6 +561,7 @@ static void raft_store_advance(struct raft_store *store)
         struct op *op = container_of(first, struct op, link);
         if (op->kind != OP_SNAPSHOT || store->taking == NULL) {
             store->busy = true;
+            store->due_ns = loop_now_ns(store->loop);
             switch (op->kind) {
             case OP_VOTE:
                 write_vote(store, op);
@@ -683,6 +686,12 @@ void raft_store_free(struct raft_store *store)
     free(store->buffer);
     free(store->path);
     free(store);
+}
+
+uint64_t raft_store_write_pending_ns(const struct raft_store *store)
+{
+    uint64_t now_ns = loop_now_ns(store->loop);
+    return store->opened && store->busy && now_ns > store->due_ns ? now_ns - store->due_ns : 0;
 }
 
 uint64_t raft_store_bytes(const struct raft_store *store)

@@ -395,6 +395,22 @@ void partition_report_damage(struct partition *p, const struct image_partition *
                        partition_reported, NULL);
 }
 
+int32_t partition_other_copy(const struct partition *p)
+{
+    const struct image_partition *state = partition_metadata(p);
+    for (unsigned i = 0; state != NULL && i < state->n_replicas; i++) {
+        const struct image_broker *b =
+            image_broker(meta_image(p->replicas->meta), state->replicas[i]);
+        if (b != NULL && b->id != p->replicas->node_id &&
+            (b->fenced || !image_replica_is_online(b, state) ||
+             image_has(state->isr, state->n_isr, b->id) ||
+             image_has(state->elr, state->n_elr, b->id))) {
+            return b->id;
+        }
+    }
+    return -1;
+}
+
 static void partition_begin_to_follow(struct partition *p, const struct image_partition *state,
                                       bool new_epoch)
 {

@@ -321,8 +321,8 @@ void replicas_log_damaged(struct replicas *r, const struct log *log)
         return;
     }
     diag_error(r->diag, DIAG_REPLICA,
-               "%s: the disk may be failing; other replicas repair it, if there are any topic=%s "
-               "partition=%" PRId32,
+               "%s: the disk may be failing; other replicas repair it, if there are any; else "
+               "see chronikctl status topic=%s partition=%" PRId32,
                log_damage(log), p->topic->name, p->index);
     const struct image_partition *state = partition_metadata(p);
     if (state != NULL) {

@@ -48,7 +48,7 @@ struct api {
     struct session_cache sessions;
     uint64_t fetch_bytes_max; /* configured size limit of a Fetch response */
     struct connections connections;
-    void (*describe_health)(struct request *request); /* set by the broker; fills in the reply */
+    void (*describe_health)(struct request *request); /* set by the broker; finishes the request */
     struct logins logins;
     struct tokens tokens;
     struct authorizer authorizer;

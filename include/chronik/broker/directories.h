@@ -16,6 +16,7 @@ struct broker_directory {
     struct broker *broker;
     struct store *store;
     bool is_open;
+    bool is_late;         /* the start does not wait for it */
     bool is_done;         /* closed, or could not be opened: the store may be freed */
     struct timer timeout; /* log.dir.failure.timeout.ms */
 };
@@ -58,5 +59,8 @@ bool directories_registered(struct broker *broker);
 /* Returns true if the node cannot serve without the store: it has the metadata, or no other is
  * online. */
 bool directory_is_vital(const struct broker *broker, const struct store *store);
+
+/* Goes on with the start as if the directory, which is still opening, had failed. */
+void directory_skip(struct broker_directory *directory);
 
 #endif

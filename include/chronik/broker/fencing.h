@@ -7,10 +7,14 @@
 
 struct broker;
 
+/* The time after which a write counts as hanging where no other node could take over sooner. */
+#define DISK_HANG_NS (5 * NS_PER_S)
+
 struct fencing {
     struct timer timer;        /* three times a session */
+    bool has_others;           /* else only the disks are watched */
     bool no_controller;        /* no controller was heard for a session */
-    bool disk_hangs;           /* a journal write has been pending for a session */
+    bool disk_hangs;           /* a disk that the node cannot do without */
     uint64_t checked_ns;       /* when the timer last ran */
     int64_t checked_wall_ms;   /* `checked_ns` by the wall clock */
     uint64_t disk_reported_ns; /* when the disk usage was last passed to the metadata */
@@ -29,5 +33,8 @@ void fencing_broker_changed(struct broker *broker, const struct image_broker *ch
 void fencing_contact_changed(struct broker *broker, bool lost);
 void fencing_lease_granted(struct broker *broker);
 void broker_exit_removed(struct broker *broker); /* stops, as this node was removed permanently */
+
+/* Returns the time after which a write that appends or the metadata wait for counts as hanging. */
+uint64_t fencing_hang_ns(const struct broker *broker);
 
 #endif

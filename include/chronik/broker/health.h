@@ -1,9 +1,10 @@
-/* Health checks: problems that do no harm yet, and will. `chronikctl status` shows them as
- * warnings (DescribeHealth), Prometheus as chronikd_health_warnings. */
+/* Health checks: a node's faults, and problems that do no harm yet. `chronikctl status` shows them
+ * (DescribeHealth), Prometheus as chronikd_health_warnings. */
 #ifndef CHRONIK_BROKER_HEALTH_H
 #define CHRONIK_BROKER_HEALTH_H
 
 #include <chronik/base/bytes.h>
+#include <chronik/base/list.h>
 #include <chronik/io/timer.h>
 
 enum { DISK_SAMPLES = 96 }; /* a day of them */
@@ -33,6 +34,7 @@ double disk_history_forecast_s(const struct disk_history *history, struct disk_s
 struct health {
     struct timer sample_timer;
     struct disk_history disk;
+    struct list probes, probe_waits; /* see health_disks.c */
 };
 
 struct broker;

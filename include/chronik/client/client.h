@@ -101,7 +101,7 @@ struct client_call {
     struct connection *connection; /* NULL while the call backs off, or waits for metadata */
     struct list link;
     struct timer timer; /* the end of its time, or of a pause */
-    uint64_t deadline_ns;
+    uint64_t began_ns, deadline_ns;
     int32_t correlation_id;
     int pending_error; /* an immediate failure, reported from the loop */
     size_t at;         /* index of the node that was tried last */
@@ -111,6 +111,9 @@ struct client_call {
 
 /* Begins the call; a struct may be used again once its call has ended. */
 void client_begin(struct client *client, struct client_call *call);
+
+/* Gives a call that has just begun another timeout than the client's. */
+void client_set_timeout(struct client_call *call, uint64_t timeout_ns);
 
 /* Runs the loop until no call is in flight: for programs that do one thing after the other. */
 void client_wait(struct client *client);

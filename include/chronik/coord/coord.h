@@ -133,6 +133,10 @@ void *coord_state(const struct coord *coord, enum coord_kind kind, struct text k
 void *coord_state_at(const struct coord *coord, enum coord_kind kind, int32_t partition,
                      enum kafka_error *ret_error);
 
+/* Returns the partition of that number if its load here has failed or takes long, else NULL. */
+const struct partition *coord_stalled_partition(const struct coord *coord, enum coord_kind kind,
+                                                int32_t partition);
+
 /* Returns true if this node's lease is valid, so that no other node can have taken over its shards.
  * Reads need that, or committed offsets could seem to go back; a write finds out by itself. */
 bool coord_is_sure(const struct coord *coord);

@@ -119,6 +119,9 @@ void meta_note_bucket(struct meta *meta, const char *fault);
  * voter is left. */
 bool meta_resign(struct meta *meta);
 
+/* Returns the age of the write to the Raft directory that is in progress, in ns, or 0. */
+uint64_t meta_write_pending_ns(const struct meta *meta);
+
 /* The buckets of controller_mutation_rate, which are used while this node is the controller. */
 struct token_buckets;
 const struct token_buckets *meta_token_buckets(const struct meta *meta);

@@ -77,6 +77,9 @@ void raft_store_close(struct raft_store *store, void (*closed)(void *arg), void 
  * `closed`, or after `opened` reported an error. */
 void raft_store_free(struct raft_store *store);
 
+/* Returns the age of the write in progress, in ns, or 0. A wait for space does not count. */
+uint64_t raft_store_write_pending_ns(const struct raft_store *store);
+
 /* The total size of all files. */
 uint64_t raft_store_bytes(const struct raft_store *store);
 

@@ -91,6 +91,10 @@ const struct image_partition *partition_metadata(const struct partition *p);
  * with another leader or in-sync set. In that epoch the log is fetched again. */
 void partition_report_damage(struct partition *p, const struct image_partition *state);
 
+/* Returns a node that may have what this replica cannot read: one that is in sync, eligible or
+ * offline; or -1. Any other follower would be in sync if it had these batches. */
+int32_t partition_other_copy(const struct partition *p);
+
 /* The directory failed: nothing is served or acknowledged any more. */
 void partition_fail(struct partition *p);
 

@@ -1,4 +1,4 @@
-/* DescribeHealth (key 32121, private): the problems that this node sees coming. The broker makes
+/* DescribeHealth (key 32121, private): this node's faults and warnings. The broker makes
  * the checks (src/broker/admin/health.c).
  *
  * A node that is starting has no access rules yet. It tells only what it waits for, as /readyz does
@@ -16,6 +16,7 @@ void handle_describe_health(struct request *request)
     }
     if (out->error == KAFKA_NONE) {
         api->describe_health(request);
+    } else {
+        request_reply(request);
     }
-    request_reply(request);
 }

@@ -206,8 +206,14 @@ static void admin_collect_build(struct buf *out, void *arg)
 
 static int admin_listen(struct broker *broker)
 {
-    return http_serve(broker->loop, broker->options->admin_host, broker->options->admin_port, 0,
-                      admin_route, broker, &broker->http);
+    const char *host = broker->options->admin_host;
+    int error = http_serve(broker->loop, host, broker->options->admin_port, 0, admin_route, broker,
+                           &broker->http);
+    if (error == 0) {
+        diag_info(broker->diag, DIAG_BROKER, "listening for HTTP at=%s:%u", host[0] ? host : "*",
+                  http_port(broker->http));
+    }
+    return error;
 }
 
 /* A predecessor frees the default port within seconds. A broker that holds it for longer is another

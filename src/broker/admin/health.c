@@ -6,6 +6,7 @@
 #include "broker/internal.h"
 #include "health_report.h"
 
+#include <chronik/storage/repair.h>
 #include <chronik/storage/stats.h>
 #include <chronik/wire/api.h>
 #include <inttypes.h>
@@ -16,8 +17,7 @@ enum {
     DAY_S = 24 * HOUR_S,
     WEEK_S = 7 * DAY_S,
     CLOCK_OFFSET_MAX_S = 5, /* far above the delay of a message between busy nodes */
-    TOPICS_NAMED_MAX = 3,
-    FINDINGS_MAX = 8, /* notes of one check in a response, and as many faults */
+    FINDINGS_MAX = 8,       /* notes of one check in a response, and as many faults */
 };
 
 static void health_warn(struct health_report *report, struct text message, struct text remedy,
@@ -139,14 +139,22 @@ static double health_disk_full_in_s(const void *arg)
                                                       health_disk_sample(broker), space.available);
 }
 
-static void health_sample_disk(struct timer *timer)
+/* Suspect logs are verified only once the node has registered. Damage in a registration means that
+ * records may be missing, and would leave an only copy without a leader. */
+static void health_tick(struct timer *timer)
 {
     struct broker *broker = container_of(timer, struct broker, health.sample_timer);
     if (broker->state == BROKER_SERVING) {
         disk_history_add(&broker->health.disk, health_disk_sample(broker));
+        for (size_t i = 0; i < broker->stores.n; i++) {
+            store_verify_suspects(broker->stores.items[i]);
+        }
         timer_set_in(timer, DISK_SAMPLE_NS);
     } else if (broker->state < BROKER_SERVING) {
         timer_set_in(timer, NS_PER_S);
+    }
+    if (broker->state == BROKER_RECOVERING) {
+        health_watch_recovery(broker);
     }
 }
 
@@ -283,34 +291,6 @@ static void health_check_tokens(struct health_report *report)
     }
 }
 
-static void health_check_copies(struct health_report *report)
-{
-    const struct image *image = report->image;
-    struct text names = text_of("");
-    size_t n = 0, n_named = 0;
-    if (image_broker_count(image) < 2) {
-        return;
-    }
-    for (size_t i = 0; i < image_topic_count(image); i++) {
-        const struct image_topic *topic = image_topic_at(image, i);
-        if (image_replication(topic) > 1) {
-            continue;
-        }
-        if (n++ < TOPICS_NAMED_MAX && health_may_name(report, topic->name)) {
-            names = arena_printf(report->arena, "%.*s%s%s", TEXT_ARG(names),
-                                 n_named++ > 0 ? ", " : ": ", topic->name);
-        }
-    }
-    if (n > 0) {
-        health_note(report,
-                    arena_printf(report->arena, "%zu %s no second replica%.*s%s", n,
-                                 n == 1 ? "topic has" : "topics have", TEXT_ARG(names),
-                                 n_named > 0 && n_named < n ? ", …" : ""),
-                    text_of("add replicas to topics that must survive the loss of a disk: "
-                            "chronikctl partition move TOPIC-0=1,2"));
-    }
-}
-
 /* ---- reports ----------------------------------------------------------------------------------*/
 
 static const struct {
@@ -318,6 +298,11 @@ static const struct {
     void (*run)(struct health_report *report);
     bool is_cluster_wide;
 } HEALTH_CHECKS[] = {
+    { "disk-writes", health_check_disk_writes, false },
+    { "leaders", health_check_leaders, false },
+    { "coordinators", health_check_coordinators, false },
+    { "damage", health_check_damage, false },
+    { "spare-replicas", health_check_spare_replicas, true },
     { "clocks", health_check_clock, false },
     { "cluster-size", health_check_size, true },
     { "disk-growth", health_check_disk, false },
@@ -385,7 +370,9 @@ void health_name_missing_voters(const struct broker *broker, struct buf *to)
 
 static void health_explain_wait(struct broker *broker, struct buf *to)
 {
-    if (broker->state == BROKER_RECOVERING) {
+    if (broker->state > BROKER_SERVING) {
+        buf_printf(to, "the end of its shutdown");
+    } else if (broker->state == BROKER_RECOVERING) {
         buf_printf(to, "the recovery of its log directory");
     } else if (broker->membership.join_client != NULL) {
         buf_printf(to, "its admission to a cluster");
@@ -397,14 +384,14 @@ static void health_explain_wait(struct broker *broker, struct buf *to)
     }
 }
 
-static void health_describe(struct request *request)
+void health_respond(struct request *request)
 {
     struct broker *broker = container_of(request->api, struct broker, api);
     struct describe_health_response *out = request->reply;
     struct health_report report = { .broker = broker,
                                     .request = request,
                                     .arena = &request->arena };
-    if (broker->state < BROKER_SERVING) {
+    if (broker->state != BROKER_SERVING) {
         struct buf reason = { 0 };
         health_explain_wait(broker, &reason);
         out->waiting_for = arena_text(&request->arena, text_part((char *)reason.data, reason.len));
@@ -424,11 +411,25 @@ static void health_describe(struct request *request)
         out->threads = (int32_t)load.threads;
         out->threads_busy = load.threads_busy;
     }
+    request_reply(request);
+}
+
+static void health_describe(struct request *request)
+{
+    struct broker *broker = container_of(request->api, struct broker, api);
+    const struct describe_health_request *in = request->body;
+    if (in->probes && broker->state == BROKER_SERVING) {
+        health_probe_disks(broker, request);
+    } else {
+        health_respond(request);
+    }
 }
 
 void health_start(struct broker *broker)
 {
     broker->api.describe_health = health_describe;
+    list_init(&broker->health.probes);
+    list_init(&broker->health.probe_waits);
     metrics_collector(&broker->metrics, health_collect, broker);
     metrics_gauge(&broker->metrics, "chronikd_clock_offset_seconds",
                   "By how much this node's clock is ahead of the other nodes'; negative: behind.",
@@ -436,11 +437,12 @@ void health_start(struct broker *broker)
     metrics_gauge(&broker->metrics, "chronikd_disk_full_in_seconds",
                   "Time until the logs fill the disk at today's rate; +Inf: they do not grow.", "",
                   health_disk_full_in_s, broker);
-    timer_init(&broker->health.sample_timer, broker->loop, health_sample_disk);
+    timer_init(&broker->health.sample_timer, broker->loop, health_tick);
     timer_set_in(&broker->health.sample_timer, NS_PER_S);
 }
 
 void health_stop(struct broker *broker)
 {
     timer_cancel(&broker->health.sample_timer);
+    health_release_probes(&broker->health);
 }

@@ -39,7 +39,25 @@ bool health_may_name(const struct health_report *report, const char *topic);
 /* "3 days", "90 minutes": the largest unit of which there are two. */
 const char *health_duration(struct arena *arena, double seconds);
 
-/* ---- the checks outside health.c --------------------------------------------------------------*/
+/* Runs all checks, and finishes a DescribeHealth request. */
+void health_respond(struct request *request);
+
+/* health_disks.c: writes to each disk, then calls health_respond(). */
+void health_probe_disks(struct broker *broker, struct request *request);
+void health_release_probes(struct health *health);
+void health_check_disk_writes(struct health_report *report);
+
+/* Call every second of the recovery: the start goes on without further disks that hang. */
+void health_watch_recovery(struct broker *broker);
+
+/* health_partitions.c */
+void health_check_leaders(struct health_report *report);
+void health_check_coordinators(struct health_report *report);
+void health_check_damage(struct health_report *report);
+void health_check_copies(struct health_report *report);
+void health_check_spare_replicas(struct health_report *report);
+
+/* ---- the checks of other modules --------------------------------------------------------------*/
 
 void health_check_directories(struct health_report *report);
 

@@ -222,7 +222,7 @@ static void directories_opened(struct broker *broker)
     struct stores *stores = &broker->stores;
     *stores = (struct stores){ .items = all->usable };
     for (unsigned i = 0; i < broker->options->n_data_dirs; i++) {
-        if (all->items[i].is_open) {
+        if (all->items[i].is_open && !all->items[i].is_late) {
             stores->items[stores->n++] = all->items[i].store;
         }
     }
@@ -253,6 +253,18 @@ static void directories_opened(struct broker *broker)
     }
 }
 
+static void directories_opened_one(struct broker *broker)
+{
+    if (--broker->directories.n_opening > 0 || broker->state != BROKER_RECOVERING) {
+        return;
+    }
+    if (broker->exit_code != 0) {
+        broker_stop(broker);
+    } else {
+        directories_opened(broker);
+    }
+}
+
 static void directory_opened(void *arg, int error, const char *message)
 {
     struct broker_directory *directory = arg;
@@ -262,19 +274,30 @@ static void directory_opened(void *arg, int error, const char *message)
     if (error != 0) {
         diag_error(broker->diag, DIAG_STORE, "cannot open the log directory: %s", message);
     }
+    if (directory->is_late) {
+        if (directory->is_open) {
+            diag_warn(broker->diag, DIAG_STORE,
+                      "the log directory has opened late; restart the node to use it data=%s",
+                      store_path(directory->store));
+        }
+        return;
+    }
     /* Another broker's directory, or a newer release's, is a mistake and no fault of the disk. */
     if (error != 0 &&
         (directory->store == broker->store || error == -EWOULDBLOCK || error == -ENOTSUP)) {
         broker->exit_code = EXIT_STORAGE;
     }
-    if (--broker->directories.n_opening > 0 || broker->state != BROKER_RECOVERING) {
-        return;
-    }
-    if (broker->exit_code != 0) {
-        broker_stop(broker);
-    } else {
-        directories_opened(broker);
-    }
+    directories_opened_one(broker);
+}
+
+void directory_skip(struct broker_directory *directory)
+{
+    diag_error(
+        directory->broker->diag, DIAG_STORE,
+        "the disk hangs, and the node starts without it; repair it, then restart the node data=%s",
+        store_path(directory->store));
+    directory->is_late = true;
+    directories_opened_one(directory->broker);
 }
 
 /* ---- failures ---------------------------------------------------------------------------------*/

@@ -550,6 +550,9 @@ static int listen_for_nodes(struct broker *broker, struct peers_config *config)
                   "port %u is in use: other nodes cannot join; a single node is not affected; for "
                   "a cluster add CONTROLLER://HOST:PORT to `listeners` host=%s",
                   config->port, config->host);
+    } else {
+        diag_info(broker->diag, DIAG_BROKER, "listening for nodes at=%s:%u",
+                  config->host[0] ? config->host : "*", peers_port(broker->peers));
     }
     return 0;
 }

@@ -1,7 +1,7 @@
 /* chronikctl status: the cluster's health, with a remedy for each fault.
  *
  * Each check is a row. "bad" means that clients are affected, or would be after one more failure;
- * "note" is a warning. */
+ * "note" is a warning. "Healthy" is a promise, so a node that sends no report is a fault. */
 #include "../groups.h"
 #include "../page.h"
 #include "../units.h"
@@ -30,6 +30,7 @@ struct status {
     bool is_bad;
     /* For each node of the view; empty if the node has sent none. */
     struct describe_health_response *reports;
+    bool has_report;
     struct buf reported; /* the checks of these that have a row, each between newlines */
 };
 
@@ -43,17 +44,32 @@ static enum status_state status_state_of(bool is_bad, bool is_noted)
     return is_noted ? STATUS_NOTE : STATUS_OK;
 }
 
+/* Returns true if the row of a check is shown although all is well. */
+static bool status_always_shows(const struct ctl *ctl, const char *check)
+{
+    static const char *const FIGURES[] = { "nodes", "controller", "voters", "disks",
+                                           "lag",   "level",      "load" };
+    for (size_t i = 0; i < countof(FIGURES); i++) {
+        if (strcmp(check, FIGURES[i]) == 0) {
+            return true;
+        }
+    }
+    return ctl->output.json || args_has(&ctl->args, FLAG_ALL);
+}
+
 /* Adds the row of a check, with the texts in `what` and `next`. */
 static void status_put(struct status *s, const char *check, enum status_state state, int64_t n)
 {
     static const char *const STATES[] = { "ok", "note", "bad" };
     struct text next = text_part((char *)s->next.data, s->next.len);
     struct output *output = &s->ctl->output;
-    output_text(output, text_of(check));
-    output_text(output, text_of(STATES[state]));
-    output_text(output, text_part((char *)s->what.data, s->what.len));
-    output_number(output, n);
-    output_text(output, next);
+    if (state != STATUS_OK || status_always_shows(s->ctl, check)) {
+        output_text(output, text_of(check));
+        output_text(output, text_of(STATES[state]));
+        output_text(output, text_part((char *)s->what.data, s->what.len));
+        output_number(output, n);
+        output_text(output, next);
+    }
     if (next.len > 0) {
         buf_printf(&s->remedies, "  - ");
         put_wrapped(next, 4, output->width > 0 ? output->width : SIZE_MAX, &s->remedies);
@@ -129,10 +145,7 @@ static void status_check_nodes(struct status *s)
         }
     }
     buf_release(&names);
-    status_put(s, "nodes",
-               offline + unreachable > 0 ? STATUS_BAD
-               : is_noted                ? STATUS_NOTE
-                                         : STATUS_OK,
+    status_put(s, "nodes", status_state_of(offline + unreachable > 0, is_noted),
                offline + unreachable);
 }
 
@@ -159,11 +172,31 @@ static int64_t status_newest_ms(const struct describe_quorum_response_partition 
     return newest;
 }
 
+/* Returns the number of voters that the controller works towards, at least. */
+static int64_t status_voters_wanted(const struct cluster_view *view)
+{
+    int64_t n_able = 0, configured = 0;
+    for (size_t i = 0; view->level >= LEVEL_OF_VOTERS && i < view->n_nodes; i++) {
+        const struct node_view *node = &view->nodes[i];
+        n_able += node->vote.len > 0 && !text_is(node->vote, "never") &&
+                  !text_starts_with(node->duty, "draining");
+        configured = max_i64(configured, node->n_voters);
+    }
+    if (configured > 0 && configured <= n_able) {
+        return configured;
+    }
+    return n_able >= 3 ? 3 : 1;
+}
+
 static void status_check_voters(struct status *s)
 {
     const struct describe_quorum_response_partition *quorum = s->view.quorum;
     if (quorum == NULL) {
-        return; /* an older broker, or a transient failure, which the controller check reports */
+        if (s->has_report) { /* else an older broker, or a user without the right */
+            buf_printf(&s->what, "unknown: no controller has described them");
+            status_put(s, "voters", STATUS_BAD, 0);
+        }
+        return;
     }
     int32_t n = quorum->n_current_voters, missing = 0, lost = -1, removed = -1;
     int64_t newest = status_newest_ms(quorum);
@@ -200,21 +233,21 @@ static void status_check_voters(struct status *s)
     if (removed >= 0) {
         buf_printf(&s->what, "; node %d was removed, and its vote is being replaced", removed);
     }
-    if (is_two) {
+    int64_t n_lacking = max_i64(status_voters_wanted(&s->view) - n, 0);
+    if (n_lacking > 0) {
+        buf_printf(&s->what, "; %lld more should vote", (long long)n_lacking);
+        buf_printf(&s->next, "stop no node before they vote: chronikctl status --wait");
+    } else if (is_two) {
         buf_printf(&s->next, "stop no node before a third one votes (chronikctl cluster quorum)");
-    }
-    if (is_only_one) {
+    } else if (is_only_one) {
         buf_printf(&s->next, "protect the disk of node %d: no other one has the metadata; %s",
                    quorum->current_voters[0].replica_id,
                    s->view.level < LEVEL_OF_VOTERS
                        ? "raise the level (chronikctl upgrade): then three nodes vote"
                        : "three nodes vote as soon as there are so many");
     }
-    status_put(s, "voters",
-               missing > 0             ? STATUS_BAD
-               : is_only_one || is_two ? STATUS_NOTE
-                                       : STATUS_OK,
-               missing);
+    status_put(s, "voters", status_state_of(missing + n_lacking > 0, is_only_one || is_two),
+               missing + n_lacking);
 }
 
 /* ---- partitions -------------------------------------------------------------------------------*/
@@ -257,12 +290,13 @@ static void status_check_leaders(struct status *s)
                    (long long)all, is_past ? " when there was a controller" : "");
     } else if (may_return) {
         buf_printf(&s->next, "start the nodes that are offline: they have the newest records; if "
-                             "these are lost for good: chronikctl partition elect --unclean");
+                             "these are lost for good: chronikctl partition elect --unclean --yes");
     } else {
-        buf_printf(&s->next, "no replica is known to be complete: see Damage in the manual's "
-                             "troubleshooting");
+        buf_printf(&s->next,
+                   "no replica is known to be complete: bring back its disk or its files; if these "
+                   "are lost for good: chronikctl partition elect --unclean --yes");
     }
-    status_put(s, "offline", n > 0 ? STATUS_BAD : is_past ? STATUS_NOTE : STATUS_OK, n);
+    status_put(s, "offline", status_state_of(n > 0, is_past), n);
 }
 
 static void status_check_min_isr(struct status *s)
@@ -307,8 +341,8 @@ static void status_check_replicas(struct status *s)
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         const struct node_view *node = &s->view.nodes[i];
         if (node->lacks > 0) {
-            buf_printf(&s->what, "%s%d replicas on node %d, which ", n > 0 ? "; " : "", node->lacks,
-                       node->id);
+            buf_printf(&s->what, "%s%d replica%s on node %d, which ", n > 0 ? "; " : "",
+                       node->lacks, node->lacks == 1 ? "" : "s", node->id);
             if (node->is_offline) {
                 buf_printf(&s->what, node->is_removed ? "was removed" : "is offline");
             } else if (node->disk_error != KAFKA_NONE) {
@@ -341,9 +375,30 @@ static void status_check_moves(struct status *s)
     for (int32_t i = 0; i < s->view.moves->n_topics; i++) {
         n += s->view.moves->topics[i].n_partitions;
     }
-    buf_printf(&s->what, n > 0 ? "%lld partitions: chronikctl partition list" : "no partition",
-               (long long)n);
+    buf_printf(&s->what, n > 0 ? "%lld partition%s: chronikctl partition list" : "no partition",
+               (long long)n, n == 1 ? "" : "s");
     status_put(s, "reassigning", n > 0 ? STATUS_NOTE : STATUS_OK, n);
+}
+
+/* Compares preferred leaders, since others return to their nodes by themselves. A node without any
+ * replica has its note already. */
+static void status_check_balance(struct status *s)
+{
+    enum { SLACK = 8 }; /* partitions */
+    const struct node_view *most = NULL, *least = NULL;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct node_view *node = &s->view.nodes[i];
+        if (text_is(node->duty, "active") && node->holds > 0) {
+            most = most == NULL || node->prefers > most->prefers ? node : most;
+            least = least == NULL || node->prefers < least->prefers ? node : least;
+        }
+    }
+    if (!s->is_bad && most != NULL && most->prefers > 2 * least->prefers + SLACK) {
+        buf_printf(&s->what, "node %d is the preferred leader of %d partitions, node %d of %d",
+                   most->id, most->prefers, least->id, least->prefers);
+        buf_printf(&s->next, "spread the leaders: chronikctl balance --yes");
+        status_put(s, "balance", STATUS_NOTE, most->prefers - least->prefers);
+    }
 }
 
 /* ---- the rest ---------------------------------------------------------------------------------*/
@@ -376,10 +431,7 @@ static void status_check_disks(struct status *s)
         buf_printf(&s->what, "at most %lld %% full (node %d)", (long long)fullest, at->id);
     }
     if (s->what.len > 0) {
-        status_put(s, "disks",
-                   n_bad > 0 || fullest > DISK_FULL ? STATUS_BAD
-                   : n_filling > 0                  ? STATUS_NOTE
-                                                    : STATUS_OK,
+        status_put(s, "disks", status_state_of(n_bad > 0 || fullest > DISK_FULL, n_filling > 0),
                    n_bad + n_filling);
     }
 }
@@ -410,8 +462,8 @@ static void status_check_lag(struct status *s)
         most = max_i64(most, lag);
     }
     if (worst != NULL) {
-        buf_printf(&s->what, "%lld records at most: chronikctl group describe %s", (long long)most,
-                   text_starts_with(worst->id, "-") ? "-- " : "");
+        buf_printf(&s->what, "%lld record%s at most: chronikctl group describe %s", (long long)most,
+                   most == 1 ? "" : "s", text_starts_with(worst->id, "-") ? "-- " : "");
         text_put_shell(worst->id, &s->what);
     } else {
         buf_printf(&s->what, "no group is behind");
@@ -534,29 +586,69 @@ static void status_put_reported(struct status *s, struct text check, struct text
                status_state_of(n_faults > 0, n > 0), n);
 }
 
-/* Apache Kafka and older releases have no DescribeHealth: then these checks are left out. */
-static void status_check_warnings(struct status *s)
+/* Returns why the call has brought no report of a node that serves, or NULL. */
+static const char *status_report_failure(struct ctl *ctl, const struct client_call *call)
 {
+    if (call->error != 0) {
+        return client_error_text(call->error);
+    }
+    const struct describe_health_response *report = call->response;
+    if (report->error != KAFKA_NONE) {
+        return kafka_error_name(report->error);
+    }
+    if (report->waiting_for.len > 0) {
+        return arena_printf(&ctl->arena, "it waits for %.*s", TEXT_ARG(report->waiting_for)).data;
+    }
+    return NULL;
+}
+
+/* Collects the nodes' reports, and adds a row if one is missing. Apache Kafka and older releases
+ * have no DescribeHealth: then its checks are left out. */
+static void status_check_reports(struct status *s)
+{
+    const struct describe_health_request request = { .probes = true };
     struct client_call **calls = arena_zalloc_array(&s->ctl->arena, s->view.n_nodes, sizeof *calls);
-    bool is_known = false;
+    int64_t n_missing = 0, n_denied = 0;
     s->reports = ctl_items(s->ctl, s->view.n_nodes, describe_health_response);
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         const struct node_view *node = &s->view.nodes[i];
+        s->reports[i] = describe_health_response_default;
         if (!node->is_offline && node->error == 0 && node->level >= 0) {
-            calls[i] = ctl_begin(s->ctl, &wire_describe_health, 0, node->id,
-                                 &describe_health_request_default);
+            calls[i] = ctl_begin(s->ctl, &wire_describe_health, 0, node->id, &request);
         }
     }
     ctl_wait(s->ctl);
     for (size_t i = 0; i < s->view.n_nodes; i++) {
-        const struct describe_health_response *health =
-            calls[i] != NULL && calls[i]->error == 0 ? calls[i]->response : NULL;
-        bool has_report = health != NULL && health->error == KAFKA_NONE;
-        s->reports[i] = has_report ? *health : describe_health_response_default;
-        is_known = is_known || has_report;
+        if (calls[i] == NULL || calls[i]->error == -EPROTONOSUPPORT) {
+            continue;
+        }
+        const struct describe_health_response *report = calls[i]->response;
+        const char *failure = status_report_failure(s->ctl, calls[i]);
+        if (failure == NULL) {
+            s->reports[i] = *report;
+            s->has_report = true;
+        } else if (calls[i]->error == 0 && report->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
+            n_denied++;
+        } else {
+            const char *separator = n_missing++ > 0 ? "; " : "";
+            int32_t id = s->view.nodes[i].id;
+            buf_printf(&s->what, "%snode %d has sent no report: %s", separator, id, failure);
+            buf_printf(&s->next, "%scheck whether node %d runs", separator, id);
+        }
     }
+    if (n_missing > 0) {
+        status_put(s, "reports", STATUS_BAD, n_missing);
+    } else if (n_denied > 0) {
+        buf_printf(&s->what, "disks, logs and voters were not checked");
+        buf_printf(&s->next, "ask as a user that may describe the cluster");
+        status_put(s, "reports", STATUS_NOTE, n_denied);
+    }
+}
+
+static void status_check_warnings(struct status *s)
+{
     status_put_load(s);
-    for (size_t i = 0; is_known && i < countof(STATUS_WARNINGS); i++) {
+    for (size_t i = 0; s->has_report && i < countof(STATUS_WARNINGS); i++) {
         status_put_reported(s, text_of(STATUS_WARNINGS[i].check), text_of(STATUS_WARNINGS[i].fine));
     }
     for (size_t i = 0; i < s->view.n_nodes; i++) {
@@ -592,12 +684,14 @@ static bool status_put_checks(struct ctl *ctl, const struct cluster_view *view, 
 {
     struct status s = { .ctl = ctl, .view = *view, .fault = fault };
     status_check_nodes(&s);
+    status_check_reports(&s);
     status_check_controller(&s);
     status_check_voters(&s);
     status_check_leaders(&s);
     status_check_min_isr(&s);
     status_check_replicas(&s);
     status_check_moves(&s);
+    status_check_balance(&s);
     status_check_disks(&s);
     status_check_lag(&s);
     status_check_level(&s);

@@ -44,7 +44,14 @@ const TITLES: { [check: string]: string } = {
     tokens: "Tokens",
     clients: "Clients",
     copies: "Copies",
+    "spare-replicas": "Spare replicas",
+    "disk-writes": "Writes to the disks",
+    reports: "Reports of the nodes",
 };
+
+function titleOf({ check }: Check): string {
+    return TITLES[check] ?? check.charAt(0).toUpperCase() + check.slice(1);
+}
 
 function verdict(checks: Check[]): HTMLElement {
     const bad = checks.filter((check) => check.state === "bad");
@@ -58,7 +65,7 @@ function verdict(checks: Check[]): HTMLElement {
             h(
                 "div",
                 { class: "finding " + check.state },
-                h("strong", null, TITLES[check.check] ?? check.check),
+                h("strong", null, titleOf(check)),
                 " ",
                 written(check.what),
                 check.next ? h("p", { class: "next" }, "Next: ", written(check.next)) : null,
@@ -85,7 +92,7 @@ function allChecks(checks: Check[]): HTMLElement {
                 "div",
                 { class: check.state },
                 h("span", { class: "mark " + check.state }, marks[check.state]),
-                h("strong", null, TITLES[check.check] ?? check.check),
+                h("strong", null, titleOf(check)),
                 " ",
                 written(check.what),
             ),

@@ -437,3 +437,8 @@ void meta_replica_release(struct meta *meta)
     buf_release(&meta->replica.first_entry);
     free(meta->replica.dir);
 }
+
+uint64_t meta_write_pending_ns(const struct meta *meta)
+{
+    return meta->replica.store != NULL ? raft_store_write_pending_ns(meta->replica.store) : 0;
+}

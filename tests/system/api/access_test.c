@@ -171,6 +171,7 @@ static const struct access_case CASES[] = {
     { &wire_unregister_controller, 0, "alter cluster", C, NULL, 0 },
     { &wire_describe_connections, 0, "describe cluster", C, NULL, 0 },
     { &wire_describe_health, 0, "describe cluster", C, NULL, 0 },
+    { &wire_repair_partition, 0, "alter cluster", C, NULL, 0 },
     { &wire_delete_topics, 5, "delete cluster,delete topic", T, NULL, 0 }, /* then it is gone */
     { &wire_delete_topics, 5, "delete cluster,describe topic", T, NULL, 0 },
 };

@@ -1,0 +1,307 @@
+/* Health checks of partitions: what their metadata does not show. A partition with a leader and all
+ * its replicas in sync may still be damaged, or not be served. */
+#include "broker/internal.h"
+#include "health_report.h"
+
+#include <chronik/meta/duty.h>
+#include <chronik/storage/repair.h>
+#include <inttypes.h>
+
+enum {
+    NAMES_IN_MESSAGE = 3,
+    NAMES_IN_COMMAND = 64,
+    SAFE_REPLICAS = 3,
+};
+
+/* The topics or partitions of one finding. Begins zeroed. */
+struct health_names {
+    const char *items[NAMES_IN_COMMAND]; /* those that the reader may know */
+    size_t n_items, n;
+};
+
+/* `partition` -1: the whole topic. */
+static void health_names_add(struct health_report *report, struct health_names *names,
+                             const char *topic, int32_t partition)
+{
+    names->n++;
+    if (names->n_items < NAMES_IN_COMMAND && health_may_name(report, topic)) {
+        names->items[names->n_items++] =
+            partition < 0 ? topic
+                          : arena_printf(report->arena, "%s-%" PRId32, topic, partition).data;
+    }
+}
+
+static const char *health_names_join(struct arena *arena, const struct health_names *names,
+                                     size_t max, const char *separator)
+{
+    struct buf all = { 0 };
+    for (size_t i = 0; i < min_u64(names->n_items, max); i++) {
+        buf_printf(&all, "%s%s", i > 0 ? separator : "", names->items[i]);
+    }
+    buf_put_u8(&all, 0);
+    const char *joined = arena_dup(arena, all.data, all.len);
+    buf_release(&all);
+    return joined;
+}
+
+/* "a, b, c and 4 more" */
+static const char *health_names_text(struct arena *arena, const struct health_names *names)
+{
+    const char *first = health_names_join(arena, names, NAMES_IN_MESSAGE, ", ");
+    size_t n_more = names->n - min_u64(names->n_items, NAMES_IN_MESSAGE);
+    if (names->n_items == 0) {
+        return "what you may not describe";
+    }
+    return n_more == 0 ? first : arena_printf(arena, "%s and %zu more", first, n_more).data;
+}
+
+/* A remedy that ends with a command; none if the reader may know no name. */
+static struct text health_names_remedy(struct arena *arena, const struct health_names *names,
+                                       const char *head, const char *flags)
+{
+    const char *words = health_names_join(arena, names, SIZE_MAX, " ");
+    if (names->n_items == 0) {
+        return text_of("");
+    }
+    if (words[0] == '-' || strstr(words, " -") != NULL) {
+        return arena_printf(arena, "%s %s -- %s", head, flags, words);
+    }
+    return arena_printf(arena, "%s %s %s", head, words, flags);
+}
+
+/* ---- damage -----------------------------------------------------------------------------------*/
+
+struct health_damage {
+    struct health_report *report;
+    struct health_names suspect, only, replicated;
+    int32_t absent;  /* a node that has another copy, and is offline; -1: none */
+    bool has_source; /* another copy is online */
+};
+
+static void health_sort_damage(struct partition *p, void *arg)
+{
+    struct health_damage *d = arg;
+    if (p->log != NULL && log_is_suspect(p->log)) {
+        health_names_add(d->report, &d->suspect, p->topic->name, p->index);
+    }
+    if (p->log == NULL || log_damage(p->log) == NULL) {
+        return;
+    }
+    const struct image_broker *other = image_broker(d->report->image, partition_other_copy(p));
+    bool is_only = other == NULL && p->role == PARTITION_LEADER;
+    health_names_add(d->report, is_only ? &d->only : &d->replicated, p->topic->name, p->index);
+    if (other != NULL && other->fenced) {
+        d->absent = other->id;
+    }
+    d->has_source |= other != NULL && !other->fenced;
+}
+
+void health_check_damage(struct health_report *report)
+{
+    const struct broker *broker = report->broker;
+    struct arena *arena = report->arena;
+    struct health_damage d = { .report = report, .absent = -1 };
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        if (store_damaged_logs(broker->stores.items[i]) > 0) {
+            replicas_each(&broker->replicas, health_sort_damage, &d);
+            break;
+        }
+    }
+    if (d.replicated.n > 0) {
+        struct text remedy = text_of(""); /* that of a partition without a leader applies */
+        if (d.absent >= 0) {
+            remedy =
+                arena_printf(arena, "start node %" PRId32 ", which has another copy", d.absent);
+        } else if (d.has_source) {
+            remedy = text_of("wait until the replica is fetched again: chronikctl status --wait");
+        }
+        health_fault(report,
+                     arena_printf(arena, "the log of %s on node %" PRId32 " is damaged",
+                                  health_names_text(arena, &d.replicated), broker->node_id),
+                     remedy);
+    }
+    if (d.only.n > 0) {
+        health_fault(report,
+                     arena_printf(arena, "the only copy of %s on node %" PRId32 " is damaged",
+                                  health_names_text(arena, &d.only), broker->node_id),
+                     health_names_remedy(arena, &d.only,
+                                         "restore the files from a backup, or give up the "
+                                         "unreadable batches: chronikctl partition repair",
+                                         "--yes"));
+    }
+    if (d.suspect.n > 0) {
+        health_fault(report,
+                     arena_printf(arena,
+                                  "the log of %s on node %" PRId32
+                                  " was damaged before the node's start",
+                                  health_names_text(arena, &d.suspect), broker->node_id),
+                     text_of("wait until the node has verified it"));
+    }
+    health_pass(report, text_of("none was found"));
+}
+
+/* ---- leaders and coordinators -----------------------------------------------------------------*/
+
+struct health_leaders {
+    struct health_report *report;
+    struct health_names idle;
+};
+
+/* A new leader whose epoch has begun only waits for a journal write. */
+static void health_find_idle_leader(struct partition *p, void *arg)
+{
+    struct health_leaders *l = arg;
+    if (p->leader == p->replicas->node_id && p->role != PARTITION_LEADER &&
+        (p->role != PARTITION_BECOMING || p->epoch_start == INT64_MAX)) {
+        health_names_add(l->report, &l->idle, p->topic->name, p->index);
+    }
+}
+
+void health_check_leaders(struct health_report *report)
+{
+    const struct broker *broker = report->broker;
+    struct arena *arena = report->arena;
+    struct health_leaders l = { .report = report };
+    if (broker->fencing.no_controller) {
+        health_fault(report,
+                     arena_printf(arena,
+                                  "node %" PRId32
+                                  " refuses writes: it has no contact with a controller",
+                                  broker->node_id),
+                     text_of("check the network between the nodes"));
+    }
+    replicas_each(&broker->replicas, health_find_idle_leader, &l);
+    if (l.idle.n > 0) {
+        health_fault(report,
+                     arena_printf(arena, "node %" PRId32 " does not serve %s, which it leads",
+                                  broker->node_id, health_names_text(arena, &l.idle)),
+                     arena_printf(arena, "see the log of node %" PRId32, broker->node_id));
+    }
+    health_pass(report, text_of("all serve their partitions"));
+}
+
+void health_check_coordinators(struct health_report *report)
+{
+    const struct broker *broker = report->broker;
+    struct arena *arena = report->arena;
+    struct health_names stalled = { 0 };
+    struct text remedy = text_of(""); /* damage has its own */
+    for (unsigned kind = 0; kind < COORD_KINDS; kind++) {
+        for (int32_t i = 0; i < broker->coord.topics[kind].n_shards; i++) {
+            const struct partition *p = coord_stalled_partition(&broker->coord, kind, i);
+            if (p == NULL) {
+                continue;
+            }
+            health_names_add(report, &stalled, p->topic->name, i);
+            if (p->log == NULL || log_damage(p->log) == NULL) {
+                remedy = arena_printf(arena, "see the log of node %" PRId32, broker->node_id);
+            }
+        }
+    }
+    if (stalled.n > 0) {
+        health_fault(report,
+                     arena_printf(arena, "node %" PRId32 " has not loaded %s: its clients wait",
+                                  broker->node_id, health_names_text(arena, &stalled)),
+                     remedy);
+    }
+    health_pass(report, text_of("all are loaded"));
+}
+
+/* ---- the number of replicas -------------------------------------------------------------------*/
+
+static int32_t health_min_isr(const struct health_report *report, const struct image_topic *topic)
+{
+    const struct topic_replicas *local =
+        replicas_topic(&report->broker->replicas, text_of(topic->name));
+    return local != NULL ? local->config.min_insync_replicas : 1;
+}
+
+/* Counts the nodes that take new replicas. */
+static int32_t health_active_nodes(const struct image *image)
+{
+    int32_t n = 0;
+    for (size_t i = 0; i < image_broker_count(image); i++) {
+        n += broker_duty(image, image_broker_at(image, i)->id) == DUTY_ACTIVE;
+    }
+    return n;
+}
+
+/* With fewer than `wanted` replicas, the stop of any one of them would stop writes. */
+static struct text health_add_replicas(const struct health_report *report,
+                                       const struct health_names *topics, int32_t wanted)
+{
+    struct arena *arena = report->arena;
+    if (wanted > health_active_nodes(report->image)) {
+        return arena_printf(arena, "add nodes until %" PRId32 " take replicas%s", wanted,
+                            wanted > SAFE_REPLICAS ? ", or lower min.insync.replicas" : "");
+    }
+    return health_names_remedy(arena, topics, "add replicas: chronikctl topic alter",
+                               arena_printf(arena, "--replicas %" PRId32 " --yes", wanted).data);
+}
+
+/* A single replica of an internal topic is a fault where there could be three: groups and
+ * transactions stop with its node, however many replicas their own topics have. */
+static void health_find_single_copies(struct health_report *report, bool internal)
+{
+    struct health_names topics = { 0 };
+    int64_t wanted = SAFE_REPLICAS;
+    for (size_t i = 0; i < image_topic_count(report->image); i++) {
+        const struct image_topic *topic = image_topic_at(report->image, i);
+        if (topic->internal == internal && image_replication(topic) == 1) {
+            health_names_add(report, &topics, topic->name, -1);
+            wanted = max_i64(wanted, min_i64(health_min_isr(report, topic), INT16_MAX) + 1);
+        }
+    }
+    if (topics.n == 0) {
+        return;
+    }
+    struct text message = arena_printf(
+        report->arena, "%zu %s%s no second replica: %s", topics.n, internal ? "internal " : "",
+        topics.n == 1 ? "topic has" : "topics have", health_names_text(report->arena, &topics));
+    struct text remedy = health_add_replicas(report, &topics, (int32_t)wanted);
+    if (internal && wanted <= health_active_nodes(report->image)) {
+        health_fault(report, message, remedy);
+    } else {
+        health_note(report, message, remedy);
+    }
+}
+
+void health_check_copies(struct health_report *report)
+{
+    if (image_broker_count(report->image) > 1) {
+        health_find_single_copies(report, true);
+        health_find_single_copies(report, false);
+    }
+}
+
+/* Names the topics that the fewest replicas would cure, as they share a command. */
+void health_check_spare_replicas(struct health_report *report)
+{
+    struct health_names topics = { 0 };
+    int32_t lowest = INT16_MAX;
+    if (image_broker_count(report->image) < SAFE_REPLICAS) {
+        return; /* the size of the cluster has a note */
+    }
+    for (size_t i = 0; i < image_topic_count(report->image); i++) {
+        const struct image_topic *topic = image_topic_at(report->image, i);
+        int32_t n_replicas = image_replication(topic), min_isr = health_min_isr(report, topic);
+        if (n_replicas == 1 || n_replicas > min_isr || min_isr > lowest) {
+            continue;
+        }
+        if (min_isr < lowest) {
+            lowest = min_isr;
+            topics.n = topics.n_items = 0;
+        }
+        health_names_add(report, &topics, topic->name, -1);
+    }
+    if (topics.n > 0) {
+        health_note(
+            report,
+            arena_printf(
+                report->arena,
+                "writes to %s stop with any one replica, as min.insync.replicas is %" PRId32,
+                health_names_text(report->arena, &topics), lowest),
+            health_add_replicas(report, &topics, lowest + 1));
+    }
+    health_pass(report, text_of("no replicated topic needs all its replicas for a write"));
+}
