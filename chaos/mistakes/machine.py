@@ -158,11 +158,11 @@ class Machine(Chronikd):
             file.writelines("%s=%s\n" % pair for pair in settings.items())
 
     def command(self) -> list[str]:
-        overrides = {**TUNING, "chronik.remote.access.key": self.name,
-                     "chronik.admin.listener": "%s:%d" % (self.host, self.admin_port)}
+        own = {"chronik.remote.access.key": self.name,
+               "chronik.admin.listener": "%s:%d" % (self.host, self.admin_port)}
         words = [self.binary, "server.properties", "--listen", self.bootstrap,
                  "--node-id", str(self.node_id), "--peers", self.peers, *self.once]
-        for pair in overrides.items():
+        for pair in [*TUNING.items(), *own.items()]:
             words += ["--override", "%s=%s" % pair]
         return words
 

@@ -20,6 +20,7 @@ ADVICE = ("copies", "restorable", "level", "disk-growth", "clients", "reassignin
           "spare-replicas")
 LOSSY = re.compile(r"--accept-loss|--unclean|--restore-partial|stray drop|topic trim|"
                    r"partition repair|drop-strays|remote accept")
+KEEPS_RECORDS = re.compile(r"keeps? (all|its) logs|remote accept")  # such a remedy excuses none
 READ_ONLY = re.compile(r"chronikctl (status|balance|\w+ (list|describe|quorum|check|audit|key))")
 RUNS_MAX = 2  # of one remedy
 REMEDIES_MAX = 60
@@ -93,8 +94,8 @@ def restart_nodes(remedy: Remedy) -> bool:
 
 
 def mount_disks(remedy: Remedy) -> bool:
-    """A disk that is in the wrong place changes places with the one in its own."""
-    wanted = [machine.disks[slot] for machine, slot in remedy.named_slots()]
+    """All of the machine. A disk that is in another machine comes back from there."""
+    wanted = [disk for machine in remedy.machines() for disk in machine.disks.values()]
     wrong = [(machine, slot) for machine in remedy.cluster.machines
              for slot, disk in machine.disks.items() if machine.mounted.get(slot) is not disk and
              (disk in wanted or machine.mounted.get(slot) in wanted)]
@@ -111,6 +112,16 @@ def list_directories(remedy: Remedy) -> bool:
         machine.halt(True)
         machine.log_dirs.insert(slot - 1, slot)
     return bool(missing)
+
+
+def reset_directories(remedy: Remedy) -> bool:
+    log_dirs = list(range(1, remedy.cluster.layout.disks + 1))
+    changed = [machine for machine in remedy.machines()
+               if (machine.log_dirs, machine.metadata_dir) != (log_dirs, machine.metadata_home)]
+    for machine in changed:
+        machine.halt(True)
+        machine.log_dirs, machine.metadata_dir = list(log_dirs), machine.metadata_home
+    return bool(changed)
 
 
 def bring_back(remedy: Remedy) -> bool:
@@ -154,8 +165,9 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"name one with --restore-cluster", name_cluster),
     (r"\bstart (node|the nodes|(the )?voters)|start again|a leader of the metadata", start_nodes),
     (r"restart (the )?node", restart_nodes),
-    (r"disk mounted\?|mount (the|its) disk|belongs to another node", mount_disks),
-    (r"(bring|put) (it|that) back", bring_back),
+    (r"mounted\?|mount (the|its) disk|belongs to another node", mount_disks),
+    (r"(bring|put) (it|that|that one) back", bring_back),
+    (r"log.dirs and metadata.log.dir as they were", reset_directories),
     (r"replace (its|the) disk|the disk hangs", replace_disks),
     (r"free space|No space left", free_space),
     (r"chronik\.remote\b(?!\.)", correct_bucket),
@@ -182,7 +194,7 @@ def run_first(remedies: list[Remedy], seen: Observation, done: list[str]) -> boo
         if done.count(name) < RUNS_MAX and remedy.act(remedy):
             cluster.site.log("  remedy " + name)
             done.append(name)
-            if remedy.is_lossy():
+            if remedy.is_lossy() and not KEEPS_RECORDS.search(message.text):
                 cluster.ledger.note_flag(message, seen)
             return True
     return False

@@ -118,7 +118,7 @@ class Broker:
     """One broker process over one data directory. Subclasses say how it is started."""
 
     start_seconds = 20
-    name = None
+    name = ""
     host = "127.0.0.1"
 
     def __init__(self, directory, work):
