@@ -158,7 +158,7 @@ void fixture_init(struct fixture *fx, enum loop_backend backend)
     memset(fx->topic.bytes, 1, sizeof fx->topic.bytes);
     assert_int_equal(loop_new(backend, &fx->loop), 0);
     timer_init(&fx->tick, fx->loop, ticked);
-    fx->dir = mem_sprintf("%s/chronik-store-XXXXXX", test_root());
+    fx->dir = mem_sprintf("%s/chronik-store.XXXXXX", test_root());
     assert_non_null(mkdtemp(fx->dir));
 }
 
