@@ -55,6 +55,7 @@ chronik_layer(storage
     recovery/recover_replay.c
     recovery/recover_direct.c
     recovery/recover_save.c
+    recovery/recover_unknown.c
     recovery/recovery.c
     remote/log_remote.c
     remote/manifest.c
@@ -77,6 +78,9 @@ chronik_layer(storage
     transactions/txn_prepend.c
     transactions/txn_search.c
     transactions/txns.c
+    strays/stray_dirs.c
+    strays/stray_files.c
+
     truncate/discard.c
     truncate/backup.c
     truncate/remove.c

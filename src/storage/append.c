@@ -172,7 +172,7 @@ static int append_admit(struct log *log, struct log_append *append)
     }
     /* A first segment may get the name of one that is being prepended. */
     bool waits = log->n_segments == 0 && prepend_is_busy(log);
-    if ((log->frozen || waits) && store_takes_changes(store)) {
+    if ((log_is_frozen(log) || waits) && store_takes_changes(store)) {
         append->yields = true;
         return -EAGAIN;
     }

@@ -14,6 +14,7 @@
  *   segment/         the files of a log: written from the tails, with their indexes
  *   transactions/    open and aborted transactions
  *   truncate/        truncation, log start, deletion, retention: journal first, files second
+ *   strays/          the files of logs that are kept for the operator
  *   checkpoint/      records what is durable in files, so that the journal may drop it
  *   compaction/      retains the last record of each key
  *   remote/          the formats of remote storage, and what a log does for its remote tier
@@ -51,6 +52,7 @@
 #include "storage/segment/segment.h"
 #include "storage/segment/writer.h"
 #include "storage/space.h"
+#include "storage/strays/strays.h"
 #include "storage/truncate/log_ops.h"
 #include "storage/truncate/discards.h"
 #include "storage/truncate/backup.h"
@@ -67,7 +69,6 @@
     }
 
 #define CHECKPOINT_FILE  "chronik-checkpoint"
-#define JOURNAL_DIR      "journal"
 #define JOURNAL_GONE_DIR "journal.gone" /* during a clean stop; the next start removes it */
 
 /* ---- a log ------------------------------------------------------------------------------------*/
@@ -145,8 +146,8 @@ struct log {
     bool deleted;           /* not in the map any more */
     bool frozen;            /* see log_freeze() */
     bool repairing;         /* compaction waits */
-    bool vanished;          /* its directory was removed after a clean stop */
-    bool appeared;          /* its directory was added after a clean stop */
+    bool vanished;          /* its directory was missing at the start, and `end` is exact */
+    bool appeared;          /* its directory was added by hand, and no replica has used it */
     bool flush_pending;     /* the running checkpoint waits for its unwritten entries */
     bool epochs_new;        /* the epochs changed since their file was written */
     bool producers_new;     /* the producers changed since their last snapshot */
@@ -202,6 +203,7 @@ struct store {
     struct removals removals;
     struct discards discards;
     struct list backups; /* backup files of logs that are being fetched again (backup.c) */
+    struct stray_dirs strays;
     struct space space;
     struct watermarks watermarks;
     struct retention retention;
@@ -276,6 +278,8 @@ static inline bool store_takes_changes(const struct store *store)
 
 /* Paths; the caller frees them. */
 char *store_file_path(const struct store *store, const char *name);
+char *store_renamed_path(const struct store *store, const char *topic, int32_t partition,
+                         enum log_dir_state state);
 char *log_dir_path(const struct log *log);
 char *log_renamed_path(const struct log *log, enum log_dir_state state);
 char *log_file_path(const struct log *log, enum log_file_kind kind, int64_t offset);
@@ -356,6 +360,12 @@ static inline struct segment *log_last_segment(const struct log *log)
 static inline bool log_is_blank(const struct log *log)
 {
     return log->start == log->end && log->n_segments == 0;
+}
+
+/* Returns true if changes of the log have to wait: see log_freeze() and discards_hold_name(). */
+static inline bool log_is_frozen(const struct log *log)
+{
+    return log->frozen || (!log->has_dir && discards_hold_name(log));
 }
 
 static inline void log_forget_hints(struct log *log)

@@ -292,6 +292,7 @@ const char *log_damage(const struct log *log)
 void log_configure(struct log *log, const struct log_config *config)
 {
     log->config = *config;
+    log->appeared = false;
     if (log->aborted_from == ABORTED_UNLESS_COMPACTED) {
         log->aborted_from = config->compact ? log->end : 0;
     }
@@ -370,17 +371,21 @@ char *log_dir_path(const struct log *log)
     return mem_sprintf("%s/%s-%d", log->store->path, log->topic, (int)log->partition);
 }
 
-char *log_renamed_path(const struct log *log, enum log_dir_state state)
+char *store_renamed_path(const struct store *store, const char *topic, int32_t partition,
+                         enum log_dir_state state)
 {
-    struct log_dir_name name = { .topic = text_of(log->topic),
-                                 .partition = log->partition,
-                                 .state = state };
+    struct log_dir_name name = { .topic = text_of(topic), .partition = partition, .state = state };
     char to[LOG_DIR_NAME_SIZE];
     uint8_t random[16];
-    loop_random(log->store->loop, random, sizeof random);
+    loop_random(store->loop, random, sizeof random);
     struct uuid unique = uuid_from_random(random);
     check(log_dir_format(&name, &unique, to));
-    return store_file_path(log->store, to);
+    return store_file_path(store, to);
+}
+
+char *log_renamed_path(const struct log *log, enum log_dir_state state)
+{
+    return store_renamed_path(log->store, log->topic, log->partition, state);
 }
 
 char *log_file_path(const struct log *log, enum log_file_kind kind, int64_t offset)

@@ -67,6 +67,23 @@ int log_dir_make(const char *path, const struct uuid *topic_id, const char *stra
     return error == 0 ? write_metadata(path, topic_id) : error;
 }
 
+int log_dir_make_new(const char *path, const struct uuid *topic_id, const char *stray,
+                     bool *ret_set_aside)
+{
+    int error = dir_make(path);
+    if (error != -EEXIST) {
+        return error == 0 ? write_metadata(path, topic_id) : error;
+    }
+    int64_t bytes = stray_measure(path);
+    if (bytes < 0 && bytes != -ENOTDIR) {
+        return (int)bytes;
+    }
+    *ret_set_aside = bytes > 0;
+    error =
+        bytes > 0 ? stray_set_aside(path, stray, "a new log needed the name of its directory") : 0;
+    return error == 0 ? log_dir_make(path, topic_id, stray) : error;
+}
+
 int log_dir_restore_id(const char *path, const struct uuid *topic_id)
 {
     struct uuid id;

@@ -9,6 +9,11 @@
  * `stray`. */
 int log_dir_make(const char *path, const struct uuid *topic_id, const char *stray);
 
+/* Like log_dir_make(), before a log's first segment is written: a directory with records is never
+ * reused. Sets `*ret_set_aside` if there was one. */
+int log_dir_make_new(const char *path, const struct uuid *topic_id, const char *stray,
+                     bool *ret_set_aside);
+
 /* Reads the topic id from partition.metadata; -ENOENT: there is no valid one. */
 int log_dir_id(const char *path, struct uuid *ret_id);
 

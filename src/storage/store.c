@@ -29,6 +29,7 @@ static void store_work(struct loop_task *task)
     checkpoint_work(store); /* first: it waits for a moment without file operations */
     log_ops_work(store);
     discards_work(store);
+    stray_dirs_work(store);
     prepends_work(store);
     repairs_work(store);
     removals_work(store);
@@ -264,6 +265,7 @@ void store_free(struct store *store)
     checkpoint_drop(store);
     removals_release(store);
     backup_release(store);
+    stray_dirs_release(store);
     cleaner_free(store);
     map_each (node, &store->logs) {
         struct log *log = container_of(node, struct log, node);

@@ -180,6 +180,22 @@ static void store_metrics_written(const struct store *store, const char *labels,
     }
 }
 
+static double store_metrics_strays(const void *arg)
+{
+    const struct store *store = arg;
+    return (double)store->strays.known.n;
+}
+
+static double store_metrics_stray_bytes(const void *arg)
+{
+    const struct store *store = arg;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < store->strays.known.n; i++) {
+        bytes += store->strays.known.items[i].bytes;
+    }
+    return (double)bytes;
+}
+
 static void store_metrics(struct store *store, const char *labels, struct metrics *m)
 {
     const struct journal_stats *journal = journal_stats(store->journal);
@@ -190,6 +206,9 @@ static void store_metrics(struct store *store, const char *labels, struct metric
         { "chronikd_logs", "Partitions in the log directory", logs },
         { "chronikd_damaged_logs", "Partitions that must not lead until they are fetched again",
           store_metrics_damaged },
+        { "chronikd_stray_logs", "Logs that are kept for the operator", store_metrics_strays },
+        { "chronikd_stray_bytes", "Bytes of the segments of stray logs",
+          store_metrics_stray_bytes },
         { "chronikd_log_directory_offline", "1: a journal write or a sync has failed", offline },
         { "chronikd_tail_bytes", "Memory for the newest batches of all partitions", tail_bytes },
         { "chronikd_unwritten_bytes", "Bytes that only the journal and memory have",

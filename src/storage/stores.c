@@ -56,10 +56,11 @@ size_t stores_accept_moves(const struct stores *stores)
     for (size_t i = 0; i < stores->n; i++) {
         map_each (node, &stores->items[i]->logs) {
             struct log *from = container_of(node, struct log, node);
-            const struct log *to =
+            struct log *to =
                 from->vanished ? stores_find(stores, &from->topic_id, from->partition) : NULL;
-            bool is_new = to != NULL && (to->appeared || to->store->recovery.adopted);
-            if (is_new && to->damage == NULL && to->end >= from->end) {
+            if (to != NULL && to->end == from->end && log_is_prefix_of(from, to)) {
+                log_move_start(to, from->start, NULL, NULL);
+                log_set_high_watermark(to, from->high_watermark);
                 n += log_discard(from, &(struct discard){ .reason = DISCARD_DUPLICATE }) == 0;
             }
         }

@@ -113,15 +113,15 @@ MUTANTS = {
         "    if (share->admitted == 100 * cap) {",
         "io-pool_test",
     ),
-    "a-log-moved-after-a-kill-is-believed (disks)": (
+    "a-log-moved-after-a-kill-is-ignored (disks)": (
         "src/storage/recovery/recover.c",
-        "        if (error == 0 && r->damage != NULL) {\n            error = recovery_adopt(r);",
-        "        if (error == 0) {\n            error = recover_moved_logs(r, &needs_checkpoint);",
-        DIRECTORIES, "a_log_is_moved_by_hand_after_a_clean_stop_only",
+        "error == 0 ? recover_unknown_dirs(r, &needs_checkpoint) : error;",
+        "error == 0 ? r->error : error;",
+        DIRECTORIES, "a_log_is_moved_by_hand_after_a_clean_stop_or_a_kill",
     ),
     "an-older-log-moved-by-hand-is-believed (disks)": (
         "src/storage/stores.c",
-        "to->damage == NULL && to->end >= from->end) {",
+        "to->end == from->end && log_is_prefix_of(from, to)) {",
         "to->damage == NULL) {",
         DIRECTORIES, "a_log_is_moved_by_hand_to_a_new_directory_if_it_is_whole",
     ),

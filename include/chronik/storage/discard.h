@@ -10,7 +10,7 @@
  *     DISCARD_DELETED     the topic was deleted                      removed
  *     DISCARD_MOVED       other replicas are in sync: `n_in_sync`    removed
  *     DISCARD_DUPLICATE   the replica's log is in another directory  removed
- *                         of this node, and is no shorter
+ *                         of this node: log_is_prefix_of()
  *     DISCARD_EMPTY       the log holds no record                    removed
  *     DISCARD_REFETCH     the log is fetched again from a leader     kept until the copy is whole
  *     DISCARD_DIVERGED    an operator has chosen another history     kept for the operator
@@ -18,7 +18,8 @@
  *                         this node, and records no deletion         kept for the operator
  *
  * Removed files stay for file.delete.delay.ms. Backup files move to the directory
- * <topic>-<partition>.<id>-stray, whose path is returned in `dir`.
+ * <topic>-<partition>.<id>-stray, whose path is returned in `dir` (stray_dirs.h). A log that was
+ * moved here by hand, and that no replica has used since, is kept even if its topic is gone.
  *
  *     struct discard discard = { .reason = DISCARD_MOVED, .n_in_sync = n };
  *     if (log_discard(log, &discard) == 0) { ...
@@ -59,6 +60,10 @@ struct discard {
  * -EPERM: the reason's precondition does not hold. -EIO: the store is closing or offline. In both
  * cases the log is unchanged. */
 int log_discard(struct log *log, struct discard *discard);
+
+/* Returns true if offsets and leader epochs prove that `other`, a log of the same partition,
+ * durably continues the history of `log`. */
+bool log_is_prefix_of(const struct log *log, const struct log *other);
 
 /* Copies the records from `offset` on into a directory for the operator, before a truncation drops
  * committed records (DISCARD_DIVERGED). -EINPROGRESS: `done` follows, with 0 once the copy is

@@ -17,6 +17,8 @@
 #include <chronik/base/uuid.h>
 #include <chronik/io/loop.h>
 
+#define JOURNAL_DIR "journal" /* in a log directory */
+
 struct store;
 struct log;
 struct log_config;
@@ -49,7 +51,7 @@ struct store_config {
     uint64_t scrub_bytes;      /* a second, read to look for damage in old segments; 0: none */
     /* adopt Apache Kafka's logs even if older segments are in remote storage */
     bool without_remote;
-    bool has_siblings; /* the node has other directories, between which logs may be moved by hand */
+    bool has_siblings; /* the node has other directories */
 
     struct account *producers; /* charged for producer state; NULL: no limit */
 };

@@ -26,7 +26,7 @@ bool stores_share_disk(const struct store *a, const struct store *b);
 /* Returns an earlier store of the set that is on the same file system as store `i`, or NULL. */
 struct store *stores_same_disk(const struct stores *stores, size_t i);
 
-/* Accepts logs that were moved between directories by hand after a clean stop: the log that has
+/* Accepts logs that were moved between directories by hand: the log that has
  * lost its files is dropped, if the one that has them is whole. Returns their number. */
 size_t stores_accept_moves(const struct stores *stores);
 

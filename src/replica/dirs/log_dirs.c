@@ -165,8 +165,8 @@ struct store *replica_choose_store(const struct partition *p)
     return store != NULL ? store : stores_choose(r->stores, 0, &r->log_dirs.turn);
 }
 
-/* A duplicate that is longer than the replica's log, or better than a damaged one, is kept for the
- * operator. */
+/* A duplicate is kept for the operator unless it is a prefix of the replica's log. The files of a
+ * damaged one may hold more than its offsets say. */
 static void discard_duplicates(struct partition *p)
 {
     const struct stores *stores = p->replicas->stores;
@@ -175,7 +175,7 @@ static void discard_duplicates(struct partition *p)
     for (size_t i = 0; i < stores->n && own != NULL; i++) {
         const struct log *log = replica_log_in(p, stores->items[i]);
         if (log != NULL && log != own && !(log_store(log) == target && copy != NULL)) {
-            bool is_covered = log_damage(own) == NULL && log_end(log) <= log_end(own);
+            bool is_covered = log_damage(log) == NULL && log_is_prefix_of(log, own);
             stray_add(p->replicas, log, is_covered ? DISCARD_DUPLICATE : DISCARD_UNASSIGNED, true);
         }
     }

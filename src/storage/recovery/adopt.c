@@ -183,7 +183,9 @@ static int adopt_segment(struct adoption *a, struct log *log, int64_t base, bool
             log_damaged(log, "%s does not verify from byte %llu on", path,
                         (unsigned long long)segment->bytes);
         } else {
-            error = file_truncate(file, segment->bytes);
+            /* Without a recovery point nothing proves that the rest was never durable. */
+            error = point < 0 ? recover_keep_suffix(a->r, log) : 0;
+            error = error == 0 ? file_truncate(file, segment->bytes) : error;
             *ret_torn = true;
         }
     }
@@ -330,24 +332,38 @@ static bool adopt_is_known_by_name(struct store *store, const char *dir,
     return false;
 }
 
-static int adopt_log(struct adoption *a, const char *dir, const struct log_dir_name *name)
+static int adopt_files(struct adoption *a, const struct log_dir_name *name, const struct uuid *id)
 {
     const struct log_config config = LOG_CONFIG_UNKNOWN;
+    struct log *log = log_new(a->r->store, id, name->topic, name->partition, &config);
+    log->has_dir = true;
+    check(recovery_add_log(a->r, log));
+    int error = adopt_segments(a, log);
+    error = error == 0 ? recovery_rebuild_producers(a->r, log) : error;
+    set_offsets(a, log);
+    log_reopen_txns(log);
+    return error == 0 ? log_write_txns(log) : error;
+}
+
+static int adopt_log(struct adoption *a, const char *dir, const struct log_dir_name *name)
+{
     struct uuid id;
     if (a->r->store->recovery.clean && adopt_is_known_by_name(a->r->store, dir, name)) {
         return 0;
     }
-    int known = adopt_id(a, dir, name->topic, &id), error = known < 0 ? known : 0;
-    if (known == 1 && store_find(a->r->store, &id, name->partition) == NULL) {
-        struct log *log = log_new(a->r->store, &id, name->topic, name->partition, &config);
-        log->has_dir = true;
-        check(recovery_add_log(a->r, log));
-        error = adopt_segments(a, log);
-        error = error == 0 ? recovery_rebuild_producers(a->r, log) : error;
-        set_offsets(a, log);
-        log_reopen_txns(log);
-        error = error == 0 ? log_write_txns(log) : error;
+    int known = adopt_id(a, dir, name->topic, &id);
+    if (known != 1) {
+        return known;
     }
+    return store_find(a->r->store, &id, name->partition) == NULL ? adopt_files(a, name, &id) : 0;
+}
+
+/* The offset checkpoints of this directory are not about that log, so nothing is truncated. */
+int recovery_adopt_moved(struct recovery *r, const struct log_dir_name *name, const struct uuid *id)
+{
+    struct adoption a = { .r = r, .stopped_cleanly = true };
+    int error = adopt_files(&a, name, id);
+    store_find(r->store, id, name->partition)->appeared = true;
     return error;
 }
 

@@ -30,6 +30,7 @@ static int find_renamed_dirs(struct recovery *r)
     }
     for (size_t i = 0; i < n; i++) {
         struct log_dir_name name;
+        r->store->strays.outdated |= stray_name_parse(text_of(entries[i].name), &name);
         if (!entries[i].is_dir || !log_dir_parse(text_of(entries[i].name), &name)) {
             continue;
         }
@@ -75,26 +76,8 @@ static int recover_old_formats(struct recovery *r, bool *ret_some)
     return *ret_some ? recovery_adopt(r) : 0;
 }
 
-/* Finds the logs that were moved here, or away, by hand: see stores_accept_moves(). */
-static int recover_moved_logs(struct recovery *r, bool *ret_some)
-{
-    size_t n_known = r->store->logs.n, i = 0;
-    int error = recovery_adopt(r);
-    map_each (node, &r->store->logs) {
-        struct log *log = container_of(node, struct log, node);
-        log->appeared = i++ >= n_known;
-        *ret_some |= log->appeared;
-        if (log->damage != NULL) {
-            char *dir = log_dir_path(log);
-            log->vanished = !file_exists(dir);
-            free(dir);
-        }
-    }
-    return error;
-}
-
 /* After a clean stop the files hold everything, and are only compared with the checkpoint.
- * `*ret_needs_checkpoint`: some logs were adopted again. */
+ * `*ret_needs_checkpoint`: some logs were adopted. */
 static int recover_clean(struct recovery *r, bool *ret_needs_checkpoint)
 {
     r->store->recovery.clean = true;
@@ -108,8 +91,7 @@ static int recover_clean(struct recovery *r, bool *ret_needs_checkpoint)
         }
     }
     int error = recover_old_formats(r, ret_needs_checkpoint);
-    return error == 0 && r->store->config.has_siblings ? recover_moved_logs(r, ret_needs_checkpoint)
-                                                       : error;
+    return error == 0 ? recover_unknown_dirs(r, ret_needs_checkpoint) : error;
 }
 
 static int recover_by_scan(struct recovery *r)
@@ -167,9 +149,10 @@ static int recover_logs(struct recovery *r)
             error = recovery_adopt(r); /* logs that the damaged journal has lost */
         }
         needs_checkpoint = r->damage != NULL;
-        r->keep_chunks = !needs_checkpoint;
         store->recovery.clean = r->head.clean && !r->reader.any && r->damage == NULL;
         store->recovery.broker_epoch = store->recovery.clean ? r->head.broker_epoch : -1;
+        error = error == 0 ? recover_unknown_dirs(r, &needs_checkpoint) : error;
+        r->keep_chunks = !needs_checkpoint;
     } else {
         if (has_chunks && r->damage == NULL) {
             r->damage = "the checkpoint is missing";

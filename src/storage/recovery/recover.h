@@ -65,14 +65,18 @@ bool recovery_add_log(struct recovery *r, struct log *log);
 /* Takes a log out of the store and frees it. */
 void recovery_drop_log(struct recovery *r, struct log *log);
 
+/* Like store_renamed_path(), in the job. */
+char *recovery_renamed_path(struct recovery *r, const char *topic, int32_t partition,
+                            enum log_dir_state state);
+
 /* Renames a partition's directory, if it is there: LOG_DIR_DELETE is removed in the background,
  * LOG_DIR_STRAY stays. */
 int recovery_rename(struct recovery *r, const char *topic, int32_t partition,
                     enum log_dir_state state);
 
 /* Clears the directory name for a log whose creation is replayed. An existing directory is removed,
- * since replay rewrites it. It is kept as a stray one if it belongs to another topic, or if the
- * journal is damaged and may lack its records. */
+ * since replay rewrites it. It becomes a stray if the journal is damaged and may lack its records.
+ * That of another topic stays: its log may be in the store. */
 int recovery_clear_dir(struct recovery *r, const struct log *log);
 
 /* Finds out whether a partition's directory belongs to another topic. A missing directory or id
@@ -148,6 +152,19 @@ int recover_files(struct recovery *r, struct log *log, int64_t gone_below, unsig
 /* Truncates files that are longer than their segments. */
 int recover_trim(struct recovery *r, struct log *log);
 
+/* ---- recover_unknown.c ------------------------------------------------------------------------*/
+
+/* Adopts or sets aside the partition directories of no known log. Sets `*ret_adopted` if one was
+ * adopted, which only a checkpoint makes durable. See also stores_accept_moves(). */
+int recover_unknown_dirs(struct recovery *r, bool *ret_adopted);
+
+/* Moves the segment files that a damaged log does not know to a stray directory. On a full disk
+ * they stay for a later start. */
+int recover_unknown_segments(struct recovery *r, const struct log *log);
+
+/* Copies the file of the log's last segment, and all later ones, to a stray directory. */
+int recover_keep_suffix(struct recovery *r, const struct log *log);
+
 /* ---- recover_direct.c -------------------------------------------------------------------------*/
 
 /* Reads the batches of a JOURNAL_DIRECT record from their segment, without those that a later
@@ -190,6 +207,10 @@ int recover_open_segment(const struct log *log, const struct segment *segment,
 
 /* Scans and adopts every log in the directory that is not known yet. */
 int recovery_adopt(struct recovery *r);
+
+/* Adopts one log that was moved here by hand. */
+int recovery_adopt_moved(struct recovery *r, const struct log_dir_name *name,
+                         const struct uuid *id);
 
 /* Sets `*ret_some` if there is any partition directory. */
 int recovery_has_logs(struct recovery *r, bool *ret_some);

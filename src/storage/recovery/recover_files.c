@@ -93,12 +93,21 @@ static int recover_trailing_batches(struct recovery *r, struct log *log, bool st
 
 int recover_files(struct recovery *r, struct log *log, int64_t gone_below, unsigned rest)
 {
+    bool was_whole = log->damage == NULL;
     for (uint32_t i = 0; i < log->n_segments && r->error == 0;) {
         if (check_segment(r, log, i, gone_below, rest)) {
             log_take_segments(log, i, 1);
         } else {
             i++;
         }
+    }
+    if (r->error == 0 && log->damage != NULL && r->damage == NULL) {
+        char *dir = log_dir_path(log);
+        log->vanished = was_whole && !file_exists(dir);
+        free(dir);
+    }
+    if (r->error == 0 && log->has_dir && (log->damage != NULL || r->damage != NULL)) {
+        recover_unknown_segments(r, log);
     }
     if (r->error == 0 && (rest & REST_COUNTS) && log->n_segments > 0) {
         return recover_trailing_batches(r, log, (rest & REST_STAYS) != 0);
@@ -222,6 +231,9 @@ static bool file_belongs_to_log(const struct log *log, const struct log_file_nam
     }
     if (name->kind == LOG_FILE_SNAPSHOT || name->kind == LOG_FILE_WINDOW) {
         return log_needs_snapshot(log, name->offset);
+    }
+    if (log->damage != NULL && name->kind == LOG_FILE_SEGMENT && name->offset >= log->start) {
+        return true; /* see recover_unknown_segments() */
     }
     return log_has_segment_at(log, name->offset);
 }

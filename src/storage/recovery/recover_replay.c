@@ -130,8 +130,9 @@ static int delete_log(struct recovery *r, struct replay_log *rl)
     if (rl->topic == NULL || foreign || error != 0) {
         return error;
     }
-    error = recovery_rename(r, rl->topic, rl->partition,
-                            rl->summary.keeps_dir ? LOG_DIR_STRAY : LOG_DIR_DELETE);
+    /* A damaged journal may have lost the creation of a later log in this directory. */
+    bool keeps = rl->summary.keeps_dir || r->damage != NULL;
+    error = recovery_rename(r, rl->topic, rl->partition, keeps ? LOG_DIR_STRAY : LOG_DIR_DELETE);
     return error == 0 ? 0
                       : recovery_fail(r, error,
                                       "the directory of a deleted partition of %s "
@@ -171,7 +172,7 @@ static int restore(struct recovery *r, struct log *log, struct replay_log *rl)
         error = recover_files(r, log, rl->summary.start,
                               rl->summary.last_direct > rl->skip ? REST_STAYS : 0);
     }
-    return error == 0 ? recover_remove_leftovers(log) : error;
+    return error == 0 && log->has_dir ? recover_remove_leftovers(log) : error;
 }
 
 static int prepare_log(struct recovery *r, struct log *log)
@@ -182,15 +183,20 @@ static int prepare_log(struct recovery *r, struct log *log)
         bool damaged = r->damage != NULL || log->damage != NULL;
         return recover_files(r, log, INT64_MIN, damaged ? REST_COUNTS : 0);
     }
+    bool was_synced = log->has_dir, foreign = false;
+    if (!was_synced &&
+        recovery_is_foreign(r, log->topic, log->partition, &log->topic_id, &foreign) != 0) {
+        return r->error;
+    }
     char *dir = log_dir_path(log);
-    bool was_synced = log->has_dir;
-    log->has_dir = file_exists(dir); /* it may have been created or removed since */
+    log->has_dir = !foreign && file_exists(dir); /* it may have been created or removed since */
     int error = log->has_dir && !was_synced ? log_dir_restore_id(dir, &log->topic_id) : 0;
     if (error != 0) {
         recovery_fail(r, error, "the topic id in %s cannot be restored", dir);
     }
     free(dir);
     error = error == 0 ? restore(r, log, rl) : error;
+    log->vanished &= rl->summary.last_direct == 0; /* direct appends went with the directory */
     recover_swap_indexes(log);
     log_load_txns(log);
     return error;
@@ -300,7 +306,8 @@ static int replay_flush(struct recovery *r, struct replay_log *rl)
 
 static int make_directory(struct recovery *r, struct log *log)
 {
-    char *dir = log_dir_path(log), *stray = mem_sprintf("%s-stray", dir);
+    char *dir = log_dir_path(log);
+    char *stray = recovery_renamed_path(r, log->topic, log->partition, LOG_DIR_STRAY);
     int error = log_dir_make(dir, &log->topic_id, stray);
     if (error != 0) {
         recovery_fail(r, error, "%s cannot be created", dir);

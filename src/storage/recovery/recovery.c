@@ -140,20 +140,28 @@ int recovery_is_foreign(struct recovery *r, const char *topic, int32_t partition
     return error;
 }
 
+char *recovery_renamed_path(struct recovery *r, const char *topic, int32_t partition,
+                            enum log_dir_state state)
+{
+    struct log_dir_name name = { .topic = text_of(topic), .partition = partition, .state = state };
+    char dir[LOG_DIR_NAME_SIZE];
+    struct uuid unique;
+    memcpy(unique.bytes, r->random + 32, sizeof unique.bytes);
+    store_be64(unique.bytes, load_be64(unique.bytes) + r->n_renamed++);
+    check(log_dir_format(&name, &unique, dir));
+    return store_file_path(r->store, dir);
+}
+
 int recovery_rename(struct recovery *r, const char *topic, int32_t partition,
                     enum log_dir_state state)
 {
     struct log_dir_name name = { .topic = text_of(topic), .partition = partition };
-    char from_name[LOG_DIR_NAME_SIZE], to_name[LOG_DIR_NAME_SIZE];
-    struct uuid unique;
-    memcpy(unique.bytes, r->random + 32, sizeof unique.bytes);
-    store_be64(unique.bytes, load_be64(unique.bytes) + r->n_renamed++);
-    if (!log_dir_format(&name, NULL, from_name)) {
+    char dir[LOG_DIR_NAME_SIZE];
+    if (!log_dir_format(&name, NULL, dir)) {
         return 0;
     }
-    name.state = state;
-    check(log_dir_format(&name, &unique, to_name));
-    char *from = store_file_path(r->store, from_name), *to = store_file_path(r->store, to_name);
+    char *from = store_file_path(r->store, dir);
+    char *to = recovery_renamed_path(r, topic, partition, state);
     int error = file_rename(from, to);
     if (error == 0) {
         r->store->checkpoints.new_dirs = true;
@@ -168,8 +176,9 @@ int recovery_clear_dir(struct recovery *r, const struct log *log)
 {
     bool foreign;
     int error = recovery_is_foreign(r, log->topic, log->partition, &log->topic_id, &foreign);
-    return error != 0
-               ? error
-               : recovery_rename(r, log->topic, log->partition,
-                                 foreign || r->damage != NULL ? LOG_DIR_STRAY : LOG_DIR_DELETE);
+    if (error != 0 || foreign) {
+        return error;
+    }
+    return recovery_rename(r, log->topic, log->partition,
+                           r->damage != NULL ? LOG_DIR_STRAY : LOG_DIR_DELETE);
 }

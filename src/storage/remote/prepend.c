@@ -75,7 +75,7 @@ static int prepend_obstacle(const struct log *log, int64_t old_start)
     if (!store_takes_changes(log->store) || log->deleted || log->damage != NULL) {
         return -EIO;
     }
-    return log->frozen || log->start != old_start ? -EAGAIN : 0;
+    return log_is_frozen(log) || log->start != old_start ? -EAGAIN : 0;
 }
 
 /* The high watermark serves as a record without an effect. */
@@ -187,6 +187,9 @@ static void prepend_written(struct job *job)
     prepend_job_end(log);
     room_return(store, op->room);
     chain_release(&op->job.batches);
+    if (op->job.made_stray) {
+        stray_dirs_scan(store);
+    }
     if (op->job.made_dir) {
         log->has_dir = store->checkpoints.new_dirs = true;
     }

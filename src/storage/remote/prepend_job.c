@@ -79,7 +79,7 @@ static int prepend_prepare_dir(struct prepend_job *job)
         error = -ENOSPC;
     }
     if (error == 0 && job->stray != NULL) {
-        error = log_dir_make(job->dir, &job->topic_id, job->stray);
+        error = log_dir_make_new(job->dir, &job->topic_id, job->stray, &job->made_stray);
         job->made_dir = error == 0;
     }
     return error;

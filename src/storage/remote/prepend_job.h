@@ -22,7 +22,7 @@ struct prepend_job {
 
     /* out */
     int error;
-    bool made_dir;
+    bool made_dir, made_stray;
     struct segment **segments; /* ascending, closed, with their indexes in memory */
     size_t n_segments, cap_segments;
     struct epochs epochs; /* of the batches below the old start */

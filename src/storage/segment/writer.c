@@ -44,6 +44,7 @@ struct writing {
     struct file_wait wait;
     struct job job; /* creates the directory */
     char *path, *stray_path;
+    bool made_stray;
     int error;
 };
 
@@ -236,7 +237,7 @@ static void open_segment(struct writing *w)
 static void make_dir(struct job *job)
 {
     struct writing *w = container_of(job, struct writing, job);
-    w->error = log_dir_make(w->path, &w->log->topic_id, w->stray_path);
+    w->error = log_dir_make_new(w->path, &w->log->topic_id, w->stray_path, &w->made_stray);
 }
 
 static void made_dir(struct job *job)
@@ -245,6 +246,9 @@ static void made_dir(struct job *job)
     struct log *log = w->log;
     struct store *store = log->store;
 
+    if (w->made_stray) {
+        stray_dirs_scan(store);
+    }
     if (w->error == 0) {
         log->has_dir = true;
         store->checkpoints.new_dirs = true;

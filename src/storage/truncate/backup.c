@@ -109,6 +109,12 @@ static bool backup_read_mark(const char *dir, struct backup_range *ret)
     return marked;
 }
 
+bool backup_is_marked(const char *dir)
+{
+    struct backup_range range;
+    return backup_read_mark(dir, &range);
+}
+
 static void backup_put(struct store *store, const struct backup *from)
 {
     struct backup *backup = mem_alloc(sizeof *backup);
@@ -301,7 +307,9 @@ static void backup_run_leave(struct job *job)
 
 static void backup_left(struct job *job)
 {
-    backup_end(container_of(job, struct backup_job, job));
+    struct backup_job *leave = container_of(job, struct backup_job, job);
+    stray_dirs_scan(leave->store);
+    backup_end(leave);
 }
 
 void log_leave_backup(struct log *log)

@@ -16,6 +16,9 @@ struct backup_range backup_range_of(const struct log *log);
  * leaves the directory to the operator. Blocking and durable; returns 0 or -errno. */
 int backup_mark(const char *dir, const struct backup_range *range);
 
+/* Returns true if the directory has a valid mark. Blocking. */
+bool backup_is_marked(const char *dir);
+
 /* Makes a directory of that topic, with copies of the segments that have records at or above
  * `offset`. Blocking, and durable: 0 or -errno. */
 int backup_copy(const char *dir, const char *to_dir, const struct uuid *topic_id, int64_t offset);

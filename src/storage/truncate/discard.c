@@ -11,16 +11,16 @@
 /* The precondition of each reason, and the fate of the files. */
 static const struct discard_rule {
     bool needs_copy, needs_empty;
-    bool keeps;   /* the files */
-    bool is_last; /* no other log of the partition follows on this node */
+    bool is_last;         /* no other log of the partition follows on this node */
+    const char *why_kept; /* for the operator; NULL: the files are removed */
 } DISCARD_RULES[] = {
     [DISCARD_DELETED] = { .is_last = true },
     [DISCARD_MOVED] = { .needs_copy = true, .is_last = true },
-    [DISCARD_DUPLICATE] = { .keeps = false },
+    [DISCARD_DUPLICATE] = { .why_kept = NULL },
     [DISCARD_EMPTY] = { .needs_empty = true },
-    [DISCARD_REFETCH] = { .keeps = true },
-    [DISCARD_DIVERGED] = { .keeps = true },
-    [DISCARD_UNASSIGNED] = { .keeps = true },
+    [DISCARD_REFETCH] = { .why_kept = "the replica was being fetched again" },
+    [DISCARD_DIVERGED] = { .why_kept = "the partition went on with another history" },
+    [DISCARD_UNASSIGNED] = { .why_kept = "the metadata had no replica of it in this directory" },
 };
 
 /* A discard that keeps files. */
@@ -34,6 +34,7 @@ struct discard_op {
     struct job job; /* marks the log's directory, or copies from it */
     char *log_dir;
     struct uuid topic_id;
+    int64_t start; /* of the log */
     struct backup_range range;
     bool copies; /* copies the records from `offset` on; the log stays */
     int64_t offset;
@@ -44,7 +45,15 @@ struct discard_op {
 static void discard_finish(struct discard_op *op, int error)
 {
     struct log *log = op->log;
+    struct store *store = log->store;
     list_remove(&op->link);
+    store->discards.n_running--;
+    if (op->copies) {
+        stray_dirs_scan(store);
+    } else if (store_takes_changes(store)) { /* see discards_hold_name() */
+        store->space.want_room = true;
+        store_defer_work(store);
+    }
     if (op->discard != NULL) {
         op->discard->op = NULL;
         op->discard->done(op->discard, error);
@@ -60,6 +69,9 @@ static void discard_deleted(void *arg, int error)
     struct discard_op *op = arg;
     if (error == 0 && op->reason == DISCARD_REFETCH) {
         backup_add(op->log, op->dir, &op->range);
+    } else if (error == 0 && op->reason == DISCARD_UNASSIGNED &&
+               store_takes_changes(op->log->store)) {
+        log_leave_backup(op->log);
     }
     discard_finish(op, error);
 }
@@ -71,6 +83,13 @@ static void discard_run(struct job *job)
         op->error = backup_copy(op->log_dir, op->dir, &op->topic_id, op->offset);
     } else {
         op->error = backup_mark(op->log_dir, op->reason == DISCARD_REFETCH ? &op->range : NULL);
+    }
+    if (op->error == 0) {
+        op->error = stray_write_note(op->copies ? op->dir : op->log_dir, text_of(op->log->topic),
+                                     op->start, DISCARD_RULES[op->reason].why_kept);
+    }
+    if (op->error == 0 && op->copies) {
+        op->error = dir_sync(op->log->store->path);
     }
 }
 
@@ -123,6 +142,7 @@ void discards_work(struct store *store)
             checkpoint_request(store);
         } else if (!op->ready) {
             op->running = true;
+            op->start = op->log->start;
             op->range = backup_range_of(op->log);
             store_job_start(store, &op->job, discard_run, discard_ran);
         } else {
@@ -130,6 +150,28 @@ void discards_work(struct store *store)
             log_op_delete(op->log, op->dir, discard_deleted, op);
         }
     }
+}
+
+bool discards_hold_name(const struct log *log)
+{
+    list_each (link, &log->store->discards.waiting) {
+        const struct log *other = container_of(link, struct discard_op, link)->log;
+        if (other != log && other->partition == log->partition &&
+            strcmp(other->topic, log->topic) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool discards_write_to(const struct store *store, const char *dir)
+{
+    list_each (link, &store->discards.waiting) {
+        if (strcmp(container_of(link, struct discard_op, link)->dir, dir) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static struct discard_op *discard_begin(struct log *log, struct discard *discard)
@@ -145,6 +187,7 @@ static struct discard_op *discard_begin(struct log *log, struct discard *discard
     discard->op = op;
     discard->dir = op->dir;
     list_push_back(&store->discards.waiting, &op->link);
+    store->discards.n_running++;
     store->discards.changed = true;
     store_defer_work(store);
     return op;
@@ -165,12 +208,29 @@ int log_discard(struct log *log, struct discard *discard)
     if (rule->is_last) {
         log_drop_backup(log);
     }
-    if (!rule->keeps || (!log->has_dir && tail_is_empty(&log->tail))) {
+    if (rule->is_last && log->appeared) { /* the reason is older than these files */
+        char *dir = log_renamed_path(log, LOG_DIR_STRAY);
+        log_op_delete(log, dir, NULL, NULL);
+        free(dir);
+        return 0;
+    }
+    if (rule->why_kept == NULL || (!log->has_dir && tail_is_empty(&log->tail))) {
         log_op_delete(log, NULL, NULL, NULL);
         return 0;
     }
     discard_begin(log, discard);
     return -EINPROGRESS;
+}
+
+/* Two logs that have a record of one epoch at one offset are equal up to there (KIP-101). */
+bool log_is_prefix_of(const struct log *log, const struct log *other)
+{
+    int64_t last = log->end - 1;
+    if (other->damage != NULL || log->end > other->durable_end) {
+        return false;
+    }
+    return last < log->start ||
+           (last >= other->start && log_epoch_at(log, last) == log_epoch_at(other, last));
 }
 
 int log_keep_suffix(struct log *log, int64_t offset, struct discard *discard)
@@ -179,6 +239,7 @@ int log_keep_suffix(struct log *log, int64_t offset, struct discard *discard)
         return -EIO;
     }
     struct discard_op *op = discard_begin(log, discard);
+    op->reason = DISCARD_DIVERGED;
     op->copies = true;
     op->offset = offset;
     return -EINPROGRESS;

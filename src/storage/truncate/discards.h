@@ -5,15 +5,24 @@
 #include <chronik/base/list.h>
 #include <chronik/io/loop.h>
 
+struct log;
 struct store;
 
 struct discards {
     struct list waiting;       /* of struct discard_op, until a checkpoint covers their log */
+    unsigned n_running;        /* those that wait, and those whose directory is being renamed */
     bool changed;              /* an operation has begun, or its job has ended */
     uint64_t checkpoints_seen; /* stats.checkpoints at the last pass */
 };
 
 /* Advances the operations that wait, and trims kept directories after each checkpoint. */
 void discards_work(struct store *store);
+
+/* Returns true if another log, which is being discarded, has the directory that this one will need.
+ * The store's `room` follows when that ends. */
+bool discards_hold_name(const struct log *log);
+
+/* Returns true if files are being copied to that directory. */
+bool discards_write_to(const struct store *store, const char *dir);
 
 #endif

@@ -186,6 +186,8 @@ static void log_op_job_done(struct job *job)
     } else if (op->kind == JOURNAL_DELETE && op->offset != JOURNAL_KEEP_DIR) {
         remove_directory_later(store, op->job.to_dir, delay_ns(log));
         op->job.to_dir = NULL;
+    } else if (op->kind == JOURNAL_DELETE) {
+        stray_dirs_scan(store);
     }
     log_op_finish(op, error);
 }
@@ -576,7 +578,8 @@ int log_move_start_with(struct log *log, int64_t offset, struct bytes producers)
     if (!store_takes_changes(log->store)) {
         return -EIO;
     }
-    if (log->frozen || !list_empty(&log->ops) || !restart_has_room(log->store, producers.len)) {
+    if (log_is_frozen(log) || !list_empty(&log->ops) ||
+        !restart_has_room(log->store, producers.len)) {
         return -EAGAIN;
     }
     struct log_op *op =

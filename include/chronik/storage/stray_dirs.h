@@ -1,0 +1,51 @@
+/* The stray directories of a store: files of logs that are kept for the operator (discard.h).
+ *
+ * The store lists those that hold records, except the backups of logs that are being fetched again
+ * (backup.h). Jobs do all file work. Call from the loop's thread only. */
+#ifndef CHRONIK_STORAGE_STRAY_DIRS_H
+#define CHRONIK_STORAGE_STRAY_DIRS_H
+
+#include <chronik/storage/store.h>
+
+struct stray_dir {
+    char *path;
+    char *topic;
+    char *why;            /* it was kept */
+    struct uuid topic_id; /* zero: unknown */
+    int32_t partition;
+    int32_t last_epoch; /* -1: unknown */
+    int64_t start, end; /* offsets [start, end) */
+    uint64_t bytes;     /* of its segments */
+};
+
+/* Returns the result of the last scan, sorted by path; valid until the caller returns to the
+ * loop. */
+const struct stray_dir *stray_dirs(const struct store *store, size_t *ret_n);
+
+/* Returns the one with that path, or NULL. */
+const struct stray_dir *stray_dirs_find(const struct store *store, struct text path);
+
+/* Scans the store's directory again, since operators may add and remove strays by hand. */
+void stray_dirs_scan(struct store *store);
+
+/* Returns false while a scan is pending, or a log is becoming a stray. */
+bool stray_dirs_are_settled(const struct store *store);
+
+/* A read from a stray directory, embedded by the caller until `done`. */
+struct stray_read {
+    /* in: where to begin, at first 0 and 0; out: where `batches` begin */
+    int64_t segment;   /* base offset */
+    uint64_t position; /* bytes */
+
+    void (*done)(struct stray_read *read, int error); /* in */
+    struct buf batches; /* out: valid, and adjacent in the file; empty at the end. To be released */
+    bool has_skipped;   /* out: unreadable bytes lie before them */
+};
+
+/* Both return -EINPROGRESS, and `done` follows with 0 or -errno; or -EIO if the store is closing or
+ * offline, or still writes to the directory. A drop is durable when `done` gets 0. */
+int stray_dir_read(struct store *store, const struct stray_dir *dir, struct stray_read *read);
+int stray_dir_drop(struct store *store, const struct stray_dir *dir,
+                   void (*done)(void *arg, int error), void *arg);
+
+#endif

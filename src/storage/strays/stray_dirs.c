@@ -1,0 +1,223 @@
+/* The store's list of stray directories (chronik/storage/stray_dirs.h).
+ *
+ * The disk is the only record of them: every change is followed by a scan. A scan reads the
+ * segments of a directory only if it is new or has another size. After a scan that fails the list
+ * stays as it was. */
+#include "storage/internal.h"
+
+#include <errno.h>
+
+/* ---- the list ---------------------------------------------------------------------------------*/
+
+const struct stray_dir *stray_dirs(const struct store *store, size_t *ret_n)
+{
+    *ret_n = store->strays.known.n;
+    return store->strays.known.items;
+}
+
+static int stray_dir_compare(const void *path, const void *item)
+{
+    const struct stray_dir *dir = item;
+    return strcmp(path, dir->path);
+}
+
+const struct stray_dir *stray_dirs_find(const struct store *store, struct text path)
+{
+    const struct stray_list *known = &store->strays.known;
+    if (known->n == 0) {
+        return NULL;
+    }
+    char *key = text_dup(path);
+    const struct stray_dir *dir =
+        bsearch(key, known->items, known->n, sizeof *dir, stray_dir_compare);
+    free(key);
+    return dir;
+}
+
+static void stray_list_release(struct stray_list *list)
+{
+    for (size_t i = 0; i < list->n; i++) {
+        free(list->items[i].path);
+        free(list->items[i].topic);
+        free(list->items[i].why);
+    }
+    free(list->items);
+    *list = (struct stray_list){ 0 };
+}
+
+void stray_dirs_release(struct store *store)
+{
+    stray_list_release(&store->strays.known);
+}
+
+/* ---- scanning ---------------------------------------------------------------------------------*/
+
+static void stray_dirs_add(struct store *store, const char *path, const struct log_dir_name *name)
+{
+    struct stray_list *found = &store->strays.found;
+    int64_t bytes = backup_is_marked(path) ? 0 : stray_measure(path);
+    if (bytes == 0 || bytes == -ENOENT) {
+        return;
+    }
+    found->items = mem_grow(found->items, &found->cap, found->n + 1, sizeof *found->items);
+    struct stray_dir *dir = &found->items[found->n++];
+    const struct stray_dir *known = stray_dirs_find(store, text_of(path));
+    if (known != NULL && (int64_t)known->bytes == bytes) {
+        *dir = *known;
+        dir->path = mem_strdup(path);
+        dir->topic = mem_strdup(known->topic);
+        dir->why = mem_strdup(known->why);
+    } else {
+        *dir = (struct stray_dir){ .path = mem_strdup(path), .bytes = (uint64_t)max_i64(bytes, 0) };
+        stray_describe(dir, name);
+    }
+}
+
+static void stray_dirs_run_scan(struct job *job)
+{
+    struct store *store = container_of(job, struct store, strays.job);
+    struct dir_entry *entries;
+    size_t n;
+    store->strays.error = dir_list(store->path, &entries, &n);
+    if (store->strays.error != 0) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        struct log_dir_name name;
+        if (entries[i].is_dir && stray_name_parse(text_of(entries[i].name), &name)) {
+            char *path = store_file_path(store, entries[i].name);
+            stray_dirs_add(store, path, &name);
+            free(path);
+        }
+    }
+    dir_list_free(entries, n);
+}
+
+static void stray_dirs_scanned(struct job *job)
+{
+    struct store *store = container_of(job, struct store, strays.job);
+    struct stray_dirs *strays = &store->strays;
+    if (strays->error == 0) {
+        stray_list_release(&strays->known);
+        strays->known = strays->found;
+        strays->found = (struct stray_list){ 0 };
+    }
+    strays->scanning = false;
+    store_job_end(store);
+}
+
+void stray_dirs_work(struct store *store)
+{
+    struct stray_dirs *strays = &store->strays;
+    if (strays->outdated && !strays->scanning && store_takes_changes(store)) {
+        strays->outdated = false;
+        strays->scanning = true;
+        store_job_start(store, &strays->job, stray_dirs_run_scan, stray_dirs_scanned);
+    }
+}
+
+void stray_dirs_scan(struct store *store)
+{
+    if (store_takes_changes(store)) {
+        store->strays.outdated = true;
+        store_defer_work(store);
+    }
+}
+
+bool stray_dirs_are_settled(const struct store *store)
+{
+    return !store_takes_changes(store) ||
+           (!store->strays.outdated && !store->strays.scanning && store->discards.n_running == 0);
+}
+
+/* ---- reading and dropping ---------------------------------------------------------------------*/
+
+struct stray_job {
+    struct job job;
+    struct store *store;
+    char *path;
+    int error;
+
+    struct stray_read *read;
+    int64_t start;
+
+    char *to_path; /* the name under which a dropped directory is removed */
+    void (*dropped)(void *arg, int error);
+    void *arg;
+};
+
+static void stray_job_free(struct stray_job *op)
+{
+    store_job_end(op->store);
+    free(op->path);
+    free(op->to_path);
+    free(op);
+}
+
+static void stray_dir_run_read(struct job *job)
+{
+    struct stray_job *op = container_of(job, struct stray_job, job);
+    op->error = stray_read_batches(op->path, op->start, op->read);
+}
+
+static void stray_dir_has_read(struct job *job)
+{
+    struct stray_job *op = container_of(job, struct stray_job, job);
+    op->read->done(op->read, op->error);
+    stray_job_free(op);
+}
+
+int stray_dir_read(struct store *store, const struct stray_dir *dir, struct stray_read *read)
+{
+    read->batches = (struct buf){ 0 };
+    read->has_skipped = false;
+    if (!store_takes_changes(store) || discards_write_to(store, dir->path)) {
+        return -EIO;
+    }
+    struct stray_job *op = mem_alloc(sizeof *op);
+    *op = (struct stray_job){
+        .store = store, .path = mem_strdup(dir->path), .read = read, .start = dir->start
+    };
+    store_job_start(store, &op->job, stray_dir_run_read, stray_dir_has_read);
+    return -EINPROGRESS;
+}
+
+/* The rename comes first, so that a crash leaves no stray with only some of its files. */
+static void stray_dir_run_drop(struct job *job)
+{
+    struct stray_job *op = container_of(job, struct stray_job, job);
+    op->error = file_rename(op->path, op->to_path);
+    op->error = op->error == 0 ? dir_sync(op->store->path) : op->error;
+}
+
+static void stray_dir_dropped(struct job *job)
+{
+    struct stray_job *op = container_of(job, struct stray_job, job);
+    if (op->error == 0) {
+        remove_directory(op->store, op->to_path);
+        op->to_path = NULL;
+    } else if (op->error == -EIO) {
+        store_fail(op->store, op->error, "drop a stray log");
+    }
+    stray_dirs_scan(op->store);
+    op->dropped(op->arg, op->error);
+    stray_job_free(op);
+}
+
+int stray_dir_drop(struct store *store, const struct stray_dir *dir,
+                   void (*done)(void *arg, int error), void *arg)
+{
+    if (!store_takes_changes(store) || discards_write_to(store, dir->path)) {
+        return -EIO;
+    }
+    struct stray_job *op = mem_alloc(sizeof *op);
+    *op = (struct stray_job){
+        .store = store,
+        .path = mem_strdup(dir->path),
+        .to_path = store_renamed_path(store, dir->topic, dir->partition, LOG_DIR_DELETE),
+        .dropped = done,
+        .arg = arg,
+    };
+    store_job_start(store, &op->job, stray_dir_run_drop, stray_dir_dropped);
+    return -EINPROGRESS;
+}

@@ -1,0 +1,211 @@
+/* The files of a stray directory. Blocking: for jobs and recovery.
+ *
+ * It has the files of a log, and may have a note:
+ *
+ *     topic=orders    the directory's name may have only the beginning
+ *     start=1200      the log start, which may lie inside a segment
+ *     why=…           for the operator
+ *
+ * Any file may be damaged or missing; what can be read is used. */
+#include "storage/internal.h"
+
+#include "storage/segment/scan.h"
+
+#include <chronik/base/properties.h>
+
+#include <errno.h>
+#include <inttypes.h>
+
+#define STRAY_NOTE "chronik-stray"
+
+enum { STRAY_READ_BYTES = 512 * 1024, STRAY_READ_BATCHES = 500 }; /* the work of one turn */
+
+/* Recovery of earlier releases made names without an id: <topic>-<partition>-stray. */
+bool stray_name_parse(struct text name, struct log_dir_name *ret_name)
+{
+    size_t len = strlen("-stray");
+    if (name.len <= len || !text_is(text_part(name.data + name.len - len, len), "-stray")) {
+        return false;
+    }
+    return log_dir_parse(name, ret_name) ||
+           log_dir_parse(text_part(name.data, name.len - len), ret_name);
+}
+
+/* ---- the note ---------------------------------------------------------------------------------*/
+
+int stray_write_note(const char *path, struct text topic, int64_t start, const char *why)
+{
+    char *file = mem_sprintf("%s/" STRAY_NOTE, path);
+    struct buf content = { 0 };
+    buf_printf(&content, "topic=%.*s\nstart=%" PRId64 "\nwhy=%s\n", TEXT_ARG(topic), start, why);
+    int error = file_replace(file, buf_bytes(&content));
+    buf_release(&content);
+    free(file);
+    return error == -ENOENT || file_error_is_full(error) ? 0 : error;
+}
+
+static void stray_read_note(struct stray_dir *dir, struct text topic)
+{
+    char *file = mem_sprintf("%s/" STRAY_NOTE, dir->path);
+    struct text key, value, why = text_of("not recorded");
+    struct buf content = { 0 };
+    struct arena arena;
+    arena_init(&arena, 0);
+    bool has_note = file_load(file, KIB(1), &content) == 0;
+    struct properties properties = { .rest = text_part((char *)content.data, content.len) };
+    while (has_note && properties_next(&properties, &arena, &key, &value)) {
+        if (text_is(key, "topic") && topic_name_ok(value)) {
+            topic = value;
+        } else if (text_is(key, "start")) {
+            text_to_i64(value, &dir->start);
+        } else if (text_is(key, "why") && value.len > 0) {
+            why = value;
+        }
+    }
+    dir->topic = text_dup(topic);
+    dir->why = text_dup(why);
+    arena_release(&arena);
+    buf_release(&content);
+    free(file);
+}
+
+int stray_set_aside(const char *path, const char *stray, const char *why)
+{
+    struct log_dir_name name;
+    check(log_dir_parse(text_of(strrchr(path, '/') + 1), &name));
+    int error = backup_mark(path, NULL);
+    error = error == 0 ? file_rename(path, stray) : error;
+    return error == 0 ? stray_write_note(stray, name.topic, 0, why) : error;
+}
+
+/* ---- the segments -----------------------------------------------------------------------------*/
+
+static char *stray_segment_path(const char *path, const struct found_segment *segment)
+{
+    return log_file_in(path, LOG_FILE_SEGMENT, segment->swapping ? LOG_FILE_SWAP : LOG_FILE_LIVE,
+                       segment->base);
+}
+
+int64_t stray_measure(const char *path)
+{
+    struct found_segment *found;
+    size_t n;
+    int64_t bytes = scan_directory(path, &found, &n);
+    for (size_t i = 0; i < n && bytes >= 0; i++) {
+        char *file = stray_segment_path(path, &found[i]);
+        int64_t len = file_length(file);
+        bytes = len < 0 ? -EIO : bytes + len;
+        free(file);
+    }
+    free(found);
+    return bytes;
+}
+
+/* Opens a segment for a scan from `position` on. */
+static int stray_scan_open(struct scan *scan, const char *path, const struct found_segment *segment,
+                           uint64_t position)
+{
+    char *name = stray_segment_path(path, segment);
+    struct file *file = NULL;
+    int64_t len = file_length(name);
+    int error = len < 0 ? (int)len : file_open(name, FILE_READ, &file);
+    free(name);
+    scan_init(scan, file, position, error == 0 ? (uint64_t)len : 0, true);
+    return error;
+}
+
+static void stray_scan_close(struct scan *scan)
+{
+    file_close(scan->file);
+    scan_release(scan);
+}
+
+/* Takes end and epoch from the last valid batch after `position`. Returns false if there is
+ * none. */
+static bool stray_find_end(struct stray_dir *dir, const struct found_segment *segment,
+                           uint64_t position)
+{
+    struct scan scan;
+    struct batch b;
+    bool has_batch = false;
+    int got = stray_scan_open(&scan, dir->path, segment, position) == 0;
+    while (got == 1 || (got == -EBADMSG && scan_pass(&scan))) {
+        got = scan_next(&scan, &b);
+        if (got == 1) {
+            dir->end = batch_last_offset(&b) + 1;
+            dir->last_epoch = b.leader_epoch;
+            has_batch = true;
+        }
+    }
+    stray_scan_close(&scan);
+    return has_batch;
+}
+
+void stray_describe(struct stray_dir *dir, const struct log_dir_name *name)
+{
+    struct found_segment *found;
+    size_t n;
+    dir->partition = name->partition;
+    dir->last_epoch = -1;
+    stray_read_note(dir, name->topic);
+    log_dir_id(dir->path, &dir->topic_id);
+    scan_directory(dir->path, &found, &n);
+    for (size_t i = n; i > 0; i--) {
+        const struct found_segment *segment = &found[i - 1];
+        int64_t last = min_i64(segment->base, INT64_MAX - INT32_MAX) + INT32_MAX;
+        uint64_t position = scan_seek(dir->path, segment->base, UINT32_MAX, last);
+        if ((position > 0 && stray_find_end(dir, segment, position)) ||
+            stray_find_end(dir, segment, 0)) {
+            break;
+        }
+    }
+    dir->start = max_i64(dir->start, n > 0 ? found[0].base : 0);
+    dir->end = max_i64(dir->end, dir->start);
+    free(found);
+}
+
+static int stray_take_batches(struct scan *scan, int64_t start, struct stray_read *read)
+{
+    for (unsigned n = 0; n < STRAY_READ_BATCHES;) {
+        struct batch b;
+        int got = scan_next(scan, &b);
+        if (n > 0 && (got != 1 || read->batches.len + b.raw.len > STRAY_READ_BYTES)) {
+            break;
+        }
+        if (got == -EBADMSG) {
+            read->has_skipped = true;
+            if (!scan_pass(scan)) {
+                break;
+            }
+        } else if (got != 1) {
+            return got;
+        } else if (batch_last_offset(&b) >= start) {
+            buf_put(&read->batches, b.raw.data, b.raw.len);
+            read->position = scan->at - read->batches.len;
+            n++;
+        }
+    }
+    return 0;
+}
+
+int stray_read_batches(const char *path, int64_t start, struct stray_read *read)
+{
+    struct found_segment *found;
+    size_t n;
+    int error = scan_directory(path, &found, &n);
+    for (size_t i = 0; i < n && error == 0 && read->batches.len == 0; i++) {
+        if (found[i].base < read->segment || (i + 1 < n && found[i + 1].base <= start)) {
+            continue;
+        }
+        if (found[i].base > read->segment) {
+            read->segment = found[i].base;
+            read->position = 0;
+        }
+        struct scan scan;
+        error = stray_scan_open(&scan, path, &found[i], read->position);
+        error = error == 0 ? stray_take_batches(&scan, start, read) : error;
+        stray_scan_close(&scan);
+    }
+    free(found);
+    return error;
+}
