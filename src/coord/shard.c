@@ -476,6 +476,11 @@ static void shard_check_role(struct loop_task *task)
     struct coord_shard *shard = container_of(task, struct coord_shard, look);
     const struct partition *p = shard->watch.partition;
 
+    /* A move between log directories changes neither the leader nor a record. */
+    if (shard->state == SHARD_ACTIVE && shard_leads(shard) &&
+        p->leader_epoch == p->dir.moved_epoch && p->leader_epoch - 1 == shard->leader_epoch) {
+        shard->leader_epoch = shard->log.epoch = p->leader_epoch;
+    }
     if (shard->state != SHARD_IDLE &&
         (!shard_leads(shard) || shard->leader_epoch != p->leader_epoch)) {
         unload(shard);

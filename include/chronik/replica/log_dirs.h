@@ -50,6 +50,7 @@ struct replica_dir {
     struct store *store;       /* of the log; NULL: its directory is not open */
     struct store *replacement; /* has an empty log to replace that of an offline directory */
     struct log_move *move;     /* NULL: none */
+    int32_t moved_epoch;       /* the leader epoch that the last move began; 0: none */
     struct list link;          /* in `unassigned` while the metadata has to be changed */
 };
 

@@ -68,13 +68,26 @@ static void move_free(struct log_move *move)
     moves_continue(p->replicas, 0);
 }
 
+/* Returns true if the disk of an only replica has failed: the copy may be all that is left. */
+static bool move_has_last_copy(const struct log_move *move)
+{
+    const struct partition *p = move->partition;
+    if (!p->replicas->log_dirs.running || !log_dirs_is_offline(p->replicas, p->dir.store)) {
+        return false;
+    }
+    const struct image_partition *state = partition_metadata(p);
+    return state != NULL && state->n_replicas == 1;
+}
+
 bool log_move_cancel(struct partition *p)
 {
     struct log_move *move = p->dir.move;
     if (move == NULL || move->state == MOVE_ASSIGNING) {
         return move == NULL;
     }
-    if (move->copy != NULL) {
+    if (move->copy != NULL && move_has_last_copy(move)) {
+        stray_add(p->replicas, move->copy, DISCARD_UNASSIGNED, true);
+    } else if (move->copy != NULL) {
         log_discard(move->copy, &(struct discard){ .reason = DISCARD_DUPLICATE });
     }
     move_free(move);
@@ -140,6 +153,7 @@ void log_move_follow(struct partition *p, const struct image_partition *state)
                   " bytes=%" PRIu64 " data=%s",
                   p->topic->name, p->index, log_size(move->copy), store_path(move->target));
         log_set_high_watermark(move->copy, p->high_watermark);
+        p->dir.moved_epoch = state->leader_epoch;
         log_dirs_moved(r, false);
         move_free(move);
         return;
