@@ -5,8 +5,10 @@
 #include "preflight.h"
 
 #include <chronik/io/file.h>
+#include <chronik/io/inspect.h>
 #include <chronik/io/net.h>
 #include <chronik/storage/kafka_files.h>
+#include <chronik/storage/store.h>
 #include <errno.h>
 
 /* ---- ports ------------------------------------------------------------------------------------*/
@@ -68,8 +70,8 @@ static bool may_write(struct process_log *log, const char *dir)
 }
 
 /* A terminating broker holds its lock until its last write has returned, longer than its ports. If
- * the lock stays taken, the recovery reports that. */
-static void wait_for_lock(const char *data_dir, struct process_log *log)
+ * the lock stays taken, this returns false, and the recovery reports it. */
+static bool wait_for_lock(const char *data_dir, struct process_log *log)
 {
     enum { WAIT_MS = 10000 };
     struct file *lock;
@@ -84,6 +86,37 @@ static void wait_for_lock(const char *data_dir, struct process_log *log)
         file_close(lock);
     }
     free(path);
+    return error != -EWOULDBLOCK;
+}
+
+/* A delayed write of a killed broker would overwrite what this one acknowledges. */
+static bool wait_for_writes(const char *dir, struct process_log *log)
+{
+    enum { WAIT_MS = 10000 };
+    if (dir_wait_for_writes(dir, 0)) {
+        return true;
+    }
+    diag_info(&log->diag, DIAG_STORE,
+              "waiting up to ten seconds for writes of the previous process data=%s", dir);
+    if (dir_wait_for_writes(dir, WAIT_MS)) {
+        return true;
+    }
+    diag_error(&log->diag, DIAG_STORE,
+               "%s is still being written by a process that has ended: wait until the disk has "
+               "completed the write, then start again",
+               dir);
+    return false;
+}
+
+static void warn_if_volatile(const char *dir, struct process_log *log)
+{
+    const char *kind = dir_volatile_kind(dir);
+    if (kind != NULL) {
+        diag_warn(&log->diag, DIAG_STORE,
+                  "the directory is on %s, where a crash of the machine loses acknowledged "
+                  "records: use a disk data=%s",
+                  kind, dir);
+    }
 }
 
 int preflight(struct options *options, struct process_log *log)
@@ -97,8 +130,16 @@ int preflight(struct options *options, struct process_log *log)
         return EXIT_STORAGE;
     }
     wait_for_ports(options, log);
-    for (unsigned i = 0; i < options->n_data_dirs; i++) {
-        wait_for_lock(options->data_dirs[i], log);
+    bool is_free = true;
+    for (unsigned i = 0; i < options->n_data_dirs && ok; i++) {
+        char *journal = mem_sprintf("%s/" JOURNAL_DIR, options->data_dirs[i]);
+        warn_if_volatile(options->data_dirs[i], log);
+        is_free &= wait_for_lock(options->data_dirs[i], log);
+        ok = !is_free || wait_for_writes(journal, log);
+        free(journal);
+    }
+    if (!ok || (is_free && !wait_for_writes(options->raft_dir, log))) {
+        return EXIT_STORAGE;
     }
     return 0;
 }

@@ -12,6 +12,7 @@ chronik_layer(io
     disk/disk.c
     disk/file.c
     disk/file_error.c
+    disk/inspect.c
     disk/measure.c
     disk/measure_print.c
     disk/references.c

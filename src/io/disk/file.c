@@ -13,6 +13,7 @@
 #include <limits.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 /* ---- open and close ---------------------------------------------------------------------------*/
@@ -41,12 +42,33 @@ int file_open_flags(unsigned flags, bool direct)
     return os;
 }
 
+/* Returns true if the file system accepts O_DIRECT and uses the page cache all the same: ext4 with
+ * data=journal or encryption, and ZFS before 2.3. Linux tells from 6.1 on. */
+static bool file_ignores_direct(int fd)
+{
+    enum { ZFS_MAGIC = 0x2fc12fc1 };
+    struct statfs fs;
+#ifdef STATX_DIOALIGN
+    struct statx st;
+    if (statx(fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &st) == 0 && (st.stx_mask & STATX_DIOALIGN)) {
+        return st.stx_dio_offset_align == 0;
+    }
+#endif
+    return fstatfs(fd, &fs) == 0 && fs.f_type == ZFS_MAGIC;
+}
+
 struct file *file_of(int fd, const char *path, unsigned flags, bool direct)
 {
     size_t size = strlen(path) + 1;
     struct file *file = mem_alloc(sizeof *file + size);
     *file = (struct file){ .fd = fd, .durable = flags & FILE_DURABLE, .direct = direct };
     memcpy(file->path, path, size);
+    if (file->durable) {
+        flock(fd, LOCK_SH | LOCK_NB); /* see dir_wait_for_writes() */
+    }
+    if (direct && file_ignores_direct(fd)) {
+        file_leave_direct(file);
+    }
     return file;
 }
 
