@@ -76,6 +76,8 @@ chronik_layer(api
     handlers/32120_describe_connections.c
     handlers/32121_describe_health.c
     handlers/32122_repair_partition.c
+    handlers/32123_describe_strays.c
+    handlers/32124_alter_stray.c
     handlers/acls.c
     handlers/alter.c
     handlers/group_heartbeat.c

@@ -173,6 +173,12 @@ const struct api_entry api_table[] = {
     { &wire_describe_health, handle_describe_health, API_PRIVATE | API_ANYTIME,
       NEEDS(CLUSTER(DESCRIBE), TOPIC(DESCRIBE)), SHORT },
     { &wire_repair_partition, handle_repair_partition, API_PRIVATE, WHOLE(ALTER), SHORT },
+    { &wire_describe_strays,
+      handle_describe_strays,
+      API_PRIVATE,
+      { RIGHTS(CLUSTER(DESCRIBE), TOPIC(DESCRIBE)), true },
+      SHORT },
+    { &wire_alter_stray, handle_alter_stray, API_PRIVATE, WHOLE(ALTER), SHORT },
 };
 
 const unsigned api_table_count = countof(api_table);

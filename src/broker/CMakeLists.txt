@@ -35,6 +35,7 @@ chronik_layer(broker
     admin/health_directories.c
     admin/health_disks.c
     admin/health_partitions.c
+    admin/health_strays.c
     admin/scrape.c
     admin/state_dump.c
     backup/restore.c

@@ -88,6 +88,8 @@ chronik_layer(ctl
     commands/remote_list.c
     commands/settings.c
     commands/status.c
+    commands/stray_restore.c
+    commands/strays.c
     commands/tokens.c
     commands/top.c
     commands/topic_change.c

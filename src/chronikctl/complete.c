@@ -208,6 +208,7 @@ static void complete_names(struct completion *c, const struct command *command)
     case NAME_FILE: /* left to the shell */
     case NAME_URL:
     case NAME_MOUNT:
+    case NAME_STRAY:
     case NAME_FOLDER:
     case NAME_PARTITION:
     case NAME_MOVE:

@@ -113,6 +113,7 @@ static const struct wire_api *const CHANGES[] = {
     &wire_alter_partition_reassignments,
     &wire_alter_replica_log_dirs,
     &wire_alter_share_group_offsets,
+    &wire_alter_stray,
     &wire_alter_user_scram_credentials,
     &wire_create_acls,
     &wire_create_delegation_token,

@@ -79,6 +79,13 @@ enum { ONLINE = 0, OFFLINE = COMMAND_OFFLINE, LISTS = COMMAND_LISTS };
     COLUMNS(COLUMN(NUMBER, "node", "node id"), COLUMN(TEXT, "duty", "chronik.duty"),               \
             COLUMN(NUMBER, "leaders", "partitions that it led before"),                            \
             COLUMN(NUMBER, "replicas", "partitions that it stored before"))
+#define STRAY_COLUMNS                                                                              \
+    COLUMNS(COLUMN(TEXT, "topic", "name"), COLUMN(NUMBER, "partition", "number"),                  \
+            COLUMN(NUMBER, "node", "node id"), COLUMN(NUMBER, "start", "first offset"),            \
+            COLUMN(NUMBER, "end", "offset after the last record"),                                 \
+            COLUMN(BYTES, "size", "of its segments"),                                              \
+            COLUMN(TEXT, "why", "reason for keeping it"), EXTRA(TEXT, "id", "of the stray log"),   \
+            EXTRA(TEXT, "topic_id", "of its topic"), EXTRA(TEXT, "path", "on its node"))
 #define VOTER_COLUMNS                                                                              \
     COLUMNS(COLUMN(NUMBER, "node", "node id"), COLUMN(TEXT, "wish", "chronik.voter"),              \
             COLUMN(TEXT, "role", "leader, voter or observer, before the change"))

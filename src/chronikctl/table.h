@@ -74,6 +74,7 @@ struct column {
     X(SHELL, "SHELL")                                                                              \
     X(URL, "URL")                                                                                  \
     X(MOUNT, "URL TOPIC")                                                                          \
+    X(STRAY, "STRAY")                                                                              \
     X(FOLDER, "DIR")                                                                               \
     X(FILE, "FILE")
 

@@ -141,6 +141,9 @@ int64_t batch_stamp(uint8_t *raw, int64_t base_offset, int32_t leader_epoch);
 void batch_stamp_time(uint8_t *raw, int64_t now_ms);
 void batch_stamp_max(uint8_t *raw, int64_t max_timestamp);
 
+/* Likewise sets the producer id. With -1 the batch loses its producer epoch and sequence, too. */
+void batch_stamp_producer(uint8_t *raw, int64_t producer_id);
+
 /* ---- single records ------------------------------------------------------------------------- */
 
 struct record {

@@ -307,6 +307,7 @@ static const struct {
     { "cluster-size", health_check_size, true },
     { "disk-growth", health_check_disk, false },
     { "log-directories", health_check_directories, false },
+    { "strays", health_check_strays, false },
     { "certificates", health_check_certificates, false },
     { "tokens", health_check_tokens, true },
     { "clients", health_check_clients, false },

@@ -60,5 +60,6 @@ void health_check_spare_replicas(struct health_report *report);
 /* ---- the checks of other modules --------------------------------------------------------------*/
 
 void health_check_directories(struct health_report *report);
+void health_check_strays(struct health_report *report);
 
 #endif

@@ -101,6 +101,16 @@ static void stamp_max(uint8_t *raw, int64_t max_timestamp, bool log_append_time)
     store_be32(raw + AT_CRC, compute_crc(raw, BATCH_PREFIX + load_be32(raw + AT_LENGTH)));
 }
 
+void batch_stamp_producer(uint8_t *raw, int64_t producer_id)
+{
+    store_be64(raw + AT_PRODUCER_ID, (uint64_t)producer_id);
+    if (producer_id < 0) {
+        store_be16(raw + AT_PRODUCER_EPOCH, UINT16_MAX);
+        store_be32(raw + AT_BASE_SEQUENCE, UINT32_MAX);
+    }
+    store_be32(raw + AT_CRC, compute_crc(raw, BATCH_PREFIX + load_be32(raw + AT_LENGTH)));
+}
+
 void batch_stamp_time(uint8_t *raw, int64_t now_ms)
 {
     stamp_max(raw, now_ms, true);

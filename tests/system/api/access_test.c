@@ -172,6 +172,8 @@ static const struct access_case CASES[] = {
     { &wire_describe_connections, 0, "describe cluster", C, NULL, 0 },
     { &wire_describe_health, 0, "describe cluster", C, NULL, 0 },
     { &wire_repair_partition, 0, "alter cluster", C, NULL, 0 },
+    { &wire_describe_strays, 0, "describe cluster", C, NULL, 0 },
+    { &wire_alter_stray, 0, "alter cluster", C, NULL, 0 },
     { &wire_delete_topics, 5, "delete cluster,delete topic", T, NULL, 0 }, /* then it is gone */
     { &wire_delete_topics, 5, "delete cluster,describe topic", T, NULL, 0 },
 };
@@ -184,6 +186,7 @@ static const struct {
     { &wire_describe_configs, "describe cluster" },
     { &wire_describe_connections, "describe topic" }, /* in connections_test.c */
     { &wire_describe_health, "describe topic" },
+    { &wire_describe_strays, "describe topic" },         /* in tests/system/disks */
     { &wire_streams_group_heartbeat, "describe topic" }, /* in streams_test.c */
     { &wire_streams_group_heartbeat, "create cluster" },
     { &wire_streams_group_heartbeat, "create topic" },

@@ -1,5 +1,5 @@
 # Real daemons with several log directories.
-foreach(suite directories file_systems with_kafka)
+foreach(suite directories file_systems strays mounts with_kafka)
   chronik_run(disks/${suite} ${CMAKE_CURRENT_SOURCE_DIR}/directories_test --suite ${suite}
               --binary $<TARGET_FILE:chronikd> --ctl $<TARGET_FILE:chronikctl>
               --work ${CMAKE_CURRENT_BINARY_DIR}/${suite})

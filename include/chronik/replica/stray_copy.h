@@ -1,0 +1,36 @@
+/* Copies a stray log (chronik/storage/stray_dirs.h) to a partition, or compares the two.
+ *
+ * Records keep their offsets, so a step can be repeated: batches below the log's end are compared,
+ * and the others appended. No state is kept between steps, and the stray log is only read. */
+#ifndef CHRONIK_REPLICA_STRAY_COPY_H
+#define CHRONIK_REPLICA_STRAY_COPY_H
+
+#include <chronik/storage/log.h>
+#include <chronik/storage/stray_dirs.h>
+
+struct replicas;
+
+/* One step, embedded by the caller until `done`. */
+struct stray_copy {
+    struct replicas *replicas; /* in */
+    struct uuid topic_id;      /* in: of the target */
+    bool appends;              /* in: else every batch has to be committed there already */
+    /* in and out: `segment` and `position`; they do not advance while the step has to wait */
+    struct stray_read piece;
+    bool is_done; /* out: all is committed in the target */
+
+    /* NOT_LEADER_OR_FOLLOWER: begin anew. POLICY_VIOLATION: the topic is not being restored.
+     * INVALID_RECORD: it has other records. CORRUPT_MESSAGE: the stray log is damaged; a step that
+     * appends skips the damage instead. KAFKA_STORAGE_ERROR: a disk is full or has failed. */
+    void (*done)(struct stray_copy *copy, enum kafka_error error); /* in */
+
+    /* Private. */
+    int32_t partition;
+    int64_t start;
+    struct log_read read;
+};
+
+/* `done` may be called before this returns. */
+void stray_copy_step(struct stray_copy *copy, struct store *store, const struct stray_dir *dir);
+
+#endif

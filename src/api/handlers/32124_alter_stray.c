@@ -1,0 +1,85 @@
+/* AlterStray (key 32124, private): one step of bringing a stray log back, or its removal.
+ *
+ * A path is only compared with those of the known stray logs, and never opened as it came. */
+#include "handlers.h"
+
+#include <chronik/meta/stray_restore.h>
+#include <chronik/replica/stray_copy.h>
+#include <chronik/wire/api.h>
+#include <errno.h>
+
+struct alter_stray {
+    struct request *request;
+    struct stray_copy copy;
+};
+
+static void alter_stray_reply(struct request *request, enum kafka_error error)
+{
+    struct alter_stray_response *out = request->reply;
+    out->error = (int16_t)error;
+    request_reply(request);
+}
+
+static void alter_stray_dropped(void *arg, int error)
+{
+    struct request *request = arg;
+    const struct alter_stray_request *in = request->body;
+    if (error == 0) {
+        diag_info(request->api->replicas->diag, DIAG_STORE,
+                  "a stray log was dropped path=%.*s user=%.*s", TEXT_ARG(in->path),
+                  TEXT_ARG(request->principal.name));
+    }
+    alter_stray_reply(request, error == 0 ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR);
+}
+
+static void alter_stray_copied(struct stray_copy *copy, enum kafka_error error)
+{
+    struct request *request = container_of(copy, struct alter_stray, copy)->request;
+    struct alter_stray_response *out = request->reply;
+    out->segment = copy->piece.segment;
+    out->position = (int64_t)copy->piece.position;
+    out->is_done = copy->is_done;
+    alter_stray_reply(request, error);
+}
+
+static void alter_stray_copy(struct request *request, struct store *store,
+                             const struct stray_dir *dir)
+{
+    const struct alter_stray_request *in = request->body;
+    const struct topic_replicas *topic = replicas_topic(request->api->replicas, in->topic);
+    if (topic == NULL) {
+        alter_stray_reply(request, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+        return;
+    }
+    struct alter_stray *state = request_alloc(request, 1, sizeof *state);
+    state->request = request;
+    state->copy = (struct stray_copy){
+        .replicas = request->api->replicas,
+        .topic_id = topic->id,
+        .appends = in->action == STRAY_COPY,
+        .piece = { .segment = in->segment, .position = (uint64_t)in->position },
+        .done = alter_stray_copied,
+    };
+    stray_copy_step(&state->copy, store, dir);
+}
+
+void handle_alter_stray(struct request *request)
+{
+    const struct alter_stray_request *in = request->body;
+    const struct stores *stores = request->api->replicas->stores;
+    const struct stray_dir *dir = NULL;
+    struct store *store = NULL;
+    for (size_t i = 0; i < stores->n && dir == NULL; i++) {
+        store = stores->items[i];
+        dir = stray_dirs_find(store, in->path);
+    }
+    if (dir == NULL) {
+        alter_stray_reply(request, KAFKA_RESOURCE_NOT_FOUND);
+    } else if (in->action < STRAY_COPY || in->action > STRAY_DROP || in->position < 0) {
+        alter_stray_reply(request, KAFKA_INVALID_REQUEST);
+    } else if (in->action != STRAY_DROP) {
+        alter_stray_copy(request, store, dir);
+    } else if (stray_dir_drop(store, dir, alter_stray_dropped, request) != -EINPROGRESS) {
+        alter_stray_reply(request, KAFKA_KAFKA_STORAGE_ERROR);
+    }
+}

@@ -1,0 +1,62 @@
+/* The health check that names the topics of this node's stray logs. */
+#include "health_report.h"
+
+#include <chronik/storage/stray_dirs.h>
+#include <inttypes.h>
+
+struct stray_names {
+    const char *items[10];
+    size_t n;
+    bool has_more;
+};
+
+static void stray_names_add(struct stray_names *names, const struct health_report *report,
+                            const char *topic)
+{
+    for (size_t i = 0; i < names->n; i++) {
+        if (strcmp(names->items[i], topic) == 0) {
+            return;
+        }
+    }
+    if (names->n < countof(names->items) && health_may_name(report, topic)) {
+        names->items[names->n++] = topic;
+    } else {
+        names->has_more = true;
+    }
+}
+
+void health_check_strays(struct health_report *report)
+{
+    const struct stores *stores = &report->broker->stores;
+    struct arena *arena = report->arena;
+    struct stray_names names = { 0 };
+    size_t n_strays = 0;
+    for (size_t i = 0; i < stores->n; i++) {
+        size_t n;
+        const struct stray_dir *dirs = stray_dirs(stores->items[i], &n);
+        for (size_t k = 0; k < n; k++) {
+            stray_names_add(&names, report, dirs[k].topic);
+        }
+        n_strays += n;
+    }
+    if (n_strays == 0) {
+        return;
+    }
+    const char *list = "", *words = "", *dashes = "";
+    for (size_t i = 0; i < names.n; i++) {
+        list = arena_printf(arena, "%s%s%s", list, i > 0 ? ", " : " of ", names.items[i]).data;
+        words = arena_printf(arena, "%s %s", words, names.items[i]).data;
+        dashes = names.items[i][0] == '-' ? " --" : dashes;
+    }
+    struct text remedy =
+        text_of("list them, as a user with Describe on their topics: chronikctl stray list");
+    if (names.n > 0) {
+        remedy = arena_printf(arena, "bring them back as topics: chronikctl stray restore%s%s",
+                              dashes, words);
+    }
+    health_note(report,
+                arena_printf(arena, "node %" PRId32 " keeps %zu stray log%s%s%s",
+                             report->broker->node_id, n_strays, n_strays > 1 ? "s" : "", list,
+                             names.n > 0 && names.has_more ? " and other topics" : ""),
+                remedy);
+}

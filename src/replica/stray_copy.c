@@ -1,0 +1,189 @@
+/* Copies a stray log to a partition (chronik/replica/stray_copy.h).
+ *
+ * The happy path: a job reads a piece; the leader appends it in its own epoch, and followers get
+ * it like any batch. After the last piece the open transactions are aborted, since no coordinator
+ * knows them, and the log start moves to that of the stray log. */
+#include <chronik/replica/stray_copy.h>
+
+#include <chronik/meta/adoption.h>
+#include <chronik/meta/stray_restore.h>
+#include <chronik/replica/replicas.h>
+#include <chronik/storage/producers.h>
+#include <errno.h>
+
+static void stray_copy_finish(struct stray_copy *copy, enum kafka_error error)
+{
+    buf_release(&copy->piece.batches);
+    copy->done(copy, error);
+}
+
+/* Takes the first batch off `*batches`. */
+static bool stray_copy_next(struct bytes *batches, struct batch *ret_batch)
+{
+    if (batches->len == 0 || batch_parse(*batches, ret_batch) != KAFKA_NONE) {
+        return false;
+    }
+    *batches = bytes_part(*batches, ret_batch->raw.len, batches->len - ret_batch->raw.len);
+    return true;
+}
+
+/* The producer ids may be of another history, and in use again: the first batch of their new owner
+ * would pass for a duplicate. Transactions need an id, and get one that is never allocated. */
+static void stray_copy_stamp(struct buf *batches, int32_t leader_epoch)
+{
+    struct batch b;
+    for (struct bytes rest = buf_bytes(batches); stray_copy_next(&rest, &b);) {
+        uint8_t *raw = batches->data + (b.raw.data - batches->data);
+        int64_t unused = PRODUCER_ID_MAX + 1 + b.producer_id % (INT64_MAX - PRODUCER_ID_MAX);
+        batch_stamp(raw, b.base_offset, leader_epoch);
+        if (b.producer_id >= 0) {
+            batch_stamp_producer(raw, b.attributes & BATCH_TRANSACTIONAL ? unused : -1);
+        }
+    }
+}
+
+/* ---- comparing --------------------------------------------------------------------------------*/
+
+static bool stray_copy_is_same(const struct batch *a, const struct batch *b)
+{
+    return a->base_offset == b->base_offset && a->raw.len == b->raw.len &&
+           memcmp(a->raw.data + BATCH_CRC_FROM, b->raw.data + BATCH_CRC_FROM,
+                  a->raw.len - BATCH_CRC_FROM) == 0;
+}
+
+static void stray_copy_compare(struct log_read *read, int error)
+{
+    struct stray_copy *copy = container_of(read, struct stray_copy, read);
+    struct buf found = { 0 };
+    if (read->batches.len > 0) {
+        chain_copy(&read->batches, buf_reserve(&found, read->batches.len));
+        found.len = read->batches.len;
+    }
+    chain_release(&read->batches);
+
+    struct bytes of_stray = buf_bytes(&copy->piece.batches), of_log = buf_bytes(&found);
+    struct batch a, b;
+    bool is_same = true;
+    while (is_same && stray_copy_next(&of_stray, &a) && stray_copy_next(&of_log, &b)) {
+        is_same = stray_copy_is_same(&a, &b);
+        copy->piece.position += a.raw.len;
+    }
+    buf_release(&found);
+    if (error != 0 && error != -EAGAIN) {
+        stray_copy_finish(copy, KAFKA_KAFKA_STORAGE_ERROR);
+    } else {
+        stray_copy_finish(copy, is_same ? KAFKA_NONE : KAFKA_INVALID_RECORD);
+    }
+}
+
+static void stray_copy_read_log(struct stray_copy *copy, struct partition *p, int64_t offset)
+{
+    if (offset < log_start_offset(p->log)) {
+        stray_copy_finish(copy, KAFKA_INVALID_RECORD);
+        return;
+    }
+    copy->read = (struct log_read){ .offset = offset,
+                                    .below = p->high_watermark,
+                                    .max_bytes = copy->piece.batches.len,
+                                    .at_least_one = true,
+                                    .done = stray_copy_compare };
+    int error = offset < p->high_watermark ? log_read(p->log, &copy->read) : -EAGAIN;
+    if (error != -EINPROGRESS) {
+        stray_copy_compare(&copy->read, error);
+    }
+}
+
+/* ---- appending --------------------------------------------------------------------------------*/
+
+static enum kafka_error stray_copy_append(struct stray_copy *copy, struct partition *p)
+{
+    struct log_append append = { .batches = buf_bytes(&copy->piece.batches), .log_append_ms = -1 };
+    int error = log_append(p->log, &append);
+    if (error == 0) {
+        copy->piece.position += append.batches.len;
+        partition_appended(p);
+    }
+    return error == 0 || error == -EAGAIN ? KAFKA_NONE : KAFKA_KAFKA_STORAGE_ERROR;
+}
+
+static void stray_copy_find_txn(void *arg, const struct producer_state *state)
+{
+    struct txn_marker *marker = arg;
+    if (state->txn_first_offset >= 0) {
+        marker->producer_id = state->producer_id;
+        marker->epoch = state->epoch;
+        marker->coordinator_epoch = (int32_t)max_i64(state->coordinator_epoch, 0);
+    }
+}
+
+/* Does the next thing that is due after the last piece. Returns true if nothing is left. */
+static bool stray_copy_conclude(struct stray_copy *copy, struct partition *p)
+{
+    struct txn_marker marker = { .producer_id = -1 };
+    producers_each(log_producers(p->log), stray_copy_find_txn, &marker);
+    if (marker.producer_id >= 0) {
+        struct produce produce = { 0 };
+        if (partition_end_txn(p, &marker, &produce) == PRODUCE_WAITS) {
+            partition_produce_cancel(p, &produce); /* a later step sees the high watermark */
+        }
+        return false;
+    }
+    if (p->high_watermark < log_end(p->log)) {
+        return false;
+    }
+    int64_t start = min_i64(copy->start, p->high_watermark);
+    if (start > log_start_offset(p->log)) {
+        partition_delete_records(p, start);
+    }
+    return p->low_watermark >= start;
+}
+
+/* ---- a step -----------------------------------------------------------------------------------*/
+
+static enum kafka_error stray_copy_check(const struct stray_copy *copy, const struct partition *p)
+{
+    if (p == NULL || copy->replicas->suspended) {
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (!copy->appends) {
+        return copy->piece.has_skipped ? KAFKA_CORRUPT_MESSAGE : partition_check_replica(p, -1);
+    }
+    if (p->topic->internal || p->topic->is_mounted ||
+        p->topic->config.max_message_bytes != STRAY_RESTORING_BYTES) {
+        return KAFKA_POLICY_VIOLATION;
+    }
+    return partition_check_leader(p, -1);
+}
+
+static void stray_copy_has_piece(struct stray_read *piece, int error)
+{
+    struct stray_copy *copy = container_of(piece, struct stray_copy, piece);
+    struct partition *p = replicas_partition(copy->replicas, &copy->topic_id, copy->partition);
+    enum kafka_error refusal = error != 0 ? KAFKA_KAFKA_STORAGE_ERROR : stray_copy_check(copy, p);
+    if (refusal != KAFKA_NONE) {
+        stray_copy_finish(copy, refusal);
+        return;
+    }
+    struct bytes batches = buf_bytes(&piece->batches);
+    struct batch first;
+    stray_copy_stamp(&piece->batches, p->leader_epoch);
+    if (!stray_copy_next(&batches, &first)) {
+        copy->is_done = !copy->appends || stray_copy_conclude(copy, p);
+        stray_copy_finish(copy, KAFKA_NONE);
+    } else if (copy->appends && first.base_offset >= log_end(p->log)) {
+        stray_copy_finish(copy, stray_copy_append(copy, p));
+    } else {
+        stray_copy_read_log(copy, p, max_i64(first.base_offset, copy->start));
+    }
+}
+
+void stray_copy_step(struct stray_copy *copy, struct store *store, const struct stray_dir *dir)
+{
+    copy->partition = dir->partition;
+    copy->start = dir->start;
+    copy->is_done = false;
+    copy->piece.done = stray_copy_has_piece;
+    if (stray_dir_read(store, dir, &copy->piece) != -EINPROGRESS) {
+        stray_copy_finish(copy, KAFKA_KAFKA_STORAGE_ERROR);
+    }
+}

@@ -1,0 +1,354 @@
+"""Suites of directories_test: logs that a node does not expect, and chronikctl stray."""
+
+import fcntl
+import json
+import os
+import pathlib
+import shlex
+import shutil
+import subprocess
+import uuid
+
+import groups
+import wire
+from broker import ROOT, Failed, Skipped, wait_until
+
+MESSAGE_TOO_LARGE, USAGE, DENIED = 10, 2, 77
+SEGMENT = "%020d.log" % 0
+
+
+def expect_equal(found, wanted):
+    if found != wanted:
+        raise Failed("found %.600r instead of %.600r" % (found, wanted))
+
+
+def ctl(case, *words, code=0):
+    """Runs chronikctl, and returns its rows. `code` None: any exit code."""
+    node = case.cluster[case.cluster.running()[0]]
+    done = subprocess.run([case.ctl, "--json", "--timeout", "60s", "-b", node.bootstrap, *words],
+                          text=True, stdin=subprocess.DEVNULL, capture_output=True, timeout=240)
+    if code not in (None, done.returncode):
+        raise Failed("%s ends with %d: %s" % (words, done.returncode, done.stderr))
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def listed(case):
+    return [(row["topic"], row["partition"], row["start"], row["end"])
+            for row in ctl(case, "stray", "list")]
+
+
+def records(case, topic, *flags):
+    return sorted((row["partition"], row["offset"], row["value"]) for row in
+                  ctl(case, "consume", topic, "--offset", "earliest", "--until", "latest", *flags))
+
+
+def run_remedy(case):
+    row, *_ = wait_until(lambda: [row for row in ctl(case, "status", code=None)
+                                  if row["check"] == "strays"], 20, "status names the stray logs")
+    expect_equal(row["state"], "note")
+    ctl(case, *shlex.split(row["next"].partition(": chronikctl ")[2]))
+
+
+def plant(log, directory, name):
+    """Copies a log to a stray directory without a note, as earlier releases made them."""
+    return shutil.copytree(log, pathlib.Path(directory, "%s.%s-stray" % (name, uuid.uuid4().hex)))
+
+
+def plant_all(case, topic):
+    """Each log of t gets a stray copy under that name."""
+    for node in case.cluster.nodes.values():
+        node.stop()
+    planted = [plant(log, log.parent, topic + log.name[1:])
+               for log in pathlib.Path(case.work).glob("?.?/t-?")]
+    case.cluster.start()
+    case.cluster.wait_for_isr("t", len(case.cluster.nodes))
+    return sorted(planted, key=lambda path: path.name)
+
+
+# ---- the commands --------------------------------------------------------------------------------
+
+def the_printed_remedy_restores_the_strays_of_three_nodes(case):
+    case.start((1, 2, 3))
+    case.cluster.wait_for_isr("t", 3)
+    for _ in range(4):
+        case.write(b"x" * 200000, [1])
+    wanted = records(case, "t")
+    plant_all(case, "old")
+    expect_equal(len(listed(case)), 18)
+    expect_equal(case.status()["strays"].endswith("keeps 6 stray logs of old"), True)
+    expect_equal(sum(value for name, value in case.cluster[1].metrics().items()
+                     if name.startswith("chronikd_stray_logs")), 6)
+    run_remedy(case)
+    case.cluster.kill_all()
+    case.cluster.start()
+    case.cluster.wait_for_isr("old", 3)
+    expect_equal((records(case, "old"), listed(case)), (wanted, []))
+    expect_equal(case.cluster.produce("old", 0, b"next"), 1)
+
+
+def a_stray_that_starts_late_keeps_its_offsets_on_every_replica(case):
+    case.start((1, 2, 3))
+    stray = pathlib.Path(case.dir("b", 2), "old-0-stray")
+    stray.mkdir()
+    (stray / ("%020d.log" % 5000)).write_bytes(b"".join(
+        offset.to_bytes(8, "big") + wire.batch(b"v")[8:] for offset in (5000, 5007)))
+    ctl(case, "stray", "restore", "old")
+    case.cluster.wait_for_isr("old", 3)
+    case.cluster[2].stop()
+    case.cluster.wait_for_isr("old", 2)
+    expect_equal(records(case, "old"), [(0, 5000, "v"), (0, 5007, "v")])
+
+
+def restored_records_neither_expire_nor_shadow_a_producer(case):
+    node = case.start(**{"log.retention.check.interval.ms": 20})
+    old = wire.batch(b"old", producer=(7, 0, 0), ahead_ms=-30 * 86400000)
+    stray = pathlib.Path(case.dir("a"), "old-0-stray")
+    stray.mkdir()
+    (stray / SEGMENT).write_bytes(old)
+    ctl(case, "stray", "restore", "old", "--as", "t", code=1)
+    ctl(case, "stray", "restore", "old", "--plan")
+    ctl(case, "stray", "restore", "old", "--as", "new", "--partitions", "2")
+    case.cluster.make_topic("usual", 1, 1)
+    with case.cluster.connect(1) as connection:
+        wire.produce(connection, "usual", 0, old)
+        wait_until(lambda: "segment deleted" in node.output(), 20, "retention has run")
+        expect_equal(wire.produce(connection, "new", 0, wire.batch(b"new", producer=(7, 0, 0))),
+                     (0, 1))
+    expect_equal(records(case, "new"), [(0, 0, "old"), (0, 1, "new")])
+    expect_equal({name: len(partitions) for name, partitions in
+                  case.cluster.metadata()["topics"].items()}, {"t": 6, "new": 2, "usual": 1})
+
+
+def transactions_keep_their_outcome_and_open_ones_are_aborted(case):
+    source = pathlib.Path(ROOT, "tests/support/transactions")
+    shutil.copytree(source, case.dir("a"))
+    node = case.make()
+    node.directory, node.peers = case.dir("a"), None
+    node.start()
+    log = source / "decided-0"
+    wanted = records(case, "decided", "--committed")
+    expect_equal(0 < len(wanted) < len(records(case, "decided")), True)
+    with open(max(plant(log, case.dir("a"), "old-0").glob("*.log")), "ab") as segment:
+        segment.write((1000).to_bytes(8, "big") + wire.batch(b"open", 1, (99, 0, 0), True)[8:])
+    ctl(case, "stray", "restore", "old")
+    case.cluster.produce("old", 0, b"next")
+    expect_equal(records(case, "old", "--committed"), wanted + [(0, 1002, "next")])
+
+
+def an_interrupted_restore_refuses_producers_and_continues_after_a_kill(case):
+    node = case.start()
+    obstacle = plant_all(case, "old")[3] / ("%020d.log" % 1)
+    obstacle.symlink_to("nowhere")
+    ctl(case, "stray", "restore", "old", code=1)
+    expect_equal(len(listed(case)), 6)
+    node.kill()
+    obstacle.unlink()
+    node.start()
+    case.cluster.wait_for_isr("old", 1)
+    with case.cluster.connect(1) as connection:
+        expect_equal(wire.produce(connection, "old", 5, wire.batch(b""))[0], MESSAGE_TOO_LARGE)
+    run_remedy(case)
+    expect_equal((records(case, "old"), listed(case)), (records(case, "t"), []))
+
+
+def damaged_and_diverged_strays_stay_until_they_are_dropped(case):
+    case.start()
+    case.write(b"second", [0])
+    first, second, *_ = plant_all(case, "old")
+    (first / SEGMENT).write_bytes((first / SEGMENT).read_bytes().replace(b"first", b"fir5t"))
+    (plant(second, case.dir("a"), "old-1") / SEGMENT).write_bytes(wire.batch(b"other"))
+    ctl(case, "stray", "restore", "old", code=1)
+    expect_equal(records(case, "old"), records(case, "t")[1:])
+    ctl(case, "stray", "drop", "old", code=USAGE)
+    damaged, _ = ctl(case, "stray", "drop", "old", "--plan")
+    expect_equal(listed(case), [("old", 0, 0, 2), ("old", 1, 0, 1)])
+    ctl(case, "stray", "drop", damaged["id"], "--yes")
+    expect_equal((first.exists(), listed(case)), (False, [("old", 1, 0, 1)]))
+    run_remedy(case)
+    expect_equal(records(case, "old-restored"), [(1, 0, "other")])
+
+
+def many_strays_are_listed_in_pages_as_far_as_the_rules_allow(case):
+    case.start(**{"authorizer.class.name":
+                  "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                  "allow.everyone.if.no.acl.found": "true"})
+    for name in ["secret-0"] + ["old-%d" % i for i in range(300)]:
+        stray = pathlib.Path(case.dir("b"), name + "-stray")
+        stray.mkdir()
+        (stray / SEGMENT).write_bytes(wire.batch(b"v"))
+    ctl(case, "acl", "allow", "other", "read", "topic", "secret")
+    ctl(case, "acl", "allow", "ANONYMOUS", "describe", "cluster")
+    ctl(case, "stray", "drop", "old", "--yes", code=DENIED)
+    expect_equal(listed(case), [("old", i, 0, 1) for i in range(300)])
+    expect_equal(case.status()["strays"], "node 1 keeps 301 stray logs of old and other topics")
+
+
+# ---- logs that a node does not expect ------------------------------------------------------------
+
+def a_shorter_duplicate_with_another_history_is_kept(case):
+    node = case.start()
+    partition = case.describe()["b"][0]
+    node.stop()
+    os.rename(case.dir("b"), case.dir("d"))
+    node.flags = ["--accept-loss"]
+    node.start()
+    case.write(b"new", [partition] * 2)
+    node.stop()
+    node.directory, node.flags = case.dirs("abcd"), []
+    node.start()
+    wait_until(lambda: list(pathlib.Path(case.dir("d")).glob("t-%d.*-stray" % partition)), 10,
+               "the old log is kept")
+    run_remedy(case)
+    expect_equal(case.cluster.values("t-restored", partition), [b"first"])
+    case.expect_values([b"new", b"new"], [partition])
+
+
+def move_into_the_last_directory(case, kills, names, flags):
+    """The start is refused, and then repeated with these directories and flags."""
+    node = case.start()
+    node.stop()
+    if kills:
+        node.start()
+        node.kill()
+    for log in pathlib.Path(case.work).glob("[bc].1/t-?"):
+        log.rename(pathlib.Path(case.dir("a"), log.name))
+    node.directory = case.dir("a")
+    node.launch()
+    expect_equal(node.process.wait(120), 74)
+    node.directory, node.flags = case.dirs(names), flags
+    node.start()
+    case.write(b"second")
+    node.kill()
+    node.directory, node.flags = case.dir("a"), []
+    node.start()
+    case.expect_values([b"first", b"second"])
+
+
+def accept_loss_serves_logs_moved_into_the_last_directory(case):
+    move_into_the_last_directory(case, False, "a", ["--accept-loss"])
+
+
+def accept_loss_serves_logs_moved_after_a_kill(case):
+    move_into_the_last_directory(case, True, "a", ["--accept-loss"])
+
+
+def the_old_directories_prove_moved_logs_whole(case):
+    move_into_the_last_directory(case, True, "abc", [])
+
+
+def a_moved_log_that_lacks_the_last_records_is_kept(case):
+    node = case.start()
+    partition = case.describe()["b"][0]
+    name = "/t-%d" % partition
+    node.stop()
+    shutil.copytree(case.dir("b") + name, case.work + name)
+    node.start()
+    case.write(b"second", [partition])
+    node.kill()
+    shutil.rmtree(case.dir("b") + name)
+    os.rename(case.work + name, case.dir("c") + name)
+    node.start()
+    expect_equal("damaged:" in node.output(), True)
+    run_remedy(case)
+    expect_equal(case.cluster.values("t-restored", partition), [b"first"])
+
+
+def a_coordinator_keeps_its_state_when_its_log_moves(case):
+    node = case.start(**{"offsets.topic.num.partitions": 1})
+    coordinator = groups.Coordinator(case.cluster, "g")
+    case.callback(coordinator.close)
+    expect_equal(coordinator.ask(groups.commit, "t", 0, 1), 0)
+    log = wait_until(lambda: next(pathlib.Path(case.work).glob("?.1/__consumer_offsets-0"), None),
+                     20, "the log has its directory")
+    case.configure("chronik.drained.log.dirs", str(log.parent))
+    wait_until(lambda: "moved to another directory topic=__consumer_offsets" in node.output(), 30,
+               "the coordinator's log has moved")
+    expect_equal(coordinator.ask(groups.commit, "t", 0, 2), 0)
+    expect_equal(node.metrics()["chronikd_coordinator_loads_total"], 1)
+
+
+def a_start_waits_for_the_writes_of_a_killed_process(case):
+    """The test's lock stands for that of a file which a write in flight keeps open."""
+    node = case.start()
+    for path in (case.dir("b") + "/journal", case.dir("a") + "/raft"):
+        def find_locked(path=path):
+            for name in os.listdir(path):
+                with open(os.path.join(path, name), "rb") as file:
+                    try:
+                        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    except BlockingIOError:
+                        return file.name
+            raise Failed("the node has locked no file in " + path)
+        case.cluster.pause(1)
+        wait_until(node.is_paused, 10, "the node is paused")
+        with open(find_locked(), "rb") as file:
+            fcntl.flock(file, fcntl.LOCK_SH)
+            node.kill()
+            node.launch()
+            wait_until(lambda path=path: "previous process data=" + path in node.output(), 20,
+                       "the node waits")
+            expect_equal("directory open" in node.output(), False)
+        case.cluster.wait_for([1])
+    case.expect_values([b"first"])
+
+
+# ---- file systems --------------------------------------------------------------------------------
+
+def mount(case, path, *arguments):
+    os.makedirs(path, exist_ok=True)
+    done = subprocess.run(["mount", *arguments, path], text=True, capture_output=True)
+    if done.returncode != 0:
+        raise Skipped("mounting is refused: " + done.stderr.strip())
+    case.callback(subprocess.run, ["umount", "--lazy", path])
+
+
+def direct_writes_are_not_trusted_with_data_journalling(case):
+    if tuple(map(int, os.uname().release.split(".")[:2])) < (6, 1):
+        raise Skipped("Linux tells from 6.1 on whether O_DIRECT has an effect")
+    _, disk = case.add_disk("a", 64), case.add_disk("b", 64)
+    disk.unmount()
+    mount(case, disk.path, "-o", "data=journal", disk.device)
+    node = case.start()
+    case.cluster.pause(1)
+    wait_until(node.is_paused, 10, "the node is paused")
+
+    def direct(name):
+        process = pathlib.Path("/proc/%d" % node.pid())
+        return {int((process / "fdinfo" / fd.name).read_text().split()[3], 8) & os.O_DIRECT != 0
+                for fd in (process / "fd").iterdir()
+                if os.readlink(fd).startswith(case.dir(name) + "/journal/")}
+    expect_equal((True in direct("a"), False in direct("b")), (True, True))
+
+
+def a_start_warns_of_file_systems_that_omit_syncs(case):
+    disk = case.add_disk("a", 64)
+    for name in ("lower", "upper", "work"):
+        os.mkdir(os.path.join(disk.path, name))
+    mount(case, case.dir("b"), "-t", "tmpfs", "none")
+    mount(case, case.dir("c"), "-t", "overlay", "none", "-o",
+          "volatile,lowerdir={0}/lower,upperdir={0}/upper,workdir={0}/work".format(disk.path))
+    output = case.start().output()
+    expect_equal(["use a disk data=" + case.dir(name) in output for name in "abc"],
+                 [False, True, True])
+
+
+TESTS = [
+    the_printed_remedy_restores_the_strays_of_three_nodes,
+    a_stray_that_starts_late_keeps_its_offsets_on_every_replica,
+    restored_records_neither_expire_nor_shadow_a_producer,
+    transactions_keep_their_outcome_and_open_ones_are_aborted,
+    an_interrupted_restore_refuses_producers_and_continues_after_a_kill,
+    damaged_and_diverged_strays_stay_until_they_are_dropped,
+    many_strays_are_listed_in_pages_as_far_as_the_rules_allow,
+    a_shorter_duplicate_with_another_history_is_kept,
+    accept_loss_serves_logs_moved_into_the_last_directory,
+    accept_loss_serves_logs_moved_after_a_kill,
+    the_old_directories_prove_moved_logs_whole,
+    a_moved_log_that_lacks_the_last_records_is_kept,
+    a_coordinator_keeps_its_state_when_its_log_moves,
+    a_start_waits_for_the_writes_of_a_killed_process,
+]
+WITH_MOUNTS = [
+    direct_writes_are_not_trusted_with_data_journalling,
+    a_start_warns_of_file_systems_that_omit_syncs,
+]
