@@ -3,12 +3,14 @@ kept, and read by every later one."""
 
 from __future__ import annotations
 
+import os
 import socket
 import struct
 import subprocess
 from typing import Any
 
 import wire
+from broker import Chronikd
 
 try:
     from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
@@ -28,6 +30,19 @@ CONSUMER_GROUP = "consumers"
 UNSUPPORTED_VERSION, GROUP_ID_NOT_FOUND = 35, 69
 RETRIABLE = (14, 15, 16)  # errors of a coordinator that is not ready
 CODECS = (None, "gzip", "snappy", "lz4", "zstd")
+
+
+def node_in(work: str, binary: str) -> Chronikd:
+    """A node with the directory "data", and with "second" and "bucket" if they exist."""
+    node = Chronikd(work + "/data", work, binary)
+    if os.path.isdir(work + "/second"):
+        node.directory += "," + work + "/second"
+    if os.path.isdir(work + "/bucket"):
+        node.overrides = {"chronik.remote": "file://%s/bucket" % work,
+                          "chronik.remote.flush.interval.ms": 50,
+                          "log.retention.check.interval.ms": 100,
+                          "log.segment.delete.delay.ms": 0}
+    return node
 
 
 def write(bootstrap: str) -> None:
@@ -76,12 +91,12 @@ def join_share_group(connection: socket.socket, topic: str) -> int:
     return int(wire.Reader(wire.request(connection, 76, 1, b"\0" + body)).take("bih")[2])
 
 
-def describe_consumer_group(bootstrap: str) -> str | None:
-    """The reply to ConsumerGroupDescribe v1 in hex; None in releases from before such groups."""
-    body = b"\0\2" + _compact(CONSUMER_GROUP) + b"\0\0"
+def _describe_group(bootstrap: str, key: int, group: str) -> str | None:
+    """The reply to ConsumerGroupDescribe or ShareGroupDescribe v1 in hex; None without a group."""
+    body = b"\0\2" + _compact(group) + b"\0\0"
     with wire.connect(bootstrap) as connection:
         while True:
-            reply = wire.request(connection, 69, 1, body)
+            reply = wire.request(connection, key, 1, body)
             error = wire.Reader(reply).take("bibh")[3]
             if error not in RETRIABLE:
                 return None if error in (UNSUPPORTED_VERSION, GROUP_ID_NOT_FOUND) else reply.hex()
@@ -124,5 +139,7 @@ def read(bootstrap: str) -> dict[str, Any]:
             contents["committed"][name] = consumer.committed(partition)
     consumer.close()
     admin.close()
-    group = describe_consumer_group(bootstrap)
+    if _describe_group(bootstrap, 77, "sharing") is not None:
+        contents["share_group"] = True
+    group = _describe_group(bootstrap, 69, CONSUMER_GROUP)
     return contents if group is None else dict(contents, consumer_group=group)
