@@ -26,6 +26,7 @@ chronik_layer(meta
     config/config_set.c
     config/config_table.c
     config/config_value.c
+    config/defaults.c
     config/duty.c
     config/topic_settings.c
     controller/controller.c

@@ -182,12 +182,13 @@ bool config_set_is_tiered(const struct image_configs *set);
 
 /* Every layer may be NULL: empty. */
 struct config_layers {
-    const struct image_configs *topic;   /* of one topic; NULL when a broker is meant */
-    const struct image_configs *group;   /* of one group */
-    const struct image_configs *broker;  /* dynamic, of this broker */
-    const struct image_configs *cluster; /* dynamic, of all brokers */
-    const struct image_configs *agreed;  /* of all nodes' files: counts before what this one says */
-    const struct image_configs *file;    /* file, environment, command line */
+    const struct image_configs *topic;      /* of one topic; NULL when a broker is meant */
+    const struct image_configs *group;      /* of one group */
+    const struct image_configs *broker;     /* dynamic, of this broker */
+    const struct image_configs *cluster;    /* dynamic, of all brokers */
+    const struct image_configs *agreed;     /* of all nodes' files: counts before this one's */
+    const struct image_configs *file;       /* file, environment, command line */
+    const struct image_configs *remembered; /* of earlier files: meta/defaults.h */
     int32_t n_brokers;  /* of the cluster; bounds the default replication factors */
     int32_t n_replicas; /* of the topic; bounds the min.insync.replicas that it
                                        * inherits; 0: does not */

@@ -318,6 +318,9 @@ const char *image_origin_of(const struct image *image, const struct image_topic 
 /* Returns false for the one topic that a restore leaves out: the state of transactions. */
 bool image_topic_is_restored(const struct image_topic *topic);
 
+/* Returns true if a partition has a remote range that is on. */
+bool image_topic_is_copied(const struct image_topic *topic);
+
 /* Returns the lowest leader epoch that this cluster gives to a topic that is not mounted. */
 static inline int32_t image_first_epoch(const struct image_topic *topic)
 {

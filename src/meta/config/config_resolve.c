@@ -8,6 +8,8 @@
  * limits: a value that does not parse any more is passed over. */
 #include <chronik/meta/config.h>
 
+#include <chronik/meta/defaults.h>
+
 #include <stdio.h>
 
 /* Topic, three layers of brokers and the default, with each of the names. */
@@ -74,6 +76,9 @@ static void trace(const struct config_def *def, const struct config_layers *laye
             meet(ret_trace, &names[i], said(layers, sets[s], text_of(names[i].name)),
                  (enum config_source)(CONFIG_FROM_BROKER + s));
         }
+    }
+    if (n > 0 && layers->remembered != NULL) {
+        meet(ret_trace, &names[0], defaults_stand_in(layers, names[0].name), CONFIG_FROM_FILE);
     }
     for (size_t i = 0; i < n; i++) {
         meet(ret_trace, &names[i], config_find(CONFIG_BROKER, text_of(names[i].name))->value,
@@ -412,6 +417,7 @@ struct config_layers config_layers_of(const struct image *image, int32_t node_id
         .cluster = image_configs(image, IMAGE_BROKER, text_of("")),
         .agreed = image_configs(image, IMAGE_AGREED, text_of("")),
         .file = file,
+        .remembered = image_configs(image, IMAGE_AGREED, text_of(DEFAULTS_RESOURCE)),
         .n_brokers = (int32_t)image_broker_count(image),
     };
 }

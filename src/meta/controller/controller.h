@@ -352,6 +352,9 @@ void controller_decide_duty(struct controller *c, struct decision *d);
 /* The duty that copies min.insync.replicas from the controller's file into the metadata. */
 void controller_sync_min_isr(struct controller *c, struct decision *d);
 
+/* Stores the defaults of the controller's file that decide what is deleted (meta/defaults.h). */
+void controller_remember_defaults(struct controller *c, struct decision *d);
+
 /* The duty that moves replicas. */
 void controller_move(struct controller *c, struct decision *d);
 

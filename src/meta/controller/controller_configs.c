@@ -10,6 +10,7 @@
 
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/client_metrics.h>
+#include <chronik/meta/defaults.h>
 #include <chronik/meta/features.h>
 
 static const char MIN_ISR[] = "min.insync.replicas";
@@ -242,7 +243,7 @@ enum decide_result decide_change_configs(struct controller *c, const void *in, s
     return DECIDE_DONE;
 }
 
-/* ---- min.insync.replicas of the files ---------------------------------------------------------*/
+/* ---- settings of the files --------------------------------------------------------------------*/
 
 /* The controller's file wins, so a value that is rolled out node by node takes effect at the latest
  * when the last node has it. Eligible replicas were determined under the old value, and are cleared
@@ -268,6 +269,25 @@ void controller_sync_min_isr(struct controller *c, struct decision *d)
     controller_elector(c, d, &e);
     elector_forget_eligible(&e, TEXT_NULL);
     controller_add_changes(c, d, &e);
+}
+
+void controller_remember_defaults(struct controller *c, struct decision *d)
+{
+    const struct config_layers layers = controller_layers(c);
+    struct config_change changes[DEFAULTS_COUNT];
+    struct command_change_configs_change items[DEFAULTS_COUNT];
+    const struct command_change_configs command = {
+        .type = IMAGE_AGREED,
+        .name = text_of(DEFAULTS_RESOURCE),
+        .changes = items,
+        .n_changes = (int32_t)defaults_changes(&layers, d->arena, changes),
+    };
+    for (int32_t i = 0; i < command.n_changes; i++) {
+        items[i] = (struct command_change_configs_change){ changes[i].name, changes[i].value };
+    }
+    if (command.n_changes > 0 && image_cluster_id(c->image)[0] != '\0') {
+        decision_add(d, COMMAND_CHANGE_CONFIGS, -1, &command);
+    }
 }
 
 /* ---- features ---------------------------------------------------------------------------------*/

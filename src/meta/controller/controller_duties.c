@@ -115,7 +115,8 @@ static void balance_leaders(struct controller *c, struct decision *d)
 /* ---- the table --------------------------------------------------------------------------------*/
 
 static void (*const DUTIES[])(struct controller *c, struct decision *d) = {
-    fence_gone_brokers, controller_sync_min_isr, elect_leaderless, controller_move, balance_leaders,
+    fence_gone_brokers, controller_sync_min_isr, controller_remember_defaults,
+    elect_leaderless,   controller_move,         balance_leaders,
 };
 
 void controller_decide_duty(struct controller *c, struct decision *d)

@@ -56,15 +56,6 @@ void controller_offer_tiering(const struct controller *c, struct decision *d,
                             "chronik.remote.undelete.ms, and check that the bucket works.";
 }
 
-static bool deleted_has_records(const struct image_topic *topic)
-{
-    bool has_records = false;
-    for (int32_t i = 0; i < topic->n_partitions; i++) {
-        has_records |= image_remote_is_on(topic->partitions[i].remote);
-    }
-    return has_records && !topic->is_purging;
-}
-
 bool controller_find_deleted(const struct controller *c, struct decision *d,
                              struct meta_create_topics_request_topic *topic,
                              struct meta_create_topics_response_topic *out,
@@ -77,7 +68,8 @@ bool controller_find_deleted(const struct controller *c, struct decision *d,
     }
     for (size_t i = 0; i < image_deleted_count(c->image); i++) {
         const struct image_topic *candidate = image_deleted_at(c->image, i);
-        if (text_is(topic->name, candidate->name) && deleted_has_records(candidate)) {
+        if (text_is(topic->name, candidate->name) && image_topic_is_copied(candidate) &&
+            !candidate->is_purging) {
             deleted = candidate;
         }
     }

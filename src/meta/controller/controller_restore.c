@@ -9,6 +9,8 @@
 
 #include "placement.h"
 
+#include <chronik/meta/defaults.h>
+
 /* The old cluster has given out fewer producer ids since its backup. */
 static const int64_t RESTORE_PRODUCER_IDS_APART = (int64_t)1 << 40;
 
@@ -95,6 +97,23 @@ static void restore_origins(const struct restoration *r, const struct image_topi
     }
 }
 
+static void restore_topic_configs(const struct restoration *r, const struct image_topic *topic,
+                                  struct command_create_partitions_made *made)
+{
+    struct config_change pins[DEFAULTS_COUNT];
+    size_t n_pins = defaults_to_pin(r->backup, topic, r->c->file, r->d->arena, pins);
+    made->configs =
+        arena_zalloc_array(r->d->arena, topic->configs.n + n_pins, sizeof *made->configs);
+    for (size_t i = 0; i < topic->configs.n; i++) {
+        made->configs[made->n_configs].name = text_of(topic->configs.items[i].name);
+        made->configs[made->n_configs++].value = text_of(topic->configs.items[i].value);
+    }
+    for (size_t i = 0; i < n_pins; i++) {
+        made->configs[made->n_configs].name = pins[i].name;
+        made->configs[made->n_configs++].value = pins[i].value;
+    }
+}
+
 static void restore_topic(struct restoration *r, const struct image_topic *topic)
 {
     struct arena *arena = r->d->arena;
@@ -109,8 +128,6 @@ static void restore_topic(struct restoration *r, const struct image_topic *topic
         .is_mounted = topic->is_mounted,
         .restored_ends = arena_zalloc_array(arena, n, sizeof(int64_t)),
         .n_restored_ends = topic->is_mounted ? 0 : topic->n_partitions,
-        .configs = arena_zalloc_array(arena, topic->configs.n, sizeof *made.configs),
-        .n_configs = (int32_t)topic->configs.n,
     };
     struct command_create_partitions command = {
         .topic_id = topic->id,
@@ -119,10 +136,7 @@ static void restore_topic(struct restoration *r, const struct image_topic *topic
         .n_partitions = topic->n_partitions,
     };
     restore_origins(r, topic, &made);
-    for (size_t i = 0; i < topic->configs.n; i++) {
-        made.configs[i].name = text_of(topic->configs.items[i].name);
-        made.configs[i].value = text_of(topic->configs.items[i].value);
-    }
+    restore_topic_configs(r, topic, &made);
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         struct command_create_partitions_partition *p = &command.partitions[i];
         restore_place(r, topic, p);
@@ -150,20 +164,30 @@ static void restore_topics(struct restoration *r)
     }
 }
 
+static void restore_resource(const struct restoration *r, enum image_resource type,
+                             struct text name, const struct image_configs *configs)
+{
+    struct command_change_configs command = { .type = (int8_t)type, .name = name };
+    if (configs == NULL) {
+        return;
+    }
+    command.changes = arena_zalloc_array(r->d->arena, configs->n, sizeof *command.changes);
+    for (size_t i = 0; i < configs->n; i++) {
+        command.changes[command.n_changes++] =
+            (struct command_change_configs_change){ text_of(configs->items[i].name),
+                                                    text_of(configs->items[i].value) };
+    }
+    decision_add(r->d, COMMAND_CHANGE_CONFIGS, -1, &command);
+}
+
 /* The settings of single brokers stay behind: these are other machines. */
 static void restore_configs(const struct restoration *r, enum image_resource type)
 {
     for (size_t i = 0; i < image_configs_count(r->backup, type); i++) {
-        struct command_change_configs command = { .type = (int8_t)type };
-        const struct image_configs *configs = image_configs_at(r->backup, type, i, &command.name);
-        command.changes = arena_zalloc_array(r->d->arena, configs->n, sizeof *command.changes);
-        for (size_t k = 0; k < configs->n; k++) {
-            command.changes[command.n_changes++] =
-                (struct command_change_configs_change){ text_of(configs->items[k].name),
-                                                        text_of(configs->items[k].value) };
-        }
-        if (type != IMAGE_BROKER || command.name.len == 0) {
-            decision_add(r->d, COMMAND_CHANGE_CONFIGS, -1, &command);
+        struct text name;
+        const struct image_configs *configs = image_configs_at(r->backup, type, i, &name);
+        if (type != IMAGE_BROKER || name.len == 0) {
+            restore_resource(r, type, name, configs);
         }
     }
 }
@@ -215,6 +239,7 @@ enum decide_result decide_restore(struct controller *c, const void *in, struct d
     };
     const struct command_set_restore done = { .stage = IMAGE_RESTORED };
     r.backup = backup;
+    restore_resource(&r, IMAGE_AGREED, text_of(DEFAULTS_RESOURCE), defaults_of_backup(backup));
     restore_configs(&r, IMAGE_BROKER);
     restore_configs(&r, IMAGE_GROUP);
     restore_configs(&r, IMAGE_CLIENT_METRICS);

@@ -193,6 +193,16 @@ bool image_topic_is_restored(const struct image_topic *topic)
     return strcmp(topic->name, "__transaction_state") != 0;
 }
 
+bool image_topic_is_copied(const struct image_topic *topic)
+{
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        if (image_remote_is_on(topic->partitions[i].remote)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct apply_result image_apply_set_restore(struct image *image, const void *body)
 {
     const struct command_set_restore *c = body;
