@@ -12,6 +12,7 @@
 #include "shard.h"
 
 #include <chronik/base/states.h>
+#include <chronik/replica/remote.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -199,10 +200,14 @@ enum produce_outcome shard_end_txn(struct coord_shard *shard, const struct txn_m
     return outcome;
 }
 
-static bool shard_prune(struct coord_log *log, int64_t offset)
+static bool shard_prune(struct coord_log *log, int64_t offset, int64_t end)
 {
     const struct coord_shard *shard = container_of(log, struct coord_shard, log);
-    return shard_check(shard) == KAFKA_NONE &&
+    if (shard_check(shard) != KAFKA_NONE) {
+        return false;
+    }
+    const struct image_remote *range = remote_range(shard->watch.partition->remote);
+    return (range == NULL || range->end >= end) &&
            partition_delete_records(shard->watch.partition, offset) == 0;
 }
 

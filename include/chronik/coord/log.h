@@ -100,7 +100,7 @@ struct coord_log {
 struct coord_log_ops {
     enum kafka_error (*append)(struct coord_log *log, const struct coord_batch *batch);
     bool (*wait)(struct coord_log *log, struct coord_wait *wait);
-    bool (*prune)(struct coord_log *log, int64_t offset);
+    bool (*prune)(struct coord_log *log, int64_t offset, int64_t end);
     struct config_layers (*config)(struct coord_log *log);
     const struct image *(*image)(struct coord_log *log);
     bool (*admits)(struct coord_log *log, int64_t producer_id, int16_t epoch,
@@ -128,10 +128,11 @@ static inline void coord_wait_cancel(struct coord_wait *wait)
     list_remove(&wait->link);
 }
 
-/* Deletes the records below a committed offset. Returns false if that has failed. */
-static inline bool coord_prune(struct coord_log *log, int64_t offset)
+/* Deletes the records below `offset`, which the committed ones up to `end` replace. Returns false
+ * if that has failed, or if the log is copied to a bucket that lacks some of those so far. */
+static inline bool coord_prune(struct coord_log *log, int64_t offset, int64_t end)
 {
-    return log->ops->prune(log, offset);
+    return log->ops->prune(log, offset, end);
 }
 
 /* Counts and logs a refusal for lack of memory. Returns COORDINATOR_NOT_AVAILABLE, which clients

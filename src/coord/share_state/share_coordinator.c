@@ -33,6 +33,11 @@ struct share_entry {
     char group_id[];
 };
 
+/* The log may begin at `start`, since it has a snapshot of each state between there and `end`. */
+struct share_prune {
+    int64_t start, end;
+};
+
 struct share_coordinator {
     struct coord_log *log;
     struct map entries; /* struct share_entry, in the order of their snapshots */
@@ -48,11 +53,12 @@ struct share_coordinator {
     struct timer sweep_timer;
     struct loop_task sweep;
     bool is_sweeping, sweep_again, has_cut;
-    uint64_t sweep_place;   /* map_scan() */
-    int64_t swept_end;      /* of the log when the last sweep began */
-    int64_t renew_below;    /* snapshots below this offset are renewed */
-    struct coord_wait wait; /* for the commit of the sweep's records */
-    int64_t next_start;     /* of the log, from then on */
+    uint64_t sweep_place;     /* map_scan() */
+    int64_t swept_end;        /* of the log when the last sweep began */
+    int64_t renew_below;      /* snapshots below this offset are renewed */
+    struct coord_wait wait;   /* for the commit of the sweep's records */
+    struct share_prune swept; /* allowed from then on */
+    struct share_prune due;   /* of the oldest committed sweep that has yet to take effect */
 };
 
 /* ---- entries ----------------------------------------------------------------------------------*/
@@ -394,11 +400,22 @@ static void share_sweep_start(struct share_coordinator *c)
     }
 }
 
+/* Returns false while the bucket lacks snapshots: a restore would find no state. */
+static bool share_prune(struct share_coordinator *c)
+{
+    if (c->due.start > c->start && coord_prune(c->log, c->due.start, c->due.end)) {
+        c->start = c->due.start;
+    }
+    return c->due.start <= c->start;
+}
+
+/* The bucket may lag behind every new sweep, so an earlier one goes first. */
 static void share_sweep_end(struct coord_wait *wait, enum kafka_error error)
 {
     struct share_coordinator *c = container_of(wait, struct share_coordinator, wait);
-    if (error == KAFKA_NONE && c->next_start > c->start && coord_prune(c->log, c->next_start)) {
-        c->start = c->next_start;
+    if (error == KAFKA_NONE && share_prune(c)) {
+        c->due = c->swept;
+        share_prune(c);
     }
     c->is_sweeping = false;
     if (c->sweep_again) {
@@ -413,7 +430,7 @@ static void share_sweep(struct loop_task *task)
     do {
         struct map_node *node = map_scan(&c->entries, &c->sweep_place);
         if (node == NULL) {
-            c->next_start = share_oldest_snapshot(c);
+            c->swept = (struct share_prune){ share_oldest_snapshot(c), c->end };
             if (coord_wait(c->log, &c->wait)) {
                 share_sweep_end(&c->wait, KAFKA_NONE);
             }

@@ -43,10 +43,11 @@ static bool wait_for(struct coord_log *log, struct coord_wait *wait)
     return false;
 }
 
-static bool prune(struct coord_log *log, int64_t offset)
+static bool prune(struct coord_log *log, int64_t offset, int64_t end)
 {
     struct group_fixture *fx = container_of(log, struct group_fixture, log);
-    assert_in_range(offset, fx->start, fx->n_committed);
+    assert_in_range(offset, fx->start, end);
+    assert_true((size_t)end <= fx->n_committed);
     fx->start = (size_t)offset;
     return true;
 }
