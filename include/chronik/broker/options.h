@@ -47,7 +47,7 @@ struct options_dump {
 /* --restore and its flags; NULL: not given. */
 struct options_restore {
     char *url, *cluster_id, *key_file;
-    bool takes, is_confirmed;
+    bool takes, is_partial, is_confirmed;
 };
 
 /* chronik.first.user */

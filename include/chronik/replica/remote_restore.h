@@ -11,11 +11,21 @@
 
 struct remote_restore;
 
+struct remote_restore_options {
+    const char *new_cluster_id;
+    int32_t new_epoch; /* the new cluster's first leader epoch, above all of the old one */
+    bool is_partial;   /* a partition without a usable manifest gets an empty range */
+    bool is_dry_run;   /* ends when the manifests are found, and writes nothing */
+};
+
 struct remote_restore_report {
     /* 0; an error of struct bucket_result; -EBADMSG: a partition has no sound manifest; -ENOTSUP: a
      * newer version wrote a manifest; -EINVAL, -ERANGE: the new id or epoch is not new. */
     int error;
     const char *message; /* with an error: the key, and what is wrong with it */
+
+    size_t n_lost;    /* partitions without a usable manifest */
+    const char *lost; /* a line for each of them */
 
     /* Damage that was bypassed at the cost of the newest records. `warnings` has a line for each of
      * the first hundred cases, or is "". */
@@ -33,12 +43,11 @@ struct remote_restore_report {
 typedef void remote_restore_done(void *arg, const struct remote_restore_report *report);
 
 /* `backup` is the lost cluster's image; it and the bucket must stay as they are until `done` is
- * called, which is never from inside this function. New objects have `new_epoch` in their names:
- * the new cluster's first leader epoch, above all of the old one. */
+ * called, which is never from inside this function. New objects have `new_epoch` in their names. */
 struct remote_restore *remote_restore_start(struct loop *loop, struct bucket *bucket,
-                                            const struct image *backup, const char *new_cluster_id,
-                                            int32_t new_epoch, remote_restore_done *done,
-                                            void *arg);
+                                            const struct image *backup,
+                                            const struct remote_restore_options *options,
+                                            remote_restore_done *done, void *arg);
 
 /* After a success: returns the range with which a partition of the backup begins, or NULL if it has
  * none. That is the backup's own for a mounted topic, and wherever nothing newer was found. */

@@ -1,9 +1,8 @@
 /* Restores a new cluster from a backup, between its forming and the first serving broker.
  *
- * Every node looks for the backup, so that each of them reports a mistake. The controller then
- * writes the owners (--take), finds the remote range of each partition, and has all of it added to
- * the metadata in one step. Until that step nothing counts: after a crash, or under another
- * controller, it all begins again. */
+ * Every node looks for the backup, so that each of them reports a mistake. The controller then runs
+ * RESTORE_STEPS, the last of which adds everything to the metadata. Until then nothing counts:
+ * after a crash, or under another controller, it all begins again. */
 #include "source.h"
 
 #include "broker/internal.h"
@@ -19,6 +18,7 @@ enum {
     RESTORE_POLL_MS = 10,
     RESTORE_VOTERS_S = 2, /* for all voters to register, so that they get replicas in sync */
     RESTORE_ASK_S = 3600,
+    RESTORE_OWNER_MAX = 1024, /* bytes */
 };
 
 struct restore {
@@ -28,13 +28,26 @@ struct restore {
     struct backup_search *search;
     struct backup backup; /* `image` is NULL until it is found */
     int32_t epoch;
-    bool has_begun;      /* this node does the controller's part: */
-    const char **owners; /* the clusters that are yet to be taken over; borrowed from `backup` */
+    size_t n_steps;      /* of RESTORE_STEPS that this node has begun */
+    const char **owners; /* the clusters to be taken over, the source first; of `backup` */
     size_t n_owners, owners_cap;
+    size_t n_written, n_confirmed; /* of them */
     struct bucket_request request;
     struct remote_restore *ranges;
     struct meta_request *asked;
 };
+
+static void restore_advance(struct restore *r);
+
+static struct bucket *restore_bucket(const struct restore *r)
+{
+    return remote_storage_bucket(&r->broker->replicas);
+}
+
+static const char *restore_own_id(const struct restore *r)
+{
+    return image_cluster_id(meta_image(r->broker->meta));
+}
 
 static enum image_restore_stage restore_stage(const struct broker *broker)
 {
@@ -63,12 +76,20 @@ void restore_stop(struct broker *broker)
 /* Frees `r`, unless another node has finished the restore meanwhile. */
 static void restore_give_up(struct restore *r, int exit_code, struct text why)
 {
-    if (restore_stage(r->broker) == IMAGE_RESTORING) {
-        diag_error(r->broker->diag, DIAG_BROKER,
-                   "cannot restore: %.*s. The next start with --restore tries again",
-                   TEXT_ARG(why));
-        broker_fail(r->broker, exit_code);
+    if (restore_stage(r->broker) != IMAGE_RESTORING) {
+        return;
     }
+    if (r->n_written > 0) {
+        char *key = remote_owner_key(r->owners[0]);
+        diag_warn(r->broker->diag, DIAG_BROKER,
+                  "the old cluster may be marked as taken over, and copy nothing; to go on with it "
+                  "instead of a restored one, delete the object %s",
+                  key);
+        free(key);
+    }
+    diag_error(r->broker->diag, DIAG_BROKER,
+               "cannot restore: %.*s. The next start with --restore tries again", TEXT_ARG(why));
+    broker_fail(r->broker, exit_code);
 }
 
 static int restore_exit_code(int error)
@@ -136,18 +157,31 @@ static void restore_ask(struct restore *r)
     buf_release(&image);
 }
 
+/* ---- the records ------------------------------------------------------------------------------*/
+
+static void restore_log_lines(const struct restore *r, const char *prefix, const char *text)
+{
+    for (struct text lines = text_of(text); lines.len > 0;) {
+        struct text line = text_cut(&lines, '\n');
+        diag_warn(r->broker->diag, DIAG_BROKER, "%s%.*s", prefix, TEXT_ARG(line));
+    }
+}
+
 static void restore_has_ranges(void *arg, const struct remote_restore_report *report)
 {
     struct restore *r = arg;
     struct broker *broker = r->broker;
     if (report->error != 0) {
+        restore_log_lines(r, "", report->lost);
         restore_give_up(r, restore_exit_code(report->error), text_of(report->message));
         return;
     }
-    for (struct text lines = text_of(report->warnings); lines.len > 0;) {
-        struct text line = text_cut(&lines, '\n');
-        diag_warn(broker->diag, DIAG_BROKER, "%.*s", TEXT_ARG(line));
+    if (r->n_written < r->n_owners) { /* the dry run */
+        restore_advance(r);
+        return;
     }
+    restore_log_lines(r, "the partition's records are given up: ", report->lost);
+    restore_log_lines(r, "", report->warnings);
     diag_info(broker->diag, DIAG_BROKER,
               "found the records in the bucket partitions=%zu newer_than_backup=%zu "
               "from_bundles=%zu damaged=%zu",
@@ -157,30 +191,81 @@ static void restore_has_ranges(void *arg, const struct remote_restore_report *re
                   "the newest record is younger than the backup age_s=%" PRId64,
                   max_i64(loop_wall_ms(broker->loop) - report->newest_ms, 0) / 1000);
     }
-    restore_ask(r);
+    restore_advance(r);
+}
+
+static void restore_find_ranges(struct restore *r)
+{
+    const struct remote_restore_options options = {
+        .new_cluster_id = restore_own_id(r),
+        .new_epoch = r->epoch,
+        .is_partial = r->broker->options->restore.is_partial,
+        .is_dry_run = r->n_written < r->n_owners,
+    };
+    remote_restore_free(r->ranges);
+    r->ranges = remote_restore_start(r->broker->loop, restore_bucket(r), r->backup.image, &options,
+                                     restore_has_ranges, r);
 }
 
 /* ---- taking over ------------------------------------------------------------------------------*/
 
-/* The owners come first, so that an old cluster that still runs stops deleting. */
-static void restore_write_owner(struct bucket_request *req, const struct bucket_result *result)
+static void restore_write_owners(struct restore *r);
+static void restore_confirm_owners(struct restore *r);
+
+static void restore_owner_written(struct bucket_request *req, const struct bucket_result *result)
 {
     struct restore *r = container_of(req, struct restore, request);
-    struct broker *broker = r->broker;
-    struct bucket *bucket = remote_storage_bucket(&broker->replicas);
-    const char *id = image_cluster_id(meta_image(broker->meta));
+    r->n_written++; /* a write that has failed may have been carried out */
     if (result->error != 0) {
         restore_give_up(r, restore_exit_code(result->error), text_of(result->message));
-    } else if (r->n_owners == 0) {
-        r->ranges = remote_restore_start(broker->loop, bucket, r->backup.image, id, r->epoch,
-                                         restore_has_ranges, r);
-    } else {
-        char *key = remote_owner_key(r->owners[--r->n_owners]), *line = mem_sprintf("%s\n", id);
-        struct slice data = { blob_adopt(line, strlen(line)), bytes_of(line, strlen(line)) };
-        bucket_put(bucket, req, key, data, restore_write_owner);
-        blob_unref(data.blob);
-        free(key);
+        return;
     }
+    restore_write_owners(r);
+}
+
+static void restore_write_owners(struct restore *r)
+{
+    if (r->n_written == r->n_owners) {
+        restore_advance(r);
+        return;
+    }
+    char *key = remote_owner_key(r->owners[r->n_written]);
+    char *line = mem_sprintf("%s\n", restore_own_id(r));
+    struct slice data = { blob_adopt(line, strlen(line)), bytes_of(line, strlen(line)) };
+    bucket_put(restore_bucket(r), &r->request, key, data, restore_owner_written);
+    blob_unref(data.blob);
+    free(key);
+}
+
+static void restore_owner_read(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct restore *r = container_of(req, struct restore, request);
+    struct bytes content = result->data.bytes;
+    struct text owner = text_trim(text_part((const char *)content.data, content.len));
+    if (result->error != 0) {
+        restore_give_up(r, restore_exit_code(result->error), text_of(result->message));
+    } else if (text_is(owner, restore_own_id(r))) {
+        r->n_confirmed++;
+        restore_confirm_owners(r);
+    } else {
+        diag_error(r->broker->diag, DIAG_BROKER,
+                   "cannot restore: cluster %.*s has taken over cluster %s meanwhile. To add this "
+                   "node to it, empty the node's directory, and start it with --join in place of "
+                   "--restore",
+                   TEXT_ARG(owner), r->owners[r->n_confirmed]);
+        broker_fail(r->broker, EXIT_CONFIG);
+    }
+}
+
+static void restore_confirm_owners(struct restore *r)
+{
+    if (r->n_confirmed == r->n_owners) {
+        restore_advance(r);
+        return;
+    }
+    char *key = remote_owner_key(r->owners[r->n_confirmed]);
+    bucket_get(restore_bucket(r), &r->request, key, 0, RESTORE_OWNER_MAX, restore_owner_read);
+    free(key);
 }
 
 static void restore_add_owner(struct restore *r, const char *id)
@@ -194,12 +279,12 @@ static void restore_add_owner(struct restore *r, const char *id)
     r->owners[r->n_owners++] = id;
 }
 
-static void restore_lead(struct restore *r)
+static void restore_list_owners(struct restore *r)
 {
     const struct image *backup = r->backup.image;
     size_t n_live = image_topic_count(backup), n = n_live + image_deleted_count(backup);
-    r->has_begun = true;
-    for (size_t i = 0; r->broker->options->restore.takes && i < n; i++) {
+    restore_add_owner(r, image_cluster_id(backup));
+    for (size_t i = 0; i < n; i++) {
         const struct image_topic *topic =
             i < n_live ? image_topic_at(backup, i) : image_deleted_at(backup, i - n_live);
         for (int32_t k = 0; k < topic->n_origins; k++) {
@@ -208,10 +293,49 @@ static void restore_lead(struct restore *r)
             }
         }
     }
-    if (r->broker->options->restore.takes) {
-        restore_add_owner(r, image_cluster_id(backup));
+    restore_advance(r);
+}
+
+/* ---- the controller's steps -------------------------------------------------------------------*/
+
+/* A copy may do without writes. */
+static void restore_probed(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct restore *r = container_of(req, struct restore, request);
+    if (result->error != 0 && r->broker->options->restore.takes) {
+        restore_give_up(r, restore_exit_code(result->error), text_of(result->message));
+    } else {
+        restore_advance(r);
     }
-    restore_write_owner(&r->request, &(struct bucket_result){ 0 });
+}
+
+static void restore_probe(struct restore *r)
+{
+    char *key = mem_sprintf("chronik-check-restore-%" PRId32, r->broker->node_id);
+    bucket_probe(restore_bucket(r), &r->request, key, restore_probed);
+    free(key);
+}
+
+static const struct {
+    void (*begin)(struct restore *r);
+    bool needs_take;
+} RESTORE_STEPS[] = {
+    { restore_probe, false }, /* finds the checksum, which Object Lock requires */
+    { restore_list_owners, true },
+    { restore_find_ranges, true },  /* a dry run: a refusal leaves the old cluster alone */
+    { restore_write_owners, true }, /* an old cluster that still runs stops */
+    { restore_find_ranges, false },
+    { restore_confirm_owners, true }, /* of two restores at once, the later one wins */
+    { restore_ask, false },
+};
+
+static void restore_advance(struct restore *r)
+{
+    check(r->n_steps < countof(RESTORE_STEPS));
+    while (RESTORE_STEPS[r->n_steps].needs_take && !r->broker->options->restore.takes) {
+        r->n_steps++;
+    }
+    RESTORE_STEPS[r->n_steps++].begin(r);
 }
 
 /* ---- on every node ----------------------------------------------------------------------------*/
@@ -229,9 +353,7 @@ static void restore_found(void *arg, const struct backup_result *result)
     } else {
         r->backup = result->backup;
         r->epoch = (int32_t)source_next_epoch(r->backup.image);
-        if (result->message != NULL) {
-            diag_warn(broker->diag, DIAG_BROKER, "%s", result->message);
-        }
+        source_warn(broker->options, result, broker->diag);
         source_describe(&r->backup, loop_wall_ms(broker->loop), &text);
         diag_info(broker->diag, DIAG_BROKER, "restoring %.*s", (int)text.len, (char *)text.data);
     }
@@ -261,8 +383,8 @@ static void restore_poll(struct timer *timer)
     bool waits =
         missing.len > 0 && loop_now_ns(broker->loop) - r->started_ns < RESTORE_VOTERS_S * NS_PER_S;
     buf_release(&missing);
-    if (!waits && !r->has_begun && r->backup.image != NULL && meta_is_controller(broker->meta)) {
-        restore_lead(r);
+    if (!waits && r->n_steps == 0 && r->backup.image != NULL && meta_is_controller(broker->meta)) {
+        restore_advance(r);
     }
 }
 

@@ -4,13 +4,16 @@
 
 #include "broker/internal.h"
 
+#include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
+#include <chronik/meta/defaults.h>
 
 #include <errno.h>
 #include <inttypes.h>
 
 enum {
     SOURCE_KEY_FILE_MAX = 64 << 10, /* bytes */
+    SOURCE_LINE_BYTES = 400,        /* of names in one message */
     /* The old cluster has elected fewer leaders of a partition since its backup. */
     SOURCE_EPOCHS_APART = 1 << 20,
 };
@@ -36,8 +39,11 @@ struct backup_search *source_search(const struct options *options, struct diag *
         return NULL;
     }
     /* The file has the key, or the old cluster's secret. */
-    struct text content = text_part((char *)file.data, file.len);
-    struct text given = text_trim(text_cut(&content, '\n'));
+    encoding_to_utf8(&file);
+    struct text content = text_part((char *)file.data, file.len), given = text_of("");
+    while (given.len == 0 && content.len > 0) {
+        given = text_visible(text_trim(text_cut(&content, '\n')));
+    }
     const struct text secrets[] = { given, text_of(options->secret),
                                     text_of(options->previous_secret), text_of("") };
     char derived[countof(secrets)][BACKUP_KEY_LEN + 1];
@@ -86,6 +92,11 @@ int64_t source_next_epoch(const struct image *backup)
 int source_check(const struct options *options, const struct backup_result *result, struct buf *why)
 {
     const struct backup *backup = &result->backup;
+    if (result->error == -ENXIO && text_starts_with(text_of(options->restore.url), "file:")) {
+        buf_printf(why, "there is no directory at %s: check the path, or mount its share",
+                   options->restore.url);
+        return EXIT_CONFIG;
+    }
     if (result->error != 0) {
         buf_printf(why, "%s", result->message);
         return result->error == -EAGAIN ? EXIT_UNAVAILABLE : EXIT_CONFIG;
@@ -112,13 +123,9 @@ void source_describe(const struct backup *backup, int64_t now_ms, struct buf *to
     size_t n_topics = 0, n_copied = 0, n_partitions = 0;
     for (size_t i = 0; i < image_topic_count(backup->image); i++) {
         const struct image_topic *topic = image_topic_at(backup->image, i);
-        bool is_copied = false;
-        for (int32_t k = 0; k < topic->n_partitions; k++) {
-            is_copied |= image_remote_is_on(topic->partitions[k].remote);
-        }
         if (!topic->internal) {
             n_topics++;
-            n_copied += is_copied;
+            n_copied += image_topic_is_copied(topic);
             n_partitions += (size_t)topic->n_partitions;
         }
     }
@@ -128,6 +135,53 @@ void source_describe(const struct backup *backup, int64_t now_ms, struct buf *to
                image_cluster_id(backup->image), max_i64(now_ms - backup->time_ms, 0) / 1000,
                n_topics, n_copied, n_partitions, backup->is_unsealed ? backup->n_users : 0,
                (size_t)acl_count(image_acl(backup->image)));
+}
+
+/* Logs and clears the names when they fill a line, and after the last topic. */
+static void source_warn_of(struct diag *diag, const char *what, struct buf *names, bool is_last)
+{
+    if (names->len > (is_last ? 0 : SOURCE_LINE_BYTES)) {
+        diag_warn(diag, DIAG_BROKER, "%s:%.*s", what, (int)names->len, (char *)names->data);
+        buf_clear(names);
+    }
+}
+
+void source_warn(const struct options *options, const struct backup_result *result,
+                 struct diag *diag)
+{
+    const struct image *backup = result->backup.image;
+    struct buf empty = { 0 }, pinned = { 0 };
+    if (result->message != NULL) {
+        diag_warn(diag, DIAG_BROKER, "%s", result->message);
+    }
+    if (!defaults_are_known(backup)) {
+        diag_warn(
+            diag, DIAG_BROKER,
+            "the backup lacks the defaults of the old settings file, so topics that had their "
+            "retention from there keep all records until you set one");
+    }
+    for (size_t i = 0, n = image_topic_count(backup); i < n; i++) {
+        const struct image_topic *topic = image_topic_at(backup, i);
+        struct config_change pins[DEFAULTS_COUNT];
+        struct arena arena = { 0 };
+        size_t n_pins = defaults_to_pin(backup, topic, &options->settings, &arena, pins);
+        for (size_t k = 0; k < n_pins; k++) {
+            buf_printf(&pinned, " %s (%.*s %.*s)", topic->name, TEXT_ARG(pins[k].name),
+                       TEXT_ARG(pins[k].value));
+        }
+        arena_release(&arena);
+        if (!topic->internal && !image_topic_is_copied(topic) &&
+            !config_set_is_tiered(&topic->configs)) {
+            buf_printf(&empty, " %s", topic->name);
+        }
+        source_warn_of(diag, "the bucket has no records of these topics, which come back empty",
+                       &empty, i + 1 == n);
+        source_warn_of(diag,
+                       "this node has other defaults, so these topics get settings of their own",
+                       &pinned, i + 1 == n);
+    }
+    buf_release(&empty);
+    buf_release(&pinned);
 }
 
 /* ---- before the first start -------------------------------------------------------------------*/
@@ -147,9 +201,7 @@ static void preview_found(void *arg, const struct backup_result *result)
     p->exit_code = source_check(p->options, result, &why);
     if (p->exit_code == 0) {
         source_describe(&result->backup, loop_wall_ms(p->loop), p->found);
-        if (result->message != NULL) {
-            diag_warn(p->diag, DIAG_BROKER, "%s", result->message);
-        }
+        source_warn(p->options, result, p->diag);
     } else if (p->options->n_voters > 1 && (result->error == -EEXIST || result->error == 0)) {
         /* The bucket looks like this, too, when the other nodes have finished without this one. */
         diag_warn(p->diag, DIAG_BROKER,

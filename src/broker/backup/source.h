@@ -20,4 +20,8 @@ int64_t source_next_epoch(const struct image *backup);
 /* Appends one line on what the backup has. */
 void source_describe(const struct backup *backup, int64_t now_ms, struct buf *to);
 
+/* Logs what will differ from the old cluster: empty topics, and settings. */
+void source_warn(const struct options *options, const struct backup_result *result,
+                 struct diag *diag);
+
 #endif

@@ -34,6 +34,7 @@ enum flag_kind {
     FLAG_RESTORE,
     FLAG_RESTORE_CLUSTER,
     FLAG_RESTORE_KEY,
+    FLAG_RESTORE_PARTIAL,
     FLAG_TAKE,
     FLAG_YES,
 };
@@ -68,6 +69,8 @@ static const struct flag FLAGS[] = {
       "of --restore: which one, if the bucket has several" },
     { "--restore-key", "FILE|none", FLAG_RESTORE_KEY, NULL, 0,
       "of --restore: what `chronikctl remote key` has printed there" },
+    { "--restore-partial", NULL, FLAG_RESTORE_PARTIAL, NULL, 0,
+      "of --restore: give up the partitions whose manifests are lost" },
     { "--take", NULL, FLAG_TAKE, NULL, 0,
       "of --restore: replace the old cluster, and delete its records when they expire" },
     { "--yes", NULL, FLAG_YES, NULL, 0, "of --restore: do not ask" },
@@ -216,6 +219,9 @@ static int take_flag(struct options *o, const struct flag *flag, const char *val
         return take_string(&o->restore.cluster_id, value);
     case FLAG_RESTORE_KEY:
         return take_string(&o->restore.key_file, value);
+    case FLAG_RESTORE_PARTIAL:
+        o->restore.is_partial = true;
+        return 0;
     case FLAG_TAKE:
         o->restore.takes = true;
         return 0;
@@ -290,6 +296,7 @@ static int read_all(struct options *o, const struct options_source *source)
     }
     const char *stray = o->restore.cluster_id != NULL ? "--restore-cluster"
                         : o->restore.key_file != NULL ? "--restore-key"
+                        : o->restore.is_partial       ? "--restore-partial"
                         : o->restore.takes            ? "--take"
                         : o->restore.is_confirmed     ? "--yes"
                                                       : NULL;

@@ -7,7 +7,7 @@
  * What can go wrong: a request fails although it was repeated, which ends the whole restore. */
 #include "restore.h"
 
-#include <chronik/meta/config.h>
+#include <chronik/meta/defaults.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -61,6 +61,8 @@ static void restore_report(struct remote_restore *restore)
     }
     buf_put_u8(&restore->message, '\0');
     buf_put_u8(&restore->warnings, '\0');
+    buf_put_u8(&restore->lost, '\0');
+    report->lost = (const char *)restore->lost.data;
     report->message = (const char *)restore->message.data;
     report->warnings = (const char *)restore->warnings.data;
     restore->done(restore->arg, report);
@@ -205,7 +207,8 @@ char *restore_key(const struct remote_restore *restore, const struct restore_par
 /* Returns true if the new cluster's id is one that the topic's objects have. */
 static bool restore_add_topic(struct remote_restore *restore, const struct image_topic *topic)
 {
-    struct config_layers layers = config_layers_of(restore->backup, -1, NULL);
+    struct config_layers layers =
+        config_layers_of(restore->backup, -1, defaults_of_backup(restore->backup));
     struct topic_config config;
     layers.topic = &topic->configs;
     topic_config_resolve(&layers, &config);
@@ -274,6 +277,27 @@ static void restore_begin_uploads(struct remote_restore *restore)
     restore->phase = RESTORE_UPLOADING;
 }
 
+static void restore_end_phase(struct remote_restore *restore)
+{
+    size_t n_lost = restore->report.n_lost;
+    if (n_lost > 0 && !restore->is_partial) {
+        restore_fail(restore, -EBADMSG,
+                     "%zu %s no usable manifest. Put the manifests back, or give up the records of "
+                     "these partitions: start once with --restore-partial",
+                     n_lost, n_lost == 1 ? "partition has" : "partitions have");
+        return;
+    }
+    if (restore->phase == RESTORE_MANIFESTS && restore->is_dry_run) {
+        restore->phase = RESTORE_ENDING;
+    } else if (restore->phase == RESTORE_UPLOADING && restore->n_collected < restore->n_bundles) {
+        restore->phase = RESTORE_COLLECTING;
+    } else {
+        restore->phase++;
+    }
+    restore->next = 0;
+    loop_defer(restore->loop, LOOP_NEXT, &restore->step);
+}
+
 static void restore_step(struct loop_task *task)
 {
     struct remote_restore *restore = container_of(task, struct remote_restore, step);
@@ -295,27 +319,27 @@ static void restore_step(struct loop_task *task)
         }
     }
     if (restore->n_jobs == 0 && restore->phase != RESTORE_ENDING) {
-        bool has_more =
-            restore->phase == RESTORE_UPLOADING && restore->n_collected < restore->n_bundles;
-        restore->phase = has_more ? RESTORE_COLLECTING : restore->phase + 1;
-        restore->next = 0;
-        loop_defer(restore->loop, LOOP_NEXT, task);
+        restore_end_phase(restore);
     }
 }
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
 struct remote_restore *remote_restore_start(struct loop *loop, struct bucket *bucket,
-                                            const struct image *backup, const char *new_cluster_id,
-                                            int32_t new_epoch, remote_restore_done *done, void *arg)
+                                            const struct image *backup,
+                                            const struct remote_restore_options *options,
+                                            remote_restore_done *done, void *arg)
 {
+    const char *new_cluster_id = options->new_cluster_id;
     struct remote_restore *restore = mem_zalloc(sizeof *restore);
     restore->loop = loop;
     restore->bucket = bucket;
     restore->backup = backup;
     restore->new_cluster_id = mem_strdup(new_cluster_id);
     restore->bundle_prefix = bundle_prefix(image_cluster_id(backup));
-    restore->new_epoch = new_epoch;
+    restore->new_epoch = options->new_epoch;
+    restore->is_partial = options->is_partial;
+    restore->is_dry_run = options->is_dry_run;
     restore->done = done;
     restore->arg = arg;
     restore->topics = mem_zalloc_array(image_topic_count(backup), sizeof *restore->topics);
@@ -359,6 +383,7 @@ void remote_restore_free(struct remote_restore *restore)
     loop_task_cancel(&restore->step);
     buf_release(&restore->message);
     buf_release(&restore->warnings);
+    buf_release(&restore->lost);
     free(restore->bundles);
     free(restore->partitions);
     free(restore->topics);

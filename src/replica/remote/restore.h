@@ -56,7 +56,6 @@ struct restore_bundle {
 struct restore_candidate {
     struct remote_name name;
     size_t len; /* bytes, at most */
-    bool is_listed;
 };
 
 struct restore_job;
@@ -104,6 +103,7 @@ struct remote_restore {
     const struct image *backup;
     char *new_cluster_id, *bundle_prefix;
     int32_t new_epoch;
+    bool is_partial, is_dry_run;
     remote_restore_done *done;
     void *arg;
 
@@ -130,7 +130,7 @@ struct remote_restore {
     uint64_t upload_from; /* chains with so much memory are uploaded in this phase */
 
     struct remote_restore_report report;
-    struct buf message, warnings;
+    struct buf message, warnings, lost;
 };
 
 /* restore.c. restore_job_new() needs an idle job. The requests take over `key`, and `object`. */

@@ -3,7 +3,7 @@
  * objects, so it is sound whether or not the metadata ever named it.
  *
  * What can go wrong: a manifest is damaged or missing, and an older one is taken. If none is left,
- * the partition is listed once more, since lists lag, and then the restore fails (rule T11). */
+ * the partition is listed once more, since lists lag, and then reported as lost (rule T11). */
 #include "internal.h"
 #include "restore.h"
 
@@ -55,6 +55,17 @@ static void restore_move_start(struct image_remote *range, int64_t start)
             .version = max_i64(range->version, 1), .start = start, .end = start, .last_epoch = -1
         };
     }
+}
+
+/* Reports that the partition has no usable manifest, and empties its range. */
+static void restore_lose(struct remote_restore *restore, struct restore_partition *p,
+                         struct text fault)
+{
+    restore->report.n_lost++;
+    buf_printf(&restore->lost,
+               "%.*s, and no other can take its place topic=%s partition=%" PRId32 "\n",
+               TEXT_ARG(fault), p->topic->name, p->index);
+    restore_move_start(&p->range, p->range.end);
 }
 
 /* The range is final but for the parts of bundles, which know later deletions of records. */
@@ -118,14 +129,8 @@ static void restore_try_next(struct restore_job *job)
     struct restore_partition *p = job->partition;
     if (job->n_candidates > 0) {
         const struct restore_candidate *newest = &job->candidates[job->n_candidates - 1];
-        struct remote_name named = remote_manifest_name(&p->range);
-        if (remote_name_equal(&newest->name, &named) && newest->is_listed && !p->range.on_hold &&
-            job->faults.len == 0) {
-            restore_settle(job);
-        } else {
-            restore_get(job, restore_key(job->restore, p, &newest->name), 0, newest->len,
-                        restore_got_manifest);
-        }
+        restore_get(job, restore_key(job->restore, p, &newest->name), 0, newest->len,
+                    restore_got_manifest);
     } else if (job->faults.len == 0) {
         restore_settle(job);
     } else if (!job->is_second_look) {
@@ -134,11 +139,9 @@ static void restore_try_next(struct restore_job *job)
         restore_look(job);
     } else {
         struct text faults = text_part((const char *)job->faults.data, job->faults.len);
-        struct text fault = text_cut(&faults, '\n');
-        restore_fail(job->restore, -EBADMSG,
-                     "%.*s, and no other can take its place: put back a sound copy topic=%s "
-                     "partition=%" PRId32,
-                     (int)fault.len, fault.data, p->topic->name, p->index);
+        restore_lose(job->restore, p, text_cut(&faults, '\n'));
+        buf_clear(&job->faults);
+        restore_settle(job);
     }
 }
 
@@ -167,11 +170,9 @@ static void restore_listed_manifests(struct restore_job *job, const struct bucke
             return;
         }
         size_t len = min_u64(object->size + 1, manifest_bytes_max(MANIFEST_SEGMENTS_MAX));
-        if (range->manifest > 0 && remote_name_equal(&name, &named)) {
-            job->candidates[0].is_listed = true;
-        } else if (range->manifest > 0 ? restore_compare_manifests(&name, &named) > 0
-                                       : name.base > range->version) {
-            restore_add_candidate(job, (struct restore_candidate){ name, len, true });
+        if (range->manifest > 0 ? restore_compare_manifests(&name, &named) > 0
+                                : name.base > range->version) {
+            restore_add_candidate(job, (struct restore_candidate){ name, len });
         }
     }
     if (restore_list_on(job, result)) {

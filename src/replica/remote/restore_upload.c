@@ -111,8 +111,8 @@ static void restore_got_base(struct restore_job *job, const struct bucket_result
         restore_get(job, mem_strdup(job->key), 0, job->len, restore_got_base);
     } else {
         restore_fail(job->restore, error == -ENOTSUP ? error : -EBADMSG,
-                     "the manifest %s %s: put back a sound copy topic=%s partition=%" PRId32,
-                     job->key, restore_fault(error), p->topic->name, p->index);
+                     "the manifest %s %s: put it back topic=%s partition=%" PRId32, job->key,
+                     restore_fault(error), p->topic->name, p->index);
     }
 }
 

@@ -227,7 +227,8 @@ static void restored(void *arg, const struct remote_restore_report *report)
 static int restore_as(struct fixture *f, const char *id, int32_t epoch)
 {
     remote_restore_free(f->restore);
-    f->restore = remote_restore_start(f->loop, f->bucket, f->image, id, epoch, restored, f);
+    const struct remote_restore_options options = { .new_cluster_id = id, .new_epoch = epoch };
+    f->restore = remote_restore_start(f->loop, f->bucket, f->image, &options, restored, f);
     loop_run(f->loop);
     return f->report->error;
 }
@@ -375,7 +376,7 @@ static void an_unreadable_manifest_is_never_empty(void **state)
     struct fixture *f = *state;
     damage_manifest(f, 1, 4);
     assert_int_equal(restore_as(f, "new", NEW_EPOCH), -EBADMSG);
-    assert_non_null(strstr(f->report->message, "/0/m-0000000000000004-00000001-00000000 is dam"));
+    assert_non_null(strstr(f->report->lost, "/0/m-0000000000000004-00000001-00000000 is dam"));
     put_manifest(f, 1, 2, 10);
     struct image_remote range = put_manifest(f, 1, 3, 20);
     assert_restores(f, 0, 20, 1);
@@ -386,7 +387,7 @@ static void an_unreadable_manifest_is_never_empty(void **state)
     range.version = range.manifest = 5;
     back_up(f, range);
     assert_int_equal(restore_as(f, "new", NEW_EPOCH), -EBADMSG);
-    assert_non_null(strstr(f->report->message, "m-0000000000000005-00000001-00000000 is missing"));
+    assert_non_null(strstr(f->report->lost, "m-0000000000000005-00000001-00000000 is missing"));
 }
 
 static void a_manifest_may_be_an_origins(void **state)
