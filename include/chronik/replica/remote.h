@@ -100,6 +100,10 @@ bool remote_prepare_copy(struct remote_partition *rp, struct log *copy);
 /* Call when `following.leader_start` has changed. Accepts NULL. */
 void remote_note_leader_start(struct remote_partition *rp);
 
+/* On the leader of a mounted partition, returns the cluster that has taken its source over;
+ * otherwise NULL. Accepts NULL. */
+const char *remote_mount_owner(const struct remote_partition *rp);
+
 /* On a leader, requests that log start offset. */
 void remote_move_start(struct remote_partition *rp, int64_t offset);
 

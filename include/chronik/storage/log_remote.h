@@ -45,6 +45,9 @@ void log_forget_remote_aborted(struct log *log);
 /* Like log_find(), from the local start on. */
 int log_find_local(struct log *log, struct log_find *find);
 
+/* Returns the offset up to which compaction has come; it has removed nothing from there on. */
+int64_t log_compacted_offset(const struct log *log);
+
 /* Returns a lower bound of the bytes from `offset` to the end. */
 uint64_t log_bytes_from(const struct log *log, int64_t offset);
 

@@ -197,7 +197,10 @@ struct manifest_load {
     struct manifest *partial;  /* while its leaves are on their way; else NULL */
     struct leaf_load *leaves;
     size_t n_missing;
-    int error; /* of the last attempt */
+    size_t lost_leaf; /* of `partial`: the last one that the range needs and the bucket lacks */
+    int leaf_error;   /* its error; 0: there is none */
+    struct manifest *incomplete; /* of the last attempt, if it had such a leaf; else NULL */
+    int error;                   /* of the last attempt */
     struct remote_backoff backoff;
     uint64_t used_ns;
 };
@@ -308,6 +311,10 @@ void manifest_load_set(struct manifest_load *load, struct manifest *manifest);
 /* Like manifest_load_get(), for the range's manifest. The range must not be empty. */
 const struct manifest *remote_manifest(struct remote_partition *rp);
 
+/* The same for readers, which can do with a manifest that lacks leaves: the entries of those name
+ * no readable segment. */
+const struct manifest *remote_readable_manifest(struct remote_partition *rp);
+
 /* Logs a line about the partition; such lines are limited. */
 void remote_complain(struct remote_partition *rp, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
@@ -390,6 +397,8 @@ struct mount {
     struct remote_name newest;
     struct bucket_request req;
     uint64_t due_ns;
+    unsigned n_idle; /* lists without a newer manifest */
+    char *owner;     /* the cluster that has taken the source over; NULL: none */
 };
 
 struct remote_leader {
@@ -403,8 +412,11 @@ struct remote_leader {
     struct list queue_link; /* in storage->upload_queue */
     bool may_flush;
     bool needs_rewrite;
-    bool is_rewriting;     /* the uploads begin at the log start, to replace all segments */
-    int64_t purged_before; /* log_purged_offset() when they did */
+    bool was_backup;          /* at some time since the last rewrite began */
+    bool is_rewriting;        /* the uploads begin at the log start, to replace all segments */
+    int64_t purged_before;    /* log_purged_offset() when they did */
+    int64_t compacted_before; /* log_compacted_offset() then */
+    uint64_t stale_ns; /* since when the bucket has records that compaction has removed; or 0 */
 
     /* The range has all records that were committed at `copied_ns`; it will have those of `mark_ns`
      * when it reaches `mark`. */
@@ -439,6 +451,10 @@ void upload_free(struct upload *upload);
 
 /* Frees the uploads that are still reading the log. */
 void uploads_stop_reading(struct remote_leader *leader);
+
+/* Returns true if the bucket may have records that compaction has removed, and a rewrite can remove
+ * them. Needs an attached log. */
+bool uploads_are_stale(const struct remote_leader *leader);
 
 /* Frees all uploads, and ends a rewrite. */
 void uploads_clear(struct remote_leader *leader);

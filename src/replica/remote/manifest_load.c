@@ -1,5 +1,11 @@
-/* Downloads a partition's manifest: the object itself, and then all of its leaves at once. */
+/* Downloads a partition's manifest: the object itself, and then all of its leaves at once.
+ *
+ * A leaf that is missing or damaged costs only its offsets. Below the range's start it does not
+ * matter. Above it, only readers get the manifest: the range is on hold, so no object is deleted,
+ * until the leaf is back or the start has passed it. */
 #include "internal.h"
+
+#include <inttypes.h>
 
 struct leaf_load {
     struct bucket_request req;
@@ -46,12 +52,22 @@ static void manifest_load_cancel(struct manifest_load *load)
     free(load->leaves);
     load->partial = NULL;
     load->leaves = NULL;
+    load->leaf_error = 0;
+}
+
+static void manifest_load_set_incomplete(struct manifest_load *load, struct manifest *manifest)
+{
+    load->rp->storage->manifest_bytes +=
+        manifest_memory(manifest) - manifest_memory(load->incomplete);
+    manifest_free(load->incomplete);
+    load->incomplete = manifest;
 }
 
 void manifest_load_set(struct manifest_load *load, struct manifest *manifest)
 {
     struct remote_storage *storage = load->rp->storage;
     manifest_load_cancel(load);
+    manifest_load_set_incomplete(load, NULL);
     storage->manifest_bytes += manifest_memory(manifest) - manifest_memory(load->manifest);
     manifest_free(load->manifest);
     *load = (struct manifest_load){ .rp = load->rp,
@@ -68,15 +84,46 @@ static void manifest_load_fail(struct manifest_load *load, struct remote_name na
     load->error = error;
     remote_back_off(rp->storage, &load->backoff);
     remote_wake(rp);
-    if (manifest_is_lost(load)) {
-        char *key = remote_key_of(rp, &name);
-        rp->storage->stats.missing++;
+    if (!manifest_is_lost(load)) {
+        return;
+    }
+    char *key = remote_key_of(rp, &name);
+    const char *fault = error == -ENOENT ? "is missing: check chronik.remote, or put it back"
+                                         : "is damaged: put back a sound copy";
+    rp->storage->stats.missing++;
+    if (error == -ENOTSUP) {
+        fault = "was written by a newer version: upgrade this node";
+    }
+    if (name.is_leaf && load == &rp->current) {
+        remote_complain(rp,
+                        "the leaf %s %s; or give up the records up to its end: chronikctl topic "
+                        "trim %s --before %" PRId32 "=%" PRId64 " --yes",
+                        key, fault, rp->partition->topic->name, rp->partition->index, name.end);
+    } else {
         remote_complain(rp, "the manifest %s %s; until then the partition's disks keep all records",
-                        key,
-                        error == -ENOENT    ? "is missing: check chronik.remote, or put it back"
-                        : error == -ENOTSUP ? "was written by a newer version: upgrade this node"
-                                            : "is damaged: put back a sound copy");
-        free(key);
+                        key, fault);
+    }
+    free(key);
+}
+
+/* Each entry of a lost leaf names the leaf itself, so a read of its offsets fails as that of a lost
+ * segment does. Searches by time cannot rule it out. */
+static void manifest_lose_leaf(struct manifest_load *load, size_t index, int error)
+{
+    struct remote_partition *rp = load->rp;
+    const struct manifest_leaf *leaf = &load->partial->leaves[index];
+    struct remote_segment *entries = load->partial->segments;
+    for (size_t i = 0; i < index; i++) {
+        entries += load->partial->leaves[i].n_segments;
+    }
+    for (uint32_t i = 0; i < leaf->n_segments; i++) {
+        entries[i] = (struct remote_segment){ .name = leaf->name,
+                                              .index_len = leaf->len,
+                                              .max_timestamp = loop_wall_ms(rp->storage->loop) };
+    }
+    if (leaf->name.end > rp->range.start && (load->leaf_error == 0 || index > load->lost_leaf)) {
+        load->lost_leaf = index;
+        load->leaf_error = error;
     }
 }
 
@@ -88,10 +135,20 @@ static void manifest_leaf_loaded(struct bucket_request *req, const struct bucket
     size_t index = (size_t)(leaf - load->leaves);
     int error = remote_count_result(load->rp, REMOTE_FETCH, result, result->data.bytes.len);
     error = error != 0 ? error : manifest_decode_leaf(manifest, index, result->data.bytes);
-    if (error != 0) {
+    if ((error == -ENOENT || error == -EBADMSG) && load == &load->rp->current) {
+        manifest_lose_leaf(load, index, error);
+    } else if (error != 0) {
         manifest_load_fail(load, manifest->leaves[index].name, error);
-    } else if (--load->n_missing == 0) {
-        load->partial = NULL;
+        return;
+    }
+    if (--load->n_missing > 0) {
+        return;
+    }
+    load->partial = NULL;
+    if (load->leaf_error != 0) {
+        manifest_load_set_incomplete(load, manifest);
+        manifest_load_fail(load, manifest->leaves[load->lost_leaf].name, load->leaf_error);
+    } else {
         manifest_load_set(load, manifest);
         remote_wake(load->rp);
     }
@@ -170,4 +227,10 @@ const struct manifest *remote_manifest(struct remote_partition *rp)
     struct remote_name name = remote_manifest_name(&rp->range);
     check(rp->range.manifest > 0);
     return manifest_load_get(&rp->current, &name, (size_t)rp->range.n_segments);
+}
+
+const struct manifest *remote_readable_manifest(struct remote_partition *rp)
+{
+    const struct manifest *manifest = remote_manifest(rp);
+    return manifest != NULL ? manifest : rp->current.incomplete;
 }

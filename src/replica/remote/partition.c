@@ -94,7 +94,7 @@ static void remote_drop_local(struct remote_partition *rp)
         limits.below = min_i64(limits.below, rp->leader->audit.check_from);
     }
     if (rp->leader != NULL && (rp->leader->audit.damaged >= 0 || rp->leader->repair != NULL ||
-                               rp->leader->is_rewriting)) {
+                               rp->leader->is_rewriting || uploads_are_stale(rp->leader))) {
         return;
     }
     if (!log_drop_local(rp->log, &limits) && store_is_short_of_space(log_store(rp->log))) {

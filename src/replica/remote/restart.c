@@ -167,7 +167,7 @@ void restart_step(struct remote_partition *rp)
     bool follows = p->role == PARTITION_FOLLOWER;
     struct bytes producers = follows ? buf_bytes(&restart->producers) : bytes_of(NULL, 0);
     if (!follows && rp->range.manifest > 0 && rp->mode != REMOTE_MOUNTED) {
-        const struct manifest *manifest = remote_manifest(rp);
+        const struct manifest *manifest = remote_readable_manifest(rp);
         if (manifest == NULL && rp->current.error != 0) {
             remote_complain(rp, "this replica lacks records that the bucket has, and waits for "
                                 "the bucket before it leads; remote.log.delete.on.disable=true "
@@ -223,8 +223,17 @@ static void lost_marker_write(struct remote_partition *rp, const struct producer
         struct aborted_txn txn = remote_index_aborted(index, i);
         marker.committed &= txn.producer_id != marker.producer_id || txn.last < rp->range.end;
     }
+    int64_t end = log_end(rp->log);
     if (partition_end_txn(rp->partition, &marker, &produce) == PRODUCE_WAITS) {
         partition_produce_cancel(rp->partition, &produce);
+    }
+    if (marker.committed && log_end(rp->log) > end) {
+        diag_warn(rp->storage->replicas->diag, DIAG_REPLICA,
+                  "the bucket ends inside a committed transaction, whose last records may be lost "
+                  "topic=%s partition=%" PRId32 " producer=%" PRId64 " from=%" PRId64
+                  " to=%" PRId64,
+                  rp->partition->topic->name, rp->partition->index, state->producer_id,
+                  state->txn_first_offset, rp->range.end - 1);
     }
 }
 
@@ -244,7 +253,7 @@ void restart_end_txns(struct remote_partition *rp)
         producers_each(log_producers(rp->log), lost_markers_add, &lost);
     }
     free(open);
-    const struct manifest *manifest = lost.n > 0 ? remote_manifest(rp) : NULL;
+    const struct manifest *manifest = lost.n > 0 ? remote_readable_manifest(rp) : NULL;
     if (manifest != NULL &&
         cache_index(rp, &manifest->segments[manifest->n_segments - 1], &block) == 0) {
         for (size_t i = 0; i < lost.n; i++) {

@@ -29,6 +29,9 @@ enum {
     SEGMENTS_A_FLUSH = 100,
     FLUSH_INTERVALS_MAX = 180,
     REWRITE_SEGMENTS = 500, /* small ones, for which a backup is written anew */
+    /* Bounds of the time for which a backup keeps what compaction has removed. */
+    STALE_INTERVALS_MIN = 6,
+    STALE_MS_MAX = 24 * 3600 * 1000,
 };
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
@@ -99,7 +102,7 @@ void uploads_clear(struct remote_leader *leader)
         upload_free(container_of(it, struct upload, link));
     }
     leader->is_rewriting = false;
-    leader->purged_before = 0;
+    leader->purged_before = leader->compacted_before = 0;
 }
 
 void uploads_stop_reading(struct remote_leader *leader)
@@ -374,6 +377,55 @@ int64_t remote_purge_limit(const struct remote_partition *rp)
                : INT64_MAX;
 }
 
+bool uploads_are_stale(const struct remote_leader *leader)
+{
+    const struct remote_partition *rp = leader->rp;
+    int64_t start = log_start_offset(rp->log);
+    if (rp->range.manifest == 0 || !remote_is_copied(rp) || log_local_start(rp->log) != start) {
+        return false;
+    }
+    if (rp->mode == REMOTE_TIERED && leader->was_backup) {
+        return true; /* a compaction that the change has interrupted leaves no offset */
+    }
+    if (log_compacted_offset(rp->log) <= max_i64(leader->compacted_before, start)) {
+        return false;
+    }
+    /* A new leader has only the sizes to go by. The log's is exact if all of it is copied, and
+     * else too high. */
+    uint64_t bytes = log_size(rp->log) - log_bytes_from(rp->log, rp->range.end);
+    if (rp->mode == REMOTE_TIERED) {
+        return (uint64_t)rp->range.bytes > bytes;
+    }
+    return rp->range.end < log_end(rp->log) || (uint64_t)rp->range.bytes != bytes;
+}
+
+/* Consumers are going to read a tier, so it cannot wait. */
+static bool uploads_are_overdue(const struct remote_leader *leader)
+{
+    const struct remote_partition *rp = leader->rp;
+    int64_t lag_ms = min_i64(rp->partition->topic->config.log.max_compaction_lag_ms, STALE_MS_MAX);
+    uint64_t age_ns = remote_now(rp->storage) - leader->stale_ns;
+    bool is_old =
+        age_ns >= ms_to_ns(lag_ms) && age_ns / STALE_INTERVALS_MIN >= rp->storage->config.flush_ns;
+    return leader->stale_ns != 0 && (is_old || rp->mode == REMOTE_TIERED);
+}
+
+/* A restored partition gets a manifest of its own at once, which mounts can find, and leaves in
+ * place of those that another cluster may delete. */
+static void uploads_leave_origins(struct remote_leader *leader)
+{
+    const struct manifest *manifest = leader->rp->current.manifest;
+    const struct image_topic *topic = remote_topic(leader->rp);
+    for (int32_t i = 0; manifest != NULL && i < topic->n_origins; i++) {
+        const struct image_origin *origin = &topic->origins[i];
+        for (size_t k = 0; !origin->is_owned && k < manifest->n_leaves; k++) {
+            leader->needs_leaves |= manifest->leaves[k].name.epoch < origin->below_epoch;
+        }
+        leader->needs_manifest |=
+            leader->needs_leaves || manifest->name.epoch < origin->below_epoch;
+    }
+}
+
 static bool uploads_need_rewrite(const struct remote_leader *leader)
 {
     const struct remote_partition *rp = leader->rp;
@@ -390,16 +442,21 @@ static bool uploads_need_rewrite(const struct remote_leader *leader)
     }
     uint64_t wanted =
         rp->mode == REMOTE_BACKUP ? 2 * log_size(rp->log) + segment_bytes : UINT64_MAX / 2;
-    return leader->needs_rewrite || (uint64_t)rp->range.bytes > wanted ||
+    return leader->needs_rewrite || uploads_are_overdue(leader) ||
+           (uint64_t)rp->range.bytes > wanted ||
            (uint64_t)rp->range.n_segments > wanted / segment_bytes + REWRITE_SEGMENTS;
 }
 
-void uploads_step(struct remote_leader *leader)
+static void uploads_plan_rewrite(struct remote_leader *leader)
 {
     struct remote_partition *rp = leader->rp;
-    struct remote_storage *storage = rp->storage;
     bool is_whole = log_local_start(rp->log) == log_start_offset(rp->log);
-    uploads_track_lag(leader);
+    leader->was_backup |= rp->mode == REMOTE_BACKUP;
+    if (!uploads_are_stale(leader)) {
+        leader->stale_ns = 0;
+    } else if (leader->stale_ns == 0 && !leader->is_rewriting) {
+        leader->stale_ns = remote_now(rp->storage);
+    }
     if (leader->commit.phase == COMMIT_IDLE && leader->is_rewriting &&
         (!is_whole || !remote_is_copied(rp))) {
         uploads_clear(leader);
@@ -412,7 +469,19 @@ void uploads_step(struct remote_leader *leader)
         leader->needs_rewrite = false;
         leader->is_rewriting = rp->range.manifest > 0;
         leader->purged_before = log_purged_offset(rp->log);
+        leader->compacted_before = log_compacted_offset(rp->log);
+        leader->stale_ns = 0;
+        leader->was_backup = rp->mode == REMOTE_BACKUP;
     }
+}
+
+void uploads_step(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct remote_storage *storage = rp->storage;
+    uploads_track_lag(leader);
+    uploads_leave_origins(leader);
+    uploads_plan_rewrite(leader);
     list_each (it, &leader->uploads) {
         upload_send(container_of(it, struct upload, link));
     }

@@ -15,6 +15,11 @@ void log_forget_remote_aborted(struct log *log)
     log_txns_of(log)->n_forgotten++;
 }
 
+int64_t log_compacted_offset(const struct log *log)
+{
+    return log->compacted;
+}
+
 uint64_t log_bytes_from(const struct log *log, int64_t offset)
 {
     uint32_t at = 0;
