@@ -210,6 +210,14 @@ groups:
       summary: "Topics have no second replica: a lost disk loses their records"
       description: "chronikctl status names them."
       runbook: docs/operate/troubleshooting.md#warnings-of-status
+  - alert: ChronikdSettingLost
+    for: 1h
+    labels: {severity: warning}
+    expr: "chronikd_health_warnings{job=\"chronikd\",check=\"defaults\"} > 0"
+    annotations:
+      summary: "The settings of {{$labels.instance}} lack a retention that the cluster had"
+      description: "chronikctl status names it."
+      runbook: docs/operate/troubleshooting.md#a-settings-file-is-lost
   - alert: ChronikdRemoteCopyLags
     for: 5m
     labels: {severity: warning}

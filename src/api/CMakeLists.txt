@@ -78,6 +78,7 @@ chronik_layer(api
     handlers/32122_repair_partition.c
     handlers/32123_describe_strays.c
     handlers/32124_alter_stray.c
+    handlers/32125_describe_remote.c
     handlers/acls.c
     handlers/alter.c
     handlers/group_heartbeat.c

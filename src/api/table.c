@@ -179,6 +179,7 @@ const struct api_entry api_table[] = {
       { RIGHTS(CLUSTER(DESCRIBE), TOPIC(DESCRIBE)), true },
       SHORT },
     { &wire_alter_stray, handle_alter_stray, API_PRIVATE, WHOLE(ALTER), SHORT },
+    { &wire_describe_remote, handle_describe_remote, API_PRIVATE, NEEDS(CLUSTER(DESCRIBE)), SHORT },
 };
 
 const unsigned api_table_count = countof(api_table);

@@ -36,6 +36,7 @@ chronik_layer(broker
     admin/health_disks.c
     admin/health_partitions.c
     admin/health_strays.c
+    admin/health_restore.c
     admin/scrape.c
     admin/state_dump.c
     backup/restore.c

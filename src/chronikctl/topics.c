@@ -26,6 +26,7 @@ static void topics_add(struct ctl *ctl, struct topics *topics,
     struct topic *topic = &topics->items[topics->n++];
     topic->name = arena_printf(&ctl->arena, "%.*s", TEXT_ARG(response->name)).data;
     topic->metadata = response;
+    topic->remote_size = -1;
     topic->stats = ctl_items(ctl, response->n_partitions, partition_stats);
     for (int32_t i = 0; i < response->n_partitions; i++) {
         topic->stats[i] = (struct partition_stats){ -1, -1, -1, -1 };
@@ -301,6 +302,21 @@ void topics_measure(struct ctl *ctl, const struct topics *topics)
         topics_read_offsets(topics, calls[i].end, offsetof(struct partition_stats, end));
         topics_read_sizes(topics, calls[i].disk);
     }
+}
+
+bool topics_measure_remote(struct ctl *ctl, const struct topics *topics)
+{
+    const struct client_call *call =
+        ctl_begin(ctl, &wire_describe_remote, 0, CLIENT_ANY, &describe_remote_request_default);
+    ctl_wait(ctl);
+    const struct describe_remote_response *response = call->error == 0 ? call->response : NULL;
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        struct topic *topic = topics_find(topics, response->topics[i].name);
+        if (topic != NULL) {
+            topic->remote_size = response->topics[i].size;
+        }
+    }
+    return response != NULL && response->has_bucket;
 }
 
 void topics_find_time(struct ctl *ctl, const struct topics *topics, int64_t time_ms)

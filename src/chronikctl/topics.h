@@ -14,6 +14,7 @@ struct topic {
     const char *name;
     struct metadata_response_topic *metadata;
     struct partition_stats *stats; /* of each partition */
+    int64_t remote_size; /* bytes in the bucket; -1: it is not copied, or that is unknown */
 };
 
 /* Sorted by name; a topic's partitions are sorted, too. */
@@ -35,6 +36,9 @@ struct topic *topics_find(const struct topics *topics, struct text name);
 
 /* Fills in the stats, with one request of each kind to each leader. */
 void topics_measure(struct ctl *ctl, const struct topics *topics);
+
+/* Fills in `remote_size`. Returns false if the cluster has no bucket, or does not tell. */
+bool topics_measure_remote(struct ctl *ctl, const struct topics *topics);
 
 /* Asks for the first record of each partition that is not older than that. */
 void topics_find_time(struct ctl *ctl, const struct topics *topics, int64_t time_ms);

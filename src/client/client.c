@@ -30,6 +30,7 @@ static const struct wire_api *const READS[] = {
     &wire_describe_log_dirs,
     &wire_describe_quorum,
     &wire_describe_strays,
+    &wire_describe_remote,
     &wire_describe_topic_partitions,
     &wire_describe_user_scram_credentials,
     &wire_fetch,

@@ -19,6 +19,17 @@ void run_remote_list(struct ctl *ctl)
     if (!topics_read(ctl, &topics)) {
         return;
     }
+    size_t n_uncopied = 0;
+    bool has_bucket = topics_measure_remote(ctl, &topics);
+    for (size_t i = 0; has_bucket && i < topics.n; i++) {
+        n_uncopied += topics.items[i].remote_size < 0 && !topics.items[i].metadata->is_internal;
+    }
+    if (n_uncopied > 0) {
+        ctl_note(ctl,
+                 "%zu %s no records in the bucket, and would be empty after a restore; "
+                 "`chronikctl topic list` shows which",
+                 n_uncopied, n_uncopied == 1 ? "topic has" : "topics have");
+    }
     tiers_keep_tiered(ctl, &topics);
     /* In this order no offset passes one that was read later. */
     int64_t **start = offsets_at(ctl, &topics, OFFSETS_EARLIEST, false);
@@ -42,5 +53,6 @@ void run_remote_list(struct ctl *ctl)
         output_number(&ctl->output, is_known ? remote : -1);
         output_number(&ctl->output, is_known ? all - remote : -1);
         output_number(&ctl->output, is_known ? held : -1);
+        output_number(&ctl->output, topics.items[i].remote_size);
     }
 }

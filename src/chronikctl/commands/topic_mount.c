@@ -29,14 +29,14 @@ static struct text mount_describe(struct ctl *ctl, const struct image *image,
 {
     char id[UUID_TEXT_LEN + 1];
     struct buf value = { 0 };
-    bool is_copied = false;
-    for (int32_t i = 0; topic != NULL && i < topic->n_partitions; i++) {
-        is_copied |= image_remote_is_on(topic->partitions[i].remote);
+    const char *fault = NULL;
+    if (topic == NULL) {
+        fault = "has no topic";
+    } else if (topic->is_mounted) {
+        fault = "has itself mounted the topic";
+    } else if (!image_topic_is_copied(topic)) {
+        fault = "does not copy to the bucket the topic";
     }
-    const char *fault = topic == NULL       ? "has no topic"
-                        : topic->is_mounted ? "has itself mounted the topic"
-                        : !is_copied        ? "does not copy to the bucket the topic"
-                                            : NULL;
     if (fault != NULL) {
         ctl_fail(ctl, CTL_FAILED, "cluster %s %s %s", image_cluster_id(image), fault,
                  ctl->args.names[1]);
@@ -54,17 +54,31 @@ static struct text mount_describe(struct ctl *ctl, const struct image *image,
     return text;
 }
 
+/* Finds a topic by its name, or by "id:" and the id in its keys: a mount knows only that. */
+static const struct image_topic *mount_find(const struct image *image, struct text name)
+{
+    struct text rest = name;
+    struct uuid id;
+    bool is_id = text_is(text_cut(&rest, ':'), "id") && uuid_parse(rest, &id);
+    for (size_t i = 0; is_id && i < image_topic_count(image); i++) {
+        if (uuid_equal(image_remote_id(image_topic_at(image, i)), &id)) {
+            return image_topic_at(image, i);
+        }
+    }
+    return image_topic(image, name);
+}
+
 static void mount_create(struct ctl *ctl, const struct image *image)
 {
     const struct args *args = &ctl->args;
-    const struct image_topic *topic = image_topic(image, text_of(args->names[1]));
+    const struct image_topic *topic = mount_find(image, text_of(args->names[1]));
     struct create_topics_request_config config = { text_of(MOUNT_CONFIG),
                                                    mount_describe(ctl, image, topic) };
     if (config.value.data == NULL) {
         return;
     }
     struct create_topics_request_topic asked = {
-        .name = text_of(args_has(args, FLAG_AS) ? args_value(args, FLAG_AS) : args->names[1]),
+        .name = text_of(args_has(args, FLAG_AS) ? args_value(args, FLAG_AS) : topic->name),
         .num_partitions = topic->n_partitions,
         .replication_factor = (int16_t)args_number(args, FLAG_REPLICAS, -1),
         .configs = &config,

@@ -34,6 +34,7 @@ void run_topic_list(struct ctl *ctl)
     }
     topic_filter(ctl, &topics);
     topics_measure(ctl, &topics);
+    topics_measure_remote(ctl, &topics);
     const struct text *cleanup = topics_setting(ctl, &topics, "cleanup.policy");
     for (size_t i = 0; i < topics.n; i++) {
         const struct topic *topic = &topics.items[i];
@@ -47,6 +48,7 @@ void run_topic_list(struct ctl *ctl)
         output_number(output, topic_size(topic));
         output_number(output, topic_records(topic));
         output_text(output, cleanup != NULL ? cleanup[i] : TEXT_NULL);
+        output_number(output, topic->remote_size);
     }
 }
 

@@ -170,6 +170,7 @@ static const struct access_case CASES[] = {
     { &wire_delete_share_group_offsets, 0, "delete group", G, NULL, 0 },
     { &wire_unregister_controller, 0, "alter cluster", C, NULL, 0 },
     { &wire_describe_connections, 0, "describe cluster", C, NULL, 0 },
+    { &wire_describe_remote, 0, "describe cluster", C, NULL, 0 },
     { &wire_describe_health, 0, "describe cluster", C, NULL, 0 },
     { &wire_repair_partition, 0, "alter cluster", C, NULL, 0 },
     { &wire_describe_strays, 0, "describe cluster", C, NULL, 0 },

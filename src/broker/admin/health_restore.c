@@ -1,0 +1,119 @@
+/* Health checks of what a lost settings file, a restore or a takeover leaves to the operator. */
+#include "health_report.h"
+
+#include "broker/internal.h"
+
+#include <chronik/meta/defaults.h>
+#include <chronik/replica/remote.h>
+#include <inttypes.h>
+
+enum { UNCOPIED_NAMED_MAX = 10 };
+
+void defaults_check_health(struct health_report *report)
+{
+    const struct config_layers layers = api_config(&report->broker->api);
+    struct default_in_effect defaults[DEFAULTS_COUNT];
+    int32_t id = report->broker->node_id;
+    for (size_t i = 0, n = defaults_in_effect(&layers, defaults); i < n; i++) {
+        const char *name = defaults[i].def->name, *value = defaults[i].value;
+        struct text remedy = arena_printf(
+            report->arena, "keep it: chronikctl config alter %s=%s --yes", name, value);
+        if (defaults[i].def->update == CONFIG_STATIC) {
+            remedy = arena_printf(report->arena,
+                                  "put %s=%s into the settings of node %" PRId32
+                                  ", then restart the node",
+                                  name, value, id);
+        }
+        health_note(report,
+                    arena_printf(report->arena,
+                                 "the settings of node %" PRId32 " lack %s; %s stays in effect in "
+                                 "place of the default, %s",
+                                 id, name, value, defaults[i].built_in),
+                    remedy);
+    }
+}
+
+/* Returns true if the topic is not copied, and the operator has not asked for that. */
+static bool restorable_lacks(const struct image_topic *topic, struct config_layers layers,
+                             struct arena *arena)
+{
+    struct config_description backup, policy;
+    if (topic->internal || config_set_is_tiered(&topic->configs) || image_topic_is_copied(topic)) {
+        return false;
+    }
+    layers.topic = &topic->configs;
+    config_describe(config_topic_setting(TOPIC_SETTING_CHRONIK_REMOTE_BACKUP_ENABLE), &layers,
+                    arena, &backup);
+    config_describe(config_topic_setting(TOPIC_SETTING_CLEANUP_POLICY), &layers, arena, &policy);
+    return text_is(backup.value, "true") && !config_list_has(policy.value, "compact");
+}
+
+void restorable_check_health(struct health_report *report)
+{
+    const struct config_layers layers = api_config(&report->broker->api);
+    struct arena scratch = { 0 };
+    const char *names = "";
+    size_t n = 0, n_named = 0;
+    if (!remote_storage_may_write(&report->broker->replicas)) {
+        return;
+    }
+    for (size_t i = 0; i < image_topic_count(report->image); i++) {
+        const struct image_topic *topic = image_topic_at(report->image, i);
+        if (restorable_lacks(topic, layers, &scratch) && n++ < UNCOPIED_NAMED_MAX &&
+            health_may_name(report, topic->name)) {
+            names = arena_printf(report->arena, "%s %s", names, topic->name).data;
+            n_named++;
+        }
+    }
+    arena_release(&scratch);
+    if (n == 0) {
+        return;
+    }
+    struct text message = arena_printf(
+        report->arena, "%zu %s no records in the bucket, and would be empty after a restore", n,
+        n == 1 ? "topic has" : "topics have");
+    if (n_named == 0) {
+        health_note(report, message, text_of("set remote.storage.enable=true for them"));
+        return;
+    }
+    health_note(
+        report,
+        arena_printf(report->arena, "%s:%s%s", message.data, names, n > n_named ? " …" : ""),
+        arena_printf(report->arena,
+                     "copy them: chronikctl topic alter%s remote.storage.enable=true --yes",
+                     names));
+}
+
+void mounts_check_health(struct health_report *report)
+{
+    struct broker *broker = report->broker;
+    char id[UUID_TEXT_LEN + 1];
+    for (size_t i = 0; i < image_topic_count(report->image); i++) {
+        const struct image_topic *topic = image_topic_at(report->image, i);
+        const struct partition *first =
+            topic->is_mounted ? replicas_partition(&broker->replicas, &topic->id, 0) : NULL;
+        const char *owner = first != NULL ? remote_mount_owner(first->remote) : NULL;
+        if (owner == NULL) {
+            continue;
+        }
+        if (!health_may_name(report, topic->name)) {
+            health_fault(report, text_of("the source of a mounted topic was taken over"),
+                         text_of("delete the topic, and mount it again"));
+            continue;
+        }
+        struct buf word = { 0 };
+        text_put_shell(text_of(owner), &word);
+        health_fault(report,
+                     arena_printf(report->arena,
+                                  "cluster %s has taken over the source of the mounted topic %s",
+                                  owner, topic->name),
+                     arena_printf(report->arena,
+                                  "mount it again, without its committed offsets: chronikctl topic "
+                                  "delete %s --yes; chronikctl topic mount %.*s id:%s --as %s "
+                                  "--cluster-id=%.*s",
+                                  topic->name, TEXT_ARG(broker_bucket_url(broker)),
+                                  uuid_format(image_remote_id(topic), id), topic->name,
+                                  (int)word.len, (char *)word.data));
+        buf_release(&word);
+    }
+}
