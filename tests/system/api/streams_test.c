@@ -371,6 +371,17 @@ static void a_warmup_with_nothing_to_restore_ends(void **state)
                                                                INT64_MAX };
     b.in.task_end_offsets = &end;
     b.in.n_task_end_offsets = 1;
+
+    /* Another changelog of the task is restored for more than twice the idle time. */
+    struct streams_group_heartbeat_request_task_offset position = end;
+    b.in.task_offsets = &position;
+    b.in.n_task_offsets = 1;
+    for (position.offset = 100000; position.offset <= 1200000; position.offset += 100000) {
+        sleep_ms(100);
+        beat(&b);
+        beat(&a);
+        assert_int_equal(N_TASKS(&a, active), 3);
+    }
     while (N_TASKS(&b, warmup) > 0) {
         settle(&a, &b);
     }

@@ -193,20 +193,25 @@ struct streams_update {
 };
 
 /* A client learns the end of a changelog only from records that it fetches, so the end is unknown
- * for good where there is nothing to restore. A warm-up task that has fetched nothing for a while
- * has caught up, unless it is paused because an active task restores. */
+ * for good where there is nothing to restore. One such changelog makes the end of its whole task
+ * unknown. So such a warm-up task has caught up when its position has not moved for a while, unless
+ * it is paused because an active task restores. */
 static void streams_close_idle_warmups(struct streams_member *member, struct streams_update *update)
 {
     const struct tasks *tasks = &member->position.assigned;
     uint64_t now_ns = loop_now_ns(update->group->groups->log->loop);
-    bool is_idle = false, is_paused = false;
+    bool is_idle = false, is_paused = false, has_moved = false;
     for (size_t i = 0; i < tasks->n; i++) {
-        const struct task_offset *end = task_offsets_find(&update->end_offsets, &tasks->at[i]);
-        is_paused |= end != NULL && tasks->at[i].role == TASK_ACTIVE;
-        is_idle |=
-            end != NULL && tasks->at[i].role == TASK_WARMUP && end->offset == TASK_OFFSET_UNKNOWN;
+        const struct task *task = &tasks->at[i];
+        const struct task_offset *end = task_offsets_find(&update->end_offsets, task);
+        is_paused |= end != NULL && task->role == TASK_ACTIVE;
+        if (end != NULL && task->role == TASK_WARMUP && end->offset == TASK_OFFSET_UNKNOWN) {
+            is_idle = true;
+            has_moved |= task_offsets_get(&update->offsets, task) !=
+                         task_offsets_get(&member->offsets, task);
+        }
     }
-    if (!is_idle || is_paused) {
+    if (!is_idle || is_paused || has_moved) {
         member->idle_since_ns = 0;
         return;
     }
