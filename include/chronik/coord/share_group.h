@@ -48,6 +48,10 @@ struct share_offset {
 struct share_offset *share_group_offsets(const struct groups *groups, struct text group_id,
                                          struct arena *arena, size_t *ret_n);
 
+/* A leader has found no state of the partition. If the group lists it as initialised, those of its
+ * topic that have none start again at offset 0. Does nothing while another change is under way. */
+void share_group_repair(struct groups *groups, const struct share_key *key);
+
 /* One operation of the persister on many partitions of a group, a bounded number at a time. After
  * the first timeout the partitions that were not begun fail, too. Embedded by the caller, which
  * zeroes it and sets the first group of fields. */

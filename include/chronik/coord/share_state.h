@@ -43,6 +43,10 @@ struct state_batch {
     int16_t count;
 };
 
+/* The state epoch of a state that replaces a lost one. It is below every group epoch, so that an
+ * INITIALIZE with it leaves any state alone. */
+enum { SHARE_EPOCH_OF_REPAIR = 0 };
+
 struct share_state {
     int32_t state_epoch, leader_epoch;
     int64_t start_offset; /* -1: by share.auto.offset.reset; in a WRITE: as before */

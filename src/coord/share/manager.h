@@ -81,6 +81,7 @@ struct share_partition {
     struct timer pause;     /* after a failure: nothing is loaded, read or written until it fires */
     enum kafka_error error; /* for fetches during the pause */
 
+    struct coord_call report; /* to the group's coordinator: there is no state */
     struct share_state_call call;
     struct list uncommitted, committing; /* struct share_result: of the next write, of this one */
     struct list waiters;                 /* struct share_entry: wait for records, in order */

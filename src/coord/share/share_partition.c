@@ -10,6 +10,7 @@
 #include "manager.h"
 
 #include <chronik/base/states.h>
+#include <chronik/coord/question.h> /* generated from src/coord/schema/question.api */
 #include <chronik/meta/features.h>
 #include <errno.h>
 
@@ -287,10 +288,33 @@ static void share_partition_find_start(struct share_partition *sp)
     }
 }
 
+static void share_partition_reported(struct coord_call *call, const void *answer)
+{
+    (void)call, (void)answer;
+}
+
+/* Only the group's coordinator knows whether the partition should have a state. */
+static void share_partition_report_missing(struct share_partition *sp)
+{
+    struct coord *coord = sp->manager->coord;
+    int32_t node = coord_leader_of(coord, COORD_GROUPS, sp->key.group_id);
+    const struct share_notify_request notice = { .group = sp->key.group_id,
+                                                 .topic_id = sp->key.topic_id,
+                                                 .partition = sp->key.partition,
+                                                 .is_missing = true };
+    if (node >= 0 && list_empty(&sp->report.link)) {
+        sp->report.done = share_partition_reported;
+        coord_call(&coord->calls, &sp->report, node, &coord_share_notify, &notice);
+    }
+}
+
 static void share_partition_loaded(struct share_state_call *call, enum kafka_error error,
                                    const struct share_state *state)
 {
     struct share_partition *sp = container_of(call, struct share_partition, call);
+    if (error == KAFKA_INVALID_REQUEST) {
+        share_partition_report_missing(sp);
+    }
     if (error != KAFKA_NONE) {
         share_partition_refused(sp, error);
         return;
@@ -396,6 +420,7 @@ struct share_partition *share_partition_new(struct share_manager *manager,
     timer_init(&sp->pause, manager->loop, share_partition_resume);
     loop_task_init(&sp->advance, share_partition_advance);
     list_init(&sp->ahead.link);
+    list_init(&sp->report.link);
     list_init(&sp->uncommitted);
     list_init(&sp->committing);
     list_init(&sp->waiters);
@@ -411,6 +436,7 @@ void share_partition_free(struct share_partition *sp)
     map_remove(&sp->manager->partitions, &sp->node);
     account_refund(&sp->memory, sp->memory.bytes);
     timer_cancel(&sp->pause);
+    coord_call_cancel(&sp->report);
     loop_task_cancel(&sp->advance);
     free(sp);
 }

@@ -8,6 +8,7 @@
 
 #include <chronik/coord/coord.h>
 #include <chronik/coord/question.h> /* generated from src/coord/schema/question.api */
+#include <chronik/coord/share_group.h>
 #include <chronik/meta/features.h>
 
 enum { RETRY_MIN_MS = 5, RETRY_MAX_MS = 100 };
@@ -102,9 +103,10 @@ static void persist_answered(struct coord_call *call, const void *answer)
                                       .n_completed = out->completed,
                                       .end_offset = -1 };
     p->is_committed = out->error == KAFKA_NONE;
+    bool replaces = op == SHARE_INITIALIZE && p->request.state_epoch != SHARE_EPOCH_OF_REPAIR;
     /* A DELETE that finds nothing may be the retry of one that has deleted the state. */
     if (p->is_committed &&
-        (op == SHARE_DELETE || (out->existed && op != SHARE_READ && op != SHARE_WRITE))) {
+        (op == SHARE_DELETE || (out->existed && (replaces || op == SHARE_DESCRIBE)))) {
         persist_send(p);
         return;
     }
@@ -297,7 +299,7 @@ static enum kafka_error persist_decide(struct share_coordinator *coordinator,
     return error;
 }
 
-static void persist_answer_as_leader(struct coord *coord, struct coord_asked *asked)
+static void persist_answer_notice(struct coord *coord, struct coord_asked *asked)
 {
     const struct share_notify_request *in = asked->question;
     const struct share_key key = { in->group, in->topic_id, in->partition };
@@ -309,13 +311,20 @@ static void persist_answer_as_leader(struct coord *coord, struct coord_asked *as
     if (in->invalidate && coord->persister.invalidated != NULL) {
         coord->persister.invalidated(coord->persister.arg, &key);
     }
+    if (in->is_missing) {
+        enum kafka_error error;
+        struct groups *groups = coord_state_if_sure(coord, COORD_GROUPS, in->group, &error);
+        if (groups != NULL) {
+            share_group_repair(groups, &key);
+        }
+    }
     coord_answer(asked, &response);
 }
 
 void share_persister_answer(struct coord *coord, struct coord_asked *asked)
 {
     if (asked->api == &coord_share_notify) {
-        persist_answer_as_leader(coord, asked);
+        persist_answer_notice(coord, asked);
         return;
     }
     const struct share_persist_request *in = asked->question;

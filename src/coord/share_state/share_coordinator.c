@@ -317,6 +317,12 @@ static enum kafka_error share_append_update(struct share_coordinator *c, struct 
     return error;
 }
 
+static const char *share_topic_name(const struct share_coordinator *c, const struct share_key *key)
+{
+    const struct image_topic *topic = image_topic_by_id(coord_image(c->log), &key->topic_id);
+    return topic != NULL ? topic->name : "";
+}
+
 /* The same epoch again is a repeated call: the state may be in use by now. */
 static enum kafka_error share_initialize(struct share_coordinator *c, const struct share_key *key,
                                          const struct share_entry *entry,
@@ -334,7 +340,15 @@ static enum kafka_error share_initialize(struct share_coordinator *c, const stru
         const struct account_refusal refusal = { .name = key->group_id };
         return coord_refuse(c->log, ACCOUNT_GROUPS, &refusal);
     }
-    return share_append_snapshot(c, key, entry, &fresh);
+    enum kafka_error error = share_append_snapshot(c, key, entry, &fresh);
+    if (error == KAFKA_NONE && state->state_epoch == SHARE_EPOCH_OF_REPAIR) {
+        diag_warn(
+            c->log->diag, DIAG_COORD,
+            "the state of a share partition was lost: its records are delivered again from "
+            "the log start; chronikctl group seek skips them group=%.*s topic=%s partition=%d",
+            TEXT_ARG(text_head(key->group_id, 200)), share_topic_name(c, key), (int)key->partition);
+    }
+    return error;
 }
 
 enum kafka_error share_coordinator_decide(struct share_coordinator *c, enum share_op op,

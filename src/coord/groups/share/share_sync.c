@@ -404,6 +404,41 @@ void share_admin_start(struct groups *groups, struct share_admin *admin)
     }
 }
 
+/* The results do not matter: a leader repeats its report while the state is missing. */
+static void share_sync_repaired(struct share_fanout *fanout)
+{
+    share_sync_end(container_of(fanout, struct share_group, sync.fanout), KAFKA_NONE, true);
+}
+
+void share_group_repair(struct groups *groups, const struct share_key *key)
+{
+    struct share_group *group = share_group_find(groups, key->group_id);
+    if (group == NULL || group->sync.phase != SYNC_IDLE || share_sync_has_admin(&group->sync)) {
+        return;
+    }
+    struct share_sync *sync = &group->sync;
+    const struct share_topic *topic = share_topics_find(&group->topics, &key->topic_id);
+    if (topic == NULL || key->partition < 0 || key->partition >= topic->n_partitions ||
+        topic->status[key->partition] != SHARE_INITIALIZED) {
+        return;
+    }
+    sync->fanout = (struct share_fanout){
+        .group_id = group->base->id,
+        .op = SHARE_INITIALIZE,
+        .state_epoch = SHARE_EPOCH_OF_REPAIR,
+        .offsets = arena_alloc_array(&sync->edit.arena, (size_t)topic->n_partitions,
+                                     sizeof *sync->fanout.offsets),
+        .done = share_sync_repaired,
+    };
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        if (topic->status[i] == SHARE_INITIALIZED) {
+            share_sync_add(&sync->fanout, topic, i, 0);
+        }
+    }
+    sync->phase = SYNC_CALLING;
+    share_sync_call(&sync->wait, KAFKA_NONE);
+}
+
 void share_sync_init(struct share_group *group)
 {
     struct share_sync *sync = &group->sync;
