@@ -54,11 +54,19 @@ struct share_state {
     const struct state_batch *batches;
     size_t n_batches;
     int64_t end_offset; /* of the partition, from a DESCRIBE; -1: unknown */
+
+    /* Of a READ, optional: the state's leader epoch as a DESCRIBE has returned it, and the offset
+     * at which that epoch ends in the reader's log. */
+    struct share_epoch_end {
+        bool is_known;
+        int32_t epoch;
+        int64_t offset;
+    } previous;
 };
 
 enum share_op {
-    /* Takes the leader epoch, which fences older leaders. Returns the state; its batches are
-     * sorted, disjoint, and not below the start. */
+    /* Takes the leader epoch, which fences older leaders, and drops what the state has from the end
+     * of the previous epoch on. Returns the state; its batches are sorted, disjoint, and not below the start. */
     SHARE_READ,
     /* Takes both epochs as of the READ, and merges start, count and batches (in any order) into the
      * state. The start never goes back. */
@@ -77,7 +85,8 @@ struct share_state_call {
      *
      *   NONE                        committed
      *   FENCED_LEADER_EPOCH         a newer leader has read the state
-     *   FENCED_STATE_EPOCH          the state was replaced or deleted since the READ
+     *   FENCED_STATE_EPOCH          the state was replaced or deleted since the READ; of a READ:
+     *                               `previous` is outdated
      *   INVALID_REQUEST             READ: the group has not initialised the partition
      *   UNKNOWN_TOPIC_OR_PARTITION  the topic was deleted
      *   COORDINATOR_NOT_AVAILABLE   no answer within share.coordinator.write.timeout.ms, or the

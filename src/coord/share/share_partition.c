@@ -324,6 +324,15 @@ static void share_partition_loaded(struct share_state_call *call, enum kafka_err
         share_partition_find_start(sp);
         return;
     }
+    const struct log *log = share_partition_log(sp);
+    if (log != NULL && state->start_offset > log_end(log)) {
+        diag_warn(sp->manager->coord->diag, DIAG_COORD,
+                  "a share group starts beyond the end of the log, and skips the records up to "
+                  "there; chronikctl group seek moves it group=%.*s topic=%s partition=%d "
+                  "start_offset=%lld end_offset=%lld",
+                  TEXT_ARG(text_head(sp->key.group_id, 200)), sp->watch.partition->topic->name,
+                  (int)sp->key.partition, (long long)state->start_offset, (long long)log_end(log));
+    }
     struct runs stored = { 0 };
     for (size_t i = 0; i < state->n_batches; i++) {
         const struct state_batch *b = &state->batches[i];
@@ -339,6 +348,32 @@ static void share_partition_loaded(struct share_state_call *call, enum kafka_err
     share_partition_changed(sp);
 }
 
+/* Reads the state, with the offset at which this log diverges from that of the last reader. The log
+ * of a mounted topic has the epochs of another cluster. */
+static void share_partition_described(struct share_state_call *call, enum kafka_error error,
+                                      const struct share_state *state)
+{
+    struct share_partition *sp = container_of(call, struct share_partition, call);
+    const struct log *log = share_partition_log(sp);
+    if (error != KAFKA_NONE || log == NULL) {
+        share_partition_refused(sp, error);
+        return;
+    }
+    int32_t epoch;
+    int64_t end = -1;
+    if (!sp->watch.partition->topic->is_mounted) {
+        log_epoch_end(log, state->leader_epoch, &epoch, &end);
+    }
+    const struct share_state read = {
+        .leader_epoch = sp->leader_epoch,
+        .previous = { .is_known = true,
+                      .epoch = state->leader_epoch,
+                      .offset = end >= 0 ? end : INT64_MAX },
+    };
+    sp->call.done = share_partition_loaded;
+    share_state_call(&sp->manager->coord->persister, &sp->call, SHARE_READ, &sp->key, &read);
+}
+
 void share_partition_load(struct share_partition *sp, struct partition *p)
 {
     if (sp->phase != SHARE_UNLOADED || timer_is_set(&sp->pause)) {
@@ -347,9 +382,8 @@ void share_partition_load(struct share_partition *sp, struct partition *p)
     state_move(SHARE_PHASES, &sp->phase, SHARE_LOADING);
     partition_watch_start(p, &sp->watch);
     sp->leader_epoch = p->leader_epoch;
-    sp->call.done = share_partition_loaded;
-    share_state_call(&sp->manager->coord->persister, &sp->call, SHARE_READ, &sp->key,
-                     &(const struct share_state){ .leader_epoch = p->leader_epoch });
+    sp->call.done = share_partition_described;
+    share_state_call(&sp->manager->coord->persister, &sp->call, SHARE_DESCRIBE, &sp->key, NULL);
 }
 
 void share_partition_unload(struct share_partition *sp, enum kafka_error error)

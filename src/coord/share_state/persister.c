@@ -221,6 +221,8 @@ void share_state_call(struct share_persister *persister, struct share_state_call
         .completed = state->n_completed,
         .batches = p->batches,
         .n_batches = (int32_t)state->n_batches,
+        .previous_epoch = state->previous.is_known ? state->previous.epoch : -1,
+        .previous_end = state->previous.is_known ? state->previous.offset : -1,
     };
     p->persister = persister;
     p->caller = call;
@@ -278,6 +280,7 @@ static enum kafka_error persist_decide(struct share_coordinator *coordinator,
         .n_completed = in->completed,
         .batches = STATE_BATCHES_COPY(arena, in->batches, in->n_batches),
         .n_batches = (size_t)in->n_batches,
+        .previous = { in->previous_end >= 0, in->previous_epoch, in->previous_end },
     };
     if (in->op != SHARE_DELETE &&
         (topic == NULL || in->partition < 0 || in->partition >= topic->n_partitions)) {

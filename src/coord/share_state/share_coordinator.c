@@ -42,7 +42,7 @@ struct share_coordinator {
     struct coord_log *log;
     struct map entries; /* struct share_entry, in the order of their snapshots */
     uint64_t seed;
-    struct arena scratch; /* of apply: reset with each record */
+    struct arena scratch; /* reset with each record */
     struct account_owner memory;
     int64_t start, end; /* of the log */
 
@@ -130,31 +130,38 @@ static void share_entry_merge(struct share_coordinator *c, struct share_entry *e
     state->n_batches = n;
 }
 
+/* Drops what the state and its batches have from `limit` on. Returns false if that is nothing. */
+static bool share_state_cut(struct share_state *state, struct state_batch *batches, int64_t limit)
+{
+    if (state->start_offset <= limit &&
+        (state->n_batches == 0 || batches[state->n_batches - 1].last < limit)) {
+        return false;
+    }
+    while (state->n_batches > 0 && batches[state->n_batches - 1].first >= limit) {
+        state->n_batches--;
+    }
+    if (state->n_batches > 0) {
+        struct state_batch *last = &batches[state->n_batches - 1];
+        last->last = min_i64(last->last, limit - 1);
+    }
+    state->start_offset = min_i64(state->start_offset, limit);
+    state->n_completed = state->n_batches == 0 ? 0 : -1;
+    return true;
+}
+
 /* Forgets the records that a restore has lost. The next sweep writes a snapshot of the result,
  * since the next restore no longer knows where this one ended. */
 static void share_entry_cut(struct share_coordinator *c, struct share_entry *entry, int64_t offset)
 {
-    struct share_state *state = &entry->state;
     if (offset >= c->log->restored_end) {
         return;
     }
     int64_t limit = coord_offset_limit(c->log, offset,
                                        image_topic_by_id(coord_image(c->log), &entry->key.topic_id),
                                        entry->key.partition);
-    if (state->start_offset <= limit &&
-        (state->n_batches == 0 || entry->batches[state->n_batches - 1].last < limit)) {
-        return;
+    if (share_state_cut(&entry->state, entry->batches, limit)) {
+        entry->is_cut = c->has_cut = true;
     }
-    while (state->n_batches > 0 && entry->batches[state->n_batches - 1].first >= limit) {
-        state->n_batches--;
-    }
-    if (state->n_batches > 0) {
-        struct state_batch *last = &entry->batches[state->n_batches - 1];
-        last->last = min_i64(last->last, limit - 1);
-    }
-    state->start_offset = min_i64(state->start_offset, limit);
-    state->n_completed = state->n_batches == 0 ? 0 : -1;
-    entry->is_cut = c->has_cut = true;
 }
 
 static void share_apply_snapshot(struct share_coordinator *c, const struct share_key *key,
@@ -351,6 +358,40 @@ static enum kafka_error share_initialize(struct share_coordinator *c, const stru
     return error;
 }
 
+/* Records a new leader epoch. From the end of the previous one on, the state describes records that
+ * the log has lost. One record has both changes, since the new epoch would hide the loss. */
+static enum kafka_error share_change_leader(struct share_coordinator *c, struct share_entry *entry,
+                                            const struct share_state *read)
+{
+    const struct share_epoch_end *previous = &read->previous;
+    const struct share_key *key = &entry->key;
+    if (previous->is_known && previous->epoch != entry->state.leader_epoch) {
+        return KAFKA_FENCED_STATE_EPOCH;
+    }
+    struct share_state cut = entry->state;
+    arena_reset(&c->scratch);
+    struct state_batch *batches = STATE_BATCHES_COPY(&c->scratch, cut.batches, cut.n_batches);
+    if (!previous->is_known || !share_state_cut(&cut, batches, previous->offset)) {
+        const struct share_state epoch = { .leader_epoch = read->leader_epoch,
+                                           .start_offset = -1,
+                                           .n_completed = -1 };
+        return share_append_update(c, entry, &epoch);
+    }
+    int64_t old_start = entry->state.start_offset;
+    cut.batches = batches;
+    cut.leader_epoch = read->leader_epoch;
+    enum kafka_error error = share_append_snapshot(c, key, entry, &cut);
+    if (error == KAFKA_NONE) {
+        diag_warn(
+            c->log->diag, DIAG_COORD,
+            "a share group was ahead of the new leader's log: the records from this offset on "
+            "are delivered group=%.*s topic=%s partition=%d offset=%lld old_start_offset=%lld",
+            TEXT_ARG(text_head(key->group_id, 200)), share_topic_name(c, key), (int)key->partition,
+            (long long)previous->offset, (long long)old_start);
+    }
+    return error;
+}
+
 enum kafka_error share_coordinator_decide(struct share_coordinator *c, enum share_op op,
                                           const struct share_key *key,
                                           const struct share_state *state)
@@ -362,10 +403,7 @@ enum kafka_error share_coordinator_decide(struct share_coordinator *c, enum shar
             return KAFKA_INVALID_REQUEST;
         }
         if (state->leader_epoch > entry->state.leader_epoch) {
-            const struct share_state epoch = { .leader_epoch = state->leader_epoch,
-                                               .start_offset = -1,
-                                               .n_completed = -1 };
-            return share_append_update(c, entry, &epoch);
+            return share_change_leader(c, entry, state);
         }
         return state->leader_epoch < entry->state.leader_epoch ? KAFKA_FENCED_LEADER_EPOCH
                                                                : KAFKA_NONE;

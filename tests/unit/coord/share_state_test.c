@@ -28,7 +28,8 @@ static enum kafka_error decide(enum share_op op, const struct share_key *key, in
                                int32_t leader_epoch, int64_t start)
 {
     const struct state_batch batch = { start + 1, start + 1, DELIVERY_ACKNOWLEDGED, 1 };
-    const struct share_state state = { state_epoch, leader_epoch, start, 1, &batch, 1, -1 };
+    const struct share_state state = { state_epoch, leader_epoch, start,          1, &batch,
+                                       1,           -1,           { false, 0, 0 } };
     return share_coordinator_decide(fx.machine, op, key, &state);
 }
 
@@ -78,6 +79,38 @@ static void merging_agrees_with_a_model_of_single_offsets(void **state)
         }
         arena_release(&arena);
     }
+}
+
+static enum kafka_error read_after(int32_t leader_epoch, int32_t previous_epoch, int64_t end)
+{
+    const struct share_state read = { .leader_epoch = leader_epoch,
+                                      .previous = { true, previous_epoch, end } };
+    return share_coordinator_decide(fx.machine, SHARE_READ, &KEY, &read);
+}
+
+static void a_new_leader_cuts_the_state_where_the_logs_diverge(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, 2, 0, 0), KAFKA_NONE);
+    assert_error(read_after(1, -1, INT64_MAX), KAFKA_NONE);
+    assert_error(decide(SHARE_WRITE, &KEY, 2, 1, 110), KAFKA_NONE); /* and accepts offset 111 */
+    assert_error(read_after(2, 1, 112), KAFKA_NONE);
+    assert_true(found(&KEY)->start_offset == 110 && found(&KEY)->n_batches == 1);
+    assert_error(read_after(3, 1, 10), KAFKA_FENCED_STATE_EPOCH);
+    assert_error(read_after(3, 2, 111), KAFKA_NONE);
+    assert_true(found(&KEY)->start_offset == 110 && found(&KEY)->n_batches == 0);
+    assert_error(read_after(4, 3, 10), KAFKA_NONE);
+    fixture_reload(&fx);
+    assert_int_equal(found(&KEY)->start_offset, 10);
+
+    /* Neither a late duplicate nor a late repair undoes progress. */
+    assert_error(decide(SHARE_WRITE, &KEY, 2, 4, 20), KAFKA_NONE);
+    assert_error(read_after(4, 3, 10), KAFKA_NONE);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, SHARE_EPOCH_OF_REPAIR, 0, 0),
+                 KAFKA_FENCED_STATE_EPOCH);
+    assert_int_equal(found(&KEY)->start_offset, 20);
+    close_fixture();
 }
 
 /* KAFKA-19456: only a read raises the leader epoch. */
@@ -217,6 +250,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(merging_agrees_with_a_model_of_single_offsets),
+        cmocka_unit_test(a_new_leader_cuts_the_state_where_the_logs_diverge),
         cmocka_unit_test(old_leaders_and_old_states_are_fenced),
         cmocka_unit_test(a_late_deletion_leaves_a_newer_state_alone),
         cmocka_unit_test(a_late_or_refused_write_lowers_nothing),
