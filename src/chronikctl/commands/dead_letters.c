@@ -67,7 +67,12 @@ static bool dlq_open(struct dlq *q, struct ctl *ctl, int32_t usual_number)
     }
     q->topic = topics_find(&q->topics, name);
     if (q->topic == NULL) {
-        ctl_refused(ctl, "topic", name, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, TEXT_NULL);
+        ctl_refused(
+            ctl, "topic", name, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+            arena_printf(&ctl->arena,
+                         "the dead-letter queue does not exist; create it: chronikctl topic "
+                         "create %.*s errors.deadletterqueue.group.enable=true",
+                         TEXT_ARG(name)));
         return false;
     }
     topics_measure(ctl, &(struct topics){ q->topics.metadata, q->topic, 1 });
@@ -127,11 +132,30 @@ struct dlq_original {
     struct fetch_cursor cursor;
     struct dlq *q;
     struct dead_letter *letter;
+    const struct topic *topic;
 };
+
+/* Returns false if another record has taken the offset: the topic was created again, or its log has
+ * lost its tail. Letters of Apache Kafka have no topic id, so only the time can tell. */
+static bool dlq_is_original(const struct dlq_original *original, const struct record *record)
+{
+    const struct record *letter = &original->letter->record;
+    struct text topic_id = dlq_header(letter, DLQ_HEADER "topic.id");
+    int64_t epoch = dlq_header_number(letter, DLQ_HEADER "leader.epoch");
+    char id[UUID_TEXT_LEN + 1];
+    if (topic_id.data == NULL) {
+        return record->timestamp <= letter->timestamp;
+    }
+    return text_is(topic_id, uuid_format(&original->topic->metadata->topic_id, id)) &&
+           (epoch < 0 || epoch == original->cursor.batch->leader_epoch);
+}
 
 static bool dlq_visit_original(struct fetch_cursor *cursor, const struct record *record)
 {
     struct dlq_original *original = container_of(cursor, struct dlq_original, cursor);
+    if (!dlq_is_original(original, record)) {
+        return true;
+    }
     dlq_take_content(original->q, original->letter, record);
     return false;
 }
@@ -152,7 +176,8 @@ static bool dlq_read_original(struct dlq *q, struct dead_letter *letter)
     struct dlq_original original = {
         { .next = letter->offset, .end = letter->offset + 1, .visit = dlq_visit_original },
         q,
-        letter
+        letter,
+        topic,
     };
     enum kafka_error error =
         fetch_range(q->ctl, topic, (int32_t)letter->partition, &original.cursor);

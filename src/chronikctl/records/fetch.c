@@ -12,8 +12,8 @@ enum kafka_error fetch_visit(struct fetch_cursor *cursor, struct bytes batches,
 {
     while (cursor->next < cursor->end) {
         struct batch batch;
-        struct record_iter it;
-        struct record record;
+        struct record_iter it = { 0 };
+        struct record record = { .offset = -1 };
         int64_t len = batch_peek_length(batches);
         if (len == 0 || (len > 0 && (uint64_t)len > batches.len)) {
             break; /* the rest comes with the next response */
@@ -29,11 +29,17 @@ enum kafka_error fetch_visit(struct fetch_cursor *cursor, struct bytes batches,
             return KAFKA_CORRUPT_MESSAGE;
         }
         while (has_records && record_iter_next(&it, &record) && record.offset < cursor->end) {
-            if (record.offset >= cursor->next && !cursor->visit(cursor, &record)) {
+            cursor->batch = &batch;
+            bool stops = record.offset >= cursor->next && !cursor->visit(cursor, &record);
+            cursor->batch = NULL;
+            if (stops) {
                 cursor->is_stopped = true;
                 return KAFKA_NONE;
             }
             cursor->next = max_i64(cursor->next, record.offset + 1);
+        }
+        if (has_records && it.next < it.n && record.offset < cursor->end) {
+            return KAFKA_CORRUPT_MESSAGE;
         }
         cursor->next = min_i64(max_i64(cursor->next, batch_end), cursor->end);
         batches = bytes_part(batches, (size_t)len, batches.len - (size_t)len);

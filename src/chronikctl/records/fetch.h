@@ -12,6 +12,7 @@ struct fetch_cursor {
 
     /* Returns false to stop in front of the record, which is valid during the call only. */
     bool (*visit)(struct fetch_cursor *cursor, const struct record *record);
+    const struct batch *batch; /* of that record, during the call */
     bool is_stopped;
 };
 

@@ -6,8 +6,8 @@
  *
  * What can go wrong: while that leader cannot be reached or cannot append, the records stay
  * ARCHIVING and are sent again, also by a new leader; so a record may arrive twice. If the topic is
- * missing or is no dead-letter queue, they are archived with a warning, as by Apache Kafka. An
- * original that is gone, unreadable or too large leaves only the headers. */
+ * missing or is no dead-letter queue, they are archived with a warning, as by Apache Kafka. So
+ * are those whose letter has no key or no value, if the queue is compacted. An original that is gone, unreadable or too large leaves only the headers. */
 #include "manager.h"
 
 #include <chronik/coord/dead_letter.h> /* generated from dead_letter.api */
@@ -41,7 +41,11 @@ struct dead_letters {
     struct runs runs;
     char *source;
     struct buf group_id;
+    char source_id[UUID_TEXT_LEN + 1];
     int32_t source_partition;
+    int32_t epochs[LETTERS_MAX]; /* the leader epoch of each record of `runs`; -1: unknown */
+    bool is_compacted;           /* the queue */
+    int32_t n_omitted;           /* letters that compaction would delete */
     int64_t now_ms;
     size_t max_bytes, max_inflated;
     int64_t end; /* the records below are in the batch */
@@ -89,8 +93,7 @@ static void dead_letters_retry(struct timer *timer)
     dead_letters_end(container_of(timer, struct dead_letters, retry)->sp);
 }
 
-/* Archives the records without a copy. */
-static void dead_letters_drop(struct dead_letters *letters, const char *why)
+static void dead_letters_warn(const struct dead_letters *letters, const char *why)
 {
     struct share_partition *sp = letters->sp;
     struct share_manager *manager = sp->manager;
@@ -103,8 +106,14 @@ static void dead_letters_drop(struct dead_letters *letters, const char *why)
                   why, TEXT_ARG(text_head(sp->key.group_id, 200)), letters->source,
                   sp->key.partition, letters->runs.items[0].first, suppressed);
     }
-    in_flight_archive(&sp->records, &letters->runs);
-    dead_letters_end(sp);
+}
+
+/* Archives the records without a copy. */
+static void dead_letters_drop(struct dead_letters *letters, const char *why)
+{
+    dead_letters_warn(letters, why);
+    in_flight_archive(&letters->sp->records, &letters->runs);
+    dead_letters_end(letters->sp);
 }
 
 /* ---- building the batch -----------------------------------------------------------------------*/
@@ -159,7 +168,7 @@ static bool dead_letters_add(struct dead_letters *letters, const struct run *run
                              const struct record *original)
 {
     static const char GROUP[] = "__dlq.errors.group";
-    enum { OWN_HEADERS = 6 };
+    enum { OWN_HEADERS = 8 };
     struct batch_builder *builder = &letters->builder;
     struct record copy = original != NULL ? *original : (struct record){ 0 };
     struct buf headers = { 0 };
@@ -172,12 +181,17 @@ static bool dead_letters_add(struct dead_letters *letters, const struct run *run
     letter_put_text(&headers, "__dlq.errors.message",
                     run->rejected ? "Offset rejected by client."
                                   : "Offset delivery count exceeded the threshold.");
+    letter_put_text(&headers, "__dlq.errors.topic.id", letters->source_id);
+    letter_put_number(&headers, "__dlq.errors.leader.epoch",
+                      letters->epochs[builder->count + letters->n_omitted]);
     size_t len = BATCH_HEADER + builder->payload.len + LETTER_OVERHEAD + copy.key.len +
                  copy.value.len + headers.len;
     bool fits = builder->count == 0 || len <= min_u64(letters->max_bytes, LETTERS_BYTES);
-    if (fits) {
-        size_t skipped = len > letters->max_bytes ? copy.headers.len : 0;
-        copy = len > letters->max_bytes ? (struct record){ 0 } : copy;
+    size_t skipped = len > letters->max_bytes ? copy.headers.len : 0;
+    copy = len > letters->max_bytes ? (struct record){ 0 } : copy;
+    if (fits && letters->is_compacted && (copy.key.data == NULL || copy.value.data == NULL)) {
+        letters->n_omitted++;
+    } else if (fits) {
         batch_builder_add(builder, letters->now_ms, copy.key, copy.value,
                           bytes_of(headers.data + skipped, headers.len - skipped),
                           copy.n_headers + OWN_HEADERS);
@@ -200,7 +214,9 @@ static void dead_letters_build(struct job *job)
             }
         }
     }
-    batch_builder_finish(&letters->builder);
+    if (letters->builder.count > 0) {
+        batch_builder_finish(&letters->builder);
+    }
     codec_scratch_release(&originals.scratch);
 }
 
@@ -224,6 +240,8 @@ static void dead_letters_answered(struct coord_call *call, const void *answer)
 
 static void dead_letters_built(struct job *job)
 {
+    static const char COMPACTED[] = "a compacted queue keeps no letter without key and value; use "
+                                    "one with cleanup.policy=delete";
     struct dead_letters *letters = container_of(job, struct dead_letters, job);
     struct runs *runs = &letters->runs;
     letters->in_job = false;
@@ -235,6 +253,13 @@ static void dead_letters_built(struct job *job)
         runs->n--;
     }
     runs->items[runs->n - 1].last = min_i64(runs->items[runs->n - 1].last, letters->end - 1);
+    if (letters->builder.count == 0) {
+        dead_letters_drop(letters, COMPACTED);
+        return;
+    }
+    if (letters->n_omitted > 0) {
+        dead_letters_warn(letters, COMPACTED);
+    }
 
     struct coord *coord = letters->sp->manager->coord;
     const struct image_partition *queue =
@@ -271,7 +296,16 @@ static void dead_letters_start(struct dead_letters *letters, const struct topic_
     const struct partition *p = sp->watch.partition;
     letters->topic_id = queue->id;
     letters->partition = sp->key.partition % queue->n_partitions;
+    letters->is_compacted = queue->config.log.compact;
     letters->source_partition = sp->key.partition;
+    uuid_format(&sp->key.topic_id, letters->source_id);
+    for (size_t i = 0, n = 0; i < letters->runs.n; i++) {
+        const struct run *run = &letters->runs.items[i];
+        for (int64_t offset = run->first; offset <= run->last; offset++) {
+            check(n < LETTERS_MAX);
+            letters->epochs[n++] = p->topic->is_mounted ? -1 : log_epoch_at(p->log, offset);
+        }
+    }
     buf_put(&letters->group_id, sp->key.group_id.data, sp->key.group_id.len);
     letters->now_ms = loop_wall_ms(sp->manager->loop);
     letters->max_bytes = min_u64(queue->config.max_message_bytes, LETTER_BYTES_MAX);
@@ -349,7 +383,9 @@ void dead_letters_send(struct share_partition *sp)
     } else if (prefix.len > 0 && !text_equal(text_head(name, prefix.len), prefix)) {
         dead_letters_drop(letters,
                           "the queue's name lacks errors.deadletterqueue.topic.name.prefix");
-    } else if (queue != NULL && queue->config.dlq_enabled && !queue->internal) {
+    } else if (queue != NULL && (queue->is_mounted || queue->internal)) {
+        dead_letters_drop(letters, "the queue is read-only; give the group another one");
+    } else if (queue != NULL && queue->config.dlq_enabled) {
         dead_letters_start(letters, queue);
     } else if (queue != NULL) {
         dead_letters_drop(letters, "set errors.deadletterqueue.group.enable=true on the queue");

@@ -517,6 +517,10 @@ static const char *dead_letter(struct queue *q, const char *topic, int64_t offse
     buf_put(&text, record.value.data, record.value.len);
     for (struct bytes name, value; record_header_next(&record.headers, &name, &value);) {
         assert_memory_equal(name.data, "__dlq.errors.", 13);
+        if (text_is(text_part((const char *)name.data, name.len), "__dlq.errors.topic.id")) {
+            assert_int_equal(value.len, UUID_TEXT_LEN);
+            continue;
+        }
         buf_printf(&text, " %.*s=%.*s", (int)name.len - 13, name.data + 13, (int)value.len,
                    value.data);
     }
@@ -542,14 +546,14 @@ static void at_the_limit_a_record_becomes_a_dead_letter(void **state)
     }
     assert_string_equal(dead_letter(&q, "dlq.poison", 0),
                         " topic=poison partition=0 offset=0 group=poison delivery.count=5"
-                        " message=Offset delivery count exceeded the threshold.");
+                        " message=Offset delivery count exceeded the threshold. leader.epoch=0");
     queue_set(&q, "errors.deadletterqueue.copy.record.enable", "true");
     assert_gets(&a, 500, WHOLE_BATCHES, "1-1x5");
     assert_gets(&a, 500, WHOLE_BATCHES, "2-3x4");
     assert_error(ack(&a, 2, 3, REJECT), KAFKA_NONE);
     assert_string_equal(dead_letter(&q, "dlq.poison", 2),
                         "job-3 topic=poison partition=0 offset=3 group=poison delivery.count=4"
-                        " message=Offset rejected by client.");
+                        " message=Offset rejected by client. leader.epoch=0");
     assert_gets(&a, 500, WHOLE_BATCHES, "");
     assert_int_equal(list_offset(&q.admin, "dlq.poison", 0, -1), 3);
     close_all(&q, &a, NULL);
@@ -559,7 +563,7 @@ static void at_the_limit_a_record_becomes_a_dead_letter(void **state)
 static void an_unfit_dead_letter_queue_stops_nothing(void **state)
 {
     static const char *const SMALL[] = { "errors.deadletterqueue.group.enable=true",
-                                         "max.message.bytes=260", NULL };
+                                         "max.message.bytes=333", NULL };
     struct queue q;
     struct member a;
     queue_open(&q, state, "unfit", 1);
@@ -578,7 +582,7 @@ static void an_unfit_dead_letter_queue_stops_nothing(void **state)
     assert_error(ack(&a, 100, 199, REJECT), KAFKA_NONE);
     assert_string_equal(dead_letter(&q, "dlq.small", 99),
                         " topic=unfit partition=0 offset=199 group=unfit delivery.count=1"
-                        " message=Offset rejected by client.");
+                        " message=Offset rejected by client. leader.epoch=0");
     close_all(&q, &a, NULL);
 }
 
