@@ -154,6 +154,7 @@ chronik_layer(ctl
     records/offsets.c
     records/produce.c
     records/record_json.c
+    records/share_consume.c
     records/span.c
     records/write.c
   USES chronik_bucket chronik_client chronik_meta

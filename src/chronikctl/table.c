@@ -55,6 +55,12 @@ enum { ONLINE = 0, OFFLINE = COMMAND_OFFLINE, LISTS = COMMAND_LISTS };
     COLUMNS(COLUMN(TEXT, "topic", "of the original records; none if it is deleted"),               \
             COLUMN(NUMBER, "records", "count"),                                                    \
             COLUMN(TEXT, "to", "topic that they are written to"))
+#define RECORD_COLUMNS                                                                             \
+    COLUMNS(EXTRA(TEXT, "topic", "name"), EXTRA(NUMBER, "partition", "number"),                    \
+            EXTRA(NUMBER, "offset", "of the record"), EXTRA(TIME, "timestamp", "since 1970"),      \
+            EXTRA(TEXT, "key", "null if there is none; key_base64 if it is not UTF-8"),            \
+            EXTRA(TEXT, "value", "like the key"),                                                  \
+            EXTRA(TEXT, "headers", "a list of objects with key and value"))
 #define QUOTA_COLUMNS                                                                              \
     COLUMNS(COLUMN(TEXT, "user", "name; * is the default"),                                        \
             COLUMN(TEXT, "client", "client id; * is the default"),                                 \

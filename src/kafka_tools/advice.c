@@ -5,7 +5,6 @@
 static const struct {
     const char *script, *instead;
 } ADVICE_SCRIPTS[] = {
-    { "console-share-consumer", "use the script of Apache Kafka: it works with chronikd" },
     { "e2e-latency", "chronikctl bench latency measures that" },
     { "jmx", "nodes have their metrics on /metrics: chronikctl generate dashboards" },
     { "metadata-shell", "chronikctl log dump reads data directories" },

@@ -1,4 +1,4 @@
-/* kafka-console-consumer: prints records as DefaultMessageFormatter does. */
+/* kafka-console-consumer and kafka-console-share-consumer: print records as DefaultMessageFormatter does. */
 #include "chronikctl/profile.h"
 #include "chronikctl/records/await.h"
 #include "chronikctl/records/consume.h"
@@ -24,7 +24,8 @@ static const struct {
 };
 
 struct console_printer {
-    bool timestamp, partition, offset, headers, key, value;
+    bool timestamp, partition, offset, delivery, headers, key, value;
+    const int16_t *delivery_count; /* NULL: not in a share group */
     struct text key_separator, line_separator, headers_separator, null;
     size_t key_class, value_class, headers_class; /* in CONSOLE_CLASSES */
     bool is_silent;                               /* NoOpMessageFormatter */
@@ -111,7 +112,8 @@ static void console_put(void *arg, struct text topic, int32_t partition, const s
                         const struct record *record, struct buf *out)
 {
     const struct console_printer *p = arg;
-    const bool shown[] = { p->timestamp, p->partition, p->offset, p->headers, p->key, p->value };
+    const bool shown[] = { p->timestamp, p->partition, p->offset, p->delivery,
+                           p->headers,   p->key,       p->value };
     bool is_first = true;
     (void)topic;
     if (p->has_commits) {
@@ -139,9 +141,12 @@ static void console_put(void *arg, struct text topic, int32_t partition, const s
             buf_printf(out, "Offset:%lld", (long long)record->offset);
             break;
         case 3:
-            console_put_headers(p, record->headers, out);
+            buf_printf(out, "Delivery:%d", *p->delivery_count);
             break;
         case 4:
+            console_put_headers(p, record->headers, out);
+            break;
+        case 5:
             console_put_bytes(p, p->key_class, record->key, out);
             break;
         default:
@@ -358,4 +363,65 @@ const struct kafka_tool kafka_console_consumer = {
     .text = "This tool helps to read data from Kafka topics and outputs it to standard output.",
     .options = CONSOLE_CONSUMER_OPTIONS,
     .run = console_consumer_run,
+};
+
+/* ---- kafka-console-share-consumer -------------------------------------------------------------*/
+
+static const struct kafka_option CONSOLE_SHARE_OPTIONS[] = {
+    { "topic", "NAME", KAFKA_TEXT, '\0', "The topic to read." },
+    { "group", "GROUP", KAFKA_TEXT, '\0', "The share group (console-share-consumer)." },
+    { "release", NULL, KAFKA_SWITCH, '\0', "Release the records instead of accepting them." },
+    { "reject", NULL, KAFKA_SWITCH, '\0', "Reject the records instead of accepting them." },
+    { "max-messages", "N", KAFKA_NUMBER, '\0', "End after so many records." },
+    { "timeout-ms", "MS", KAFKA_NUMBER, '\0', "End if none has come for so long." },
+    { "property", "NAME=VALUE", KAFKA_TEXTS, '\0',
+      "Those of kafka-console-consumer, and print.delivery." },
+    { "formatter-property", "NAME=VALUE", KAFKA_TEXTS, '\0', "The new name of --property." },
+    { "formatter", "CLASS", KAFKA_TEXT, '\0', "DefaultMessageFormatter, NoOpMessageFormatter." },
+    { "key-deserializer", "CLASS", KAFKA_TEXT, '\0', "As in --property." },
+    { "value-deserializer", "CLASS", KAFKA_TEXT, '\0', "As in --property." },
+    { "consumer-property", "NAME=VALUE", KAFKA_TEXTS, '\0',
+      "group.id; also in the file of --command-config." },
+    { "command-property", "NAME=VALUE", KAFKA_TEXTS, '\0', "The new name of --consumer-property." },
+    { "consumer-config", "FILE", KAFKA_TEXT, '\0', "The old name of --command-config." },
+    { "reject-message-on-error", NULL, KAFKA_SWITCH, '\0', "Changes nothing." },
+    { "enable-systest-events", NULL, KAFKA_SWITCH, '\0', "Changes nothing." },
+    { NULL, NULL, 0, '\0', NULL },
+};
+
+static void console_share_consumer_run(struct kafka *k)
+{
+    struct console_printer printer;
+    struct consume consume = {
+        .ctl = &k->ctl,
+        .put = console_put,
+        .arg = &printer,
+        .group = kafka_value(k, "group"),
+        .most = kafka_number(k, "max-messages", -1),
+        .idle_ms = (unsigned)max_i64(kafka_number(k, "timeout-ms", 0), 0),
+    };
+    if (!kafka_needs(k, "topic") || !kafka_excludes(k, "reject", "release") ||
+        !kafka_needs(k, "bootstrap-server") || !console_read_printer(k, &printer) ||
+        !kafka_connect_to(k, kafka_value(k, "bootstrap-server"),
+                          kafka_value(k, "consumer-config")) ||
+        !await_topic(&k->ctl, kafka_value(k, "topic"), &consume.topics, NULL)) {
+        return;
+    }
+    if (consume.group == NULL) {
+        struct text group = console_client_property(k, "group.id");
+        consume.group = group.len > 0 ? arena_printf(&k->ctl.line, "%.*s", TEXT_ARG(group)).data
+                                      : "console-share-consumer";
+    }
+    printer.delivery = console_shows(k, "print.delivery", false);
+    printer.delivery_count = &consume.delivery_count;
+    enum consume_ack ack = kafka_has(k, "release") ? CONSUME_RELEASE : CONSUME_ACCEPT;
+    share_consume_run(&consume, kafka_has(k, "reject") ? CONSUME_REJECT : ack);
+    kafka_error_line(k, "Processed a total of %llu messages", (unsigned long long)consume.n);
+}
+
+const struct kafka_tool kafka_console_share_consumer = {
+    .name = "console-share-consumer",
+    .text = "Reads a topic as a member of a share group, and prints its records.",
+    .options = CONSOLE_SHARE_OPTIONS,
+    .run = console_share_consumer_run,
 };

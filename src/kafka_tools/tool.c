@@ -23,6 +23,7 @@ static const struct kafka_tool *const TOOLS[] = {
     &kafka_configs,
     &kafka_console_consumer,
     &kafka_console_producer,
+    &kafka_console_share_consumer,
     &kafka_consumer_groups,
     &kafka_consumer_perf_test,
     &kafka_delegation_tokens,

@@ -4,6 +4,7 @@
 #include "../records/flags.h"
 #include "../records/produce.h"
 #include "../records/record_json.h"
+#include "../units.h"
 
 /* ---- what both take ---------------------------------------------------------------------------*/
 
@@ -103,6 +104,44 @@ void run_consume(struct ctl *ctl)
     } else if (topics_read(ctl, &consume.topics)) {
         uint64_t since_ns = loop_clock_ns(ctl->loop);
         consume_run(&consume);
+        if (ctl->platform->is_screen && consume.n > 0) {
+            records_report_count(ctl, consume.n, 0, since_ns, consume.has_signal);
+        }
+    }
+}
+
+void run_queue_consume(struct ctl *ctl)
+{
+    static const char *const ACKS[] = {
+        [CONSUME_ACCEPT] = "accept", [CONSUME_RELEASE] = "release", [CONSUME_REJECT] = "reject"
+    };
+    const struct args *args = &ctl->args;
+    const char *word = args_value(args, FLAG_ACKNOWLEDGE), *idle = args_value(args, FLAG_IDLE);
+    size_t ack = CONSUME_ACCEPT;
+    int64_t idle_ms = 0;
+    struct format format;
+    while (word != NULL && ack < countof(ACKS) && strcmp(word, ACKS[ack]) != 0) {
+        ack++;
+    }
+    if (idle != NULL) {
+        units_parse_time(text_of(idle), &idle_ms);
+    }
+    struct consume consume = {
+        .ctl = ctl,
+        .put = args_has(args, FLAG_JSON) ? records_put_json : records_put_formatted,
+        .arg = &format,
+        .most = args_number(args, FLAG_NUMBER, -1),
+        .group = args_value(args, FLAG_GROUP),
+        .idle_ms = (unsigned)min_i64(idle_ms, UINT32_MAX),
+    };
+    if (ack == countof(ACKS)) {
+        ctl_fail(ctl, CTL_USAGE, "--acknowledge takes accept, release or reject");
+    } else if (consume.group == NULL) {
+        ctl_fail(ctl, CTL_USAGE, "the share group is missing: --group GROUP");
+    } else if (records_format(ctl, "%v", &format) && topics_read(ctl, &consume.topics)) {
+        uint64_t since_ns = loop_clock_ns(ctl->loop);
+        format.is_screen = ctl->platform->is_screen;
+        share_consume_run(&consume, (enum consume_ack)ack);
         if (ctl->platform->is_screen && consume.n > 0) {
             records_report_count(ctl, consume.n, 0, since_ns, consume.has_signal);
         }

@@ -236,7 +236,14 @@ static void consume_not_member(void *owner, enum kafka_error error, int problem)
 {
     struct consume *c = owner;
     const struct client_call call = { .node = CLIENT_ANY, .error = problem };
-    if (error != KAFKA_NONE) {
+    if (error == KAFKA_INCONSISTENT_GROUP_PROTOCOL) {
+        ctl_refused(
+            c->ctl, "group", text_of(c->group), error,
+            arena_printf(&c->ctl->arena,
+                         "the group has another type or assignor, see chronikctl group list; "
+                         "a share group is read by: chronikctl queue consume %s -g %s",
+                         c->topics.items->name, c->group));
+    } else if (error != KAFKA_NONE) {
         ctl_refused(c->ctl, "group", text_of(c->group), error, TEXT_NULL);
     } else {
         ctl_response(c->ctl, &call);

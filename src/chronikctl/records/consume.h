@@ -30,8 +30,9 @@ struct consume {
     bool is_terse;    /* prints no note when it has caught up */
     unsigned idle_ms; /* ends after this time without a record; 0: never */
 
-    uint64_t n;   /* records that were printed */
-    bool is_idle; /* `idle_ms` has ended the reading */
+    uint64_t n;             /* records that were printed */
+    bool is_idle;           /* `idle_ms` has ended the reading */
+    int16_t delivery_count; /* in a share group, of the record that is being put */
 
     /* Private. */
     struct reader *reader;
@@ -45,5 +46,12 @@ struct consume {
 
 /* Reads and prints until the end, or a signal. Failures are reported. */
 void consume_run(struct consume *consume);
+
+/* Numbers as in ShareAcknowledge. */
+enum consume_ack { CONSUME_GAP, CONSUME_ACCEPT, CONSUME_RELEASE, CONSUME_REJECT };
+
+/* Like consume_run(), as a member of the share group `group`, which decides where to read. It takes
+ * `topics`, `put`, `most` and `idle_ms`, and acknowledges each printed record with `ack_type`. */
+void share_consume_run(struct consume *consume, enum consume_ack ack_type);
 
 #endif
