@@ -52,6 +52,7 @@ chronik_layer(ctl
     parse_flags.c
     remote.c
     resolve.c
+    warnings.c
     words.c
     seek.c
     seek_file.c

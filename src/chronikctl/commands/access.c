@@ -2,7 +2,7 @@
  *
  * A rule is given as "USER OPERATION TYPE NAME...", or by flags. A name that ends with a star is a
  * prefix, and a star alone is every name, as in the listing. */
-#include "../ctl.h"
+#include "../warnings.h"
 
 #include <chronik/meta/acl.h>
 #include <ctype.h>
@@ -191,6 +191,9 @@ static void access_add(struct ctl *ctl, enum acl_permission permission)
     struct create_acls_request request = { .n_creations = (int32_t)n };
     request.creations = ctl_items(ctl, n, create_acls_request_creation);
     for (size_t i = 0; i < n; i++) {
+        if (i == 0 || !text_equal(rules[i].principal, rules[i - 1].principal)) {
+            warn_of_unknown_user(ctl, rules[i].principal);
+        }
         rules[i].permission = permission;
         request.creations[i] = (struct create_acls_request_creation){
             .resource_type = rules[i].type,

@@ -6,6 +6,7 @@
 #include "../records/offsets.h"
 #include "../topics.h"
 #include "../units.h"
+#include "../warnings.h"
 
 #include <chronik/meta/config.h>
 #include <inttypes.h>
@@ -237,6 +238,7 @@ static void settings_add(struct ctl *ctl, struct settings_changes *changes, cons
     struct text value = text_of(pair), name = text_cut(&value, '=');
     value = value.data != NULL ? value : text_of("");
     name = setting_name(name, value, &ctl->arena);
+    warn_of_missing_unit(ctl, name, value);
     changes->items[changes->n++] = (struct incremental_alter_configs_request_config){
         .name = name,
         .config_operation = SETTINGS_SET,
@@ -293,27 +295,70 @@ static bool settings_alter(struct ctl *ctl, const struct settings_owners *of,
     return ok;
 }
 
-/* The value that applies once the resource's own is deleted. A synonym may have another unit, and
- * is shown with its name. */
-static struct text settings_inherited(struct ctl *ctl, int8_t type,
+/* Returns the value that a setting gets from a synonym: in its own unit, and limited to `n_copies`
+ * if it is a number of replicas. */
+static struct text settings_convert(struct ctl *ctl, const struct config_def *def,
+                                    const struct describe_configs_response_synonym *from,
+                                    int32_t n_copies)
+{
+    int64_t n;
+    if (!text_to_i64(from->value, &n)) {
+        return from->value;
+    }
+    for (size_t i = 0; i < CONFIG_SYNONYMS_MAX && def->synonyms[i].name != NULL; i++) {
+        int64_t factor = def->synonyms[i].factor;
+        if (factor > 1 && text_is(from->name, def->synonyms[i].name)) {
+            n = n < 0 ? -1 : min_i64(n, INT64_MAX / factor) * factor;
+        }
+    }
+    return arena_printf(&ctl->arena, "%" PRId64, def->clamped ? min_i64(n, n_copies) : n);
+}
+
+/* Returns the topic's replication factor, or INT32_MAX if it is unknown. */
+static int32_t settings_replicas(const struct topics *topics, struct text name)
+{
+    const struct topic *topic = topics != NULL ? topics_find(topics, name) : NULL;
+    return topic != NULL && topic->metadata->n_partitions > 0
+               ? topic->metadata->partitions->n_replica_nodes
+               : INT32_MAX;
+}
+
+/* The value that applies once the resource's own is deleted. A synonym whose unit is unknown is
+ * shown with its name. */
+static struct text settings_inherited(struct ctl *ctl, const struct topics *topics,
+                                      const struct describe_configs_response_result *of,
                                       const struct describe_configs_response_config *config)
 {
-    for (int32_t i = 0; config != NULL && i < config->n_synonyms; i++) {
+    if (config == NULL) {
+        return TEXT_NULL;
+    }
+    const struct config_def *def = NULL;
+    int8_t own = of->resource_name.len > 0 ? CONFIG_FROM_BROKER : CONFIG_FROM_CLUSTER;
+    if (of->resource_type == SETTINGS_OF_TOPIC) {
+        def = config_find(CONFIG_TOPIC, config->name);
+        own = CONFIG_FROM_TOPIC;
+    } else if (of->resource_type == SETTINGS_OF_GROUP) {
+        def = config_find(CONFIG_GROUP, config->name);
+        own = CONFIG_FROM_GROUP;
+    }
+    for (int32_t i = 0; i < config->n_synonyms; i++) {
         const struct describe_configs_response_synonym *from = &config->synonyms[i];
-        int8_t source = from->source;
-        if (source != (type == SETTINGS_OF_TOPIC   ? CONFIG_FROM_TOPIC
-                       : type == SETTINGS_OF_GROUP ? CONFIG_FROM_GROUP
-                                                   : config->config_source)) {
-            bool same_name = text_equal(from->name, config->name);
-            return same_name ? from->value
-                             : arena_printf(&ctl->arena, "%.*s=%.*s", TEXT_ARG(from->name),
-                                            TEXT_ARG(from->value));
+        if (from->source == own) {
+            continue;
         }
+        if (def != NULL) {
+            return settings_convert(ctl, def, from, settings_replicas(topics, of->resource_name));
+        }
+        return text_equal(from->name, config->name)
+                   ? from->value
+                   : arena_printf(&ctl->arena, "%.*s=%.*s", TEXT_ARG(from->name),
+                                  TEXT_ARG(from->value));
     }
     return TEXT_NULL;
 }
 
-static void settings_put_change(struct ctl *ctl, const struct describe_configs_response_result *of,
+static void settings_put_change(struct ctl *ctl, const struct topics *topics,
+                                const struct describe_configs_response_result *of,
                                 const struct incremental_alter_configs_request_config *change)
 {
     const struct describe_configs_response_config *now = NULL;
@@ -324,8 +369,7 @@ static void settings_put_change(struct ctl *ctl, const struct describe_configs_r
     output_text(&ctl->output, of->resource_name.len > 0 ? of->resource_name : text_of("all"));
     output_text(&ctl->output, change->name);
     struct text values[] = { now != NULL ? now->value : TEXT_NULL,
-                             is_set ? change->value
-                                    : settings_inherited(ctl, of->resource_type, now) };
+                             is_set ? change->value : settings_inherited(ctl, topics, of, now) };
     for (size_t i = 0; i < countof(values); i++) {
         output_text(&ctl->output, ctl->output.json
                                       ? values[i]
@@ -333,9 +377,26 @@ static void settings_put_change(struct ctl *ctl, const struct describe_configs_r
     }
 }
 
-/* Validates the changes, shows them, asks for confirmation, and applies them. */
+static void settings_warn(struct ctl *ctl, const struct topics *topics,
+                          const struct settings_changes *changes)
+{
+    bool changes_cleanup = false;
+    for (int32_t i = 0; i < changes->n; i++) {
+        struct text name = changes->items[i].name, value = changes->items[i].value;
+        changes_cleanup |= text_is(name, "cleanup.policy") || text_starts_with(name, "retention.");
+        if (text_is(name, "errors.deadletterqueue.topic.name") && value.len > 0) {
+            warn_of_dead_letter_queue(ctl, value);
+        }
+    }
+    if (changes_cleanup && topics != NULL) {
+        warn_of_internal_topics(ctl, topics, "a policy or retention that deletes its records");
+    }
+}
+
+/* Validates the changes, shows them, asks for confirmation, and applies them. `topics` is NULL
+ * unless the owners are topics. */
 static void settings_change(struct ctl *ctl, const struct settings_owners *of,
-                            const struct settings_changes *changes)
+                            const struct topics *topics, const struct settings_changes *changes)
 {
     struct text *keys = ctl_items(ctl, changes->n, text);
     for (int32_t i = 0; i < changes->n; i++) {
@@ -347,9 +408,10 @@ static void settings_change(struct ctl *ctl, const struct settings_owners *of,
     const struct describe_configs_response *now = settings_read(ctl, of, keys, changes->n);
     for (int32_t i = 0; now != NULL && i < now->n_results; i++) {
         for (int32_t k = 0; k < changes->n; k++) {
-            settings_put_change(ctl, &now->results[i], &changes->items[k]);
+            settings_put_change(ctl, topics, &now->results[i], &changes->items[k]);
         }
     }
+    settings_warn(ctl, topics, changes);
     if (now != NULL && ctl_confirm(ctl, "change these settings")) {
         settings_alter(ctl, of, changes, false);
     }
@@ -420,7 +482,7 @@ void run_topic_alter(struct ctl *ctl)
         names[i] = text_of(topics.items[i].name);
     }
     const struct settings_owners of = { SETTINGS_OF_TOPIC, names, topics.n, CLIENT_ANY };
-    settings_change(ctl, &of, &changes);
+    settings_change(ctl, &of, &topics, &changes);
 }
 
 void run_group_alter(struct ctl *ctl)
@@ -434,7 +496,7 @@ void run_group_alter(struct ctl *ctl)
     if (changes.n == 0) {
         ctl_fail(ctl, CTL_USAGE, "no change given: NAME=VALUE or --unset NAME");
     } else {
-        settings_change(ctl, &of, &changes);
+        settings_change(ctl, &of, NULL, &changes);
     }
 }
 
@@ -453,7 +515,7 @@ void run_config_alter(struct ctl *ctl)
     }
     const struct settings_owners of = { SETTINGS_OF_BROKER, &name, 1,
                                         args_number(&ctl->args, FLAG_BROKER, CLIENT_ANY) };
-    settings_change(ctl, &of, &changes);
+    settings_change(ctl, &of, NULL, &changes);
 }
 
 /* ---- explaining -------------------------------------------------------------------------------*/

@@ -2,6 +2,7 @@
  * validate it, and asks for confirmation before an irreversible change. */
 #include "../topics.h"
 #include "../units.h"
+#include "../warnings.h"
 
 #include <chronik/meta/features.h>
 
@@ -39,6 +40,7 @@ static void topic_fill_settings(struct ctl *ctl, struct create_topics_request_to
             struct text value = text_of(args->flags[i].value), name = text_cut(&value, '=');
             value = value.data != NULL ? value : text_of("");
             name = setting_name(name, value, &ctl->arena);
+            warn_of_missing_unit(ctl, name, value);
             topic->configs[topic->n_configs++] = (struct create_topics_request_config){
                 .name = name,
                 .value = setting_value(name, value, &ctl->arena),
@@ -190,6 +192,7 @@ void run_topic_delete(struct ctl *ctl)
     for (size_t i = 0; i < topics.n && !ctl_is_confirmed(ctl); i++) {
         topic_put_deleted(ctl, &topics.items[i]);
     }
+    warn_of_internal_topics(ctl, &topics, "deleting it");
     if (ctl_confirm(ctl, "delete these topics with all their records")) {
         topic_delete(ctl, &topics);
     }

@@ -3,6 +3,7 @@
  * A user gets the same password for both SCRAM mechanisms, so that every client can log in. It is
  * salted here, and never typed on the command line, where others could see it. */
 #include "../password.h"
+#include "../warnings.h"
 
 #include <chronik/sasl/scram.h>
 
@@ -201,7 +202,11 @@ void run_user_delete(struct ctl *ctl)
 {
     const struct describe_user_scram_credentials_response *response = user_describe(ctl);
     user_show(ctl, response);
-    if (response != NULL && ctl->code == CTL_OK && ctl_confirm(ctl, "delete these users")) {
+    if (response == NULL || ctl->code != CTL_OK) {
+        return;
+    }
+    warn_of_deleted_users(ctl);
+    if (ctl_confirm(ctl, "delete these users")) {
         user_delete_credentials(ctl, SASL_SCRAM_256, response);
         user_delete_credentials(ctl, SASL_SCRAM_512, response);
     }

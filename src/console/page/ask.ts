@@ -95,11 +95,12 @@ export async function ask<Row>(words: (string | number)[], signal?: AbortSignal)
 }
 
 /** A change: all of it, or a failure with the reason. */
-export async function act<Row>(words: string[]): Promise<Row[]> {
+export async function act<Row>(words: string[], warn?: (text: string) => void): Promise<Row[]> {
     const done = await answer<Row>(words);
     if (done.code !== DONE) {
         throw new Failure(done.said);
     }
+    warn?.(done.said);
     return done.rows;
 }
 

@@ -140,7 +140,10 @@ export function change(what: Change): void {
     const look = async (): Promise<void> => {
         values = read(form);
         const words = what.words(values);
-        const rows = what.plan ? await act<Row>(withFlag(words, "--plan")) : [];
+        let warnings = "";
+        const rows = what.plan
+            ? await act<Row>(withFlag(words, "--plan"), (text) => (warnings = text))
+            : [];
         const whole = what.yes ? withFlag(words, "--yes") : words;
         const [[line, meaning]] = what.shown
             ? [[what.shown(values), ""]]
@@ -149,6 +152,10 @@ export function change(what: Change): void {
         show(
             preview,
             rows.length > 0 ? answer(rows) : null,
+            warnings
+                .split("\n")
+                .filter((text) => /^(warning|note): /.test(text))
+                .map((text) => h("p", { class: "bad" }, written(text))),
             h("p", { class: "command", title: meaning }, line),
             connection.readsOnly
                 ? h("p", null, "This console was started with --read-only.")
