@@ -65,6 +65,13 @@ static void audit_put_remedy(struct buf *to, struct text super_users, struct tex
         buf_printf(to, "; super.users has the parts of this name in another order, or with spaces: "
                        "write it as it is here");
     } else if (text_is_plain_word(user) && text_is_plain_word(name)) {
+        if (operation == ACL_DESCRIBE && type == ACL_TOPIC) {
+            buf_printf(to, "; a consumer needs read and a producer write, which include describe");
+        } else if (operation == ACL_DESCRIBE && type == ACL_GROUP) {
+            buf_printf(to, "; a member needs read, which includes describe");
+        } else if (operation == ACL_DESCRIBE && type == ACL_TRANSACTIONAL_ID) {
+            buf_printf(to, "; a producer needs write, which includes describe");
+        }
         /* Operators paste this command into a shell, and clients choose the names in it. */
         buf_printf(to, "; to allow it: chronikctl acl allow User:%.*s %s %s", TEXT_ARG(user),
                    acl_operation_word(operation), acl_type_word(type));

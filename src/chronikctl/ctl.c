@@ -62,6 +62,22 @@ void ctl_fail(struct ctl *ctl, enum ctl_code code, const char *fmt, ...)
     ctl->code = ctl->code != CTL_OK ? ctl->code : (int)code;
 }
 
+/* Responses name neither the user nor the operation. */
+static void ctl_explain_denial(struct ctl *ctl, int16_t error)
+{
+    const struct command *command = ctl->args.command;
+    bool has_user = ctl->has_login && !ctl->login.is_token;
+    struct text user = has_user ? ctl->login.user : text_of("this client");
+    const char *right = "a right that the node's log names";
+    if (command->run == run_produce && error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+        right = "write on the topic";
+    } else if (command->run == run_consume || command->run == run_queue_consume) {
+        right =
+            error == KAFKA_GROUP_AUTHORIZATION_FAILED ? "read on the group" : "read on the topic";
+    }
+    ctl_note(ctl, "%.*s needs %s; chronikctl acl allow grants it", TEXT_ARG(user), right);
+}
+
 void ctl_refused(struct ctl *ctl, const char *what, struct text name, int16_t error,
                  struct text message)
 {
@@ -70,7 +86,11 @@ void ctl_refused(struct ctl *ctl, const char *what, struct text name, int16_t er
     bool is_denied = error == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
                      error == KAFKA_GROUP_AUTHORIZATION_FAILED ||
                      error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    bool is_first = ctl->code == CTL_OK;
     ctl_fail(ctl, is_denied ? CTL_DENIED : CTL_FAILED, "%.*s: %.*s", TEXT_ARG(name), TEXT_ARG(why));
+    if (is_denied && is_first && ctl->args.command != NULL) {
+        ctl_explain_denial(ctl, error);
+    }
 }
 
 bool ctl_is_confirmed(const struct ctl *ctl)
@@ -192,6 +212,9 @@ static void ctl_fail_unreachable(struct ctl *ctl)
             if (node->error == -ECONNRESET && !ctl->has_login) {
                 buf_printf(&text, "; it may need a login (--command-config FILE), or have reached "
                                   "its limit of connections");
+            }
+            if (node->error == -ETIMEDOUT && node->id < 0) {
+                buf_printf(&text, "; check that this is a port for clients, not the HTTP port");
             }
             if (node->error == -EPROTO && ctl->tls == NULL) {
                 buf_printf(&text, ": for that --command-config FILE");

@@ -47,6 +47,24 @@ static struct config_layers layers_with(const struct config_target *target,
     return layers;
 }
 
+/* Returns the name of the setting that overrides a static one and can be changed at run time, as
+ * log.retention.ms does log.retention.hours; or NULL. */
+static const char *config_dynamic_synonym(const struct config_def *def)
+{
+    size_t n;
+    const struct config_def *table = config_table(CONFIG_TOPIC, &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct config_synonym *names = table[i].synonyms;
+        for (size_t k = 1; k < CONFIG_SYNONYMS_MAX && names[k].name != NULL; k++) {
+            if (strcmp(names[k].name, def->name) == 0 &&
+                config_find(CONFIG_BROKER, text_of(names->name))->update != CONFIG_STATIC) {
+                return names->name;
+            }
+        }
+    }
+    return NULL;
+}
+
 /* Checks that the config can be set on the target. */
 static enum kafka_error check_row(struct alter *a, const struct config_op *op,
                                   const struct config_def *def)
@@ -57,6 +75,12 @@ static enum kafka_error check_row(struct alter *a, const struct config_op *op,
         return REFUSE(a, KAFKA_INVALID_CONFIG, "Unknown %s config name: %.*s.%s%s",
                       config_scope_name(target->scope), TEXT_ARG(text_head(op->name, SHOWN_MAX)),
                       why ? " " : "", why ? why : "");
+    }
+    const char *synonym = def->update == CONFIG_STATIC ? config_dynamic_synonym(def) : NULL;
+    if (synonym != NULL) {
+        return REFUSE(a, KAFKA_INVALID_REQUEST,
+                      "%s cannot be changed at run time: use %s, which needs no restart.",
+                      def->name, synonym);
     }
     if (def->update == CONFIG_STATIC) {
         return REFUSE(a, KAFKA_INVALID_REQUEST,

@@ -16,12 +16,35 @@ static bool remote_was_used(const struct image *image)
     return image_deleted_count(image) > 0;
 }
 
+/* If only some nodes have a bucket, returns a message that names the others; else NULL. */
+static const char *remote_missing_buckets(const struct image *image, struct arena *arena)
+{
+    struct buf ids = { 0 };
+    size_t n = 0;
+    for (size_t i = 0; i < image_broker_count(image); i++) {
+        const struct image_broker *broker = image_broker_at(image, i);
+        if (broker->bucket != NULL && broker->bucket[0] == '\0') {
+            buf_printf(&ids, "%snode %d", n++ > 0 ? ", " : "", broker->id);
+        }
+    }
+    struct text message = TEXT_NULL;
+    if (n > 0 && n < image_broker_count(image)) {
+        message = arena_printf(
+            arena,
+            "remote.storage.enable needs chronik.remote on every node: it is missing on %.*s.",
+            (int)ids.len, (char *)ids.data);
+    }
+    buf_release(&ids);
+    return message.data;
+}
+
 void controller_offer_tiering(const struct controller *c, struct decision *d,
                               struct config_target *target)
 {
     struct config_layers layers = controller_layers(c);
     struct text bucket = config_text(&layers, SETTING_CHRONIK_REMOTE);
-    if (bucket.len == 0) {
+    target->tiering_fault = remote_missing_buckets(c->image, d->arena);
+    if (bucket.len == 0 || target->tiering_fault != NULL) {
         return;
     }
     if (d->level < LEVEL_OF_REMOTE_STORAGE) {

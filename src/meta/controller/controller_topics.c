@@ -164,11 +164,11 @@ place_replicas(struct controller *c, struct decision *d, struct placement *place
     }
     struct command_create_partitions_partition *partitions = place(c, d, placement, n, replication);
     if (partitions == NULL) {
-        REFUSE_ITEM(
-            d, out, KAFKA_INVALID_REPLICATION_FACTOR,
-            "Unable to replicate the partition %d time(s): there are %zu broker(s), %zu of them "
-            "serve",
-            (int)replication, placement->n, placement->n_usable);
+        REFUSE_ITEM(d, out, KAFKA_INVALID_REPLICATION_FACTOR,
+                    "Unable to replicate the partition %d time(s): each replica needs a node of "
+                    "its own, and "
+                    "the cluster has %zu (%zu online). Ask for fewer replicas, or add nodes.",
+                    (int)replication, placement->n, placement->n_usable);
         return NULL;
     }
     out->partitions = n;

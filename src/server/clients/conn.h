@@ -89,6 +89,7 @@ enum wrong_protocol {
     WRONG_PROTOCOL_PLAIN,     /* no TLS to a TLS listener */
     WRONG_PROTOCOL_HANDSHAKE, /* a failed TLS handshake */
     WRONG_PROTOCOL_NO_LOGIN,  /* a request without a login */
+    WRONG_PROTOCOL_VERSION,   /* a request of a version that is not served */
     WRONG_PROTOCOL_ADDRESS,   /* a remote client of a listener that advertises loopback */
     WRONG_PROTOCOL_KINDS
 };
@@ -205,6 +206,10 @@ bool wrong_protocol_detect(struct conn *conn, uint32_t prefix);
 
 /* Logs a request without a login, or after the end of the session. */
 void wrong_protocol_no_login(struct conn *conn);
+
+/* Logs a request whose version is not served. `header` is that of frame_peek(). */
+void wrong_protocol_version(struct conn *conn, struct bytes frame, const struct wire_api *api,
+                            struct request_header header);
 
 /* Logs a remote client of a listener that advertises a loopback address. */
 void wrong_protocol_check_address(struct conn *conn);

@@ -253,7 +253,9 @@ void conn_take_frame(struct conn *conn, struct bytes frame, struct blob *blob)
         if (header.api_key == API_VERSIONS) {
             conn_take_unknown_api_versions(conn, &header, entry);
         } else {
-            conn_close_bad_frame(conn, "request of a version that is not served", &header);
+            conn->server->counters.bad_frames_total++;
+            wrong_protocol_version(conn, frame, entry->wire, header);
+            conn_abort(conn);
         }
         return;
     }

@@ -1,6 +1,7 @@
 /* Log lines about clients that are set up for another protocol or address, with the remedy.
  *
- * Any peer can cause them, so each kind is logged once a minute, and no input is echoed. */
+ * Any peer can cause them, so each kind is logged once a minute, and of the input only a client
+ * id is echoed, quoted. */
 #include "conn.h"
 
 #include <chronik/api/api.h>
@@ -64,6 +65,25 @@ bool wrong_protocol_detect(struct conn *conn, uint32_t prefix)
     }
     wrong_protocol_log(conn, tls ? WRONG_PROTOCOL_TLS : WRONG_PROTOCOL_OTHER, what);
     return true;
+}
+
+void wrong_protocol_version(struct conn *conn, struct bytes frame, const struct wire_api *api,
+                            struct request_header header)
+{
+    struct bytes body;
+    struct buf what = { 0 };
+    bool has_id =
+        frame_parse(frame, api, &header, &body).result == WIRE_OK && header.client_id.len > 0;
+    buf_printf(&what, "connection closed: %s v%d is %s served=v%d-v%d client_id=", api->name,
+               header.api_version,
+               header.api_version < api->min_version
+                   ? "too old; upgrade the client: producers and consumers need Kafka 0.11 or later"
+                   : "too new; let the client negotiate versions, or give it an older one",
+               api->min_version, api->advertised_max);
+    diag_put_value(&what, has_id ? text_head(header.client_id, 100) : text_of(""));
+    buf_put_u8(&what, '\0');
+    wrong_protocol_log(conn, WRONG_PROTOCOL_VERSION, (const char *)what.data);
+    buf_release(&what);
 }
 
 void wrong_protocol_no_login(struct conn *conn)
