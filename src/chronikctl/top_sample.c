@@ -113,6 +113,11 @@ static void top_put_topics(const struct cluster_view *view, struct top_sample *n
     struct buf rate = { 0 };
     now->topics = arena_zalloc_array(&now->arena, view->topics.n, sizeof *now->topics);
     for (const struct topic *t = view->topics.items; t < view->topics.items + view->topics.n; t++) {
+        n_partitions += t->metadata->n_partitions;
+        for (int32_t p = 0; p < t->metadata->n_partitions; p++) {
+            const struct metadata_response_partition *m = &t->metadata->partitions[p];
+            n_unhealthy += m->leader_id < 0 || cluster_view_out_of_sync(view, t, m) > 0;
+        }
         if (t->metadata->is_internal) {
             continue;
         }
@@ -121,9 +126,7 @@ static void top_put_topics(const struct cluster_view *view, struct top_sample *n
         *c = (struct top_counter){ arena_text(&now->arena, t->metadata->name),
                                    .size = topic_size(t) };
         for (int32_t p = 0; p < t->metadata->n_partitions; p++) {
-            const struct metadata_response_partition *m = &t->metadata->partitions[p];
             c->start += t->stats[p].start;
-            n_unhealthy += m->leader_id < 0 || cluster_view_out_of_sync(view, t, m) > 0;
         }
         c->offsets = records >= 0 && c->size >= 0 ? c->start + records : -1;
         const struct top_counter *then = top_earlier(c, old->topics, old->n_topics);
@@ -138,7 +141,6 @@ static void top_put_topics(const struct cluster_view *view, struct top_sample *n
         output_number(output, c->size);
         output_number(output, records);
         output_number(output, t->metadata->n_partitions);
-        n_partitions += t->metadata->n_partitions;
         all_bytes += max_i64(bytes_s, 0);
         all_records += max_i64(records_s, 0);
     }
@@ -171,6 +173,17 @@ static void top_put_groups(const struct topics *topics, const struct groups *gro
     }
 }
 
+/* Returns true if the connections are chronikctl's, and have neither written nor read records. */
+static bool top_is_admin_tool(const struct connection_view *views, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (views[i].connection->n_topics_written > 0 || views[i].connection->n_topics_read > 0) {
+            return false;
+        }
+    }
+    return text_is(views->connection->client_id, "chronikctl");
+}
+
 /* ---- a sample ---------------------------------------------------------------------------------*/
 
 bool top_sample_take(struct ctl *ctl, struct top_sample *sample)
@@ -201,7 +214,9 @@ bool top_sample_take(struct ctl *ctl, struct top_sample *sample)
     top_put_groups(&view.topics, &groups, sample, &old);
     for (size_t at = 0, n; at < clients.n; at += n) {
         n = clients_span(&clients, at);
-        clients_put(ctl, &clients.items[at], n, &sample->tables[TOP_CLIENTS]);
+        if (!top_is_admin_tool(&clients.items[at], n)) {
+            clients_put(ctl, &clients.items[at], n, &sample->tables[TOP_CLIENTS]);
+        }
     }
     top_sample_release(&old);
     return true;

@@ -49,6 +49,11 @@ void run_group_list(struct ctl *ctl)
         output_number(&ctl->output, group->assigned_epoch);
         output_text(&ctl->output, group->assignor.len > 0 ? group->assignor : TEXT_NULL);
         output_number(&ctl->output, group->node);
+        int64_t max_lag = 0;
+        for (int32_t k = 0; k < group->n_commits; k++) {
+            max_lag = max_i64(max_lag, group_partition_lag(&topics, &group->commits[k]));
+        }
+        output_number(&ctl->output, lag >= 0 ? max_lag : -1);
     }
 }
 

@@ -32,6 +32,13 @@ function twoLines(first: Child, second: Child): Child {
     return [h("div", null, first), h("div", { class: "dim small" }, second)];
 }
 
+/** A long id is shortened in its middle: the ids of one program differ at their ends. */
+function bothEnds(id: string): Child {
+    const letters = Array.from(id);
+    const ends = [...letters.slice(0, 12), "\u2026", ...letters.slice(-15)].join("");
+    return h("span", { title: id }, written(letters.length > 28 ? ends : id));
+}
+
 function software(client: Client): string {
     return [client.software, client.version].filter(Boolean).join(" ");
 }
@@ -73,7 +80,7 @@ const COLUMNS: Column<Client>[] = [
     {
         title: "Client",
         kind: "name",
-        cell: (one) => twoLines(written(one.client || "no client id"), written(software(one))),
+        cell: (one) => twoLines(bothEnds(one.client || "no client id"), written(software(one))),
         order: (one) => one.client,
     },
     {

@@ -145,7 +145,9 @@ async function drawCluster(): Promise<void> {
     show(
         cluster,
         h("span", null, "Cluster"),
-        h("strong", { title: brokers }, written(profile || brokers)),
+        (profile ? [profile] : brokers.split(",")).map((name) =>
+            h("strong", { title: brokers }, written(name)),
+        ),
         user ? h("span", null, "as ", written(user)) : null,
         connection.readsOnly ? h("span", null, "read only") : null,
         h("span", { title: version }, "chronikctl " + version.split("+")[0]),

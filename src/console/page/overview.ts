@@ -162,6 +162,12 @@ function disks(nodes: Node[]): HTMLElement {
 interface Lag {
     group: string;
     lag: number | null;
+    max_lag: number | null;
+}
+
+/** A group that has read all of a transaction stays one offset behind: that of its marker. */
+function isLagging(group: Lag): boolean {
+    return (group.max_lag ?? 0) > 1;
 }
 
 function ranked(page: string, name: string, value: number, most: number): HTMLElement {
@@ -177,7 +183,7 @@ function ranked(page: string, name: string, value: number, most: number): HTMLEl
 /** The groups that are furthest behind. */
 function lags(groups: Lag[]): HTMLElement {
     const worst = groups
-        .filter((group) => (group.lag ?? 0) > 0)
+        .filter(isLagging)
         .sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
         .slice(0, 5);
     const most = worst[0]?.lag ?? 1;
@@ -186,7 +192,7 @@ function lags(groups: Lag[]): HTMLElement {
         "section",
         { class: "card" },
         h("h2", null, "Groups that lag"),
-        rows.length > 0 ? rows : h("p", { class: "dim" }, "Every group has read everything."),
+        rows.length > 0 ? rows : h("p", { class: "dim" }, "No group is more than one offset behind."),
     );
 }
 
@@ -261,7 +267,7 @@ export function overview({ root, signal }: Page): void {
             const groups = await ask<string[]>(["groups"], signal);
             const isSmall = groups.length > 0 && groups.length <= LAGGING;
             const found = isSmall ? await ask<Lag>(["group", "list"], signal) : [];
-            const late = found.filter((group) => (group.lag ?? 0) > 0).length;
+            const late = found.filter(isLagging).length;
             readers = [groups.length, isSmall ? (late || "none") + " with lag" : ""];
             show(lagCard, isSmall ? lags(found) : null);
             drawTiles();

@@ -280,6 +280,7 @@ export function topic(page: Page): void {
                 " \u00b7 ",
                 plural(found.replicas, "replica"),
                 " \u00b7 ",
+                found.records ? "up to " : "", // markers and compacted records take offsets, too
                 plural(found.records ?? 0, "message"),
                 " \u00b7 ",
                 bytes(found.size_bytes),
