@@ -313,6 +313,7 @@ static const struct {
     { "restorable", restorable_check_health, true },
     { "mounts", mounts_check_health, false },
     { "tokens", health_check_tokens, true },
+    { "dead-letters", queues_check_health, true },
     { "clients", health_check_clients, false },
     { "copies", health_check_copies, true },
 };

@@ -62,6 +62,9 @@ void health_check_spare_replicas(struct health_report *report);
 void health_check_directories(struct health_report *report);
 void health_check_strays(struct health_report *report);
 
+/* health_queues.c */
+void queues_check_health(struct health_report *report);
+
 /* health_restore.c */
 void defaults_check_health(struct health_report *report);
 void restorable_check_health(struct health_report *report);

@@ -1,0 +1,69 @@
+/* The health check of the topics that share groups name as their dead-letter queues. */
+#include "broker/admin/health_report.h"
+
+#include <chronik/wire/topic_name.h>
+
+enum { QUEUES_NOTES_MAX = 5 };
+
+#define QUEUES_ENABLE "errors.deadletterqueue.group.enable=true"
+
+/* Returns true if the topic needed a note. */
+static bool queues_check_topic(struct health_report *report, const char *name, bool is_auto_created)
+{
+    const struct topic_replicas *queue =
+        replicas_topic(report->broker->coord.replicas, text_of(name));
+    struct arena *arena = report->arena;
+    struct text remedy = text_of("give the group another errors.deadletterqueue.topic.name");
+    const char *fault = NULL;
+    if (topic_name_fault(text_of(name)) != NULL) {
+        health_note(report, text_of("a group's dead-letter queue has an invalid name"), remedy);
+        return true;
+    }
+    if (queue == NULL) {
+        fault = is_auto_created ? NULL : "does not exist";
+        remedy = arena_printf(arena, "create it: chronikctl topic create %s " QUEUES_ENABLE, name);
+    } else if (queue->is_mounted || queue->internal) {
+        fault = "is read-only";
+    } else if (!queue->config.dlq_enabled) {
+        fault = "is not enabled";
+        remedy = arena_printf(arena, "enable it: chronikctl topic alter %s " QUEUES_ENABLE " --yes",
+                              name);
+    } else if (queue->config.log.compact) {
+        fault = "is compacted";
+        remedy = arena_printf(arena,
+                              "keep all letters: chronikctl topic alter %s cleanup.policy=delete "
+                              "retention.ms=-1 retention.bytes=-1 --yes",
+                              name);
+    }
+    if (fault == NULL || !health_may_name(report, name)) {
+        return false;
+    }
+    health_note(
+        report,
+        arena_printf(arena, "the dead-letter queue %s %s: dead letters are dropped", name, fault),
+        remedy);
+    return true;
+}
+
+void queues_check_health(struct health_report *report)
+{
+    const struct coord *coord = &report->broker->coord;
+    const struct config_layers layers =
+        config_layers_of(report->image, coord->replicas->node_id, coord->file);
+    bool is_auto_created =
+        config_bool(&layers, SETTING_ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE);
+    const char *noted[QUEUES_NOTES_MAX];
+    size_t n = 0, n_groups = image_configs_count(report->image, IMAGE_GROUP);
+    for (size_t i = 0; i < n_groups && n < countof(noted); i++) {
+        struct text group;
+        const char *name = config_set_get(image_configs_at(report->image, IMAGE_GROUP, i, &group),
+                                          text_of("errors.deadletterqueue.topic.name"));
+        bool is_new = name != NULL && name[0] != '\0';
+        for (size_t k = 0; k < n && is_new; k++) {
+            is_new = strcmp(noted[k], name) != 0;
+        }
+        if (is_new && queues_check_topic(report, name, is_auto_created)) {
+            noted[n++] = name;
+        }
+    }
+}
