@@ -1,4 +1,5 @@
-/* kafka-console-consumer and kafka-console-share-consumer: print records as DefaultMessageFormatter does. */
+/* kafka-console-consumer and kafka-console-share-consumer: print records as DefaultMessageFormatter
+ * does. */
 #include "chronikctl/profile.h"
 #include "chronikctl/records/await.h"
 #include "chronikctl/records/consume.h"

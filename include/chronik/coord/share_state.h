@@ -66,7 +66,8 @@ struct share_state {
 
 enum share_op {
     /* Takes the leader epoch, which fences older leaders, and drops what the state has from the end
-     * of the previous epoch on. Returns the state; its batches are sorted, disjoint, and not below the start. */
+     * of the previous epoch on. Returns the state; its batches are sorted, disjoint, and not below
+     * the start. */
     SHARE_READ,
     /* Takes both epochs as of the READ, and merges start, count and batches (in any order) into the
      * state. The start never goes back. */

@@ -192,7 +192,7 @@ function lags(groups: Lag[]): HTMLElement {
         "section",
         { class: "card" },
         h("h2", null, "Groups that lag"),
-        rows.length > 0 ? rows : h("p", { class: "dim" }, "No group is more than one offset behind."),
+        rows.length > 0 ? rows : h("p", { class: "dim" }, "None lags by more than one offset."),
     );
 }
 

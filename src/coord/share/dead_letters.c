@@ -7,7 +7,8 @@
  * What can go wrong: while that leader cannot be reached or cannot append, the records stay
  * ARCHIVING and are sent again, also by a new leader; so a record may arrive twice. If the topic is
  * missing or is no dead-letter queue, they are archived with a warning, as by Apache Kafka. So
- * are those whose letter has no key or no value, if the queue is compacted. An original that is gone, unreadable or too large leaves only the headers. */
+ * are those whose letter has no key or no value, if the queue is compacted. An original that is
+ * gone, unreadable or too large leaves only the headers. */
 #include "manager.h"
 
 #include <chronik/coord/dead_letter.h> /* generated from dead_letter.api */

@@ -5,6 +5,7 @@
 #include "steps.h"
 
 #include <chronik/meta/acl.h>
+#include <unistd.h>
 
 struct member {
     struct client client;
@@ -377,7 +378,7 @@ static void a_warmup_with_nothing_to_restore_ends(void **state)
     b.in.task_offsets = &position;
     b.in.n_task_offsets = 1;
     for (position.offset = 100000; position.offset <= 1200000; position.offset += 100000) {
-        sleep_ms(100);
+        usleep(100 * 1000);
         beat(&b);
         beat(&a);
         assert_int_equal(N_TASKS(&a, active), 3);

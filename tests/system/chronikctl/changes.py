@@ -2,17 +2,28 @@
 
 from __future__ import annotations
 
+import os
+import shlex
+import struct
 from collections import Counter
 
-from broker import Failed, wait_until
+import wire
+from broker import Chronikd, Failed, wait_until
 from cluster import Cluster
 from queues import expect
-from shell import DONE, MISUSED, Operator, commit
+from shell import DONE, MISUSED, UNREACHED, Operator, commit
+
+DENIED = 77
 
 
 def expect_in(wanted: str, message: str) -> None:
     if wanted not in message:
         raise Failed("'%s' is missing from: %s" % (wanted, message))
+
+
+def run_remedy(operator: Operator, message: str) -> None:
+    expect_in(": chronikctl ", message)
+    operator.run(*shlex.split(message.split(": chronikctl ")[1]))
 
 
 def the_replication_factor_is_changed(operator: Operator, cluster: Cluster) -> None:
@@ -45,7 +56,8 @@ def the_replication_factor_is_changed(operator: Operator, cluster: Cluster) -> N
     expect("the offset", operator.read("group", "describe", "billing")[0]["committed"], 1)
 
     cluster[3].stop()
-    cluster.wait_for([1, 2])
+    wait_until(lambda: all(3 not in cluster.metadata(node)["brokers"] for node in (1, 2)), 60,
+               "node 3 is fenced", 0.1)
     cluster.wait_for_isr("orders", 2, 60)
     expect("the replicas in sync stay", [sorted(nodes) for nodes in resize("orders", 2)],
            [[1, 2]] * 6)
@@ -53,4 +65,85 @@ def the_replication_factor_is_changed(operator: Operator, cluster: Cluster) -> N
     expect("the records", operator.run("consume", "orders", "--until", "latest"), "a\nb\n")
 
 
-ON_THREE_NODES = [the_replication_factor_is_changed]
+def previews_show_consequences(operator: Operator, cluster: Cluster) -> None:
+    operator.run("topic", "create", "orders", "min.insync.replicas=2", "retention=1d")
+    commit(cluster, "billing", "orders", 0)
+    for change in (("delete",), ("alter", "-s", "cleanup.policy=delete")):
+        expect_in("loses the committed offsets of all groups",
+                  operator.fail("topic", *change, "__consumer_offsets", "--plan", code=DONE))
+        expect("another topic", operator.fail("topic", *change, "orders", "--plan", code=DONE), "")
+    for name in ("min.insync.replicas", "retention.ms"):
+        preview, = operator.read("topic", "alter", "orders", "--unset", name, "--yes")
+        result, = operator.read("config", "list", name, "--topic", "orders")
+        expect(name, preview["then"], result["value"])
+
+
+def refusals_name_the_remedy(operator: Operator, cluster: Cluster) -> None:
+    expect_in("each replica needs a node of its own, and the cluster has 1",
+              operator.fail("topic", "create", "orders", "-r", "3"))
+    operator.run("topic", "create", "orders")
+    expect_in("as in 7d or 7G", operator.fail("topic", "alter", "orders", "retention=7", "--yes"))
+    expect_in("use log.retention.ms, which needs no restart",
+              operator.fail("config", "alter", "log.retention.hours=24", "--yes"))
+    operator.run("config", "alter", "log.retention.ms=1d", "--yes")
+    expect_in("not the HTTP port",
+              operator.fail("topic", "list", "-b", "127.0.0.1:%d" % cluster[1].admin_port,
+                            "--timeout", "300ms", code=UNREACHED))
+    with cluster.connect(1) as connection:
+        header = struct.pack(">hhi", 0, 2, 1) + wire.string("producer-1")
+        connection.sendall(struct.pack(">i", len(header)) + header)
+        wait_until(lambda: "client_id=producer-1" in cluster[1].output(), 60, "it is logged")
+    expect_in("produce v2 is too old", cluster[1].output())
+
+
+def nodes_without_the_bucket_are_named(operator: Operator, cluster: Cluster) -> None:
+    bucket = os.path.join(operator.home, "bucket")
+    os.mkdir(bucket)
+    cluster[1].stop()
+    cluster[1].overrides["chronik.remote"] = "file://" + bucket
+    cluster.start([1])
+    wait_until(lambda: "it is missing on node 2, node 3." in
+               operator.fail("topic", "create", "orders", "remote.storage.enable=true"), 60,
+               "the refusal names the nodes", 0.2)
+
+
+def users_and_denials_are_explained(operator: Operator, cluster: Cluster) -> None:
+    cluster[1].stop()
+    node = cluster.nodes[1] = Chronikd(operator.home + "/secure", operator.home, cluster[1].binary)
+    node.flags = ["--secure"]
+    node.start()
+    wait_until(lambda: "its first user" in node.output(), 60, "there is a user")
+    del operator.environment["CHRONIK_BROKERS"]
+    admin = ("--command-config", node.directory + "/admin.properties")
+    app = ("--command-config", "app.properties")
+    with open(operator.home + "/password", "w", encoding="ascii") as file:
+        file.write("a password of the test\n")
+    operator.run(*admin, "user", "create", "app", "--password-file", "password")
+    operator.run(*admin, "client-config", "--user", "app", "--password-file", "password", app[1])
+    operator.run(*admin, "topic", "create", "orders")
+
+    expect_in("app needs write on the topic", operator.fail(*app, "produce", "orders", code=DENIED))
+    wait_until(lambda: "a producer write, which include describe" in node.output(), 60,
+               "the log names the rights")
+    rule = ("write", "topic", "orders")
+    expect_in("there is no user ap ", operator.fail(*admin, "acl", "allow", "ap", *rule, code=DONE))
+    expect("a known user", operator.fail(*admin, "acl", "allow", "app", *rule, code=DONE), "")
+    operator.type((*app, "produce", "orders"), DONE, "a\n")
+
+    warnings = operator.fail(*admin, "user", "delete", "admin", "--plan", code=DONE)
+    expect_in("you are logged in as admin", warnings)
+    expect_in("no super user is left", warnings)
+    expect("another user", operator.fail(*admin, "user", "delete", "app", "--plan", code=DONE), "")
+
+
+def top_counts_all_partitions_but_not_itself(operator: Operator, cluster: Cluster) -> None:
+    operator.run("topic", "create", "orders", "-p", "2")
+    commit(cluster, "billing", "orders", 0)
+    screen = operator.run("top", "--once")
+    expect_in("%d partitions" % operator.read("node", "list")[0]["leaders"], screen)
+    expect("top is listed", "\nchronikctl " in screen, False)
+
+
+ON_ONE_NODE = [previews_show_consequences, refusals_name_the_remedy,
+               users_and_denials_are_explained, top_counts_all_partitions_but_not_itself]
+ON_THREE_NODES = [the_replication_factor_is_changed, nodes_without_the_bucket_are_named]
