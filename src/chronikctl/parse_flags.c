@@ -124,6 +124,12 @@ static bool parse_switch(struct parse *parse, struct flag_arg *arg)
 
 static void parse_own_flag(struct parse *parse, enum flag_key key, struct flag_arg *arg)
 {
+    int64_t n;
+    /* In a command that takes both, -r without a number is rpk's --regex. */
+    if (text_is(arg->name, "-r") && parse_takes(parse, FLAG_REGEX) &&
+        !text_to_i64(text_of(arg->attached != NULL ? arg->attached : arg->next), &n)) {
+        key = FLAG_REGEX;
+    }
     if (flags[key].argument == NULL) {
         if (parse_switch(parse, arg)) {
             parse_add_flag(parse, key, "");

@@ -106,6 +106,8 @@ static void rules_cover_words_without_a_row(void **state)
         { "group reset a --to-latest", "group seek a --to latest" },
         { "topic list -qi", "topic list --quiet --internal" },
         { "status --wait=false", "status" },
+        { "topic alter -r a.* retention=1d", "topic alter a.* --regex -s retention=1d" },
+        { "topic alter a.* retention=1d -r", "topic alter a.* -s retention=1d --regex" },
         { "topic alter a partitions=6", "topic grow a --partitions 6" },
         { "topic alter-config a --set replication.factor=3", "topic alter a --replicas 3" },
         { "topic set a retention.ms 1000", "topic alter a -s retention.ms=1000" },
