@@ -44,7 +44,8 @@ def records(case, topic, *flags):
 
 def run_remedy(case):
     row, *_ = wait_until(lambda: [row for row in ctl(case, "status", code=None)
-                                  if row["check"] == "strays"], 20, "status names the stray logs")
+                                  if row["check"] == "strays"],
+                         20, "status names the stray logs", pause=0.2)
     expect_equal(row["state"], "note")
     ctl(case, *shlex.split(row["next"].partition(": chronikctl ")[2]))
 
@@ -218,6 +219,12 @@ def move_into_the_last_directory(case, kills, names, flags):
     node.directory, node.flags = case.dirs(names), flags
     node.start()
     case.write(b"second")
+
+    def are_assigned():
+        epochs = [state["epoch"] for state in case.cluster.partitions("t").values()]
+        return epochs.count(min(epochs)) == 2
+    if names != "a":
+        wait_until(are_assigned, 20, "the moved replicas have a new leader epoch")
     node.kill()
     node.directory, node.flags = case.dir("a"), []
     node.start()
@@ -251,6 +258,19 @@ def a_moved_log_that_lacks_the_last_records_is_kept(case):
     expect_equal("damaged:" in node.output(), True)
     run_remedy(case)
     expect_equal(case.cluster.values("t-restored", partition), [b"first"])
+
+
+def a_partial_copy_is_kept_when_the_disk_of_an_only_replica_fails(case):
+    case.start(**{"replica.alter.log.dirs.io.max.bytes.per.second": 200000})
+    partition, batch = case.describe()["b"][0], wire.batch(b"x" * 250000)
+    with case.cluster.connect(1) as connection:
+        for _ in range(80):
+            wire.produce(connection, "t", partition, batch)
+    expect_equal(case.move(partition, "c"), 0)
+    wait_until(pathlib.Path(case.dir("c"), "t-%d" % partition).exists, 20, "the copy has begun")
+    case.break_dir("b")
+    run_remedy(case)
+    expect_equal(case.cluster.values("t-restored", partition)[0], b"first")
 
 
 def a_coordinator_keeps_its_state_when_its_log_moves(case):
@@ -345,6 +365,7 @@ TESTS = [
     accept_loss_serves_logs_moved_after_a_kill,
     the_old_directories_prove_moved_logs_whole,
     a_moved_log_that_lacks_the_last_records_is_kept,
+    a_partial_copy_is_kept_when_the_disk_of_an_only_replica_fails,
     a_coordinator_keeps_its_state_when_its_log_moves,
     a_start_waits_for_the_writes_of_a_killed_process,
 ]
