@@ -89,6 +89,20 @@ void nodes_learn(struct client *client, const struct metadata_response *response
     client->controller = response->controller_id;
 }
 
+bool client_add_node(struct client *client, int32_t id, struct text host, int32_t port)
+{
+    for (size_t i = 0; i < client->n_nodes; i++) {
+        const struct client_node *known = &client->nodes[i]->known;
+        if (known->id >= 0 && known->id != id && known->port == port &&
+            text_is(host, known->host)) {
+            return false;
+        }
+    }
+    const struct metadata_response_broker broker = { .node_id = id, .host = host, .port = port };
+    nodes_learn_one(client, &broker);
+    return true;
+}
+
 void nodes_free(struct client *client)
 {
     for (size_t i = 0; i < client->n_nodes; i++) {

@@ -73,6 +73,10 @@ void client_node_put_address(const struct client_node *node, struct buf *out);
 /* The known addresses, bootstrap addresses first. They are valid as long as the client. */
 const struct client_node *client_node_at(const struct client *client, size_t i); /* NULL: no more */
 
+/* Adds a node that Metadata leaves out, such as a fenced one. Returns false if another node has
+ * that address. */
+bool client_add_node(struct client *client, int32_t id, struct text host, int32_t port);
+
 /* Targets of a call, other than a node id. */
 enum {
     CLIENT_ANY = -1,

@@ -16,6 +16,7 @@ enum {
     STATUS_NOTICE_MS = 1000, /* until --wait prints what it waits for */
     STATUS_REPEAT_MS = 10000,
     STATUS_ELECTION_MS = 3000, /* time for a starting node to find a majority */
+    STATUS_FENCED_MS = 500,    /* time for a node that is probably down to respond */
     NAMED_MAX = 5,             /* partitions, before the others are only counted */
     DISK_FULL = 95,            /* % */
     SILENT_MS = 10000,         /* after which a voter counts as missing */
@@ -129,8 +130,8 @@ static void status_check_nodes(struct status *s)
     buf_printf(&s->what, "%zu of %zu are online", n - (size_t)offline, n);
     if (offline > 0) {
         buf_printf(&s->what, "; offline: %.*s", (int)names.len, (char *)names.data);
-        buf_printf(&s->next, "start node %.*s; its log has the reason for the stop", (int)names.len,
-                   (char *)names.data);
+        buf_printf(&s->next, "start node %.*s, unless it runs; its log has the reason",
+                   (int)names.len, (char *)names.data);
     }
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         const struct node_view *node = &s->view.nodes[i];
@@ -602,20 +603,33 @@ static const char *status_report_failure(struct ctl *ctl, const struct client_ca
     return NULL;
 }
 
+/* A fenced node may run, and know the reason. Returns NULL if the node cannot be asked. */
+static struct client_call *status_request_report(struct ctl *ctl, const struct cluster_view *view,
+                                                 const struct node_view *node)
+{
+    const struct describe_health_request request = { .probes = !node->is_offline };
+    if (!node->is_offline && node->error == 0 && node->level >= 0) {
+        return ctl_begin(ctl, &wire_describe_health, 0, node->id, &request);
+    }
+    if (!node->is_offline || view->level < 0 || node->host.len == 0 ||
+        !client_add_node(ctl->client, node->id, node->host, node->port)) {
+        return NULL;
+    }
+    struct client_call *call = ctl_begin(ctl, &wire_describe_health, 0, node->id, &request);
+    client_set_timeout(call, STATUS_FENCED_MS * NS_PER_MS);
+    return call;
+}
+
 /* Collects the nodes' reports, and adds a row if one is missing. Apache Kafka and older releases
  * have no DescribeHealth: then its checks are left out. */
 static void status_check_reports(struct status *s)
 {
-    const struct describe_health_request request = { .probes = true };
     struct client_call **calls = arena_zalloc_array(&s->ctl->arena, s->view.n_nodes, sizeof *calls);
     int64_t n_missing = 0, n_denied = 0;
     s->reports = ctl_items(s->ctl, s->view.n_nodes, describe_health_response);
     for (size_t i = 0; i < s->view.n_nodes; i++) {
-        const struct node_view *node = &s->view.nodes[i];
         s->reports[i] = describe_health_response_default;
-        if (!node->is_offline && node->error == 0 && node->level >= 0) {
-            calls[i] = ctl_begin(s->ctl, &wire_describe_health, 0, node->id, &request);
-        }
+        calls[i] = status_request_report(s->ctl, &s->view, &s->view.nodes[i]);
     }
     ctl_wait(s->ctl);
     for (size_t i = 0; i < s->view.n_nodes; i++) {
@@ -629,7 +643,7 @@ static void status_check_reports(struct status *s)
             s->has_report = true;
         } else if (calls[i]->error == 0 && report->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
             n_denied++;
-        } else {
+        } else if (!s->view.nodes[i].is_offline) {
             const char *separator = n_missing++ > 0 ? "; " : "";
             int32_t id = s->view.nodes[i].id;
             buf_printf(&s->what, "%snode %d has sent no report: %s", separator, id, failure);
