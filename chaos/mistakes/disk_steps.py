@@ -4,6 +4,7 @@ nodes that it has stopped. A step that is impossible, as with a missing disk, ch
 import os
 import pathlib
 import shutil
+import time
 from collections.abc import Iterator
 
 from .clients import GROUPS, VALUE
@@ -74,6 +75,7 @@ def mount_late(site: Site, step: Step) -> None:
     site.main.start()
     for machine, slot in each_slot(chosen(site, step), step):
         machine.attach(slot, machine.disks[slot])
+    time.sleep(0.5)
 
 
 def swap(site: Site, step: Step) -> None:

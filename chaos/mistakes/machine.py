@@ -15,10 +15,12 @@ from collections.abc import Iterator
 from broker import Chronikd, Failed, Skipped, free_ports
 from disk import Disk, own_mounts
 
+from .judge import Violation
 from .sequence import METADATA, Layout
 
 MS_BIND, MNT_DETACH = 4096, 2
 DISK_MIB = 64
+REFUSAL_CODES = (1, 74, 78)
 
 # Small and quick. These are on the command line, so they outlast the settings file.
 TUNING = {
@@ -179,6 +181,12 @@ class Machine(Chronikd):
         self.kill()
         for disk in frozen:
             disk.freeze()
+
+    def check_exit(self) -> None:
+        code = self.process and self.process.poll()
+        if code is not None and (code not in REFUSAL_CODES or not self.logged("error")):
+            raise Violation("rule 2, a node ended without a refusal",
+                            "%s, with %d: %s" % (self.name, code, self.output()[-400:]))
 
     def readiness(self) -> str:
         """The text of /readyz, without the cost of urllib; empty if there is no response."""

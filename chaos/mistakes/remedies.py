@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from .judge import Message, Observation, check_cure, check_health, check_records
+from .judge import Message, Observation, Violation, check_cure, check_health, check_records
 from .machine import Machine
 from .site import Cluster
 
@@ -32,6 +32,7 @@ class Remedy:
     message: Message
     match: re.Match[str]
     act: Callable[[Remedy], bool]
+    failure: str = ""  # of its command
 
     def is_lossy(self) -> bool:
         return LOSSY.search(self.match[0]) is not None
@@ -57,6 +58,8 @@ def run_commands(remedy: Remedy) -> bool:
             done = remedy.cluster.ctl(*shlex.split(command)[1:], "--yes")
         remedy.cluster.site.log("  exit code %d: %s" % (done.returncode,
                                                         (done.stdout + done.stderr).strip()))
+        if done.returncode != 0:
+            remedy.failure = "%s: %s" % (command, done.stderr)
     return True
 
 
@@ -79,10 +82,10 @@ def name_cluster(remedy: Remedy) -> bool:
 
 
 def start_nodes(remedy: Remedy) -> bool:
-    """Those that are switched off, or have ended."""
-    machines = [machine for machine in remedy.cluster.machines if not machine.alive()]
+    """Those that are switched off, or have ended after they served."""
+    machines = [machine for machine in remedy.cluster.machines if machine.is_switched_off or
+                not machine.alive() and "] serving " in machine.output()]
     for machine in machines:
-        machine.halt()
         machine.is_switched_off = False
     return bool(machines)
 
@@ -194,6 +197,8 @@ def run_first(remedies: list[Remedy], seen: Observation, done: list[str]) -> boo
         if done.count(name) < RUNS_MAX and remedy.act(remedy):
             cluster.site.log("  remedy " + name)
             done.append(name)
+            if remedy.failure and done.count(name) == RUNS_MAX:
+                raise Violation("rule 2, a printed command fails", remedy.failure)
             if remedy.is_lossy() and not KEEPS_RECORDS.search(message.text):
                 cluster.ledger.note_flag(message, seen)
             return True

@@ -16,7 +16,7 @@ from argparse import Namespace
 from collections.abc import Callable, Iterator
 
 from .clients import GROUPS, LATEST, MOUNTED, NOT_COPIED, VALUE, Clients, Unavailable
-from .judge import (UNRELATED_CHECKS, Copies, Ledger, Message, Observation, Place, Violation,
+from .judge import (UNRELATED_CHECKS, Copies, Ledger, Message, Observation, Place,
                     check_health, check_records)
 from .machine import Hardware, Machine
 from .sequence import Layout
@@ -25,7 +25,6 @@ from .store import Objects, Store
 BUCKET = Place(("bucket", "chronik.remote"))
 TIERED = ("archive", "audit")
 AGE_MS = 30 * 24 * 3600 * 1000
-REFUSAL_CODES = (1, 74, 78)
 
 
 def attempts(seconds: float) -> Iterator[None]:
@@ -129,9 +128,10 @@ class Cluster:
         return Clients([machine.port for machine in self.serving()])
 
     def launch(self, but: Machine | None = None) -> None:
-        """Starts the nodes that the operator has stopped."""
+        """Starts the nodes that the operator has stopped and, as a supervisor, those that ended."""
         for machine in self.switched_on():
-            if machine.process is None and machine is not but:
+            if not machine.alive() and machine is not but:
+                machine.check_exit()
                 machine.launch()
 
     def start(self, but: Machine | None = None) -> None:
@@ -251,9 +251,7 @@ class Cluster:
             lines = machine.logged("error")
             if machine.alive():
                 lines = [machine.readiness(), *lines, *machine.logged("warn")[-2:]]
-            elif machine.process.returncode not in REFUSAL_CODES or not lines:
-                raise Violation("rule 2, a node ended without a refusal", "%s, with %d: %s" % (
-                    machine.name, machine.process.returncode, machine.output()[-400:]))
+            machine.check_exit()
             yield Message("\n".join(lines), node=machine.node_id)
 
     def _status(self, seen: Observation) -> None:
