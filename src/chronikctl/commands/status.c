@@ -268,7 +268,7 @@ static void status_name(struct status *s, int64_t n_before, const struct topic *
 static void status_check_leaders(struct status *s)
 {
     int64_t n = 0, all = 0;
-    bool may_return = false;
+    bool may_return = false, has_candidate = false;
     bool is_past = s->view.controller < 0; /* without a controller, leaders may be stale */
     buf_printf(&s->what, "partitions without a leader");
     for (size_t i = 0; i < s->view.topics.n; i++) {
@@ -278,6 +278,7 @@ static void status_check_leaders(struct status *s)
             all++;
             if (p->leader_id < 0) {
                 status_name(s, n++, topic, p);
+                has_candidate = has_candidate || p->n_offline_replicas < p->n_replica_nodes;
                 for (int32_t r = 0; r < p->n_replica_nodes; r++) {
                     may_return =
                         may_return || cluster_view_node(&s->view, p->replica_nodes[r])->is_offline;
@@ -290,12 +291,14 @@ static void status_check_leaders(struct status *s)
         buf_printf(&s->what, all > 0 ? "none of %lld partitions%s" : "there are no partitions",
                    (long long)all, is_past ? " when there was a controller" : "");
     } else if (may_return) {
-        buf_printf(&s->next, "start the nodes that are offline: they have the newest records; if "
-                             "these are lost for good: chronikctl partition elect --unclean --yes");
+        buf_printf(&s->next, "start the nodes that are offline: they have the newest records");
     } else {
         buf_printf(&s->next,
-                   "no replica is known to be complete: bring back its disk or its files; if these "
-                   "are lost for good: chronikctl partition elect --unclean --yes");
+                   "no replica is known to be complete: bring back its disk or its files");
+    }
+    if (has_candidate) {
+        buf_printf(&s->next,
+                   "; if these are lost for good: chronikctl partition elect --unclean --yes");
     }
     status_put(s, "offline", status_state_of(n > 0, is_past), n);
 }
