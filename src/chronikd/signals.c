@@ -1,6 +1,7 @@
-/* Signals, and systemd's watchdog, which is notified while the loop runs. */
+/* Signals, mounts, and systemd's watchdog, which is notified while the loop runs. */
 #include "signals.h"
 
+#include <chronik/io/mounts.h>
 #include <signal.h>
 
 static void on_stop_signal(void *arg, int signum)
@@ -24,6 +25,26 @@ static void on_state_signal(void *arg, int signum)
     struct signals *signals = arg;
     (void)signum;
     state_dump(signals->broker);
+}
+
+/* ---- mounts -----------------------------------------------------------------------------------*/
+
+/* A node that has started before its disk was mounted would go on to overwrite that disk's files,
+ * since it opens them by their paths. So would a clean stop. */
+static void on_mounts_changed(void *arg)
+{
+    struct broker *broker = arg;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        const struct store *store = broker->stores.items[i];
+        if (!store_is_offline(store) && file_is_covered(store_lock_file(store))) {
+            diag_error(broker->diag, DIAG_STORE,
+                       "a disk was mounted over the log directory in use: start again. What this "
+                       "process has written lies under the mount point data=%s",
+                       store_path(store));
+            broker->exit_code = EXIT_STORAGE;
+            loop_stop(broker->loop);
+        }
+    }
 }
 
 /* ---- watchdog ---------------------------------------------------------------------------------*/
@@ -65,6 +86,7 @@ void signals_start(struct signals *signals, struct broker *broker,
     for (size_t i = 0; i < countof(SIGNALS); i++) {
         loop_on_signal(broker->loop, SIGNALS[i].signum, SIGNALS[i].caught, signals);
     }
+    loop_on_mounts(broker->loop, on_mounts_changed, broker);
     timer_init(&signals->watchdog, broker->loop, signals_ping_watchdog);
     signals->watchdog_ns = process_watchdog_ns();
     if (signals->watchdog_ns > 0) {

@@ -1,4 +1,4 @@
-/* Signals, and the watchdog of systemd.
+/* Signals, mounts, and the watchdog of systemd.
  *
  *   SIGTERM, SIGINT   a clean stop; a second signal exits at once
  *   SIGHUP            reloads log levels and keys from the settings (reload.c)

@@ -15,6 +15,7 @@ chronik_layer(io
     disk/inspect.c
     disk/measure.c
     disk/measure_print.c
+    disk/mounts.c
     disk/references.c
     disk/ring.c
     loop/job.c

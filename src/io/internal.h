@@ -136,6 +136,7 @@ struct loop {
     uint64_t armed_ms; /* the alarm's time, on libuv's clock; UINT64_MAX: unset */
     uint64_t slept_ns; /* time suspended, which our clock counts and libuv's does not */
 
+    struct mount_watch *mounts; /* or NULL */
     struct list signals;
     struct pool pool;
     struct offload offload;
@@ -162,6 +163,9 @@ static inline void loop_woke(const struct loop *loop)
 void timers_arm(struct loop *loop);
 void timers_open(struct loop *loop);
 void timers_close(struct loop *loop);
+
+/* Ends loop_on_mounts(). */
+void mounts_close(struct loop *loop);
 
 /* ---- files ------------------------------------------------------------------------------------*/
 

@@ -320,6 +320,11 @@ bool store_is_offline(const struct store *store)
     return store_offline(store);
 }
 
+const struct file *store_lock_file(const struct store *store)
+{
+    return store->lock;
+}
+
 const char *store_path(const struct store *store)
 {
     return store->path;

@@ -138,6 +138,9 @@ void store_free(struct store *store);
 bool store_is_offline(const struct store *store);
 
 const char *store_path(const struct store *store);
+
+/* The file by which an open store locks its directory. */
+const struct file *store_lock_file(const struct store *store);
 const struct store_recovery *store_recovery(const struct store *store);
 const struct store_identity *store_identity(const struct store *store);
 

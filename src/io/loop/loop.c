@@ -285,6 +285,7 @@ void loop_free(struct loop *loop)
     if (loop->ring != NULL) {
         ring_close(loop);
     }
+    mounts_close(loop);
     timers_close(loop);
     uv_close((uv_handle_t *)&loop->before_sleep, NULL);
     uv_close((uv_handle_t *)&loop->next, NULL);
