@@ -440,6 +440,19 @@ static void status_check_disks(struct status *s)
     }
 }
 
+/* Returns true if requests about groups may only time out. */
+static bool status_coordinator_stalls(const struct status *s)
+{
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        for (int32_t k = 0; k < s->reports[i].n_warnings; k++) {
+            if (text_is(s->reports[i].warnings[k].check, "coordinators")) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Finds the group with the largest lag. The check is left out for a user that may not list
  * groups. */
 static void status_check_lag(struct status *s)
@@ -710,7 +723,9 @@ static bool status_put_checks(struct ctl *ctl, const struct cluster_view *view, 
     status_check_moves(&s);
     status_check_balance(&s);
     status_check_disks(&s);
-    status_check_lag(&s);
+    if (!status_coordinator_stalls(&s)) {
+        status_check_lag(&s);
+    }
     status_check_level(&s);
     status_check_warnings(&s);
     status_put_remedies(&s);
