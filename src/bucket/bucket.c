@@ -184,6 +184,26 @@ void bucket_put(struct bucket *bucket, struct bucket_request *req, const char *k
     }
 }
 
+/* Ceph denies the read of a missing key if the right to list is limited to a prefix. So a denied
+ * GET is followed by a list of its key, and the denial stands unless that is empty. */
+static bool bucket_resolve_denial(struct bucket_op *op)
+{
+    if (op->kind == OP_GET) {
+        if (op->denial != NULL) {
+            op->kind = OP_LIST;
+        }
+        return op->denial != NULL;
+    }
+    bool is_missing =
+        op->result.error == 0 && op->result.n_objects == 0 && op->result.token == NULL;
+    op->kind = OP_GET;
+    op->result = (struct bucket_result){ .error = -EACCES, .message = op->denial };
+    if (is_missing) {
+        bucket_op_fail(op, -ENOENT, "the object does not exist");
+    }
+    return false;
+}
+
 void bucket_get(struct bucket *bucket, struct bucket_request *req, const char *key, uint64_t at,
                 size_t len, bucket_done *done)
 {
@@ -191,6 +211,7 @@ void bucket_get(struct bucket *bucket, struct bucket_request *req, const char *k
     check(len > 0);
     op->at = at;
     op->len = len;
+    op->next_step = bucket_resolve_denial;
 }
 
 void bucket_list(struct bucket *bucket, struct bucket_request *req, const char *prefix,
@@ -298,6 +319,7 @@ struct bucket_status bucket_status(const struct bucket *bucket)
         .region = bucket->region,
         .configured_region = bucket->http != NULL ? bucket->configured_region : bucket->region,
         .clock_offset_ms = bucket->clock_offset_ms,
+        .now_ms = loop_wall_ms(bucket->loop),
         .expires_ns = bucket->credentials.expires_ns,
         .is_exposed = bucket_url_is_exposed(&bucket->url),
     };

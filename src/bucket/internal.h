@@ -89,6 +89,7 @@ struct bucket_op {
     const char *digest; /* the body's checksum in base64; NULL: not computed yet */
     char payload_hash[65];
     bool is_reading_back;
+    const char *denial;       /* the message of a signed GET that got AccessDenied; or NULL */
     unsigned corrected;       /* enum s3_correction: each is made once */
     int64_t signed_offset_ms; /* what the last request was signed with */
     const char *signed_region;

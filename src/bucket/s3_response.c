@@ -300,6 +300,10 @@ static enum bucket_verdict s3_refused(struct bucket_op *op, const struct http_re
                    code.len > 0 ? " " : "", TEXT_ARG(code), kind.remedy, TEXT_ARG(quote),
                    TEXT_ARG(ignored));
     op->is_rate_limited = response->status == 429;
+    if (op->kind == OP_GET && text_is(code, "AccessDenied") &&
+        op->bucket->credentials.source != CREDENTIALS_NONE) {
+        op->denial = op->result.message;
+    }
     return kind.error == -EAGAIN ? VERDICT_TRANSIENT : VERDICT_FINAL;
 }
 

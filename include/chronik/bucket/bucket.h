@@ -139,6 +139,7 @@ struct bucket_status {
     const char *region;            /* in use */
     const char *configured_region; /* differs if the store has named another one */
     int64_t clock_offset_ms;       /* the store's clock minus this machine's */
+    int64_t now_ms;                /* this machine's clock */
     uint64_t expires_ns;           /* of temporary credentials, by loop_now_ns(); else 0 */
     bool is_exposed;               /* see bucket_url_is_exposed() */
 };
