@@ -427,11 +427,16 @@ static bool settings_end_tiering(const struct settings_changes *changes)
     return false;
 }
 
-/* Says how many records the end of tiering concerns. */
+/* Says how many records the end of tiering concerns. A leader that waits for the bucket does not
+ * answer, and the change is its remedy, so that is no failure. */
 static void settings_count_remote(struct ctl *ctl, const struct topics *topics)
 {
+    bool was_ok = ctl->code == CTL_OK;
     int64_t **start = offsets_at(ctl, topics, OFFSETS_EARLIEST, false);
     int64_t **local = offsets_at(ctl, topics, OFFSETS_EARLIEST_LOCAL, false);
+    if (was_ok) {
+        ctl->code = CTL_OK;
+    }
     for (size_t i = 0; i < topics->n; i++) {
         int64_t n = 0;
         for (int32_t p = 0; p < topics->items[i].metadata->n_partitions; p++) {
