@@ -250,6 +250,22 @@ groups:
       summary: "The temporary credentials of {{$labels.instance}} for the bucket are not renewed"
       description: "Its log says why the service that issues them fails."
       runbook: docs/operate/object-stores.md#credentials
+  - alert: ChronikdRemoteBucketOnHold
+    for: 1m
+    labels: {severity: critical}
+    expr: "chronikd_remote_bucket_on_hold{job=\"chronikd\"} > 0"
+    annotations:
+      summary: "The store of {{$labels.instance}} is not the bucket that the metadata knows"
+      description: "Nothing is copied, and the disks fill. chronikctl status names the case and the remedy."
+      runbook: docs/operate/tiered-storage.md#when-the-bucket-does-not-match
+  - alert: ChronikdRemoteBackupLags
+    for: 5m
+    labels: {severity: warning}
+    expr: "chronikd_remote_backup_lag_seconds{job=\"chronikd\"} > 600"
+    annotations:
+      summary: "The backup of the metadata is {{$value | humanizeDuration}} behind"
+      description: "A restore would lack the changes since then. chronikctl status names the reason."
+      runbook: docs/operate/restore.md#the-backup
   - alert: ChronikdRemoteTakenOver
     for: 0m
     labels: {severity: critical}

@@ -40,6 +40,8 @@ chronik_layer(broker
     admin/health_restore.c
     admin/scrape.c
     admin/state_dump.c
+    backup/bucket_health.c
+    backup/prune.c
     backup/restore.c
     backup/source.c
     backup/writer.c

@@ -84,6 +84,7 @@ chronik_layer(ctl
     commands/queues.c
     commands/quotas.c
     commands/records.c
+    commands/remote_accept.c
     commands/remote_audit.c
     commands/remote_check.c
     commands/remote_list.c

@@ -15,6 +15,7 @@ chronik_layer(meta
     history.c
     message.c
     quota.c
+    backup/backup_compare.c
     backup/backup_format.c
     backup/backup_keys.c
     backup/backup_search.c
@@ -33,6 +34,7 @@ chronik_layer(meta
     controller/controller_admit.c
     controller/controller_adopt.c
     controller/controller_brokers.c
+    controller/controller_bucket.c
     controller/controller_configs.c
     controller/controller_directories.c
     controller/controller_drain.c

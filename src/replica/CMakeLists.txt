@@ -31,7 +31,9 @@ chronik_layer(replica
     remote/bundle_purge.c
     remote/cache.c
     remote/commit.c
+    remote/discard.c
     remote/find.c
+    remote/findings.c
     remote/manifest_load.c
     remote/metrics.c
     remote/mount.c
@@ -40,11 +42,13 @@ chronik_layer(replica
     remote/purge.c
     remote/read.c
     remote/recall.c
+    remote/reconcile.c
     remote/restart.c
     remote/restore.c
     remote/restore_bundle.c
     remote/restore_manifest.c
     remote/restore_upload.c
+    remote/stamp.c
     remote/storage.c
     remote/sweep.c
     remote/upload.c

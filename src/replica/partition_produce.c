@@ -7,6 +7,7 @@
  *
  * A retried batch that is in the log already is parked on the original's offsets: it is
  * acknowledged when, and only when, the original is (rule 11). */
+#include <chronik/replica/remote.h>
 #include <chronik/replica/replicas.h>
 
 #include <chronik/meta/meta.h>
@@ -66,6 +67,9 @@ static enum kafka_error check_append(const struct partition *p, bool committed)
     enum kafka_error error = partition_check_leader(p, -1);
     if (error == KAFKA_NONE && p->replicas->suspended) {
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (error == KAFKA_NONE && remote_refuses_appends(p->remote)) {
+        error = KAFKA_KAFKA_STORAGE_ERROR;
     }
     if (error == KAFKA_NONE && committed && !isr_is_large_enough(p)) {
         error = KAFKA_NOT_ENOUGH_REPLICAS;

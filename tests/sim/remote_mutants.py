@@ -125,9 +125,9 @@ MUTANTS = {
         SYSTEM, "a_new_leader_counts_nothing_twice",
     ),
     "objects-are-deleted-without-asking-for-the-owner (T10)": (
-        "src/replica/remote/sweep.c",
-        "sweep->n_garbage > 0 && !owner_is_known(storage)",
-        "sweep->n_garbage > 0 && storage->owner.valid_ns == 0",
+        "src/replica/remote/owner.c",
+        "if (owner_is_known(owner) && owner->read_ns >= since_ns)",
+        "if (owner->was_read && owner->read_ns >= since_ns)",
         COPIES, "a_running_cluster_notices_that_it_was_taken_over",
     ),
     "a-log-that-cannot-be-compared-is-accepted (T12)": (

@@ -8,6 +8,7 @@ import pathlib
 import shutil
 import struct
 import subprocess
+import time
 
 import s3_server
 import wire
@@ -43,6 +44,16 @@ def value(number):
     return b"%08d" % number + b"." * 992
 
 
+def wait_for_quiet(store, seconds):
+    """Waits until the nodes read only their stamp and their backup for that long."""
+    def is_quiet():
+        before = len(store.requests)
+        time.sleep(seconds)
+        return all(kind == "GET" and key.startswith("metadata/")
+                   for kind, key in store.requests[before:])
+    wait_until(is_quiet, 60, "the nodes are idle")
+
+
 class Tiered(Cluster):
     """Tests use the topic "t", and of it partition 0 unless they say otherwise."""
 
@@ -62,6 +73,11 @@ class Tiered(Cluster):
                               "AWS_SECRET_ACCESS_KEY": s3_server.SECRET_KEY})
         same(done.returncode, code, "the exit code of %s (%s)" % (words, done.stdout + done.stderr))
         return [json.loads(line) for line in done.stdout.splitlines()], done.stderr
+
+    def accept_bucket(self):
+        wait_until(lambda: self.metric("chronikd_remote_bucket_on_hold") > 0, 30,
+                   "the bucket does not match")
+        self.ctl("remote", "accept", "--yes")
 
     def leader(self, partition=0):
         def running_leader():

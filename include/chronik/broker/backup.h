@@ -8,28 +8,54 @@
 
 struct broker;
 
-enum { BACKUPS_KEPT = 3, BACKUPS_DELETED_MAX = 16 /* after each backup */ };
+/* A backup that the bucket lists under this cluster's id. */
+struct stored_backup {
+    char *key; /* NULL: it is deleted */
+    uint64_t size;
+    enum history_case relation; /* HISTORY_MISSING: it cannot be decoded */
+    int64_t found_at;           /* image_base() when that was found; 0: it has yet to be read */
+};
+
+/* The state of backup/prune.c. */
+struct backup_prune {
+    struct stored_backup *backups, *current; /* the oldest first; that of the request */
+    size_t n_backups;
+    struct bucket_request request;
+};
 
 /* The state of backup/writer.c. */
 struct backup_writer {
     struct timer timer;
     struct bucket_request request;
-    bool is_current;       /* this node has written a backup since it became the controller: */
+    bool is_current;       /* this node has begun a backup since it became the controller: */
     uint64_t index, base;  /* of that backup's image */
-    unsigned n_intervals;  /* since then */
-    bool is_failing;       /* and has logged that */
+    char *key;             /* of its object */
+    uint64_t number;       /* in that key */
+    unsigned n_intervals;  /* since it was written or looked for */
+    uint64_t stored_ns;    /* when this controller's last backup was stored; 0: none was */
+    uint64_t due_ns;       /* since when a backup has been due; 0: none is */
+    char *failure;         /* of the last write; NULL: it has succeeded */
     bool has_warned;       /* of a missing secret */
-    uint64_t number;       /* in the key of the last backup that was begun */
+    bool omits_secrets;    /* for lack of one */
     uint64_t number_above; /* of a backup that was found with a higher one; 0: none */
     uint64_t found_ns;     /* when it was first found */
-    char *obsolete[BACKUPS_DELETED_MAX]; /* keys to be deleted */
-    unsigned n_obsolete;
+    struct backup_prune prune;
 };
 
 /* Does nothing on a node without a bucket. */
 void backup_writer_start(struct broker *broker);
 void backup_writer_controller_changed(struct broker *broker);
 void backup_writer_stop(struct broker *broker);
+
+/* Returns the seconds for which a backup has been due. `arg` is the broker. */
+double backup_writer_lag_s(const void *arg);
+
+/* Takes the list of the cluster's backups. Returns their highest number if that is above the
+ * writer's, else 0. */
+uint64_t backup_prune_start(struct broker *broker, const struct bucket_result *list);
+void backup_prune_step(struct broker *broker);
+void backup_prune_release(struct backup_prune *prune);
+bool stored_backup_is_stray(const struct stored_backup *backup);
 
 /* Before the first start with --restore: looks for the backup, and appends a description to
  * `found`, which stays empty if there is nothing to confirm. Returns 0, or the exit code after

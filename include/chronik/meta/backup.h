@@ -2,9 +2,10 @@
  * (docs/operate/restore.md).
  *
  *     metadata/CLUSTER/NUMBER-MARK    a backup; 16 and 8 hex digits. The highest is the newest
+ *     metadata/CLUSTER.stamps/MARK    a stamp (bucket_record.h)
  *     CLUSTER/owner                   the id of the cluster that has taken CLUSTER's objects over
  *
- * A backup has the whole image. Credentials, tokens,
+ * A backup has the whole image, and so the mark of its history. Credentials, tokens,
  * passwords and authorities are sealed under the backup key, which is derived from the cluster's
  * secret; the rest is readable without it. */
 #ifndef CHRONIK_META_BACKUP_H
@@ -12,7 +13,7 @@
 
 #include <chronik/bucket/bucket.h>
 #include <chronik/io/crypto.h>
-#include <chronik/meta/image.h>
+#include <chronik/meta/history.h>
 
 /* ---- keys of objects; the caller frees each string --------------------------------------------*/
 
@@ -22,7 +23,8 @@
 void backup_put_id(const char *cluster_id, struct buf *to);
 char *backup_parse_id(struct text escaped);
 
-/* The prefix of a cluster's backups, and the key of one. */
+/* The prefixes of a cluster's stamps and backups, and the key of a backup. */
+char *backup_stamp_prefix(const char *cluster_id);
 char *backup_prefix(const char *cluster_id);
 char *backup_object_key(const char *cluster_id, uint64_t number, uint32_t mark);
 
@@ -34,6 +36,7 @@ char *backup_parse_key(const char *key, uint64_t *ret_number);
 enum {
     BACKUP_KEY_LEN = 2 * CRYPTO_SHA256, /* hex digits */
     BACKUP_BYTES_MAX = 512 << 20,
+    BACKUPS_KEPT = 3,
 };
 
 /* Derives the backup key, which does not reveal the secret. */
@@ -56,13 +59,19 @@ void backup_encode(const struct image *image, int64_t time_ms, struct text key,
 int backup_decode(struct bytes from, const struct text *keys, size_t n_keys,
                   struct backup *ret_backup);
 
+/* Like history_compare(), for the image of a backup. One of a release before level 9 has no mark:
+ * it is HISTORY_EMPTY if it shares random ids with `image`, and is not ahead of it. */
+enum history_case backup_compare(const struct image *image, const struct image *backup);
+
 /* ---- the search -------------------------------------------------------------------------------*/
 
 struct backup_query {
-    const char *cluster_id; /* NULL: the only other cluster that is not taken over */
-    const char *own_id;     /* of the cluster that asks; NULL: it has none yet */
-    bool is_new;            /* a backup under `own_id` is an error */
-    const char *flag;       /* with which the user names a cluster */
+    /* An id, or the key of one backup. NULL: the only other cluster that is not taken over. */
+    const char *cluster_id;
+    bool is_own;        /* `cluster_id` is of the cluster that asks: no other is looked at */
+    const char *own_id; /* of the cluster that asks; NULL: it has none yet */
+    bool is_new;        /* a backup under `own_id` is an error */
+    const char *flag;   /* with which the user names a cluster */
     const struct text *keys;
     size_t n_keys;
 };

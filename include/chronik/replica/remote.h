@@ -40,7 +40,7 @@ void remote_storage_free(struct replicas *r);
 /* Returns the node's bucket; NULL if it has none, or stops. */
 struct bucket *remote_storage_bucket(struct replicas *r);
 
-/* Returns true if the bucket has accepted a write, and no other cluster has taken it over. */
+/* Returns true if the bucket has accepted a write, matches the metadata, and is not taken over. */
 bool remote_storage_may_write(const struct replicas *r);
 
 /* Has the leaders apply retention.ms and retention.bytes, as of that time. */
@@ -65,6 +65,10 @@ const struct image_remote *remote_range(const struct remote_partition *rp);
 /* Returns true if the log has the end of the remote range, so that it may lead (rule T7). Otherwise
  * restarts the log there, and then advances the partition. */
 bool remote_may_lead(struct remote_partition *rp);
+
+/* Returns true while the bucket has records that continue the leader's log (rule T14). Accepts
+ * NULL. */
+bool remote_refuses_appends(const struct remote_partition *rp);
 
 /* Returns true if the leader has a new follower skip to the end of the range (rule T6). */
 bool remote_spares_copy(const struct remote_partition *rp);

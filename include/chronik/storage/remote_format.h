@@ -154,6 +154,10 @@ struct manifest {
     size_t n_segments;
     size_t n_in_leaves;   /* leading ones of `segments`; 0 unless it is expanded */
     struct buf producers; /* as of its end: producers_pack() */
+
+    /* The mark of its writer's metadata (meta/history.h); zero below level 9. */
+    struct uuid history, timeline;
+    int64_t history_index;
 };
 
 static inline int64_t manifest_end(const struct manifest *manifest)

@@ -312,6 +312,8 @@ static const struct {
     { "defaults", defaults_check_health, false },
     { "restorable", restorable_check_health, true },
     { "mounts", mounts_check_health, false },
+    { "bucket", bucket_check_health, false },
+    { "backup", backup_check_health, true },
     { "tokens", health_check_tokens, true },
     { "dead-letters", queues_check_health, true },
     { "clients", health_check_clients, false },

@@ -70,4 +70,8 @@ void defaults_check_health(struct health_report *report);
 void restorable_check_health(struct health_report *report);
 void mounts_check_health(struct health_report *report);
 
+/* backup/bucket_health.c */
+void bucket_check_health(struct health_report *report);
+void backup_check_health(struct health_report *report);
+
 #endif

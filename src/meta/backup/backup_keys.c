@@ -61,19 +61,24 @@ static char *backup_key_of(const char *cluster_id, const char *name)
     struct buf key = { 0 };
     buf_printf(&key, BACKUP_PREFIX);
     backup_put_id(cluster_id, &key);
-    buf_printf(&key, "/%s", name);
+    buf_printf(&key, "%s", name);
     buf_put_u8(&key, '\0');
     return (char *)key.data;
 }
 
 char *backup_prefix(const char *cluster_id)
 {
-    return backup_key_of(cluster_id, "");
+    return backup_key_of(cluster_id, "/");
+}
+
+char *backup_stamp_prefix(const char *cluster_id)
+{
+    return backup_key_of(cluster_id, ".stamps/");
 }
 
 char *backup_object_key(const char *cluster_id, uint64_t number, uint32_t mark)
 {
-    char *name = mem_sprintf("%016" PRIx64 "-%08" PRIx32, number, mark);
+    char *name = mem_sprintf("/%016" PRIx64 "-%08" PRIx32, number, mark);
     char *key = backup_key_of(cluster_id, name);
     free(name);
     return key;

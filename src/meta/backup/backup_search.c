@@ -8,6 +8,7 @@
 #include <chronik/storage/remote_format.h>
 
 #include <errno.h>
+#include <inttypes.h>
 
 enum {
     SEARCH_CLUSTERS_MAX = 256,
@@ -32,6 +33,10 @@ struct backup_search {
     struct bucket *bucket;
     struct bucket_request request;
     struct backup_query query;
+    const char *prefix;  /* that is listed */
+    const char *key;     /* of the backup that the query names; or NULL */
+    struct text choices; /* the clusters that are described so far */
+    size_t n_choices;
     struct arena arena;
     struct listed_cluster *clusters;
     size_t n_clusters, clusters_cap;
@@ -149,6 +154,60 @@ static bool search_is_taken(const struct backup_search *s, const struct listed_c
     return owner != NULL && owner != cluster;
 }
 
+static bool search_is_choice(const struct backup_search *s, const struct listed_cluster *cluster)
+{
+    return cluster != search_cluster(s, s->query.own_id) && !search_is_taken(s, cluster);
+}
+
+static const char *search_origin_of(const struct image *image, struct arena *arena)
+{
+    for (size_t i = 0; i < image_topic_count(image); i++) {
+        const struct image_topic *topic = image_topic_at(image, i);
+        if (!topic->is_mounted && topic->n_origins > 0) {
+            const struct image_origin *last = &topic->origins[topic->n_origins - 1];
+            return arena_printf(arena, "%s of %s", last->is_owned ? "the successor" : "a copy",
+                                last->cluster_id)
+                .data;
+        }
+    }
+    return image_restore_stage(image) == IMAGE_NOT_RESTORED ? "an original" : "restored";
+}
+
+static void search_describe(struct backup_search *s);
+
+static void search_choice_was_read(struct bucket_request *req, const struct bucket_result *r)
+{
+    struct backup_search *s = container_of(req, struct backup_search, request);
+    struct text about = text_of("its newest backup cannot be read");
+    struct backup backup;
+    if (r->error == 0 && backup_decode(r->data.bytes, NULL, 0, &backup) == 0) {
+        about =
+            arena_printf(&s->arena, "%s, topics=%zu age_s=%" PRId64,
+                         search_origin_of(backup.image, &s->arena), image_topic_count(backup.image),
+                         max_i64(bucket_status(s->bucket).now_ms - backup.time_ms, 0) / 1000);
+        image_free(backup.image);
+    }
+    s->choices = arena_printf(&s->arena, "%s%s%s (%s)", s->choices.data,
+                              s->n_choices++ > 0 ? ", " : "", s->clusters[s->at++].id, about.data);
+    search_describe(s);
+}
+
+/* Reads the newest backup of each cluster that qualifies, and then has the user choose. */
+static void search_describe(struct backup_search *s)
+{
+    while (s->at < s->n_clusters && !search_is_choice(s, &s->clusters[s->at])) {
+        s->at++;
+    }
+    if (s->at == s->n_clusters) {
+        SEARCH_FAIL(s, -EEXIST, "the bucket has backups of %zu clusters: %s; name one with %s ID",
+                    s->n_choices, s->choices.data, s->query.flag);
+        return;
+    }
+    const struct listed_backup *newest = &s->clusters[s->at].backups[0];
+    bucket_get(s->bucket, &s->request, newest->key, 0, min_u64(newest->size + 1, BACKUP_BYTES_MAX),
+               search_choice_was_read);
+}
+
 static void search_choose(struct backup_search *s)
 {
     const struct backup_query *q = &s->query;
@@ -157,7 +216,7 @@ static void search_choose(struct backup_search *s)
     size_t n = 0;
     for (size_t i = 0; i < s->n_clusters; i++) {
         const struct listed_cluster *cluster = &s->clusters[i];
-        if (cluster != own && !search_is_taken(s, cluster)) {
+        if (search_is_choice(s, cluster)) {
             chosen = cluster;
             ids = arena_printf(&s->arena, "%s%s%s", ids.data, n++ > 0 ? ", " : "", cluster->id);
         }
@@ -180,8 +239,10 @@ static void search_choose(struct backup_search *s)
         SEARCH_FAIL(s, -EEXIST, "cluster %s was taken over by cluster %s: use %s %s", chosen->id,
                     chosen->owner, q->flag, chosen->owner);
     } else if (q->cluster_id == NULL && n > 1) {
-        SEARCH_FAIL(s, -EEXIST, "the bucket has backups of %zu clusters: %s; name one with %s ID",
-                    n, ids.data, q->flag);
+        s->at = 0;
+        search_describe(s);
+    } else if (chosen->n_backups == 0) {
+        SEARCH_FAIL(s, -ENOENT, "the bucket has no backup %s", s->key);
     } else {
         s->at = (size_t)(chosen - s->clusters);
         search_read(s);
@@ -208,7 +269,7 @@ static void search_owner_was_read(struct bucket_request *req, const struct bucke
 
 static void search_read_owner(struct backup_search *s)
 {
-    if (s->at == s->n_clusters) {
+    if (s->at == s->n_clusters || s->query.is_own) {
         search_choose(s);
         return;
     }
@@ -251,7 +312,7 @@ static void search_listed(struct bucket_request *req, const struct bucket_result
                 mem_grow(s->clusters, &s->clusters_cap, s->n_clusters + 1, sizeof *s->clusters);
             s->clusters[s->n_clusters++] = (struct listed_cluster){ .id = mem_strdup(id) };
         }
-        if (id != NULL) {
+        if (id != NULL && (s->key == NULL || strcmp(s->key, r->objects[i].key) == 0)) {
             search_keep(search_cluster(s, id), &r->objects[i]);
         }
         free(id);
@@ -270,7 +331,7 @@ static void search_listed(struct bucket_request *req, const struct bucket_result
 
 static void search_list(struct backup_search *s, const char *token)
 {
-    bucket_list(s->bucket, &s->request, BACKUP_PREFIX, token, search_listed);
+    bucket_list(s->bucket, &s->request, s->prefix, token, search_listed);
 }
 
 static const char *search_copy(struct backup_search *s, const char *string)
@@ -291,6 +352,17 @@ struct backup_search *backup_search_start(struct bucket *bucket, const struct ba
     s->query.cluster_id = search_copy(s, query->cluster_id);
     s->query.own_id = search_copy(s, query->own_id);
     s->query.flag = search_copy(s, query->flag);
+    uint64_t number;
+    char *id = query->cluster_id != NULL ? backup_parse_key(query->cluster_id, &number) : NULL;
+    if (id != NULL) {
+        s->key = s->query.cluster_id;
+        s->query.cluster_id = search_copy(s, id);
+    }
+    char *prefix = query->is_own ? backup_prefix(query->cluster_id) : NULL;
+    s->prefix = search_copy(s, prefix != NULL ? prefix : BACKUP_PREFIX);
+    s->choices = text_of("");
+    free(prefix);
+    free(id);
     search_list(s, NULL);
     return s;
 }

@@ -49,6 +49,7 @@
 
 #include <chronik/base/arena.h>
 #include <chronik/base/random.h>
+#include <chronik/meta/bucket_record.h>
 #include <chronik/meta/token_bucket.h>
 #include <chronik/meta/command.h>
 #include <chronik/meta/config.h>
@@ -101,6 +102,8 @@ struct controller {
     unsigned n_voters;                /* among those nodes */
     const struct image_configs *file; /* this node's properties file; NULL: empty */
     char *bucket_fault; /* why the bucket has not accepted a write of this node; or NULL */
+    struct bucket_view bucket;
+    bool seals_backups;
     int32_t default_partitions;
     int16_t default_replication;
     uint64_t snapshot_and_log_bytes; /* of the last snapshot, and of all entries since */
@@ -234,6 +237,14 @@ int32_t controller_throttle_ms(const struct controller *c, const struct decision
 void controller_charge(const struct controller *c, const struct decision *d);
 
 struct config_layers controller_layers(const struct controller *c);
+
+/* A duty: records what this node has noted about the bucket. */
+void controller_record_bucket(struct controller *c, struct decision *d);
+
+/* Returns true, and decides it, if the item is an order (BUCKET_ORDER_CONFIG). */
+bool controller_take_bucket_order(const struct controller *c, struct decision *d,
+                                  const struct meta_change_configs_request *request, int32_t item,
+                                  struct meta_change_configs_response_resource *out);
 
 /* Sets whether the target, a topic, may be tiered in this cluster. */
 void controller_offer_tiering(const struct controller *c, struct decision *d,

@@ -175,7 +175,8 @@ static void change_resource(struct controller *c, struct decision *d,
         REFUSE_ITEM(d, out, KAFKA_INVALID_REQUEST, "Duplicate resource.");
         return;
     }
-    if (!decide_configs_find_target(c, d, asked, &target, out)) {
+    if (controller_take_bucket_order(c, d, request, item, out) ||
+        !decide_configs_find_target(c, d, asked, &target, out)) {
         return;
     }
     enum kafka_error error =

@@ -11,6 +11,7 @@
 #include "internal.h"
 
 #include <chronik/base/arena.h>
+#include <chronik/meta/bucket_record.h>
 #include <chronik/meta/command.h>
 #include <chronik/meta/features.h>
 #include <chronik/wire/codec.h>
@@ -422,6 +423,9 @@ static bool change_partition(struct image *image, const struct command_change_pa
     }
     set_leader(p, leader);
     raise_epochs(image, p, c->leader != LEADER_STAYS);
+    if (c->leader != LEADER_STAYS && c->min_leader_epoch <= IMAGE_EPOCH_ADOPTED_MAX) {
+        p->leader_epoch = (int32_t)max_i64(p->leader_epoch, c->min_leader_epoch);
+    }
     NOTIFY(image, partition_changed, topic, c->partition);
     return true;
 }
@@ -677,7 +681,10 @@ static struct apply_result apply_command(struct image *image, const struct comma
                                          int16_t kind, const void *body)
 {
     struct apply_result result;
-    if (REVISES[kind]) {
+    const struct command_change_configs *configs = kind == COMMAND_CHANGE_CONFIGS ? body : NULL;
+    bool is_of_bucket =
+        configs != NULL && configs->type == IMAGE_AGREED && text_is(configs->name, BUCKET_RESOURCE);
+    if (REVISES[kind] && !is_of_bucket) { /* a restore does not use that record */
         image->revision = image->index;
     }
     if (id->node < 0) {

@@ -22,6 +22,20 @@ void meta_note_bucket(struct meta *meta, const char *fault)
     meta->controller.bucket_fault = fault != NULL ? mem_strdup(fault) : NULL;
 }
 
+void meta_note_bucket_view(struct meta *meta, const struct bucket_view *view)
+{
+    if (view->stamp.index != meta->controller.bucket.stamp.index) {
+        meta_controller_recheck(meta);
+    }
+    meta->controller.bucket = *view;
+}
+
+void meta_note_sealed_backup(struct meta *meta)
+{
+    meta->controller.seals_backups = true;
+    meta_controller_recheck(meta);
+}
+
 const struct token_buckets *meta_token_buckets(const struct meta *meta)
 {
     return &meta->queue.buckets;

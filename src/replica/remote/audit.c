@@ -3,7 +3,7 @@
  * Garbage is deleted (rules T5 and T8): what a lower or this leader epoch has written, the range
  * does not name, and no upload or commit in progress can still bring into it. One sweep marks it,
  * and the next one deletes it, chronik.remote.delete.delay.ms later: replicas with older metadata
- * may still read it.
+ * may still read it. What an abandoned history may have written is a stray, and stays.
  *
  * A segment that the list lacks is read to make sure, since lists may lag, and is uploaded again if
  * the disk still has its records (rule T11).
@@ -73,47 +73,73 @@ static bool audit_mark(struct audit *audit, struct text name, uint64_t size)
     return false;
 }
 
+enum audit_verdict { AUDIT_UNDECIDED, AUDIT_NAMED, AUDIT_PENDING, AUDIT_STRAY, AUDIT_UNNAMED };
+
+static enum audit_verdict audit_judge(struct remote_leader *leader, struct remote_name name)
+{
+    struct remote_partition *rp = leader->rp;
+    const struct manifest *manifest = rp->range.manifest > 0 ? remote_manifest(rp) : NULL;
+    if (!leader_is_reconciled(leader) || (rp->range.manifest > 0 && manifest == NULL)) {
+        return AUDIT_UNDECIDED;
+    }
+    if (manifest != NULL) {
+        size_t i = manifest_find(manifest, name.base);
+        if (remote_name_equal(&name, &manifest->name) || audit_is_leaf_of(manifest, &name) ||
+            (i < manifest->n_segments && remote_name_equal(&name, &manifest->segments[i].name))) {
+            return AUDIT_NAMED;
+        }
+    }
+    if (name.epoch > leader->epoch || audit_is_pending(leader, &name)) {
+        return AUDIT_PENDING;
+    }
+    struct bucket_record record = bucket_record_of(meta_image(rp->storage->replicas->meta));
+    if (record.keeps_strays && bucket_record_predates_fork(&record, name.epoch, leader->epoch)) {
+        return AUDIT_STRAY;
+    }
+    return AUDIT_UNNAMED;
+}
+
+bool audit_is_unnamed(struct remote_leader *leader, struct text text)
+{
+    struct remote_name name;
+    return remote_name_parse(text, &name) && audit_judge(leader, name) == AUDIT_UNNAMED;
+}
+
+/* Notes that the list has an object of the range's manifest. */
+static void audit_see(struct remote_leader *leader, const struct remote_name *name)
+{
+    const struct manifest *manifest = leader->rp->current.manifest;
+    struct audit *audit = &leader->audit;
+    if (name->is_manifest) {
+        audit->has_seen_manifest = true;
+    } else if (name->is_leaf) {
+        audit->n_seen_leaves += name->epoch >= image_first_epoch(remote_topic(leader->rp));
+    } else if (manifest_find(manifest, name->base) <= manifest_find(manifest, audit->seen_end)) {
+        audit->seen_end = max_i64(audit->seen_end, name->end);
+    } else {
+        audit->seen_again = min_i64(audit->seen_again, name->base);
+    }
+}
+
 static bool audit_is_garbage(struct sweep *sweep, struct text text)
 {
     struct remote_leader *leader = container_of(sweep, struct remote_leader, audit.sweep);
-    struct remote_partition *rp = leader->rp;
     struct audit *audit = &leader->audit;
-    struct remote_name name, current = remote_manifest_name(&rp->range);
+    struct remote_name name;
     if (!remote_name_parse(text, &name)) {
         return false;
     }
+    enum audit_verdict verdict = audit_judge(leader, name);
     bool is_temporary = memchr(text.data, '.', text.len) != NULL;
-    if (audit->only_looks) {
-        bool is_newer = name.base > (current.base > 0 ? current.base : rp->range.version);
-        if (name.is_manifest && !is_temporary && is_newer && name.base >= audit->newer.base &&
-            name.epoch >= image_first_epoch(remote_topic(rp))) {
-            audit->newer = name;
-        }
-        return false;
+    if (verdict == AUDIT_NAMED && !is_temporary) {
+        audit_see(leader, &name);
     }
-    const struct manifest *manifest = current.base > 0 ? remote_manifest(rp) : NULL;
-    if (current.base > 0 && manifest == NULL) {
-        audit->has_left_garbage = true;
-        return false;
+    if (verdict == AUDIT_STRAY) {
+        audit->listed_strays.n++;
+        audit->listed_strays.bytes += sweep->size;
     }
-    if (remote_name_equal(&name, &current)) {
-        audit->has_seen_manifest |= !is_temporary;
-        return false;
-    }
-    if (manifest != NULL && audit_is_leaf_of(manifest, &name)) {
-        audit->n_seen_leaves += !is_temporary && name.epoch >= image_first_epoch(remote_topic(rp));
-        return false;
-    }
-    size_t i = manifest != NULL && !name.is_manifest ? manifest_find(manifest, name.base) : 0;
-    if (manifest != NULL && i < manifest->n_segments &&
-        remote_name_equal(&name, &manifest->segments[i].name)) {
-        if (!is_temporary && (i == 0 || manifest->segments[i - 1].name.end <= audit->seen_end) &&
-            i <= manifest_find(manifest, audit->seen_end)) {
-            audit->seen_end = max_i64(audit->seen_end, name.end);
-        }
-        return false;
-    }
-    if (name.epoch > leader->epoch || audit_is_pending(leader, &name)) {
+    if (verdict != AUDIT_UNNAMED) {
+        audit->has_left_garbage |= verdict == AUDIT_UNDECIDED || verdict == AUDIT_STRAY;
         return false;
     }
     return audit_mark(audit, text, sweep->size);
@@ -142,15 +168,11 @@ static void audit_swept(struct sweep *sweep, int error)
     rp->storage->n_audits--;
     remote_wake(rp);
     if (error != 0) {
-        audit->newer.base = audit->only_looks ? 0 : audit->newer.base;
         remote_back_off(rp->storage, &audit->backoff);
         return;
     }
     audit->backoff = (struct remote_backoff){ 0 };
-    if (audit->only_looks) {
-        audit->has_looked = true;
-        return;
-    }
+    audit->strays = audit->listed_strays;
     bool is_same = rp->range.version == audit->before.version;
     bool is_clean = audit->has_swept && !audit->has_left_garbage && leader->n_uploads == 0;
     audit->due_ns =
@@ -181,16 +203,17 @@ static void audit_swept(struct sweep *sweep, int error)
     }
 }
 
-static void audit_sweep(struct remote_leader *leader, bool only_looks)
+static void audit_sweep(struct remote_leader *leader)
 {
     struct remote_partition *rp = leader->rp;
     struct audit *audit = &leader->audit;
     buf_clear(&audit->marking);
     audit->before = rp->range;
-    audit->only_looks = only_looks;
+    audit->listed_strays = (struct stray_objects){ 0 };
     audit->has_left_garbage = audit->has_seen_manifest = false;
     audit->n_seen_leaves = audit->n_garbage = audit->garbage_bytes = 0;
     audit->seen_end = audit_own_start(rp);
+    audit->seen_again = INT64_MAX;
     rp->storage->n_audits++;
     sweep_start_topic(&audit->sweep, rp->storage, remote_topic(rp), rp->partition->index);
 }
@@ -216,7 +239,8 @@ static void audit_checked(struct bucket_request *req, const struct bucket_result
     remote_wake(rp);
 }
 
-/* After a segment that is lost for good, the check goes on with those that the disk has. */
+/* After a segment that is lost for good, the check goes on with the last one of the run that the
+ * list lacks, and then with those that the disk has. */
 static void audit_repair(struct remote_leader *leader, const struct manifest *manifest)
 {
     struct remote_partition *rp = leader->rp;
@@ -234,8 +258,13 @@ static void audit_repair(struct remote_leader *leader, const struct manifest *ma
         leader->needs_rewrite = true; /* the log no longer has the same batches */
     } else if (is_local) {
         upload_begin_repair(leader, segment);
-    } else if (audit->check_from >= 0) {
-        audit->check_from = max_i64(audit->check_from, local_start);
+    } else {
+        audit_note_lost(leader, segment);
+        int64_t run_end = min_i64(audit->seen_again, local_start);
+        if (audit->check_from >= 0) {
+            audit->check_from =
+                max_i64(audit->check_from, segment->name.end < run_end ? run_end - 1 : local_start);
+        }
     }
     if (!is_local || leader->repair != NULL || leader->needs_rewrite) {
         audit->damaged = -1;
@@ -273,6 +302,59 @@ static void audit_check(struct remote_leader *leader)
     remote_get(rp, &audit->check, &audit->checked.name, 0, audit->checked.index_len, audit_checked);
 }
 
+void audit_note_lost(struct remote_leader *leader, const struct remote_segment *segment)
+{
+    struct audit *audit = &leader->audit;
+    if (segment->name.is_leaf) {
+        return;
+    }
+    if (audit->lost.name.end == 0 || segment->name.base < audit->lost_from) {
+        audit->lost_from = segment->name.base;
+    }
+    if (segment->name.end > audit->lost.name.end) {
+        audit->lost = *segment;
+        audit->lost_backoff = (struct remote_backoff){ 0 };
+    }
+}
+
+/* The next sweep looks for further ones. */
+static void audit_forget_lost(struct remote_leader *leader)
+{
+    leader->audit.lost = (struct remote_segment){ 0 };
+    leader->audit.due_ns = 0;
+    buf_clear(&leader->audit.marked); /* their delay is not over */
+}
+
+static void audit_checked_lost(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct remote_leader *leader = container_of(req, struct remote_leader, audit.check);
+    struct remote_index index;
+    if (remote_count_result(leader->rp, REMOTE_FETCH, result, result->data.bytes.len) == 0 &&
+        remote_segment_verify(result->data.bytes, &leader->audit.lost, &index) == 0) {
+        audit_forget_lost(leader);
+    }
+}
+
+/* A lost segment is read from time to time, until it is back or is not needed. */
+static void audit_check_lost(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct audit *audit = &leader->audit;
+    const struct remote_segment *lost = &audit->lost;
+    enum audit_verdict verdict = audit_judge(leader, lost->name);
+    if (verdict == AUDIT_UNDECIDED) {
+        return;
+    }
+    if (verdict != AUDIT_NAMED || lost->name.end <= rp->range.start ||
+        log_local_start(rp->partition->log) <= rp->range.start) {
+        audit_forget_lost(leader);
+        return;
+    }
+    remote_back_off(rp->storage, &audit->lost_backoff);
+    remote_get(rp, &audit->check, &lost->name, 0, (uint64_t)lost->index_len + lost->bytes,
+               audit_checked_lost);
+}
+
 /* ---- the step ---------------------------------------------------------------------------------*/
 
 void audit_step(struct remote_leader *leader)
@@ -281,29 +363,29 @@ void audit_step(struct remote_leader *leader)
     struct remote_storage *storage = rp->storage;
     struct audit *audit = &leader->audit;
     uint64_t now_ns = remote_now(storage);
-    if (!storage->may_write || now_ns < audit->backoff.until_ns || audit->sweep.storage != NULL) {
+    if (!storage->may_write || !leader_is_reconciled(leader) || now_ns < audit->backoff.until_ns ||
+        audit->sweep.storage != NULL) {
         return;
     }
-    if (leader_is_in_gap(leader)) {
-        if (!audit->has_looked && storage->n_audits < AUDITS_MAX) {
-            audit_sweep(leader, true);
-        }
-        return;
+    if (audit->lost.name.end > 0 && audit->check.op == NULL &&
+        now_ns >= audit->lost_backoff.until_ns) {
+        audit_check_lost(leader);
     }
     if (rp->log != NULL && (audit->check_from >= 0 || audit->damaged >= 0)) {
         audit_check(leader);
     }
     if (rp->range.version > 0 && now_ns >= audit->due_ns && storage->n_audits < AUDITS_MAX &&
         (rp->range.manifest == 0 || remote_manifest(rp) != NULL)) {
-        audit_sweep(leader, false);
+        audit_sweep(leader);
     }
 }
 
 void audit_init(struct remote_leader *leader)
 {
     leader->audit = (struct audit){
-        .sweep = { .is_garbage = audit_is_garbage, .done = audit_swept },
-        .newer_load.rp = leader->rp,
+        .sweep = { .is_garbage = audit_is_garbage,
+                   .done = audit_swept,
+                   .proof = { .reason = OBJECT_UNNAMED, .leader = leader } },
         .check_from = -1,
         .damaged = -1,
     };
@@ -317,5 +399,4 @@ void audit_release(struct remote_leader *leader)
     bucket_cancel(&audit->check);
     buf_release(&audit->marked);
     buf_release(&audit->marking);
-    manifest_load_set(&audit->newer_load, NULL);
 }

@@ -25,7 +25,7 @@ static bool bundle_may_copy(const struct remote_partition *rp)
     const struct partition *p = rp->partition;
     return rp->leader != NULL && rp->log != NULL && p->role == PARTITION_LEADER &&
            remote_is_copied(rp) && p->topic->config.tiering.backup && !rp->range.on_hold &&
-           !store_is_offline(p->dir.store);
+           leader_is_reconciled(rp->leader) && !store_is_offline(p->dir.store);
 }
 
 static int64_t bundle_next_offset(const struct remote_leader *leader)

@@ -70,7 +70,8 @@ struct bundles {
 void bundles_tick(struct remote_storage *storage);
 void bundles_stop(struct remote_storage *storage);
 
-/* bundle_purge.c */
+/* bundle_purge.c. bundle_is_covered() is the proof for OBJECT_BUNDLE_COVERED. */
+bool bundle_is_covered(const struct bundles *bundles, struct text name);
 void bundle_purge_tick(struct bundles *bundles);
 void bundle_purge_release(struct bundles *bundles);
 

@@ -13,11 +13,21 @@
 
 enum { BUNDLES_KNOWN_MAX = 100000 };
 
-/* A restore leaves out the parts of leader epochs before its manifest's. */
-static bool bundle_part_is_needed(const struct replicas *r, const struct bundle_part *part)
+/* A restore leaves out the parts of leader epochs before its manifest's. The parts of an abandoned
+ * history are strays; of any other, this node cannot judge a bundle that is ahead of its image. */
+static bool bundle_part_is_needed(const struct replicas *r, const struct bundle_name *name,
+                                  const struct bundle_part *part)
 {
     const struct image *image = meta_image(r->meta);
     const struct image_partition *p = image_partition(image, &part->topic_id, part->partition);
+    struct bucket_record record = bucket_record_of(image);
+    int32_t leader_epoch = p != NULL ? p->leader_epoch : INT32_MAX;
+    bool predates_fork =
+        bucket_record_predates_fork(&record, part->segment.name.epoch, leader_epoch);
+    bool is_ahead = name->index > image_index(image);
+    if ((predates_fork && record.keeps_strays) || (is_ahead && (p == NULL || !predates_fork))) {
+        return true;
+    }
     if (p == NULL || !image_remote_is_on(p->remote) || p->remote->end >= part->segment.name.end ||
         (p->remote->manifest > 0 && p->remote->manifest_epoch > part->segment.name.epoch)) {
         return false;
@@ -54,7 +64,7 @@ static void bundle_purge_judge(struct bucket_request *req, const struct bucket_r
     bundle->has_witness = false;
     for (uint32_t i = 0; error == 0 && i < directory.n_parts && !bundle->has_witness; i++) {
         bundle->witness = bundle_directory_part(&directory, i);
-        bundle->has_witness = bundle_part_is_needed(r, &bundle->witness);
+        bundle->has_witness = bundle_part_is_needed(r, &name, &bundle->witness);
     }
     bundle->is_garbage =
         error == 0 ? !bundle->has_witness : error == -EBADMSG && bundle->was_damaged;
@@ -69,13 +79,13 @@ static void bundle_purge_read_on(struct bundles *bundles)
 {
     struct remote_storage *storage = bundles->storage;
     struct bundle_purge *purge = &bundles->purge;
-    uint64_t index = image_index(meta_image(storage->replicas->meta));
     for (; purge->next < purge->n_known; purge->next++) {
         const struct known_bundle *bundle = &purge->known[purge->next];
         struct bundle_name name;
         check(bundle_name_parse(text_of(bundle->name), &name));
-        if (!bundle->is_garbage && name.index <= index &&
-            !(bundle->has_witness && bundle_part_is_needed(storage->replicas, &bundle->witness))) {
+        if (!bundle->is_garbage &&
+            !(bundle->has_witness &&
+              bundle_part_is_needed(storage->replicas, &name, &bundle->witness))) {
             char *key = bundle_key(bundles->prefix, &name);
             bucket_get(storage->bucket, &purge->req, key, name.parts_len, name.directory_len,
                        bundle_purge_judge);
@@ -100,6 +110,25 @@ static void bundle_purge_forget(struct known_bundle *bundles, size_t n)
     free(bundles);
 }
 
+static const struct known_bundle *bundle_purge_find(const struct bundle_purge *purge,
+                                                    struct text name)
+{
+    if (purge->n_known == 0) {
+        return NULL;
+    }
+    struct known_bundle wanted = { .name = text_dup(name) };
+    const struct known_bundle *known =
+        bsearch(&wanted, purge->known, purge->n_known, sizeof wanted, bundle_purge_compare);
+    free(wanted.name);
+    return known;
+}
+
+bool bundle_is_covered(const struct bundles *bundles, struct text name)
+{
+    const struct known_bundle *known = bundle_purge_find(&bundles->purge, name);
+    return known != NULL && known->is_garbage;
+}
+
 /* A temporary file that two sweeps have seen was left by a crash. */
 static bool bundle_purge_is_garbage(struct sweep *sweep, struct text text)
 {
@@ -109,14 +138,11 @@ static bool bundle_purge_is_garbage(struct sweep *sweep, struct text text)
         return false;
     }
     struct known_bundle bundle = { .name = text_dup(text) };
-    const struct known_bundle *known =
-        purge->n_known > 0
-            ? bsearch(&bundle, purge->known, purge->n_known, sizeof bundle, bundle_purge_compare)
-            : NULL;
+    const struct known_bundle *known = bundle_purge_find(purge, text);
     bool is_garbage = known != NULL && known->is_garbage;
     if (is_garbage || purge->n_listed == BUNDLES_KNOWN_MAX) {
         free(bundle.name);
-        return is_garbage && remote_storage_may_write(sweep->storage->replicas);
+        return is_garbage;
     }
     if (known != NULL) {
         char *own = bundle.name;
@@ -173,8 +199,9 @@ void bundle_purge_tick(struct bundles *bundles)
         remote_now(storage) - purge->busy_ns >= storage->config.delete_delay_ns) {
         purge->n_wanted--;
         purge->busy_ns = remote_now(storage);
-        purge->sweep =
-            (struct sweep){ .is_garbage = bundle_purge_is_garbage, .done = bundle_purge_swept };
+        purge->sweep = (struct sweep){ .is_garbage = bundle_purge_is_garbage,
+                                       .done = bundle_purge_swept,
+                                       .proof.reason = OBJECT_BUNDLE_COVERED };
         sweep_start(&purge->sweep, storage, bundles->prefix);
     }
 }

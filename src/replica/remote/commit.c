@@ -1,6 +1,7 @@
 /* A leader's changes of its remote range, one at a time:
  *
- *     segments are stored -> leaves and a manifest are written -> the range is proposed
+ *     segments are stored -> leaves and a manifest are written -> the store is confirmed to be
+ *     the cluster's bucket -> the range is proposed
  *
  * A higher start, as by retention or DeleteRecords, needs no manifest, and so no bucket. The next
  * manifest leaves out the segments below it.
@@ -105,8 +106,7 @@ bool commit_applied(struct remote_leader *leader)
         leader->needs_leaves &= !commit->has_new_leaves;
         leader->is_rewriting &= commit->n_uploads == 0;
         leader->first_bytes = commit->manifest->segments[0].bytes;
-        leader->audit.newer.base = 0;
-        manifest_load_set(&leader->audit.newer_load, NULL);
+        reconcile_finish(leader);
         manifest_load_set(&rp->current, commit->manifest);
         commit->manifest = NULL;
     } else {
@@ -180,7 +180,10 @@ static void commit_written(struct bucket_request *req, const struct bucket_resul
     }
     commit->backoff = (struct remote_backoff){ 0 };
     commit->written_ns = remote_now(leader->rp->storage);
-    commit_propose(leader, range);
+    commit->phase = COMMIT_CONFIRMING;
+    commit->range = range;
+    commit->round = leader->rp->storage->stamp.round;
+    remote_wake(leader->rp);
 }
 
 /* Writes the first new leaf, or else the manifest. */
@@ -245,8 +248,7 @@ static void commit_plan_leaves(const struct remote_leader *leader, struct manife
     }
 }
 
-/* Writes a manifest with the segments of `base`, which may be NULL, and the first `n` uploads. */
-static void commit_write(struct remote_leader *leader, const struct manifest *base, unsigned n)
+void commit_write(struct remote_leader *leader, const struct manifest *base, unsigned n)
 {
     struct remote_partition *rp = leader->rp;
     struct commit *commit = &leader->commit;
@@ -261,6 +263,13 @@ static void commit_write(struct remote_leader *leader, const struct manifest *ba
         .last_epoch = base != NULL ? base->last_epoch : -1,
         .segments = mem_zalloc_array((base ? base->n_segments : 0) + n, sizeof *manifest->segments),
     };
+    const struct image *image = meta_image(rp->storage->replicas->meta);
+    if (image_level(image) >= LEVEL_OF_HISTORY) {
+        struct history_mark mark = history_mark_of(image);
+        manifest->history = mark.history;
+        manifest->timeline = mark.timeline;
+        manifest->history_index = mark.index;
+    }
     if (base != NULL) {
         size_t first = manifest_find(base, manifest->start);
         manifest->n_segments = base->n_segments - first;
@@ -293,33 +302,6 @@ static void commit_write(struct remote_leader *leader, const struct manifest *ba
     commit_put_next(leader);
 }
 
-/* The metadata has gone back, as after its recovery from too few voters, or has been lost: the
- * disks have dropped records that only a newer manifest lists. */
-static void commit_adopt(struct remote_leader *leader)
-{
-    struct remote_partition *rp = leader->rp;
-    struct audit *audit = &leader->audit;
-    const struct manifest *newer =
-        manifest_load_get(&audit->newer_load, &audit->newer, MANIFEST_SEGMENTS_MAX);
-    if (newer == NULL) {
-        return;
-    }
-    if (manifest_end(newer) <= rp->range.end) {
-        audit->newer.base = 0;
-        manifest_load_set(&audit->newer_load, NULL);
-    } else if (manifest_end(newer) <= log_end(rp->partition->log)) {
-        diag_warn(rp->storage->replicas->diag, DIAG_REPLICA,
-                  "the bucket has a newer manifest than the metadata names; continuing with that "
-                  "one topic=%s partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
-                  rp->partition->topic->name, rp->partition->index, rp->range.end,
-                  manifest_end(newer));
-        commit_write(leader, newer, 0);
-    } else {
-        remote_complain(rp, "the bucket has records beyond the end of this leader's log: elect "
-                            "another leader");
-    }
-}
-
 static void commit_consider_manifest(struct remote_leader *leader)
 {
     struct remote_partition *rp = leader->rp;
@@ -335,8 +317,9 @@ static void commit_consider_manifest(struct remote_leader *leader)
         n++;
     }
     if (leader->is_rewriting) {
-        if (end >= rp->range.end) {
-            commit_write(leader, NULL, n);
+        if (end >= rp->range.end &&
+            leader->has_rewrite_base == (reconcile_rewrite_base(leader) != NULL)) {
+            commit_write(leader, reconcile_rewrite_base(leader), n);
         }
         return;
     }
@@ -429,13 +412,9 @@ static void commit_switch(struct remote_leader *leader)
         }
     } else if (!image_remote_is_on(&rp->range) && rp->storage->may_write &&
                image_level(meta_image(p->replicas->meta)) >= LEVEL_OF_REMOTE_STORAGE &&
-               (rp->mode == REMOTE_TIERED || remote_buckets_agree(rp->storage))) {
-        if (!leader_is_in_gap(leader)) {
-            commit_propose(leader, commit_empty_range(log_local_start(p->log)));
-        } else if (leader->audit.newer.base > 0 &&
-                   remote_now(rp->storage) >= leader->commit.backoff.until_ns) {
-            commit_adopt(leader);
-        }
+               (rp->mode == REMOTE_TIERED || remote_buckets_agree(rp->storage)) &&
+               !leader_is_in_gap(leader)) {
+        commit_propose(leader, commit_empty_range(log_local_start(p->log)));
     }
 }
 
@@ -453,7 +432,11 @@ void commit_step(struct remote_leader *leader)
     if (rp->mode == REMOTE_MOUNTED) {
         return;
     }
-    if (commit->phase == COMMIT_WRITING && commit_start(leader) > rp->range.start &&
+    if (commit->phase == COMMIT_CONFIRMING && stamp_confirms(leader)) {
+        commit_propose(leader, commit->range);
+    }
+    bool awaits_bucket = commit->phase == COMMIT_WRITING || commit->phase == COMMIT_CONFIRMING;
+    if (awaits_bucket && commit_start(leader) > rp->range.start &&
         now_ns >= commit->since_ns + NS_PER_S) { /* a deletion does not wait for the bucket */
         commit_release(leader);
     }
@@ -470,16 +453,13 @@ void commit_step(struct remote_leader *leader)
     }
     struct image_remote range = rp->range;
     range.start = commit_start(leader);
-    if (range.on_hold || manifest_is_lost(&rp->current)) {
+    if ((range.on_hold || manifest_is_lost(&rp->current)) && stamp_matches(storage)) {
         range.on_hold = range.manifest > 0 && remote_manifest(rp) == NULL;
     }
     if (range.start > rp->range.start || range.on_hold != rp->range.on_hold) {
         commit_propose(leader, range.start < range.end ? range : commit_empty_range(range.start));
-    } else if (!storage->may_write || now_ns < commit->backoff.until_ns) {
-        return;
-    } else if (leader->audit.newer.base > 0) {
-        commit_adopt(leader);
-    } else {
+    } else if (storage->may_write && leader_is_reconciled(leader) &&
+               now_ns >= commit->backoff.until_ns) {
         commit_consider_manifest(leader);
     }
 }

@@ -2,10 +2,14 @@
  *
  *   storage.c     the node: settings, the probe of the bucket, the tick
  *   owner.c       whether another cluster has taken the objects over
+ *   stamp.c       whether the store is the bucket that the metadata knows
+ *   discard.c     the gate for all deletions of objects
+ *   findings.c    what is wrong, and the remedies
  *   partition.c   a partition: follows the metadata, drops local segments
  *   manifest_load.c   downloads manifests
  *   upload.c      a leader reads its log into remote segments, and uploads them
  *   commit.c      a leader writes manifests, applies retention, and proposes remote ranges
+ *   reconcile.c   a leader looks for manifests that its metadata does not know
  *   audit.c       a leader compares the bucket with its manifest: garbage, and missing segments
  *   sweep.c       lists a prefix, and deletes what its owner chooses
  *   purge.c       deletes the objects of deleted topics
@@ -22,8 +26,10 @@
 #ifndef CHRONIK_SRC_REPLICA_REMOTE_INTERNAL_H
 #define CHRONIK_SRC_REPLICA_REMOTE_INTERNAL_H
 
+#include <chronik/meta/bucket_record.h>
 #include <chronik/meta/meta.h>
 #include <chronik/replica/remote.h>
+#include <chronik/replica/remote_discard.h>
 #include <chronik/replica/replicas.h>
 #include <chronik/storage/log_remote.h>
 #include <chronik/storage/remote_format.h>
@@ -33,7 +39,14 @@
 
 enum { UPLOADS_IN_MEMORY = 8 };
 
-enum remote_traffic { REMOTE_COPY, REMOTE_FETCH, REMOTE_DELETE, REMOTE_LIST, REMOTE_TRAFFIC_KINDS };
+enum remote_traffic {
+    REMOTE_COPY,
+    REMOTE_FETCH,
+    REMOTE_DELETE,
+    REMOTE_LIST,
+    REMOTE_STAMP,
+    REMOTE_TRAFFIC_KINDS
+};
 
 struct remote_counters {
     uint64_t requests, bytes, errors;
@@ -52,18 +65,19 @@ struct sweep_deletion {
     struct sweep *sweep;
 };
 
-/* Embedded in its owner, which sets the two callbacks. */
+/* Embedded in its owner, which sets the two callbacks and, to delete, the proof. */
 struct sweep {
     /* Returns true if the object is to be deleted. `name` is its key after the prefix. */
     bool (*is_garbage)(struct sweep *sweep, struct text name);
     void (*done)(struct sweep *sweep, int error);
+    struct object_proof proof;
 
     struct remote_storage *storage; /* NULL: no sweep is running */
     char **prefixes;                /* that have yet to be listed, from the last one on */
     size_t n_prefixes;
     char *token;
     uint64_t size;    /* of the object that `is_garbage` is called for */
-    struct list link; /* in storage->owner.sweeps */
+    struct list link; /* in storage->waiting_sweeps */
     struct bucket_request list;
     unsigned n_pages;
     char **garbage; /* keys of the current page that have yet to be deleted */
@@ -88,13 +102,44 @@ struct remote_purge {
     uint64_t origins_ns; /* when the origins are to be swept; 0: not planned; UINT64_MAX: done */
 };
 
+/* What the object CLUSTER/owner says, of this cluster or of an origin. */
 struct remote_owner {
+    struct list link; /* in storage->origins */
+    struct remote_storage *storage;
+    char *origin; /* NULL: this cluster */
     struct bucket_request req;
     struct remote_backoff backoff;
-    uint64_t asked_ns, valid_ns; /* the last request; the end of its result's validity */
-    uint64_t n_writes;           /* of the node at the last step */
-    bool is_wanted, is_foreign;
-    struct list sweeps; /* that wait for a valid result */
+    uint64_t asked_ns, read_ns; /* when the last request was made, and the last with a result */
+    bool is_wanted, was_read, is_foreign;
+    char id[65]; /* the object's content, for messages */
+};
+
+/* The comparison of the store with the metadata. */
+struct remote_stamp {
+    struct bucket_view view;
+    uint64_t round, concluded; /* the number of the last round, and of the last with a result */
+    uint64_t concluded_ns, listed_ns; /* when that one began, and the last full one */
+    int64_t compared_index;           /* of the stamp that it expected */
+    uint64_t due_ns;
+    bool wants_list;
+    struct remote_backoff backoff;
+    struct list commits; /* of struct remote_leader, waiting for a round */
+
+    /* Of the running round: */
+    bool is_running, is_full, is_for_write;
+    uint64_t round_ns;
+    struct history_mark expected;
+    bool listed[HISTORY_MISSING + 1]; /* a stamp of that case */
+    struct sweep list;
+    struct bucket_request read;
+    struct backup_search *search;
+
+    /* On the controller: */
+    struct history_mark next;
+    struct bucket_request write;
+    struct remote_backoff write_backoff;
+    struct sweep cleanup;
+    uint64_t written_ns;
 };
 
 struct remote_storage {
@@ -102,11 +147,18 @@ struct remote_storage {
     struct loop *loop;
     struct bucket *bucket; /* NULL: there is none, or the node stops */
     bool accepts_writes;   /* the probe has succeeded */
-    bool may_write;        /* and no other cluster has taken the objects over */
+    bool is_matched;       /* stamp_matches(), as of the last tick or round */
+    bool may_write;        /* both, and no other cluster has taken the objects over */
     bool is_stopped;
     struct bucket_request probe;
     struct remote_backoff probe_backoff;
     struct remote_owner owner;
+    struct list origins; /* of struct remote_owner */
+    struct remote_stamp stamp;
+    struct list waiting_sweeps; /* for an owner or a stamp */
+    uint64_t n_writes;          /* at the last tick */
+    uint64_t refused_ns;        /* since when probes or stamps cannot be written; 0: they can */
+    char *failure;              /* of the last request that failed; or NULL */
     struct diag_limit complaints, findings;
 
     struct {
@@ -137,8 +189,9 @@ struct remote_storage {
     struct timer propose;
     uint64_t proposed_ns;
 
-    unsigned n_audits, n_recalls;
-    struct list recall_queue; /* of struct remote_partition */
+    unsigned n_audits, n_recalls, n_reconciles;
+    struct list reconcile_queue; /* of struct remote_leader */
+    struct list recall_queue;    /* of struct remote_partition */
     struct remote_purge purge;
     struct bundles *bundles; /* bundle.h; NULL before the probe */
 
@@ -165,9 +218,35 @@ void remote_wake_all(struct remote_storage *storage);
 /* Returns true if every node names the same bucket. */
 bool remote_buckets_agree(const struct remote_storage *storage);
 
-/* owner.c. owner_is_known(): the last result is recent enough for deletions. */
-void owner_step(struct remote_storage *storage);
-bool owner_is_known(const struct remote_storage *storage);
+/* Sets `is_matched` and `may_write`, and resumes what has waited for an owner or a stamp. */
+void remote_review_access(struct remote_storage *storage);
+
+/* Call with the result of a probe, or of the write of a stamp. */
+void remote_note_write(struct remote_storage *storage, const struct bucket_result *result);
+
+/* owner.c. owner_may_hold(): this cluster has taken the origin, and no other is known to have.
+ * owner_permits_deletion() returns what object_discard() does. */
+void owner_step(struct remote_storage *storage, bool has_written);
+bool owner_may_hold(struct remote_storage *storage, const struct image_origin *origin);
+int owner_permits_deletion(struct remote_storage *storage, const char *cluster_id,
+                           uint64_t since_ns);
+void owner_release(struct remote_storage *storage);
+
+/* stamp.c. The store matches, or is held, or has yet to be compared or stamped. */
+void stamp_step(struct remote_storage *storage);
+void stamp_stop(struct remote_storage *storage);
+bool stamp_matches(const struct remote_storage *storage);
+bool stamp_holds_bucket(const struct remote_storage *storage);
+bool stamp_permits_drop(const struct remote_storage *storage); /* of local records */
+int stamp_permits_deletion(struct remote_storage *storage);
+bool stamp_is_superseded(const struct remote_storage *storage, struct text name);
+
+/* Returns true if the store has matched since the leader's manifest was written. Otherwise the step
+ * is woken after a round. */
+bool stamp_confirms(struct remote_leader *leader);
+
+/* findings.c. Call when a hold of the bucket begins, changes or ends. */
+void findings_log_relation(const struct remote_storage *storage);
 
 void remote_back_off(const struct remote_storage *storage, struct remote_backoff *backoff);
 
@@ -238,6 +317,7 @@ struct remote_partition {
     struct list blocks, reads, finds;
     uint64_t failing_since_ns; /* of downloads; 0: the last one has succeeded */
 
+    bool is_behind; /* the bucket continues this leader's log, so appends would fork it */
     struct remote_restart restart;
     struct recall *recall;   /* NULL: none is in progress */
     struct list recall_link; /* in storage->recall_queue */
@@ -348,7 +428,7 @@ struct upload {
     struct remote_backoff backoff;
 };
 
-enum commit_phase { COMMIT_IDLE, COMMIT_WRITING, COMMIT_PROPOSING };
+enum commit_phase { COMMIT_IDLE, COMMIT_WRITING, COMMIT_CONFIRMING, COMMIT_PROPOSING };
 
 /* The one change of the range that is in progress. */
 struct commit {
@@ -359,10 +439,33 @@ struct commit {
     bool has_repair;
     bool has_new_leaves;       /* none is of the last manifest */
     struct image_remote range; /* while it is proposed */
-    struct list link;          /* in storage->proposals */
+    struct list link;          /* in storage->stamp.commits, or storage->proposals */
+    uint64_t round;            /* of storage->stamp when the manifest was written */
     struct bucket_request req;
     struct remote_backoff backoff;
     uint64_t written_ns; /* the last manifest */
+};
+
+enum reconcile_state {
+    RECONCILE_WAITING,
+    RECONCILE_LISTING,
+    RECONCILE_JUDGING, /* or adopting */
+    RECONCILE_HELD,    /* until the next leader epoch */
+    RECONCILE_DONE,
+};
+
+struct reconcile {
+    enum reconcile_state state;
+    bool is_for_loss; /* the range's manifest is missing */
+    struct list link; /* in storage->reconcile_queue */
+    struct sweep sweep;
+    struct remote_backoff backoff;
+    struct remote_name newest; /* base 0: there is no manifest */
+    struct manifest_load load;
+};
+
+struct stray_objects {
+    uint64_t n, bytes;
 };
 
 struct audit {
@@ -373,23 +476,25 @@ struct audit {
     /* Hashes of the garbage that the last sweep has left, sorted, and that the running one has. */
     struct buf marked, marking;
     bool has_swept;
-    uint64_t n_garbage, garbage_bytes; /* that the last sweep has left */
+    uint64_t n_garbage, garbage_bytes;          /* that the last sweep has left */
+    struct stray_objects strays, listed_strays; /* of the last sweep, and of the running one */
 
     /* Of the running sweep: */
     struct image_remote before; /* the range at its start */
-    bool only_looks, has_left_garbage, has_seen_manifest;
+    bool has_left_garbage, has_seen_manifest;
     size_t n_seen_leaves;
-    int64_t seen_end; /* of the listed segments, up to the first one that was not listed */
-
-    /* The log begins above the range's end: a newer manifest may have the records between them. */
-    bool has_looked;
-    struct remote_name newer; /* base 0: there is none */
-    struct manifest_load newer_load;
+    int64_t seen_end;   /* of the listed segments, up to the first one that was not listed */
+    int64_t seen_again; /* the base of the next listed one; else INT64_MAX */
 
     int64_t check_from; /* segments from here on are read, to find missing ones; -1: none */
     int64_t damaged;    /* an offset of a segment that has to be uploaded again; -1: none */
     struct bucket_request check;
     struct remote_segment checked;
+
+    /* The last segment that neither the bucket nor the disk has; its end is 0 if there is none. */
+    struct remote_segment lost;
+    int64_t lost_from; /* the base of the first such segment */
+    struct remote_backoff lost_backoff;
 };
 
 struct mount {
@@ -425,14 +530,23 @@ struct remote_leader {
     int64_t bundled_end; /* of its last part in a bundle */
 
     int64_t wanted_start;
-    int64_t retained_ms;  /* the time of the last retention */
-    uint64_t first_bytes; /* of the manifest's first segment; 0: unknown */
-    bool needs_manifest;  /* the current one lists deleted segments, or is missing */
-    bool needs_leaves;    /* some of its leaves are missing */
+    int64_t retained_ms;    /* the time of the last retention */
+    uint64_t first_bytes;   /* of the manifest's first segment; 0: unknown */
+    bool needs_manifest;    /* the current one lists deleted segments, or is missing */
+    bool needs_leaves;      /* some of its leaves are missing */
+    bool has_rewrite_base;  /* the rewrite continues reconcile_rewrite_base() */
+    bool store_has_changed; /* its uploads and lists may be those of another store */
     struct commit commit;
+    struct reconcile reconcile;
     struct audit audit;
     struct mount mount;
 };
+
+/* Returns true if the leader may write and delete objects, as far as rule T14 goes. */
+static inline bool leader_is_reconciled(const struct remote_leader *leader)
+{
+    return leader->reconcile.state == RECONCILE_DONE && !leader->store_has_changed;
+}
 
 /* Returns true if the log begins above the range's end, or above 0 without a range so far, and the
  * cause is not known yet. */
@@ -441,7 +555,7 @@ static inline bool leader_is_in_gap(const struct remote_leader *leader)
     const struct remote_partition *rp = leader->rp;
     return (rp->log != NULL || rp->range.version == 0) &&
            log_local_start(rp->partition->log) > max_i64(rp->range.end, 0) &&
-           (!leader->audit.has_looked || leader->audit.newer.base > 0);
+           leader->reconcile.state != RECONCILE_DONE;
 }
 
 /* upload.c. uploads_step() needs an attached log that leads. */
@@ -468,7 +582,20 @@ void commit_send_proposals(struct timer *timer);
 /* Call when the range has changed. Returns false if that was not this leader's proposal. */
 bool commit_applied(struct remote_leader *leader);
 
-/* audit.c */
+/* Writes a manifest with the segments of `base`, which may be NULL, and the first `n` uploads. */
+void commit_write(struct remote_leader *leader, const struct manifest *base, unsigned n);
+
+/* reconcile.c. reconcile_reset() has it begin again, and also releases it. */
+void reconcile_step(struct remote_leader *leader);
+void reconcile_finish(struct remote_leader *leader);
+void reconcile_reset(struct remote_leader *leader);
+
+/* Returns an older manifest with all that the disk lacks, if the range's is missing; else NULL. */
+const struct manifest *reconcile_rewrite_base(const struct remote_leader *leader);
+
+/* audit.c. audit_is_unnamed() is the proof for OBJECT_UNNAMED. */
+bool audit_is_unnamed(struct remote_leader *leader, struct text text);
+void audit_note_lost(struct remote_leader *leader, const struct remote_segment *segment);
 void audit_init(struct remote_leader *leader);
 void audit_step(struct remote_leader *leader);
 void audit_release(struct remote_leader *leader);

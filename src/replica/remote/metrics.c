@@ -68,7 +68,8 @@ static void remote_add_figures(struct remote_figures *to, const struct remote_pa
     to->segments += (uint64_t)rp->range.n_segments;
     to->garbage_bytes += leader->audit.garbage_bytes;
     to->garbage_objects += leader->audit.n_garbage;
-    to->held += rp->range.on_hold;
+    to->held += rp->range.on_hold || leader->reconcile.state == RECONCILE_HELD ||
+                stamp_holds_bucket(rp->storage);
     if (remote_is_copied(rp) && max_i64(rp->range.end, 0) < rp->partition->high_watermark) {
         uint64_t bytes = log_bytes_from(rp->partition->log, rp->range.end);
         to->lag_bytes += bytes;
@@ -136,7 +137,11 @@ static void remote_collect(struct buf *out, void *arg)
                        "The longest time for which a committed record has waited for the bucket.",
                        (double)total.lag_ns / NS_PER_S);
     remote_write_gauge(out, "chronikd_remote_partitions_on_hold",
-                       "Partitions whose manifest is missing or damaged.", (double)total.held);
+                       "Partitions whose manifest is missing, damaged or unknown.",
+                       (double)total.held);
+    remote_write_gauge(out, "chronikd_remote_bucket_on_hold",
+                       "1 if the store is not the bucket that the metadata knows.",
+                       stamp_holds_bucket(storage));
     remote_write_gauge(out, "chronikd_remote_taken_over",
                        "1 if another cluster has taken over this cluster's objects.",
                        storage->owner.is_foreign);
@@ -160,6 +165,8 @@ void remote_register_metrics(struct remote_storage *storage, struct metrics *met
 #define COUNTER(name, help, member) metrics_counter(metrics, name, help, "", &storage->stats.member)
     COUNTER("chronikd_remote_list_requests_total", "Pages of lists.", of[REMOTE_LIST].requests);
     COUNTER("chronikd_remote_list_errors_total", "Lists that failed.", of[REMOTE_LIST].errors);
+    COUNTER("chronikd_remote_stamp_reads_total", "Reads that identify the store.",
+            of[REMOTE_STAMP].requests);
     COUNTER("chronikd_remote_missing_total", "Times that an object was missing or damaged.",
             missing);
     COUNTER("chronikd_remote_repaired_total", "Remote segments that were uploaded again.",

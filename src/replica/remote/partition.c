@@ -37,6 +37,9 @@ void remote_note_lost(struct remote_partition *rp, const struct remote_segment *
     }
     char *key = remote_key_of(rp, &segment->name);
     rp->storage->stats.missing++;
+    if (rp->leader != NULL) {
+        audit_note_lost(rp->leader, segment);
+    }
     remote_complain(rp,
                     "the remote segment %s is %s, and its readers get an error: put back a sound "
                     "copy from=%" PRId64 " to=%" PRId64,
@@ -80,7 +83,8 @@ static bool remote_log_is_accepted(const struct remote_partition *rp)
 static void remote_drop_local(struct remote_partition *rp)
 {
     const struct tiering_config *config = &rp->partition->topic->config.tiering;
-    if (rp->range.on_hold || rp->storage->bucket == NULL || rp->storage->owner.is_foreign) {
+    if (rp->range.on_hold || !stamp_permits_drop(rp->storage) || rp->storage->owner.is_foreign ||
+        (rp->leader != NULL && !leader_is_reconciled(rp->leader))) {
         return;
     }
     struct log_limits limits = {
@@ -127,6 +131,7 @@ static void remote_step(struct loop_task *task)
         if (rp->mode == REMOTE_MOUNTED) {
             mount_step(rp->leader);
         } else {
+            reconcile_step(rp->leader);
             audit_step(rp->leader);
         }
         if (rp->log != NULL && rp->mode != REMOTE_MOUNTED) {
@@ -222,6 +227,7 @@ static void remote_leader_free(struct remote_partition *rp)
     if (leader == NULL) {
         return;
     }
+    reconcile_reset(leader);
     audit_release(leader);
     mount_release(leader);
     commit_release(leader);
@@ -244,6 +250,8 @@ static void remote_leader_new(struct remote_partition *rp, int32_t epoch)
     list_init(&leader->uploads);
     list_init(&leader->queue_link);
     list_init(&leader->commit.link);
+    list_init(&leader->reconcile.link);
+    leader->reconcile.load.rp = rp;
     audit_init(leader);
 }
 
@@ -304,11 +312,15 @@ void remote_follow(struct partition *p, const struct image_partition *state)
         loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
     }
     bool leads = state->leader == p->replicas->node_id;
+    rp->is_behind &= leads;
     if (rp->leader != NULL && (!leads || rp->leader->epoch != state->leader_epoch)) {
         remote_leader_free(rp);
     }
     if (state->remote != NULL && state->remote->version != rp->range.version) {
         rp->range = *state->remote;
+        if (rp->range.on_hold && rp->current.manifest != NULL) {
+            manifest_load_set(&rp->current, NULL); /* only a download ends the hold */
+        }
         if (rp->range.manifest == 0) {
             manifest_load_set(&rp->current, NULL);
             cache_clear(rp);

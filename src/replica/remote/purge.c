@@ -74,7 +74,7 @@ static void purge_add_origins(struct remote_storage *storage, const struct image
     struct sweep *sweep = &storage->purge.sweep;
     for (int32_t i = 0; i < topic->n_origins; i++) {
         char *prefix = bundle_prefix(topic->origins[i].cluster_id);
-        bool is_new = topic->origins[i].is_owned;
+        bool is_new = owner_may_hold(storage, &topic->origins[i]);
         for (size_t k = 0; k < sweep->n_prefixes; k++) {
             is_new &= strcmp(sweep->prefixes[k], prefix) != 0;
         }
@@ -99,7 +99,9 @@ static void purge_origins(struct remote_storage *storage, const struct image *im
         return;
     }
     purge->origins_ns = UINT64_MAX;
-    purge->sweep = (struct sweep){ .is_garbage = purge_is_garbage, .done = purge_origins_swept };
+    purge->sweep = (struct sweep){ .is_garbage = purge_is_garbage,
+                                   .done = purge_origins_swept,
+                                   .proof.reason = OBJECT_BUNDLE_RESTORED };
     for (size_t i = 0; i < image_topic_count(image); i++) {
         purge_add_origins(storage, image_topic_at(image, i));
     }
@@ -141,7 +143,10 @@ void purge_tick(struct remote_storage *storage)
                              remote_ignore_response, NULL);
             n_requests++;
         } else if (purge->sweep.storage == NULL) {
-            purge->sweep = (struct sweep){ .is_garbage = purge_is_garbage, .done = purge_swept };
+            purge->sweep =
+                (struct sweep){ .is_garbage = purge_is_garbage,
+                                .done = purge_swept,
+                                .proof = { .reason = OBJECT_TOPIC_PURGED, .topic_id = topic->id } };
             purge->sweeping = topic->id;
             purge->has_found = false;
             sweep_start_topic(&purge->sweep, storage, deleted, -1);

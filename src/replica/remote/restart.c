@@ -49,7 +49,8 @@ bool remote_may_lead(struct remote_partition *rp)
 
 bool remote_spares_copy(const struct remote_partition *rp)
 {
-    return rp->mode == REMOTE_TIERED && rp->range.manifest > 0 && !rp->range.on_hold;
+    return rp->mode == REMOTE_TIERED && rp->range.manifest > 0 && !rp->range.on_hold &&
+           !stamp_holds_bucket(rp->storage);
 }
 
 int64_t remote_seed(const struct remote_partition *rp, struct buf *producers)
@@ -154,8 +155,8 @@ void restart_step(struct remote_partition *rp)
 {
     struct partition *p = rp->partition;
     struct remote_restart *restart = &rp->restart;
-    restart->is_wanted |=
-        rp->mode == REMOTE_MOUNTED && p->role == PARTITION_LEADER && restart_is_needed(rp);
+    restart->is_wanted |= (rp->mode == REMOTE_MOUNTED || rp->is_behind) &&
+                          p->role == PARTITION_LEADER && restart_is_needed(rp);
     if (!restart->is_wanted || restart->copy.op != NULL || p->following.discard.op != NULL ||
         log_is_truncating(p->log) || !log_start_is_durable(p->log)) {
         return;

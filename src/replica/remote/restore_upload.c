@@ -67,6 +67,7 @@ static void restore_stored_segment(struct restore_job *job, const struct bucket_
 {
     struct buf object = { 0 };
     (void)result;
+    job->manifest->history = UUID_ZERO; /* it was the origin's */
     manifest_encode(job->manifest, &object);
     restore_put(job, restore_key(job->restore, job->partition, &job->manifest->name),
                 (struct slice){ blob_adopt(object.data, object.len), buf_bytes(&object) },

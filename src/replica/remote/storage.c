@@ -36,13 +36,29 @@ int remote_note_result(struct remote_storage *storage, enum remote_traffic kind,
 {
     uint32_t left_out;
     storage_count(&storage->stats.of[kind], result->error, bytes);
-    if (result->error != 0 && result->error != -ENOENT &&
-        diag_allow(&storage->complaints, remote_now(storage), COMPLAINT_S * NS_PER_S, &left_out)) {
+    if (result->error == -ENOENT) {
+        storage->stamp.due_ns = 0;
+    }
+    if (result->error == 0 || result->error == -ENOENT) {
+        return result->error;
+    }
+    free(storage->failure);
+    storage->failure = mem_strdup(result->message);
+    if (diag_allow(&storage->complaints, remote_now(storage), COMPLAINT_S * NS_PER_S, &left_out)) {
         diag_warn(storage->replicas->diag, DIAG_REPLICA,
                   "a request to the bucket failed, and will be repeated: %s not_shown=%" PRIu32,
                   result->message, left_out);
     }
     return result->error;
+}
+
+void remote_note_write(struct remote_storage *storage, const struct bucket_result *result)
+{
+    if (result->error == 0) {
+        storage->refused_ns = 0;
+    } else if (storage->refused_ns == 0) {
+        storage->refused_ns = remote_now(storage);
+    }
 }
 
 void remote_back_off(const struct remote_storage *storage, struct remote_backoff *backoff)
@@ -109,12 +125,39 @@ void remote_wake_all(struct remote_storage *storage)
     loop_defer(storage->loop, LOOP_NEXT, &storage->scan);
 }
 
+void remote_review_access(struct remote_storage *storage)
+{
+    bool is_matched = stamp_matches(storage);
+    bool may_write = is_matched && storage->owner.was_read && !storage->owner.is_foreign;
+    if (is_matched != storage->is_matched) {
+        list_each (it, &storage->partitions) {
+            struct remote_partition *rp = container_of(it, struct remote_partition, link);
+            manifest_load_set(&rp->current, NULL);
+            if (rp->leader != NULL) {
+                rp->leader->store_has_changed = true;
+            }
+        }
+    }
+    if (is_matched != storage->is_matched || may_write != storage->may_write) {
+        storage->is_matched = is_matched;
+        storage->may_write = may_write;
+        remote_wake_all(storage);
+    }
+    struct list sweeps;
+    list_init(&sweeps);
+    list_splice_back(&sweeps, &storage->waiting_sweeps);
+    for (struct list *link; (link = list_pop_front(&sweeps)) != NULL;) {
+        sweep_continue(container_of(link, struct sweep, link));
+    }
+}
+
 static void storage_probed(struct bucket_request *req, const struct bucket_result *result)
 {
     struct remote_storage *storage = container_of(req, struct remote_storage, probe);
     struct diag *diag = storage->replicas->diag;
     struct bucket_status status = bucket_status(storage->bucket);
     meta_note_bucket(storage->replicas->meta, result->error != 0 ? result->message : NULL);
+    remote_note_write(storage, result);
     if (remote_note_result(storage, REMOTE_COPY, result, 0) != 0) {
         remote_back_off(storage, &storage->probe_backoff);
         return;
@@ -125,7 +168,7 @@ static void storage_probed(struct bucket_request *req, const struct bucket_resul
         diag_warn(diag, DIAG_REPLICA,
                   "the bucket is in another region: set chronik.remote.region=%s", status.region);
     }
-    owner_step(storage);
+    owner_step(storage, true);
 }
 
 static void storage_scan(struct loop_task *task)
@@ -171,7 +214,14 @@ static void storage_tick(struct timer *timer)
     if (now_ns > storage->spare_ns + SPARE_TICKS * storage->config.tick_ns) {
         storage_free_spares(storage);
     }
-    owner_step(storage);
+    bool has_written = storage->n_writes != storage->stats.of[REMOTE_COPY].requests;
+    storage->n_writes = storage->stats.of[REMOTE_COPY].requests;
+    if (has_written) {
+        storage->stamp.due_ns = 0;
+    }
+    owner_step(storage, has_written);
+    stamp_step(storage);
+    remote_review_access(storage);
     cache_expire(storage);
     purge_tick(storage);
     bundles_tick(storage);
@@ -199,7 +249,11 @@ struct remote_storage *remote_storage_of(struct replicas *r)
         list_init(&storage->proposals);
         list_init(&storage->blocks);
         list_init(&storage->recall_queue);
-        list_init(&storage->owner.sweeps);
+        list_init(&storage->reconcile_queue);
+        list_init(&storage->waiting_sweeps);
+        list_init(&storage->origins);
+        list_init(&storage->stamp.commits);
+        storage->owner.storage = storage;
         timer_init(&storage->tick, r->loop, storage_tick);
         timer_init(&storage->propose, r->loop, commit_send_proposals);
         loop_task_init(&storage->scan, storage_scan);
@@ -231,6 +285,7 @@ void remote_storage_start(struct replicas *r)
 {
     if (r->remote != NULL && r->started && !r->remote->is_stopped) {
         storage_configure(r->remote);
+        r->remote->stamp.concluded_ns = remote_now(r->remote);
         timer_set_in(&r->remote->tick, 0);
     }
 }
@@ -246,6 +301,7 @@ void remote_storage_stop(struct replicas *r)
     timer_cancel(&storage->propose);
     loop_task_cancel(&storage->scan);
     bundles_stop(storage);
+    stamp_stop(storage);
     bucket_close(storage->bucket);
     storage->bucket = NULL;
     list_each (it, &storage->partitions) {
@@ -266,6 +322,8 @@ void remote_storage_free(struct replicas *r)
     remote_storage_stop(r);
     if (r->remote != NULL) {
         purge_release(r->remote);
+        owner_release(r->remote);
+        free(r->remote->failure);
         storage_free_spares(r->remote);
         free(r->remote);
         r->remote = NULL;

@@ -1,6 +1,6 @@
 /* Lists the objects under a prefix, and deletes those that the owner chooses: a page, then its
- * deletions, then the next page. The first failure ends the sweep. Deletions wait until the
- * objects' owner is known (owner.c). */
+ * deletions, then the next page. The first failure ends the sweep, as does a deletion that
+ * object_discard() refuses. */
 #include "internal.h"
 
 enum { SWEEP_PAGES_MAX = 1000000 }; /* of a store whose list never ends */
@@ -23,7 +23,9 @@ void sweep_stop(struct sweep *sweep)
         list_remove(&sweep->link);
     }
     free(sweep->token);
-    *sweep = (struct sweep){ .is_garbage = sweep->is_garbage, .done = sweep->done };
+    *sweep = (struct sweep){ .is_garbage = sweep->is_garbage,
+                             .done = sweep->done,
+                             .proof = sweep->proof };
 }
 
 static void sweep_end(struct sweep *sweep, int error)
@@ -73,22 +75,22 @@ void sweep_continue(struct sweep *sweep)
     struct bucket *bucket = storage->bucket;
     bool is_deleting = false;
     list_remove(&sweep->link);
-    if (sweep->n_garbage > 0 && storage->owner.is_foreign) {
-        sweep_end(sweep, -EPERM);
-        return;
-    }
-    if (sweep->n_garbage > 0 && !owner_is_known(storage)) {
-        list_push_back(&storage->owner.sweeps, &sweep->link);
-        owner_step(storage);
-        return;
-    }
     for (size_t i = 0; i < countof(sweep->deletions); i++) {
         struct sweep_deletion *deletion = &sweep->deletions[i];
         if (deletion->req.op == NULL && sweep->n_garbage > 0) {
-            char *key = sweep->garbage[--sweep->n_garbage];
             deletion->sweep = sweep;
-            bucket_delete(bucket, &deletion->req, key, sweep_deleted);
-            free(key);
+            int error =
+                object_discard(storage->replicas, &deletion->req,
+                               sweep->garbage[sweep->n_garbage - 1], &sweep->proof, sweep_deleted);
+            if (error == -EAGAIN) {
+                list_push_back(&storage->waiting_sweeps, &sweep->link);
+                return;
+            }
+            if (error != 0) {
+                sweep_end(sweep, error);
+                return;
+            }
+            free(sweep->garbage[--sweep->n_garbage]);
         }
         is_deleting |= deletion->req.op != NULL;
     }
@@ -106,6 +108,7 @@ void sweep_continue(struct sweep *sweep)
 void sweep_add(struct sweep *sweep, struct remote_storage *storage, char *prefix)
 {
     sweep->storage = storage;
+    sweep->proof.since_ns = remote_now(storage);
     list_init(&sweep->link);
     sweep->prefixes = mem_realloc_array(sweep->prefixes, sweep->n_prefixes + 1, sizeof(char *));
     sweep->prefixes[sweep->n_prefixes++] = prefix;
@@ -124,7 +127,7 @@ void sweep_start_topic(struct sweep *sweep, struct remote_storage *storage,
     const struct uuid *id = image_remote_id(topic);
     sweep_add(sweep, storage, remote_prefix(own, id, partition));
     for (int32_t i = 0; i < topic->n_origins; i++) {
-        if (topic->origins[i].is_owned) {
+        if (owner_may_hold(storage, &topic->origins[i])) {
             sweep_add(sweep, storage, remote_prefix(topic->origins[i].cluster_id, id, partition));
         }
     }

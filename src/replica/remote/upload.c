@@ -365,6 +365,10 @@ static int64_t uploads_end(const struct remote_leader *leader)
 {
     const struct upload *last = upload_last(leader);
     if (last == NULL) {
+        const struct manifest *base = reconcile_rewrite_base(leader);
+        if (leader->is_rewriting && base != NULL) {
+            return manifest_end(base);
+        }
         return leader->is_rewriting ? log_start_offset(leader->rp->log) : leader->rp->range.end;
     }
     return last->state == UPLOAD_READING ? last->builder.end : last->segment.name.end;
@@ -450,7 +454,8 @@ static bool uploads_need_rewrite(const struct remote_leader *leader)
 static void uploads_plan_rewrite(struct remote_leader *leader)
 {
     struct remote_partition *rp = leader->rp;
-    bool is_whole = log_local_start(rp->log) == log_start_offset(rp->log);
+    bool has_base = reconcile_rewrite_base(leader) != NULL;
+    bool is_whole = has_base || log_local_start(rp->log) == log_start_offset(rp->log);
     leader->was_backup |= rp->mode == REMOTE_BACKUP;
     if (!uploads_are_stale(leader)) {
         leader->stale_ns = 0;
@@ -458,14 +463,15 @@ static void uploads_plan_rewrite(struct remote_leader *leader)
         leader->stale_ns = remote_now(rp->storage);
     }
     if (leader->commit.phase == COMMIT_IDLE && leader->is_rewriting &&
-        (!is_whole || !remote_is_copied(rp))) {
+        (!is_whole || !remote_is_copied(rp) || has_base != leader->has_rewrite_base)) {
         uploads_clear(leader);
     }
     if (leader->commit.phase == COMMIT_IDLE && is_whole && remote_is_copied(rp) &&
-        !leader_is_in_gap(leader) && uploads_need_rewrite(leader)) {
+        leader_is_reconciled(leader) && uploads_need_rewrite(leader)) {
         uploads_clear(leader);
         upload_free(leader->repair);
         audit_soon(leader);
+        leader->has_rewrite_base = has_base;
         leader->needs_rewrite = false;
         leader->is_rewriting = rp->range.manifest > 0;
         leader->purged_before = log_purged_offset(rp->log);
@@ -495,7 +501,7 @@ void uploads_step(struct remote_leader *leader)
                         : !rp->range.on_hold && leader->n_uploads < UPLOADS_PENDING &&
                               rp->range.n_segments < MANIFEST_SEGMENTS_MAX - UPLOADS_PENDING;
     if (!storage->may_write || !remote_is_copied(rp) || !has_room ||
-        (last != NULL && last->state == UPLOAD_READING) || leader_is_in_gap(leader) ||
+        (last != NULL && last->state == UPLOAD_READING) || !leader_is_reconciled(leader) ||
         remote_now(storage) < leader->read_backoff.until_ns) {
         return;
     }

@@ -1,7 +1,7 @@
 /* A manifest, big-endian:
  *
  *      0 magic       uint32  "CKrm"
- *      4 version     uint32  1
+ *      4 version     uint32  1, or 2 with a mark
  *      8 crc         uint32  CRC-32C of everything behind it
  *     12 its own name: number int64, epoch int32, mark int32
  *     28 topic id    16 bytes
@@ -10,7 +10,8 @@
  *     56 last epoch  int32
  *     60 leaves      uint32
  *     64 entries     uint32
- *     68 leaves, each: base int64, end int64, epoch int32, mark int32, length uint32, CRC-32C
+ *     68 in version 2, the mark: history 16 bytes, timeline 16 bytes, index int64
+ *        leaves, each: base int64, end int64, epoch int32, mark int32, length uint32, CRC-32C
  *        uint32, and of the segments that count: number uint32, bytes uint64, first time int64
  *        entries
  *        the producers, up to the end of the object
@@ -31,8 +32,10 @@
 enum {
     MANIFEST_MAGIC = 0x434b726d,
     MANIFEST_VERSION = 1,
+    MANIFEST_VERSION_MARKED = 2,
     MANIFEST_CRC_FROM = 12,
     MANIFEST_HEADER = 68,
+    MANIFEST_MARK = 40,
     MANIFEST_LEAF = 52,
     MANIFEST_ENTRY = 36,
     MANIFEST_OBJECT_MAX = 1 << 30, /* bytes of a segment's index, and of its batches */
@@ -40,7 +43,8 @@ enum {
 
 size_t manifest_bytes_max(size_t n_segments)
 {
-    return MANIFEST_HEADER + min_u64(n_segments, MANIFEST_SEGMENTS_MAX) * 2 * MANIFEST_ENTRY +
+    return MANIFEST_HEADER + MANIFEST_MARK +
+           min_u64(n_segments, MANIFEST_SEGMENTS_MAX) * 2 * MANIFEST_ENTRY +
            (size_t)MANIFEST_PRODUCERS_MAX * PRODUCER_PACKED_MAX;
 }
 
@@ -216,8 +220,9 @@ static int64_t manifest_get_leaves(struct manifest *manifest, const uint8_t *at)
 void manifest_encode(const struct manifest *manifest, struct buf *out)
 {
     size_t begin = out->len;
+    bool is_marked = !uuid_is_zero(&manifest->history);
     buf_put_be32(out, MANIFEST_MAGIC);
-    buf_put_be32(out, MANIFEST_VERSION);
+    buf_put_be32(out, is_marked ? MANIFEST_VERSION_MARKED : MANIFEST_VERSION);
     buf_put_be32(out, 0);
     buf_put_be64(out, (uint64_t)manifest->name.base);
     buf_put_be32(out, (uint32_t)manifest->name.epoch);
@@ -228,6 +233,11 @@ void manifest_encode(const struct manifest *manifest, struct buf *out)
     buf_put_be32(out, (uint32_t)manifest->last_epoch);
     buf_put_be32(out, (uint32_t)manifest->n_leaves);
     buf_put_be32(out, 0);
+    if (is_marked) {
+        buf_put(out, manifest->history.bytes, sizeof manifest->history.bytes);
+        buf_put(out, manifest->timeline.bytes, sizeof manifest->timeline.bytes);
+        buf_put_be64(out, (uint64_t)manifest->history_index);
+    }
     for (size_t i = 0; i < manifest->n_leaves; i++) {
         const struct manifest_leaf *leaf = &manifest->leaves[i];
         buf_put_be64(out, (uint64_t)leaf->name.base);
@@ -256,14 +266,16 @@ int manifest_decode(struct bytes bytes, struct manifest **ret_manifest)
         load_be32(at + 8) != crc32c(0, at + MANIFEST_CRC_FROM, bytes.len - MANIFEST_CRC_FROM)) {
         return -EBADMSG;
     }
-    if (load_be32(at + 4) != MANIFEST_VERSION) {
+    bool is_marked = load_be32(at + 4) == MANIFEST_VERSION_MARKED;
+    if (!is_marked && load_be32(at + 4) != MANIFEST_VERSION) {
         return -ENOTSUP;
     }
     if (bytes.len < MANIFEST_HEADER) {
         return -EBADMSG;
     }
     uint64_t n_leaves = load_be32(at + 60), n_entries = load_be32(at + 64);
-    uint64_t entries = MANIFEST_HEADER + n_leaves * MANIFEST_LEAF;
+    uint64_t leaves = MANIFEST_HEADER + (is_marked ? MANIFEST_MARK : 0);
+    uint64_t entries = leaves + n_leaves * MANIFEST_LEAF;
     uint64_t producers = entries + n_entries * MANIFEST_ENTRY;
     if (producers > bytes.len) {
         return -EBADMSG;
@@ -277,12 +289,17 @@ int manifest_decode(struct bytes bytes, struct manifest **ret_manifest)
     manifest->partition = (int32_t)load_be32(at + 44);
     manifest->start = (int64_t)load_be64(at + 48);
     manifest->last_epoch = (int32_t)load_be32(at + 56);
+    if (is_marked) {
+        memcpy(manifest->history.bytes, at + 68, sizeof manifest->history.bytes);
+        memcpy(manifest->timeline.bytes, at + 84, sizeof manifest->timeline.bytes);
+        manifest->history_index = (int64_t)load_be64(at + 100);
+    }
     manifest->n_leaves = n_leaves;
     manifest->leaves = mem_zalloc_array(n_leaves, sizeof *manifest->leaves);
     manifest->segments = mem_zalloc_array(n_entries, sizeof *manifest->segments);
     manifest->n_segments =
         manifest_get_entries(bytes_part(bytes, entries, producers - entries), manifest->segments);
-    int64_t leaves_end = manifest_get_leaves(manifest, at + MANIFEST_HEADER);
+    int64_t leaves_end = manifest_get_leaves(manifest, at + leaves);
     if (manifest->n_segments == 0 || leaves_end < 0 ||
         manifest->segments[0].name.base < leaves_end || manifest->start < 0 ||
         manifest->start >= manifest_end(manifest)) {

@@ -109,6 +109,19 @@ static void a_manifest_is_read_only_as_it_was_written(void **state)
                          i / 4 == 1 ? -ENOTSUP : -EBADMSG);
         object.data[i] ^= 2;
     }
+    assert_int_equal(load_be32(object.data + 4), 1); /* without a mark, level 8 can read it */
+    written.history.bytes[0] = written.timeline.bytes[15] = 1;
+    written.history_index = 42;
+    object.len = again.len = 0;
+    manifest_encode(&written, &object);
+    assert_int_equal(manifest_decode(buf_bytes(&object), &read), 0);
+    assert_int_equal(read->history_index, 42);
+    manifest_encode(read, &again);
+    assert_true(bytes_equal(buf_bytes(&object), buf_bytes(&again)));
+    manifest_free(read);
+    for (size_t i = 0; i < object.len; i++) {
+        assert_int_equal(manifest_decode(bytes_of(object.data, i), &read), -EBADMSG);
+    }
     segments[1].name.base = 9;
     again.len = 0;
     manifest_encode(&written, &again);

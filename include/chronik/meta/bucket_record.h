@@ -1,0 +1,58 @@
+/* What the metadata knows about its bucket (docs/develop/tiered-storage.md).
+ *
+ * A URL does not identify a store. So the controller writes *stamps*: objects whose keys are marks
+ * of its history (history.h). The metadata records the last of them. A store is the cluster's
+ * bucket, and no older copy of it, if it has that stamp. */
+#ifndef CHRONIK_META_BUCKET_RECORD_H
+#define CHRONIK_META_BUCKET_RECORD_H
+
+#include <chronik/meta/history.h>
+
+struct meta;
+
+/* The record is the resource of the type IMAGE_AGREED with this name, so it needs no level. */
+#define BUCKET_RESOURCE "bucket"
+
+/* As the only change to the settings of all brokers, this is an operator's order, and is not
+ * stored. The values are the verbs of `chronikctl remote`. */
+#define BUCKET_ORDER_CONFIG      "chronik.remote.order"
+#define BUCKET_ORDER_ACCEPT      "accept"
+#define BUCKET_ORDER_DROP_STRAYS "drop-strays"
+
+/* Indexes are those of image_base(); 0: never. */
+struct bucket_record {
+    struct history_mark stamp; /* zero before the first */
+    int64_t accepted_at;       /* an operator has accepted the store that `accepted_by` sees */
+    int32_t accepted_by;
+    int64_t dropped_at; /* an operator has given up the strays */
+
+    /* When a bucket of another or a newer history is accepted, all partitions skip to this leader
+     * epoch, which is above those of that history. */
+    int32_t fork_epoch;
+    bool keeps_strays; /* nothing from before `fork_epoch` is collected */
+    bool is_sealed;    /* a backup has had the users under a secret */
+};
+
+struct bucket_record bucket_record_of(const struct image *image);
+
+/* Returns true if an object of that epoch may be of a history that the partition has left. */
+static inline bool bucket_record_predates_fork(const struct bucket_record *record, int32_t epoch,
+                                               int32_t leader_epoch)
+{
+    return epoch < record->fork_epoch && record->fork_epoch <= leader_epoch;
+}
+
+/* What a node has found and done. It counts while the node is the controller. */
+struct bucket_view {
+    bool is_known; /* the store has answered the last comparison */
+    enum history_case relation;
+    struct history_mark stamp; /* the last that this node has stored */
+};
+
+/* Has the controller record the view's stamp, if that is a later one. */
+void meta_note_bucket_view(struct meta *meta, const struct bucket_view *view);
+
+/* Has the controller record `is_sealed`. */
+void meta_note_sealed_backup(struct meta *meta);
+
+#endif

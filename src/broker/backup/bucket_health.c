@@ -1,0 +1,74 @@
+/* The rows "bucket" and "backup" of `chronikctl status`. */
+#include "broker/admin/health_report.h"
+#include "broker/internal.h"
+
+#include <chronik/replica/remote.h>
+#include <chronik/replica/remote_findings.h>
+
+/* A backup is late when a change has waited for both. */
+enum { BACKUP_LATE_INTERVALS = 6, BACKUP_LATE_S = 10 };
+
+void bucket_check_health(struct health_report *report)
+{
+    const struct remote_findings *findings =
+        remote_findings_of(&report->broker->replicas, report->arena);
+    for (size_t i = 0; i < findings->n; i++) {
+        struct remote_finding f = findings->items[i];
+        if (f.topic != NULL && !health_may_name(report, f.topic)) {
+            f.message = text_of("the bucket does not match a topic that you may not describe");
+            f.remedy = text_of("repeat this as a user that may describe all topics");
+        }
+        (f.is_fault ? health_fault : health_note)(report, f.message, f.remedy);
+    }
+}
+
+static void backup_note_stray(struct health_report *report, const struct stored_backup *stray)
+{
+#define BACKUP_DROP "delete all strays for good: chronikctl remote drop-strays --yes"
+    struct text url = broker_bucket_url(report->broker);
+    if (stray->relation == HISTORY_MISSING) {
+        health_note(report,
+                    arena_printf(report->arena, "the backup %s is a stray: it cannot be decoded",
+                                 stray->key),
+                    text_of(BACKUP_DROP));
+        return;
+    }
+    health_note(report,
+                arena_printf(report->arena, "the backup %s is a stray: it is of a %s history",
+                             stray->key, history_case_name(stray->relation)),
+                arena_printf(report->arena,
+                             "to read it, start a new node with --restore %.*s --restore-cluster "
+                             "%s. Or " BACKUP_DROP,
+                             TEXT_ARG(url), stray->key));
+#undef BACKUP_DROP
+}
+
+void backup_check_health(struct health_report *report)
+{
+    struct broker *broker = report->broker;
+    const struct backup_writer *w = &broker->backup;
+    struct config_layers config = api_config(&broker->api);
+    double interval_s =
+        (double)config_number(&config, SETTING_CHRONIK_REMOTE_FLUSH_INTERVAL_MS) / 1000;
+    double lag_s = backup_writer_lag_s(broker);
+    if (lag_s > BACKUP_LATE_S && lag_s > BACKUP_LATE_INTERVALS * interval_s) {
+        health_fault(report,
+                     arena_printf(report->arena, "the backup of the metadata is %s behind: %s",
+                                  health_duration(report->arena, lag_s),
+                                  w->failure != NULL ? w->failure : "it waits for the bucket"),
+                     text_of("repair the bucket or the way to it; the node tries again by itself"));
+    } else if (w->stored_ns != 0) {
+        health_pass(report, text_of("the bucket has a recent backup of the metadata"));
+    }
+    if (w->omits_secrets) {
+        health_note(report,
+                    text_of("the backup has no users and passwords: there is no secret to seal "
+                            "them with"),
+                    text_of("set chronik.cluster.secret.file on every node, then restart them"));
+    }
+    for (size_t i = w->prune.n_backups; i-- > 0;) {
+        if (stored_backup_is_stray(&w->prune.backups[i])) {
+            backup_note_stray(report, &w->prune.backups[i]);
+        }
+    }
+}

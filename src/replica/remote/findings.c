@@ -1,0 +1,324 @@
+/* What is wrong with a node's bucket, in words (chronik/replica/remote_findings.h).
+ *
+ * While the store as a whole is in doubt, nothing is said about partitions: their remedies would
+ * give up records that the right store still has. */
+#include "internal.h"
+
+#include <chronik/meta/features.h>
+#include <chronik/replica/remote_findings.h>
+#include <inttypes.h>
+
+enum { FINDINGS_SILENT_TICKS = 30, FINDINGS_SILENT_S = 5 }; /* both have to pass */
+
+#define FINDINGS_ACCEPT "chronikctl remote accept --yes"
+#define FINDINGS_HELD   "nothing is copied or deleted, and the disks keep all that they have"
+
+static void findings_add(struct remote_findings *to, struct remote_finding finding)
+{
+    if (to->n < REMOTE_FINDINGS_MAX) {
+        to->items[to->n++] = finding;
+    }
+}
+
+/* Returns the commands that accept a bucket with another history. */
+static const char *findings_accept_fork(const struct remote_storage *storage)
+{
+    return image_level(meta_image(storage->replicas->meta)) < LEVEL_OF_HISTORY
+               ? "chronikctl upgrade --yes; " FINDINGS_ACCEPT
+               : FINDINGS_ACCEPT;
+}
+
+static struct text findings_take_in(const struct remote_storage *storage, struct arena *arena)
+{
+    return arena_printf(arena,
+                        "take in the newer records, and keep what does not fit as strays: %s",
+                        findings_accept_fork(storage));
+}
+
+/* ---- the store --------------------------------------------------------------------------------*/
+
+static struct remote_finding findings_of_relation(const struct remote_storage *storage,
+                                                  struct arena *arena)
+{
+    const struct replicas *r = storage->replicas;
+    const struct config_layers layers = { .file = r->file };
+    const char *id = image_cluster_id(meta_image(r->meta));
+    enum history_case relation = storage->stamp.view.relation;
+    struct text url = config_text(&layers, SETTING_CHRONIK_REMOTE);
+    struct remote_finding f = { .is_fault = true };
+    if (relation == HISTORY_FOREIGN) {
+        f.message = arena_printf(
+            arena, "the bucket has the backup of another cluster with the id %s: " FINDINGS_HELD,
+            id);
+        f.remedy = arena_printf(arena,
+                                "restore that cluster: stop all nodes, move their directories "
+                                "aside, remove cluster.id from the settings, and start with "
+                                "--restore %.*s --restore-cluster %s --take. Or go on, and keep "
+                                "its objects as strays: %s",
+                                TEXT_ARG(url), id, findings_accept_fork(storage));
+    } else if (relation == HISTORY_NEWER) {
+        f.message = text_of("the bucket is newer than this cluster's metadata: the nodes run on an "
+                            "older copy of their directories, or a copy of them runs too and has "
+                            "to be stopped; " FINDINGS_HELD);
+        f.remedy = findings_take_in(storage, arena);
+    } else {
+        f.message =
+            arena_printf(arena, "the bucket of node %" PRId32 " is %s: " FINDINGS_HELD, r->node_id,
+                         relation == HISTORY_OLDER ? "an older copy" : "empty or another one");
+        f.remedy = arena_printf(
+            arena,
+            "give node %" PRId32 " the cluster's bucket again: check chronik.remote, the endpoint "
+            "and the mount%s",
+            r->node_id,
+            meta_is_controller(r->meta) ? ". Or go on with this bucket: " FINDINGS_ACCEPT : "");
+    }
+    return f;
+}
+
+/* The metadata of a node without a controller lags, which explains a bucket that seems newer. */
+static bool findings_blame_bucket(const struct remote_storage *storage)
+{
+    return stamp_holds_bucket(storage) &&
+           !(storage->replicas->suspended && storage->stamp.view.relation == HISTORY_NEWER);
+}
+
+void findings_log_relation(const struct remote_storage *storage)
+{
+    struct diag *diag = storage->replicas->diag;
+    struct arena arena = { 0 };
+    if (findings_blame_bucket(storage)) {
+        struct remote_finding f = findings_of_relation(storage, &arena);
+        diag_error(diag, DIAG_REPLICA, "%.*s; %.*s", TEXT_ARG(f.message), TEXT_ARG(f.remedy));
+    } else if (!stamp_holds_bucket(storage)) {
+        diag_info(diag, DIAG_REPLICA, "the bucket matches the metadata again");
+    }
+    arena_release(&arena);
+}
+
+static bool findings_has_lasted(const struct remote_storage *storage, uint64_t since_ns)
+{
+    return remote_now(storage) - since_ns >
+           max_u64(FINDINGS_SILENT_TICKS * storage->config.tick_ns, FINDINGS_SILENT_S * NS_PER_S);
+}
+
+/* Returns true if the store as a whole has a fault. */
+static bool findings_add_store(struct remote_findings *to, const struct remote_storage *storage,
+                               struct arena *arena)
+{
+    const struct replicas *r = storage->replicas;
+    struct remote_finding f = { .is_fault = true };
+    bool is_refused =
+        storage->refused_ns != 0 && (!storage->accepts_writes || meta_is_controller(r->meta));
+    if (storage->owner.is_foreign) {
+        char *key = remote_owner_key(image_cluster_id(meta_image(r->meta)));
+        f.message = arena_printf(
+            arena, "the cluster %s has taken over this cluster's objects: " FINDINGS_HELD,
+            storage->owner.id);
+        f.remedy = arena_printf(arena,
+                                "move the clients to that cluster, and stop this one. Or, if that "
+                                "one is given up, delete the object %s",
+                                key);
+        free(key);
+    } else if (findings_has_lasted(storage, storage->stamp.concluded_ns) ||
+               (is_refused && findings_has_lasted(storage, storage->refused_ns))) {
+        f.message = arena_printf(arena, "node %" PRId32 " cannot use the bucket: %s", r->node_id,
+                                 storage->failure != NULL ? storage->failure : "no response");
+        f.remedy = text_of("repair the bucket or the way to it; the node tries again by itself");
+    } else if (findings_blame_bucket(storage)) {
+        f = findings_of_relation(storage, arena);
+    } else {
+        return false;
+    }
+    findings_add(to, f);
+    return true;
+}
+
+static void findings_add_origin(struct remote_findings *to, const struct remote_owner *owner,
+                                struct arena *arena)
+{
+    char *key = remote_owner_key(owner->origin);
+    struct remote_finding f = {
+        .message = arena_printf(arena,
+                                "the objects of cluster %s belong to cluster %s: this one is a "
+                                "copy, and loses the records that their owner deletes",
+                                owner->origin, owner->id[0] != '\0' ? owner->id : owner->origin),
+        .remedy = arena_printf(arena,
+                               "move the clients to that cluster. Or, if that one is given up, "
+                               "write %s into the object %s",
+                               image_cluster_id(meta_image(owner->storage->replicas->meta)), key),
+    };
+    findings_add(to, f);
+    free(key);
+}
+
+/* ---- partitions -------------------------------------------------------------------------------*/
+
+/* Returns the way to give up the records before `end`. A compacted topic cannot be trimmed, nor can
+ * a partition whose leader waits for the manifest. */
+static struct text findings_give_up(const struct remote_partition *rp, int64_t end,
+                                    struct arena *arena)
+{
+    const struct partition *p = rp->partition;
+    if (rp->mode != REMOTE_BACKUP && !rp->restart.is_wanted) {
+        return arena_printf(arena,
+                            "the records before offset %" PRId64
+                            ": chronikctl topic trim %s --before %" PRId32 "=%" PRId64 " --yes",
+                            end, p->topic->name, p->index, end);
+    }
+    return arena_printf(arena,
+                        "all that only the bucket has of the topic: chronikctl topic alter %s "
+                        "remote.log.delete.on.disable=true %s=false --yes",
+                        p->topic->name,
+                        rp->mode == REMOTE_BACKUP ? "chronik.remote.backup.enable"
+                                                  : "remote.storage.enable");
+}
+
+/* No disk has the records [base, end). */
+static void findings_add_lost(struct remote_findings *to, const struct remote_partition *rp,
+                              const struct remote_name *name, int64_t base, int64_t end,
+                              struct arena *arena)
+{
+    const struct partition *p = rp->partition;
+    char *key = remote_key_of(rp, name);
+    struct remote_finding f = { .is_fault = true, .topic = p->topic->name };
+    f.message =
+        arena_printf(arena, "%s of %s-%" PRId32 " is missing or damaged",
+                     name->is_manifest || name->is_leaf ? "the manifest" : "a remote segment",
+                     f.topic, p->index);
+    if (name->is_manifest && rp->current.error == -ENOTSUP) {
+        f.message = arena_printf(arena, "a newer version has written the manifest %s", key);
+        f.remedy = arena_printf(arena, "upgrade node %" PRId32, p->replicas->node_id);
+    } else if (base < end) {
+        f.message = arena_printf(arena, "%s: offsets %" PRId64 " to %" PRId64 " cannot be read",
+                                 f.message.data, base, end - 1);
+        f.remedy = arena_printf(arena, "put the object %s back. Or give up %s", key,
+                                findings_give_up(rp, end, arena).data);
+    } else if (!p->topic->config.tiering.copy_disabled) {
+        f.remedy = text_of("wait until the leader has copied the records again");
+    } else {
+        f.remedy = arena_printf(arena,
+                                "copy the records again: chronikctl topic alter %s "
+                                "remote.log.copy.disable=false --yes",
+                                f.topic);
+    }
+    findings_add(to, f);
+    free(key);
+}
+
+static void findings_add_partition(struct remote_findings *to, const struct remote_partition *rp,
+                                   struct arena *arena)
+{
+    const struct remote_leader *leader = rp->leader;
+    const struct partition *p = rp->partition;
+    const struct remote_name *lost = &leader->audit.lost.name;
+    struct remote_name named = remote_manifest_name(&rp->range);
+    struct remote_finding f = { .is_fault = true, .topic = p->topic->name };
+    bool is_settled = leader_is_reconciled(leader) &&
+                      (leader->reconcile.is_for_loss || rp->current.error != -ENOENT);
+    if (leader->reconcile.state == RECONCILE_HELD ||
+        (leader_is_in_gap(leader) && manifest_is_lost(&leader->reconcile.load))) {
+        f.message = arena_printf(
+            arena, "the bucket has a newer manifest of %s-%" PRId32 " than the metadata: %s",
+            f.topic, p->index, rp->is_behind ? "writes are refused" : "nothing is copied");
+        f.remedy = findings_take_in(rp->storage, arena);
+        findings_add(to, f);
+    } else if (rp->restart.is_wanted && manifest_is_lost(&rp->current)) {
+        findings_add_lost(to, rp, &named, rp->range.start, rp->range.end, arena);
+    } else if (rp->range.on_hold && manifest_is_lost(&rp->current) && is_settled) {
+        int64_t end = reconcile_rewrite_base(leader) != NULL ? 0 : log_local_start(p->log);
+        int64_t base = rp->range.start;
+        const struct manifest *incomplete = rp->current.incomplete;
+        if (incomplete != NULL && rp->current.lost_leaf < incomplete->n_leaves) {
+            named = incomplete->leaves[rp->current.lost_leaf].name;
+            base = max_i64(base, end > named.base ? named.base : 0);
+            end = min_i64(end, named.end);
+        }
+        findings_add_lost(to, rp, &named, base, end, arena);
+    } else if (rp->range.on_hold || remote_refuses_appends(rp)) {
+        f.message = arena_printf(arena, "%s-%" PRId32 " is being compared with the bucket", f.topic,
+                                 p->index);
+        f.remedy = text_of("wait until the leader has read the manifest");
+        findings_add(to, f);
+    } else if (lost->end > max_i64(rp->range.start, 0)) {
+        findings_add_lost(to, rp, lost, max_i64(leader->audit.lost_from, rp->range.start),
+                          min_i64(lost->end, log_local_start(p->log)), arena);
+    }
+}
+
+static void findings_add_strays(struct remote_findings *to, const struct remote_partition *rp,
+                                struct arena *arena)
+{
+    const struct audit *audit = &rp->leader->audit;
+    const struct partition *p = rp->partition;
+    if (audit->strays.n > 0) {
+        struct remote_finding f = {
+            .topic = p->topic->name,
+            .message = arena_printf(arena,
+                                    "the bucket keeps stray objects of %s-%" PRId32 ": %" PRIu64
+                                    " with %" PRIu64 " bytes under %s",
+                                    p->topic->name, p->index, audit->strays.n, audit->strays.bytes,
+                                    rp->prefix),
+            .remedy = text_of("delete all strays for good: chronikctl remote drop-strays --yes"),
+        };
+        findings_add(to, f);
+    }
+}
+
+static void findings_each_leader(
+    struct remote_findings *to, struct remote_storage *storage, struct arena *arena,
+    void (*add)(struct remote_findings *to, const struct remote_partition *rp, struct arena *arena))
+{
+    list_each (it, &storage->partitions) {
+        const struct remote_partition *rp = container_of(it, struct remote_partition, link);
+        if (to->n < REMOTE_FINDINGS_MAX && rp->leader != NULL && rp->partition->log != NULL &&
+            rp->mode != REMOTE_MOUNTED) {
+            add(to, rp, arena);
+        }
+    }
+}
+
+/* A node without a bucket has partitions here only if the metadata has ranges. */
+static void findings_add_unset(struct remote_findings *to, const struct remote_partition *rp,
+                               struct arena *arena)
+{
+    int32_t node = rp->storage->replicas->node_id;
+    if (to->n == 0 && rp->range.manifest > 0 &&
+        rp->range.start < log_local_start(rp->partition->log)) {
+        struct remote_finding f = {
+            .is_fault = true,
+            .message =
+                arena_printf(arena, "records are in a bucket, but node %" PRId32 " has none", node),
+            .remedy = arena_printf(
+                arena, "put chronik.remote into the settings of node %" PRId32 ", then restart it",
+                node),
+        };
+        findings_add(to, f);
+    }
+}
+
+const struct remote_findings *remote_findings_of(const struct replicas *r, struct arena *arena)
+{
+    struct remote_findings *findings = arena_zalloc(arena, sizeof *findings);
+    struct remote_storage *storage = r->remote;
+    if (storage == NULL || storage->is_stopped) {
+        return findings;
+    }
+    if (storage->bucket == NULL) {
+        findings_each_leader(findings, storage, arena, findings_add_unset);
+        return findings;
+    }
+    if (findings_add_store(findings, storage, arena)) {
+        return findings;
+    }
+    findings_each_leader(findings, storage, arena, findings_add_partition);
+    list_each (it, &storage->origins) {
+        const struct remote_owner *owner = container_of(it, struct remote_owner, link);
+        if (owner->is_foreign) {
+            findings_add_origin(findings, owner, arena);
+        }
+    }
+    if (bucket_record_of(meta_image(r->meta)).keeps_strays) {
+        findings_each_leader(findings, storage, arena, findings_add_strays);
+    }
+    return findings;
+}
