@@ -196,19 +196,20 @@ static void health_check_dir(struct health_report *report, struct text dir, uint
     struct broker *broker = report->broker;
     struct arena *arena = report->arena;
     const struct disk_probe *probe = probe_find(&broker->health, dir);
-    bool hangs = pending_ns > fencing_hang_ns(broker);
+    bool hangs = false;
     int error = 0;
     if (probe != NULL) {
         uint64_t age_ns = loop_now_ns(broker->loop) - probe->began_ns;
-        hangs = hangs || (probe->running && age_ns >= DISK_HANG_NS);
+        hangs = probe->running && age_ns >= DISK_HANG_NS;
         error = !probe->running && age_ns < 2 * DISK_HANG_NS ? probe->error : 0;
     }
     const char *where =
         arena_printf(arena, "%.*s on node %" PRId32, TEXT_ARG(dir), broker->node_id).data;
     struct text repair = arena_printf(arena, "repair or replace the disk of %s", where);
-    if (hangs) {
+    is_full = is_full || file_error_is_full(error);
+    if (hangs || (!is_full && pending_ns > fencing_hang_ns(broker))) {
         health_fault(report, arena_printf(arena, "the disk of %s hangs", where), repair);
-    } else if (is_full || file_error_is_full(error)) {
+    } else if (is_full) {
         health_fault(report, arena_printf(arena, "the disk of %s is full", where),
                      arena_printf(arena, "free space in %s", where));
     } else if (error != 0) {

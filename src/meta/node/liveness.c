@@ -81,13 +81,17 @@ static uint64_t liveness_check_peer(struct meta *meta, const struct meta_peer *p
  * disk hangs, and it resigns. Returns the time of the next check. */
 static uint64_t liveness_check_disk(struct meta *meta, uint64_t now)
 {
-    const struct meta_liveness *l = &meta->liveness;
+    struct meta_liveness *l = &meta->liveness;
+    uint32_t n_suppressed;
     uint64_t since = meta->queue.in_flight != 0 ? meta->queue.proposed_ns : l->leads_since_ns;
     bool waits = meta->queue.in_flight != 0 || !meta->role.ready;
     if (waits && now >= since + l->session_ns) {
-        diag_warn(meta->diag, DIAG_ELECTOR,
-                  "this node's disk hangs: it resigns as controller pending_ms=%" PRIu64,
-                  (now - since) / NS_PER_MS);
+        if (diag_allow(&l->disk_lines, now, 60 * NS_PER_S, &n_suppressed)) {
+            diag_warn(
+                meta->diag, DIAG_ELECTOR,
+                "this node's disk hangs or is full: it resigns as controller pending_ms=%" PRIu64,
+                (now - since) / NS_PER_MS);
+        }
         meta_resign(meta);
         return now + l->session_ns / 4;
     }

@@ -2,6 +2,7 @@
 #ifndef CHRONIK_META_NODE_LIVENESS_H
 #define CHRONIK_META_NODE_LIVENESS_H
 
+#include <chronik/base/diag.h>
 #include <chronik/io/timer.h>
 #include <chronik/meta/meta.h>
 #include <chronik/raft/node.h>
@@ -16,6 +17,7 @@ struct meta_liveness {
     bool dirty;               /* an event may have changed a verdict */
     struct timer timer;       /* expires with the earliest session */
     uint64_t timer_ns;
+    struct diag_limit disk_lines;
 };
 
 void meta_liveness_init(struct meta *meta, unsigned session_ms);
