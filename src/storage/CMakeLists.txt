@@ -1,6 +1,7 @@
 chronik_layer(storage
   SOURCES
     append.c
+    ballast.c
     close.c
     epochs.c
     find.c
@@ -56,6 +57,7 @@ chronik_layer(storage
     recovery/recover_direct.c
     recovery/recover_save.c
     recovery/recover_unknown.c
+    recovery/recover_space.c
     recovery/recovery.c
     remote/log_remote.c
     remote/manifest.c

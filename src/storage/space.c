@@ -8,28 +8,44 @@
  * replicas go. */
 #include "internal.h"
 
+#include "ballast.h"
+
 #include <errno.h>
 
-#define CHECK_NS    NS_PER_S
-#define RESERVE_MAX GIB(5)
+#define CHECK_NS     NS_PER_S
+#define RESERVE_MAX  GIB(5)
+#define BALLAST_STEP MIB(8)
 
 struct space_check {
     struct job job;
     struct store *store;
     const char *path;
+    uint64_t kept, ballast, ballast_wanted; /* bytes */
     struct disk_space space;
     int error;
 };
 
 /* ---- the disk ---------------------------------------------------------------------------------*/
 
-uint64_t room_kept(const struct store *store)
+static uint64_t space_reserve(const struct store *store)
 {
     uint64_t reserve = store->config.reserve_bytes;
     if (reserve == UINT64_MAX) {
         reserve = min_u64(RESERVE_MAX, store->space.total / 20);
     }
-    uint64_t kept = reserve + store->slabs.unwritten_bytes + journal_growth(store->journal);
+    return reserve;
+}
+
+/* Records that are in the journal only are in the tails as well. */
+uint64_t room_ballast(const struct store *store)
+{
+    return min_u64(space_reserve(store), (store->slabs.bytes / BALLAST_STEP + 1) * BALLAST_STEP);
+}
+
+uint64_t room_kept(const struct store *store)
+{
+    uint64_t kept =
+        space_reserve(store) + store->slabs.unwritten_bytes + journal_growth(store->journal);
     return kept + store->space.taken;
 }
 
@@ -50,6 +66,12 @@ static void space_measure(struct job *job)
 {
     struct space_check *check = container_of(job, struct space_check, job);
     check->error = dir_space(check->path, &check->space);
+    if (check->error == 0 && check->ballast < check->ballast_wanted &&
+        check->space.available > check->kept) {
+        check->ballast =
+            ballast_grow(check->path, check->ballast_wanted, check->space.available - check->kept);
+        check->error = dir_space(check->path, &check->space);
+    }
 }
 
 static void space_measured(struct job *job)
@@ -57,6 +79,7 @@ static void space_measured(struct job *job)
     struct space_check *check = container_of(job, struct space_check, job);
     struct store *store = check->store;
     store->space.check = NULL;
+    store->space.ballast = check->ballast;
     store_job_end(store);
     if (check->error == 0) {
         store->space.total = check->space.total;
@@ -71,6 +94,8 @@ static void space_measured(struct job *job)
     }
     if (!low) { /* retry what failed for lack of space */
         writer_retry(store);
+    }
+    if (!low || journal_is_stuck(store->journal)) { /* its records may free space */
         journal_retry(store->journal);
     }
     if (store->state == STORE_OPEN) {
@@ -84,6 +109,9 @@ static void start_measuring(struct store *store)
         struct space_check *check = mem_zalloc(sizeof *check);
         check->store = store;
         check->path = store->path;
+        check->kept = room_kept(store);
+        check->ballast = store->space.ballast;
+        check->ballast_wanted = room_ballast(store);
         store->space.check = check;
         store->space.checked_ns = loop_now_ns(store->loop);
         store_job_start(store, &check->job, space_measure, space_measured);
@@ -204,4 +232,9 @@ void room_init(struct store *store)
     store->config.open_files_max = store->files.n_max; /* recovery has the same limit */
     timer_init(&store->space.timer, store->loop, time_to_measure);
     store->space.full_at = UINT64_MAX; /* the first append triggers a measurement */
+}
+
+void room_start(struct store *store)
+{
+    store->space.full = space_left(store) == 0;
 }

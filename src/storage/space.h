@@ -16,6 +16,7 @@ struct space {
     uint64_t want_bytes;
     struct space_check *check;
     uint64_t checked_ns, total, available; /* bytes */
+    uint64_t ballast;                      /* its size (ballast.h) */
     uint64_t taken;                        /* see room_take() */
     uint64_t full_at; /* the value of stats.append_bytes at which the reserve is reached */
     struct timer timer;
@@ -23,6 +24,12 @@ struct space {
 };
 
 void room_init(struct store *store);
+
+/* Call when the store has opened: a disk that is full refuses the first append, too. */
+void room_start(struct store *store);
+
+/* Returns the size that the ballast should have. */
+uint64_t room_ballast(const struct store *store);
 
 /* Frees memory for appends that were refused, and calls `events->room` when they may be retried. */
 void space_work(struct store *store);

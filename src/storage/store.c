@@ -173,6 +173,7 @@ static void recovered(struct job *job)
     if (error == 0) {
         store->state = STORE_OPEN;
         install_recovered_state(store, r);
+        room_start(store);
         store_defer_work(store);
         scrub_start(store);
         store->events->opened(store->arg, 0, "");

@@ -50,6 +50,9 @@ int file_sync(struct file *file);
 int file_truncate(struct file *file, uint64_t len);
 int64_t file_size(const struct file *file);
 
+/* Extends the file to `len` bytes, and allocates all of its blocks. */
+int file_allocate(struct file *file, uint64_t len);
+
 /* Returns true if the error means lack of space, which is transient. */
 bool file_error_is_full(int error);
 

@@ -295,6 +295,11 @@ int file_truncate(struct file *file, uint64_t len)
     return TEMP_FAILURE_RETRY(ftruncate(file->fd, (off_t)len)) == 0 ? 0 : -errno;
 }
 
+int file_allocate(struct file *file, uint64_t len)
+{
+    return -posix_fallocate(file->fd, 0, (off_t)len);
+}
+
 void file_preallocate(struct file *file, uint64_t at, uint64_t len)
 {
     uint64_t step = KIB(64), most = min_u64(at / 8, MIB(1));

@@ -60,6 +60,7 @@ struct journal_chunks {
     struct list used; /* oldest first; the last one is begun and empty, and is written next */
     struct list free; /* all of the usual size */
     uint64_t next_lsn, next_number;
+    bool no_space; /* no chunk is made before journal_retry() */
 };
 
 struct journal_config {

@@ -278,6 +278,7 @@ int journal_reader_next(struct journal_reader *r, uint64_t *ret_lsn, struct byte
         uint64_t lsn = r->lsn = r->next_lsn++;
         r->group_at = r->at;
         r->at += round_up(r->group.len, JOURNAL_BLOCK);
+        r->chunks[r->chunk].read_bytes = r->at;
         if (lsn < r->first_lsn) {
             continue;
         }
@@ -391,4 +392,21 @@ int journal_reader_sync(struct journal_reader *r)
         error = sync_chunk(r, &r->chunks[i]);
     }
     return error == 0 && r->n > 0 ? dir_sync(r->dir) : error;
+}
+
+int journal_reader_trim(struct journal_reader *r)
+{
+    int error = 0;
+    for (size_t i = 0; i < r->n && error == 0; i++) {
+        struct found_chunk *chunk = &r->chunks[i];
+        char *path = journal_chunk_path(r->dir, chunk->slot);
+        struct file *file = NULL;
+        chunk->bytes = min_u64(chunk->bytes, max_u64(chunk->read_bytes, JOURNAL_BLOCK));
+        error = file_open(path, FILE_WRITE, &file);
+        error = error == 0 ? file_truncate(file, chunk->bytes) : error;
+        error = error == 0 ? file_sync(file) : error;
+        file_close(file);
+        free(path);
+    }
+    return error;
 }

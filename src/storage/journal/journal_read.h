@@ -13,7 +13,8 @@
 struct found_chunk {
     unsigned slot;
     uint64_t bytes;
-    bool begun; /* it has a header, of this directory */
+    uint64_t read_bytes; /* up to the end of the last group that was read; 0: none was */
+    bool begun;          /* it has a header, of this directory */
     struct journal_chunk_header header;
 };
 
@@ -59,5 +60,9 @@ const char *journal_reader_verdict(struct journal_reader *reader, uint64_t durab
  * the page cache may hold what the disk has lost. Also syncs the directory: the previous process
  * may have died before doing so for a new chunk that is written next. */
 int journal_reader_sync(struct journal_reader *reader);
+
+/* Truncates each chunk after its header and the groups that were read. Call after a whole pass that
+ * has found no damage. */
+int journal_reader_trim(struct journal_reader *reader);
 
 #endif

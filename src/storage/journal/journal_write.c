@@ -232,6 +232,7 @@ struct journal *journal_new(struct loop *loop, const struct journal_config *conf
     j->next_lsn = chunks->next_lsn;
     j->durable_lsn = chunks->next_lsn - 1;
     j->next_number = chunks->next_number;
+    j->no_space = chunks->no_space;
     j->at = JOURNAL_BLOCK;
     j->header = (struct iovec){ mem_alloc_aligned(FILE_BLOCK, JOURNAL_BLOCK), JOURNAL_BLOCK };
     j->fixed_depth = (unsigned)min_u64(config->depth, DEPTH_MAX);

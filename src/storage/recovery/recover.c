@@ -220,7 +220,7 @@ static int prepare(struct recovery *r)
     journal_sizes(&r->journal_config, space.total);
     store->space.total = space.total;
     store->space.available = space.available;
-    return 0;
+    return recovery_drop_ballast(r);
 }
 
 void recovery_run(struct job *job)
@@ -251,6 +251,7 @@ void recovery_run(struct job *job)
         error = recovery_open_journal(r);
     }
     if (error == 0) {
+        recovery_take_ballast(r);
         error = find_renamed_dirs(r);
     }
     if (error != 0 && r->error == 0) {

@@ -215,4 +215,19 @@ int recovery_adopt_moved(struct recovery *r, const struct log_dir_name *name,
 /* Sets `*ret_some` if there is any partition directory. */
 int recovery_has_logs(struct recovery *r, bool *ret_some);
 
+/* ---- recover_space.c --------------------------------------------------------------------------*/
+
+static inline uint64_t recovery_first_chunk_bytes(const struct recovery *r)
+{
+    return min_u64(MIB(1), r->journal_config.chunk_bytes);
+}
+
+/* Both free space if the disk is short of it: before anything is written, and after the verdict on
+ * the journal. */
+int recovery_drop_ballast(struct recovery *r);
+int recovery_trim_journal(struct recovery *r);
+
+/* Call when recovery has written everything. */
+void recovery_take_ballast(struct recovery *r);
+
 #endif

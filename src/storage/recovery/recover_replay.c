@@ -622,6 +622,9 @@ int recovery_replay(struct recovery *r)
     r->reader.salvage = r->damage != NULL;
     int error = sync_journal(r);
     if (error == 0) {
+        error = recovery_trim_journal(r);
+    }
+    if (error == 0) {
         error = prepare_logs(r);
     }
     if (error == 0) {

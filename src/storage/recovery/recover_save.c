@@ -4,7 +4,7 @@
 
 #include <errno.h>
 
-enum { FIRST_CHUNK_BYTES = 1024 * 1024 };
+enum { FIRST_CHUNK_BYTES_MIN = 4 * JOURNAL_BLOCK };
 
 /* ---- the checkpoint ---------------------------------------------------------------------------*/
 
@@ -87,30 +87,49 @@ int recovery_save_checkpoint(struct recovery *r)
 
 /* ---- the journal ------------------------------------------------------------------------------*/
 
+static bool chunk_is_needed(const struct recovery *r, size_t i)
+{
+    const struct journal_reader *reader = &r->reader;
+    return r->keep_chunks && reader->any && i >= reader->first_chunk && i <= reader->last_chunk;
+}
+
+static bool chunk_is_useless(const struct recovery *r, size_t i)
+{
+    return !chunk_is_needed(r, i) && r->reader.chunks[i].bytes != r->journal_config.chunk_bytes;
+}
+
+/* Call when a new chunk is begun: until then the last one proves where the journal ends. */
+static void remove_useless_chunks(const struct recovery *r)
+{
+    for (size_t i = 0; i < r->reader.n; i++) {
+        if (chunk_is_useless(r, i)) {
+            char *path = journal_chunk_path(r->journal_dir, r->reader.chunks[i].slot);
+            file_remove(path);
+            free(path);
+        }
+    }
+}
+
 /* Sorts the existing chunks into those still needed and those that may be reused. */
 static int sort_chunks(struct recovery *r)
 {
     struct journal_reader *reader = &r->reader;
     for (size_t i = 0; i < reader->n; i++) {
         struct found_chunk *found = &reader->chunks[i];
-        char *path = journal_chunk_path(r->journal_dir, found->slot);
         if (found->begun) {
             r->chunks.next_number = max_u64(r->chunks.next_number, found->header.number + 1);
         }
-        bool needed =
-            r->keep_chunks && reader->any && i >= reader->first_chunk && i <= reader->last_chunk;
-        if (!needed && found->bytes != r->journal_config.chunk_bytes) {
-            file_remove(path);
-            free(path);
+        if (chunk_is_useless(r, i)) {
             continue;
         }
+        char *path = journal_chunk_path(r->journal_dir, found->slot);
         struct journal_chunk *chunk = mem_zalloc(sizeof *chunk);
         *chunk = (struct journal_chunk){ .slot = found->slot,
                                          .bytes = found->bytes,
                                          .number = found->header.number,
                                          .first_lsn = found->header.first_lsn,
                                          .version = found->header.version };
-        list_push_back(needed ? &r->chunks.used : &r->chunks.free, &chunk->link);
+        list_push_back(chunk_is_needed(r, i) ? &r->chunks.used : &r->chunks.free, &chunk->link);
         int error = file_open(path, FILE_READ | FILE_WRITE | FILE_DURABLE, &chunk->file);
         free(path);
         if (error != 0) {
@@ -130,12 +149,14 @@ static int begin_chunk(struct recovery *r)
     if (link != NULL) {
         chunk = container_of(link, struct journal_chunk, link);
     } else {
-        list_each (used, &r->chunks.used) {
-            unsigned taken = container_of(used, struct journal_chunk, link)->slot;
-            slot = taken >= slot ? taken + 1 : slot;
+        for (size_t i = 0; i < r->reader.n; i++) {
+            slot = (unsigned)max_u64(slot, r->reader.chunks[i].slot + 1);
         }
-        uint64_t bytes = min_u64(FIRST_CHUNK_BYTES, r->journal_config.chunk_bytes);
-        error = journal_chunk_create(r->journal_dir, slot, bytes, &chunk);
+        uint64_t bytes = recovery_first_chunk_bytes(r);
+        do {
+            error = journal_chunk_create(r->journal_dir, slot, bytes, &chunk);
+            bytes = round_up(bytes / 4, JOURNAL_BLOCK);
+        } while (file_error_is_full(error) && bytes >= FIRST_CHUNK_BYTES_MIN);
     }
     if (error == 0) {
         chunk->number = r->chunks.next_number++;
@@ -161,6 +182,7 @@ int recovery_open_journal(struct recovery *r)
         error = begin_chunk(r);
     }
     if (error == 0) {
+        remove_useless_chunks(r);
         char *path = store_file_path(r->store, FILE_CLEAN_SHUTDOWN);
         error = file_remove(path);
         error = error == -ENOENT ? 0 : error;

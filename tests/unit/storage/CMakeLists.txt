@@ -18,7 +18,7 @@ target_link_options(storage-depth_test PRIVATE -Wl,--wrap=disk_write,--wrap=file
 target_link_options(storage-find_test PRIVATE -Wl,--wrap=codec_decompress)
 target_link_options(storage-prepend_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_rename)
 target_link_options(storage-snapshots_test PRIVATE -Wl,--wrap=file_replace)
-target_link_options(storage-space_test PRIVATE -Wl,--wrap=dir_space)
+target_link_options(storage-space_test PRIVATE -Wl,--wrap=dir_space,--wrap=file_write_at)
 chronik_test(storage/repair_test USES storage_fixture)
 target_link_options(storage-repair_test PRIVATE -Wl,--wrap=file_read_at)
 chronik_test(storage/damage_test USES storage_fixture)

@@ -19,6 +19,16 @@ int __wrap_dir_space(const char *path, struct disk_space *ret_space)
     return 0;
 }
 
+static bool refuses_writes;
+
+int __real_file_write_at(struct file *file, const void *data, size_t len, uint64_t at);
+int __wrap_file_write_at(struct file *file, const void *data, size_t len, uint64_t at);
+
+int __wrap_file_write_at(struct file *file, const void *data, size_t len, uint64_t at)
+{
+    return refuses_writes ? -ENOSPC : __real_file_write_at(file, data, len, at);
+}
+
 static void set_available(uint64_t bytes)
 {
     available = bytes;
@@ -39,6 +49,7 @@ static void open_with_a_reserve(struct fixture *fx)
 {
     journal = NULL;
     fx->config.reserve_bytes = MIB(4);
+    set_available(GIB(1));
     fixture_open(fx);
     journal = fx->store->journal;
     set_available(MIB(6));
@@ -84,9 +95,33 @@ static void a_stop_is_clean_while_the_reserve_is_touched(void **state)
     fixture_close(fx);
 }
 
+static bool is_checkpointed(struct fixture *fx)
+{
+    return fx->store->checkpoints.first_change_ns == 0 && fx->store->checkpoints.running == NULL;
+}
+
+/* The first chunk has no needed record, but is the only proof of where the journal ends. */
+static void a_start_that_cannot_begin_a_chunk_leaves_no_damage(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.checkpoint_idle_ns = NS_PER_MS;
+    open_with_a_reserve(fx);
+    fixture_run(fx, is_checkpointed);
+    fixture_crash(fx);
+    journal = NULL;
+    refuses_writes = true;
+    assert_int_equal(fixture_just_open(fx), -ENOSPC);
+    refuses_writes = false;
+    fixture_open(fx);
+    assert_false(store_recovery(fx->store)->damaged);
+    fixture_expect(fx, fx->log, 0, 0, 1);
+    fixture_close(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        BOTH_BACKENDS(a_start_that_cannot_begin_a_chunk_leaves_no_damage),
         BOTH_BACKENDS(appends_stop_before_the_reserve_is_touched),
         BOTH_BACKENDS(a_stop_is_clean_while_the_reserve_is_touched),
     };

@@ -1,0 +1,56 @@
+/* Recovery on a full disk. It takes its space from the ballast, and then from the parts of the
+ * journal that hold no records. */
+#include "recover.h"
+
+#include "storage/ballast.h"
+
+/* Besides replayed records: the first chunk, a checkpoint, and a segment of the metadata log. */
+static uint64_t recovery_margin(const struct recovery *r)
+{
+    return 4 * recovery_first_chunk_bytes(r);
+}
+
+static uint64_t recovery_measure(struct recovery *r)
+{
+    struct disk_space space;
+    if (dir_space(r->store->path, &space) == 0) {
+        r->store->space.available = space.available;
+    }
+    return r->store->space.available;
+}
+
+int recovery_drop_ballast(struct recovery *r)
+{
+    const struct store *store = r->store;
+    if (store->space.available >= r->journal_config.bytes_max + room_ballast(store)) {
+        return 0;
+    }
+    int error = ballast_drop(store->path);
+    if (error != 0) {
+        recovery_fail(r, error, "%s/" BALLAST_FILE " cannot be emptied", store->path);
+    }
+    return error;
+}
+
+int recovery_trim_journal(struct recovery *r)
+{
+    if (r->damage != NULL || recovery_measure(r) >= r->reader.bytes + recovery_margin(r)) {
+        return 0;
+    }
+    int error = dir_sync(r->store->path); /* the checkpoint says which groups are needed */
+    if (error == 0) {
+        error = journal_reader_trim(&r->reader);
+    }
+    if (error != 0) {
+        recovery_fail(r, error, "the journal in %s cannot be truncated", r->journal_dir);
+    }
+    return error;
+}
+
+void recovery_take_ballast(struct recovery *r)
+{
+    struct store *store = r->store;
+    store->space.ballast = ballast_grow(store->path, room_ballast(store), recovery_measure(r) / 2);
+    /* A spare chunk would take the space that the rest of the start needs. */
+    r->chunks.no_space = recovery_measure(r) < r->journal_config.chunk_bytes + recovery_margin(r);
+}
