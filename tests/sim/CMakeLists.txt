@@ -4,7 +4,7 @@ add_library(sim_world OBJECT
   bucket.c client.c drive.c drive_copy.c drive_crash.c explain.c fiber.c history.c io_certificate.c
   io_disk.c io_file.c io_job.c io_loop.c io_net.c io_process.c io_tls.c machine.c memory.c
   network.c node.c watch.c watch_end.c watch_groups.c watch_raft.c watch_remote.c watch_rules.c
-  watch_states.c world.c)
+  watch_states.c watch_losses.c stored.c world.c)
 target_link_libraries(sim_world PUBLIC chronik_broker chaos_judge)
 foreach(function malloc calloc realloc free posix_memalign aligned_alloc)
   target_link_options(sim_world INTERFACE -Wl,--wrap=${function})
@@ -16,7 +16,7 @@ add_executable(sim
   groups_offsets.c groups_streams.c leaders.c legacy.c life.c main.c mover.c nemesis.c
   nemesis_disks.c nemesis_loss.c nemesis_rot.c nemesis_voters.c operator.c topic_churn.c producer.c
   queue.c rules.c swarm.c swarm_rare.c tiering.c topics.c txns.c txns_plain.c txns_read.c
-  upgrader.c)
+  nemesis_lasting.c nemesis_repair.c nemesis_rival.c upgrader.c)
 target_link_libraries(sim PRIVATE sim_world)
 target_compile_options(sim PRIVATE ${chronik_quickly})
 

@@ -20,6 +20,7 @@ struct transfer {
     struct http_client *client; /* NULL: the response is not wanted any more */
     struct http_call *call;
     char *method, *target, *headers;
+    bool is_rivals;
     struct buf body;
     struct http_response response;
     struct event arrives, returns;
@@ -149,6 +150,7 @@ static void put_object(struct transfer *t, const char *key)
         object = mem_zalloc(sizeof *object);
         object->key = mem_strdup(key);
         object->hash = crc;
+        object->is_rivals = t->is_rivals;
         service->objects = mem_grow(service->objects, &service->cap_objects, service->n_objects + 1,
                                     sizeof *service->objects);
         memmove(service->objects + i + 1, service->objects + i,
@@ -237,6 +239,9 @@ static void perform(struct transfer *t)
     } else {
         struct stored *object = store_service_find(key);
         if (object != NULL && object->exists) {
+            if (object->is_rivals != t->is_rivals) {
+                world_fail("T10: %s is deleted by another cluster than wrote it", key);
+            }
             service->events->deleting(service->arg, object);
             object->exists = false;
         }
@@ -304,6 +309,7 @@ void http_client_send(struct http_client *client, struct http_call *call)
     bool is_away = world->now_ns < service->away_until_ns && !service->is_overloaded;
     *t = (struct transfer){ .client = client,
                             .call = call,
+                            .is_rivals = client->loop->machine->is_rival,
                             .method = mem_strdup(call->method),
                             .target = mem_strdup(call->url),
                             .headers = mem_strdup(call->headers),

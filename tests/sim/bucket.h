@@ -33,6 +33,7 @@ struct stored {
     char *key;
     struct buf data;
     bool exists;
+    bool is_rivals; /* a second cluster wrote it */
     uint64_t hash, written_ns;
     bool was_listed;     /* with all of its topic */
     bool is_named;       /* by a remote range, as watch_remote.c knows it */

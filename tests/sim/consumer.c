@@ -39,6 +39,11 @@ struct consumer {
 
 /* ---- what comes back --------------------------------------------------------------------------*/
 
+static bool is_given_up(const struct history_key *key, int64_t first, int64_t end)
+{
+    return excused(EXEMPT_GIVEN_UP, first >= key->given_up && end <= key->given_up_end);
+}
+
 static void take_record(struct consumer *c, unsigned k, const struct record *record)
 {
     struct position *at = &c->positions[k];
@@ -46,7 +51,8 @@ static void take_record(struct consumer *c, unsigned k, const struct record *rec
     if (record->offset < at->next) {
         return; /* a batch begins where it begins */
     }
-    if (record->offset > at->next && key->n_names == 0) {
+    if (record->offset > at->next && key->n_names == 0 &&
+        !is_given_up(key, at->next, record->offset)) {
         world_fail("hole: %s-%" PRId32 " offset %" PRId64 " follows %" PRId64, key->topic,
                    key->partition, record->offset, at->next - 1);
         return;
@@ -83,7 +89,10 @@ static void take_records(struct consumer *c, unsigned k, struct bytes records)
         while (record_iter_next(&it, &record)) {
             take_record(c, k, &record);
         }
-        if (c->history->keys[k].n_names > 0) { /* the last ones may be gone */
+        const struct history_key *key = &c->history->keys[k];
+        if (key->n_names > 0 ||
+            is_given_up(key, c->positions[k].next,
+                        batch_last_offset(&b) + 1)) { /* the last ones may be gone */
             c->positions[k].next = max_i64(c->positions[k].next, batch_last_offset(&b) + 1);
         }
         detail("consumer key %u has read %" PRId64 " to %" PRId64 " of epoch %" PRId32, k,
@@ -232,6 +241,9 @@ static void answered(void *arg, const void *response)
     struct consumer *c = reader->consumer;
     const struct fetch_response *in = response;
     reader->asking = false;
+    if (c->only >= 0 && c->leaders.abandoned) {
+        return;
+    }
     detail("consumer %d is answered by n%u: %s", c->name, reader->node + 1,
            in == NULL ? "not at all" : kafka_error_name((enum kafka_error)in->error));
     if (in == NULL || in->error != KAFKA_NONE) {
@@ -378,11 +390,10 @@ bool consumer_is_done(const struct consumer *c)
     return true;
 }
 
-void consumer_drop_unfinished(const struct consumer *c)
+void consumer_drop_moved(const struct consumer *c)
 {
     for (unsigned k = 0; k < c->history->n_keys; k++) {
-        if (!reads_from(c, k, (unsigned)c->only) ||
-            excused(EXEMPT_TABLE_UNFINISHED, !is_done(c, k))) {
+        if (!reads_from(c, k, (unsigned)c->only)) {
             history_has_no_table(c->history, (unsigned)c->only, k);
         }
     }

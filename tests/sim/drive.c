@@ -266,6 +266,7 @@ int drive_create(struct drive *drive, const char *path, bool is_dir, struct inod
         return -EEXIST;
     }
     if (drive_room(drive) == 0) {
+        drive->was_full = true;
         return -ENOSPC;
     }
     struct inode *inode = inode_new(drive, is_dir);
@@ -404,6 +405,7 @@ static int account(struct drive *drive, struct inode *inode, uint64_t len)
     uint64_t used = drive->used - inode->content.len + len;
     if (len > inode->content.len && len - inode->content.len > drive_room(drive)) {
         drive->n_faults++;
+        drive->was_full = true;
         return -ENOSPC;
     }
     drive->used = used;

@@ -54,7 +54,7 @@ struct drive_faults {
 
 /* A machine's further disks are the directories /disk1 and /disk2 of its drive. They share its
  * space and its faults, and have these of their own. Mount 0 is everything else. */
-enum { DRIVE_MOUNTS = 3 };
+enum { DRIVE_MOUNTS = 3, ALL_MOUNTS = (1 << DRIVE_MOUNTS) - 1 };
 
 struct drive_mount {
     bool dead;      /* every request fails */
@@ -83,11 +83,14 @@ struct drive {
     uint64_t taken;          /* of the capacity, by something else */
     struct drive_faults faults;
     struct drive_mount mounts[DRIVE_MOUNTS];
-    uint64_t written;        /* bytes, ever */
-    uint64_t n_faults;       /* that have happened */
-    bool harmed;             /* a request has failed, or what is stored has changed by itself, */
-    bool rotten;             /* the latter */
-    bool crammed;            /* something else, or an earlier start, has taken the reserve */
+    uint64_t written;  /* bytes, ever */
+    uint64_t n_faults; /* that have happened */
+    bool harmed;       /* a request has failed, or what is stored has changed by itself */
+    bool replaced;     /* a directory was lost, and the node has not served with all since */
+    unsigned
+        failed_mounts; /* a bit for each on which a request of the running process has failed */
+    bool was_full;     /* a write of that process has found no space */
+    bool crammed;      /* another program has taken the space that the ballast gave to a start */
     uint64_t sync_failed_ns; /* when the running process was told that a sync had; 0: never */
     unsigned sync_failed_mount;
 };

@@ -16,8 +16,9 @@ static uint64_t now_and_then(unsigned percent, uint64_t low_ms, uint64_t high_ms
 void plan_draw_drives(struct life_plan *plan)
 {
     bool loses = plan->replace_disk_ns + plan->loss_ns + plan->restore_ns + plan->rot_ns +
-                     plan->scatter_ns + plan->outlive_ns + plan->accept_ns + plan->forget_ns >
-                 0;
+                         plan->scatter_ns + plan->outlive_ns + plan->accept_ns + plan->forget_ns >
+                     0 ||
+                 plan->lasting != LASTING_NONE;
     bool stands = plan->outlive_ns > 0;
     plan->drives = (struct drives_plan){
         .several = true,
@@ -142,8 +143,7 @@ void strike_drive_loss(struct life *life)
         note("%s of %s is replaced by an empty one", drive_dir(mount), node->machine.name);
         node_kill(node);
         drive_clear(&node->machine.drive, drive_dir(mount), "");
-        node->machine.drive.harmed = true;
-        watch_forgive(life->watch, node);
+        nemesis_note_loss(life, node, 1u << mount);
         nemesis_go_down(life, node);
     }
 }

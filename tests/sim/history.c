@@ -15,6 +15,11 @@ static void found(void *arg, enum fault_kind kind, uint64_t time_ns, const char 
     const struct history *history = arg;
     char names[200] = "";
     size_t len = 0;
+    if (excused(EXEMPT_CLIENTS_LOSE,
+                history->is_lossy && (kind == FAULT_REPEATED || kind == FAULT_REORDERED)) ||
+        excused(EXEMPT_PRODUCERS_DELETED, history->forgot_producers && kind == FAULT_REORDERED)) {
+        return;
+    }
     for (unsigned k = 0; k < history->n_keys && len < sizeof names; k++) {
         len += (size_t)snprintf(names + len, sizeof names - len, " %u=%s-%d", k,
                                 history->keys[k].topic, history->keys[k].partition);
@@ -39,6 +44,12 @@ unsigned history_add_key(struct history *history, const char *topic, int32_t par
     history->keys[k] = (struct history_key){ .partition = partition };
     snprintf(history->keys[k].topic, sizeof history->keys[k].topic, "%s", topic);
     return history->n_keys++;
+}
+
+void history_allow_loss(struct history *history, unsigned key)
+{
+    history->is_lossy = history->keys[key].lossy = excused(EXEMPT_CLIENTS_LOSE, true);
+    judge_allow(history->judge, key, KEY_REPLACED | KEY_LOSSY);
 }
 
 /* Some names come often, others once in a life. */
@@ -202,16 +213,13 @@ int64_t history_known_end(const struct history *history, unsigned key)
     return judge_known_end(history->judge, key);
 }
 
-/* The last record of each name is there, and no other one is the last; a tombstone may be gone.
- * `anew`: the replica may have been fetched anew while it was read, from a leader without that
- * tombstone. */
-static void check_table(const struct history_key *key, unsigned node, bool anew)
+/* The last record of each name is there, and no other one is the last; a tombstone may be gone. */
+static void check_table(const struct history_key *key, unsigned node)
 {
     for (unsigned i = 0; i < key->n_names; i++) {
         const struct row *last = &key->rows[i], *found = &key->found[node][i];
         bool deleted = last->offset < 0 || is_tombstone(key, last->value);
-        bool gone = deleted && (found->offset < 0 || excused(EXEMPT_TABLE_REFETCHED,
-                                                             anew && found->offset < last->offset));
+        bool gone = deleted && found->offset < 0;
         if (found->offset != last->offset && !gone) {
             world_fail("table: n%u has offset %" PRId64 " of %s-%" PRId32 " as the last one of "
                        "name %u; it is %s at %" PRId64,
@@ -226,12 +234,9 @@ void history_finish(struct history *history)
     for (unsigned k = 0; k < history->n_keys; k++) {
         for (unsigned n = 0; n < HISTORY_TABLE_READERS; n++) {
             if (history->keys[k].found[n] != NULL && !history->keys[k].lossy) {
-                check_table(&history->keys[k], n, (int)n == history->rots);
+                check_table(&history->keys[k], n);
             }
         }
-    }
-    for (unsigned k = 0; k < history->n_keys; k++) {
-        judge_allow(history->judge, k, history->keys[k].lossy ? KEY_LOSSY : 0);
     }
     judge_finish(history->judge);
 }

@@ -28,7 +28,8 @@ struct history_key {
     char topic[32];
     int32_t partition;
     struct uuid id; /* of the topic; zero: clients name it */
-    bool lossy; /* unclean elections are allowed, or too much was destroyed: losses do not count */
+    bool lossy;     /* it has had an unclean election, or lost its only copy: losses do not count */
+    int64_t given_up, given_up_end; /* offsets that a repair has taken out */
     int32_t n_values;
     int64_t delete_asked, deleted;            /* records below may be gone; and are */
     unsigned n_names;                         /* 0: it is no table */
@@ -42,12 +43,16 @@ struct history {
     unsigned n_keys, cap_keys;
     uint64_t n_acknowledged, n_reads;
     bool tombstones_expire; /* within this life, also if no days go by */
-    int rots;               /* the node whose drive does; -1: none */
+    bool is_lossy;          /* some key is */
+    bool forgot_producers;  /* a leader has shown that it does not know deleted batches */
 };
 
 void history_init(struct history *history);
 
 unsigned history_add_key(struct history *history, const char *topic, int32_t partition);
+
+/* From now on records of the key may be lost, and others take their offsets. */
+void history_allow_loss(struct history *history, unsigned key);
 
 /* Makes a table of a key. Nothing was sent to it yet. */
 void history_make_table(struct history *history, unsigned key, unsigned n_names);

@@ -39,6 +39,7 @@ struct drive_verdict drive_decide(struct machine *machine, unsigned mount, enum 
     if (f->dead || own->dead || once_in(error[work])) {
         verdict.error = -EIO;
         machine->drive.harmed = true;
+        machine->drive.failed_mounts |= 1u << mount;
         note("%s: an error of the drive, kind %d", machine->name, (int)work);
         machine->drive.n_faults++;
     }
@@ -224,6 +225,11 @@ int file_truncate(struct file *file, uint64_t len)
     err = err ? err : drive_truncate(&file->machine->drive, file->inode, len);
     memory_enter(was);
     return err;
+}
+
+int file_allocate(struct file *file, uint64_t len)
+{
+    return file_truncate(file, len); /* no file has holes here */
 }
 
 int64_t file_size(const struct file *file)

@@ -29,15 +29,6 @@ static char *members_of(unsigned n)
     return (char *)text.data;
 }
 
-static void deleted(void *arg, const char *topic, int32_t partition, int64_t start)
-{
-    struct life *life = arg;
-    unsigned k = history_find(&life->history, text_of(topic), NULL, partition);
-    if (k < life->history.n_keys) {
-        history_delete(&life->history, k, start);
-    }
-}
-
 static void be_born(struct life *life)
 {
     const struct life_plan *plan = &life->plan;
@@ -52,12 +43,15 @@ static void be_born(struct life *life)
             node_joins(&life->nodes[i], members_of(i));
         }
     }
-    life->watch = watch_new(life->nodes, plan->n_nodes);
+    life->watch = watch_new(life->nodes, plan->n_nodes, &life->history);
     for (unsigned i = 0; i < plan->n_nodes; i++) {
         life->nodes[i].watch = life->watch;
     }
     if (plan->rest_ns > 0) {
-        watch_retention(life->watch, deleted, life);
+        watch_retention(life->watch);
+    }
+    if (plan->lossy) {
+        watch_allow_loss(life->watch);
     }
     if (plan->tiering.is_on) {
         uint64_t delay_ns = plan->tiering.delete_delay_ms * NS_PER_MS;
@@ -96,9 +90,8 @@ static void start_all(struct life *life)
     }
 }
 
-/* Runs until `done`, or fails the life when that takes too long. */
-static bool run_until(struct life *life, bool (*done)(struct life *life), uint64_t limit_ns,
-                      const char *what)
+bool run_until(struct life *life, bool (*done)(struct life *life), uint64_t limit_ns,
+               const char *what)
 {
     uint64_t end_ns = world->now_ns + limit_ns;
     while (!world->failed && !done(life)) {
@@ -154,13 +147,29 @@ static void explain_churn(const struct life *life)
     }
 }
 
+/* The reader of a node begins again if a log there was fetched again: it would mix both. */
+static bool tables_are_read(struct life *life)
+{
+    bool done = true;
+    for (unsigned i = 0; i < life->plan.n_nodes && life->plan.n_names > 0; i++) {
+        if (life->copies[i] != NULL && life->n_cuts[i] != watch_cuts(life->watch, i)) {
+            consumer_abandon(life->copies[i]);
+            life->copies[i] = NULL;
+        }
+        if (life->copies[i] == NULL) {
+            life->copies[i] = consumer_of_tables(&life->client, &life->history, i);
+            life->n_cuts[i] = watch_cuts(life->watch, i);
+        }
+        done &= consumer_is_done(life->copies[i]);
+    }
+    return done;
+}
+
 static bool all_is_read(struct life *life)
 {
     bool done =
         consumer_is_done(life->final) && (life->rules == NULL || consumer_is_done(life->consumer));
-    for (unsigned i = 0; i < life->plan.n_nodes && life->plan.n_names > 0; i++) {
-        done &= consumer_is_done(life->copies[i]);
-    }
+    done &= tables_are_read(life);
     for (unsigned i = 0; i < life->plan.n_churn; i++) {
         done &= churn_is_read(life->churn[i]);
     }
@@ -182,18 +191,11 @@ static void make_topics(struct life *life)
     for (unsigned i = 0; i < plan->n_topics; i++) {
         char name[16];
         snprintf(name, sizeof name, "t%u", i);
-        if (plan->lossy) {
-            watch_allow_loss(life->watch, name);
-        }
         life->topics[i] = topic_maker_new(&life->client, name, (int32_t)plan->n_partitions,
                                           plan->replication, plan->topic_configs);
         for (unsigned p = 0; p < plan->n_partitions; p++) {
             unsigned key = history_add_key(&life->history, name, (int32_t)p);
-            bool loses = excused(EXEMPT_CLIENTS_LOSE, plan->lossy || plan->accept_ns > 0);
-            life->history.keys[key].lossy = loses;
-            judge_allow(life->history.judge, key, loses ? KEY_REPLACED : 0);
             life->history.tombstones_expire = plan->tombstones_expire;
-            life->history.rots = plan->rot_ns > 0 ? plan->bad_drive : -1;
             if (plan->n_names > 0) {
                 history_make_table(&life->history, key, plan->n_names);
             }
@@ -380,7 +382,7 @@ static bool is_whole(struct life *life)
 
 static bool all_is_compacted(struct life *life)
 {
-    return all_serve(life) && watch_is_compacted(life->watch, false);
+    return all_serve(life) && tables_are_read(life) && watch_is_compacted(life->watch, false);
 }
 
 /* Follows the brokers' advice if one batch may have more keys than the cleaner has memory for. */
@@ -437,10 +439,10 @@ static void judge(struct life *life)
     if (!settle_bucket(life)) {
         return;
     }
-    life->final = consumer_new(&life->client, &life->history, READS_AT_THE_END);
-    for (unsigned i = 0; i < life->plan.n_nodes && life->plan.n_names > 0; i++) {
-        life->copies[i] = consumer_of_tables(&life->client, &life->history, i);
+    if (life->plan.repairs) {
+        nemesis_damage_only_copy(life);
     }
+    life->final = consumer_new(&life->client, &life->history, READS_AT_THE_END);
     for (unsigned i = 0; i < life->plan.n_churn; i++) {
         churn_read(life->churn[i]);
     }
@@ -462,7 +464,7 @@ static void judge(struct life *life)
         return;
     }
     for (unsigned i = 0; i < life->plan.n_nodes && life->plan.n_names > 0; i++) {
-        consumer_drop_unfinished(life->copies[i]);
+        consumer_drop_moved(life->copies[i]);
     }
     history_finish(&life->history);
     watch_finish(life->watch);
@@ -497,6 +499,9 @@ static void live(struct life *life)
         nemesis_lose_only_copy(life, plan->accept_ns);
     }
     world_run(world->now_ns + plan->chaos_ns);
+    if (plan->lasting != LASTING_NONE) {
+        nemesis_last(life);
+    }
     if (world->failed) {
         return;
     }
@@ -565,7 +570,7 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
     life->world.hashes = options->hashes;
     draw_life(&life->plan, seed);
     const struct life_plan *plan = &life->plan;
-    if (options->disasters && plan->outlive_ns + plan->accept_ns + plan->scatter_ns == 0) {
+    if (options->only != NULL && plan_is_of_kind(plan, options->only) == 0) {
         *ret_result = (struct life_result){ .ok = true, .skipped = true };
         world = NULL;
         memory_drop(NULL);
@@ -581,6 +586,9 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
     for (unsigned i = 0; i < life->plan.n_nodes; i++) {
         life->n_faults += life->nodes[i].machine.drive.n_faults;
         node_kill(&life->nodes[i]);
+    }
+    if (life->rival != NULL) {
+        node_kill(life->rival);
     }
     if (life->world.failed && options->trace && !options->verbose) {
         print_trace(life, 200);

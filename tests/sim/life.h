@@ -23,7 +23,7 @@
 
 enum { LIFE_TOPICS_MAX = 4, LIFE_PRODUCERS_MAX = 60, LIFE_GROUPS_MAX = 2, LIFE_CHURN_MAX = 2 };
 
-enum { LIFE_RESERVE_BYTES = 1 << 20 }; /* chronik.disk.reserve.bytes */
+enum { LIFE_RESERVE_BYTES = 1 << 20 }; /* chronik.disk.reserve.bytes, and so the ballast */
 
 /* Seeds from here on, up to the next kind, have nodes with several drives. */
 enum { LIFE_SEEDS_WITH_DRIVES = 500000 };
@@ -44,6 +44,17 @@ struct drives_plan {
     uint64_t move_ns; /* between moves of replicas to another drive */
     uint64_t fill_ns; /* between changes of how full a drive is */
     uint64_t add_ns;  /* between restarts with one more drive */
+};
+
+/* A fault of one node that stays until the cluster has got over it. */
+enum lasting {
+    LASTING_NONE,
+    LASTING_FULL,
+    LASTING_OFF,
+    LASTING_CUT_OFF,
+    LASTING_HANG,
+    LASTING_DEAD_DISK,
+    LASTING_COUNT,
 };
 
 /* What a seed draws. */
@@ -116,6 +127,8 @@ struct life_plan {
     uint64_t upgrade_ns; /* between steps of its upgrade */
     uint64_t rules_ns;   /* between changes of access rules; 0: there is no authorizer */
     bool has_queue;
+    enum lasting lasting;
+    bool repairs; /* an only copy is damaged at the end */
     struct drives_plan drives;
     struct tiering_plan tiering;
     uint64_t raft_entries; /* between snapshots of the metadata; 0: as ever */
@@ -128,6 +141,7 @@ struct life {
     struct network network;
     struct history history;
     struct node *nodes;
+    struct node *rival; /* a second cluster on the bucket; NULL: there is none */
     struct watch *watch;
     struct machine *clients;
     struct client client;
@@ -137,6 +151,7 @@ struct life {
     struct producer *producers[LIFE_PRODUCERS_MAX];
     struct consumer *consumer, *final;
     struct consumer *copies[NODES_MAX]; /* of tables; NULL: there are none */
+    uint64_t n_cuts[NODES_MAX];         /* watch_cuts() when each of them began */
     struct subscribers *groups[LIFE_GROUPS_MAX];
     struct mover *mover;
     struct drainer *drainer;
@@ -149,12 +164,14 @@ struct life {
     struct topic_maker *topics[LIFE_TOPICS_MAX];
     struct fault *faults; /* of the nemesis */
     uint64_t n_faults;
-    bool rests;         /* days go by as soon as producers are ready */
-    bool forgets;       /* all metadata is lost, or will be soon */
-    bool unmounts;      /* the disk of a node is not mounted */
-    uint64_t lost_vote; /* Raft id of the last replica that was lost; 0: none was */
-    bool restores;      /* a node gets, or has got, an older copy of its directory */
-    bool healed;        /* nothing goes wrong any more */
+    struct node *victim; /* of the lasting fault, */
+    uint64_t struck_ns;  /* and since when */
+    bool rests;          /* days go by as soon as producers are ready */
+    bool forgets;        /* all metadata is lost, or will be soon */
+    bool unmounts;       /* the disk of a node is not mounted */
+    uint64_t lost_vote;  /* Raft id of the last replica that was lost; 0: none was */
+    bool restores;       /* a node gets, or has got, an older copy of its directory */
+    bool healed;         /* nothing goes wrong any more */
 };
 
 struct life_result {
@@ -166,14 +183,21 @@ struct life_result {
 };
 
 struct life_options {
-    bool verbose;   /* the trace goes to stderr */
-    bool detail;    /* and more than that */
-    bool hashes;    /* its hash says whether another run was the same */
-    bool trace;     /* print the end of the trace when it fails */
-    bool disasters; /* skip lives that lose no voters, only copies or bits of several drives */
+    bool verbose;     /* the trace goes to stderr */
+    bool detail;      /* and more than that */
+    bool hashes;      /* its hash says whether another run was the same */
+    bool trace;       /* print the end of the trace when it fails */
+    const char *only; /* skip lives that are not of this kind; NULL: none */
 };
 
 void life_run(uint64_t seed, const struct life_options *options, struct life_result *ret_result);
+
+/* Returns 1 if the plan is of the kind with that name, 0 if not, and -1 for an unknown name. */
+int plan_is_of_kind(const struct life_plan *plan, const char *name);
+
+/* Runs until `done`, and starts nodes that have ended; fails the life if that takes too long. */
+bool run_until(struct life *life, bool (*done)(struct life *life), uint64_t limit_ns,
+               const char *what);
 
 /* Draws what this life is like (swarm.c). */
 void plan_draw(struct life_plan *plan, uint64_t seed);

@@ -33,6 +33,7 @@ struct machine {
     uint64_t boot_ns; /* what its monotonic clock showed at time 0 */
     int64_t wall_ms;  /* what its wall clock showed at time 0; jumps */
     bool powered;
+    bool is_rival;            /* of a second cluster on the bucket */
     uint64_t paused_until_ns; /* SIGSTOP: the process gets nothing to run before; 0: it runs */
 
     bool out_of_files; /* no process opens a file now: there are no descriptors */

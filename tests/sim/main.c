@@ -1,5 +1,5 @@
 /* Runs lives: sim [--seed S] [--seeds N] [--seconds T] [--jobs J] [--first] [--twice]
- *                      [--disasters] [--verbose] [--detail]
+ *                      [--only KIND] [--verbose] [--detail]
  *
  * One line for each seed that fails, one for each exemption, and a last line with counts; exit
  * code 1 when one has failed.
@@ -25,7 +25,8 @@ struct run {
     double seconds; /* 0: no limit */
     unsigned jobs;
     bool first_only; /* stop when one has failed */
-    bool twice, disasters, verbose, detail;
+    const char *only;
+    bool twice, verbose, detail;
 };
 
 static double now_s(void)
@@ -42,7 +43,7 @@ static struct life_result live_once(const struct run *run, uint64_t seed)
         .detail = run->detail,
         .hashes = run->twice,
         .trace = run->n == 1,
-        .disasters = run->disasters,
+        .only = run->only,
     };
     struct life_result result;
     life_run(seed, &options, &result);
@@ -221,7 +222,11 @@ static bool parse(int argc, char **argv, struct run *run)
         } else if (strcmp(argv[i], "--twice") == 0) {
             run->twice = true;
         } else if (strcmp(argv[i], "--disasters") == 0) {
-            run->disasters = true;
+            run->only = "disasters";
+        } else if (strcmp(argv[i], "--only") == 0 &&
+                   plan_is_of_kind(&(struct life_plan){ 0 }, value) >= 0) {
+            run->only = value;
+            i++;
         } else if (strcmp(argv[i], "--verbose") == 0) {
             run->verbose = true;
         } else if (strcmp(argv[i], "--detail") == 0) {
@@ -240,7 +245,7 @@ int main(int argc, char **argv)
     double started = now_s();
     if (!parse(argc, argv, &run) || run.jobs == 0) {
         fprintf(stderr, "usage: sim [--seed S] [--seeds N] [--seconds T] [--jobs J] [--first] "
-                        "[--twice] [--disasters] [--verbose] [--detail]\n");
+                        "[--twice] [--only KIND] [--verbose] [--detail]\n");
         return 2;
     }
     if (run.n == 1) { /* in this process, for a debugger */

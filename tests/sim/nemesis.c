@@ -337,7 +337,7 @@ static void strike_full(struct life *life)
     }
     uint64_t left = chance(50) ? 0 : between(0, 2000000);
     drive->taken = drive->capacity - min_u64(drive->used + left, drive->capacity - 1);
-    drive->crammed |= left < LIFE_RESERVE_BYTES;
+    drive->crammed |= !node->served;
     note("%s has no room but %llu bytes", node->machine.name, (unsigned long long)left);
     struct filling *filling = mem_zalloc(sizeof *filling);
     filling->node = node;
@@ -391,6 +391,12 @@ static void strike_tend(struct life *life)
     }
 }
 
+void nemesis_note_loss(struct life *life, struct node *node, unsigned mounts)
+{
+    node->machine.drive.harmed = node->machine.drive.replaced = true;
+    watch_forgive(life->watch, node, mounts);
+}
+
 static void struck(struct event *event)
 {
     struct fault *fault = container_of(event, struct fault, event);
@@ -399,7 +405,7 @@ static void struck(struct event *event)
     event_in(event, between(fault->mean_ns / 4, fault->mean_ns * 2));
 }
 
-enum { FAULTS = 28 };
+enum { FAULTS = 29 };
 
 static void spoil_drive(const struct life_plan *plan, struct drive_faults *faults)
 {
@@ -436,6 +442,7 @@ void nemesis_start(struct life *life)
         { plan->unmount_ns, strike_unmount },
         { plan->join_ns, strike_join },
         { plan->scatter_ns, strike_scatter },
+        { plan->tiering.rival_ns, strike_rival },
         { plan->drives.death_ns, strike_drive_death },
         { plan->drives.hang_ns, strike_drive_hang },
         { plan->drives.unmount_ns, strike_drive_unmount },

@@ -12,6 +12,18 @@ void nemesis_lose_voters(struct life *life, uint64_t in_ns);
 /* A node loses the only complete copy of a partition, once (nemesis_loss.c). */
 void nemesis_lose_only_copy(struct life *life, uint64_t in_ns);
 
+/* A fault that stays until the cluster has got over it (nemesis_lasting.c). Runs the world. */
+void nemesis_last(struct life *life);
+
+/* A bit flips in an only copy, and the operator repairs it (nemesis_repair.c). Runs the world. */
+void nemesis_damage_only_copy(struct life *life);
+
+/* A second cluster starts on the same bucket, again and again (nemesis_rival.c). */
+void strike_rival(struct life *life);
+
+/* Call when the directories on these mounts, a bit for each, were emptied or exchanged. */
+void nemesis_note_loss(struct life *life, struct node *node, unsigned mounts);
+
 /* One that may be harmed. */
 struct node *nemesis_node(struct life *life);
 

@@ -9,7 +9,7 @@
 #include "meta/node/internal.h"
 
 /* A file of some partition; NULL: there is none. */
-static struct inode *some_stored_file(const struct node *node)
+static struct inode *some_stored_file(const struct node *node, const char **ret_dir)
 {
     const struct inode *data = drive_find(&node->machine.drive, node_some_dir(node));
     struct inode *chosen = NULL;
@@ -21,6 +21,7 @@ static struct inode *some_stored_file(const struct node *node)
             struct inode *file = log->inode->names.items[f].inode;
             if (file->content.len > 0 && once_in(++n)) {
                 chosen = file;
+                *ret_dir = log->text;
             }
         }
     }
@@ -30,14 +31,17 @@ static struct inode *some_stored_file(const struct node *node)
 /* A bit turns over in what the bad drive has stored. */
 void strike_rot(struct life *life)
 {
-    struct machine *machine = &life->nodes[life->plan.bad_drive].machine;
-    struct inode *file = some_stored_file(&life->nodes[life->plan.bad_drive]);
+    struct node *node = &life->nodes[life->plan.bad_drive];
+    struct machine *machine = &node->machine;
+    const char *dir = NULL;
+    struct inode *file = some_stored_file(node, &dir);
     if (file != NULL) {
         uint64_t at = between(0, file->content.len - 1);
-        note("%s: a bit turns over at byte %llu of %zu", machine->name, (unsigned long long)at,
-             file->content.len);
+        note("%s: a bit turns over in %s at byte %llu of %zu", machine->name, dir,
+             (unsigned long long)at, file->content.len);
         drive_rot(file, at, (unsigned)between(0, 7));
-        machine->drive.harmed = machine->drive.rotten = true;
+        machine->drive.harmed = true;
+        watch_rot(life->watch, node, dir);
     }
 }
 
@@ -62,8 +66,7 @@ static void put_back(struct event *event)
         node_kill(node); /* an upgrade may have started it meanwhile */
         note("%s gets an older copy of its directory", node->machine.name);
         drive_copy_put_back(&backup->copy, &node->machine.drive);
-        node->machine.drive.harmed = true;
-        watch_forgive(backup->life->watch, node);
+        nemesis_note_loss(backup->life, node, 1u << drive_mount_of(backup->copy.items[0].path));
         node_start(node);
     }
     drive_copy_release(&backup->copy);
@@ -256,8 +259,7 @@ void strike_loss(struct life *life)
     node_kill(node);
     note("%s loses its logs", node->machine.name);
     drive_clear(drive, "/data", "raft");
-    drive->harmed = true;
-    watch_forgive(life->watch, node);
+    nemesis_note_loss(life, node, 1);
     nemesis_go_down(life, node);
 }
 
@@ -304,7 +306,7 @@ static void find_old_disk(struct event *event)
         event_in(event, 500 * NS_PER_MS);
     } else {
         note("%s has its old disk again", node->machine.name);
-        watch_forgive(kept->life->watch, node);
+        nemesis_note_loss(kept->life, node, 1);
         give_back(kept);
     }
 }
@@ -322,8 +324,7 @@ void strike_replace(struct life *life)
     }
     struct kept_disk *old = take_disk(life, node);
     note("%s gets an empty disk", node->machine.name);
-    node->machine.drive.harmed = true;
-    watch_forgive(life->watch, node);
+    nemesis_note_loss(life, node, 1);
     nemesis_go_down(life, node);
     event_init(&old->event, find_old_disk);
     event_in(&old->event, between(500, 6000) * NS_PER_MS);

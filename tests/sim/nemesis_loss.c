@@ -64,7 +64,7 @@ static void lose_only_copy(struct event *event)
          (int)key->partition);
     node_kill(owner);
     drive_clear_all(&owner->machine.drive);
-    owner->machine.drive.harmed = true;
+    nemesis_note_loss(life, owner, ALL_MOUNTS);
     watch_accept_loss(life->watch, owner);
     node_start(owner);
     event_init(event, wait_for_refusal);

@@ -3,55 +3,7 @@
  * there such records stay on the disks, and an operator has to look after them. */
 #include "nemesis.h"
 
-#include <chronik/storage/kafka_files.h>
-#include <chronik/wire/records.h>
-
-enum { CRC_AT = 17 }; /* in a batch: what lies behind it is covered by its CRC */
-
-/* A batch in a file. */
-struct stored_batch {
-    const char *dir; /* of its partition */
-    struct inode *file;
-    uint64_t at;
-    struct batch batch;
-};
-
-/* Calls `visit` for each whole batch of a partition's segments. */
-static void each_stored_batch(const struct name *dir,
-                              void (*visit)(void *arg, const struct stored_batch *found), void *arg)
-{
-    for (size_t f = 0; dir->inode->is_dir && f < dir->inode->names.n; f++) {
-        const struct name *file = &dir->inode->names.items[f];
-        struct log_file_name name;
-        if (!log_file_parse(text_of(file->text), &name) || name.kind != LOG_FILE_SEGMENT ||
-            name.state != LOG_FILE_LIVE) {
-            continue;
-        }
-        const struct content *content = &file->inode->content;
-        struct stored_batch found = { .dir = dir->text, .file = file->inode };
-        while (found.at < content->len &&
-               batch_parse(bytes_of(content->data + found.at, content->len - found.at),
-                           &found.batch) == KAFKA_NONE) {
-            if (batch_crc_ok(&found.batch)) {
-                visit(arg, &found);
-            }
-            found.at += found.batch.raw.len;
-        }
-    }
-}
-
-struct choice {
-    struct stored_batch chosen;
-    uint64_t n;
-};
-
-static void choose_batch(void *arg, const struct stored_batch *found)
-{
-    struct choice *choice = arg;
-    if (once_in(++choice->n)) {
-        choice->chosen = *found;
-    }
-}
+#include "stored.h"
 
 struct twin {
     const struct batch *wanted;
@@ -103,7 +55,7 @@ void strike_scatter(struct life *life)
     }
     note("%s: a bit turns over in %s at offset %lld", node->machine.name, chosen->dir,
          (long long)chosen->batch.base_offset);
-    drive_rot(chosen->file, chosen->at + between(CRC_AT, chosen->batch.raw.len - 1),
-              (unsigned)between(0, 7));
-    drive->harmed = drive->rotten = true;
+    stored_batch_rot(chosen);
+    drive->harmed = true;
+    watch_rot(life->watch, node, chosen->dir);
 }

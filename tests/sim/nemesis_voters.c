@@ -222,8 +222,7 @@ static void lose_voters(struct event *event)
         if (outage->lost[i]) {
             note("%s loses its disk for good", node->machine.name);
             drive_clear_all(&node->machine.drive);
-            node->machine.drive.harmed = true;
-            watch_forgive(life->watch, node);
+            nemesis_note_loss(life, node, ALL_MOUNTS);
         }
     }
     event_init(event, life->plan.empty_first ? look_for_coordinator : recover);

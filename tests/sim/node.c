@@ -8,6 +8,7 @@
 #include "watch.h"
 
 #include "meta/node/internal.h"
+#include "storage/ballast.h"
 #include "storage/internal.h"
 
 static void add_argument(struct node *node, char *argument)
@@ -42,6 +43,7 @@ static void turned(struct machine *machine)
     if (node->lost_metadata && node_serves(node)) {
         node->lost_metadata = node->broker->stores.n_missing > 0 || stamps_index(node->broker) == 0;
     }
+    node->machine.drive.replaced &= !node_serves(node) || node->broker->stores.n_missing > 0;
     make_more_happen(node);
     if (node->watch != NULL) {
         watch_turn(node->watch, node);
@@ -124,6 +126,22 @@ static void forget(struct node *node)
     node->stopping = false;
 }
 
+/* A node that serves survives a full disk, and the failure of any disk but its first. */
+static bool exit_is_excused(const struct node *node, bool must_stop)
+{
+    const struct drive *drive = &node->machine.drive;
+    if (node->exit_code != EXIT_STORAGE) {
+        return excused(EXEMPT_EXIT_OTHER_CLUSTER,
+                       node->joins_again && node->exit_code == EXIT_CONFIG);
+    }
+    unsigned vital = node->served && !must_stop ? 1 : ALL_MOUNTS;
+    return excused(EXEMPT_EXIT_FAILED_DISK, (drive->failed_mounts & vital) != 0) ||
+           excused(EXEMPT_EXIT_UNMOUNTED, drive->mounts[0].unmounted) ||
+           excused(EXEMPT_STOP_FULL_DISK, drive->was_full && must_stop) ||
+           excused(EXEMPT_EXIT_FULL_DISK, drive->was_full && drive->crammed && !node->served) ||
+           excused(EXEMPT_EXIT_LOST_DISK, drive->replaced && !node->served);
+}
+
 static void ended(struct machine *machine)
 {
     struct node *node = machine->program;
@@ -131,13 +149,7 @@ static void ended(struct machine *machine)
     bool must_stop = node->stopping || (meta != NULL && meta->voters.superseded);
     node->exit_code = broker_finish(node->broker);
     note("%s ends with code %d", machine->name, node->exit_code);
-    bool lacks_room = machine->drive.crammed && node->exit_code == EXIT_STORAGE &&
-                      (!node->served || must_stop); /* one that serves goes on */
-    if (node->exit_code != 0 && !excused(EXEMPT_EXIT_FULL_DISK, lacks_room) &&
-        !excused(EXEMPT_EXIT_UNMOUNTED,
-                 machine->drive.mounts[0].unmounted && node->exit_code == EXIT_STORAGE) &&
-        !excused(EXEMPT_EXIT_OTHER_CLUSTER, node->joins_again && node->exit_code == EXIT_CONFIG) &&
-        !excused(EXEMPT_EXIT_FAILED_DISK, machine->drive.harmed)) {
+    if (node->exit_code != 0 && !exit_is_excused(node, must_stop)) {
         world_fail("%s ends with code %d, and nothing is wrong with its drive", machine->name,
                    node->exit_code);
     }
@@ -170,6 +182,19 @@ static int choose_arguments(struct node *node, char **argv)
     return argc;
 }
 
+static bool lacks_ballast(const struct node *node)
+{
+    for (unsigned i = 0; i < node->n_drives; i++) {
+        char path[32];
+        snprintf(path, sizeof path, "%s/" BALLAST_FILE, drive_dir(i));
+        const struct inode *ballast = drive_find(&node->machine.drive, path);
+        if (ballast == NULL || ballast->content.len < LIFE_RESERVE_BYTES / 2) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void node_start(struct node *node)
 {
     char *argv[countof(node->argv) + 1];
@@ -180,12 +205,10 @@ void node_start(struct node *node)
     note("%s starts", node->machine.name);
     node->machine.out_of_files = false; /* they were those of the process */
 
-    /* A start after a crash takes a journal chunk until the next checkpoint. The reserve of a life
-     * has room for one, so an earlier start may have used it up. */
     struct drive *drive = &node->machine.drive;
-    drive->crammed &= drive->taken > 0;
-    drive->crammed |= node->started_on_full_drive && drive_room(drive) < LIFE_RESERVE_BYTES;
-    node->started_on_full_drive = drive->taken > 0 || drive_room(drive) < 2 * LIFE_RESERVE_BYTES;
+    drive->crammed = drive->taken > 0 && lacks_ballast(node);
+    drive->was_full = false;
+    drive->failed_mounts = 0;
     node->lives++;
     node->ended = node->served = false;
     struct machine *was = machine_enter(&node->machine);

@@ -18,21 +18,20 @@ struct node {
     struct broker *broker; /* of the process; NULL: it does not run */
     struct options *options;
     struct process_log *log;
-    int join_at;        /* where --join stands among the arguments; 0: it is a voter */
-    bool unborn;        /* has yet to join: nobody starts it */
-    bool away;          /* its operator has yet to start it again */
-    bool accepts_loss;  /* --accept-loss, for one start */
-    bool lost_metadata; /* --accept-loss, until all its directories belong to the new metadata */
-    bool joins_again;   /* the cluster may have forgotten that it joined: it needs the flag */
-    unsigned lives;     /* starts */
-    int exit_code;      /* of the last one that ended by itself */
-    bool stopping;      /* asked to stop */
-    bool ended;         /* by itself, and not started again */
-    bool served;        /* the process has, at some time */
-    bool started_on_full_drive;      /* the last start may have taken its chunk from the reserve */
-    int16_t level;                   /* highest that its release knows (meta/features.h) */
-    uint64_t raft_entries;           /* after so many a snapshot is taken, and so many are kept */
-    uint64_t direct_bytes;           /* appends from this size on are placed */
+    int join_at;           /* where --join stands among the arguments; 0: it is a voter */
+    bool unborn;           /* has yet to join: nobody starts it */
+    bool away;             /* its operator has yet to start it again */
+    bool accepts_loss;     /* --accept-loss, for one start */
+    bool lost_metadata;    /* --accept-loss, until all its directories belong to the new metadata */
+    bool joins_again;      /* the cluster may have forgotten that it joined: it needs the flag */
+    unsigned lives;        /* starts */
+    int exit_code;         /* of the last one that ended by itself */
+    bool stopping;         /* asked to stop */
+    bool ended;            /* by itself, and not started again */
+    bool served;           /* the process has, at some time */
+    int16_t level;         /* highest that its release knows (meta/features.h) */
+    uint64_t raft_entries; /* after so many a snapshot is taken, and so many are kept */
+    uint64_t direct_bytes; /* appends from this size on are placed */
     unsigned n_drives, n_drives_max; /* in log.dirs; and with those that may be added */
     uint64_t tail_bytes;             /* chronik.tail.bytes */
     unsigned journal_depth;          /* 0: tuned */

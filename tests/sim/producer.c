@@ -18,7 +18,7 @@ struct batch_sent {
     uint64_t ordinal; /* which batch of its lane it is */
     size_t len;       /* of each value */
     bool under_way;
-    unsigned attempts;
+    uint64_t begun_ns;
 };
 
 /* A producer's part in one key. */
@@ -28,9 +28,12 @@ struct lane {
     struct list batches;
     unsigned n_batches, n_under_way;
     uint64_t n_begun;
-    bool known;   /* something was acknowledged: every leader knows the producer */
-    int32_t node; /* to which the batches under way went */
-    bool failed;  /* one has: nothing more before all are known */
+    bool known;          /* something was acknowledged: every leader knows the producer */
+    int32_t node;        /* to which the batches under way went */
+    bool failed;         /* one has: nothing more before all are known */
+    bool is_broken;      /* its sequence was refused for good */
+    int64_t written;     /* the offset of its last batch that was acknowledged in order, at least */
+    uint64_t written_ns; /* when that batch was begun */
     int32_t next_sequence;
     int64_t id; /* of its session; -1: it has none */
     int16_t epoch;
@@ -81,6 +84,10 @@ static void acknowledged(struct batch_sent *b, int64_t base_offset)
 {
     struct producer *p = b->lane->producer;
     b->lane->known = true;
+    if (list_first(&b->lane->batches) == &b->link) {
+        b->lane->written = base_offset;
+        b->lane->written_ns = b->begun_ns;
+    }
     detail("producer %u key %u sequence %d values %d+%u: at %lld", p->number, b->lane->key,
            b->sequence, b->first_value, b->n, (long long)base_offset);
     for (unsigned i = 0; i < b->n; i++) {
@@ -99,6 +106,16 @@ static bool is_definite(int16_t error)
            error == KAFKA_INVALID_RECORD || error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
+/* Returns true if a leader may not know the lane's last batches. */
+static bool may_be_forgotten(const struct lane *lane)
+{
+    const struct history *history = lane->producer->history;
+    const struct history_key *key = &history->keys[lane->key];
+    return excused(EXEMPT_CLIENTS_LOSE, key->lossy) ||
+           excused(EXEMPT_PRODUCERS_DELETED,
+                   lane->written < key->delete_asked || history->forgot_producers);
+}
+
 static bool is_impossible(const struct batch_sent *b, int16_t error)
 {
     switch (error) {
@@ -113,8 +130,7 @@ static bool is_impossible(const struct batch_sent *b, int16_t error)
         return b->lane->producer->client->machine->program == NULL;
     case KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER:
         /* It may be refused behind one that failed; not if everything before it is there. */
-        return list_first(&b->lane->batches) == &b->link &&
-               !b->lane->producer->history->keys[b->lane->key].lossy;
+        return list_first(&b->lane->batches) == &b->link && !may_be_forgotten(b->lane);
     default:
         return false;
     }
@@ -135,6 +151,8 @@ static void failed(struct batch_sent *b, int16_t error)
     leaders_refresh(&p->leaders);
     if (p->habits.idempotent) {
         lane->failed = true;
+        lane->is_broken |=
+            error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER && list_first(&lane->batches) == &b->link;
         return;
     }
     for (unsigned i = 0; i < b->n && is_definite(error); i++) {
@@ -168,7 +186,14 @@ static void answered(void *arg, const void *response)
 static void retry(struct timer *timer)
 {
     struct lane *lane = container_of(timer, struct lane, retry);
-    lane->failed = false;
+    if (lane->is_broken) { /* as Kafka's clients: its batches fail, and another session begins */
+        list_each (it, &lane->batches) {
+            batch_forget(container_of(it, struct batch_sent, link));
+        }
+        lane->id = lane->producer->id = -1;
+        lane->producer->history->forgot_producers = true;
+    }
+    lane->failed = lane->is_broken = false;
     send_lane(lane);
 }
 
@@ -199,7 +224,6 @@ static void send_batch(struct batch_sent *b, unsigned node)
     detail("producer %u key %u sequence %d values %d+%u: to n%u", p->number, lane->key, b->sequence,
            b->first_value, b->n, node + 1);
     b->under_way = true;
-    b->attempts++;
     lane->n_under_way++;
     client_ask(p->client, node, &wire_produce,
                uuid_is_zero(&key->id) ? PRODUCE_VERSION : PRODUCE_BY_ID, &request,
@@ -271,6 +295,8 @@ static bool has_session(struct producer *p, struct lane *lane)
     lane->id = p->id;
     lane->epoch = p->epoch;
     lane->next_sequence = 0;
+    lane->written =
+        max_i64(history_known_end(p->history, lane->key) + 1, p->history->keys[lane->key].deleted);
     lane->known = false;
     p->id = p->habits.session > 0 ? -1 : p->id;
     return true;
@@ -280,6 +306,7 @@ static void begin_batch(struct producer *p, struct lane *lane)
 {
     struct batch_sent *b = mem_zalloc(sizeof *b);
     b->lane = lane;
+    b->begun_ns = world->now_ns;
     b->n = (unsigned)between(1, p->habits.records_max);
     b->len = between(VALUE_BYTES_MIN, p->habits.bytes_max);
     b->sequence = p->habits.idempotent ? lane->next_sequence : NO_SEQUENCE;
@@ -380,6 +407,16 @@ void producer_abandon(struct producer *p)
     for (unsigned k = 0; k < p->history->n_keys; k++) {
         timer_cancel(&p->lanes[k].retry);
     }
+}
+
+bool producer_wrote_since(const struct producer *p, uint64_t ns)
+{
+    for (unsigned k = 0; k < p->history->n_keys; k++) {
+        if (p->lanes[k].written_ns <= ns) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool producer_is_done(const struct producer *p)

@@ -138,8 +138,7 @@ static void add_config(struct life_plan *plan, const char *name, int64_t value)
     add_text(plan, name, text);
 }
 
-/* Days go by. Topics keep what they have, or for less than some of these times; then no producer is
- * idempotent, as with other deletions. */
+/* Days go by. Topics keep what they have, or for less than some of these times. */
 static void draw_days(struct life_plan *plan)
 {
     bool keeps = plan->compact || maybe(40);
@@ -153,9 +152,6 @@ static void draw_days(struct life_plan *plan)
         plan->wrong_clock = (int)between(0, plan->n_nodes - 1);
     }
     add_config(plan, "retention.ms", keeps ? -1 : hours * 3600000);
-    for (unsigned i = 0; i < plan->n_producers && !keeps; i++) {
-        plan->producers[i].idempotent = false;
-    }
 }
 
 static void draw_tables(struct life_plan *plan)
@@ -188,11 +184,8 @@ static void draw_operator(struct life_plan *plan)
 {
     plan->tune_ns = seconds(0, 2);
     plan->lossy = plan->n_nodes > 1 && !plan->compact && maybe(20);
-    for (unsigned i = 0; i < plan->n_producers && plan->lossy; i++) {
-        plan->producers[i].idempotent = false; /* what follows a record that is lost is refused */
-    }
     plan->tunes_replicas = maybe(50);
-    if (plan->tunes_replicas) {
+    if (plan->tunes_replicas || plan->lossy) {
         plan->bad_drive = -1;
         plan->rot_ns = plan->loss_ns = plan->replace_disk_ns = 0;
     }
@@ -284,9 +277,6 @@ static void draw_faults(struct life_plan *plan)
     plan->raft_entries = maybe(60) ? between(4, 60) : 0;
     plan->move_ns = plan->n_nodes > 1 && maybe(25) ? seconds(0, 3) : 0;
     plan->delete_ns = !plan->compact && maybe(25) ? seconds(0, 2) : 0;
-    for (unsigned i = 0; i < plan->n_producers && plan->delete_ns > 0; i++) {
-        plan->producers[i].idempotent = false; /* no replica may know any more what it had sent */
-    }
 }
 
 /* Nodes without a vote come, one after the other. Not where all metadata is lost, or a node gets an
@@ -385,7 +375,7 @@ static void apply_sizes(const struct life_plan *plan, struct node *node)
     unsigned chunk_bytes = plan->uneven ? draw_chunk_bytes() : plan->chunk_bytes;
     unsigned chunks = plan->uneven ? draw_chunks() : plan->chunks;
     if (plan->uneven) {
-        node->machine.drive.capacity = (uint64_t)chunk_bytes * chunks + LIFE_RESERVE_BYTES +
+        node->machine.drive.capacity = (uint64_t)chunk_bytes * chunks + 2 * LIFE_RESERVE_BYTES +
                                        between(KIB(200), maybe(50) ? KIB(600) : MIB(8));
     }
     node_set(node, "chronik.journal.chunk.bytes=%u", chunk_bytes);
@@ -423,7 +413,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         faults->sync_ns = between(100, 2000) * 1000;
         faults->read_ns = between(30, 150) * 1000;
         faults->slow = maybe(30) ? between(20, 300) : 0;
-        faults->hang = maybe(10) ? between(500, 3000) : 0;
+        faults->hang = maybe(10) && plan->lasting == LASTING_NONE ? between(500, 3000) : 0;
         faults->no_direct = maybe(20);
         node->raft_entries = plan->raft_entries;
         node->direct_bytes = plan->direct_bytes;

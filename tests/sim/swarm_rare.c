@@ -41,11 +41,9 @@ static void draw_outage(struct life_plan *plan)
     plan->bad_drive = -1;
 }
 
-/* Batches are damaged on any node, while others have them. Nothing else harms disks or processes,
- * and no replica is taken away: it may have the only copy. */
-static void draw_scatter(struct life_plan *plan)
+/* Nothing else harms disks or processes, and no replica is taken away. */
+static void spare_nodes(struct life_plan *plan)
 {
-    plan->scatter_ns = between(50, 1000) * NS_PER_MS;
     plan->kill_ns = plan->power_ns = plan->stop_ns = plan->pause_ns = plan->partition_ns = 0;
     plan->full_ns = plan->files_ns = plan->lapse_ns = plan->unmount_ns = 0;
     plan->rot_ns = plan->loss_ns = plan->replace_disk_ns = 0;
@@ -54,18 +52,28 @@ static void draw_scatter(struct life_plan *plan)
     plan->bad_drive = -1;
 }
 
+/* Batches are damaged on any node, while others have them: each may have an only copy. */
+static void draw_scatter(struct life_plan *plan)
+{
+    spare_nodes(plan);
+    plan->scatter_ns = between(50, 1000) * NS_PER_MS;
+}
+
+static void let_one_replica_write(struct life_plan *plan)
+{
+    plan->min_isr = 1;
+    strstr(plan->topic_configs, "min.insync.replicas=")[strlen("min.insync.replicas=")] = '1';
+}
+
 /* Topics with two replicas, one of which is enough to write: so the other one may lack records.
  * Clients do not rely on what may go. */
 static void draw_only_copy(struct life_plan *plan)
 {
-    char *min_isr = strstr(plan->topic_configs, "min.insync.replicas=");
-    draw_scatter(plan); /* nothing else goes wrong with disks or processes */
-    plan->scatter_ns = 0;
+    spare_nodes(plan);
     plan->accept_ns = between(500, 3000) * NS_PER_MS;
     plan->chaos_ns = 14 * NS_PER_S;
     plan->replication = 2;
-    plan->min_isr = 1;
-    min_isr[strlen("min.insync.replicas=")] = '1';
+    let_one_replica_write(plan);
     for (unsigned i = 0; i < plan->n_producers; i++) {
         plan->producers[i].idempotent = false;
     }
@@ -98,6 +106,42 @@ static void draw_crowd(struct life_plan *plan)
     for (unsigned i = 1; i < plan->n_producers; i++) {
         plan->producers[i] = *first;
     }
+}
+
+/* Unclean elections come by themselves, and one replica is enough to write: so records are lost. */
+static void draw_unclean(struct life_plan *plan)
+{
+    size_t len = strlen(plan->topic_configs);
+    snprintf(plan->topic_configs + len, sizeof plan->topic_configs - len,
+             " unclean.leader.election.enable=true");
+    let_one_replica_write(plan);
+    plan->replication = 2;
+    plan->kill_ns = between(500, 1500) * NS_PER_MS;
+    plan->n_churn = 0;
+}
+
+/* Records are deleted as soon as they are read, while their producers still wait for answers. */
+static void draw_eager_deletions(struct life_plan *plan)
+{
+    plan->delete_ns = between(10, 100) * NS_PER_MS;
+    plan->break_ns = between(50, 300) * NS_PER_MS;
+}
+
+static bool has_spare_replica(const struct life_plan *plan)
+{
+    return plan->replication >= 3 && plan->min_isr < (unsigned)plan->replication;
+}
+
+/* The lasting fault is the only one that takes a node away, and no client is held back. */
+static void draw_lasting(struct life_plan *plan)
+{
+    spare_nodes(plan);
+    plan->lasting = has_spare_replica(plan) ? (enum lasting)between(LASTING_FULL, LASTING_COUNT - 1)
+                                            : LASTING_FULL;
+    plan->chaos_ns = between(500, 2000) * NS_PER_MS;
+    plan->clog_ns = plan->tune_ns = plan->rest_ns = plan->jump_ns = 0;
+    plan->tunes_replicas = plan->uneven = false;
+    plan->producers[0].acks = -1;
 }
 
 /* The topics of all nodes come from Apache Kafka, and have its default settings. */
@@ -133,5 +177,37 @@ void plan_draw_rare(struct life_plan *plan)
     } else if (plan->min_isr > 1 && !forgets && plan->delete_ns == 0 && plan->rest_ns == 0 &&
                chance(20)) {
         draw_crowd(plan);
+    } else if (plan->lossy && plan->restore_ns == 0 && chance(50)) {
+        draw_unclean(plan);
+    } else if (!forgets && plan->old_level == LEVEL_MAX && plan->rules_ns == 0 &&
+               plan->join_ns == 0 && chance(has_spare_replica(plan) ? 40 : 8)) {
+        draw_lasting(plan);
+    } else if (plan->delete_ns > 0 && !forgets && chance(30)) {
+        draw_eager_deletions(plan);
     }
+    plan->repairs = plan->n_nodes == 1 && !plan->compact && !forgets && plan->n_groups == 0 &&
+                    plan->delete_ns + plan->rest_ns == 0;
+}
+
+int plan_is_of_kind(const struct life_plan *plan, const char *name)
+{
+    const struct {
+        const char *name;
+        bool is;
+    } kinds[] = {
+        { "disasters", plan->outlive_ns + plan->accept_ns + plan->scatter_ns > 0 },
+        { "bad-disk", plan->bad_drive >= 0 || plan->restore_ns > 0 },
+        { "full-disk", plan->full_ns > 0 || plan->uneven },
+        { "deletions", plan->delete_ns + plan->rest_ns > 0 },
+        { "unclean", plan->lossy },
+        { "lasting", plan->lasting != LASTING_NONE },
+        { "repair", plan->repairs },
+        { "rival", plan->tiering.rival_ns > 0 },
+    };
+    for (size_t i = 0; i < countof(kinds); i++) {
+        if (strcmp(kinds[i].name, name) == 0) {
+            return kinds[i].is;
+        }
+    }
+    return -1;
 }

@@ -10,6 +10,7 @@ struct life_plan;
 struct node;
 
 struct tiering_plan {
+    uint64_t rival_ns; /* between starts of a second cluster on the bucket; 0: none */
     bool is_on;
     struct bucket_faults faults;
     unsigned segment_bytes, flush_ms, delete_delay_ms, undelete_ms, fetch_wait_ms;

@@ -7,6 +7,7 @@
 #include "watch_internal.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 
 #include "replica/dirs/internal.h"
@@ -27,9 +28,8 @@ static struct watched *find_partition(struct watch *watch, const struct partitio
     w->index = p->index;
     w->moves_epoch = w->leaves = -1;
     w->name = mem_sprintf("%s-%" PRId32, p->topic->name, p->index);
-    for (size_t i = 0; i < watch->n_lossy; i++) {
-        w->lossy |= strcmp(watch->lossy[i], p->topic->name) == 0;
-    }
+    unsigned key = history_find(watch->history, text_of(p->topic->name), NULL, p->index);
+    w->key = key < watch->history->n_keys ? key : UINT_MAX;
     map_init(&w->contents);
     map_init(&w->producers);
     map_init(&w->coordinators);
@@ -142,6 +142,8 @@ static void read_tail(struct watch *watch, struct log *log, int64_t from,
             .epoch = b.leader_epoch,
             .crc = is_thinned(watch, log) ? 0 : b.crc,
             .timestamp = b.max_timestamp,
+            .producer = b.producer_id,
+            .sequence = b.base_sequence,
         };
         take(watch, arg, &seen);
         rest = bytes_part(rest, b.raw.len, rest.len - b.raw.len);
@@ -194,8 +196,7 @@ static void check_recovered(struct watch *watch, const struct node *node, struct
     struct taking taking = { node, w, r };
     bool may_be_new = w->moves && !image_has(w->isr, w->n_isr, node->id); /* taken away, and back */
     if (log_durable_end(log) < r->durable_end && log_start_offset(log) <= r->durable_end &&
-        !excused(EXEMPT_DAMAGED_LOG, r->forgiven) && !excused(EXEMPT_MOVED_BACK, may_be_new) &&
-        !excused(EXEMPT_ROTTEN_DRIVE, node->machine.drive.rotten)) {
+        !excused(EXEMPT_DAMAGED_LOG, r->forgiven) && !excused(EXEMPT_MOVED_BACK, may_be_new)) {
         world_fail("recovery: %s on n%" PRId32 " ends at %" PRId64 ", it was durable up to %" PRId64
                    " (%s)",
                    w->name, node->id, log_durable_end(log), r->durable_end,
@@ -207,24 +208,14 @@ static void check_recovered(struct watch *watch, const struct node *node, struct
 }
 
 /* A log that was found damaged keeps no promise until it has been fetched again: until its node was
- * out of the in-sync set. It may have been thrown away before anybody looks: at the start, or where
- * the node is not in sync and can read its files no more. */
-static bool is_damaged(const struct node *node, const struct watched *w,
-                       const struct replica_seen *r, const struct log *log)
-{
-    bool is_new =
-        log_end(log) == 0 && node->machine.drive.harmed && !image_has(w->isr, w->n_isr, node->id);
-    return log_damage(log) != NULL ||
-           (!r->alive && (is_new || store_recovery(log->store)->damaged_logs > 0));
-}
-
+ * out of the in-sync set. */
 static void forgive_damage(const struct node *node, const struct watched *w, struct replica_seen *r,
                            const struct log *log)
 {
-    if (is_damaged(node, w, r, log)) {
+    if (log_damage(log) != NULL) {
         if (!node->machine.drive.harmed) {
             world_fail("damage: %s on n%" PRId32 ", whose drive is sound: %s", w->name, node->id,
-                       log_damage(log) ? log_damage(log) : "found at its start");
+                       log_damage(log));
         }
         r->forgiven = true;
     } else if (r->forgiven && r->alive && !image_has(w->isr, w->n_isr, node->id)) {
@@ -257,7 +248,8 @@ static void check_start(const struct watched *w, const struct node *node, struct
     const struct log *log = p->log;
     bool is_unconfirmed = log->first < log->start && p->role == PARTITION_FOLLOWER &&
                           p->following.leader_high_watermark < 0;
-    bool is_undone = log->first < log->start && r->start <= r->own_start;
+    bool is_undone = log->first < log->start && r->start <= r->own_start &&
+                     log->first >= min_i64(r->start, r->own_deleted);
     if (log_start_offset(log) < r->start && image_has(w->isr, w->n_isr, node->id) &&
         !excused(EXEMPT_START_UNCONFIRMED, is_unconfirmed) && !may_lack(w, r) &&
         !excused(EXEMPT_START_UNDONE, is_undone)) {
@@ -270,17 +262,22 @@ static void check_start(const struct watched *w, const struct node *node, struct
     }
 }
 
+/* A damaged log may have lost its start; a log that is being set aside has no remote tier. */
+static bool may_begin_late(const struct watched *w, const struct node *node,
+                           const struct partition *p)
+{
+    return excused(EXEMPT_DAMAGED_LOG, p->log->damage != NULL || p->following.discard.op != NULL) ||
+           watch_may_lack_records(w, node);
+}
+
 /* Retention deletes what is committed, and older than the topic keeps it by a clock that is
- * right; those of brokers may be a second ahead. A damaged log may have lost its start; a log
- * that is being set aside has no remote tier. */
+ * right; those of brokers may be a second ahead. */
 static void check_retention(const struct watch *watch, struct watched *w, const struct node *node,
                             const struct partition *p)
 {
     const struct log *log = p->log;
     int64_t start = log_start_offset(log), now_ms = sound_wall_ms() + 1000;
-    if (watch->deleted == NULL || start <= w->deleted ||
-        excused(EXEMPT_DAMAGED_LOG, log->damage != NULL || p->following.discard.op != NULL) ||
-        watch_may_lack_records(w, node)) {
+    if (!watch->only_retention || start <= w->deleted || may_begin_late(w, node, p)) {
         return;
     }
     if (start > w->committed_end) {
@@ -300,7 +297,21 @@ static void check_retention(const struct watch *watch, struct watched *w, const 
         }
     }
     w->deleted = start;
-    watch->deleted(watch->deleted_arg, log->topic, w->index, start);
+    if (watch_key(watch, w) != NULL) {
+        history_delete(watch->history, w->key, start);
+    }
+}
+
+/* Only a request deletes records, also when tiering is turned off (rule T3). */
+static void check_deletion(const struct watch *watch, const struct watched *w,
+                           const struct node *node, const struct partition *p)
+{
+    const struct history_key *key = watch_key(watch, w);
+    if (!watch->only_retention && w->prefix != NULL && key != NULL &&
+        log_start_offset(p->log) > key->delete_asked && !may_begin_late(w, node, p)) {
+        world_fail("T3: %s on n%" PRId32 " begins at %" PRId64 ", deleted is %" PRId64, w->name,
+                   node->id, log_start_offset(p->log), key->delete_asked);
+    }
 }
 
 static void follow_log(struct watch *watch, const struct node *node, struct watched *w,
@@ -311,6 +322,8 @@ static void follow_log(struct watch *watch, const struct node *node, struct watc
     struct taking taking = { node, w, r };
     forgive_damage(node, w, r, log);
     check_start(w, node, r, p);
+    watch->n_cuts[node->id - 1] += log_end(log) < r->end;
+    r->rotten &= log_end(log) > 0 || log->has_dir;
     if (!r->alive) {
         check_recovered(watch, node, w, r, log);
         r->alive = r->had_log = true;
@@ -365,8 +378,8 @@ static void check_later_leaders(const struct watched *w, const struct node *node
 }
 
 /* A leader has moved its high watermark: what it has below is committed for ever. */
-static void commit(struct watched *w, const struct node *node, const struct batch_list *mirror,
-                   int32_t epoch, int64_t end)
+static void commit(struct watch *watch, struct watched *w, const struct node *node,
+                   const struct batch_list *mirror, int32_t epoch, int64_t end)
 {
     detail("%s on n%" PRId32 ": committed up to %" PRId64 " in epoch %" PRId32, w->name, node->id,
            end, epoch);
@@ -375,6 +388,7 @@ static void commit(struct watched *w, const struct node *node, const struct batc
     for (size_t i = list_find(mirror, w->committed_end);
          i < mirror->n && mirror->items[i].last < end; i++) {
         if (mirror->items[i].base >= list_end(&w->committed)) {
+            watch_repeat(watch, w, &mirror->items[i]);
             list_add(&w->committed, &mirror->items[i]);
         }
     }
@@ -521,7 +535,7 @@ static void follow_role(struct watch *watch, struct watched *w, const struct nod
                    w->name, node->id, r->high_watermark, p->high_watermark);
     }
     r->high_watermark = p->high_watermark;
-    commit(w, node, &r->mirror, epoch, p->high_watermark);
+    commit(watch, w, node, &r->mirror, epoch, p->high_watermark);
     check_in_sync(watch, w, node, p);
 }
 
@@ -629,6 +643,10 @@ static void follow_directory(const struct node *node, struct replica_seen *r,
 {
     const struct uuid *directory = &store_identity(p->dir.store)->directory_id;
     const struct image_partition *state = partition_metadata(p);
+    const struct log *copy = NULL;
+    log_move_target(p, &copy);
+    r->mounts = 1u << drive_mount_of(p->dir.store->path);
+    r->mounts |= copy != NULL ? 1u << drive_mount_of(copy->store->path) : 0;
     if (node->n_drives > 1 && !uuid_equal(directory, &r->directory) && state != NULL) {
         r->directory = *directory;
         r->producers_end = r->coordinator_end = -1;
@@ -679,8 +697,9 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
     watch_producers(w, node, r, p->log, is_thinned(watch, p->log));
     watch_coordinator(w, node, r, p);
     follow_role(watch, w, node, r, p);
-    watch_remote_replica(w, node, p);
+    watch_remote_replica(watch, w, node, p);
     check_retention(watch, w, node, p);
+    check_deletion(watch, w, node, p);
     check_new_state(watch, w, node);
 }
 
@@ -712,6 +731,9 @@ static void check_directories(const struct node *node)
 
 void watch_turn(struct watch *watch, struct node *node)
 {
+    if (!node->broker->replicas.started) {
+        watch_recovered_damage(watch, node);
+    }
     if (!watch_knows_cluster(watch, node)) {
         return;
     }
@@ -723,6 +745,7 @@ void watch_turn(struct watch *watch, struct node *node)
     bool changed = *applied != before && node->broker->meta != NULL;
     for (size_t i = 0; i < watch->n_partitions && changed; i++) {
         follow_moves(watch, watch->partitions[i], node); /* replicas elsewhere, too */
+        watch_unclean_election(watch, watch->partitions[i], node);
     }
     if (replicas->started) {
         map_each (it, &replicas->by_id) {
@@ -765,13 +788,9 @@ void watch_ended(struct watch *watch, const struct node *node)
     }
 }
 
-void watch_forgive(struct watch *watch, const struct node *node)
+uint64_t watch_cuts(const struct watch *watch, unsigned node)
 {
-    for (size_t i = 0; i < watch->n_partitions; i++) {
-        struct replica_seen *r = replica_of(watch, watch->partitions[i], node->id);
-        r->forgiven = true;
-        r->mirror.n = 0;
-    }
+    return watch->n_cuts[node];
 }
 
 bool watch_can_do_without(const struct watch *watch, const struct node *node)
@@ -785,10 +804,9 @@ bool watch_can_do_without(const struct watch *watch, const struct node *node)
     return true;
 }
 
-void watch_retention(struct watch *watch, watch_deleted *deleted, void *arg)
+void watch_retention(struct watch *watch)
 {
-    watch->deleted = deleted;
-    watch->deleted_arg = arg;
+    watch->only_retention = true;
 }
 
 void watch_compaction(struct watch *watch, bool tables, bool aborted, bool offsets)
@@ -825,16 +843,16 @@ void watch_one_cluster(struct watch *watch)
     snprintf(watch->cluster, sizeof watch->cluster, "%s", image_cluster_id(image));
 }
 
-void watch_allow_loss(struct watch *watch, const char *topic)
+void watch_allow_loss(struct watch *watch)
 {
-    check(watch->n_lossy < countof(watch->lossy));
-    watch->lossy[watch->n_lossy++] = mem_strdup(topic);
+    watch->allows_loss = true;
 }
 
-struct watch *watch_new(struct node *nodes, unsigned n_nodes)
+struct watch *watch_new(struct node *nodes, unsigned n_nodes, struct history *history)
 {
     struct watch *watch = mem_zalloc(sizeof *watch);
     watch->nodes = nodes;
+    watch->history = history;
     watch->n_nodes = n_nodes;
     return watch;
 }

@@ -16,11 +16,12 @@
 #ifndef CHRONIK_TESTS_SIM_WATCH_H
 #define CHRONIK_TESTS_SIM_WATCH_H
 
+#include "history.h"
 #include "node.h"
 
 struct watch;
 
-struct watch *watch_new(struct node *nodes, unsigned n_nodes);
+struct watch *watch_new(struct node *nodes, unsigned n_nodes, struct history *history);
 
 /* After a turn of that node. */
 void watch_turn(struct watch *watch, struct node *node);
@@ -28,8 +29,17 @@ void watch_turn(struct watch *watch, struct node *node);
 /* Its process has ended; what is durable must be found again, or known to be damaged. */
 void watch_ended(struct watch *watch, const struct node *node);
 
-/* What it had is gone, and is not expected to be there. */
-void watch_forgive(struct watch *watch, const struct node *node);
+/* What it had on these mounts, a bit for each, is gone. */
+void watch_forgive(struct watch *watch, const struct node *node, unsigned mounts);
+
+/* A bit has flipped in that directory of a partition. */
+void watch_rot(struct watch *watch, const struct node *node, const char *dir);
+
+/* Returns how often logs of the node, numbered from 0 on, were truncated or emptied. */
+uint64_t watch_cuts(const struct watch *watch, unsigned node);
+
+/* Returns true if each partition has a leader, and all its replicas in sync. */
+bool watch_all_in_sync(const struct watch *watch);
 
 /* Is some other node in sync in each partition that this one has, and is it in no in-sync set? */
 bool watch_can_do_without(const struct watch *watch, const struct node *node);
@@ -82,11 +92,8 @@ bool watch_is_compacted(const struct watch *watch, bool explain);
 /* So it is: all replicas of a partition must have what is committed. */
 void watch_finish(struct watch *watch);
 
-/* A client learns where a log begins after retention has deleted something. */
-typedef void watch_deleted(void *arg, const char *topic, int32_t partition, int64_t start);
-
 /* Nothing but retention deletes; the watch makes sure that it may. */
-void watch_retention(struct watch *watch, watch_deleted *deleted, void *arg);
+void watch_retention(struct watch *watch);
 
 /* Where compaction takes records out of batches, so that replicas differ: in topics that are tables
  * (history.h), what was aborted of transactions (txns.h), committed offsets. */
@@ -100,8 +107,8 @@ void watch_forget_metadata(struct watch *watch);
 /* From now on nodes may begin another cluster: only those of this one are watched. */
 void watch_one_cluster(struct watch *watch);
 
-/* Losses of this topic do not count: unclean elections are allowed there. */
-void watch_allow_loss(struct watch *watch, const char *topic);
+/* The topics of the history may have unclean elections. */
+void watch_allow_loss(struct watch *watch);
 
 /* Returns what the object store calls, with the watch as its argument (watch_remote.c). */
 const struct bucket_events *watch_bucket(struct watch *watch, uint64_t delete_delay_ns);

@@ -53,6 +53,12 @@ static bool all_are_in_sync(const struct image *image, bool explain)
     return whole;
 }
 
+bool watch_all_in_sync(const struct watch *watch)
+{
+    const struct image *image = watch_newest_image(watch);
+    return image != NULL && all_are_in_sync(image, false);
+}
+
 /* Can another broker take a replica? */
 static bool somebody_can_take(const struct image *image, const struct image_partition *p)
 {
@@ -149,9 +155,7 @@ static bool log_is_compacted(struct log *log)
         bytes += segment->bytes;
         dirty += end > log->compacted ? segment->bytes : 0;
     }
-    return !log->config.compact ||
-           (double)dirty <= (double)bytes * log->config.min_cleanable_ratio ||
-           excused(EXEMPT_DAMAGED_AT_END, log->damage != NULL);
+    return !log->config.compact || (double)dirty <= (double)bytes * log->config.min_cleanable_ratio;
 }
 
 int64_t watch_largest_batch(const struct watch *watch)
@@ -323,7 +327,6 @@ bool watch_is_only_copy(const struct watch *watch, const char *topic, int32_t pa
 
 void watch_accept_loss(struct watch *watch, const struct node *node)
 {
-    watch_forgive(watch, node);
     for (size_t i = 0; i < watch->n_partitions; i++) {
         struct watched *w = watch->partitions[i];
         int64_t kept = end_elsewhere(w, node->id);
@@ -332,6 +335,9 @@ void watch_accept_loss(struct watch *watch, const struct node *node)
         }
         w->committed_end = kept;
         w->accepts_loss = true;
+        if (watch_key(watch, w) != NULL) {
+            history_allow_loss(watch->history, w->key);
+        }
         while (w->committed.n > 0 && w->committed.items[w->committed.n - 1].last >= kept) {
             w->committed.n--;
         }
@@ -411,6 +417,7 @@ void watch_finish(struct watch *watch)
     for (size_t i = 0; i < watch->n_partitions && image != NULL; i++) {
         const struct watched *w = watch->partitions[i];
         const struct image_partition *p = image_partition(image, &w->topic, w->index);
+        watch_dropped_are_kept(watch, w);
         /* Others may have been added a moment ago, with what was never committed. */
         for (unsigned r = 0; p != NULL && r < p->n_isr; r++) {
             check_equal(w, p->isr[r], &w->replicas[p->isr[r] - 1].mirror);

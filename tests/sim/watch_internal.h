@@ -11,6 +11,8 @@ struct seen_batch {
     int32_t epoch;
     uint32_t crc;
     int64_t timestamp; /* the largest, ms */
+    int64_t producer;  /* -1: none */
+    int32_t sequence;
 };
 
 struct batch_list {
@@ -43,6 +45,7 @@ struct replica_seen {
     /* Its start when the bucket had nothing. A deletion that no later leader knows of may have
      * raised it, and is undone when the bucket gets those records. */
     int64_t own_start;
+    int64_t own_deleted; /* the deletion that clients had been confirmed by then */
     const struct store *known_store;
     int64_t known_start, known_end; /* as comparable_from() saw them last */
     int64_t producers_end;          /* where its producers were last looked at, */
@@ -52,7 +55,9 @@ struct replica_seen {
     bool alive;                     /* seen in this life of its process */
     bool had_log;                   /* in any life: its node knows the topic */
     int32_t sound_from;             /* in older partition epochs its membership means nothing */
-    bool forgiven;                  /* its store knows that it is damaged */
+    bool forgiven;                  /* its log is known to be damaged, or was lost */
+    bool rotten;                    /* a bit has flipped in its files */
+    unsigned mounts;       /* of its log and of a copy that is being made: a bit for each */
     size_t lost_epochs;    /* what it had as the leader of one of the first epochs was damaged */
     struct uuid directory; /* of its log, as last seen */
     struct denial denial;
@@ -62,7 +67,8 @@ struct watched {
     struct uuid topic;
     int32_t index;
     char *name;
-    bool lossy;
+    unsigned key; /* in the history; UINT_MAX: none */
+    bool lossy;   /* it has had an unclean election */
     struct replica_seen replicas[NODES_MAX];
     struct map contents;                /* struct known_batch, by offset and epoch */
     struct map producers, coordinators; /* struct known_state, by the log's last batch */
@@ -120,12 +126,12 @@ struct watch {
     unsigned n_nodes;
     struct watched **partitions;
     size_t n_partitions, cap_partitions;
-    char *lossy[8]; /* topics */
-    size_t n_lossy;
+    struct history *history;
+    bool allows_loss;
+    uint64_t n_cuts[NODES_MAX];
     bool thins_tables, thins_aborted, thins_offsets; /* compaction takes records out of batches */
-    watch_deleted *deleted;                          /* NULL: others delete, too */
-    void *deleted_arg;
-    struct guest *guest; /* NULL: nobody is denied anything */
+    bool only_retention;                             /* deletes records */
+    struct guest *guest;                             /* NULL: nobody is denied anything */
 
     uint64_t delete_delay_ns; /* chronik.remote.delete.delay.ms; 0: there is no bucket */
     struct raft_seen raft[NODES_MAX];
@@ -149,6 +155,18 @@ static inline bool watch_is_of_newest(const struct watch *watch, const struct no
     return watch->raft[node->id - 1].history == watch->newest;
 }
 
+/* NULL: the partition is not in the history. */
+static inline struct history_key *watch_key(const struct watch *watch, const struct watched *w)
+{
+    return w->key < watch->history->n_keys ? &watch->history->keys[w->key] : NULL;
+}
+
+/* watch_losses.c */
+void watch_recovered_damage(struct watch *watch, const struct node *node);
+void watch_unclean_election(struct watch *watch, struct watched *w, const struct node *node);
+void watch_repeat(struct watch *watch, const struct watched *w, const struct seen_batch *b);
+void watch_dropped_are_kept(const struct watch *watch, const struct watched *w);
+
 /* Of all running nodes; NULL: none runs. */
 const struct image *watch_newest_image(const struct watch *watch);
 
@@ -158,7 +176,8 @@ void watch_rules_turn(struct watch *watch, const struct node *node);  /* its ima
 void watch_remote_turn(struct watch *watch, const struct node *node); /* likewise */
 /* Returns true for a replica that may have been away while tiering was off (rule T6). */
 bool watch_may_lack_records(const struct watched *w, const struct node *node);
-void watch_remote_replica(struct watched *w, const struct node *node, const struct partition *p);
+void watch_remote_replica(const struct watch *watch, struct watched *w, const struct node *node,
+                          const struct partition *p);
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,
                      const struct log *log, bool is_thinned);
 void watch_coordinator(struct watched *w, const struct node *node, struct replica_seen *r,

@@ -178,8 +178,12 @@ bool watch_may_lack_records(const struct watched *w, const struct node *node)
                    w->was_off && w->n_isr > 0 && !image_has(w->isr, w->n_isr, node->id));
 }
 
-void watch_remote_replica(struct watched *w, const struct node *node, const struct partition *p)
+void watch_remote_replica(const struct watch *watch, struct watched *w, const struct node *node,
+                          const struct partition *p)
 {
+    if (watch->delete_delay_ns == 0) {
+        return;
+    }
     const struct image_partition *state = partition_metadata(p);
     const struct image_remote *range = state != NULL ? state->remote : NULL;
     const struct log *log = p->log;
@@ -188,6 +192,7 @@ void watch_remote_replica(struct watched *w, const struct node *node, const stru
     w->was_off |= range != NULL && !image_remote_is_on(range);
     if (state != NULL && (!image_remote_is_on(range) || range->manifest == 0)) {
         r->own_start = log->start;
+        r->own_deleted = watch_key(watch, w) != NULL ? watch_key(watch, w)->deleted : 0;
     }
     if (!image_remote_is_on(range) || log->remote == NULL) {
         return;
@@ -234,8 +239,7 @@ static bool is_uploaded(const struct watched *w, const struct partition *p)
 {
     int64_t end = partition_visible_end(p, true);
     return w->range.end >= end ||
-           excused(EXEMPT_STILL_WRITTEN, is_written_for_ever(w) && w->range.end >= end / 2) ||
-           excused(EXEMPT_DAMAGED_AT_END, log_damage(p->log) != NULL);
+           excused(EXEMPT_STILL_WRITTEN, is_written_for_ever(w) && w->range.end >= end / 2);
 }
 
 bool watch_bucket_is_settled(const struct watch *watch, bool explain)

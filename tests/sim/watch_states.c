@@ -129,8 +129,8 @@ void watch_producers(struct watched *w, const struct node *node, struct replica_
         now.exemption = EXEMPT_PRODUCERS_COMPACTED;
     } else if (world->rested_ms > 0) {
         now.exemption = EXEMPT_PRODUCERS_EXPIRE;
-    } else if (node->machine.drive.rotten) {
-        now.exemption = EXEMPT_ROTTEN_DRIVE;
+    } else if (r->rotten) {
+        now.exemption = EXEMPT_ROTTEN_SNAPSHOT;
     }
     know_state(&w->producers, w, &now, "producers");
     if (from > log->first && now.exemption == EXEMPT_NONE) {

@@ -59,6 +59,9 @@ void producer_go_on(struct producer *producer);
 void producer_finish(struct producer *producer);
 bool producer_is_done(const struct producer *producer);
 
+/* Returns true if each key has had a batch acknowledged that was begun after that time. */
+bool producer_wrote_since(const struct producer *producer, uint64_t ns);
+
 /* Its topic goes: it asks for nothing more. Nothing is freed before the life ends. */
 void producer_abandon(struct producer *producer);
 
@@ -81,8 +84,8 @@ void consumer_abandon(struct consumer *consumer);
  * there is something? */
 bool consumer_is_done(const struct consumer *consumer);
 
-/* For a reader of tables that was done: forgets those that it has begun to read again since. */
-void consumer_drop_unfinished(const struct consumer *consumer);
+/* For a reader of tables that is done: forgets those that have left its node. */
+void consumer_drop_moved(const struct consumer *consumer);
 
 /* Says on the trace what it waits for. */
 void consumer_explain(const struct consumer *consumer);

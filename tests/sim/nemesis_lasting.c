@@ -1,0 +1,90 @@
+/* Faults that do not go by: the cluster has to get over one before anything heals.
+ *
+ * A node that is off or cut off, or whose disk hangs or is dead, must be replaced as leader and in
+ * the in-sync sets, so that each partition takes writes again. A node whose disk another program
+ * has filled must start, and serve. */
+#include "nemesis.h"
+
+/* Writes may succeed for a moment before a fault shows. */
+#define GRACE_NS NS_PER_S
+
+static bool cluster_is_sound(struct life *life)
+{
+    bool votes[NODES_MAX];
+    for (unsigned i = 0; i < life->plan.n_nodes; i++) {
+        if (!node_serves(&life->nodes[i])) {
+            return false;
+        }
+    }
+    return watch_all_in_sync(life->watch) &&
+           watch_voters(life->watch, votes) >= min_u64(life->plan.n_nodes, 3);
+}
+
+static bool victim_serves(struct life *life)
+{
+    return node_serves(life->victim);
+}
+
+static bool writes_go_on(struct life *life)
+{
+    return producer_wrote_since(life->producers[0], life->struck_ns + GRACE_NS);
+}
+
+static void restart_on_full_disk(struct life *life, struct node *node)
+{
+    struct drive *drive = &node->machine.drive;
+    note("the disk of %s is full for good", node->machine.name);
+    drive->taken += drive_room(drive);
+    world_run(world->now_ns + between(0, 300) * NS_PER_MS);
+    if (chance(50)) {
+        node_kill(node);
+    } else {
+        node_cut_power(node);
+        machine_power_on(&node->machine);
+    }
+    run_until(life, victim_serves, life->plan.liveness_ns, "a start on a full disk");
+}
+
+static void fail_over(struct life *life, struct node *node)
+{
+    struct machine *machine = &node->machine;
+    const char *dir = node_some_dir(node);
+    struct drive_mount *mount = &machine->drive.mounts[drive_mount_of(dir)];
+    if (life->plan.lasting == LASTING_OFF) {
+        node_cut_power(node);
+    } else if (life->plan.lasting == LASTING_CUT_OFF) {
+        for (unsigned i = 0; i < life->plan.n_nodes; i++) { /* clients still reach it */
+            struct machine *other = &life->nodes[i].machine;
+            network_cut(machine, other, other != machine);
+            network_cut(other, machine, other != machine);
+        }
+    } else if (life->plan.lasting == LASTING_HANG) {
+        note("%s of %s hangs for good", dir, machine->name);
+        mount->hangs_until_ns = world->now_ns + 2 * life->plan.liveness_ns;
+    } else {
+        note("%s of %s is dead for good", dir, machine->name);
+        mount->dead = true;
+    }
+    node->away = true;
+    if (run_until(life, writes_go_on, life->plan.liveness_ns, "writes beside a lasting fault") &&
+        life->plan.lasting != LASTING_CUT_OFF) {
+        node_cut_power(node); /* for the repair */
+    }
+    node->away = mount->dead = false;
+    mount->hangs_until_ns = 0;
+}
+
+void nemesis_last(struct life *life)
+{
+    if (!run_until(life, cluster_is_sound, life->plan.liveness_ns, "a sound cluster")) {
+        return;
+    }
+    life->victim = nemesis_node(life);
+    life->struck_ns = world->now_ns;
+    life->n_faults++;
+    if (life->plan.lasting == LASTING_FULL) {
+        restart_on_full_disk(life, life->victim);
+    } else {
+        fail_over(life, life->victim);
+    }
+}
