@@ -212,6 +212,7 @@ void meta_peer_opened(struct meta *meta, int32_t id, const struct uuid *incarnat
     }
     if (!uuid_equal(&peer->incarnation, incarnation)) {
         peer->raft_id_known = false;
+        peer->started_ns = loop_now_ns(meta->loop);
         peer->incarnation = node_of(meta, peer)->incarnation = *incarnation;
         meta_controller_drop_old_incarnations(meta, id, incarnation);
         meta_controller_recheck(meta);

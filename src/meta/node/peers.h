@@ -17,6 +17,7 @@ struct meta_peer {
     struct uuid incarnation; /* of the connected process; zero if unknown */
     /* From its last registration in the log that this node started with; zero if there is none. */
     struct uuid raft_directory, log_directory;
+    uint64_t started_ns;      /* when its present process first connected */
     int16_t level;            /* the highest that both releases support; -1 if it never connected */
     uint64_t connection;      /* the newest that a frame came from */
     uint64_t heard_ns;        /* time of its last response or request; 0: never */

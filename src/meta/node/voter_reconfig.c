@@ -24,6 +24,7 @@ enum {
     CHECK_IDLE_MS = 1000, /* interval otherwise */
     LATELY_MS = 500, /* a node heard within this time is alive; nodes reply several times in it */
     LAG_MAX = 64,    /* entries that a member may lack and still count as caught up */
+    OFFER_S = 30,    /* a node that has started offers a replica within this time, if ever */
 };
 
 /* The members, and the nodes that wait to become one. */
@@ -122,6 +123,19 @@ static bool is_voter_candidate(const struct meta *meta, const struct voter_plan 
            !controller_find_node(&meta->controller, peer->id)->gone;
 }
 
+/* Returns true if the peer has just returned without its replica, and may yet offer an empty one.
+ * That matters to five voters, which would become three for good. */
+static bool may_offer_replica(const struct meta *meta, const struct voter_plan *k,
+                              const struct meta_peer *peer)
+{
+    bool is_listed = false;
+    for (size_t i = 0; i < k->n_members; i++) {
+        is_listed |= node_of_raft_id(k->members[i].id) == peer->id;
+    }
+    return is_listed && k->n_voters + meta->voters.has_vacancy >= 5 &&
+           loop_now_ns(meta->loop) - peer->started_ns < OFFER_S * NS_PER_S;
+}
+
 /* A node that has not reported yet counts as a possible voter. With several voters,
  * chronik.voters=1 is ignored: removals would end at two voters, which tolerate no failure. */
 static unsigned voters_wanted(const struct meta *meta, const struct voter_plan *k)
@@ -130,11 +144,12 @@ static unsigned voters_wanted(const struct meta *meta, const struct voter_plan *
     unsigned asked = (unsigned)config_number(&layers, SETTING_CHRONIK_VOTERS), n = 0;
     for (size_t i = 0; i < meta->peers.n; i++) {
         const struct meta_peer *peer = meta->peers.items[i];
-        bool could = peer->votes || !peer->raft_id_known || peer->raft_id != 0;
+        bool could = peer->votes || !peer->raft_id_known || peer->raft_id != 0 ||
+                     may_offer_replica(meta, k, peer);
         n += could && !is_unwanted(meta->image, peer->id);
     }
     bool counts = asked != 0 && asked <= n && (asked > 1 || k->n_voters == 1);
-    return counts ? asked : reconfig_voter_target(n, k->n_voters);
+    return counts ? asked : reconfig_voter_target(n, k->n_voters + meta->voters.has_vacancy);
 }
 
 /* ---- making the change ------------------------------------------------------------------------*/
@@ -218,6 +233,10 @@ static bool reconfig_take_step(struct meta *meta)
         if (error == 0) {
             log_reconfig_step(meta, s, step.action);
         }
+        if (error == 0 && (step.action == RECONFIG_PROMOTE ||
+                           (step.action == RECONFIG_REMOVE && s->role == RAFT_MEMBER_VOTER))) {
+            meta->voters.has_vacancy = s->lost;
+        }
         meta->voters.is_changing = error == 0 && step.action != RECONFIG_TRANSFER;
         meta_after_raft(meta, error);
     }
@@ -241,7 +260,7 @@ void meta_reconfig_work(struct meta *meta)
 {
     bool keeps = meta->role.leads && meta->transport != NULL && meta->peers.n > 1;
     if (!keeps) {
-        meta->voters.is_changing = false;
+        meta->voters.is_changing = meta->voters.has_vacancy = false;
         timer_cancel(&meta->reconfig);
     } else if (!timer_is_set(&meta->reconfig) ||
                (meta->voters.is_changing && reconfig_take_step(meta))) {

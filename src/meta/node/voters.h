@@ -17,6 +17,7 @@ struct meta_membership {
     bool may_vote;             /* the controller may promote this node */
     struct meta_members heard; /* the Raft members, from the controller's last heartbeat */
     bool is_changing;          /* this controller has begun a series of changes */
+    bool has_vacancy;          /* it has removed a lost voter, and not yet promoted another */
     bool dismissal_pending;    /* the `dismissed` event is due */
     bool superseded;           /* the cluster has continued in another lineage than this node's */
     bool superseded_reported;  /* the `superseded` event was delivered */
