@@ -2,7 +2,7 @@
  * the checks (src/broker/admin/health.c).
  *
  * A node that is starting has no access rules yet. It tells only what it waits for, as /readyz does
- * without any login. */
+ * without any login. Likewise, a client without the right learns that there is no controller. */
 #include "handlers.h"
 
 #include <chronik/wire/api.h>
@@ -16,7 +16,10 @@ void handle_describe_health(struct request *request)
     }
     if (out->error == KAFKA_NONE) {
         api->describe_health(request);
-    } else {
-        request_reply(request);
+        return;
     }
+    if (meta_controller(api->meta) < 0) {
+        out->waiting_for = text_of("a controller");
+    }
+    request_reply(request);
 }

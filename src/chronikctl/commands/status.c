@@ -659,6 +659,9 @@ static void status_check_reports(struct status *s)
             s->has_report = true;
         } else if (calls[i]->error == 0 && report->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
             n_denied++;
+            if (report->waiting_for.data != NULL && s->view.nodes[i].id == s->view.controller) {
+                s->view.controller = -1; /* Metadata has named this node in its place */
+            }
         } else if (!s->view.nodes[i].is_offline) {
             const char *separator = n_missing++ > 0 ? "; " : "";
             int32_t id = s->view.nodes[i].id;
