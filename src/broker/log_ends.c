@@ -3,7 +3,8 @@
  * After a start, the logs that are in sync or eligible are reported. While the node serves, a
  * partition may become undecided, or a new controller may take over without the earlier reports:
  * then the logs of undecided partitions are reported again. So are ineligible replicas of
- * leaderless partitions, since an operator may elect the most complete of them.
+ * leaderless partitions, since an operator may elect the most complete of them. Stamps that
+ * the start could not report go the same way.
  *
  * What can go wrong: a log is damaged. Its end proves nothing and is left out, so that an operator
  * decides about the partition. */
@@ -82,7 +83,8 @@ static void ends_report(struct loop_task *task)
         return;
     }
     ends_gather(broker, false, &request);
-    if (request.n_ends > 0) {
+    request.stamped = stamps_are_unreported(broker) ? stamps_index(broker) : 0;
+    if (request.n_ends > 0 || request.stamped > 0) {
         if (broker->log_ends.request != NULL) {
             meta_cancel(broker->meta, broker->log_ends.request);
         }

@@ -55,4 +55,8 @@ void stamps_renew(struct broker *broker);
 /* Returns an index that the stamps of all directories in use have reached, or 0. */
 int64_t stamps_index(const struct broker *broker);
 
+/* Returns true if the metadata could know of the stamps, and does not: the level was raised since
+ * the start, or a disk was full then. */
+bool stamps_are_unreported(const struct broker *broker);
+
 #endif

@@ -12,8 +12,9 @@ static void health_report_offline(struct health_report *report, const char *path
         text_of("repair or replace its disk, then restart the node (docs/operate/disks.md)");
     if (broker->directories.n_rejected > 0) {
         remedy = arena_printf(report->arena,
-                              "mount the disk at %s, then restart the node; if it is lost, start "
-                              "once with --accept-loss, which gives up what only that disk had",
+                              "mount the disk at %s, then restart the node; if it is lost, mount "
+                              "another one there and start once with --accept-loss, which gives up "
+                              "what only that disk had",
                               path);
     }
     health_fault(report,

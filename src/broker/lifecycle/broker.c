@@ -2,6 +2,7 @@
  * startup.c and shutdown.c have the steps between. */
 #include "broker/internal.h"
 
+#include <chronik/meta/adoption.h>
 #include <chronik/base/states.h>
 #include <chronik/io/offload.h>
 #include <chronik/io/pool.h>
@@ -60,6 +61,20 @@ int64_t broker_setting(const struct broker *broker, enum broker_setting which)
     return config_number(&layers, which);
 }
 
+static void watchdog_name_absent(const struct broker *broker, struct buf *to)
+{
+    const struct image *image = meta_image(broker->meta);
+    for (size_t i = 0; report_unknown_stores(broker) != 0 && i < image_broker_count(image); i++) {
+        const struct image_broker *b = image_broker_at(image, i);
+        if (adoption_misses(b)) {
+            buf_printf(to, "%s%d", to->len > 0 ? ", " : "", (int)b->id);
+        }
+    }
+    if (to->len > 0) {
+        buf_printf(to, ". Start the nodes; one that is lost, with empty disks and --accept-loss");
+    }
+}
+
 static void watchdog_expired(struct timer *timer)
 {
     struct broker *broker = container_of(timer, struct broker, watchdog);
@@ -72,6 +87,9 @@ static void watchdog_expired(struct timer *timer)
     struct buf missing = { 0 };
     if (broker->state == BROKER_REPORTING && broker->restore == NULL) {
         report_name_missing(broker, &missing);
+        if (missing.len == 0) {
+            watchdog_name_absent(broker, &missing);
+        }
     } else if (broker->membership.join_client != NULL) {
         join_client_explain(broker, &missing);
     } else if (broker->state == BROKER_JOINING) {

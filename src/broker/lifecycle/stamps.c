@@ -2,6 +2,7 @@
 #include "broker/internal.h"
 
 #include <chronik/io/file.h>
+#include <chronik/meta/features.h>
 #include <errno.h>
 
 enum { RENEWAL_INTERVAL_MS = 1000 };
@@ -121,6 +122,9 @@ static void stamp_written(void *arg, int error)
     } else {
         stamps_renew(writer->broker);
     }
+    if (stamps_are_unreported(writer->broker)) {
+        log_ends_report_soon(writer->broker);
+    }
     writer->pending = 0;
     stamps_continue_start(writer->broker);
 }
@@ -179,6 +183,21 @@ void stamps_stop(struct broker *broker)
         timer_cancel(&stamps->renewal);
         stamps_write(&stamps->renewal);
     }
+}
+
+bool stamps_are_unreported(const struct broker *broker)
+{
+    if (broker->state != BROKER_SERVING ||
+        image_level(meta_image(broker->meta)) < LEVEL_OF_HISTORY || stamps_index(broker) == 0) {
+        return false;
+    }
+    const struct image_broker *self = broker_self(broker);
+    for (unsigned i = 0; self != NULL && i < self->n_directories; i++) {
+        if (!self->directories[i].offline && self->directories[i].stamped == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 int64_t stamps_index(const struct broker *broker)

@@ -51,6 +51,9 @@ static void features_changed(void *arg)
     struct broker *broker = arg;
     first_user_start(broker);
     cluster_ca_notify(broker);
+    if (stamps_are_unreported(broker)) {
+        log_ends_report_soon(broker);
+    }
     int16_t level = image_level(meta_image(broker->meta));
     for (size_t i = 0; i < broker->stores.n; i++) {
         if (level >= LEVEL_OF_CONCURRENT_WRITES) {

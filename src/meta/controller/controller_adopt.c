@@ -24,6 +24,21 @@ typedef const struct meta_report_directory_request report_request;
 
 /* ---- waiting for reports ----------------------------------------------------------------------*/
 
+static bool has_unknown_directory(const struct image_broker *b)
+{
+    for (unsigned i = 0; i < b->n_directories; i++) {
+        if (!b->directories[i].known && !b->directories[i].offline) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool adoption_misses(const struct image_broker *broker)
+{
+    return broker->fenced && !has_unknown_directory(broker);
+}
+
 /* Returns true if the broker has no directory left to report. One report covers all its unknown
  * directories that are online. */
 static bool has_reported_all(const struct controller *c, const struct image_broker *b)
@@ -34,12 +49,7 @@ static bool has_reported_all(const struct controller *c, const struct image_brok
             return true;
         }
     }
-    for (unsigned i = 0; i < b->n_directories; i++) {
-        if (!b->directories[i].known && !b->directories[i].offline) {
-            return false;
-        }
-    }
-    return true;
+    return !has_unknown_directory(b);
 }
 
 /* Returns true if a directory has topics, or comes from a cluster whose topics other nodes may
@@ -99,6 +109,45 @@ static bool may_adopt(const struct controller *c)
         }
     }
     return n_reported > c->n_voters / 2;
+}
+
+/* Returns true if the reported logs, deleted ones aside, are exactly the broker's replicas. */
+static bool report_fits_image(const struct image *image, int32_t broker, report_request *request)
+{
+    size_t n_logs = 0, n_replicas = 0;
+    for (int32_t t = 0; t < request->n_topics; t++) {
+        const struct meta_report_directory_request_topic *topic = &request->topics[t];
+        for (int32_t k = 0; k < topic->n_logs && !image_has_deleted(image, &topic->id); k++) {
+            if (!image_places(image, &topic->id, topic->logs[k].partition, broker)) {
+                return false;
+            }
+            n_logs++;
+        }
+    }
+    for (size_t t = 0; t < image_topic_count(image); t++) {
+        const struct image_topic *topic = image_topic_at(image, t);
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            const struct image_partition *p = &topic->partitions[i];
+            n_replicas += image_has(p->replicas, p->n_replicas, broker);
+        }
+    }
+    return n_logs >= n_replicas;
+}
+
+/* A directory that this metadata has used, and that is reported again, has seen lost entries. If
+ * these have made or moved partitions, a broker that is down may have the rest of them, which would
+ * start empty without it. */
+static bool report_needs_absent_broker(const struct image *image, int32_t broker,
+                                       const struct image_directory *directory,
+                                       report_request *request)
+{
+    for (size_t i = 0; directory->stamped > 0 && i < image_broker_count(image); i++) {
+        const struct image_broker *other = image_broker_at(image, i);
+        if (other->id != broker && adoption_misses(other)) {
+            return !report_fits_image(image, broker, request);
+        }
+    }
+    return false;
 }
 
 /* ---- the reported replicas --------------------------------------------------------------------*/
@@ -635,7 +684,7 @@ enum decide_result decide_report_directory(struct controller *c, const void *in,
         decision_is_duplicate(c, d, d->n_items - 1);
         return DECIDE_DONE;
     }
-    if (!may_adopt(c)) {
+    if (!may_adopt(c) || report_needs_absent_broker(c->image, b->id, directory, request)) {
         return DECIDE_LATER;
     }
     adoption_decide(c, d, request, r);

@@ -172,6 +172,20 @@ static bool registration_conflicts(const struct controller *c, const struct deci
     return b != NULL && !b->fenced;
 }
 
+/* Returns true while a broker counts as serving that may have ended, as in a copy of the metadata.
+ * Its partitions would seem to have gone on. */
+static bool fencing_may_be_due(const struct controller *c)
+{
+    for (size_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+        if (!b->fenced &&
+            (controller_broker_is_gone(c, b) || controller_find_node(c, b->id)->silent)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static struct log_end *damaged_logs(const struct meta_register_broker_request *request,
                                     struct arena *arena)
 {
@@ -238,6 +252,9 @@ enum decide_result decide_register_broker(struct controller *c, const void *in, 
     if (r->error != KAFKA_NONE || (forms && !decide_form_cluster(c, request, d, r))) {
         return r->error != KAFKA_NONE ? DECIDE_DONE : DECIDE_LATER;
     }
+    if (command->is_ahead && fencing_may_be_due(c)) {
+        return DECIDE_LATER;
+    }
     if (several && d->level < LEVEL_OF_DIRECTORIES) {
         /* The cluster has just formed at a lower level. The broker sees that, and ends. */
         command = decision_command_of(d, COMMAND_REGISTER_BROKER, request);
@@ -264,7 +281,8 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
         controller_note_ends(c, b->id, request);
     }
     bool stays = b->fenced == request->fenced && b->stopping == request->stopping;
-    if (decision_is_duplicate(c, d, 0) || (stays && request->n_ends == 0)) {
+    if (decision_is_duplicate(c, d, 0) ||
+        (stays && request->n_ends == 0 && request->stamped == 0)) {
         return DECIDE_DONE;
     }
     const struct command_set_broker_state command = { .id = b->id,
@@ -274,7 +292,10 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
                                                       .stamped = request->stamped };
     struct elector e;
     controller_elector(c, d, &e);
-    if (stays) { /* the broker has only reported log ends that an election depends on */
+    if (stays) { /* the broker has only reported stamps, or log ends for an election */
+        if (request->stamped > 0) {
+            decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
+        }
         elector_unfence(&e, b->id);
         controller_add_changes(c, d, &e);
     } else if (request->fenced) {

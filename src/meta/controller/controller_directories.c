@@ -187,6 +187,27 @@ static enum directory_fate judge_listed(struct directory_registration *g, size_t
     return DIRECTORY_OLDER;
 }
 
+/* Older metadata cannot tell that a directory which was copied with it is older, too. */
+static void registration_name_as_old(struct directory_registration *g)
+{
+    struct arena *arena = g->d->arena;
+    for (size_t i = 0; i < g->n_open; i++) {
+        const struct image_directory *directory = image_directory(g->before, &g->open[i].id);
+        struct partition_names last = { 0 };
+        if (directory != NULL &&
+            history_of_directory(g->c->image, directory, g->open[i].mark) == HISTORY_SAME) {
+            count_replicas(g, directory, &last);
+        }
+        if (last.n > 0) {
+            registration_refuse(g, arena_printf(arena,
+                                                "%.*s is as old as the metadata: the flag gives up "
+                                                "later records of %.*s, and later partitions there",
+                                                TEXT_ARG(g->open[i].path),
+                                                TEXT_ARG(partition_names_text(&last, arena))));
+        }
+    }
+}
+
 /* Returns true if the metadata knows the open directory at `at`, and lacks entries that it has
  * seen. That needs the operator's consent, as does any foreign directory. One that the metadata
  * does not know, as after a recovery of the voters, may be newer: its logs are reported anyway. */
@@ -214,8 +235,9 @@ static bool judge_ahead(struct directory_registration *g, size_t at)
                             "directory %.*s has seen: is the disk with the newer metadata mounted? "
                             "Bring that back, or start once with --accept-loss, which gives up the "
                             "later changes of users, ACLs and settings, and keeps all logs as "
-                            "topics or strays",
+                            "topics or strays, under the retention that the copy has",
                             TEXT_ARG(open->path)));
+        registration_name_as_old(g);
     }
     return is_known;
 }
