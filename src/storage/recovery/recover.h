@@ -75,9 +75,9 @@ int recovery_rename(struct recovery *r, const char *topic, int32_t partition,
                     enum log_dir_state state);
 
 /* Clears the directory name for a log whose creation is replayed. An existing directory is removed,
- * since replay rewrites it. It becomes a stray if the journal is damaged and may lack its records.
- * That of another topic stays: its log may be in the store. */
-int recovery_clear_dir(struct recovery *r, const struct log *log);
+ * since replay rewrites it. With `keeps` it becomes a stray. That of another topic stays: its log
+ * may be in the store. */
+int recovery_clear_dir(struct recovery *r, const struct log *log, bool keeps);
 
 /* Finds out whether a partition's directory belongs to another topic. A missing directory or id
  * does not. */

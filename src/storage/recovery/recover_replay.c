@@ -38,6 +38,7 @@ struct replay_log {
     struct segment *writing;
     struct file *file; /* of `writing`; NULL: not open */
     uint64_t unsynced;
+    uint64_t journalled; /* bytes in the records after the last deletion */
     struct list open;
 };
 
@@ -100,6 +101,11 @@ static bool summarize_record(void *arg, const struct journal_record *record, uin
     struct recovery *r = arg;
     struct replay_log *rl = replay_log_of(r, record);
     log_summary_add(&rl->summary, record, number);
+    if (record->kind == JOURNAL_DELETE) {
+        rl->journalled = 0;
+    } else {
+        rl->journalled += record->kind == JOURNAL_DIRECT ? record->run.len : record->payload.len;
+    }
     if (record->kind == JOURNAL_CREATE) {
         free(rl->topic);
         rl->topic = text_dup(text_part((const char *)record->payload.data, record->payload.len));
@@ -112,6 +118,25 @@ static bool summarize_record(void *arg, const struct journal_record *record, uin
 }
 
 /* ---- before the second pass -------------------------------------------------------------------*/
+
+/* Returns true if the log's directory may hold records that replay does not write again: a damaged
+ * journal has lost them, or an operator has moved the directory here from a sibling. One that a
+ * crash has left behind a deletion looks the same. */
+static bool replay_keeps_dir(const struct recovery *r, const struct replay_log *rl)
+{
+    const struct log_dir_name name = { .topic = text_of(rl->topic), .partition = rl->partition };
+    char dir[LOG_DIR_NAME_SIZE];
+    if (r->damage != NULL) {
+        return true;
+    }
+    if (!r->store->config.has_siblings || !log_dir_format(&name, NULL, dir)) {
+        return false;
+    }
+    char *path = store_file_path(r->store, dir);
+    int64_t bytes = stray_measure(path);
+    free(path);
+    return bytes > (int64_t)rl->journalled;
+}
 
 /* Carries out a journalled deletion. The directory may be gone already, and another log may have
  * taken its name. */
@@ -130,8 +155,7 @@ static int delete_log(struct recovery *r, struct replay_log *rl)
     if (rl->topic == NULL || foreign || error != 0) {
         return error;
     }
-    /* A damaged journal may have lost the creation of a later log in this directory. */
-    bool keeps = rl->summary.keeps_dir || r->damage != NULL;
+    bool keeps = rl->summary.keeps_dir || replay_keeps_dir(r, rl);
     error = recovery_rename(r, rl->topic, rl->partition, keeps ? LOG_DIR_STRAY : LOG_DIR_DELETE);
     return error == 0 ? 0
                       : recovery_fail(r, error,
@@ -334,7 +358,7 @@ static void replay_create(struct recovery *r, struct replay_log *rl,
     }
     rl->log = log_new(r->store, &rl->topic_id, topic, rl->partition, &config);
     check(recovery_add_log(r, rl->log));
-    int error = recovery_clear_dir(r, rl->log);
+    int error = recovery_clear_dir(r, rl->log, replay_keeps_dir(r, rl));
     if (error != 0) {
         recovery_fail(r, error, "the directory of %s-%d cannot be renamed", rl->log->topic,
                       (int)rl->partition);

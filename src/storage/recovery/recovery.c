@@ -172,13 +172,12 @@ int recovery_rename(struct recovery *r, const char *topic, int32_t partition,
     return error == -ENOENT ? 0 : error;
 }
 
-int recovery_clear_dir(struct recovery *r, const struct log *log)
+int recovery_clear_dir(struct recovery *r, const struct log *log, bool keeps)
 {
     bool foreign;
     int error = recovery_is_foreign(r, log->topic, log->partition, &log->topic_id, &foreign);
     if (error != 0 || foreign) {
         return error;
     }
-    return recovery_rename(r, log->topic, log->partition,
-                           r->damage != NULL ? LOG_DIR_STRAY : LOG_DIR_DELETE);
+    return recovery_rename(r, log->topic, log->partition, keeps ? LOG_DIR_STRAY : LOG_DIR_DELETE);
 }

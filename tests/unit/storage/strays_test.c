@@ -127,6 +127,34 @@ static void a_log_that_is_put_back_outlasts_an_earlier_deletion(void **state)
     fixture_close(fx);
 }
 
+/* The journal ends with the log's deletion, or with the creation of an empty one. */
+static void strays_put_back_after_a_crash(struct fixture *fx)
+{
+    strays_fill(fx, fixture_create(fx, "other", 77, 0, &LOG_CONFIG_UNKNOWN), 100, 1);
+    fixture_crash(fx);
+    strays_rename(fx, "away", "t-0");
+    fx->config.has_siblings = true;
+    assert_int_equal(fixture_just_open(fx), 0);
+    expect_stray(fx, 0, 10, "not recorded");
+    fixture_close(fx);
+}
+
+static void a_replayed_deletion_keeps_a_log_that_was_moved_here(void **state)
+{
+    struct fixture *fx = strays_prepare(state);
+    strays_rename(fx, "t-0", "away");
+    fixture_open(fx);
+    assert_int_equal(log_delete(fx->log), 0);
+    strays_put_back_after_a_crash(fx);
+}
+
+static void a_replayed_creation_keeps_a_log_that_was_moved_here(void **state)
+{
+    struct fixture *fx = strays_take_away(state);
+    store_create(fx->store, &fx->topic, text_of("t"), 0, &LOG_CONFIG_UNKNOWN);
+    strays_put_back_after_a_crash(fx);
+}
+
 static void segments_that_return_to_a_damaged_log_are_kept(void **state)
 {
     struct fixture *fx = strays_prepare(state);
@@ -163,6 +191,8 @@ int main(void)
         BOTH_BACKENDS(replay_leaves_the_directory_of_a_namesake_alone),
         BOTH_BACKENDS(a_new_log_does_not_overwrite_segments_of_its_topic_id),
         BOTH_BACKENDS(a_log_that_is_put_back_outlasts_an_earlier_deletion),
+        BOTH_BACKENDS(a_replayed_deletion_keeps_a_log_that_was_moved_here),
+        BOTH_BACKENDS(a_replayed_creation_keeps_a_log_that_was_moved_here),
         BOTH_BACKENDS(segments_that_return_to_a_damaged_log_are_kept),
         BOTH_BACKENDS(adoption_keeps_what_it_truncates_without_a_recovery_point),
     };
