@@ -11,7 +11,7 @@
 /* The resource of type IMAGE_AGREED with the remembered values, under their names for brokers. */
 #define DEFAULTS_RESOURCE "defaults"
 
-enum { DEFAULTS_COUNT = 7 };
+enum { DEFAULTS_COUNT = 8 };
 
 /* Returns the remembered value of a broker config if it stands in for the file; otherwise NULL. */
 const char *defaults_stand_in(const struct config_layers *layers, const char *name);

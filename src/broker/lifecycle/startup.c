@@ -4,6 +4,7 @@
 #include "broker/internal.h"
 
 #include <chronik/io/file.h>
+#include <chronik/meta/defaults.h>
 #include <chronik/meta/features.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -478,7 +479,8 @@ static bool configs_are_of_all_topics(const struct broker *broker, enum image_re
                                       struct text name)
 {
     int64_t id;
-    bool is_ours = name.len == 0 || (text_to_i64(name, &id) && id == broker->node_id);
+    bool is_ours = name.len == 0 || text_is(name, DEFAULTS_RESOURCE) ||
+                   (text_to_i64(name, &id) && id == broker->node_id);
     return is_ours && (type == IMAGE_AGREED || type == IMAGE_BROKER);
 }
 

@@ -34,6 +34,7 @@ static const struct default_row {
     { "log.cleaner.delete.retention.ms", "delete.retention.ms", limit_keeps_more },
     { "log.cleaner.enable", NULL, switch_keeps_more },
     { "offsets.retention.minutes", NULL, limit_keeps_more },
+    { "chronik.remote.undelete.ms", NULL, limit_keeps_more },
 };
 
 /* The topic's setting knows all names and units that a file may use. */
