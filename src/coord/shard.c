@@ -206,9 +206,11 @@ static bool shard_prune(struct coord_log *log, int64_t offset, int64_t end)
     if (shard_check(shard) != KAFKA_NONE) {
         return false;
     }
-    const struct image_remote *range = remote_range(shard->watch.partition->remote);
-    return (range == NULL || range->end >= end) &&
-           partition_delete_records(shard->watch.partition, offset) == 0;
+    struct partition *p = shard->watch.partition;
+    const struct image_remote *range = remote_range(p->remote);
+    bool awaits_copy =
+        range != NULL && range->end < end && remote_storage_bucket(p->replicas) != NULL;
+    return !awaits_copy && partition_delete_records(p, offset) == 0;
 }
 
 static bool admits(struct coord_log *log, int64_t producer_id, int16_t epoch,
