@@ -2,6 +2,7 @@
 #include "broker/admin/health_report.h"
 #include "broker/internal.h"
 
+#include <chronik/meta/bucket_record.h>
 #include <chronik/replica/remote.h>
 #include <chronik/replica/remote_findings.h>
 
@@ -43,6 +44,38 @@ static void backup_note_stray(struct health_report *report, const struct stored_
 #undef BACKUP_DROP
 }
 
+/* A cluster without tiered topics may be getting its bucket node by node, or giving it up. */
+static void backup_check_nodes(struct health_report *report, bool is_enabled)
+{
+    const struct image *image = report->image;
+    bool wants_backup = is_enabled && bucket_record_of(image).stamp.index > 0;
+    bool is_tiered = false;
+    for (size_t i = 0; !is_tiered && i < image_topic_count(image); i++) {
+        const struct image_topic *topic = image_topic_at(image, i);
+        is_tiered = config_set_is_tiered(&topic->configs) && image_topic_is_copied(topic);
+    }
+    for (size_t i = 0; (is_tiered || wants_backup) && i < image_broker_count(image); i++) {
+        const struct image_broker *node = image_broker_at(image, i);
+        if (node->fenced || node->bucket == NULL || node->bucket[0] != '\0') {
+            continue;
+        }
+        struct text message =
+            arena_printf(report->arena, "node %d has no bucket, and copies nothing", (int)node->id);
+        struct text remedy = arena_printf(
+            report->arena, "put chronik.remote into the settings of node %d, then restart it",
+            (int)node->id);
+        if (is_tiered) {
+            health_fault(report, message, remedy);
+        } else {
+            health_note(report, message,
+                        arena_printf(report->arena,
+                                     "%s. Or do without a backup: chronikctl config alter "
+                                     "chronik.remote.backup.enable=false --yes",
+                                     remedy.data));
+        }
+    }
+}
+
 void backup_check_health(struct health_report *report)
 {
     struct broker *broker = report->broker;
@@ -60,6 +93,7 @@ void backup_check_health(struct health_report *report)
     } else if (w->stored_ns != 0) {
         health_pass(report, text_of("the bucket has a recent backup of the metadata"));
     }
+    backup_check_nodes(report, config_bool(&config, SETTING_CHRONIK_REMOTE_BACKUP_ENABLE));
     if (w->omits_secrets) {
         health_note(report,
                     text_of("the backup has no users and passwords: there is no secret to seal "
