@@ -241,6 +241,9 @@ struct config_layers controller_layers(const struct controller *c);
 /* A duty: records what this node has noted about the bucket. */
 void controller_record_bucket(struct controller *c, struct decision *d);
 
+/* Has a successor keep the strays of the cluster that it takes over. */
+void controller_inherit_strays(struct decision *d, const struct image *backup);
+
 /* Returns true, and decides it, if the item is an order (BUCKET_ORDER_CONFIG). */
 bool controller_take_bucket_order(const struct controller *c, struct decision *d,
                                   const struct meta_change_configs_request *request, int32_t item,

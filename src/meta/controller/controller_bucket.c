@@ -61,6 +61,15 @@ void controller_record_bucket(struct controller *c, struct decision *d)
     }
 }
 
+void controller_inherit_strays(struct decision *d, const struct image *backup)
+{
+    struct bucket_record record = bucket_record_of(backup);
+    if (record.keeps_strays) {
+        bucket_record_set_number(d, -1, "fork.epoch", record.fork_epoch);
+        bucket_record_set_number(d, -1, "keeps.strays", 1);
+    }
+}
+
 /* ---- orders -----------------------------------------------------------------------------------*/
 
 static int64_t accept_fork_epoch(const struct image *image)

@@ -243,6 +243,9 @@ enum decide_result decide_restore(struct controller *c, const void *in, struct d
     restore_configs(&r, IMAGE_BROKER);
     restore_configs(&r, IMAGE_GROUP);
     restore_configs(&r, IMAGE_CLIENT_METRICS);
+    if (r.request->takes) {
+        controller_inherit_strays(d, backup);
+    }
     restore_topics(&r);
     controller_take_over(c, d, backup);
     restore_tokens(&r);

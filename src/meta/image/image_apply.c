@@ -684,7 +684,7 @@ static struct apply_result apply_command(struct image *image, const struct comma
     const struct command_change_configs *configs = kind == COMMAND_CHANGE_CONFIGS ? body : NULL;
     bool is_of_bucket =
         configs != NULL && configs->type == IMAGE_AGREED && text_is(configs->name, BUCKET_RESOURCE);
-    if (REVISES[kind] && !is_of_bucket) { /* a restore does not use that record */
+    if (REVISES[kind] && !is_of_bucket) { /* a stamp is no reason for a backup */
         image->revision = image->index;
     }
     if (id->node < 0) {

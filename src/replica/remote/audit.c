@@ -136,6 +136,7 @@ static bool audit_is_garbage(struct sweep *sweep, struct text text)
     }
     if (verdict == AUDIT_STRAY) {
         audit->listed_strays.n++;
+        audit->listed_strays.epoch = name.epoch;
         audit->listed_strays.bytes += sweep->size;
     }
     if (verdict != AUDIT_UNNAMED) {
@@ -145,12 +146,22 @@ static bool audit_is_garbage(struct sweep *sweep, struct text text)
     return audit_mark(audit, text, sweep->size);
 }
 
-/* Returns the offset from which this cluster has written the range's segments. Those of a restored
- * topic's origins are not checked. */
-static int64_t audit_own_start(const struct remote_partition *rp)
+/* Returns the lowest epoch of the objects that a sweep lists. Other owners' are left out. */
+static int32_t audit_first_epoch(const struct remote_partition *rp)
+{
+    const struct image_topic *topic = remote_topic(rp);
+    for (int32_t i = topic->n_origins; i-- > 0;) {
+        if (!owner_may_hold(rp->storage, &topic->origins[i])) {
+            return topic->origins[i].below_epoch;
+        }
+    }
+    return 0;
+}
+
+/* Returns the offset at which the range's segments of that epoch or a later one begin. */
+static int64_t audit_epoch_start(const struct remote_partition *rp, int32_t epoch)
 {
     const struct manifest *manifest = rp->current.manifest;
-    int32_t epoch = image_first_epoch(remote_topic(rp));
     int64_t start = rp->range.start;
     for (size_t i = 0;
          manifest != NULL && i < manifest->n_segments && manifest->segments[i].name.epoch < epoch;
@@ -192,8 +203,9 @@ static void audit_swept(struct sweep *sweep, int error)
             n_leaves += manifest->leaves[i].name.epoch >= image_first_epoch(remote_topic(rp));
         }
         /* A restored backup becomes independent of its origins. */
-        leader->needs_rewrite |= rp->mode == REMOTE_BACKUP && !leader->is_rewriting &&
-                                 audit_own_start(rp) > rp->range.start;
+        leader->needs_rewrite |=
+            rp->mode == REMOTE_BACKUP && !leader->is_rewriting &&
+            audit_epoch_start(rp, image_first_epoch(remote_topic(rp))) > rp->range.start;
         leader->needs_leaves |= is_same && audit->n_seen_leaves < n_leaves;
         leader->needs_manifest |= manifest->start < rp->range.start || leader->needs_leaves ||
                                   (is_same && !audit->has_seen_manifest);
@@ -212,7 +224,7 @@ static void audit_sweep(struct remote_leader *leader)
     audit->listed_strays = (struct stray_objects){ 0 };
     audit->has_left_garbage = audit->has_seen_manifest = false;
     audit->n_seen_leaves = audit->n_garbage = audit->garbage_bytes = 0;
-    audit->seen_end = audit_own_start(rp);
+    audit->seen_end = audit_epoch_start(rp, audit_first_epoch(rp));
     audit->seen_again = INT64_MAX;
     rp->storage->n_audits++;
     sweep_start_topic(&audit->sweep, rp->storage, remote_topic(rp), rp->partition->index);

@@ -47,7 +47,8 @@ static bool object_reason_holds(const struct remote_storage *storage, const char
     case OBJECT_BUNDLE_RESTORED:
         return object_is_under(key, bundle_prefix(cluster)) &&
                strcmp(cluster, image_cluster_id(image)) != 0 &&
-               image_restore_stage(image) == IMAGE_RESTORED;
+               image_restore_stage(image) == IMAGE_RESTORED &&
+               !bucket_record_of(image).keeps_strays;
     case OBJECT_STAMP_SUPERSEDED:
         return object_is_under(key, backup_stamp_prefix(cluster)) &&
                stamp_is_superseded(storage, name);

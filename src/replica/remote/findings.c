@@ -251,16 +251,20 @@ static void findings_add_strays(struct remote_findings *to, const struct remote_
     const struct audit *audit = &rp->leader->audit;
     const struct partition *p = rp->partition;
     if (audit->strays.n > 0) {
+        const char *cluster =
+            image_origin_of(meta_image(p->replicas->meta), remote_topic(rp), audit->strays.epoch);
+        char *prefix = remote_prefix(cluster, &rp->id, p->index);
         struct remote_finding f = {
             .topic = p->topic->name,
             .message = arena_printf(arena,
                                     "the bucket keeps stray objects of %s-%" PRId32 ": %" PRIu64
                                     " with %" PRIu64 " bytes under %s",
                                     p->topic->name, p->index, audit->strays.n, audit->strays.bytes,
-                                    rp->prefix),
+                                    prefix),
             .remedy = text_of("delete all strays for good: chronikctl remote drop-strays --yes"),
         };
         findings_add(to, f);
+        free(prefix);
     }
 }
 

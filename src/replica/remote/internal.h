@@ -466,6 +466,7 @@ struct reconcile {
 
 struct stray_objects {
     uint64_t n, bytes;
+    int32_t epoch; /* of one of them */
 };
 
 struct audit {
@@ -502,8 +503,9 @@ struct mount {
     struct remote_name newest;
     struct bucket_request req;
     uint64_t due_ns;
-    unsigned n_idle; /* lists without a newer manifest */
-    char *owner;     /* the cluster that has taken the source over; NULL: none */
+    uint64_t empty_round; /* of the stamps, when the source was first found empty; 0: it is not */
+    unsigned n_idle;      /* lists without a newer manifest */
+    char *owner;          /* the cluster that has taken the source over; NULL: none */
 };
 
 struct remote_leader {

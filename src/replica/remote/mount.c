@@ -19,12 +19,21 @@ static const char *mount_source(const struct remote_partition *rp)
 
 /* ---- a source without new manifests -----------------------------------------------------------*/
 
+/* A start never goes back, so the source has to be empty before and after a comparison of the
+ * stamps: the store may be an older or an incomplete copy. */
 static void mount_listed_backups(struct bucket_request *req, const struct bucket_result *result)
 {
     struct remote_leader *leader = container_of(req, struct remote_leader, mount.req);
+    const struct remote_storage *storage = leader->rp->storage;
+    struct mount *mount = &leader->mount;
     int64_t end = leader->rp->range.end;
-    if (remote_count_result(leader->rp, REMOTE_LIST, result, 0) == 0 && result->n_objects > 0 &&
-        leader->commit.phase == COMMIT_IDLE) {
+    if (remote_count_result(leader->rp, REMOTE_LIST, result, 0) != 0 || result->n_objects == 0 ||
+        stamp_holds_bucket(storage)) {
+        mount->empty_round = 0;
+    } else if (mount->empty_round == 0) {
+        mount->empty_round = storage->stamp.round;
+    } else if (storage->stamp.concluded > mount->empty_round &&
+               leader->commit.phase == COMMIT_IDLE) {
         commit_propose(leader, (struct image_remote){ .start = end, .end = end, .last_epoch = -1 });
     }
 }
@@ -109,6 +118,9 @@ static void mount_listed(struct sweep *sweep, int error)
 {
     struct remote_leader *leader = container_of(sweep, struct remote_leader, mount.sweep);
     struct remote_name current = remote_manifest_name(&leader->rp->range);
+    if (leader->mount.newest.base > 0) {
+        leader->mount.empty_round = 0;
+    }
     if (error == 0 && remote_name_is_newer(&leader->mount.newest, &current)) {
         remote_get(leader->rp, &leader->mount.req, &leader->mount.newest, 0,
                    manifest_bytes_max(MANIFEST_SEGMENTS_MAX), mount_loaded);

@@ -95,7 +95,7 @@ static void purge_origins(struct remote_storage *storage, const struct image *im
             remote_now(storage) + min_u64(storage->config.delete_delay_ns, INT64_MAX);
     }
     if (remote_now(storage) < purge->origins_ns || purge->sweep.storage != NULL ||
-        !purge_is_ours(storage->replicas, image)) {
+        !purge_is_ours(storage->replicas, image) || bucket_record_of(image).keeps_strays) {
         return;
     }
     purge->origins_ns = UINT64_MAX;

@@ -126,7 +126,7 @@ void sweep_start_topic(struct sweep *sweep, struct remote_storage *storage,
     const char *own = image_cluster_id(meta_image(storage->replicas->meta));
     const struct uuid *id = image_remote_id(topic);
     sweep_add(sweep, storage, remote_prefix(own, id, partition));
-    for (int32_t i = 0; i < topic->n_origins; i++) {
+    for (int32_t i = topic->n_origins; i-- > 0;) { /* the oldest is listed first */
         if (owner_may_hold(storage, &topic->origins[i])) {
             sweep_add(sweep, storage, remote_prefix(topic->origins[i].cluster_id, id, partition));
         }
