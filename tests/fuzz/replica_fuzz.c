@@ -4,6 +4,7 @@
  *
  * Whatever comes: nothing crashes, every answer is well formed, and what counts as committed is
  * there. The logs are real ones, in memory; each input has its own topic. */
+#include <chronik/meta/bucket_record.h>
 #include <chronik/io/file.h>
 #include <chronik/meta/image.h>
 #include <chronik/meta/meta.h>
@@ -58,6 +59,17 @@ const struct image *meta_image(const struct meta *meta)
 void meta_note_bucket(struct meta *meta, const char *fault)
 {
     (void)meta, (void)fault;
+}
+
+void meta_note_bucket_view(struct meta *meta, const struct bucket_view *view)
+{
+    (void)meta, (void)view;
+}
+
+bool meta_is_controller(const struct meta *meta)
+{
+    (void)meta;
+    return false;
 }
 
 struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *request,

@@ -4,6 +4,7 @@
 #include "../../support/leap.h"
 #include "../meta/image_case.h"
 
+#include <chronik/meta/bucket_record.h>
 #include <chronik/storage/log.h>
 
 enum { HANGS_S = 120 }; /* a test that waits for what never comes is killed */
@@ -18,6 +19,17 @@ const struct image *meta_image(const struct meta *meta)
 void meta_note_bucket(struct meta *meta, const char *fault)
 {
     (void)meta, (void)fault;
+}
+
+void meta_note_bucket_view(struct meta *meta, const struct bucket_view *view)
+{
+    (void)meta, (void)view;
+}
+
+bool meta_is_controller(const struct meta *meta)
+{
+    (void)meta;
+    return false;
 }
 
 struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, const void *request,
