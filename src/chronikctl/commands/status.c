@@ -293,8 +293,9 @@ static void status_check_leaders(struct status *s)
     } else if (may_return) {
         buf_printf(&s->next, "start the nodes that are offline: they have the newest records");
     } else {
-        buf_printf(&s->next,
-                   "no replica is known to be complete: bring back its disk or its files");
+        buf_printf(
+            &s->next,
+            "no replica is known to be complete: bring back its disk or its whole log directory");
     }
     if (has_candidate) {
         buf_printf(&s->next,
