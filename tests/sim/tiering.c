@@ -48,7 +48,7 @@ bool plan_draw_tiering(struct life_plan *plan)
         .fetch_wait_ms = (unsigned)between(20, 500),
         .begins_late = chance(20),
     };
-    tiering->rival_ns = chance(0) ? between(300, 2000) * NS_PER_MS : 0;
+    tiering->rival_ns = chance(20) ? between(300, 2000) * NS_PER_MS : 0;
     plan->repairs = false; /* the bucket has another copy */
     draw_bucket_faults(&tiering->faults);
     if (!plan->compact) {
