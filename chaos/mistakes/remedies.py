@@ -141,6 +141,14 @@ def replace_disks(remedy: Remedy) -> bool:
     return bool(frozen)
 
 
+def use_other_directory(remedy: Remedy) -> bool:
+    """The right disk if there is one, or else an empty one. That excuses no record."""
+    if not mount_disks(remedy):
+        for machine, slot in remedy.named_slots():
+            machine.install(slot)
+    return True
+
+
 def free_space(remedy: Remedy) -> bool:
     fillers = [path for machine in remedy.machines() for path in machine.fillers()]
     for path in fillers:
@@ -168,8 +176,9 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"name one with --restore-cluster", name_cluster),
     (r"\bstart (node|the nodes|(the )?voters)|start again|a leader of the metadata", start_nodes),
     (r"restart (the )?node", restart_nodes),
-    (r"mounted\?|mount (the|its) disk|belongs to another node", mount_disks),
-    (r"(bring|put) (it|that|that one) back", bring_back),
+    (r"mounted\?|mount (the|its) disk", mount_disks),
+    (r"or another --data-dir", use_other_directory),
+    (r"(bring|put) (it|that|that one) back|bring back its disk", bring_back),
     (r"log.dirs and metadata.log.dir as they were", reset_directories),
     (r"replace (its|the) disk|the disk hangs", replace_disks),
     (r"free space|No space left", free_space),
