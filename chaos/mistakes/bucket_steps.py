@@ -101,7 +101,7 @@ def begin_restore(site: Site, nodes: int, *flags: str, has_settings: bool = True
                 if has_settings and name != "cluster.id"}
     new = Cluster(site, "restored", dataclasses.replace(old.layout, nodes=nodes),
                   {**settings, "chronik.remote": url})
-    copies = old.copies()
+    copies = old.copies(old.ledger.owed())
     new.ledger.partitions = {value: old.ledger.partitions[value] for value in old.ledger.owed()
                              if value not in copies or BUCKET in copies[value]}
     for machine in new.machines:

@@ -16,7 +16,8 @@ from .judge import Ledger
 VALUE = re.compile(rb"record<\d{6}>")
 GROUPS = ("group0", "group1")  # one in each partition of __consumer_offsets
 MOUNTED = "mirror"  # a topic that takes no writes
-EARLIEST, LATEST, NOT_COPIED = -2, -1, -6
+LATEST, EARLIEST, LOCAL, NOT_COPIED = -1, -2, -4, -6
+FETCHES_MAX = 8  # without records; each waits for 100 ms
 TIMEOUT_MS = 700
 
 _numbers = itertools.count()
@@ -83,12 +84,23 @@ class Clients(contextlib.ExitStack):
         ledger.partitions[value] = "%s-%d" % (topic, index)
 
     def read(self, topic: str, index: int, values: set[bytes]) -> None:
-        """Adds what a consumer gets from the start on; raises Unavailable short of the end."""
-        offset, end = self.offset(topic, index, EARLIEST), self.offset(topic, index, LATEST)
+        """Adds what a consumer gets, and raises Unavailable unless that is the whole log. Where
+        the bucket fails, the consumer seeks to what the disk has."""
+        start, end = self.offset(topic, index, EARLIEST), self.offset(topic, index, LATEST)
+        try:
+            self._read_range(topic, index, start, end, values)
+        except Unavailable:
+            self._read_range(topic, index, self.offset(topic, index, LOCAL), end, values)
+            raise
+
+    def _read_range(self, topic: str, index: int, offset: int, end: int,
+                    values: set[bytes]) -> None:
+        n_empty = 0
         while offset < end:
             error, data = self.call_leader(wire.try_fetch, topic, index, offset, 1 << 20)
             expect_success(error)
-            if not data:
+            n_empty = 0 if data else n_empty + 1
+            if n_empty == FETCHES_MAX:
                 raise Unavailable("no records at offset %d of %d" % (offset, end))
             while data:
                 base, length, _, _, crc, _, last = struct.unpack_from(">qiibIhi", data)

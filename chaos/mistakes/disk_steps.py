@@ -115,6 +115,7 @@ def freeze(site: Site, step: Step) -> None:
 
 
 def replace(site: Site, step: Step) -> None:
+    site.main.await_uploads()
     machines = writable(site, step)[:1]
     with site.destroying():
         for machine, slot in each_slot(machines, step):
@@ -128,8 +129,7 @@ def back_up(site: Site, step: Step) -> None:
 
 
 def older_copy(site: Site, step: Step) -> None:
-    if site.store:
-        site.main.await_uploads()
+    site.main.await_uploads()
     machines = writable(site, step)
     with site.destroying():
         for machine, slot in each_slot(machines, step):

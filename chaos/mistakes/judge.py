@@ -33,7 +33,7 @@ class Message:
     text: str
     check: str = ""  # of a row
     node: int | None = None  # of a refusal
-    details: str = ""  # the full list, where the text has only its beginning
+    details: str = ""  # the full list, where the text refers to one
 
     def has_word(self, word: str) -> bool:
         pattern = r"(?<![\w-])%s(?![\w-])" % re.escape(word)

@@ -14,12 +14,13 @@ from dataclasses import dataclass
 
 from .judge import Message, Observation, Violation, check_cure, check_health, check_records
 from .machine import Machine
-from .site import Cluster
+from .site import LOOKS_MIN, Cluster
 
 ADVICE = ("copies", "restorable", "level", "disk-growth", "clients", "reassigning", "balance",
           "spare-replicas")
 LOSSY = re.compile(r"--accept-loss|--unclean|--restore-partial|stray drop|topic trim|"
-                   r"partition repair|drop-strays|remote accept")
+                   r"partition repair|drop-strays|remote accept|delete.on.disable|"
+                   r"backup.enable=false")
 KEEPS_RECORDS = re.compile(r"keeps? (all|its) logs|remote accept")  # such a remedy excuses none
 READ_ONLY = re.compile(r"chronikctl (status|balance|\w+ (list|describe|quorum|check|audit|key))")
 RUNS_MAX = 2  # of one remedy
@@ -219,15 +220,16 @@ def follow(cluster: Cluster, gives_up: bool = False) -> None:
     has its turn when no other one has been left for a while; with `gives_up` it comes first."""
     patience = cluster.site.options.patience
     done: list[str] = []
-    acted_at, pause = time.monotonic(), 0.1
+    acted_at, n_looks = time.monotonic(), 0
     cluster.probed.clear()
     while True:
         idle = time.monotonic() - acted_at
         seen = cluster.observe()
+        n_looks += 1
         violation = (check_records(cluster.ledger, seen) or check_health(seen) or
                      check_cure(cluster.ledger, seen))
         is_down = not any(machine.alive() for machine in cluster.machines)
-        may_lose = violation and (gives_up or is_down or idle > patience / 6)
+        may_lose = violation and (gives_up or is_down or (idle > patience / 6 and n_looks > 2))
         remedies = [one for one in printed(cluster, seen) if may_lose or not one.is_lossy()]
         remedies.sort(key=lambda remedy: remedy.is_lossy() != gives_up)
         if len(done) < REMEDIES_MAX and run_first(remedies, seen, done):
@@ -235,11 +237,10 @@ def follow(cluster: Cluster, gives_up: bool = False) -> None:
                 return
             cluster.start()
             cluster.probed.clear()
-            acted_at, pause = time.monotonic(), 0.3
+            acted_at, n_looks = time.monotonic(), 0
         elif violation is None:
             cluster.ledger.note_cure(seen)
             return
-        elif idle > patience or is_down:
+        elif is_down or (idle > patience and n_looks >= LOOKS_MIN):
             raise violation
-        time.sleep(pause)
-        pause = min(pause * 2, 1.5)
+        time.sleep(min(0.3 * 2 ** n_looks, 2))

@@ -24,17 +24,28 @@ from .store import Objects, Store
 
 BUCKET = Place(("bucket", "chronik.remote"))
 TIERED = ("archive", "audit")
+LOOKS_MIN = 8  # before a rule counts as broken: on a busy machine one look may outlast the patience
 AGE_MS = 30 * 24 * 3600 * 1000
 
 
 def attempts(seconds: float) -> Iterator[None]:
-    """Yields for that long, at growing intervals."""
+    """Yields for that long and at least LOOKS_MIN times, at growing intervals."""
     end, pause = time.monotonic() + seconds, 0.03
-    yield
-    while time.monotonic() < end:
+    for n in itertools.count(1):
+        yield
+        if n >= LOOKS_MIN and time.monotonic() > end:
+            return
         time.sleep(pause)
         pause = min(pause * 1.6, 1.5)
-        yield
+
+
+def values_in(directory: str, pattern: str) -> set[bytes]:
+    values = set()
+    for path in glob.glob(os.path.join(directory, pattern)):
+        with contextlib.suppress(FileNotFoundError):
+            if "-delete/" not in path:
+                values.update(VALUE.findall(pathlib.Path(path).read_bytes()))
+    return values
 
 
 class Site(contextlib.ExitStack):
@@ -90,10 +101,10 @@ class Site(contextlib.ExitStack):
     @contextlib.contextmanager
     def destroying(self) -> Iterator[None]:
         """Surrounds the operator's own act, and none of a node."""
-        before = [(cluster, cluster.copies()) for cluster in self.clusters]
+        before = [(cluster, cluster.copies(cluster.ledger.owed())) for cluster in self.clusters]
         yield
         for cluster, copies in before:
-            cluster.ledger.note_step(copies, cluster.copies())
+            cluster.ledger.note_step(copies, cluster.copies(set(copies)))
 
 
 class Cluster:
@@ -210,7 +221,9 @@ class Cluster:
 
     def await_uploads(self) -> None:
         """Gives the bucket time to get the records, the manifests and a backup."""
-        for _ in attempts(self.site.options.patience / 4):
+        if not self.site.store:
+            return
+        for _ in attempts(self.site.options.patience / 2):
             with self.clients() as clients, contextlib.suppress(Unavailable):
                 if all(clients.offset(topic, 0, NOT_COPIED) == clients.offset(topic, 0, LATEST)
                        for topic in TIERED if (topic, 0) in clients.leaders):
@@ -219,28 +232,28 @@ class Cluster:
 
     # ---- observing -------------------------------------------------------------------------------
 
-    def copies(self) -> Copies:
+    def copies(self, wanted: set[bytes]) -> Copies:
         """Searches the bytes of segments and objects. A journal also has bytes of deleted records,
         so --dump-log reads that."""
         found: Copies = {}
 
-        def add(data: bytes, place: Place) -> None:
-            for value in VALUE.findall(data):
+        def add(values: set[bytes], place: Place) -> None:
+            for value in values & wanted:
                 found.setdefault(value, set()).add(place)
 
         for machine in self.machines:
             for slot, directory in machine.directories():
                 place = Place((machine.mount_point(slot),), machine.node_id)
-                if os.path.isdir(os.path.join(directory, "journal")):
-                    add(subprocess.run([machine.binary, "--dump-log", directory, "--records"],
-                                       capture_output=True, check=False).stdout, place)
-                for path in glob.glob(os.path.join(directory, "*", "*.log")):
-                    with contextlib.suppress(FileNotFoundError):
-                        if "-delete/" not in path:
-                            add(pathlib.Path(path).read_bytes(), place)
+                journalled = values_in(directory, "journal/*") & wanted
+                values = values_in(directory, "*/*.log")
+                if journalled - values:
+                    dump = subprocess.run([machine.binary, "--dump-log", directory, "--records"],
+                                          capture_output=True, check=False)
+                    values.update(VALUE.findall(dump.stdout))
+                add(values, place)
         if store := self.site.store:
             for data in [*store.objects.copy().values(), *store.other.copy().values()]:
-                add(data, BUCKET)
+                add(set(VALUE.findall(data)), BUCKET)
         return found
 
     def _refusals(self, serving: list[Machine]) -> Iterator[Message]:
@@ -252,7 +265,10 @@ class Cluster:
             if machine.alive():
                 lines = [machine.readiness(), *lines, *machine.logged("warn")[-2:]]
             machine.check_exit()
-            yield Message("\n".join(lines), node=machine.node_id)
+            text = "\n".join(lines)
+            listed = [line for line in machine.logged("warn")
+                      if "these partitions" in text and " partition=" in line]
+            yield Message(text, node=machine.node_id, details="\n".join(listed))
 
     def _status(self, seen: Observation) -> None:
         done = self.ctl("status", "--json", "--timeout", "2s")
@@ -282,7 +298,7 @@ class Cluster:
             seen.readable |= self.ledger.partitions.keys() - earlier  # the next look reads them
             self._status(seen)
         if unreadable := self.ledger.owed() - seen.readable:
-            seen.copies = self.copies()
+            seen.copies = self.copies(unreadable)
         lines = ["  %s: %s; unreadable: %s; failed: %s" % (
             self.name, "Healthy" if seen.is_healthy else "not healthy",
             self.ledger.describe(unreadable) if unreadable else "none", seen.failed_probes[:3])]

@@ -16,8 +16,7 @@ from .site import Site
 
 def start_empty(site: Site, _: Step | None = None) -> None:
     """All disks of all nodes are lost."""
-    if site.store:
-        site.main.await_uploads()
+    site.main.await_uploads()
     site.main.halt()
     with site.destroying():
         for machine in site.main.machines:
