@@ -14,7 +14,8 @@ from dataclasses import dataclass
 
 from .judge import Message, Observation, Violation, check_cure, check_health, check_records
 from .machine import Machine
-from .site import LOOKS_MIN, Cluster
+from .sequence import Layout
+from .site import BUCKET, LOOKS_MIN, Cluster
 
 ADVICE = ("copies", "restorable", "level", "disk-growth", "clients", "reassigning", "balance",
           "spare-replicas")
@@ -80,6 +81,21 @@ def start_with_flag(remedy: Remedy) -> bool:
 
 def name_cluster(remedy: Remedy) -> bool:
     return add_flags(remedy, "--restore-cluster", remedy.cluster.site.main.id)
+
+
+def read_backup(remedy: Remedy) -> bool:
+    """The new node owes the unreadable records that the bucket has, in place of the cluster."""
+    cluster = remedy.cluster
+    values = [value for value, places in cluster.observe().copies.items() if BUCKET in places]
+    if not values:
+        return False
+    reader = Cluster(cluster.site, "reader", Layout(), {})
+    reader.ledger.partitions = {value: cluster.ledger.partitions.pop(value) for value in values}
+    reader.machines[0].once = remedy.match[1].split()
+    reader.start()
+    follow(reader)
+    reader.scrap()
+    return True
 
 
 def start_nodes(remedy: Remedy) -> bool:
@@ -175,6 +191,7 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"%s(; %s)*" % (COMMAND, COMMAND), run_commands),
     (r"(?:once|them up) with (--[a-z-]+)", start_with_flag),
     (r"name one with --restore-cluster", name_cluster),
+    (r"start a new node with (--restore \S+ --restore-cluster [\w/-]+)", read_backup),
     (r"\bstart (node|the nodes|(the )?voters)|start again|a leader of the metadata", start_nodes),
     (r"restart (the )?node", restart_nodes),
     (r"mounted\?|mount (the|its) disk", mount_disks),
