@@ -153,8 +153,8 @@ static void health_tick(struct timer *timer)
     } else if (broker->state < BROKER_SERVING) {
         timer_set_in(timer, NS_PER_S);
     }
-    if (broker->state == BROKER_RECOVERING) {
-        health_watch_recovery(broker);
+    if (broker->state < BROKER_SERVING) {
+        health_watch_start(broker);
     }
 }
 

@@ -21,6 +21,7 @@ struct disk_probe {
     struct health *health; /* NULL: the broker has stopped, and `done` frees the probe */
     char *dir;
     bool running;
+    bool is_logged; /* as holding up the start */
     uint64_t began_ns;
     int error; /* the job's while it runs */
 };
@@ -111,7 +112,7 @@ static struct disk_probe *probe_find(struct health *health, struct text dir)
 }
 
 /* Returns the directory's probe, which may have been running already. */
-static const struct disk_probe *probe_start(struct broker *broker, struct text dir)
+static struct disk_probe *probe_start(struct broker *broker, struct text dir)
 {
     struct disk_probe *probe = probe_find(&broker->health, dir);
     if (probe == NULL) {
@@ -155,13 +156,31 @@ void health_probe_disks(struct broker *broker, struct request *request)
     probes_schedule_responses(health);
 }
 
+static void health_watch_vital_dir(struct broker *broker, struct text dir)
+{
+    struct disk_probe *probe = probe_start(broker, dir);
+    if (!probe->is_logged && loop_now_ns(broker->loop) - probe->began_ns >= DISK_HANG_NS) {
+        probe->is_logged = true;
+        diag_error(broker->diag, DIAG_STORE,
+                   "the start waits for a disk that hangs: repair or replace the disk data=%s",
+                   probe->dir);
+    }
+}
+
 /* The node cannot start without its first directory, or that of the metadata. */
-void health_watch_recovery(struct broker *broker)
+void health_watch_start(struct broker *broker)
 {
     uint64_t now_ns = loop_now_ns(broker->loop);
     if (now_ns < broker->started_ns + DISK_HANG_NS) {
         return;
     }
+    if (!text_is(health_metadata_dir(broker), broker->options->data_dirs[0])) {
+        health_watch_vital_dir(broker, health_metadata_dir(broker));
+    }
+    if (broker->state != BROKER_RECOVERING) {
+        return;
+    }
+    health_watch_vital_dir(broker, text_of(broker->options->data_dirs[0]));
     for (unsigned i = 1; i < broker->options->n_data_dirs; i++) {
         struct broker_directory *directory = &broker->directories.items[i];
         struct text dir = text_of(broker->options->data_dirs[i]);

@@ -47,8 +47,8 @@ void health_probe_disks(struct broker *broker, struct request *request);
 void health_release_probes(struct health *health);
 void health_check_disk_writes(struct health_report *report);
 
-/* Call every second of the recovery: the start goes on without further disks that hang. */
-void health_watch_recovery(struct broker *broker);
+/* Call every second of a start: it goes on without further disks that hang, and names others. */
+void health_watch_start(struct broker *broker);
 
 /* health_partitions.c */
 void health_check_leaders(struct health_report *report);
