@@ -101,6 +101,11 @@ int recover_files(struct recovery *r, struct log *log, int64_t gone_below, unsig
             i++;
         }
     }
+    if (log->has_dir && log->n_segments == 0 && log->damage == NULL) {
+        char *dir = log_dir_path(log);
+        log->has_dir = file_exists(dir); /* an operator may have moved it */
+        free(dir);
+    }
     if (r->error == 0 && log->damage != NULL && r->damage == NULL) {
         char *dir = log_dir_path(log);
         log->vanished = was_whole && !file_exists(dir);
