@@ -16,5 +16,14 @@ chronik_run(chaos/remote ${chaos_run} --work ${CMAKE_CURRENT_BINARY_DIR}/remote
 set_tests_properties(chaos/power PROPERTIES SKIP_RETURN_CODE 2) # no mounts here
 set_property(TEST chaos/steps chaos/rounds chaos/power chaos/life chaos/remote
              APPEND PROPERTY LABELS release)
+set(chaos_operator ${chaos_run} --ctl $<TARGET_FILE:chronikctl>
+    --operator --no-shrink --jobs 2 --patience 60)
+chronik_run(chaos/operator ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/operator
+            --seed 8 --seeds 4)
+chronik_run(chaos/operator_replays ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/replays
+            --replay "nodes=1 mount-late" --replay "disks=2 freeze restart"
+            --replay "disks=2 replace:disk=2" --replay "bucket=locked,aged=1 restore:variant=1")
+set_tests_properties(chaos/operator chaos/operator_replays PROPERTIES SKIP_RETURN_CODE 2
+                     LABELS release)
 chronik_run(chaos/queue ${CMAKE_CURRENT_SOURCE_DIR}/queue --binary $<TARGET_FILE:chronikd>
             --records 8000 --consumers 3 --seeds 1 --kill-s 1)

@@ -21,6 +21,7 @@ class Place:
 
     names: tuple[str, ...]  # by which a message may refer to it
     node: int | None = None  # None: all nodes use it
+    kinds: tuple[str, ...] = ()  # words that point to it, but not to all that it has
 
 
 Copies = dict[bytes, set[Place]]  # by the value of a record
@@ -62,6 +63,8 @@ class Observation:
             if message.check in UNRELATED_CHECKS:
                 continue
             if message.names_partition(partition) or any(map(message.names_place, places)):
+                return True
+            if any(message.has_word(kind) for place in places for kind in place.kinds):
                 return True
             if message.node is not None and (
                     not self.is_serving or any(place.node == message.node for place in places)):

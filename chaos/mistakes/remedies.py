@@ -248,6 +248,8 @@ def follow(cluster: Cluster, gives_up: bool = False) -> None:
         is_down = not any(machine.alive() for machine in cluster.machines)
         may_lose = violation and (gives_up or is_down or (idle > patience / 6 and n_looks > 2))
         remedies = [one for one in printed(cluster, seen) if may_lose or not one.is_lossy()]
+        if idle < patience * 2 / 3 or n_looks < LOOKS_MIN - 2:  # it deletes, and cures nothing
+            remedies = [one for one in remedies if "drop-strays" not in one.match[0]]
         remedies.sort(key=lambda remedy: remedy.is_lossy() != gives_up)
         if len(done) < REMEDIES_MAX and run_first(remedies, seen, done):
             if cluster.is_blank():

@@ -22,7 +22,7 @@ from .machine import Hardware, Machine
 from .sequence import Layout
 from .store import Objects, Store
 
-BUCKET = Place(("bucket", "chronik.remote", "--restore"))
+BUCKET = Place(("--restore-cluster",), kinds=("bucket", "chronik.remote"))
 TIERED = ("archive", "audit")
 LOOKS_MIN = 8  # before a rule counts as broken: on a busy machine one look may outlast the patience
 AGE_MS = 30 * 24 * 3600 * 1000
