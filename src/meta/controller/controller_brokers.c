@@ -259,6 +259,7 @@ enum decide_result decide_register_broker(struct controller *c, const void *in, 
         /* The cluster has just formed at a lower level. The broker sees that, and ends. */
         command = decision_command_of(d, COMMAND_REGISTER_BROKER, request);
     }
+    r->is_ahead = command->is_ahead;
     leave_partitions(c, request, d, fates, command->is_ahead);
     command->id = d->id.node;
     decision_add(d, COMMAND_REGISTER_BROKER, 0, command);
