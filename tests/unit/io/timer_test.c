@@ -50,9 +50,10 @@ static void timers_fire_in_the_order_of_their_times(void **state)
     (void)state;
     struct ringers all;
     init(&all, 3);
-    timer_set_in(&all.c.timer, 12 * NS_PER_MS);
-    timer_set_in(&all.a.timer, 4 * NS_PER_MS);
-    timer_set_in(&all.b.timer, 8 * NS_PER_MS);
+    uint64_t now_ns = loop_now_ns(all.loop);
+    timer_set_at(&all.c.timer, now_ns + 12 * NS_PER_MS);
+    timer_set_at(&all.a.timer, now_ns + 4 * NS_PER_MS);
+    timer_set_at(&all.b.timer, now_ns + 8 * NS_PER_MS);
     loop_run(all.loop);
     assert_string_equal(all.log, "abc");
     loop_free(all.loop);
@@ -96,8 +97,8 @@ static void setting_anew_moves_a_timer(void **state)
     init(&all, 2);
     timer_set_in(&all.a.timer, NS_PER_MS);
     timer_set_in(&all.b.timer, 1000 * NS_PER_S);
-    timer_set_in(&all.a.timer, 10 * NS_PER_MS);
     timer_set_in(&all.b.timer, 5 * NS_PER_MS);
+    timer_set_in(&all.a.timer, 10 * NS_PER_MS);
     loop_run(all.loop);
     assert_string_equal(all.log, "ba");
     loop_free(all.loop);
