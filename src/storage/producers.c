@@ -96,6 +96,13 @@ void producers_release(struct producers *producers)
     log_txns_free(producers->txns);
 }
 
+/* By its own clock: that of this node may have been days behind when it applied the batch. */
+static bool producer_is_recent(const struct producer *p, int64_t now_ms, int64_t expiration_ms)
+{
+    return p->last_timestamp >= 0 && p->last_timestamp > now_ms - expiration_ms &&
+           p->last_timestamp - expiration_ms < now_ms;
+}
+
 void producers_expire(struct producers *producers, int64_t now_ms, int64_t expiration_ms)
 {
     map_each (node, &producers->map) {
@@ -105,7 +112,7 @@ void producers_expire(struct producers *producers, int64_t now_ms, int64_t expir
             p->applied_ms = now_ms;
         } else if (!expires) {
             return;
-        } else if (p->txn_first_offset < 0) {
+        } else if (p->txn_first_offset < 0 && !producer_is_recent(p, now_ms, expiration_ms)) {
             producers_forget(producers, p);
         }
     }

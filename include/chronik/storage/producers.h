@@ -71,8 +71,8 @@ void producers_apply(struct producers *producers, const struct batch *b, int64_t
 void producers_clear(struct producers *producers);
 
 /* Drops producers without an open transaction whose last batch was applied at or before `now_ms -
- * expiration_ms`. Stops at the first producer that has not expired, so after the clock was set back
- * others may stay as long as that one. */
+ * expiration_ms`, unless its timestamp is within `expiration_ms` of now. Stops at the first one
+ * applied later, so after the clock was set back others may stay as long as that one. */
 void producers_expire(struct producers *producers, int64_t now_ms, int64_t expiration_ms);
 
 /* Charges the producers' memory to the account from now on; `name` must outlive them. */

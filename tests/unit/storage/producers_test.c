@@ -240,6 +240,20 @@ static void producers_expire_by_the_time_of_the_append(void **state)
     producers_release(&producers);
 }
 
+static void a_producer_outlasts_the_correction_of_a_slow_clock(void **state)
+{
+    (void)state;
+    struct producers producers;
+    const struct write w = { 1, 0, 0, 1, .timestamp = 5000 };
+    producers_init(&producers, 1);
+    apply(&producers, w, 0, 1000);
+    producers_expire(&producers, 5099, 100);
+    assert_true(decide(&producers, w).duplicate);
+    producers_expire(&producers, 5100, 100);
+    assert_int_equal(producers_count(&producers), 0);
+    producers_release(&producers);
+}
+
 /* ---- the files --------------------------------------------------------------------------------*/
 
 static bool knows(const struct producers *producers, int64_t id)
@@ -680,6 +694,7 @@ int main(void)
         cmocka_unit_test(control_batches_that_are_no_markers_change_nothing),
         cmocka_unit_test(coordinators_write_without_sequences),
         cmocka_unit_test(producers_expire_by_the_time_of_the_append),
+        cmocka_unit_test(a_producer_outlasts_the_correction_of_a_slow_clock),
         cmocka_unit_test(without_memory_the_longest_silent_are_forgotten),
         cmocka_unit_test(snapshots_have_kafkas_bytes),
         cmocka_unit_test(damaged_files_are_refused),
