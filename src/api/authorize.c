@@ -92,6 +92,23 @@ static void audit_put_rule(struct buf *to, const struct acl_rule *rule)
     diag_put_value(to, rule->host);
 }
 
+/* Returns the rate limit of the line with this hash. A new line takes the one that ends first, so
+ * it is suppressed only while all are in use. */
+static struct diag_limit *audit_limit_of(struct authorizer *a, uint64_t hash)
+{
+    size_t oldest = 0;
+    for (size_t i = 0; i < countof(a->denials); i++) {
+        if (a->denials[i].hash == hash) {
+            return &a->denials[i].limit;
+        }
+        if (a->denials[i].limit.next_ns < a->denials[oldest].limit.next_ns) {
+            oldest = i;
+        }
+    }
+    a->denials[oldest].hash = hash;
+    return &a->denials[oldest].limit;
+}
+
 /* Logs a denial. The same line is written at most once in ten seconds, and at most 256 different
  * ones. */
 static void audit_log(struct request *request, const struct acl_rule *rule, enum acl_type type,
@@ -115,7 +132,7 @@ static void audit_log(struct request *request, const struct acl_rule *rule, enum
     diag_put_value(&line, name);
     buf_printf(&line, " address=%.*s listener=%s request=%s", (int)host.len - 1, host.data + 1,
                request->listener, request->entry->wire->name);
-    struct diag_limit *limit = &a->limits[hash_bytes(0, line.data, line.len) % countof(a->limits)];
+    struct diag_limit *limit = audit_limit_of(a, hash_bytes(0, line.data, line.len));
     if (diag_allow(limit, loop_now_ns(api->loop), LOG_AGAIN_S * NS_PER_S, &suppressed)) {
         diag_info(api->diag, DIAG_AUDIT, "access denied: %.*s not_shown=%u", (int)line.len,
                   (const char *)line.data, suppressed);

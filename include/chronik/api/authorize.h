@@ -28,7 +28,10 @@ struct api_needs {
 struct authorizer {
     bool is_on;
     struct acl_policy policy;
-    struct diag_limit limits[256]; /* rate limits for logging denials, by hash of the line */
+    struct {
+        uint64_t hash; /* of the line */
+        struct diag_limit limit;
+    } denials[256]; /* rate limits for logging them */
 };
 
 /* Reads the settings, which are kept by reference. */
