@@ -102,6 +102,12 @@ class Ledger:
                            all(map(message.names_place, places))):
                 self.given_up.add(value)
 
+    def note_trim(self, partition: str, offset: int) -> None:
+        """Excuses the records that a command has named by their offsets, even if a node could still
+        serve them from its cache."""
+        values = [value for value, own in self.partitions.items() if own == partition]
+        self.given_up.update(sorted(values)[:offset])
+
     def note_cure(self, seen: Observation) -> None:
         """Records that have survived a flag are owed again."""
         self.given_up -= seen.readable

@@ -23,6 +23,7 @@ LOSSY = re.compile(r"--accept-loss|--unclean|--restore-partial|stray drop|topic 
                    r"partition repair|drop-strays|remote accept|delete.on.disable|"
                    r"backup.enable=false")
 KEEPS_RECORDS = re.compile(r"keeps? (all|its) logs|remote accept")  # such a remedy excuses none
+TRIM = re.compile(r"topic trim (\S+) --before (\d+)=(\d+)")
 READ_ONLY = re.compile(r"chronikctl (status|balance|\w+ (list|describe|quorum|check|audit|key))")
 RUNS_MAX = 2  # of one remedy
 REMEDIES_MAX = 60
@@ -192,7 +193,8 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"(?:once|them up) with (--[a-z-]+)", start_with_flag),
     (r"name one with --restore-cluster", name_cluster),
     (r"start a new node with (--restore \S+ --restore-cluster [\w/-]+)", read_backup),
-    (r"\bstart (node|the nodes|(the )?voters)|start again|a leader of the metadata", start_nodes),
+    (r"\bstart (node|the nodes|(the |more of its )?voters)|start again|a leader of the metadata",
+     start_nodes),
     (r"restart (the )?node", restart_nodes),
     (r"mounted\?|mount (the|its) disk", mount_disks),
     (r"or another --data-dir", use_other_directory),
@@ -223,7 +225,11 @@ def run_first(remedies: list[Remedy], seen: Observation, done: list[str]) -> boo
         name = "[%s] %s" % (message.check or message.node, remedy.match[0])
         if done.count(name) < RUNS_MAX and remedy.act(remedy):
             cluster.site.log("  remedy " + name)
+            if remedy.act in (mount_disks, bring_back):  # a flag applies to other disks now
+                done[:] = ["" if "--accept-loss" in earlier else earlier for earlier in done]
             done.append(name)
+            if trim := TRIM.search(remedy.match[0]):
+                cluster.ledger.note_trim("%s-%s" % (trim[1], trim[2]), int(trim[3]))
             if remedy.failure and done.count(name) == RUNS_MAX:
                 raise Violation("rule 2, a printed command fails", remedy.failure)
             if remedy.is_lossy() and not KEEPS_RECORDS.search(message.text):

@@ -36,11 +36,16 @@ def run_blank(site: Site) -> None:
                     for machine in main.machines for disk in machine.disks.values())
     has_backup = site.store and site.store.has_backup(main.id)
     ledger, main.ledger = main.ledger, Ledger()
+    layout = main.layout
+    if not all("log.retention.hours" in machine.settings for machine in main.machines):
+        main.layout = replace(layout, aged=0)  # this cluster never had another retention
     main.start()
     for _ in range(5 if has_backup else 1):
         if main.serving():
             main.use()
             time.sleep(2 if has_backup else 0)
+    if has_disks or has_backup:
+        main.layout = layout
     if has_disks:
         main.halt()
         main.ledger = ledger
