@@ -158,7 +158,14 @@ void health_probe_disks(struct broker *broker, struct request *request)
 
 static void health_watch_vital_dir(struct broker *broker, struct text dir)
 {
-    struct disk_probe *probe = probe_start(broker, dir);
+    struct disk_probe *probe = probe_find(&broker->health, dir);
+    if (broker->state != BROKER_RECOVERING && probe != NULL && !probe->running &&
+        !probe->is_logged && file_error_is_full(probe->error)) {
+        probe->is_logged = true;
+        diag_error(broker->diag, DIAG_STORE,
+                   "the start waits for a disk that is full: free space on it data=%s", probe->dir);
+    }
+    probe = probe_start(broker, dir);
     if (!probe->is_logged && loop_now_ns(broker->loop) - probe->began_ns >= DISK_HANG_NS) {
         probe->is_logged = true;
         diag_error(broker->diag, DIAG_STORE,

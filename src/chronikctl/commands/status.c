@@ -267,8 +267,10 @@ static void status_name(struct status *s, int64_t n_before, const struct topic *
 
 static void status_check_leaders(struct status *s)
 {
-    int64_t n = 0, all = 0;
-    bool may_return = false, has_candidate = false;
+    enum { CANDIDATES_MAX = 50 };
+    int64_t n = 0, n_candidates = 0, all = 0;
+    struct buf candidates = { 0 }; /* the partitions in which a replica could lead */
+    bool may_return = false;
     bool is_past = s->view.controller < 0; /* without a controller, leaders may be stale */
     buf_printf(&s->what, "partitions without a leader");
     for (size_t i = 0; i < s->view.topics.n; i++) {
@@ -278,7 +280,9 @@ static void status_check_leaders(struct status *s)
             all++;
             if (p->leader_id < 0) {
                 status_name(s, n++, topic, p);
-                has_candidate = has_candidate || p->n_offline_replicas < p->n_replica_nodes;
+                if (p->n_offline_replicas < p->n_replica_nodes && n_candidates++ < CANDIDATES_MAX) {
+                    buf_printf(&candidates, " %s-%d", topic->name, p->partition_index);
+                }
                 for (int32_t r = 0; r < p->n_replica_nodes; r++) {
                     may_return =
                         may_return || cluster_view_node(&s->view, p->replica_nodes[r])->is_offline;
@@ -297,10 +301,12 @@ static void status_check_leaders(struct status *s)
             &s->next,
             "no replica is known to be complete: bring back its disk or its whole log directory");
     }
-    if (has_candidate) {
+    if (n_candidates > 0) {
         buf_printf(&s->next,
-                   "; if these are lost for good: chronikctl partition elect --unclean --yes");
+                   "; if these are lost for good: chronikctl partition elect --unclean --yes%.*s",
+                   n_candidates < n ? (int)candidates.len : 0, (const char *)candidates.data);
     }
+    buf_release(&candidates);
     status_put(s, "offline", status_state_of(n > 0, is_past), n);
 }
 
