@@ -149,9 +149,15 @@ void store_close(struct store *store, int64_t broker_epoch, void (*closed)(void 
     }
 }
 
-void store_abandon(struct store *store, void (*closed)(void *arg, int error), void *arg)
+void store_set_offline(struct store *store)
 {
     store->closing.abandoned = true;
-    begin_stop(store, closed, arg);
     store_fail(store, -ESHUTDOWN, "go on");
+    journal_stop(store->journal);
+}
+
+void store_abandon(struct store *store, void (*closed)(void *arg, int error), void *arg)
+{
+    begin_stop(store, closed, arg);
+    store_set_offline(store);
 }

@@ -131,6 +131,10 @@ void store_close(struct store *store, int64_t broker_epoch, void (*closed)(void 
  * process that has to end at once. */
 void store_abandon(struct store *store, void (*closed)(void *arg, int error), void *arg);
 
+/* Takes the directory offline without an event: nothing more is written, by store_close()
+ * either. */
+void store_set_offline(struct store *store);
+
 /* Frees the memory. Only after `closed`, or after `opened` reported an error. */
 void store_free(struct store *store);
 

@@ -131,6 +131,7 @@ bool directories_registered(struct broker *broker)
             "mount the disk and start again. If the disk is lost, and another one is mounted "
             "there, start once with --accept-loss data=%s",
             known != NULL ? "an older copy of" : "not", store_path(store));
+        store_set_offline(store); /* its paths lead to the right disk once that is mounted */
     }
     broker->directories.n_rejected = stores->n - n;
     stores->n_missing += stores->n - n;
@@ -447,16 +448,14 @@ void directories_close(struct broker *broker)
         if (!directory->is_open) {
             continue;
         }
-        /* A clean shutdown records a broker epoch: the current one or, if the directory was not
-         * used in it, the previous one if that ended cleanly. */
+        /* A clean shutdown records a broker epoch: the current one or, before the registration, the
+         * previous one if that ended cleanly. */
         struct store *store = directory->store;
-        bool was_used =
-            epoch >= 0 && stores_by_id(&broker->stores, &store_identity(store)->directory_id);
         timer_cancel(&directory->timeout);
         directory->is_open = !store_is_offline(store); /* a failure is logged once */
         all->n_closing++;
-        store_close(store, was_used ? epoch : store_recovery(store)->broker_epoch, directory_closed,
-                    directory);
+        store_close(store, epoch >= 0 ? epoch : store_recovery(store)->broker_epoch,
+                    directory_closed, directory);
     }
     directories_closed_one(broker);
 }

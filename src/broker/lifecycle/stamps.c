@@ -43,6 +43,15 @@ static bool directory_has_served(const struct broker *broker, const struct store
            recovery->broker_epoch >= 0 || recovery->replayed_bytes > 0;
 }
 
+/* The metadata's disk may be mounted in the place of a log directory. */
+static bool directory_has_metadata(const struct store *store)
+{
+    char *path = mem_sprintf("%s/raft", store_path(store));
+    bool exists = file_exists(path);
+    free(path);
+    return exists;
+}
+
 bool stamps_miss_metadata(struct broker *broker)
 {
     bool has_gap = broker->stores.n_missing > 0; /* or a directory is new */
@@ -51,7 +60,8 @@ bool stamps_miss_metadata(struct broker *broker)
         return false;
     }
     for (size_t i = 0; i < broker->stores.n; i++) {
-        if (directory_has_served(broker, broker->stores.items[i])) {
+        if (directory_has_served(broker, broker->stores.items[i]) ||
+            directory_has_metadata(broker->stores.items[i])) {
             return true;
         }
         has_gap |= store_identity(broker->stores.items[i])->cluster_id[0] == '\0';

@@ -242,6 +242,27 @@ static bool judge_ahead(struct directory_registration *g, size_t at)
     return is_known;
 }
 
+/* The flag that a refusal offers also applies to the directories that would only stay offline. */
+static void registration_name_offline(struct directory_registration *g,
+                                      const enum directory_fate *fates)
+{
+    struct arena *arena = g->d->arena;
+    for (unsigned i = 0; i < g->before->n_directories; i++) {
+        const struct image_directory *directory = &g->before->directories[i];
+        struct partition_names last = { 0 };
+        if (fates[i] == DIRECTORY_OFFLINE && directory->path != NULL) {
+            count_replicas(g, directory, &last);
+        }
+        if (last.n > 0) {
+            registration_refuse(g, arena_printf(arena,
+                                                "%s is missing or older: the flag may give up "
+                                                "records of %.*s",
+                                                directory->path,
+                                                TEXT_ARG(partition_names_text(&last, arena))));
+        }
+    }
+}
+
 static void command_add_directory(struct command_register_broker *command,
                                   const struct meta_register_broker_request_further *directory)
 {
@@ -317,6 +338,9 @@ controller_register_directories(const struct controller *c,
     }
     for (size_t i = 0; i < g.n_open && !command->is_ahead; i++) {
         command->is_ahead = judge_ahead(&g, i);
+    }
+    if (r->error != KAFKA_NONE && before != NULL) {
+        registration_name_offline(&g, fates);
     }
     if (g.several) {
         command_list_directories(command, &g, fates);
