@@ -120,7 +120,8 @@ static void start_measuring(struct store *store)
 
 void room_appended(struct store *store)
 {
-    bool full = store->stats.append_bytes >= store->space.full_at;
+    /* A closing store may use the reserve. */
+    bool full = store->state == STORE_OPEN && store->stats.append_bytes >= store->space.full_at;
     store->space.full = store->space.full || full;
     if (full || loop_now_ns(store->loop) >= store->space.checked_ns + CHECK_NS) {
         start_measuring(store);
