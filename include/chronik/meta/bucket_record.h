@@ -8,6 +8,9 @@
 
 #include <chronik/meta/history.h>
 
+/* A cluster that accepts the bucket of another history skips this many leader epochs. */
+enum { FORK_EPOCHS_APART = 1 << 17 };
+
 struct meta;
 
 /* The record is the resource of the type IMAGE_AGREED with this name, so it needs no level. */

@@ -196,10 +196,14 @@ static void restore_has_ranges(void *arg, const struct remote_restore_report *re
 
 static void restore_find_ranges(struct restore *r)
 {
+    const struct options_restore *flags = &r->broker->options->restore;
+    bool names_backup =
+        flags->cluster_id != NULL && text_starts_with(text_of(flags->cluster_id), BACKUP_PREFIX);
     const struct remote_restore_options options = {
         .new_cluster_id = restore_own_id(r),
         .new_epoch = r->epoch,
-        .is_partial = r->broker->options->restore.is_partial,
+        .is_partial = flags->is_partial,
+        .skips_forks = names_backup && !flags->takes,
         .is_dry_run = r->n_written < r->n_owners,
     };
     remote_restore_free(r->ranges);

@@ -9,7 +9,6 @@
 
 /* The abandoned history has elected fewer leaders of a partition, and given out fewer producer
  * ids. A restore skips more of both. */
-enum { FORK_EPOCHS_APART = 1 << 17 };
 static const int64_t FORK_PRODUCER_IDS_APART = (int64_t)1 << 32;
 
 /* ---- the record -------------------------------------------------------------------------------*/

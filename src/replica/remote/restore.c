@@ -7,6 +7,7 @@
  * What can go wrong: a request fails although it was repeated, which ends the whole restore. */
 #include "restore.h"
 
+#include <chronik/meta/bucket_record.h>
 #include <chronik/meta/defaults.h>
 #include <errno.h>
 #include <stdarg.h>
@@ -192,6 +193,14 @@ struct restore_partition *restore_partition(const struct remote_restore *restore
                                                                       : NULL;
 }
 
+/* A fork counts its gap from older metadata, so less of it lies above the backup's epoch. */
+bool restore_skips_epoch(const struct remote_restore *restore, const struct restore_partition *p,
+                         int32_t epoch)
+{
+    int64_t gap = (int64_t)epoch - p->topic->partitions[p->index].leader_epoch;
+    return restore->skips_forks && gap > FORK_EPOCHS_APART / 2;
+}
+
 char *restore_key(const struct remote_restore *restore, const struct restore_partition *p,
                   const struct remote_name *name)
 {
@@ -338,6 +347,7 @@ struct remote_restore *remote_restore_start(struct loop *loop, struct bucket *bu
     restore->new_cluster_id = mem_strdup(new_cluster_id);
     restore->bundle_prefix = bundle_prefix(image_cluster_id(backup));
     restore->new_epoch = options->new_epoch;
+    restore->skips_forks = options->skips_forks;
     restore->is_partial = options->is_partial;
     restore->is_dry_run = options->is_dry_run;
     restore->done = done;

@@ -103,7 +103,7 @@ struct remote_restore {
     const struct image *backup;
     char *new_cluster_id, *bundle_prefix;
     int32_t new_epoch;
-    bool is_partial, is_dry_run;
+    bool is_partial, skips_forks, is_dry_run;
     remote_restore_done *done;
     void *arg;
 
@@ -152,6 +152,10 @@ void restore_warn(struct remote_restore *restore, const char *fmt, ...)
 /* Returns NULL if the backup has no such partition. */
 struct restore_partition *restore_partition(const struct remote_restore *restore,
                                             const struct uuid *topic_id, int32_t index);
+
+/* Returns true if the partition's objects of this leader epoch are to be ignored. */
+bool restore_skips_epoch(const struct remote_restore *restore, const struct restore_partition *p,
+                         int32_t epoch);
 
 /* Returns the key of one of the partition's objects. The caller frees it. */
 char *restore_key(const struct remote_restore *restore, const struct restore_partition *p,

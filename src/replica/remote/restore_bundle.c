@@ -88,7 +88,7 @@ static void restore_got_directory(struct restore_job *job, const struct bucket_r
         struct bundle_part part = bundle_directory_part(&directory, i);
         struct restore_partition *p = restore_owner(restore, &part);
         int32_t epoch = part.segment.name.epoch;
-        if (p == NULL || epoch < p->part_epoch) {
+        if (p == NULL || epoch < p->part_epoch || restore_skips_epoch(restore, p, epoch)) {
             continue;
         }
         if (epoch >= restore->new_epoch) {

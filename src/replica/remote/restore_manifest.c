@@ -160,7 +160,8 @@ static void restore_listed_manifests(struct restore_job *job, const struct bucke
     for (size_t i = 0; i < result->n_objects; i++) {
         const struct bucket_object *object = &result->objects[i];
         if (strchr(object->key + skip, '.') != NULL ||
-            !remote_name_parse(text_of(object->key + skip), &name) || name.base >= INT64_MAX / 4) {
+            !remote_name_parse(text_of(object->key + skip), &name) || name.base >= INT64_MAX / 4 ||
+            restore_skips_epoch(job->restore, job->partition, name.epoch)) {
             continue;
         }
         if (name.epoch >= job->restore->new_epoch) {
