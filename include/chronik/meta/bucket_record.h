@@ -8,7 +8,8 @@
 
 #include <chronik/meta/history.h>
 
-/* A cluster that accepts the bucket of another history skips this many leader epochs. */
+/* A cluster that accepts the bucket of another history skips this many leader epochs: more than
+ * that history has used, and fewer than a restore skips. */
 enum { FORK_EPOCHS_APART = 1 << 17 };
 
 struct meta;

@@ -7,8 +7,7 @@
 
 #include <inttypes.h>
 
-/* The abandoned history has elected fewer leaders of a partition, and given out fewer producer
- * ids. A restore skips more of both. */
+/* The abandoned history has given out fewer producer ids. A restore skips more. */
 static const int64_t FORK_PRODUCER_IDS_APART = (int64_t)1 << 32;
 
 /* ---- the record -------------------------------------------------------------------------------*/
