@@ -10,7 +10,7 @@ import re
 import shlex
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from .judge import Message, Observation, Violation, check_cure, check_health, check_records
 from .machine import Machine
@@ -232,8 +232,9 @@ def run_first(remedies: list[Remedy], seen: Observation, done: list[str]) -> boo
                 cluster.ledger.note_trim("%s-%s" % (trim[1], trim[2]), int(trim[3]))
             if remedy.failure and done.count(name) == RUNS_MAX:
                 raise Violation("rule 2, a printed command fails", remedy.failure)
-            if remedy.is_lossy() and not KEEPS_RECORDS.search(message.text):
-                cluster.ledger.note_flag(message, seen)
+            for reason in message.text.split(". Also, ") if remedy.is_lossy() else ():
+                if not KEEPS_RECORDS.search(reason):
+                    cluster.ledger.note_flag(replace(message, text=reason), seen)
             return True
     return False
 
