@@ -241,9 +241,14 @@ bool stamp_permits_drop(const struct remote_storage *storage); /* of local recor
 int stamp_permits_deletion(struct remote_storage *storage);
 bool stamp_is_superseded(const struct remote_storage *storage, struct text name);
 
-/* Returns true if the store has matched since the leader's manifest was written. Otherwise the step
- * is woken after a round. */
+/* Returns 0 if a read since that time has found this cluster to be the owner; -EPERM if it is not;
+ * -EAGAIN while the owner is being read. */
+int owner_check(struct remote_owner *owner, uint64_t since_ns);
+
+/* Returns true if the store has matched, and has been this cluster's, since the leader's manifest
+ * was written. Otherwise stamp_wake_commits() wakes the step. */
 bool stamp_confirms(struct remote_leader *leader);
+void stamp_wake_commits(struct remote_storage *storage);
 
 /* findings.c. Call when a hold of the bucket begins, changes or ends. */
 void findings_log_relation(const struct remote_storage *storage);

@@ -1,9 +1,10 @@
 /* Rule T10. A cluster that takes over another one's objects writes its id into CLUSTER/owner.
  *
- * A node reads its own cluster's owner before its first write, once a minute while it writes, and
- * before it deletes. If that names another cluster, the node stops writing, deleting, and dropping
- * local records. It reads the owner of an origin before each sweep that deletes there, and that one
- * has to name this cluster: a second restore may have taken the same origin. */
+ * A node reads its own cluster's owner before its first write, once a minute while it writes, after
+ * each manifest, since a successor may not have seen that one, and before it deletes. If that names
+ * another cluster, the node stops writing, deleting, and dropping local records. It reads the owner
+ * of an origin before each sweep that deletes there, and that one has to name this cluster: a
+ * second restore may have taken the same origin. */
 #include "internal.h"
 
 #include <stdio.h>
@@ -42,6 +43,7 @@ static void owner_arrived(struct bucket_request *req, const struct bucket_result
                    owner->id);
     }
     remote_review_access(storage);
+    stamp_wake_commits(storage);
     stamp_step(storage);
 }
 
@@ -95,7 +97,7 @@ bool owner_may_hold(struct remote_storage *storage, const struct image_origin *o
     return origin->is_owned && !owner_of_origin(storage, origin->cluster_id)->is_foreign;
 }
 
-static int owner_check(struct remote_owner *owner, uint64_t since_ns)
+int owner_check(struct remote_owner *owner, uint64_t since_ns)
 {
     if (owner->is_foreign) {
         return -EPERM;

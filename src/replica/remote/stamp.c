@@ -202,6 +202,13 @@ static void stamp_give_up(struct remote_storage *storage)
     meta_note_bucket_view(storage->replicas->meta, &stamp->view);
 }
 
+void stamp_wake_commits(struct remote_storage *storage)
+{
+    for (struct list *link; (link = list_pop_front(&storage->stamp.commits)) != NULL;) {
+        remote_wake(container_of(link, struct remote_leader, commit.link)->rp);
+    }
+}
+
 static void stamp_conclude(struct remote_storage *storage, enum history_case relation)
 {
     struct remote_stamp *stamp = &storage->stamp;
@@ -222,9 +229,7 @@ static void stamp_conclude(struct remote_storage *storage, enum history_case rel
         stamp_write(storage);
     }
     remote_review_access(storage);
-    for (struct list *link; (link = list_pop_front(&stamp->commits)) != NULL;) {
-        remote_wake(container_of(link, struct remote_leader, commit.link)->rp);
-    }
+    stamp_wake_commits(storage);
 }
 
 static void stamp_list(struct remote_storage *storage);
@@ -377,8 +382,9 @@ bool stamp_confirms(struct remote_leader *leader)
     struct remote_storage *storage = leader->rp->storage;
     struct remote_stamp *stamp = &storage->stamp;
     list_remove(&leader->commit.link);
-    if (stamp->concluded > leader->commit.round) {
-        return storage->is_matched;
+    int owner_error = owner_check(&storage->owner, leader->commit.written_ns);
+    if (stamp->concluded > leader->commit.round && owner_error != -EAGAIN) {
+        return storage->is_matched && owner_error == 0;
     }
     list_push_back(&stamp->commits, &leader->commit.link);
     if (stamp->round == leader->commit.round) {
