@@ -46,6 +46,7 @@ const char *meta_level_adds(int16_t level)
         [7] = "several log directories on a node; several journal writes in flight",
         [8] = "tiered storage: records in a bucket",
         [9] = "older copies of disks and buckets are recognized; deletions of topics are recorded",
+        [10] = "more than 200,000 partitions",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }
