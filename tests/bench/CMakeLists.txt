@@ -19,6 +19,8 @@ add_library(turn_clock MODULE turn_clock.c)
 
 chronik_test(bench/histogram_test USES bench_client)
 chronik_run(bench/smoke ${CMAKE_CURRENT_SOURCE_DIR}/smoke ${CMAKE_CURRENT_BINARY_DIR})
+chronik_run(bench/scale ${CMAKE_CURRENT_SOURCE_DIR}/scale reading --small
+            --build ${PROJECT_BINARY_DIR})
 chronik_run(bench/compaction
             ${CMAKE_CURRENT_SOURCE_DIR}/compaction.py --megabytes 70 --repeats 1 --ms 1000
             --binary $<TARGET_FILE:chronikd> --load $<TARGET_FILE:crash_load>

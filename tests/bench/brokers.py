@@ -51,6 +51,22 @@ def parse(line):
     return fields
 
 
+def cpu_s(pid):
+    """The CPU time of all threads of a process so far, by its clock (clock_getcpuclockid(3))."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def loop_cpu_s(pid):
+    """The CPU time of its main thread so far."""
+    with open(f"/proc/{pid}/schedstat", encoding="ascii") as f:
+        return int(f.read().split()[0]) / 1e9
+
+
+def memory_mb(pid, kind="RssAnon"):
+    with open(f"/proc/{pid}/status", encoding="ascii") as f:
+        return next(int(line.split()[1]) for line in f if line.startswith(kind)) / 1024
+
+
 def bound_memory():
     """A mistake in a load must end the generator, not everything else on the machine."""
     resource.setrlimit(resource.RLIMIT_AS, (4 << 30, resource.RLIM_INFINITY))
@@ -77,6 +93,24 @@ class Tools:
             self.raw.write(f"{' '.join(command)}\n  {done.stdout}")
             self.raw.flush()
         return parse(done.stdout)
+
+
+class TurnClock:
+    """The file in which turn_clock.c keeps the longest turn of one process."""
+
+    def __init__(self, tools, file):
+        self.file = file
+        self.prefix = ["env", f"LD_PRELOAD={tools.folder / 'libturn_clock.so'}",
+                       f"TURN_CLOCK={file}"]  # of the command
+        file.write_bytes(bytes(8))
+
+    def take_ms(self):
+        """The CPU time of the longest turn since the last call."""
+        with open(self.file, "r+b") as clock:
+            longest_ns = int.from_bytes(clock.read(8), sys.byteorder)
+            clock.seek(0)
+            clock.write(bytes(8))
+        return longest_ns / 1e6
 
 
 class Broker:
@@ -176,9 +210,7 @@ class Broker:
             return next(int(line.split()[1]) for line in f if line.startswith("write_bytes"))
 
     def memory_mb(self):
-        with open(f"/proc/{self.pid}/status", encoding="ascii") as f:
-            kib = [int(line.split()[1]) for line in f if line.startswith("VmRSS")]
-        return kib[0] / 1024
+        return memory_mb(self.pid, "VmRSS")
 
     def cpu_percent(self, seconds):
         """Of one core, while there are no requests."""
@@ -193,6 +225,7 @@ class Chronikd(Broker):
     def __init__(self, tools, folder, program):
         self.program = program
         self.log_dirs = []  # default: one, in its folder
+        self.clock = None
         super().__init__(tools, folder)
 
     def command(self):
@@ -205,9 +238,8 @@ class Chronikd(Broker):
                           f"chronik.admin.listener=\n{self.settings}", encoding="ascii")
         if not self.with_turn_clock:
             return [str(self.program), str(config)]
-        (self.folder / "turn").write_bytes(bytes(8))
-        return ["env", f"LD_PRELOAD={self.tools.folder / 'libturn_clock.so'}",
-                f"TURN_CLOCK={self.folder / 'turn'}", str(self.program), str(config)]
+        self.clock = TurnClock(self.tools, self.folder / "turn")
+        return [*self.clock.prefix, str(self.program), str(config)]
 
     def durable_write_us(self):
         done = subprocess.run([self.program, "--check-disk", self.folder], check=True, text=True,
@@ -221,11 +253,7 @@ class Chronikd(Broker):
         return [int(f[11]) + int(f[12]) for f in fields]
 
     def longest_turn_ms(self):
-        with open(self.folder / "turn", "r+b") as clock:
-            longest_ns = int.from_bytes(clock.read(8), sys.byteorder)
-            clock.seek(0)
-            clock.write(bytes(8))
-        return longest_ns / 1e6
+        return self.clock.take_ms()
 
 
 class OldChronikd(Chronikd):
