@@ -1,6 +1,7 @@
 chronik_schemas(coord/record records FILES schema/record.rec)
 chronik_schemas(coord/consumer_record consumer_records FILES schema/consumer.rec)
 chronik_schemas(coord/share_record share_records FILES schema/share.rec)
+chronik_schemas(coord/dead_letter dead_letters FILES schema/dead_letter.api)
 chronik_schemas(coord/streams_record streams_records FILES schema/streams.rec)
 chronik_schemas(coord/share_state_record share_state_records FILES schema/share_state.rec)
 chronik_schemas(coord/transaction transactions FILES schema/transaction.rec)
@@ -62,6 +63,13 @@ chronik_layer(coord
     groups/streams/tasks.c
     groups/streams/topology.c
     groups/txn_offsets.c
+    share_partition/dead_letters.c
+    share_partition/in_flight.c
+    share_partition/read_ahead.c
+    share_partition/share_metrics.c
+    share_partition/share_partition.c
+    share_partition/share_request.c
+    share_partition/share_session.c
     share_state/batches.c
     share_state/persister.c
     share_state/share_coordinator.c
@@ -73,12 +81,12 @@ chronik_layer(coord
     ${records}
     ${consumer_records}
     ${share_records}
+    ${dead_letters}
     ${streams_records}
     ${share_state_records}
     ${transactions}
     ${questions}
   USES chronik_replica)
-include(share/sources.cmake OPTIONAL)
 # Its test has a controller of its own, so it links nothing else of the layer.
 set_source_files_properties(producer_ids.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The test of share groups replaces it.

@@ -2,46 +2,46 @@
 
 MUTANTS = {
     "an-acceptance-is-confirmed-before-its-commit (queues)": (
-        "src/coord/share/share_request.c",
+        "src/coord/share_partition/share_request.c",
         "        if (sp->records.n_records[DELIVERY_ACQUIRED] < n_held) {",
         "        share_partition_changed(sp);\n        if (n_held < 0) {",
     ),
     "the-start-moves-past-an-open-record (queues)": (
-        "src/coord/share/in_flight.c",
+        "src/coord/share_partition/in_flight.c",
         "        if (!run_is_finished(&f->runs.items[i])) {",
         "        if (f->runs.items[i].state == DELIVERY_AVAILABLE) {",
     ),
     "any-member-acknowledges-a-record (queues)": (
-        "src/coord/share/in_flight.c",
+        "src/coord/share_partition/in_flight.c",
         "runs->items[i].owner != s->owner",
         "runs->items[i].owner == 0",
     ),
     "a-refused-dead-letter-counts (queues)": (
-        "src/coord/share/dead_letters.c",
+        "src/coord/share_partition/dead_letters.c",
         "    if (response != NULL && response->error == KAFKA_NONE) {",
         "    if (response == NULL || response->error != KAFKA_MESSAGE_TOO_LARGE) {",
     ),
     "a-lock-is-written-down (queues)": (
-        "src/coord/share/in_flight.c",
+        "src/coord/share_partition/in_flight.c",
         ".state = DELIVERY_ACQUIRED });",
         ".state = DELIVERY_ACQUIRED, .write = RUN_DIRTY });",
         "coord-in_flight_test",
     ),
     "a-fenced-write-counts-as-committed (queues)": (
-        "src/coord/share/share_partition.c",
+        "src/coord/share_partition/share_partition.c",
         "    if (error != KAFKA_NONE && error != KAFKA_COORDINATOR_NOT_AVAILABLE) {",
         "    error = error == KAFKA_FENCED_LEADER_EPOCH ? KAFKA_NONE : error;\n"
         "    if (error != KAFKA_NONE && error != KAFKA_COORDINATOR_NOT_AVAILABLE) {",
         "coord-share_partition_test",
     ),
     "a-lock-outlives-its-session (queues)": (
-        "src/coord/share/share_session.c",
+        "src/coord/share_partition/share_session.c",
         "in_flight_unlock(&sp->records, session->owner,",
         "in_flight_unlock(&sp->records, 0,",
         "api-share_fetch_test",
     ),
     "a-stale-connection-ends-the-new-session (queues)": (
-        "src/coord/share/share_session.c",
+        "src/coord/share_partition/share_session.c",
         "        list_remove(&session->link);\n"
         "        list_push_back(request->sessions, &session->link);",
         "        if (list_empty(&session->link)) {\n"

@@ -1,5 +1,5 @@
 /* Share consumers with a real daemon: sessions, locks, limits, restarts and dead letters.
- * tests/unit/coord/share/in_flight_test.c has the rules for single records. */
+ * tests/unit/coord/in_flight_test.c has the rules for single records. */
 #include "steps.h"
 
 #include <chronik/wire/records.h>

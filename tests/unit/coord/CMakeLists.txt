@@ -22,4 +22,6 @@ chronik_test(coord/share_state_test USES group_fixture)
 # The test's persister takes the place of the real one.
 chronik_test(coord/share_group_test USES group_fixture)
 target_link_options(coord-share_group_test PRIVATE LINKER:--allow-multiple-definition)
-include(share/tests.cmake OPTIONAL)
+chronik_test(coord/share_partition_test USES replica_fixture chronik_coord)
+target_link_options(coord-share_partition_test PRIVATE LINKER:--allow-multiple-definition)
+chronik_test(coord/in_flight_test USES chronik_coord)

@@ -14,8 +14,8 @@
  * Every change but an acquisition or a renewal has to be written to the share coordinator. Until
  * that write is committed the run cannot change again, and a finished run is kept. Nothing is ever
  * rolled back: a failed write is repeated, or the whole state is dropped. */
-#ifndef CHRONIK_SRC_COORD_SHARE_IN_FLIGHT_H
-#define CHRONIK_SRC_COORD_SHARE_IN_FLIGHT_H
+#ifndef CHRONIK_SRC_COORD_SHARE_PARTITION_IN_FLIGHT_H
+#define CHRONIK_SRC_COORD_SHARE_PARTITION_IN_FLIGHT_H
 
 #include <chronik/coord/share_fetch.h>
 

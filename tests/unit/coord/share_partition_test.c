@@ -1,8 +1,8 @@
 /* Share partitions over a real log, with a persister that the test controls. The member "a" reads
  * partition 0 of the topic "t", which node 1 leads. */
-#include "../../replica/replica_fixture.h"
+#include "../replica/replica_fixture.h"
 
-#include "coord/share/manager.h"
+#include "coord/share_partition/manager.h"
 
 #include <chronik/base/metric.h>
 

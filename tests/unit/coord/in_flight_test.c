@@ -1,8 +1,8 @@
 /* The in-flight records of a share partition: single rules, and random histories against a model
  * that keeps each record by itself, with a coordinator that merges what is written. */
-#include "../../../support/test.h"
+#include "../../support/test.h"
 
-#include "coord/share/in_flight.h"
+#include "coord/share_partition/in_flight.h"
 
 #include <chronik/base/random.h>
 

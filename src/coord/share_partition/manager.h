@@ -6,8 +6,8 @@
  *
  * Neither side calls into the other's work: a share partition wakes an entry or completes a commit,
  * which queues the request's task; a request changes records, and queues the partition's task. */
-#ifndef CHRONIK_SRC_COORD_SHARE_MANAGER_H
-#define CHRONIK_SRC_COORD_SHARE_MANAGER_H
+#ifndef CHRONIK_SRC_COORD_SHARE_PARTITION_MANAGER_H
+#define CHRONIK_SRC_COORD_SHARE_PARTITION_MANAGER_H
 
 #include "in_flight.h"
 

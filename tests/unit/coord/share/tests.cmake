@@ -1,2 +1,0 @@
-# The tests of share partitions.
-add_subdirectory(share)
