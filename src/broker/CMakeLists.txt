@@ -42,7 +42,6 @@ chronik_layer(broker
     admin/state_dump.c
     backup/bucket_health.c
     backup/prune.c
-    backup/restore.c
     backup/source.c
     backup/writer.c
     lifecycle/broker.c
@@ -58,4 +57,9 @@ chronik_layer(broker
     membership/links.c
     membership/rejoin.c
     membership/voters.c
+    restore/ranges.c
+    restore/ranges_bundle.c
+    restore/ranges_manifest.c
+    restore/ranges_upload.c
+    restore/restore.c
   USES chronik_server chronik_options)

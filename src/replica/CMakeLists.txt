@@ -25,33 +25,29 @@ chronik_layer(replica
     follow/fetcher_truncate.c
     follow/refetch.c
     follow/throttle.c
-    remote/audit.c
-    remote/bundle.c
-    remote/bundle_format.c
-    remote/bundle_purge.c
-    remote/cache.c
-    remote/commit.c
-    remote/discard.c
-    remote/find.c
     remote/findings.c
-    remote/manifest_load.c
     remote/metrics.c
-    remote/mount.c
-    remote/owner.c
     remote/partition.c
-    remote/purge.c
-    remote/read.c
-    remote/recall.c
-    remote/reconcile.c
-    remote/restart.c
-    remote/restore.c
-    remote/restore_bundle.c
-    remote/restore_manifest.c
-    remote/restore_upload.c
-    remote/stamp.c
+    remote/range.c
     remote/storage.c
-    remote/sweep.c
-    remote/upload.c
+    remote/access/owner.c
+    remote/access/stamp.c
+    remote/gc/bundle_purge.c
+    remote/gc/discard.c
+    remote/gc/purge.c
+    remote/gc/sweep.c
+    remote/leader/audit.c
+    remote/leader/bundle.c
+    remote/leader/commit.c
+    remote/leader/mount.c
+    remote/leader/reconcile.c
+    remote/leader/upload.c
+    remote/local/recall.c
+    remote/local/restart.c
+    remote/read/cache.c
+    remote/read/find.c
+    remote/read/manifest_load.c
+    remote/read/read.c
     report/catch_up.c
     report/full_disk.c
     report/replica_status.c

@@ -59,6 +59,7 @@ chronik_layer(storage
     recovery/recover_unknown.c
     recovery/recover_space.c
     recovery/recovery.c
+    remote/bundle_format.c
     remote/log_remote.c
     remote/manifest.c
     remote/prepend.c

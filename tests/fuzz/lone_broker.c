@@ -1,7 +1,7 @@
 /* Birth and judgement of a broker that a fuzzer works on. */
 #include "lone_broker.h"
 
-#include "../sim/fiber.h"
+#include "../sim/world/fiber.h"
 
 #include <stdio.h>
 

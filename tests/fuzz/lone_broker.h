@@ -10,10 +10,10 @@
 #ifndef CHRONIK_TESTS_FUZZ_LONE_BROKER_H
 #define CHRONIK_TESTS_FUZZ_LONE_BROKER_H
 
-#include "../sim/client.h"
-#include "../sim/memory.h"
-#include "../sim/network.h"
-#include "../sim/node.h"
+#include "../sim/workload/client.h"
+#include "../sim/world/memory.h"
+#include "../sim/world/network.h"
+#include "../sim/world/node.h"
 
 struct lone_broker {
     struct world world;

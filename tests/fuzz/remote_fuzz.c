@@ -3,9 +3,8 @@
  *
  * Nothing crashes; what is accepted is encoded to the same bytes; and each offset of an index is in
  * the row that the search finds. */
-#include "replica/remote/bundle_format.c" /* needs nothing else of its layer */
-
 #include <chronik/base/crc32c.h>
+#include <chronik/storage/bundle_format.h>
 #include <chronik/storage/producers.h>
 #include <chronik/storage/remote_format.h>
 

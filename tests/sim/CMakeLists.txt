@@ -1,22 +1,78 @@
 # The simulator: whole clusters in one process. It has its own implementation of
 # include/chronik/io/*.h, which comes before the product's at link time, and malloc() of its own.
 add_library(sim_world OBJECT
-  bucket.c client.c drive.c drive_copy.c drive_crash.c explain.c fiber.c history.c io_certificate.c
-  io_disk.c io_file.c io_job.c io_loop.c io_net.c io_process.c io_tls.c machine.c memory.c
-  network.c node.c watch.c watch_end.c watch_groups.c watch_raft.c watch_remote.c watch_rules.c
-  watch_states.c watch_losses.c stored.c world.c)
+  checkers/history.c
+  checkers/watch.c
+  checkers/watch_end.c
+  checkers/watch_groups.c
+  checkers/watch_losses.c
+  checkers/watch_raft.c
+  checkers/watch_remote.c
+  checkers/watch_rules.c
+  checkers/watch_states.c
+  io/io_certificate.c
+  io/io_disk.c
+  io/io_file.c
+  io/io_job.c
+  io/io_loop.c
+  io/io_net.c
+  io/io_process.c
+  io/io_tls.c
+  workload/client.c
+  world/bucket.c
+  world/drive.c
+  world/drive_copy.c
+  world/drive_crash.c
+  world/explain.c
+  world/fiber.c
+  world/machine.c
+  world/memory.c
+  world/network.c
+  world/node.c
+  world/stored.c
+  world/world.c)
 target_link_libraries(sim_world PUBLIC chronik_broker chaos_judge)
 foreach(function malloc calloc realloc free posix_memalign aligned_alloc)
   target_link_options(sim_world INTERFACE -Wl,--wrap=${function})
 endforeach()
 
 add_executable(sim
-  offset_client.c consumer.c deleter.c drainer.c drive_faults.c groups.c
-  groups_classic.c groups_consumer.c
-  groups_offsets.c groups_streams.c leaders.c legacy.c life.c main.c mover.c nemesis.c
-  nemesis_disks.c nemesis_loss.c nemesis_rot.c nemesis_voters.c operator.c topic_churn.c producer.c
-  queue.c rules.c swarm.c swarm_rare.c tiering.c topics.c txns.c txns_plain.c txns_read.c
-  nemesis_lasting.c nemesis_repair.c nemesis_rival.c upgrader.c)
+  life.c
+  main.c
+  swarm.c
+  swarm_rare.c
+  faults/drive_faults.c
+  faults/nemesis.c
+  faults/nemesis_disks.c
+  faults/nemesis_lasting.c
+  faults/nemesis_loss.c
+  faults/nemesis_repair.c
+  faults/nemesis_rival.c
+  faults/nemesis_rot.c
+  faults/nemesis_voters.c
+  workload/consumer.c
+  workload/deleter.c
+  workload/drainer.c
+  workload/groups.c
+  workload/groups_classic.c
+  workload/groups_consumer.c
+  workload/groups_offsets.c
+  workload/groups_streams.c
+  workload/leaders.c
+  workload/legacy.c
+  workload/mover.c
+  workload/offset_client.c
+  workload/operator.c
+  workload/producer.c
+  workload/queue.c
+  workload/rules.c
+  workload/tiering.c
+  workload/topic_churn.c
+  workload/topics.c
+  workload/txns.c
+  workload/txns_plain.c
+  workload/txns_read.c
+  workload/upgrader.c)
 target_link_libraries(sim PRIVATE sim_world)
 target_compile_options(sim PRIVATE ${chronik_quickly})
 

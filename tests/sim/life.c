@@ -1,7 +1,7 @@
 /* A life: birth, chaos, healing, judgement. */
 #include "life.h"
 
-#include "nemesis.h"
+#include "faults/nemesis.h"
 
 #include <chronik/meta/features.h>
 #include <stdio.h>

@@ -16,8 +16,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fiber.h"
-#include "network.h"
+#include "world/fiber.h"
+#include "world/network.h"
 
 #include "storage/internal.h"
 

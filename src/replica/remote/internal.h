@@ -30,6 +30,7 @@
 #include <chronik/meta/meta.h>
 #include <chronik/replica/remote.h>
 #include <chronik/replica/remote_discard.h>
+#include <chronik/replica/remote_range.h>
 #include <chronik/replica/replicas.h>
 #include <chronik/storage/log_remote.h>
 #include <chronik/storage/remote_format.h>
@@ -330,14 +331,6 @@ struct remote_partition {
     struct remote_leader *leader; /* NULL unless the metadata names this node */
 };
 
-static inline struct remote_name remote_manifest_name(const struct image_remote *range)
-{
-    return (struct remote_name){ .is_manifest = true,
-                                 .base = range->manifest,
-                                 .epoch = range->manifest_epoch,
-                                 .mark = range->manifest_mark };
-}
-
 static inline const struct image_topic *remote_topic(const struct remote_partition *rp)
 {
     return image_topic_by_id(meta_image(rp->storage->replicas->meta), &rp->partition->topic->id);
@@ -375,9 +368,6 @@ void remote_note_lost(struct remote_partition *rp, const struct remote_segment *
 /* Like manifest_decode(), for the partition's manifest with that name. */
 int manifest_decode_of(const struct remote_partition *rp, const struct remote_name *name,
                        struct bytes bytes, struct manifest **ret_manifest);
-
-/* Returns the range that names the manifest, without a version. */
-struct image_remote manifest_range(const struct manifest *manifest);
 
 /* Returns the manifest with that name. Otherwise returns NULL and loads it, which wakes the step;
  * `load->error` is then that of the last attempt. */

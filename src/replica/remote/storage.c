@@ -2,7 +2,7 @@
  *
  * A tick wakes every tiered partition, some in each turn of the loop, and then grants the flush to
  * the partition that has waited longest. An idle partition's step sends nothing. */
-#include "bundle.h"
+#include "replica/remote/leader/bundle.h"
 #include "internal.h"
 
 #include <errno.h>

@@ -1,9 +1,9 @@
 /* Produce requests in a broker that lives in the simulator, so that the test sees into it: those
  * that wait for room on the disk, which a whole broker has again in a moment, and what the loop
  * does for compressed batches. */
-#include "../../sim/client.h"
-#include "../../sim/network.h"
-#include "../../sim/node.h"
+#include "../../sim/workload/client.h"
+#include "../../sim/world/network.h"
+#include "../../sim/world/node.h"
 
 #include <chronik/api/api.h>
 #include <chronik/wire/records.h>

@@ -1,8 +1,8 @@
 /* Long requests in a simulated broker whose turns have room for one item each: what else happens
  * meanwhile, to other clients and to what the request names. */
-#include "../../sim/client.h"
-#include "../../sim/network.h"
-#include "../../sim/node.h"
+#include "../../sim/workload/client.h"
+#include "../../sim/world/network.h"
+#include "../../sim/world/node.h"
 
 #include <chronik/meta/acl.h>
 #include <chronik/server/server.h>

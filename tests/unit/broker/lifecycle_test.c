@@ -1,6 +1,6 @@
 /* Rare moments in the life of a node, in simulated clusters of three voters. */
-#include "../../sim/network.h"
-#include "../../sim/node.h"
+#include "../../sim/world/network.h"
+#include "../../sim/world/node.h"
 
 #include "meta/node/internal.h"
 

@@ -1,0 +1,217 @@
+/* Deletes the bundles of all nodes that no restore needs. The node that purges deleted topics
+ * sweeps them once in chronik.remote.delete.delay.ms, and then reads their directories. What it
+ * finds covered by ranges, the next sweep deletes (rule T5).
+ *
+ * Only a change of the metadata makes a bundle garbage. So sweeps end after two without one; the
+ * second is for lists that lag. A directory is read again only when its witness is covered.
+ *
+ * What can go wrong: a request fails, and the next sweep tries again. This node's metadata may be
+ * older than a bundle, which is then kept. One whose directory was damaged twice is deleted. */
+#include "replica/remote/leader/bundle.h"
+
+#include <errno.h>
+
+enum { BUNDLES_KNOWN_MAX = 100000 };
+
+/* A restore leaves out the parts of leader epochs before its manifest's. The parts of an abandoned
+ * history are strays; of any other, this node cannot judge a bundle that is ahead of its image. */
+static bool bundle_part_is_needed(const struct replicas *r, const struct bundle_name *name,
+                                  const struct bundle_part *part)
+{
+    const struct image *image = meta_image(r->meta);
+    const struct image_partition *p = image_partition(image, &part->topic_id, part->partition);
+    struct bucket_record record = bucket_record_of(image);
+    int32_t leader_epoch = p != NULL ? p->leader_epoch : INT32_MAX;
+    bool predates_fork =
+        bucket_record_predates_fork(&record, part->segment.name.epoch, leader_epoch);
+    bool is_ahead = name->index > image_index(image);
+    if ((predates_fork && record.keeps_strays) || (is_ahead && (p == NULL || !predates_fork))) {
+        return true;
+    }
+    if (p == NULL || !image_remote_is_on(p->remote) || p->remote->end >= part->segment.name.end ||
+        (p->remote->manifest > 0 && p->remote->manifest_epoch > part->segment.name.epoch)) {
+        return false;
+    }
+    struct config_layers layers = config_layers_of(image, r->node_id, r->file);
+    struct topic_config config;
+    layers.topic = &image_topic_by_id(image, &part->topic_id)->configs;
+    topic_config_resolve(&layers, &config);
+    loop_spend(r->loop, 16);
+    return config.tiering.backup && !config.tiering.copy_disabled;
+}
+
+/* ---- directories ------------------------------------------------------------------------------*/
+
+static void bundle_purge_read_on(struct bundles *bundles);
+
+static void bundle_purge_judge(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct bundles *bundles = container_of(req, struct bundles, purge.req);
+    struct bundle_purge *purge = &bundles->purge;
+    struct known_bundle *bundle = &purge->known[purge->next++];
+    struct bundle_directory directory;
+    struct bundle_name name;
+    check(bundle_name_parse(text_of(bundle->name), &name));
+    purge->busy_ns = remote_now(bundles->storage);
+    if (remote_note_result(bundles->storage, REMOTE_FETCH, result, result->data.bytes.len) != 0 &&
+        result->error != -ENOENT) {
+        purge->n_wanted = 2;
+        return;
+    }
+    int error = result->error != 0 ? result->error
+                                   : bundle_directory_parse(result->data.bytes, &name, &directory);
+    const struct replicas *r = bundles->storage->replicas;
+    bundle->has_witness = false;
+    for (uint32_t i = 0; error == 0 && i < directory.n_parts && !bundle->has_witness; i++) {
+        bundle->witness = bundle_directory_part(&directory, i);
+        bundle->has_witness = bundle_part_is_needed(r, &name, &bundle->witness);
+    }
+    bundle->is_garbage =
+        error == 0 ? !bundle->has_witness : error == -EBADMSG && bundle->was_damaged;
+    bundle->was_damaged = error == -EBADMSG;
+    if (bundle->is_garbage || bundle->was_damaged) {
+        purge->n_wanted = 2;
+    }
+    bundle_purge_read_on(bundles);
+}
+
+static void bundle_purge_read_on(struct bundles *bundles)
+{
+    struct remote_storage *storage = bundles->storage;
+    struct bundle_purge *purge = &bundles->purge;
+    for (; purge->next < purge->n_known; purge->next++) {
+        const struct known_bundle *bundle = &purge->known[purge->next];
+        struct bundle_name name;
+        check(bundle_name_parse(text_of(bundle->name), &name));
+        if (!bundle->is_garbage &&
+            !(bundle->has_witness &&
+              bundle_part_is_needed(storage->replicas, &name, &bundle->witness))) {
+            char *key = bundle_key(bundles->prefix, &name);
+            bucket_get(storage->bucket, &purge->req, key, name.parts_len, name.directory_len,
+                       bundle_purge_judge);
+            free(key);
+            return;
+        }
+    }
+}
+
+/* ---- sweeps -----------------------------------------------------------------------------------*/
+
+static int bundle_purge_compare(const void *a, const void *b)
+{
+    return strcmp(((const struct known_bundle *)a)->name, ((const struct known_bundle *)b)->name);
+}
+
+static void bundle_purge_forget(struct known_bundle *bundles, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        free(bundles[i].name);
+    }
+    free(bundles);
+}
+
+static const struct known_bundle *bundle_purge_find(const struct bundle_purge *purge,
+                                                    struct text name)
+{
+    if (purge->n_known == 0) {
+        return NULL;
+    }
+    struct known_bundle wanted = { .name = text_dup(name) };
+    const struct known_bundle *known =
+        bsearch(&wanted, purge->known, purge->n_known, sizeof wanted, bundle_purge_compare);
+    free(wanted.name);
+    return known;
+}
+
+bool bundle_is_covered(const struct bundles *bundles, struct text name)
+{
+    const struct known_bundle *known = bundle_purge_find(&bundles->purge, name);
+    return known != NULL && known->is_garbage;
+}
+
+/* A temporary file that two sweeps have seen was left by a crash. */
+static bool bundle_purge_is_garbage(struct sweep *sweep, struct text text)
+{
+    struct bundle_purge *purge = container_of(sweep, struct bundle_purge, sweep);
+    struct bundle_name name;
+    if (!bundle_name_parse(text, &name)) {
+        return false;
+    }
+    struct known_bundle bundle = { .name = text_dup(text) };
+    const struct known_bundle *known = bundle_purge_find(purge, text);
+    bool is_garbage = known != NULL && known->is_garbage;
+    if (is_garbage || purge->n_listed == BUNDLES_KNOWN_MAX) {
+        free(bundle.name);
+        return is_garbage;
+    }
+    if (known != NULL) {
+        char *own = bundle.name;
+        bundle = *known;
+        bundle.name = own;
+    } else if (strchr(bundle.name, '.') != NULL) {
+        bundle.is_garbage = true;
+        purge->n_wanted = 2;
+    }
+    purge->listed = mem_grow(purge->listed, &purge->cap_listed, purge->n_listed + 1, sizeof bundle);
+    purge->listed[purge->n_listed++] = bundle;
+    return false;
+}
+
+static void bundle_purge_swept(struct sweep *sweep, int error)
+{
+    struct bundles *bundles = container_of(sweep, struct bundles, purge.sweep);
+    struct bundle_purge *purge = &bundles->purge;
+    if (error != 0) {
+        bundle_purge_forget(purge->listed, purge->n_listed);
+        purge->n_wanted = 2;
+    } else {
+        bundle_purge_forget(purge->known, purge->n_known);
+        purge->known = purge->listed;
+        purge->n_known = purge->n_listed;
+        purge->next = 0;
+        if (purge->n_known > 1) {
+            qsort(purge->known, purge->n_known, sizeof *purge->known, bundle_purge_compare);
+        }
+        bundle_purge_read_on(bundles);
+    }
+    purge->listed = NULL;
+    purge->n_listed = purge->cap_listed = 0;
+}
+
+void bundle_purge_tick(struct bundles *bundles)
+{
+    struct remote_storage *storage = bundles->storage;
+    struct bundle_purge *purge = &bundles->purge;
+    const struct image *image = meta_image(storage->replicas->meta);
+    if (!remote_storage_may_write(storage->replicas) || !purge_is_ours(storage->replicas, image)) {
+        bundle_purge_release(bundles);
+        return;
+    }
+    if (purge->busy_ns == 0 || purge->sweep.storage != NULL || purge->req.op != NULL) {
+        purge->busy_ns = remote_now(storage);
+        return;
+    }
+    if (purge->index != image_index(image)) {
+        purge->index = image_index(image);
+        purge->n_wanted = 2;
+    }
+    if (purge->n_wanted > 0 &&
+        remote_now(storage) - purge->busy_ns >= storage->config.delete_delay_ns) {
+        purge->n_wanted--;
+        purge->busy_ns = remote_now(storage);
+        purge->sweep = (struct sweep){ .is_garbage = bundle_purge_is_garbage,
+                                       .done = bundle_purge_swept,
+                                       .proof.reason = OBJECT_BUNDLE_COVERED };
+        sweep_start(&purge->sweep, storage, bundles->prefix);
+    }
+}
+
+void bundle_purge_release(struct bundles *bundles)
+{
+    struct bundle_purge *purge = &bundles->purge;
+    sweep_stop(&purge->sweep);
+    bucket_cancel(&purge->req);
+    bundle_purge_forget(purge->known, purge->n_known);
+    bundle_purge_forget(purge->listed, purge->n_listed);
+    *purge = (struct bundle_purge){ 0 };
+}

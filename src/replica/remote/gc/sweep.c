@@ -1,0 +1,135 @@
+/* Lists the objects under a prefix, and deletes those that the owner chooses: a page, then its
+ * deletions, then the next page. The first failure ends the sweep, as does a deletion that
+ * object_discard() refuses. */
+#include "replica/remote/internal.h"
+
+enum { SWEEP_PAGES_MAX = 1000000 }; /* of a store whose list never ends */
+
+void sweep_stop(struct sweep *sweep)
+{
+    bucket_cancel(&sweep->list);
+    for (size_t i = 0; i < countof(sweep->deletions); i++) {
+        bucket_cancel(&sweep->deletions[i].req);
+    }
+    while (sweep->n_garbage > 0) {
+        free(sweep->garbage[--sweep->n_garbage]);
+    }
+    free(sweep->garbage);
+    while (sweep->n_prefixes > 0) {
+        free(sweep->prefixes[--sweep->n_prefixes]);
+    }
+    free(sweep->prefixes);
+    if (sweep->storage != NULL) {
+        list_remove(&sweep->link);
+    }
+    free(sweep->token);
+    *sweep = (struct sweep){ .is_garbage = sweep->is_garbage,
+                             .done = sweep->done,
+                             .proof = sweep->proof };
+}
+
+static void sweep_end(struct sweep *sweep, int error)
+{
+    sweep_stop(sweep);
+    sweep->done(sweep, error);
+}
+
+static void sweep_deleted(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct sweep *sweep = container_of(req, struct sweep_deletion, req)->sweep;
+    if (remote_note_result(sweep->storage, REMOTE_DELETE, result, 0) != 0) {
+        sweep_end(sweep, result->error);
+    } else {
+        sweep_continue(sweep);
+    }
+}
+
+static void sweep_listed(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct sweep *sweep = container_of(req, struct sweep, list);
+    size_t skip = strlen(sweep->prefixes[sweep->n_prefixes - 1]);
+    if (remote_note_result(sweep->storage, REMOTE_LIST, result, 0) != 0 ||
+        ++sweep->n_pages > SWEEP_PAGES_MAX) {
+        sweep_end(sweep, result->error != 0 ? result->error : -EPROTO);
+        return;
+    }
+    free(sweep->token);
+    sweep->token = result->token != NULL ? mem_strdup(result->token) : NULL;
+    sweep->garbage = mem_realloc_array(sweep->garbage, result->n_objects, sizeof *sweep->garbage);
+    for (size_t i = 0; i < result->n_objects; i++) {
+        const char *key = result->objects[i].key;
+        sweep->size = result->objects[i].size;
+        if (sweep->is_garbage(sweep, text_of(key + skip))) {
+            sweep->garbage[sweep->n_garbage++] = mem_strdup(key);
+        }
+    }
+    if (sweep->token == NULL) {
+        free(sweep->prefixes[--sweep->n_prefixes]);
+    }
+    sweep_continue(sweep);
+}
+
+void sweep_continue(struct sweep *sweep)
+{
+    struct remote_storage *storage = sweep->storage;
+    struct bucket *bucket = storage->bucket;
+    bool is_deleting = false;
+    list_remove(&sweep->link);
+    for (size_t i = 0; i < countof(sweep->deletions); i++) {
+        struct sweep_deletion *deletion = &sweep->deletions[i];
+        if (deletion->req.op == NULL && sweep->n_garbage > 0) {
+            deletion->sweep = sweep;
+            int error =
+                object_discard(storage->replicas, &deletion->req,
+                               sweep->garbage[sweep->n_garbage - 1], &sweep->proof, sweep_deleted);
+            if (error == -EAGAIN) {
+                list_push_back(&storage->waiting_sweeps, &sweep->link);
+                return;
+            }
+            if (error != 0) {
+                sweep_end(sweep, error);
+                return;
+            }
+            free(sweep->garbage[--sweep->n_garbage]);
+        }
+        is_deleting |= deletion->req.op != NULL;
+    }
+    if (is_deleting) {
+        return;
+    }
+    if (sweep->n_prefixes > 0) {
+        bucket_list(bucket, &sweep->list, sweep->prefixes[sweep->n_prefixes - 1], sweep->token,
+                    sweep_listed);
+    } else {
+        sweep_end(sweep, 0);
+    }
+}
+
+void sweep_add(struct sweep *sweep, struct remote_storage *storage, char *prefix)
+{
+    sweep->storage = storage;
+    sweep->proof.since_ns = remote_now(storage);
+    list_init(&sweep->link);
+    sweep->prefixes = mem_realloc_array(sweep->prefixes, sweep->n_prefixes + 1, sizeof(char *));
+    sweep->prefixes[sweep->n_prefixes++] = prefix;
+}
+
+void sweep_start(struct sweep *sweep, struct remote_storage *storage, const char *prefix)
+{
+    sweep_add(sweep, storage, mem_strdup(prefix));
+    sweep_continue(sweep);
+}
+
+void sweep_start_topic(struct sweep *sweep, struct remote_storage *storage,
+                       const struct image_topic *topic, int32_t partition)
+{
+    const char *own = image_cluster_id(meta_image(storage->replicas->meta));
+    const struct uuid *id = image_remote_id(topic);
+    sweep_add(sweep, storage, remote_prefix(own, id, partition));
+    for (int32_t i = topic->n_origins; i-- > 0;) { /* the oldest is listed first */
+        if (owner_may_hold(storage, &topic->origins[i])) {
+            sweep_add(sweep, storage, remote_prefix(topic->origins[i].cluster_id, id, partition));
+        }
+    }
+    sweep_continue(sweep);
+}

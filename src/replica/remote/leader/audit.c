@@ -1,0 +1,414 @@
+/* A leader compares the objects of its partition with its manifest.
+ *
+ * Garbage is deleted (rules T5 and T8): what a lower or this leader epoch has written, the range
+ * does not name, and no upload or commit in progress can still bring into it. One sweep marks it,
+ * and the next one deletes it, chronik.remote.delete.delay.ms later: replicas with older metadata
+ * may still read it. What an abandoned history may have written is a stray, and stays.
+ *
+ * A segment that the list lacks is read to make sure, since lists may lag, and is uploaded again if
+ * the disk still has its records (rule T11).
+ *
+ * An audit is due when an epoch begins, once more after the delay for what a former leader wrote
+ * late, after each delay while the range changes, and otherwise once a month. */
+#include "replica/remote/internal.h"
+
+#include <inttypes.h>
+
+enum { AUDITS_MAX = 8, AUDIT_IDLE_DELAYS = 720, AUDIT_MARKS_MAX = 65536 };
+
+static uint64_t audit_delay(const struct remote_leader *leader)
+{
+    return min_u64(leader->rp->storage->config.delete_delay_ns, UINT64_MAX / 4 / AUDIT_IDLE_DELAYS);
+}
+
+void audit_soon(struct remote_leader *leader)
+{
+    struct audit *audit = &leader->audit;
+    audit->due_ns = min_u64(audit->due_ns, remote_now(leader->rp->storage) + audit_delay(leader));
+    audit->has_left_garbage = true;
+}
+
+/* ---- garbage ----------------------------------------------------------------------------------*/
+
+static bool audit_is_leaf_of(const struct manifest *manifest, const struct remote_name *name)
+{
+    for (size_t i = 0; name->is_leaf && i < manifest->n_leaves; i++) {
+        if (remote_name_equal(&manifest->leaves[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool audit_is_pending(const struct remote_leader *leader, const struct remote_name *name)
+{
+    list_each (it, (struct list *)&leader->uploads) {
+        if (remote_name_equal(&container_of(it, struct upload, link)->segment.name, name)) {
+            return true;
+        }
+    }
+    const struct manifest *next = leader->commit.manifest;
+    return (leader->repair != NULL && remote_name_equal(&leader->repair->segment.name, name)) ||
+           (next != NULL && (remote_name_equal(&next->name, name) || audit_is_leaf_of(next, name)));
+}
+
+static int audit_compare_marks(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(uint64_t));
+}
+
+/* Returns true if the last sweep has marked the object; else marks it. */
+static bool audit_mark(struct audit *audit, struct text name, uint64_t size)
+{
+    uint64_t hash = hash_bytes(0, name.data, name.len);
+    if (audit->marked.len > 0 && bsearch(&hash, audit->marked.data, audit->marked.len / sizeof hash,
+                                         sizeof hash, audit_compare_marks) != NULL) {
+        return true;
+    }
+    if (audit->n_garbage++ < AUDIT_MARKS_MAX) {
+        buf_put(&audit->marking, &hash, sizeof hash);
+    }
+    audit->garbage_bytes += size;
+    audit->has_left_garbage = true;
+    return false;
+}
+
+enum audit_verdict { AUDIT_UNDECIDED, AUDIT_NAMED, AUDIT_PENDING, AUDIT_STRAY, AUDIT_UNNAMED };
+
+static enum audit_verdict audit_judge(struct remote_leader *leader, struct remote_name name)
+{
+    struct remote_partition *rp = leader->rp;
+    const struct manifest *manifest = rp->range.manifest > 0 ? remote_manifest(rp) : NULL;
+    if (!leader_is_reconciled(leader) || (rp->range.manifest > 0 && manifest == NULL)) {
+        return AUDIT_UNDECIDED;
+    }
+    if (manifest != NULL) {
+        size_t i = manifest_find(manifest, name.base);
+        if (remote_name_equal(&name, &manifest->name) || audit_is_leaf_of(manifest, &name) ||
+            (i < manifest->n_segments && remote_name_equal(&name, &manifest->segments[i].name))) {
+            return AUDIT_NAMED;
+        }
+    }
+    if (name.epoch > leader->epoch || audit_is_pending(leader, &name)) {
+        return AUDIT_PENDING;
+    }
+    struct bucket_record record = bucket_record_of(meta_image(rp->storage->replicas->meta));
+    if (record.keeps_strays && bucket_record_predates_fork(&record, name.epoch, leader->epoch)) {
+        return AUDIT_STRAY;
+    }
+    return AUDIT_UNNAMED;
+}
+
+bool audit_is_unnamed(struct remote_leader *leader, struct text text)
+{
+    struct remote_name name;
+    return remote_name_parse(text, &name) && audit_judge(leader, name) == AUDIT_UNNAMED;
+}
+
+/* Notes that the list has an object of the range's manifest. */
+static void audit_see(struct remote_leader *leader, const struct remote_name *name)
+{
+    const struct manifest *manifest = leader->rp->current.manifest;
+    struct audit *audit = &leader->audit;
+    if (name->is_manifest) {
+        audit->has_seen_manifest = true;
+    } else if (name->is_leaf) {
+        audit->n_seen_leaves += name->epoch >= image_first_epoch(remote_topic(leader->rp));
+    } else if (manifest_find(manifest, name->base) <= manifest_find(manifest, audit->seen_end)) {
+        audit->seen_end = max_i64(audit->seen_end, name->end);
+    } else {
+        audit->seen_again = min_i64(audit->seen_again, name->base);
+    }
+}
+
+static bool audit_is_garbage(struct sweep *sweep, struct text text)
+{
+    struct remote_leader *leader = container_of(sweep, struct remote_leader, audit.sweep);
+    struct audit *audit = &leader->audit;
+    struct remote_name name;
+    if (!remote_name_parse(text, &name)) {
+        return false;
+    }
+    enum audit_verdict verdict = audit_judge(leader, name);
+    bool is_temporary = memchr(text.data, '.', text.len) != NULL;
+    if (verdict == AUDIT_NAMED && !is_temporary) {
+        audit_see(leader, &name);
+    }
+    if (verdict == AUDIT_STRAY) {
+        audit->listed_strays.n++;
+        audit->listed_strays.epoch = name.epoch;
+        audit->listed_strays.bytes += sweep->size;
+    }
+    if (verdict != AUDIT_UNNAMED) {
+        audit->has_left_garbage |= verdict == AUDIT_UNDECIDED || verdict == AUDIT_STRAY;
+        return false;
+    }
+    return audit_mark(audit, text, sweep->size);
+}
+
+/* Returns the lowest epoch of the objects that a sweep lists. Other owners' are left out. */
+static int32_t audit_first_epoch(const struct remote_partition *rp)
+{
+    const struct image_topic *topic = remote_topic(rp);
+    for (int32_t i = topic->n_origins; i-- > 0;) {
+        if (!owner_may_hold(rp->storage, &topic->origins[i])) {
+            return topic->origins[i].below_epoch;
+        }
+    }
+    return 0;
+}
+
+/* Returns the offset at which the range's segments of that epoch or a later one begin. */
+static int64_t audit_epoch_start(const struct remote_partition *rp, int32_t epoch)
+{
+    const struct manifest *manifest = rp->current.manifest;
+    int64_t start = rp->range.start;
+    for (size_t i = 0;
+         manifest != NULL && i < manifest->n_segments && manifest->segments[i].name.epoch < epoch;
+         i++) {
+        start = max_i64(start, manifest->segments[i].name.end);
+    }
+    return start;
+}
+
+static void audit_swept(struct sweep *sweep, int error)
+{
+    struct remote_leader *leader = container_of(sweep, struct remote_leader, audit.sweep);
+    struct remote_partition *rp = leader->rp;
+    struct audit *audit = &leader->audit;
+    rp->storage->n_audits--;
+    remote_wake(rp);
+    if (error != 0) {
+        remote_back_off(rp->storage, &audit->backoff);
+        return;
+    }
+    audit->backoff = (struct remote_backoff){ 0 };
+    audit->strays = audit->listed_strays;
+    bool is_same = rp->range.version == audit->before.version;
+    bool is_clean = audit->has_swept && !audit->has_left_garbage && leader->n_uploads == 0;
+    audit->due_ns =
+        remote_now(rp->storage) + audit_delay(leader) * (is_clean ? AUDIT_IDLE_DELAYS : 1);
+    audit->has_swept = true;
+    buf_release(&audit->marked);
+    audit->marked = audit->marking;
+    audit->marking = (struct buf){ 0 };
+    if (audit->marked.len > 0) {
+        qsort(audit->marked.data, audit->marked.len / sizeof(uint64_t), sizeof(uint64_t),
+              audit_compare_marks);
+    }
+    if (rp->range.manifest > 0 && rp->current.manifest != NULL) {
+        const struct manifest *manifest = rp->current.manifest;
+        size_t n_leaves = 0;
+        for (size_t i = 0; i < manifest->n_leaves; i++) {
+            n_leaves += manifest->leaves[i].name.epoch >= image_first_epoch(remote_topic(rp));
+        }
+        /* A restored backup becomes independent of its origins. */
+        leader->needs_rewrite |=
+            rp->mode == REMOTE_BACKUP && !leader->is_rewriting &&
+            audit_epoch_start(rp, image_first_epoch(remote_topic(rp))) > rp->range.start;
+        leader->needs_leaves |= is_same && audit->n_seen_leaves < n_leaves;
+        leader->needs_manifest |= manifest->start < rp->range.start || leader->needs_leaves ||
+                                  (is_same && !audit->has_seen_manifest);
+        if (audit->seen_end < audit->before.end && audit->check_from < 0) {
+            audit->check_from = audit->seen_end;
+        }
+    }
+}
+
+static void audit_sweep(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct audit *audit = &leader->audit;
+    buf_clear(&audit->marking);
+    audit->before = rp->range;
+    audit->listed_strays = (struct stray_objects){ 0 };
+    audit->has_left_garbage = audit->has_seen_manifest = false;
+    audit->n_seen_leaves = audit->n_garbage = audit->garbage_bytes = 0;
+    audit->seen_end = audit_epoch_start(rp, audit_first_epoch(rp));
+    audit->seen_again = INT64_MAX;
+    rp->storage->n_audits++;
+    sweep_start_topic(&audit->sweep, rp->storage, remote_topic(rp), rp->partition->index);
+}
+
+/* ---- missing segments -------------------------------------------------------------------------*/
+
+static void audit_checked(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct remote_leader *leader = container_of(req, struct remote_leader, audit.check);
+    struct remote_partition *rp = leader->rp;
+    struct audit *audit = &leader->audit;
+    struct remote_index index;
+    int error = remote_count_result(rp, REMOTE_FETCH, result, result->data.bytes.len);
+    if (error != 0 && error != -ENOENT) {
+        remote_back_off(rp->storage, &audit->backoff);
+        return;
+    }
+    audit->check_from = audit->checked.name.end;
+    if (error != 0 || remote_index_parse(result->data.bytes, &audit->checked, &index) != 0) {
+        rp->storage->stats.missing++;
+        audit->damaged = audit->checked.name.end - 1;
+    }
+    remote_wake(rp);
+}
+
+/* After a segment that is lost for good, the check goes on with the last one of the run that the
+ * list lacks, and then with those that the disk has. */
+static void audit_repair(struct remote_leader *leader, const struct manifest *manifest)
+{
+    struct remote_partition *rp = leader->rp;
+    struct audit *audit = &leader->audit;
+    size_t i = manifest_find(manifest, audit->damaged);
+    int64_t local_start = log_local_start(rp->log);
+    if (i == manifest->n_segments || audit->damaged < rp->range.start) {
+        audit->damaged = -1;
+        return;
+    }
+    const struct remote_segment *segment = &manifest->segments[i];
+    bool is_local = max_i64(segment->name.base, rp->range.start) >= local_start;
+    char *key = remote_key_of(rp, &segment->name);
+    if (is_local && rp->partition->topic->config.log.compact) {
+        leader->needs_rewrite = true; /* the log no longer has the same batches */
+    } else if (is_local) {
+        upload_begin_repair(leader, segment);
+    } else {
+        audit_note_lost(leader, segment);
+        int64_t run_end = min_i64(audit->seen_again, local_start);
+        if (audit->check_from >= 0) {
+            audit->check_from =
+                max_i64(audit->check_from, segment->name.end < run_end ? run_end - 1 : local_start);
+        }
+    }
+    if (!is_local || leader->repair != NULL || leader->needs_rewrite) {
+        audit->damaged = -1;
+        remote_complain(
+            rp, "the remote segment %s is missing or damaged%s from=%" PRId64 " to=%" PRId64, key,
+            is_local ? "; uploading its records again"
+                     : ", and its records cannot be read: put back a sound copy",
+            segment->name.base, segment->name.end - 1);
+    }
+    free(key);
+}
+
+static void audit_check(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct audit *audit = &leader->audit;
+    if (rp->range.manifest == 0 || leader->is_rewriting) {
+        audit->check_from = audit->damaged = -1;
+        return;
+    }
+    const struct manifest *manifest = remote_manifest(rp);
+    if (manifest == NULL || leader->repair != NULL || audit->check.op != NULL) {
+        return;
+    }
+    if (audit->damaged >= 0) {
+        audit_repair(leader, manifest);
+        return;
+    }
+    size_t i = manifest_find(manifest, max_i64(audit->check_from, rp->range.start));
+    if (i == manifest->n_segments || manifest->segments[i].name.base >= audit->before.end) {
+        audit->check_from = -1;
+        return;
+    }
+    audit->checked = manifest->segments[i];
+    remote_get(rp, &audit->check, &audit->checked.name, 0, audit->checked.index_len, audit_checked);
+}
+
+void audit_note_lost(struct remote_leader *leader, const struct remote_segment *segment)
+{
+    struct audit *audit = &leader->audit;
+    if (segment->name.is_leaf) {
+        return;
+    }
+    if (audit->lost.name.end == 0 || segment->name.base < audit->lost_from) {
+        audit->lost_from = segment->name.base;
+    }
+    if (segment->name.end > audit->lost.name.end) {
+        audit->lost = *segment;
+        audit->lost_backoff = (struct remote_backoff){ 0 };
+    }
+}
+
+/* The next sweep looks for further ones. */
+static void audit_forget_lost(struct remote_leader *leader)
+{
+    leader->audit.lost = (struct remote_segment){ 0 };
+    leader->audit.due_ns = 0;
+    buf_clear(&leader->audit.marked); /* their delay is not over */
+}
+
+static void audit_checked_lost(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct remote_leader *leader = container_of(req, struct remote_leader, audit.check);
+    struct remote_index index;
+    if (remote_count_result(leader->rp, REMOTE_FETCH, result, result->data.bytes.len) == 0 &&
+        remote_segment_verify(result->data.bytes, &leader->audit.lost, &index) == 0) {
+        audit_forget_lost(leader);
+    }
+}
+
+/* A lost segment is read from time to time, until it is back or is not needed. */
+static void audit_check_lost(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct audit *audit = &leader->audit;
+    const struct remote_segment *lost = &audit->lost;
+    enum audit_verdict verdict = audit_judge(leader, lost->name);
+    if (verdict == AUDIT_UNDECIDED) {
+        return;
+    }
+    if (verdict != AUDIT_NAMED || lost->name.end <= rp->range.start ||
+        log_local_start(rp->partition->log) <= rp->range.start) {
+        audit_forget_lost(leader);
+        return;
+    }
+    remote_back_off(rp->storage, &audit->lost_backoff);
+    remote_get(rp, &audit->check, &lost->name, 0, (uint64_t)lost->index_len + lost->bytes,
+               audit_checked_lost);
+}
+
+/* ---- the step ---------------------------------------------------------------------------------*/
+
+void audit_step(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct remote_storage *storage = rp->storage;
+    struct audit *audit = &leader->audit;
+    uint64_t now_ns = remote_now(storage);
+    if (!storage->may_write || !leader_is_reconciled(leader) || now_ns < audit->backoff.until_ns ||
+        audit->sweep.storage != NULL) {
+        return;
+    }
+    if (audit->lost.name.end > 0 && audit->check.op == NULL &&
+        now_ns >= audit->lost_backoff.until_ns) {
+        audit_check_lost(leader);
+    }
+    if (rp->log != NULL && (audit->check_from >= 0 || audit->damaged >= 0)) {
+        audit_check(leader);
+    }
+    if (rp->range.version > 0 && now_ns >= audit->due_ns && storage->n_audits < AUDITS_MAX &&
+        (rp->range.manifest == 0 || remote_manifest(rp) != NULL)) {
+        audit_sweep(leader);
+    }
+}
+
+void audit_init(struct remote_leader *leader)
+{
+    leader->audit = (struct audit){
+        .sweep = { .is_garbage = audit_is_garbage,
+                   .done = audit_swept,
+                   .proof = { .reason = OBJECT_UNNAMED, .leader = leader } },
+        .check_from = -1,
+        .damaged = -1,
+    };
+}
+
+void audit_release(struct remote_leader *leader)
+{
+    struct audit *audit = &leader->audit;
+    leader->rp->storage->n_audits -= audit->sweep.storage != NULL;
+    sweep_stop(&audit->sweep);
+    bucket_cancel(&audit->check);
+    buf_release(&audit->marked);
+    buf_release(&audit->marking);
+}

@@ -1,0 +1,465 @@
+/* A leader's changes of its remote range, one at a time:
+ *
+ *     segments are stored -> leaves and a manifest are written -> the store is confirmed to be
+ *     the cluster's bucket -> the range is proposed
+ *
+ * A higher start, as by retention or DeleteRecords, needs no manifest, and so no bucket. The next
+ * manifest leaves out the segments below it.
+ *
+ * The controller's response is not used. A proposal is repeated unchanged until the range has its
+ * version, or the leader epoch ends; no other proposal of this epoch can have that version. */
+#include "replica/remote/internal.h"
+
+#include <chronik/meta/features.h>
+#include <inttypes.h>
+
+enum {
+    SEGMENTS_A_MANIFEST = 16, /* so many new ones do not wait for the flush interval */
+    PROPOSAL_CHANGES_MAX = 1000,
+    PROPOSAL_PAUSE_MS = 100, /* between two requests of a node */
+};
+
+/* ---- proposals --------------------------------------------------------------------------------*/
+
+static void commit_queue(struct remote_leader *leader)
+{
+    struct remote_storage *storage = leader->rp->storage;
+    uint64_t pause_ns = min_u64(PROPOSAL_PAUSE_MS * NS_PER_MS, storage->config.tick_ns);
+    leader->commit.since_ns = remote_now(storage);
+    list_remove(&leader->commit.link);
+    list_push_back(&storage->proposals, &leader->commit.link);
+    if (!timer_is_set(&storage->propose)) {
+        timer_set_at(&storage->propose, storage->proposed_ns + pause_ns);
+    }
+}
+
+static void commit_put_change(const struct remote_leader *leader,
+                              struct meta_set_remote_request_change *to)
+{
+    const struct image_remote *from = &leader->commit.range;
+    to->topic_id = leader->rp->partition->topic->id;
+    to->partition = leader->rp->partition->index;
+    to->leader_epoch = leader->epoch;
+#define COMMIT_COPY(m) to->m = from->m;
+    REMOTE_FIELDS(COMMIT_COPY, NO_ARRAY)
+#undef COMMIT_COPY
+}
+
+void commit_send_proposals(struct timer *timer)
+{
+    struct remote_storage *storage = container_of(timer, struct remote_storage, propose);
+    struct meta_set_remote_request request = { 0 };
+    size_t cap = 0;
+    for (struct list *link; request.n_changes < PROPOSAL_CHANGES_MAX &&
+                            (link = list_pop_front(&storage->proposals)) != NULL;) {
+        request.changes =
+            mem_grow(request.changes, &cap, (size_t)request.n_changes + 1, sizeof *request.changes);
+        commit_put_change(container_of(link, struct remote_leader, commit.link),
+                          &request.changes[request.n_changes++]);
+    }
+    storage->proposed_ns = remote_now(storage);
+    if (request.n_changes > 0) {
+        meta_set_remote(storage->replicas->meta, &request,
+                        storage->proposed_ns + REMOTE_PROPOSAL_MS * NS_PER_MS,
+                        remote_ignore_response, NULL);
+    }
+    if (!list_empty(&storage->proposals)) {
+        timer_set_in(timer, PROPOSAL_PAUSE_MS * NS_PER_MS);
+    }
+    free(request.changes);
+}
+
+static struct image_remote commit_empty_range(int64_t offset)
+{
+    return (struct image_remote){ .start = offset, .end = offset, .last_epoch = -1 };
+}
+
+void commit_propose(struct remote_leader *leader, struct image_remote range)
+{
+    range.version = leader->rp->range.version + 1;
+    leader->commit.phase = COMMIT_PROPOSING;
+    leader->commit.range = range;
+    commit_queue(leader);
+}
+
+void commit_release(struct remote_leader *leader)
+{
+    struct commit *commit = &leader->commit;
+    bucket_cancel(&commit->req);
+    list_remove(&commit->link);
+    manifest_free(commit->manifest);
+    commit->manifest = NULL;
+    commit->n_uploads = 0;
+    commit->has_repair = commit->has_new_leaves = false;
+    commit->phase = COMMIT_IDLE;
+}
+
+bool commit_applied(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct commit *commit = &leader->commit;
+    if (commit->phase != COMMIT_PROPOSING || commit->range.version != rp->range.version) {
+        return false;
+    }
+    if (commit->manifest != NULL) {
+        leader->needs_manifest = commit->manifest->start < rp->range.start;
+        leader->needs_leaves &= !commit->has_new_leaves;
+        leader->is_rewriting &= commit->n_uploads == 0;
+        leader->first_bytes = commit->manifest->segments[0].bytes;
+        reconcile_finish(leader);
+        manifest_load_set(&rp->current, commit->manifest);
+        commit->manifest = NULL;
+    } else {
+        leader->needs_manifest = rp->range.manifest > 0;
+    }
+    rp->storage->stats.repaired += commit->has_repair;
+    if (commit->has_repair || rp->range.manifest == 0) {
+        upload_free(leader->repair);
+    }
+    if (!image_remote_is_on(&rp->range) || (leader->is_rewriting && rp->range.manifest == 0)) {
+        uploads_clear(leader);
+    }
+    list_each (it, &leader->uploads) {
+        struct upload *upload = container_of(it, struct upload, link);
+        bool is_passed = upload->state == UPLOAD_READING
+                             ? upload->segment.name.base < rp->range.end
+                             : upload->segment.name.end <= rp->range.end;
+        if (is_passed && !leader->is_rewriting) {
+            upload_free(upload);
+        }
+    }
+    if (!image_remote_is_on(&rp->range)) {
+        leader->wanted_start = 0;
+    }
+    commit_release(leader);
+    audit_soon(leader);
+    return true;
+}
+
+/* ---- manifests --------------------------------------------------------------------------------*/
+
+/* Returns the start that the next range is to have. The log's own is higher if a deletion had
+ * reached it before the partition was tiered. */
+static int64_t commit_start(const struct remote_leader *leader)
+{
+    const struct remote_partition *rp = leader->rp;
+    int64_t start = max_i64(rp->range.start, leader->wanted_start);
+    return rp->log == NULL || leader_is_in_gap(leader) ? start
+                                                       : max_i64(start, log_start_offset(rp->log));
+}
+
+static void commit_put_next(struct remote_leader *leader);
+
+static void commit_fail(struct remote_leader *leader)
+{
+    remote_back_off(leader->rp->storage, &leader->commit.backoff);
+    commit_release(leader);
+    audit_soon(leader);
+    remote_wake(leader->rp);
+}
+
+static void commit_leaf_written(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct remote_leader *leader = container_of(req, struct remote_leader, commit.req);
+    if (remote_count_result(leader->rp, REMOTE_COPY, result, 0) != 0) {
+        commit_fail(leader);
+    } else {
+        commit_put_next(leader);
+    }
+}
+
+static void commit_written(struct bucket_request *req, const struct bucket_result *result)
+{
+    struct remote_leader *leader = container_of(req, struct remote_leader, commit.req);
+    struct commit *commit = &leader->commit;
+    struct image_remote range = manifest_range(commit->manifest);
+    range.start = max_i64(range.start, commit_start(leader));
+    if (remote_count_result(leader->rp, REMOTE_COPY, result, 0) != 0 || range.start >= range.end) {
+        commit_fail(leader);
+        return;
+    }
+    commit->backoff = (struct remote_backoff){ 0 };
+    commit->written_ns = remote_now(leader->rp->storage);
+    commit->phase = COMMIT_CONFIRMING;
+    commit->range = range;
+    commit->round = leader->rp->storage->stamp.round;
+    remote_wake(leader->rp);
+}
+
+/* Writes the first new leaf, or else the manifest. */
+static void commit_put_next(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct manifest *manifest = leader->commit.manifest;
+    struct remote_name *name = &manifest->name;
+    struct buf object = { 0 };
+    for (size_t i = 0, at = 0; i < manifest->n_leaves && name->is_manifest; i++) {
+        struct manifest_leaf *leaf = &manifest->leaves[i];
+        if (leaf->len == 0) {
+            manifest_encode_leaf(leaf, manifest->segments + at, &object);
+            name = &leaf->name;
+        }
+        at += leaf->n_segments;
+    }
+    name->epoch = leader->epoch;
+    loop_random(rp->storage->loop, &name->mark, sizeof name->mark);
+    if (name->is_manifest) {
+        manifest_encode(manifest, &object);
+    }
+    char *key = remote_key(rp->prefix, name);
+    struct slice slice = { blob_adopt(object.data, object.len), buf_bytes(&object) };
+    bucket_put(rp->storage->bucket, &leader->commit.req, key, slice,
+               name->is_manifest ? commit_written : commit_leaf_written);
+    blob_unref(slice.blob);
+    free(key);
+}
+
+/* Gives the manifest those leaves of `base` that still count, and new ones while it has many
+ * entries of its own. The leaf with a repaired segment is written anew. */
+static void commit_plan_leaves(const struct remote_leader *leader, struct manifest *manifest,
+                               const struct manifest *base)
+{
+    size_t n_old = base != NULL ? base->n_leaves : 0;
+    size_t size =
+        max_u64(leader->rp->storage->config.segment_bytes >> 13, manifest->n_segments / 8);
+    size = min_u64(max_u64(size, 4), MANIFEST_LEAF_MAX);
+    manifest->leaves =
+        mem_zalloc_array(n_old + manifest->n_segments / size, sizeof *manifest->leaves);
+    for (size_t i = 0; i < n_old; i++) {
+        struct manifest_leaf leaf = base->leaves[i];
+        size_t n = manifest_find(manifest, leaf.name.end) - manifest->n_in_leaves;
+        if (n > 0 && n < leaf.n_segments) {
+            manifest_count_leaf(&leaf, manifest->segments, n);
+        }
+        int64_t repaired = leader->commit.has_repair ? leader->repair->segment.name.end : -1;
+        if (n > 0 && repaired > leaf.name.base && repaired <= leaf.name.end) {
+            manifest_count_leaf(&leaf, manifest->segments + manifest->n_in_leaves, n);
+            leaf.len = 0;
+        }
+        if (n > 0) {
+            manifest->leaves[manifest->n_leaves++] = leaf;
+            manifest->n_in_leaves += n;
+        }
+    }
+    while (manifest->n_segments - manifest->n_in_leaves > size + size / 8) {
+        manifest_count_leaf(&manifest->leaves[manifest->n_leaves++],
+                            manifest->segments + manifest->n_in_leaves, size);
+        manifest->n_in_leaves += size;
+    }
+}
+
+void commit_write(struct remote_leader *leader, const struct manifest *base, unsigned n)
+{
+    struct remote_partition *rp = leader->rp;
+    struct commit *commit = &leader->commit;
+    const struct upload *repair = leader->repair;
+    struct manifest *manifest = mem_zalloc(sizeof *manifest);
+    const struct buf *producers = base != NULL ? &base->producers : NULL;
+    *manifest = (struct manifest){
+        .name = { .is_manifest = true, .base = rp->range.version + 1 },
+        .topic_id = rp->id,
+        .partition = rp->partition->index,
+        .start = max_i64(rp->range.start, base != NULL ? base->start : 0),
+        .last_epoch = base != NULL ? base->last_epoch : -1,
+        .segments = mem_zalloc_array((base ? base->n_segments : 0) + n, sizeof *manifest->segments),
+    };
+    const struct image *image = meta_image(rp->storage->replicas->meta);
+    if (image_level(image) >= LEVEL_OF_HISTORY) {
+        struct history_mark mark = history_mark_of(image);
+        manifest->history = mark.history;
+        manifest->timeline = mark.timeline;
+        manifest->history_index = mark.index;
+    }
+    if (base != NULL) {
+        size_t first = manifest_find(base, manifest->start);
+        manifest->n_segments = base->n_segments - first;
+        memcpy(manifest->segments, base->segments + first,
+               manifest->n_segments * sizeof *manifest->segments);
+    }
+    commit->has_repair = repair != NULL && repair->state == UPLOAD_STORED;
+    commit->has_new_leaves = leader->needs_leaves;
+    size_t repaired = commit->has_repair ? manifest_find(manifest, repair->segment.name.end - 1)
+                                         : manifest->n_segments;
+    if (repaired < manifest->n_segments &&
+        manifest->segments[repaired].name.end == repair->segment.name.end) {
+        manifest->segments[repaired] = repair->segment;
+    }
+    list_each (it, &leader->uploads) {
+        const struct upload *upload = container_of(it, struct upload, link);
+        if (commit->n_uploads < n) {
+            commit->n_uploads++;
+            manifest->segments[manifest->n_segments++] = upload->segment;
+            manifest->last_epoch = upload->last_epoch;
+            producers = &upload->producers;
+        }
+    }
+    check(producers != NULL && manifest->n_segments > 0);
+    buf_put(&manifest->producers, producers->data, producers->len);
+    commit_plan_leaves(leader, manifest, leader->needs_leaves ? NULL : base);
+    commit->manifest = manifest;
+    commit->phase = COMMIT_WRITING;
+    commit->since_ns = remote_now(rp->storage);
+    commit_put_next(leader);
+}
+
+static void commit_consider_manifest(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct remote_storage *storage = rp->storage;
+    unsigned n = 0;
+    int64_t end = -1;
+    list_each (it, &leader->uploads) {
+        const struct upload *upload = container_of(it, struct upload, link);
+        if (upload->state != UPLOAD_STORED) {
+            break;
+        }
+        end = upload->segment.name.end;
+        n++;
+    }
+    if (leader->is_rewriting) {
+        if (end >= rp->range.end &&
+            leader->has_rewrite_base == (reconcile_rewrite_base(leader) != NULL)) {
+            commit_write(leader, reconcile_rewrite_base(leader), n);
+        }
+        return;
+    }
+    bool is_urgent = n >= SEGMENTS_A_MANIFEST ||
+                     (n > 0 && store_is_short_of_space(log_store(rp->log))) ||
+                     (leader->repair != NULL && leader->repair->state == UPLOAD_STORED);
+    bool is_time = leader->commit.written_ns == 0 ||
+                   remote_now(storage) >= leader->commit.written_ns + storage->config.flush_ns;
+    if (!is_urgent && !(is_time && (n > 0 || (leader->needs_manifest && rp->range.manifest > 0)))) {
+        return;
+    }
+    const struct manifest *base = rp->range.manifest > 0 ? remote_manifest(rp) : NULL;
+    if (base != NULL || rp->range.manifest == 0) {
+        commit_write(leader, base, n);
+    }
+}
+
+/* ---- retention --------------------------------------------------------------------------------*/
+
+/* Rule T9. The size counts the bucket up to the range's end, and the disk from there on; of a
+ * topic that the disks keep whole, only the disk. Returns
+ * false if the manifest has to arrive first. */
+static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
+{
+    struct remote_partition *rp = leader->rp;
+    const struct log_config *config = &rp->partition->topic->config.log;
+    struct log_limits limits = { now_ms, -1, config->retention_bytes, INT64_MAX, false };
+    int64_t too_old_ms = config->retention_ms >= 0 ? now_ms - config->retention_ms : INT64_MIN;
+    uint64_t limit = config->retention_bytes >= 0 ? (uint64_t)config->retention_bytes : UINT64_MAX;
+    uint64_t bytes = log_bytes_from(rp->log, rp->range.end);
+    uint64_t all = bytes + (uint64_t)rp->range.bytes;
+    int64_t start = rp->range.start;
+    bool is_whole = remote_keeps_all(rp) && log_start_offset(rp->log) == log_local_start(rp->log);
+    bool is_due =
+        !remote_keeps_all(rp) && rp->range.manifest > 0 &&
+        (rp->range.oldest_ms < too_old_ms || all - min_u64(leader->first_bytes, all) >= limit);
+    const struct manifest *manifest = is_due ? remote_manifest(rp) : NULL;
+    if (manifest != NULL) {
+        size_t first = manifest_find(manifest, start);
+        leader->first_bytes = manifest->segments[0].bytes;
+        for (size_t i = first; i < manifest->n_segments; i++) {
+            bytes += manifest->segments[i].bytes;
+        }
+        for (size_t i = first; i < manifest->n_segments; i++) {
+            const struct remote_segment *segment = &manifest->segments[i];
+            bytes -= segment->bytes;
+            if (remote_segment_time(segment) >= too_old_ms && bytes < limit) {
+                break;
+            }
+            start = segment->name.end;
+        }
+    }
+    limits.ms = is_whole || start == rp->range.end ? config->retention_ms : -1;
+    int64_t local = log_expired_end(rp->log, &limits);
+    if (local > log_local_start(rp->log) && (is_whole || local >= rp->range.end)) {
+        start = local;
+    }
+    if (start > commit_start(leader)) {
+        diag_info(rp->storage->replicas->diag, DIAG_STORE,
+                  "segments deleted on disks and in the bucket: beyond retention.ms or "
+                  "retention.bytes topic=%s "
+                  "partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
+                  rp->partition->topic->name, rp->partition->index, rp->range.start, start - 1);
+        leader->wanted_start = start;
+    }
+    return !is_due || manifest != NULL;
+}
+
+/* ---- the step ---------------------------------------------------------------------------------*/
+
+/* Returns true if every replica has all records, and knows that it has to keep them. */
+static bool commit_is_recalled(const struct remote_partition *rp)
+{
+    const struct isr *isr = &rp->partition->isr;
+    bool is_recalled = remote_recalled_version(rp) == rp->range.version;
+    for (unsigned i = 0; i < isr->n_followers; i++) {
+        is_recalled &= isr->followers[i].in_isr && isr->followers[i].recalled == rp->range.version;
+    }
+    return is_recalled;
+}
+
+/* Turns the range on or off, as the topic's settings say. */
+static void commit_switch(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    const struct partition *p = rp->partition;
+    if (rp->mode == REMOTE_OFF) {
+        if (image_remote_is_on(&rp->range) && (!remote_keeps_all(rp) || commit_is_recalled(rp))) {
+            commit_propose(leader, commit_empty_range(-1));
+        }
+    } else if (!image_remote_is_on(&rp->range) && rp->storage->may_write &&
+               image_level(meta_image(p->replicas->meta)) >= LEVEL_OF_REMOTE_STORAGE &&
+               (rp->mode == REMOTE_TIERED || remote_buckets_agree(rp->storage)) &&
+               !leader_is_in_gap(leader)) {
+        commit_propose(leader, commit_empty_range(log_local_start(p->log)));
+    }
+}
+
+void commit_step(struct remote_leader *leader)
+{
+    struct remote_partition *rp = leader->rp;
+    struct remote_storage *storage = rp->storage;
+    const struct partition *p = rp->partition;
+    struct commit *commit = &leader->commit;
+    uint64_t now_ns = remote_now(storage);
+    if (commit->phase == COMMIT_PROPOSING &&
+        now_ns >= commit->since_ns + REMOTE_PROPOSAL_MS * NS_PER_MS) {
+        commit_queue(leader);
+    }
+    if (rp->mode == REMOTE_MOUNTED) {
+        return;
+    }
+    if (commit->phase == COMMIT_CONFIRMING && stamp_confirms(leader)) {
+        commit_propose(leader, commit->range);
+    }
+    bool awaits_bucket = commit->phase == COMMIT_WRITING || commit->phase == COMMIT_CONFIRMING;
+    if (awaits_bucket && commit_start(leader) > rp->range.start &&
+        now_ns >= commit->since_ns + NS_PER_S) { /* a deletion does not wait for the bucket */
+        commit_release(leader);
+    }
+    if (commit->phase == COMMIT_IDLE) {
+        commit_switch(leader);
+    }
+    if (commit->phase != COMMIT_IDLE || rp->log == NULL) {
+        return;
+    }
+    if (leader->retained_ms != storage->retain_ms &&
+        (!p->topic->config.log.delete_old || p->replicas->suspended || leader_is_in_gap(leader) ||
+         commit_retain(leader, storage->retain_ms))) {
+        leader->retained_ms = storage->retain_ms;
+    }
+    struct image_remote range = rp->range;
+    range.start = commit_start(leader);
+    if ((range.on_hold || manifest_is_lost(&rp->current)) && stamp_matches(storage)) {
+        range.on_hold = range.manifest > 0 && remote_manifest(rp) == NULL;
+    }
+    if (range.start > rp->range.start || range.on_hold != rp->range.on_hold) {
+        commit_propose(leader, range.start < range.end ? range : commit_empty_range(range.start));
+    } else if (storage->may_write && leader_is_reconciled(leader) &&
+               now_ns >= commit->backoff.until_ns) {
+        commit_consider_manifest(leader);
+    }
+}

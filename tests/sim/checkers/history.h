@@ -1,0 +1,115 @@
+/* What clients were told, given to the judge of histories (chaos/check/judge.h), which says what
+ * cannot be; here that ends the life.
+ *
+ * A key is one partition of one topic. Each record carries a value that is unique within its key:
+ * they are counted from 0 on.
+ *
+ * A key may be a *table*: its records have few names (what Kafka calls keys), so that later ones
+ * replace earlier ones, and some are tombstones. Name and kind follow from the value. Of a table
+ * only the last record of each name is expected in the end. */
+#ifndef CHRONIK_TESTS_SIM_CHECKERS_HISTORY_H
+#define CHRONIK_TESTS_SIM_CHECKERS_HISTORY_H
+
+#include <chronik/base/bytes.h>
+#include <chronik/base/uuid.h>
+#include <chronik/wire/records.h>
+
+#include "judge.h"
+
+/* The last record of a name. */
+struct row {
+    int64_t offset; /* -1: none */
+    int32_t value;
+};
+
+enum { HISTORY_TABLE_READERS = 7 }; /* one for each node */
+
+struct history_key {
+    char topic[32];
+    int32_t partition;
+    struct uuid id; /* of the topic; zero: clients name it */
+    bool lossy;     /* it has had an unclean election, or lost its only copy: losses do not count */
+    int64_t given_up, given_up_end; /* offsets that a repair has taken out */
+    int32_t n_values;
+    int64_t delete_asked, deleted;            /* records below may be gone; and are */
+    unsigned n_names;                         /* 0: it is no table */
+    struct row *rows;                         /* of each name: what was acknowledged, */
+    struct row *found[HISTORY_TABLE_READERS]; /* and what a node has in the end; NULL: not read */
+};
+
+struct history {
+    struct judge *judge;
+    struct history_key *keys; /* numbered as the judge numbers them */
+    unsigned n_keys, cap_keys;
+    uint64_t n_acknowledged, n_reads;
+    bool tombstones_expire; /* within this life, also if no days go by */
+    bool is_lossy;          /* some key is */
+    bool forgot_producers;  /* a leader has shown that it does not know deleted batches */
+};
+
+void history_init(struct history *history);
+
+unsigned history_add_key(struct history *history, const char *topic, int32_t partition);
+
+/* From now on records of the key may be lost, and others take their offsets. */
+void history_allow_loss(struct history *history, unsigned key);
+
+/* Makes a table of a key. Nothing was sent to it yet. */
+void history_make_table(struct history *history, unsigned key, unsigned n_names);
+
+/* The key of a partition that a node speaks of; `n_keys`: none. One that has an id has no name. */
+unsigned history_find(const struct history *history, struct text topic, const struct uuid *id,
+                      int32_t partition);
+
+/* A new producer. No simulated one repeats what it was not idempotent for. */
+void history_add_producer(struct history *history, unsigned producer, bool ordered, bool weak);
+
+/* A new value, which `producer` is about to send. */
+int32_t history_send(struct history *history, unsigned key, unsigned producer);
+void history_refuse(struct history *history, unsigned key, int32_t value);
+void history_acknowledge(struct history *history, unsigned key, int32_t value, int64_t offset);
+
+/* Consumers have numbers of their own. */
+enum history_reader { READS_ALONG, READS_AT_THE_END };
+
+/* A consumer has got a record, or an answer with a high watermark and `last` as its last record
+ * (-1: none), from the leader in `epoch`. */
+void history_read(struct history *history, enum history_reader reader, unsigned key, int64_t offset,
+                  int32_t value);
+void history_watermark(struct history *history, enum history_reader reader, unsigned key,
+                       int32_t epoch, int64_t high_watermark, int64_t last);
+
+/* A consumer goes elsewhere, since its place is gone. */
+void history_seek(struct history *history, enum history_reader reader, unsigned key);
+
+/* One node, numbered from 0 on, says in the end what it has of a table: first, that it has one;
+ * then each record. */
+void history_has_table(struct history *history, unsigned node, unsigned key);
+void history_has_no_table(struct history *history, unsigned node, unsigned key);
+void history_found(struct history *history, unsigned node, unsigned key, int64_t offset,
+                   int32_t value);
+
+/* A client asks for deletion of what is below `offset`; and is told that it is done. */
+void history_delete(struct history *history, unsigned key, int64_t offset);
+void history_deleted(struct history *history, unsigned key, int64_t offset);
+
+/* The largest offset that was acknowledged by all, or read; -1: none. */
+int64_t history_known_end(const struct history *history, unsigned key);
+
+/* All keys were read to their ends. */
+void history_finish(struct history *history);
+
+/* ---- records ----------------------------------------------------------------------------------*/
+
+/* The bytes of a value, `len` of them (at least VALUE_BYTES_MIN), and back; -1: damaged. */
+enum { VALUE_BYTES_MIN = 24 };
+void value_encode(unsigned key, int32_t value, size_t len, struct buf *to);
+int32_t value_decode(unsigned key, struct bytes from);
+
+/* The record that carries a value, and back. Its name is the value itself, but in tables; there a
+ * tombstone has the value in a header. */
+void record_encode(const struct history *history, unsigned key, int32_t value, size_t len,
+                   int64_t now_ms, struct batch_builder *to);
+int32_t record_decode(const struct history *history, unsigned key, const struct record *from);
+
+#endif

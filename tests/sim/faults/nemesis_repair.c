@@ -1,0 +1,97 @@
+/* A bit flips in the only copy of a partition, and the operator gives the batch up, while the power
+ * may fail. The repair must name that batch alone, and readers must then get all others. */
+#include "nemesis.h"
+
+#include <inttypes.h>
+
+#include "../world/stored.h"
+
+struct repairer {
+    struct life *life;
+    const struct history_key *key;
+    struct repair_partition_request request;
+    bool is_waiting, has_given_up, is_done;
+};
+
+static void repair_answered(void *arg, const void *response)
+{
+    struct repairer *r = arg;
+    const struct repair_partition_response *in = response;
+    bool gave_up = r->request.gives_up;
+    r->is_waiting = r->request.gives_up = false;
+    if (in == NULL || in->error != KAFKA_NONE || gave_up) {
+        return;
+    }
+    bool is_exact = in->n_ranges == 1 && in->ranges[0].first == r->key->given_up &&
+                    in->ranges[0].end == r->key->given_up_end;
+    if (!is_exact && (in->n_ranges > 0 || !r->has_given_up)) {
+        world_fail("repair: %" PRId32 " ranges are unreadable; damaged is %" PRId64 " to %" PRId64,
+                   in->n_ranges, r->key->given_up, r->key->given_up_end);
+    }
+    r->is_done = in->n_ranges == 0 && !in->is_damaged;
+    r->request.gives_up = r->has_given_up = true;
+    r->request.digest = in->digest;
+}
+
+static void repair_until_done(struct repairer *r, struct node *node)
+{
+    struct life *life = r->life;
+    uint64_t end_ns = world->now_ns + life->plan.liveness_ns;
+    unsigned n_cuts = (unsigned)between(0, 2);
+    while (!r->is_done && !world->failed) {
+        node_start(node);
+        if (!r->is_waiting && node_serves(node)) {
+            struct machine *was = machine_enter(life->clients);
+            r->is_waiting = true;
+            client_ask(&life->client, 0, &wire_repair_partition, 0, &r->request, 5 * NS_PER_S,
+                       repair_answered, r);
+            machine_leave(was);
+        }
+        world_run(world->now_ns + duration_around(5 * NS_PER_MS));
+        if (r->has_given_up && !r->is_done && node_serves(node) && n_cuts > 0 && chance(20)) {
+            n_cuts--;
+            node_cut_power(node);
+            machine_power_on(&node->machine);
+            client_drop(&life->client, 0);
+        }
+        if (world->now_ns > end_ns) {
+            world_fail("liveness: the only copy is not repaired");
+        }
+    }
+}
+
+static bool has_stopped(struct life *life)
+{
+    return life->nodes[0].broker == NULL;
+}
+
+void nemesis_damage_only_copy(struct life *life)
+{
+    struct node *node = &life->nodes[0];
+    struct history_key *key = &life->history.keys[0];
+    struct choice choice = { .n = 0 };
+    char path[] = "/data/t0-0";
+    node->away = true;
+    node_stop(node);
+    if (!run_until(life, has_stopped, life->plan.liveness_ns, "a stop")) {
+        return;
+    }
+    node->away = false;
+    const struct name dir = { path, drive_find(&node->machine.drive, path) };
+    if (dir.inode != NULL && node->n_drives == 1 &&
+        drive_find(&node->machine.drive, "/data/journal") == NULL) {
+        each_stored_batch(&dir, choose_batch, &choice);
+    }
+    if (choice.n < 2) {
+        return;
+    }
+    key->given_up = choice.chosen.batch.base_offset;
+    key->given_up_end = batch_last_offset(&choice.chosen.batch) + 1;
+    note("a bit turns over in the only copy of t0-0 at offset %" PRId64, key->given_up);
+    stored_batch_rot(&choice.chosen);
+    node->machine.drive.harmed = true;
+    judge_allow(life->history.judge, 0, KEY_GAPS | KEY_LOSSY); /* consumer.c finds other holes */
+    struct repairer *r = mem_zalloc(sizeof *r);
+    *r = (struct repairer){ .life = life, .key = key, .request.topic = text_of(key->topic) };
+    repair_until_done(r, node);
+}

@@ -1,0 +1,152 @@
+/* CreateAcls and DeleteAcls at random moments. Nobody logs in: rules tell clients by their hosts.
+ *
+ * The guest is shut out by a rule that denies, or by the lack of one that allows. An answer may be
+ * lost, and a request may be carried out late: so the last word is repeated until the life ends.
+ * What the guest gets meanwhile is judged in watch_rules.c. */
+#include "rules.h"
+
+#include <chronik/meta/acl.h>
+#include <chronik/wire/error.h>
+
+#include "../world/network.h"
+
+enum { CREATE_VERSION = 3, DELETE_VERSION = 3 };
+
+struct rules {
+    struct client client;
+    char host[NET_ADDRESS_TEXT], guest[NET_ADDRESS_TEXT]; /* the client's own, and the guest's */
+    uint64_t pause_ns;
+    bool settled;
+    struct timer next;
+};
+
+static const struct {
+    int8_t pattern;
+    const char *name;
+} TOPICS[] = {
+    { ACL_LITERAL, "t0" }, { ACL_LITERAL, "t1" }, { ACL_PREFIXED, "t" }, { ACL_LITERAL, "*" }
+};
+
+static const int8_t OPERATIONS[] = { ACL_ALL, ACL_READ, ACL_WRITE, ACL_DESCRIBE };
+
+static void judge(int16_t error)
+{
+    detail("rules: %s", kafka_error_name((enum kafka_error)error));
+    if (error != KAFKA_NONE && error != KAFKA_REQUEST_TIMED_OUT && error != KAFKA_NOT_CONTROLLER &&
+        error != KAFKA_UNSUPPORTED_VERSION) { /* of the metadata, before level 3 */
+        world_fail("rules cannot be changed: %s", kafka_error_name((enum kafka_error)error));
+    }
+}
+
+static void created(void *arg, const void *response)
+{
+    const struct create_acls_response *in = response;
+    (void)arg;
+    for (int32_t i = 0; in != NULL && i < in->n_results; i++) {
+        judge(in->results[i].error);
+    }
+}
+
+static void deleted(void *arg, const void *response)
+{
+    const struct delete_acls_response *in = response;
+    (void)arg;
+    for (int32_t i = 0; in != NULL && i < in->n_filter_results; i++) {
+        judge(in->filter_results[i].error);
+    }
+}
+
+static unsigned rules_node(const struct rules *rules)
+{
+    return (unsigned)prng_below(&world->prng, rules->client.n_nodes);
+}
+
+static struct create_acls_request_creation all_topics_for(const char *host)
+{
+    return (struct create_acls_request_creation){
+        .resource_type = ACL_TOPIC,
+        .resource_pattern_type = ACL_LITERAL,
+        .resource_name = text_of("*"),
+        .principal = text_of("User:*"),
+        .host = text_of(host),
+        .operation = ACL_ALL,
+        .permission_type = ACL_ALLOW,
+    };
+}
+
+/* A topic with a rule is closed to whom none allows it, so the first one is for everybody else. */
+static void create(struct rules *rules, struct create_acls_request_creation rule)
+{
+    struct create_acls_request_creation both[] = { all_topics_for(rules->host), rule };
+    const struct create_acls_request request = { .creations = both, .n_creations = 2 };
+    note("%s %s: %s %s", rules->guest, rule.permission_type == ACL_DENY ? "may not" : "may",
+         acl_operation_word(rule.operation), rule.resource_name.data);
+    client_ask(&rules->client, rules_node(rules), &wire_create_acls, CREATE_VERSION, &request,
+               1200 * NS_PER_MS, created, rules);
+}
+
+static void deny(struct rules *rules)
+{
+    struct create_acls_request_creation rule = all_topics_for(rules->guest);
+    unsigned topic = (unsigned)between(0, countof(TOPICS) - 1);
+    rule.resource_name = text_of(TOPICS[topic].name);
+    rule.resource_pattern_type = TOPICS[topic].pattern;
+    rule.operation = OPERATIONS[between(0, countof(OPERATIONS) - 1)];
+    rule.permission_type = ACL_DENY;
+    create(rules, rule);
+}
+
+/* Deletes what the guest is allowed, or what it is denied. */
+static void take_back(struct rules *rules, int8_t permission)
+{
+    struct delete_acls_request_filter filter = {
+        .resource_type_filter = ACL_TOPIC,
+        .pattern_type_filter = ACL_ANY_PATTERN,
+        .resource_name_filter = TEXT_NULL,
+        .principal_filter = TEXT_NULL,
+        .host_filter = text_of(rules->guest),
+        .operation = ACL_ANY_OPERATION,
+        .permission_type = permission,
+    };
+    const struct delete_acls_request request = { .filters = &filter, .n_filters = 1 };
+    note("%s is no longer %s anything", rules->guest,
+         permission == ACL_DENY ? "denied" : "allowed");
+    client_ask(&rules->client, rules_node(rules), &wire_delete_acls, DELETE_VERSION, &request,
+               1200 * NS_PER_MS, deleted, rules);
+}
+
+static void next(struct timer *timer)
+{
+    struct rules *rules = container_of(timer, struct rules, next);
+    if (rules->settled) {
+        create(rules, all_topics_for(rules->guest));
+        take_back(rules, ACL_DENY);
+    } else if (chance(45)) {
+        deny(rules);
+    } else if (chance(60)) {
+        take_back(rules, chance(60) ? ACL_DENY : ACL_ALLOW);
+    } else {
+        create(rules, all_topics_for(rules->guest));
+    }
+    timer_set_in(timer, rules->settled ? NS_PER_S : duration_around(rules->pause_ns));
+}
+
+struct rules *rules_new(struct client *client, const struct machine *guest, uint64_t pause_ns)
+{
+    struct rules *rules = mem_zalloc(sizeof *rules);
+    const struct net_address own = network_address(client->machine, 0),
+                             other = network_address(guest, 0);
+    client_init(&rules->client, client->machine, client->n_nodes);
+    net_format_ip(&own, rules->host);
+    net_format_ip(&other, rules->guest);
+    rules->pause_ns = pause_ns;
+    timer_init(&rules->next, client->machine->loop, next);
+    timer_set_in(&rules->next, duration_around(pause_ns));
+    return rules;
+}
+
+void rules_settle(struct rules *rules)
+{
+    rules->settled = true;
+    timer_set_in(&rules->next, 0);
+}

@@ -1,0 +1,58 @@
+/* The simulated network between machines.
+ *
+ * A connection keeps its bytes in order, each way; nothing is promised across connections. On the
+ * way from one machine to another things take a while, can be held up (clogged), or can be cut:
+ * then the sender's kernel tries again and again, later and later, and what was lost arrives after
+ * the cut has healed, if both ends still have the connection. Cuts have a direction. A machine
+ * without power answers nothing; one that is back has never heard of its old connections and resets
+ * them. */
+#ifndef CHRONIK_TESTS_SIM_WORLD_NETWORK_H
+#define CHRONIK_TESTS_SIM_WORLD_NETWORK_H
+
+#include <chronik/io/net.h>
+
+#include "machine.h"
+
+struct path {
+    bool cut;
+    uint64_t latency_ns;       /* typical */
+    uint64_t clogged_until_ns; /* nothing arrives before */
+};
+
+struct network {
+    struct path paths[WORLD_MACHINES_MAX][WORLD_MACHINES_MAX]; /* from, to */
+    struct list connections;
+    size_t n_connections;
+    size_t window;          /* bytes that a kernel takes before the other end has read them */
+    unsigned shred;         /* percent of what is sent that arrives in pieces */
+    uint64_t held_until_ns; /* until then something may be under way that was sent long ago */
+};
+
+extern struct network *network;
+
+void network_open(struct network *to, uint64_t latency_ns);
+void network_close(struct network *n);
+
+struct net_address network_address(const struct machine *machine, uint16_t port);
+
+/* Cuts or heals the way from one machine to another. */
+void network_cut(const struct machine *from, const struct machine *to, bool cut);
+void network_heal(void);
+void network_clog(const struct machine *from, const struct machine *to, uint64_t ns);
+
+/* Is somebody still at work on what came from a client that has left? A throttled broker may be. */
+bool network_has_leftovers(void);
+
+/* Says which client a connection belongs to. */
+void network_mark(struct stream *stream, const void *client);
+
+/* Returns true if a node may yet act on what that client sent over a closed connection. */
+bool network_has_leftovers_of(const void *client);
+
+/* Days go by: kernels have long given up what they could not deliver. */
+void network_rest(void);
+
+/* One connection breaks, for both ends or for one of them. False when there is none. */
+bool network_break_one(void);
+
+#endif
