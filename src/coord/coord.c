@@ -61,7 +61,7 @@ int32_t coord_partition_of(struct text key, int32_t n)
 static const struct image_topic *coord_find_topic(const struct coord *coord, enum coord_kind kind)
 {
     return coord->meta != NULL
-               ? image_topic(meta_image(coord->meta), text_of(coord_machines[kind].topic))
+               ? image_topic(meta_image(coord->meta), text_of(coord_machines[kind].topic->name))
                : NULL;
 }
 
@@ -77,7 +77,7 @@ bool coord_place_of(const struct coord *coord, enum coord_kind kind, struct text
     const struct image_topic *topic = coord_find_topic(coord, kind);
     if (topic != NULL) {
         *ret_place =
-            (struct txn_place){ .topic = text_of(coord_machines[kind].topic),
+            (struct txn_place){ .topic = text_of(coord_machines[kind].topic->name),
                                 .topic_id = topic->id,
                                 .partition = coord_partition_of(key, topic->n_partitions) };
     }
@@ -124,7 +124,8 @@ struct coord_shard *coord_shard_of(const struct coord *coord, const struct parti
 {
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         const struct coord_topic *topic = &coord->topics[kind];
-        if (strcmp(coord_machines[kind].topic, p->topic->name) == 0 && p->index < topic->n_shards) {
+        if (strcmp(coord_machines[kind].topic->name, p->topic->name) == 0 &&
+            p->index < topic->n_shards) {
             return topic->shards[p->index];
         }
     }
@@ -153,7 +154,7 @@ static void coord_created(void *arg, enum kafka_error error, const void *respons
     if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS) {
         diag_warn(topic->coord->diag, DIAG_COORD,
                   "an internal topic cannot be created: %s; clients try again topic=%s",
-                  kafka_error_text(error), topic->machine->topic);
+                  kafka_error_text(error), topic->machine->topic->name);
     }
     wake_wants(topic);
 }
@@ -173,7 +174,7 @@ static struct config_layers layers_of(const struct coord *coord)
 static const struct coord_machine *machine_named(struct text name)
 {
     for (int kind = 0; kind < COORD_KINDS; kind++) {
-        if (text_is(name, coord_machines[kind].topic)) {
+        if (text_is(name, coord_machines[kind].topic->name)) {
             return &coord_machines[kind];
         }
     }
@@ -189,30 +190,30 @@ bool coord_creation(const struct coord *coord, struct text name, struct arena *a
     if (machine == NULL || coord->meta == NULL) {
         return false;
     }
+    const struct topic_spec *spec = machine->topic;
     struct config_layers layers = layers_of(coord);
     struct meta_create_topics_request_config configs[7] = {
-        { text_of("cleanup.policy"), text_of(machine->is_pruned ? "delete" : "compact") },
+        { text_of("cleanup.policy"), text_of(spec->is_compacted ? "compact" : "delete") },
         { text_of("compression.type"), text_of("producer") },
         { text_of("segment.bytes"),
-          arena_printf(arena, "%" PRId64, config_number(&layers, machine->segment_bytes)) },
+          arena_printf(arena, "%" PRId64, config_number(&layers, spec->segment_bytes)) },
         { text_of("unclean.leader.election.enable"), text_of("false") },
     };
     int32_t n = 4;
-    if (machine->min_isr != 0) {
+    if (spec->min_isr != 0) {
         configs[n].name = text_of("min.insync.replicas");
-        configs[n++].value =
-            arena_printf(arena, "%" PRId64, config_number(&layers, machine->min_isr));
+        configs[n++].value = arena_printf(arena, "%" PRId64, config_number(&layers, spec->min_isr));
     }
-    if (machine->is_pruned) {
+    if (!spec->is_compacted) {
         configs[n].name = text_of("retention.bytes");
         configs[n++].value = text_of("-1");
         configs[n].name = text_of("retention.ms");
         configs[n++].value = text_of("-1");
     }
     *ret_topic = (struct meta_create_topics_request_topic){
-        .name = text_of(machine->topic),
-        .partitions = (int32_t)config_number(&layers, machine->partitions),
-        .replication = (int16_t)config_number(&layers, machine->replication),
+        .name = text_of(spec->name),
+        .partitions = (int32_t)config_number(&layers, spec->partitions),
+        .replication = (int16_t)config_number(&layers, spec->replication),
         .internal = true,
         .configs = arena_dup(arena, configs, sizeof configs),
         .n_configs = n,
@@ -226,7 +227,7 @@ static void coord_create(struct coord_topic *topic)
     struct meta_create_topics_request_topic wanted;
     struct arena arena;
     arena_init(&arena, 0);
-    check(coord_creation(coord, text_of(topic->machine->topic), &arena, &wanted));
+    check(coord_creation(coord, text_of(topic->machine->topic->name), &arena, &wanted));
     const struct meta_create_topics_request request = { .topics = &wanted, .n_topics = 1 };
     topic->creating = meta_create_topics(coord->meta, &request,
                                          loop_now_ns(coord->loop) + CREATE_TIMEOUT_S * NS_PER_S,
@@ -282,7 +283,7 @@ static void coord_drop(struct coord_topic *topic)
 static struct coord_topic *topic_named(struct coord *coord, const char *name)
 {
     for (int kind = 0; kind < COORD_KINDS; kind++) {
-        if (strcmp(coord_machines[kind].topic, name) == 0) {
+        if (strcmp(coord_machines[kind].topic->name, name) == 0) {
             return &coord->topics[kind];
         }
     }

@@ -9,10 +9,7 @@
 const struct coord_machine coord_machines[COORD_KINDS] = {
     [COORD_GROUPS] = {
         .label = "kind=\"groups\"",
-        .topic = "__consumer_offsets",
-        .partitions = SETTING_OFFSETS_TOPIC_NUM_PARTITIONS,
-        .replication = SETTING_OFFSETS_TOPIC_REPLICATION_FACTOR,
-        .segment_bytes = SETTING_OFFSETS_TOPIC_SEGMENT_BYTES,
+        .topic = &internal_topics[INTERNAL_OFFSETS],
         .compresses = true,
         .state_new = groups_new,
         .state_free = groups_free,
@@ -24,11 +21,7 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
     },
     [COORD_TRANSACTIONS] = {
         .label = "kind=\"transactions\"",
-        .topic = "__transaction_state",
-        .partitions = SETTING_TRANSACTION_STATE_LOG_NUM_PARTITIONS,
-        .replication = SETTING_TRANSACTION_STATE_LOG_REPLICATION_FACTOR,
-        .segment_bytes = SETTING_TRANSACTION_STATE_LOG_SEGMENT_BYTES,
-        .min_isr = SETTING_TRANSACTION_STATE_LOG_MIN_ISR,
+        .topic = &internal_topics[INTERNAL_TRANSACTIONS],
         .state_new = transactions_new,
         .state_free = transactions_free,
         .knows = transactions_know,
@@ -39,12 +32,7 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
     },
     [COORD_SHARE] = {
         .label = "kind=\"share\"",
-        .topic = SHARE_STATE_TOPIC,
-        .is_pruned = true,
-        .partitions = SETTING_SHARE_COORDINATOR_STATE_TOPIC_NUM_PARTITIONS,
-        .replication = SETTING_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR,
-        .segment_bytes = SETTING_SHARE_COORDINATOR_STATE_TOPIC_SEGMENT_BYTES,
-        .min_isr = SETTING_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR,
+        .topic = &internal_topics[INTERNAL_SHARE_STATE],
         .state_new = share_coordinator_new,
         .state_free = share_coordinator_free,
         .apply = share_coordinator_apply,

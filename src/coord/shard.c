@@ -272,7 +272,7 @@ static void shard_fail(struct coord_shard *shard, const char *what)
     diag_error(shard->log.diag, DIAG_COORD,
                "cannot load a coordinator's state: %s; its clients wait, and it is tried again "
                "topic=%s partition=%" PRId32 " offset=%" PRId64,
-               what, machine_of(shard)->topic, p->index, shard->next);
+               what, machine_of(shard)->topic->name, p->index, shard->next);
     machine_of(shard)->state_free(shard->machine);
     shard->machine = NULL;
     state_move(SHARD_STATES, &shard->state, SHARD_FAILED);
@@ -342,7 +342,7 @@ static void shard_loaded(struct coord_shard *shard)
     diag_debug(shard->log.diag, DIAG_COORD,
                "coordinator loaded topic=%s partition=%" PRId32 " epoch=%" PRId32
                " records=%" PRIu64 " took_ms=%" PRIu64,
-               machine_of(shard)->topic, p->index, shard->leader_epoch, shard->n_loaded,
+               machine_of(shard)->topic->name, p->index, shard->leader_epoch, shard->n_loaded,
                took_ns / NS_PER_MS);
     machine_of(shard)->loaded(shard->machine);
 }
@@ -445,7 +445,7 @@ static void shard_load(struct coord_shard *shard)
 {
     const struct partition *p = shard->watch.partition;
     const struct image_topic *topic =
-        image_topic(image(&shard->log), text_of(machine_of(shard)->topic));
+        image_topic(image(&shard->log), text_of(machine_of(shard)->topic->name));
     struct config_layers layers = config(&shard->log);
 
     state_move(SHARD_STATES, &shard->state, SHARD_LOADING);

@@ -15,6 +15,7 @@ chronik_layer(meta
     history.c
     message.c
     quota.c
+    topic_kind.c
     backup/backup_compare.c
     backup/backup_format.c
     backup/backup_keys.c

@@ -148,7 +148,7 @@ static enum kafka_error stray_copy_check(const struct stray_copy *copy, const st
     if (!copy->appends) {
         return copy->piece.has_skipped ? KAFKA_CORRUPT_MESSAGE : partition_check_replica(p, -1);
     }
-    if (p->topic->internal || p->topic->is_mounted ||
+    if (!topic_kind_allows(p->topic->kind, TOPIC_OP_WRITE) ||
         p->topic->config.max_message_bytes != STRAY_RESTORING_BYTES) {
         return KAFKA_POLICY_VIOLATION;
     }

@@ -27,11 +27,8 @@ enum coord_kind { COORD_GROUPS, COORD_TRANSACTIONS, COORD_SHARE, COORD_KINDS };
 /* What runs on the partitions of an internal topic. */
 struct coord_machine {
     const char *label; /* in metrics */
-    const char *topic;
-    bool is_pruned; /* by the machine itself, and not compacted */
-    enum broker_setting partitions, replication, segment_bytes; /* where they are set */
-    bool compresses;             /* with offsets.topic.compression.codec */
-    enum broker_setting min_isr; /* of the topic; 0: that of all topics */
+    const struct topic_spec *topic;
+    bool compresses; /* with offsets.topic.compression.codec */
 
     void *(*state_new)(struct coord_log *log);
     /* Answers waiting requests with NOT_COORDINATOR, and frees. */

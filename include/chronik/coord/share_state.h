@@ -18,8 +18,6 @@
 
 struct coord;
 
-#define SHARE_STATE_TOPIC "__share_group_state"
-
 struct share_key {
     struct text group_id;
     struct uuid topic_id;

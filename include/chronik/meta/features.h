@@ -96,8 +96,7 @@ enum { LEVEL_OF_SCALE = 10 };
 /* With this as the only config of a topic, CreateTopics mounts a topic of another cluster; that
  * needs ALTER on the cluster. The value is "REMOTE-ID CLUSTER:BELOW-EPOCH,… URL": the topic's id in
  * the bucket, its origins with their ids as in keys, and the bucket. */
-#define MOUNT_CONFIG    "chronik.mount"
-#define MOUNTED_MESSAGE "the topic is mounted from another cluster, and is read-only"
+#define MOUNT_CONFIG "chronik.mount"
 
 /* What the level adds, for the operator; NULL: a level of a newer release. */
 const char *meta_level_adds(int16_t level);

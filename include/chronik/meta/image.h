@@ -289,9 +289,6 @@ const struct image_topic *image_topic_at(const struct image *image, size_t i);
 size_t image_topic_from(const struct image *image, struct text name);
 const struct image_topic *image_topic_after(const struct image *image, struct text name);
 const struct image_topic *image_topic(const struct image *image, struct text name);
-
-/* Returns true for the name of a coordinator's internal topic, whether or not the topic exists. */
-bool image_name_is_internal(struct text name);
 const struct image_topic *image_topic_by_id(const struct image *image, const struct uuid *id);
 
 /* Returns true if this metadata has deleted the topic. It remembers at least IMAGE_TOMBSTONES_MIN
@@ -314,9 +311,6 @@ static inline const struct uuid *image_remote_id(const struct image_topic *topic
 /* Returns the cluster id in the key of a topic's object whose name has that leader epoch. */
 const char *image_origin_of(const struct image *image, const struct image_topic *topic,
                             int32_t epoch);
-
-/* Returns false for the one topic that a restore leaves out: the state of transactions. */
-bool image_topic_is_restored(const struct image_topic *topic);
 
 /* Returns true if a partition has a remote range that is on. */
 bool image_topic_is_copied(const struct image_topic *topic);

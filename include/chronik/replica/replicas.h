@@ -9,6 +9,7 @@
 #include <chronik/base/map.h>
 #include <chronik/base/metric.h>
 #include <chronik/meta/config.h>
+#include <chronik/meta/topic_kind.h>
 #include <chronik/replica/catch_up.h>
 #include <chronik/replica/full_disk.h>
 #include <chronik/replica/partition.h>
@@ -24,8 +25,7 @@ struct topic_replicas {
     struct map_node by_name, by_id;
     struct uuid id;
     char *name;
-    bool internal;              /* a coordinator's: clients do not write to it */
-    bool is_mounted;            /* read-only */
+    enum topic_kind kind;
     struct topic_config config; /* resolved: topic over broker over default */
     int32_t n_partitions;
     struct partition **partitions; /* NULL where this node holds no replica */

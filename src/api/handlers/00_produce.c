@@ -113,15 +113,13 @@ static void open_part(struct request *request, struct part *part, int32_t index,
     }
     const struct topic_config *config = &part->topic->config;
     part->partition = api_partition(part->topic, index, &part->error);
-    if (part->error == KAFKA_NONE && part->topic->internal) {
-        part->error = KAFKA_INVALID_TOPIC_EXCEPTION;
-        part->message = "the topic belongs to the coordinators: clients do not write to it";
-    }
-    if (part->error == KAFKA_NONE && part->topic->is_mounted) {
-        part->error = KAFKA_POLICY_VIOLATION;
-        part->message = MOUNTED_MESSAGE;
-    }
     if (part->error != KAFKA_NONE) {
+        return;
+    }
+    part->error = topic_kind_check(part->topic->kind, TOPIC_OP_WRITE);
+    if (part->error != KAFKA_NONE) {
+        part->message = topic_kind_message(part->topic->kind, TOPIC_OP_WRITE, part->topic->name,
+                                           &request->arena);
         return;
     }
     if (records.data == NULL) {

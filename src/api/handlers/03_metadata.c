@@ -19,6 +19,7 @@
 #include "changes.h"
 #include "handlers.h"
 
+#include <chronik/meta/topic_kind.h>
 #include <chronik/wire/api.h>
 
 struct metadata_state {
@@ -352,7 +353,7 @@ static void collect_missing(struct metadata_state *state)
         if (!coord_creation(request->api->coord, name, &request->arena, topic)) {
             topic->name = name;
             topic->partitions = topic->replication = -1;
-            if (image_name_is_internal(name)) {
+            if (topic_name_is_internal(name)) {
                 continue;
             }
         }

@@ -101,14 +101,9 @@ static enum kafka_error delete_records_check_offset(const struct topic_replicas 
 static enum kafka_error start_trim(struct trim *trim, const struct topic_replicas *topic,
                                    int64_t requested)
 {
-    enum kafka_error error;
-    const struct image *image = meta_image(trim->all->request->api->meta);
-    const struct image_topic *now = image_topic_by_id(image, &topic->id);
-    if (now != NULL && now->internal) {
-        return KAFKA_INVALID_TOPIC_EXCEPTION;
-    }
-    if (now != NULL && now->is_mounted) {
-        return KAFKA_POLICY_VIOLATION;
+    enum kafka_error error = topic_kind_check(topic->kind, TOPIC_OP_TRIM);
+    if (error != KAFKA_NONE) {
+        return error;
     }
     struct partition *p = api_partition(topic, trim->reply->partition_index, &error);
     if (p != NULL) {

@@ -80,11 +80,13 @@ static bool add_collect(struct request *request, const ADDING *in, RESULT *out,
                                                  add_partitions_to_txn_response_partition_result);
         for (int32_t i = 0; i < in->topics[t].n_partitions; i++) {
             int32_t index = in->topics[t].partitions[i];
-            bool exists = topic != NULL && index >= 0 && index < topic->n_partitions;
-            error = refused != KAFKA_NONE ? refused
-                    : !exists             ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
-                    : topic->is_mounted   ? KAFKA_POLICY_VIOLATION
-                                          : KAFKA_NONE;
+            if (refused != KAFKA_NONE) {
+                error = refused;
+            } else if (topic == NULL || index < 0 || index >= topic->n_partitions) {
+                error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+            } else {
+                error = topic_kind_check(topic_kind_of(topic), TOPIC_OP_ADD_TO_TXN);
+            }
             to->results_by_partition[i].partition_index = index;
             to->results_by_partition[i].partition_error = (int16_t)error;
             ok = ok && error == KAFKA_NONE;

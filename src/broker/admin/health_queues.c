@@ -22,7 +22,7 @@ static bool queues_check_topic(struct health_report *report, const char *name, b
     if (queue == NULL) {
         fault = is_auto_created ? NULL : "does not exist";
         remedy = arena_printf(arena, "create it: chronikctl topic create %s " QUEUES_ENABLE, name);
-    } else if (queue->is_mounted || queue->internal) {
+    } else if (!topic_kind_allows(queue->kind, TOPIC_OP_WRITE)) {
         fault = "is read-only";
     } else if (!queue->config.dlq_enabled) {
         fault = "is not enabled";

@@ -11,6 +11,7 @@
 #include <chronik/replica/remote.h>
 #include <chronik/storage/remote_format.h>
 
+#include <chronik/meta/topic_kind.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -146,7 +147,7 @@ static void restore_ask(struct restore *r)
         restore_add_ranges(r, image_deleted_at(backup, i), true, &request, &cap);
     }
     for (size_t i = 0; i < image_topic_count(backup); i++) {
-        if (image_topic_is_restored(image_topic_at(backup, i))) {
+        if (topic_may_be_backed_up(image_topic_at(backup, i)->name)) {
             restore_add_ranges(r, image_topic_at(backup, i), false, &request, &cap);
         }
     }

@@ -304,7 +304,8 @@ static void dead_letters_start(struct dead_letters *letters, const struct topic_
         const struct run *run = &letters->runs.items[i];
         for (int64_t offset = run->first; offset <= run->last; offset++) {
             check(n < LETTERS_MAX);
-            letters->epochs[n++] = p->topic->is_mounted ? -1 : log_epoch_at(p->log, offset);
+            letters->epochs[n++] =
+                p->topic->kind == TOPIC_KIND_MOUNTED ? -1 : log_epoch_at(p->log, offset);
         }
     }
     buf_put(&letters->group_id, sp->key.group_id.data, sp->key.group_id.len);
@@ -384,7 +385,7 @@ void dead_letters_send(struct share_partition *sp)
     } else if (prefix.len > 0 && !text_equal(text_head(name, prefix.len), prefix)) {
         dead_letters_drop(letters,
                           "the queue's name lacks errors.deadletterqueue.topic.name.prefix");
-    } else if (queue != NULL && (queue->is_mounted || queue->internal)) {
+    } else if (queue != NULL && !topic_kind_allows(queue->kind, TOPIC_OP_WRITE)) {
         dead_letters_drop(letters, "the queue is read-only; give the group another one");
     } else if (queue != NULL && queue->config.dlq_enabled) {
         dead_letters_start(letters, queue);

@@ -361,7 +361,7 @@ static void share_partition_described(struct share_state_call *call, enum kafka_
     }
     int32_t epoch;
     int64_t end = -1;
-    if (!sp->watch.partition->topic->is_mounted) {
+    if (sp->watch.partition->topic->kind != TOPIC_KIND_MOUNTED) {
         log_epoch_end(log, state->leader_epoch, &epoch, &end);
     }
     const struct share_state read = {

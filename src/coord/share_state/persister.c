@@ -10,6 +10,7 @@
 #include <chronik/coord/question.h> /* generated from src/coord/schema/question.api */
 #include <chronik/coord/share_group.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/topic_kind.h>
 
 enum { RETRY_MIN_MS = 5, RETRY_MAX_MS = 100 };
 
@@ -134,9 +135,9 @@ static int32_t persist_route(struct persist *p)
     if (image == NULL) {
         return -1;
     }
-    const struct image_topic *topic = p->is_committed
-                                          ? image_topic_by_id(image, &in->topic_id)
-                                          : image_topic(image, text_of(SHARE_STATE_TOPIC));
+    const struct image_topic *topic =
+        p->is_committed ? image_topic_by_id(image, &in->topic_id)
+                        : image_topic(image, text_of(internal_topics[INTERNAL_SHARE_STATE].name));
     if (topic != NULL && !p->is_committed) {
         const struct share_key key = { in->group, in->topic_id, in->partition };
         in->shard = share_key_shard(&key, topic->n_partitions);

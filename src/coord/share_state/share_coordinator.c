@@ -9,6 +9,7 @@
 #include <chronik/base/map.h>
 #include <chronik/coord/share_state_record.h> /* generated from src/coord/schema/share_state.rec */
 #include <chronik/meta/features.h>
+#include <chronik/meta/topic_kind.h>
 
 enum {
     SWEEP_RECORDS = 20000, /* that the log may grow by, */
@@ -524,7 +525,8 @@ void *share_coordinator_new(struct coord_log *log)
     c->log = log;
     loop_random(log->loop, &c->seed, sizeof c->seed);
     map_init(&c->entries);
-    account_add_owner(&log->accounts->of[ACCOUNT_GROUPS], &c->memory, text_of(SHARE_STATE_TOPIC));
+    account_add_owner(&log->accounts->of[ACCOUNT_GROUPS], &c->memory,
+                      text_of(internal_topics[INTERNAL_SHARE_STATE].name));
     timer_init(&c->sweep_timer, log->loop, share_sweep_is_due);
     loop_task_init(&c->sweep, share_sweep);
     list_init(&c->wait.link);

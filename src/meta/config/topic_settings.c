@@ -5,6 +5,8 @@
  * names becomes otherwise. */
 #include <chronik/meta/adoption.h>
 
+#include <chronik/meta/topic_kind.h>
+
 const struct image_configs *image_topic_configs(const struct image_topic *topic)
 {
     static struct image_config everything[] = {
@@ -21,7 +23,9 @@ const struct image_configs *image_topic_configs(const struct image_topic *topic)
     };
     static const struct image_configs kept = { everything, countof(everything) };
     static const struct image_configs internal = { of_coordinators, countof(of_coordinators) };
-    /* Compaction would lose the updates in the topic of share groups. */
-    bool is_compacted = topic->internal && strcmp(topic->name, "__share_group_state") != 0;
-    return !topic->adopted ? &topic->configs : is_compacted ? &internal : &kept;
+    if (!topic->adopted) {
+        return &topic->configs;
+    }
+    const struct topic_spec *spec = topic->internal ? internal_topic(text_of(topic->name)) : NULL;
+    return spec != NULL && spec->is_compacted ? &internal : &kept;
 }

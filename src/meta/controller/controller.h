@@ -56,6 +56,7 @@
 #include <chronik/meta/features.h>
 #include <chronik/meta/history.h>
 #include <chronik/meta/meta.h>
+#include <chronik/meta/topic_kind.h>
 
 /* The reason for an automatic reassignment; the first that applies wins. */
 enum move_reason {
@@ -219,6 +220,11 @@ void decision_encode(const struct decision *d, uint64_t base, struct buf *to);
 /* Sets `error` and `message` of a rejected item. */
 #define REFUSE_ITEM(d, item, code, ...)                                                            \
     ((item)->error = (code), (item)->message = arena_printf((d)->arena, __VA_ARGS__))
+
+/* Returns true if the topic's kind allows the operation; otherwise sets an item's error and
+ * message. */
+bool decide_topic_op(struct decision *d, const struct image_topic *topic, enum topic_op op,
+                     int16_t *error, struct text *message);
 
 /* The client whose quota a request is charged to. */
 #define MUTATIONS_OF(request)                                                                      \

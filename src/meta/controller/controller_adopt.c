@@ -19,6 +19,7 @@
 #include "topic_name.h"
 
 #include <chronik/meta/adoption.h>
+#include <chronik/meta/topic_kind.h>
 
 typedef const struct meta_report_directory_request report_request;
 
@@ -503,7 +504,7 @@ static void adopt(struct adoption *a, int item, int32_t hint,
     struct command_create_partitions_made made = { .name = topic->name,
                                                    .adopted = known == NULL,
                                                    .internal =
-                                                       image_name_is_internal(topic->name) };
+                                                       topic_name_is_internal(topic->name) };
     /* For other topics it is unknown whether the factor was explicit. */
     made.by_default = made.internal;
     if (known != NULL) {

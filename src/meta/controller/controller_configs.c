@@ -32,11 +32,8 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
                         "The topic '%.*s' does not exist.", TEXT_ARG(asked->name));
             return false;
         }
-        if (image_topic(c->image, asked->name)->is_mounted) {
-            REFUSE_ITEM(d, out, KAFKA_POLICY_VIOLATION, MOUNTED_MESSAGE);
-            return false;
-        }
-        return true;
+        return decide_topic_op(d, image_topic(c->image, asked->name), TOPIC_OP_CONFIGURE,
+                               &out->error, &out->message);
     case IMAGE_BROKER:
         target->scope = CONFIG_BROKER;
         target->all_brokers = asked->name.len == 0;

@@ -10,6 +10,7 @@
 #include "placement.h"
 
 #include <chronik/meta/defaults.h>
+#include <chronik/meta/topic_kind.h>
 
 /* The old cluster has given out fewer producer ids since its backup. */
 static const int64_t RESTORE_PRODUCER_IDS_APART = (int64_t)1 << 40;
@@ -158,7 +159,7 @@ static void restore_topics(struct restoration *r)
     }
     restore_begin_placement(r);
     for (size_t i = 0; i < image_topic_count(r->backup); i++) {
-        if (image_topic_is_restored(image_topic_at(r->backup, i))) {
+        if (topic_may_be_backed_up(image_topic_at(r->backup, i)->name)) {
             restore_topic(r, image_topic_at(r->backup, i));
         }
     }

@@ -9,6 +9,19 @@
 #include "topic_name.h"
 
 #include <chronik/meta/duty.h>
+#include <chronik/meta/topic_kind.h>
+
+bool decide_topic_op(struct decision *d, const struct image_topic *topic, enum topic_op op,
+                     int16_t *error, struct text *message)
+{
+    enum topic_kind kind = topic_kind_of(topic);
+    if (topic_kind_allows(kind, op)) {
+        return true;
+    }
+    *error = (int16_t)topic_kind_check(kind, op);
+    *message = text_of(topic_kind_message(kind, op, topic->name, d->arena));
+    return false;
+}
 
 /* ---- shared by CreateTopics and CreatePartitions ----------------------------------------------*/
 
@@ -268,7 +281,7 @@ static void create_topic(struct creation *k, int32_t item,
     const struct image_topic *deleted = NULL;
     struct command_create_partitions_made made = {
         .name = topic->name,
-        .internal = topic->internal || image_name_is_internal(topic->name),
+        .internal = topic->internal || topic_name_is_internal(topic->name),
         .by_default = topic->n_assignments == 0 && (topic->internal || topic->replication == -1),
     };
     uint8_t random[16];
@@ -381,6 +394,9 @@ static void decide_delete_topic(struct controller *c, struct decision *d,
     }
     out->id = found->id;
     out->name = arena_text(d->arena, text_of(found->name));
+    if (!decide_topic_op(d, found, TOPIC_OP_DELETE, &out->error, &out->message)) {
+        return;
+    }
     if (!controller_may_mutate(c, d, found->n_partitions)) {
         REFUSE_ITEM(d, out, KAFKA_THROTTLING_QUOTA_EXCEEDED, OVER_QUOTA);
         return;
@@ -487,17 +503,7 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
                     "This server does not host this topic.");
         return;
     }
-    if (now->internal) {
-        REFUSE_ITEM(d, out, KAFKA_INVALID_PARTITIONS,
-                    "The number of partitions of %s never changes: it decides which of them keeps "
-                    "what belongs to a group or a transaction.",
-                    now->name);
-        return;
-    }
-    if (now->is_mounted) {
-        REFUSE_ITEM(d, out, KAFKA_POLICY_VIOLATION,
-                    "%s is mounted from another cluster, and has the partitions that it had there.",
-                    now->name);
+    if (!decide_topic_op(d, now, TOPIC_OP_GROW, &out->error, &out->message)) {
         return;
     }
     struct command_create_partitions_partition *partitions =

@@ -6,7 +6,8 @@
 #include "moves.h"
 
 #include "move_brokers.h"
-#include "topic_name.h"
+
+#include <chronik/meta/topic_kind.h>
 
 /* A partition that needs a move. */
 struct need {
@@ -99,7 +100,7 @@ static int32_t wanted_replicas(const struct planner *p, const struct image_topic
     if (!topic->by_default) {
         return 0;
     }
-    const struct internal_topic *internal = internal_topic(text_of(topic->name));
+    const struct topic_spec *internal = internal_topic(text_of(topic->name));
     int32_t wanted = internal != NULL ? (int32_t)config_number(&p->layers, internal->replication)
                                       : p->c->default_replication;
     return (size_t)wanted <= p->brokers.n ? wanted : 0;

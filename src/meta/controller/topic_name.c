@@ -65,23 +65,3 @@ enum kafka_error topic_name_check(struct text name, struct metric_names *taken, 
     }
     return KAFKA_NONE;
 }
-
-const struct internal_topic *internal_topic(struct text name)
-{
-    static const struct internal_topic INTERNAL[] = {
-        { "__consumer_offsets", SETTING_OFFSETS_TOPIC_REPLICATION_FACTOR },
-        { "__share_group_state", SETTING_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR },
-        { "__transaction_state", SETTING_TRANSACTION_STATE_LOG_REPLICATION_FACTOR },
-    };
-    for (size_t i = 0; i < countof(INTERNAL); i++) {
-        if (text_is(name, INTERNAL[i].name)) {
-            return &INTERNAL[i];
-        }
-    }
-    return NULL;
-}
-
-bool image_name_is_internal(struct text name)
-{
-    return internal_topic(name) != NULL;
-}

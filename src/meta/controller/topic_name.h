@@ -20,13 +20,4 @@ struct metric_names {
 enum kafka_error topic_name_check(struct text name, struct metric_names *taken, struct arena *arena,
                                   struct text *ret_message);
 
-/* A topic that holds a coordinator's state. */
-struct internal_topic {
-    const char *name;
-    enum broker_setting replication; /* the setting for its replication factor */
-};
-
-/* Returns NULL if the name is not that of an internal topic. */
-const struct internal_topic *internal_topic(struct text name);
-
 #endif

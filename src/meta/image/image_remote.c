@@ -188,11 +188,6 @@ enum image_restore_stage image_restore_stage(const struct image *image)
     return image->restore_stage;
 }
 
-bool image_topic_is_restored(const struct image_topic *topic)
-{
-    return strcmp(topic->name, "__transaction_state") != 0;
-}
-
 bool image_topic_is_copied(const struct image_topic *topic)
 {
     for (int32_t i = 0; i < topic->n_partitions; i++) {

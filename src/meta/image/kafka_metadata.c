@@ -12,6 +12,7 @@
 #include <chronik/meta/kafka_record.h>
 #include <chronik/wire/codec.h>
 
+#include <chronik/meta/topic_kind.h>
 #include <errno.h>
 
 enum { FRAME_VERSION = 1, KAFKA_LEADER_STAYS = -2, KAFKA_RECOVERY_STAYS = -1 };
@@ -54,7 +55,7 @@ static int apply_topic(struct replay *r, const void *body)
         return -EBADMSG;
     }
     image_add_topic(r->image, &record->topic_id, record->name)->internal =
-        image_name_is_internal(record->name);
+        topic_name_is_internal(record->name);
     return 0;
 }
 

@@ -280,21 +280,21 @@ static struct remote_partition *remote_partition_new(struct partition *p)
     return rp;
 }
 
-/* No transaction in the bucket is open, so a restore needs no coordinator's state of them. */
 static enum remote_mode remote_mode_of(const struct partition *p)
 {
     const struct topic_config *config = &p->topic->config;
     const struct topic_replicas *topic = p->topic;
-    if (topic->is_mounted) {
+    if (topic->kind == TOPIC_KIND_MOUNTED) {
         return REMOTE_MOUNTED;
     }
     if (config->tiering.enabled && !config->log.compact) {
         return REMOTE_TIERED;
     }
-    return (config->log.compact || topic->internal) && config->tiering.backup &&
-                   strcmp(topic->name, "__transaction_state") != 0
-               ? REMOTE_BACKUP
-               : REMOTE_OFF;
+    bool holds_state = config->log.compact || topic->kind == TOPIC_KIND_INTERNAL;
+    if (holds_state && config->tiering.backup && topic_may_be_backed_up(topic->name)) {
+        return REMOTE_BACKUP;
+    }
+    return REMOTE_OFF;
 }
 
 /* A leader's state lasts for its whole epoch, whatever becomes of its log: it alone knows which of

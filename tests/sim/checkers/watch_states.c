@@ -148,7 +148,8 @@ void watch_producers(struct watched *w, const struct node *node, struct replica_
 void watch_coordinator(struct watched *w, const struct node *node, struct replica_seen *r,
                        const struct partition *p)
 {
-    const struct seen_batch *last = p->topic->internal ? last_batch(r, p->log) : NULL;
+    const struct seen_batch *last =
+        p->topic->kind == TOPIC_KIND_INTERNAL ? last_batch(r, p->log) : NULL;
     if (last == NULL) {
         return;
     }

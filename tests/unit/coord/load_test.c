@@ -65,7 +65,8 @@ static void count_loaded(void *state)
     turn.n_loaded++;
 }
 
-static const struct coord_machine COUNTS = { .topic = "t",
+static const struct topic_spec COUNTED = { .name = "t" };
+static const struct coord_machine COUNTS = { .topic = &COUNTED,
                                              .state_new = count_new,
                                              .state_free = count_free,
                                              .apply = count_apply,

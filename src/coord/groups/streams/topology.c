@@ -5,6 +5,7 @@
 #include "topology.h"
 
 #include <chronik/meta/image.h>
+#include <chronik/meta/topic_kind.h>
 #include <chronik/wire/codec.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -405,7 +406,7 @@ static struct text subtopology_fault(const struct subtopology *sub, struct arena
 /* What is wrong with it; null: nothing. */
 static struct text topology_fault(struct topology *topology, struct arena *arena)
 {
-    struct text names = topology_bad_names(topology, image_name_is_internal, arena);
+    struct text names = topology_bad_names(topology, topic_name_is_internal, arena);
     if (names.data != NULL) {
         return arena_printf(
             arena, "Use of Kafka internal topics %.*s in a Kafka Streams topology is prohibited.",

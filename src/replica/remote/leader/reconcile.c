@@ -80,7 +80,8 @@ void reconcile_finish(struct remote_leader *leader)
  * before the histories parted, so both have its records. A coordinator's state would not follow. */
 static bool reconcile_extends_log(const struct remote_partition *rp, const struct manifest *newest)
 {
-    if (rp->log == NULL || rp->partition->topic->internal || !remote_is_copied(rp)) {
+    if (rp->log == NULL || rp->partition->topic->kind == TOPIC_KIND_INTERNAL ||
+        !remote_is_copied(rp)) {
         return false;
     }
     int64_t end = log_end(rp->log);
