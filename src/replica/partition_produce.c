@@ -83,7 +83,7 @@ static int append_batch(struct partition *p, const struct batch *batch, bool urg
     *ret = (struct log_append){
         .batches = batch->raw,
         .leader_epoch = p->leader_epoch,
-        .as_leader = true,
+        .mode = APPEND_ASSIGN,
         .urgent = urgent,
         .log_append_ms = p->topic->config.log_append_time ? loop_wall_ms(p->replicas->loop) : -1,
     };

@@ -5,7 +5,7 @@
  * journal's group, stamp offset and epoch into the copy, and add the copy to the tail. Nothing
  * waits; the durable end follows when the group is written.
  *
- * A follower's append of several batches is split where a segment begins and where a group would
+ * An append of several batches is split where a segment begins and where a group would
  * grow too long. Each such run becomes one journal record and one tail entry. */
 #include "storage/transactions/log_txns.h"
 
@@ -35,15 +35,15 @@ static int inspect(const struct log *log, const struct log_append *append)
         if (batch_parse(rest, &b) != KAFKA_NONE || b.last_offset_delta < 0) {
             return -EINVAL;
         }
-        if (!append->as_leader &&
-            (b.base_offset < 0 || (begins ? batch_last_offset(&b) : b.base_offset) < next ||
-             (b.leader_epoch >= 0 && b.leader_epoch < epoch))) {
-            return -EINVAL;
-        }
-        begins = false;
-        if (!append->as_leader) {
+        if (append->mode != APPEND_ASSIGN) {
+            int32_t own = append->mode == APPEND_COPY ? b.leader_epoch : append->leader_epoch;
+            if (b.base_offset < 0 || (begins ? batch_last_offset(&b) : b.base_offset) < next ||
+                (own >= 0 && own < epoch)) {
+                return -EINVAL;
+            }
+            begins = false;
             next = b.base_offset;
-            epoch = b.leader_epoch >= 0 ? b.leader_epoch : epoch;
+            epoch = own >= 0 ? own : epoch;
         }
         if (next > INT64_MAX - 1 - b.last_offset_delta) {
             return -EINVAL;
@@ -64,6 +64,16 @@ static void stamp(const struct log_append *append, const struct run *run, uint8_
             batch_stamp_time(data + at, append->log_append_ms);
         }
         at += (size_t)batch_peek_length(bytes_of(data + at, run->bytes.len - at));
+    }
+}
+
+/* Stamps only the epoch into the copy of imported batches, whose offsets may have gaps. */
+static void stamp_epoch(const struct run *run, uint8_t *data)
+{
+    struct batch b;
+    for (size_t at = 0; at < run->bytes.len; at += b.raw.len) {
+        check(batch_parse(bytes_of(data + at, run->bytes.len - at), &b) == KAFKA_NONE);
+        batch_stamp(data + at, b.base_offset, run->epoch);
     }
 }
 
@@ -105,8 +115,10 @@ static void append_flush(struct log *log, const struct log_append *append, struc
     struct journal_position position = direct_accepts(log, run->bytes.len)
                                            ? direct_put(log, run->bytes)
                                            : append_to_journal(log, run);
-    if (append->as_leader) {
+    if (append->mode == APPEND_ASSIGN) {
         stamp(append, run, position.slab->blob->data + position.at);
+    } else if (append->mode == APPEND_IMPORT) {
+        stamp_epoch(run, position.slab->blob->data + position.at);
     }
     struct tail_entry entry = {
         .base = run->base,
@@ -177,14 +189,14 @@ static int append_admit(struct log *log, struct log_append *append)
         return -EAGAIN;
     }
     if (append->batches.len > store_append_max(store) && store_takes_changes(store)) {
-        if (append->as_leader) {
+        if (append->mode != APPEND_COPY) {
             return -EFBIG; /* there will never be room for it */
         }
         journal_grow(store->journal, append->batches.len); /* the leader's journal took it */
     }
     error = room_for(store, append->batches.len);
     if (error == 0 && !append->urgent &&
-        direct_must_yield(log, append->batches.len, append->as_leader)) {
+        direct_must_yield(log, append->batches.len, append->mode != APPEND_COPY)) {
         append->yields = store->direct.yielded = true;
         store->stats.refused++;
         return -EAGAIN;
@@ -231,12 +243,12 @@ int log_append(struct log *log, struct log_append *append)
         struct batch b;
         check(batch_parse(rest, &b) == KAFKA_NONE);
         rest = bytes_part(rest, b.raw.len, rest.len - b.raw.len);
-        if (append->as_leader) {
+        if (append->mode == APPEND_ASSIGN) {
             b.base_offset = log->end;
             b.leader_epoch = append->leader_epoch;
-        }
-        if (append->as_leader && append->log_append_ms >= 0) {
-            b.max_timestamp = append->log_append_ms;
+            b.max_timestamp = append->log_append_ms >= 0 ? append->log_append_ms : b.max_timestamp;
+        } else if (append->mode == APPEND_IMPORT) {
+            b.leader_epoch = append->leader_epoch;
         }
         append->base_offset = append->base_offset < 0 ? b.base_offset : append->base_offset;
         add_batch(log, append, &run, &b, now_ms);

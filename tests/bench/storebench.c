@@ -129,9 +129,10 @@ static void make_batch(struct bench *b, unsigned records, size_t len)
 
 static int append(struct bench *b, struct log *log)
 {
-    struct log_append append = {
-        .batches = buf_bytes(&b->batch), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
-    };
+    struct log_append append = { .batches = buf_bytes(&b->batch),
+                                 .leader_epoch = 1,
+                                 .mode = APPEND_ASSIGN,
+                                 .log_append_ms = -1 };
     return log_append(log, &append);
 }
 

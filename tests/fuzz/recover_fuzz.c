@@ -112,7 +112,7 @@ static int append(struct fuzz *f, struct log *log, unsigned n)
     }
     struct log_append append = { .batches = batch_builder_finish(&b),
                                  .leader_epoch = 1 + (int32_t)(log_end(log) / 50),
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     append.leader_epoch =
         append.leader_epoch > log_last_epoch(log) ? append.leader_epoch : log_last_epoch(log);

@@ -374,7 +374,7 @@ static void append(struct fuzz *f)
     }
     struct log_append append = { .batches = batch_builder_finish(&b),
                                  .leader_epoch = p->leader_epoch,
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     if (log_append(p->log, &append) == 0) {
         partition_appended(p);

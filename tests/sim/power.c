@@ -116,7 +116,7 @@ static void append(unsigned n_batches, size_t len)
     }
     struct log_append append = { .batches = buf_bytes(&rows),
                                  .leader_epoch = life.epoch,
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     struct bytes rest = buf_bytes(&rows);
     if (life.now.n + n_batches <= BATCHES_MAX && log_append(life.log, &append) == 0) {

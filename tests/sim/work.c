@@ -97,7 +97,7 @@ static bool add_past(uint64_t n)
         }
     }
     struct log_append append = {
-        .batches = buf_bytes(&rows), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
+        .batches = buf_bytes(&rows), .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1
     };
     int error = log_append(work.log, &append);
     batch_builder_release(&b);

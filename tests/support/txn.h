@@ -12,7 +12,7 @@ static inline int64_t txn_append(struct log *log, struct batch_builder *b)
 {
     struct log_append append = { .batches = batch_builder_finish(b),
                                  .leader_epoch = 1,
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     assert_int_equal(log_append(log, &append), 0);
     batch_builder_release(b);

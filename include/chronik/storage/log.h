@@ -84,12 +84,19 @@ void log_set_high_watermark(struct log *log, int64_t offset);
 
 /* ---- appending --------------------------------------------------------------------------------*/
 
+/* Where the offsets and the leader epoch of appended batches come from. */
+enum append_mode {
+    APPEND_COPY,   /* a follower's: both stay as they are */
+    APPEND_ASSIGN, /* a leader's: offsets from the log's end on, and `leader_epoch` */
+    APPEND_IMPORT, /* a leader's, of another log's batches: their offsets, but `leader_epoch` */
+};
+
 struct log_append {
     struct bytes batches;  /* in: whole valid batches; copied once, into the journal's buffer */
+    enum append_mode mode; /* in */
     int32_t leader_epoch;  /* in: stamped into a leader's batches */
-    bool as_leader;        /* in: assign offsets from `end` on; else keep the batches as they are */
     bool urgent;           /* in: a small internal append that may use the reserved room */
-    int64_t log_append_ms; /* in: >= 0: stamp this time (message.timestamp.type=LogAppendTime) */
+    int64_t log_append_ms; /* in: >= 0: APPEND_ASSIGN stamps this time (LogAppendTime) */
     int64_t base_offset;   /* out: of the first record */
     int64_t last_offset;   /* out: of the last one */
     bool yields; /* out, with -EAGAIN: there is room, but this large append yields to small ones */
@@ -97,8 +104,8 @@ struct log_append {
 
 /* Appends batches. Offsets and producer state advance at once; the durable end follows when the
  * journal write has completed. The caller has validated the batches and checked them against the
- * producer state. -EAGAIN, -ENOSPC, -EIO: as store_writable(). -EINVAL: a follower's batches lie
- * below `end`, or their epoch falls. The first batch of an empty log may straddle the log start,
+ * producer state. -EAGAIN, -ENOSPC, -EIO: as store_writable(). -EINVAL: batches keep offsets
+ * below `end`, or an epoch that falls. The first batch of an empty log may straddle the log start,
  * since the leader's log may start in the middle of a batch. */
 int log_append(struct log *log, struct log_append *append);
 

@@ -100,7 +100,7 @@ static void append(struct written_log *l)
     }
     struct log_append append = { .batches = build(l, n_records),
                                  .leader_epoch = log_last_epoch(l->log),
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     struct batch b;
     check(batch_parse(append.batches, &b) == KAFKA_NONE);
@@ -134,7 +134,7 @@ static void append_for_nothing(struct written_log *l)
     }
     struct log_append append = { .batches = batch_builder_finish(&w->builder),
                                  .leader_epoch = log_last_epoch(l->log),
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     log_append(l->log, &append); /* or not */
 }

@@ -255,7 +255,7 @@ static void logs_part_at_the_last_epoch_that_both_have(void **state)
         change(&fx, i % 2 == 0 ? 2 : 3, "23");
     }
     struct buf content = content_of(&fx, 1, 0);
-    struct log_append in = { .as_leader = false, .log_append_ms = -1 };
+    struct log_append in = { .mode = APPEND_COPY, .log_append_ms = -1 };
     struct batch b;
     assert_int_equal(batch_parse(buf_bytes(&content), &b), KAFKA_NONE);
     in.batches = b.raw; /* node 3 has the same first batch, then another history */
@@ -293,7 +293,7 @@ static void logs_of_a_table_do_not_part_where_epochs_were_compacted_away(void **
         change(&fx, i % 2 == 0 ? 2 : 3, "23");
     }
     struct buf content = content_of(&fx, 1, 0);
-    struct log_append in = { .as_leader = false, .log_append_ms = -1 };
+    struct log_append in = { .mode = APPEND_COPY, .log_append_ms = -1 };
     struct batch b;
     assert_int_equal(batch_parse(buf_bytes(&content), &b), KAFKA_NONE);
     in.batches = b.raw;

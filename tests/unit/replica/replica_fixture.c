@@ -549,9 +549,10 @@ static void append(struct replica_fixture *fx, int32_t id, int32_t epoch, unsign
 {
     struct partition *p = partition_at(fx, id);
     struct buf bytes = make_batch(fx, n, len, -1, -1);
-    struct log_append in = {
-        .batches = buf_bytes(&bytes), .leader_epoch = epoch, .as_leader = true, .log_append_ms = -1
-    };
+    struct log_append in = { .batches = buf_bytes(&bytes),
+                             .leader_epoch = epoch,
+                             .mode = APPEND_ASSIGN,
+                             .log_append_ms = -1 };
     while (log_append(p->log, &in) == -EAGAIN) {
         run_ms(fx, 1);
     }

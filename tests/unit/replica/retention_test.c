@@ -54,7 +54,7 @@ static void put_key(const char *key, const char *value)
                       bytes_of(value, value ? strlen(value) : 0), bytes_of(NULL, 0), 0);
     struct log_append in = { .batches = batch_builder_finish(&b),
                              .leader_epoch = p->leader_epoch,
-                             .as_leader = true,
+                             .mode = APPEND_ASSIGN,
                              .log_append_ms = -1 };
     assert_int_equal(log_append(p->log, &in), 0);
     partition_appended(p);

@@ -92,10 +92,10 @@ static void it_is_refused_while_others_wait_too(void **state)
     struct fixture *fx = *state;
     struct buf large = fixture_batch(fx, 0, 140, 60000), small = fixture_batch(fx, 0, 10, 3000);
     struct log_append refused = {
-        .batches = buf_bytes(&large), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
+        .batches = buf_bytes(&large), .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1
     };
     struct log_append waits = {
-        .batches = buf_bytes(&small), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
+        .batches = buf_bytes(&small), .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1
     };
     fx->config.tail_bytes = MIB(2);
     fx->config.journal_bytes_max = MIB(8);
@@ -117,7 +117,7 @@ static void what_is_urgent_does_not_wait_behind_others(void **state)
     struct fixture *fx = *state;
     struct buf batch = fixture_batch(fx, 0, 1, 3000);
     struct log_append waits = {
-        .batches = buf_bytes(&batch), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
+        .batches = buf_bytes(&batch), .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1
     };
     struct log_append urgent = waits;
     unsigned n = 0;
@@ -197,14 +197,52 @@ static void a_row_of_batches_is_one_append(void **state)
     fixture_close(fx);
 }
 
+static void import_keeps_offsets_and_times_and_stamps_the_epoch(void **state)
+{
+    static const int64_t BASES[] = { 0, 10 };
+    struct fixture *fx = *state;
+    struct buf source = { 0 }, expected = { 0 };
+    fixture_open(fx);
+    for (size_t i = 0; i < countof(BASES); i++) {
+        struct buf batch = fixture_batch(fx, BASES[i], 3, 10);
+        batch_stamp(batch.data, BASES[i], 90 - (int32_t)i); /* foreign epochs may fall */
+        buf_put(&source, batch.data, batch.len);
+        batch_stamp(batch.data, BASES[i], 7);
+        buf_put(&expected, batch.data, batch.len);
+        buf_release(&batch);
+    }
+    struct log_append append = {
+        .batches = buf_bytes(&source), .mode = APPEND_IMPORT, .leader_epoch = 7, .log_append_ms = 5
+    };
+    assert_int_equal(log_append(fx->log, &append), 0);
+    assert_int_equal(append.last_offset, 12);
+    assert_int_equal(log_append(fx->log, &append), -EINVAL); /* an offset is appended once */
+    assert_int_equal(log_last_epoch(fx->log), 7);
+    fixture_close(fx);
+
+    fixture_open(fx);
+    struct log_read read = { .below = INT64_MAX, .max_bytes = 1000 };
+    assert_int_equal(log_end(fx->log), 13);
+    assert_int_equal(log_last_epoch(fx->log), 7);
+    assert_int_equal(fixture_read_once(fx, fx->log, &read), 0);
+    assert_int_equal(read.batches.len, expected.len);
+    chain_copy(&read.batches, source.data);
+    assert_memory_equal(source.data, expected.data, expected.len);
+    chain_release(&read.batches);
+    buf_release(&source);
+    buf_release(&expected);
+    fixture_close(fx);
+}
+
 static void the_log_append_time_is_stamped(void **state)
 {
     struct fixture *fx = *state;
     fixture_open(fx);
     struct buf batch = fixture_batch(fx, 0, 3, 10);
-    struct log_append append = {
-        .batches = buf_bytes(&batch), .leader_epoch = 7, .as_leader = true, .log_append_ms = 123456
-    };
+    struct log_append append = { .batches = buf_bytes(&batch),
+                                 .leader_epoch = 7,
+                                 .mode = APPEND_ASSIGN,
+                                 .log_append_ms = 123456 };
     assert_int_equal(log_append(fx->log, &append), 0);
     struct log_read read = { .below = INT64_MAX, .max_bytes = 1000 };
     assert_int_equal(fixture_read_once(fx, fx->log, &read), 0);
@@ -228,7 +266,7 @@ static void bad_batches_change_nothing(void **state)
     struct buf batch = fixture_batch(fx, 0, 3, 10);
     struct log_append append = { .batches = bytes_of(batch.data, batch.len - 1),
                                  .leader_epoch = 1,
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     assert_int_equal(log_append(fx->log, &append), -EINVAL);
     append.batches = bytes_of(batch.data, 0);
@@ -248,9 +286,10 @@ static void appends_wait_while_the_tail_is_full_and_lose_nothing(void **state)
     fixture_open(fx);
     for (unsigned i = 0; i < 400; i++) {
         struct buf batch = fixture_batch(fx, i * 10, 10, 3000);
-        struct log_append append = {
-            .batches = buf_bytes(&batch), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
-        };
+        struct log_append append = { .batches = buf_bytes(&batch),
+                                     .leader_epoch = 1,
+                                     .mode = APPEND_ASSIGN,
+                                     .log_append_ms = -1 };
         while (log_append(fx->log, &append) == -EAGAIN) {
             assert_int_equal(store_writable(fx->store), -EAGAIN);
             refused++;
@@ -437,6 +476,7 @@ int main(void)
         BOTH_BACKENDS(what_is_urgent_does_not_wait_behind_others),
         BOTH_BACKENDS(a_follower_keeps_offsets_and_epochs),
         BOTH_BACKENDS(a_row_of_batches_is_one_append),
+        BOTH_BACKENDS(import_keeps_offsets_and_times_and_stamps_the_epoch),
         BOTH_BACKENDS(the_log_append_time_is_stamped),
         BOTH_BACKENDS(bad_batches_change_nothing),
         BOTH_BACKENDS(appends_wait_while_the_tail_is_full_and_lose_nothing),

@@ -33,7 +33,7 @@ static void put(struct fixture *fx, struct log *log, uint64_t key, struct bytes 
     batch_builder_add(&b, fx->now_ms++, bytes_of(&key, sizeof key), value, bytes_of(NULL, 0), 0);
     struct log_append append = { .batches = batch_builder_finish(&b),
                                  .leader_epoch = 1,
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     int error;
     while ((error = log_append(log, &append)) == -EAGAIN) {

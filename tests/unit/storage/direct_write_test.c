@@ -138,7 +138,7 @@ static unsigned append_until_it_yields(struct fixture *fx, struct log *log, uint
 {
     struct buf batch = fixture_batch_producer(fx, first, RECORDS, LEN, -1, -1);
     struct log_append append = {
-        .batches = buf_bytes(&batch), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
+        .batches = buf_bytes(&batch), .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1
     };
     unsigned n = 0;
     fx->store->governor.small.last_ns = UINT64_MAX / 2; /* however slow this machine is */
@@ -257,7 +257,7 @@ static unsigned append_beside(struct fixture *fx, struct log *small, uint64_t fi
     unsigned n = 0;
     struct buf batch = fixture_batch(fx, first, 10 * RECORDS, LEN);
     struct log_append append = {
-        .batches = buf_bytes(&batch), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
+        .batches = buf_bytes(&batch), .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1
     };
     for (int error; fx->room = false, (error = log_append(fx->log, &append)) != 0;) {
         assert_int_equal(error, -EAGAIN);

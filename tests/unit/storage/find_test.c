@@ -52,7 +52,7 @@ static void append(struct sample *s, enum codec codec, bool rising)
     }
     struct log_append append = { .batches = batch_builder_finish(&b),
                                  .leader_epoch = 1 + (int32_t)s->n / 100,
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     assert_int_equal(log_append(s->fx.log, &append), 0);
     batch_builder_release(&b);
@@ -181,7 +181,7 @@ static void append_times(struct sample *s, const int64_t *timestamps, size_t n)
     }
     struct log_append append = { .batches = batch_builder_finish(&b),
                                  .leader_epoch = 1,
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     assert_int_equal(log_append(s->fx.log, &append), 0);
     batch_builder_release(&b);

@@ -267,7 +267,7 @@ static void a_stop_during_a_repair_loses_nothing_else(void **state)
 static void append_txn(struct fixture *fx, char kind)
 {
     struct batch_builder b;
-    struct log_append append = { .leader_epoch = 1, .as_leader = true, .log_append_ms = -1 };
+    struct log_append append = { .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1 };
     batch_builder_init(&b);
     b.producer_id = 7;
     b.producer_epoch = 0;

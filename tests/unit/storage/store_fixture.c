@@ -326,7 +326,7 @@ static bool has_room(struct fixture *fx)
 static int append(struct fixture *fx, struct log *log, struct buf *batch)
 {
     struct log_append append = {
-        .batches = buf_bytes(batch), .leader_epoch = 1, .as_leader = true, .log_append_ms = -1
+        .batches = buf_bytes(batch), .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1
     };
     int64_t end = log_end(log);
     fx->room = false;

@@ -460,7 +460,7 @@ static void fill_as_producer(struct fixture *fx)
         struct buf batch = fixture_batch_producer(fx, (uint64_t)i * 5, 5, 20, 77, i * 5);
         struct log_append append = { .batches = buf_bytes(&batch),
                                      .leader_epoch = i + 1,
-                                     .as_leader = true,
+                                     .mode = APPEND_ASSIGN,
                                      .log_append_ms = -1 };
         assert_int_equal(log_append(fx->log, &append), 0);
         buf_release(&batch);
@@ -572,7 +572,7 @@ static void an_outdated_index_file_is_not_believed(void **state)
     batch_builder_add(&b, 0, bytes_of(NULL, 0), bytes_of(HEAD, sizeof HEAD), bytes_of(NULL, 0), 0);
     struct log_append append = { .batches = batch_builder_finish(&b),
                                  .leader_epoch = 1,
-                                 .as_leader = true,
+                                 .mode = APPEND_ASSIGN,
                                  .log_append_ms = -1 };
     assert_int_equal(log_append(fx->log, &append), 0);
     batch_builder_release(&b);
