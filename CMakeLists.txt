@@ -165,7 +165,7 @@ endfunction()
 add_subdirectory(src/base)
 add_subdirectory(src/schemac)
 foreach(layer io sasl bucket wire client storage raft meta replica coord api server broker chronikd
-        chronikctl)
+        tools)
   add_subdirectory(src/${layer})
 endforeach()
 add_subdirectory(chaos)

@@ -1,8 +1,8 @@
 /* Command lines, and the table behind them. */
 #include "../../support/test.h"
 
-#include "chronikctl/args.h"
-#include "chronikctl/units.h"
+#include "tools/chronikctl/cli/args.h"
+#include "tools/shell/units.h"
 
 #include <chronik/meta/features.h>
 

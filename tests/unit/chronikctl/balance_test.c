@@ -1,7 +1,7 @@
 /* Plans that give each node its share. */
 #include "../../support/test.h"
 
-#include "chronikctl/balance.h"
+#include "tools/admin/balance.h"
 
 enum { MANY = 600, NODES_MAX = 6, REPLICAS = 3, GIB = 1 << 30 };
 

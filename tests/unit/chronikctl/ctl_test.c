@@ -2,7 +2,7 @@
  * has a thread of its own here. */
 #include "../client/fake_broker.h"
 
-#include "chronikctl/ctl.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <pthread.h>
 

@@ -1,10 +1,10 @@
 /* Kafka's scripts: what they make of a command line, before any broker is asked. */
 #include "../../support/test.h"
 
-#include "chronikctl/json_scan.h"
-#include "kafka_tools/tool.h"
-#include "kafka_tools/offsets_formatter.h"
-#include "chronikctl/time_arg.h"
+#include "tools/chronikctl/json_scan.h"
+#include "tools/kafka/tool.h"
+#include "tools/kafka/offsets_formatter.h"
+#include "tools/shell/time_arg.h"
 
 #include <unistd.h>
 

@@ -1,7 +1,7 @@
 /* Rows for people, and for programs. */
 #include "../../support/test.h"
 
-#include "chronikctl/output.h"
+#include "tools/chronikctl/output/output.h"
 
 static const struct column COLUMNS[] = {
     { "topic", "", COLUMN_KIND_TEXT, false },      { "size", "", COLUMN_KIND_BYTES, false },

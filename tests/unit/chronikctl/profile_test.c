@@ -1,7 +1,7 @@
 /* Where chronikctl begins: flag, file, environment. Nothing is connected to. */
 #include "../../support/test.h"
 
-#include "chronikctl/ctl.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <chronik/io/file.h>
 #include <unistd.h>

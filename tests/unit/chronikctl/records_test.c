@@ -1,10 +1,10 @@
 /* Records as text: format strings, JSON, offsets and times that people type. */
 #include "../../support/test.h"
 
-#include "chronikctl/time_arg.h"
-#include "chronikctl/records/record_json.h"
-#include "chronikctl/records/latencies.h"
-#include "chronikctl/records/span.h"
+#include "tools/shell/time_arg.h"
+#include "tools/chronikctl/commands/records/record_json.h"
+#include "tools/shell/records/latencies.h"
+#include "tools/shell/records/span.h"
 
 struct fixture {
     struct arena arena;

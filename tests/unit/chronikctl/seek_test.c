@@ -1,7 +1,7 @@
 /* Plans of offsets, as tools and spreadsheets write them. */
 #include "../../support/test.h"
 
-#include "chronikctl/seek.h"
+#include "tools/admin/seek.h"
 
 static struct metadata_response_topic four = { .n_partitions = 4 };
 static struct topic items[] = {

@@ -2,7 +2,7 @@
  * session runs its own loop, so it has a thread of its own here. */
 #include "../client/fake_broker.h"
 
-#include "console/console.h"
+#include "tools/console/console.h"
 
 #include <pthread.h>
 

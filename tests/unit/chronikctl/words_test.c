@@ -1,7 +1,7 @@
 /* The words of other tools: what they resolve to, and what is only suggested. */
 #include "../../support/test.h"
 
-#include "chronikctl/args.h"
+#include "tools/chronikctl/cli/args.h"
 
 #include <chronik/io/file.h>
 
@@ -233,7 +233,7 @@ static void every_alias_names_flags_that_exist(void **state)
     static const char *const LINES[] = {
 #define ALIAS(words, line)                 line,
 #define FLAG_ALIAS(scope, spellings, line) line,
-#include "chronikctl/commands.def"
+#include "tools/chronikctl/cli/commands.def"
     };
     (void)state;
     for (size_t i = 0; i < countof(LINES); i++) {

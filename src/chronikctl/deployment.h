@@ -1,9 +1,0 @@
-/* The files of packaging that run a node or a cluster, as texts. */
-#ifndef CHRONIK_CHRONIKCTL_DEPLOYMENT_H
-#define CHRONIK_CHRONIKCTL_DEPLOYMENT_H
-
-enum deployment { DEPLOY_COMPOSE, DEPLOY_KUBERNETES, DEPLOY_SYSTEMD, DEPLOYMENTS };
-
-extern const char *const deployments[DEPLOYMENTS];
-
-#endif

@@ -1,0 +1,103 @@
+/* Groups of every type, with their members and offsets. The start offsets of a share group stand in
+ * the place of committed offsets. */
+#ifndef CHRONIK_TOOLS_ADMIN_GROUPS_H
+#define CHRONIK_TOOLS_ADMIN_GROUPS_H
+
+#include "topics.h"
+
+#include <chronik/client/membership.h>
+
+struct group_commit {
+    struct text topic;
+    int32_t partition;
+    int64_t offset;
+    int32_t leader_epoch; /* -1: unknown */
+    int64_t behind_ms;    /* age of the oldest unread record; -1: unknown */
+    int64_t lag;          /* as a share coordinator reports it; -1: the distance to the end */
+};
+
+struct group_assignment {
+    const struct member_assignment_topic *topics;
+    int32_t n_topics;
+};
+
+struct group_member {
+    struct text id, client, host;
+    struct text instance;              /* null unless the member is static */
+    struct group_assignment now, then; /* the current and the target assignment */
+    struct group_assignment standby;   /* of a member of a streams group */
+    int32_t epoch;                     /* -1: the member is of the classic protocol */
+    int8_t protocol;                   /* of the member: 0 classic, 1 newer, -1 unknown */
+};
+
+struct group {
+    struct text id;
+    int32_t node;                  /* its coordinator */
+    struct text type, state;       /* null: unknown */
+    struct text protocol;          /* "consumer", "connect", …; null: unknown, or none */
+    struct text assignor;          /* empty: none */
+    int32_t epoch, assigned_epoch; /* -1: the group is a classic one */
+    struct group_member *members;
+    int32_t n_members; /* -1: its coordinator does not know the group */
+    struct group_commit *commits;
+    int32_t n_commits;
+};
+
+struct groups {
+    struct group *items;
+    size_t n;
+};
+
+/* Lists all groups, sorted by id. Returns false if a broker fails or refuses. */
+bool groups_list(struct ctl *ctl, const struct metadata_response *metadata,
+                 struct groups *ret_groups);
+
+/* Finds the coordinators of these groups, which need not exist. Fails like groups_list(). */
+bool groups_find(struct ctl *ctl, const char *const *names, size_t n, struct groups *ret_groups);
+
+/* Finds the groups of the command line, expanding patterns. Failures are reported. */
+bool groups_find_named(struct ctl *ctl, const struct metadata_response *metadata,
+                       struct groups *ret_groups);
+
+/* Reads members and offsets; the offsets are sorted. Fails like groups_list(). */
+bool groups_read(struct ctl *ctl, const struct topics *topics, struct groups *groups);
+
+/* Measures the topics for which the groups have offsets. */
+void groups_measure(struct ctl *ctl, const struct topics *topics, const struct groups *groups);
+
+/* Sets `behind_ms` of the partitions whose lag exceeds `lag_above`. */
+void groups_measure_time_lag(struct ctl *ctl, const struct topics *topics,
+                             const struct groups *groups, int64_t lag_above);
+
+/* Returns true if the group has neither members nor offsets. Coordinators describe unknown groups
+ * as empty ones. */
+bool group_is_missing(const struct group *group);
+
+static inline bool group_is_share(const struct group *group)
+{
+    return text_is(group->type, "share");
+}
+
+/* Returns NULL if no group has this id. */
+struct group *groups_get(const struct groups *groups, struct text id);
+
+/* Returns -1 if the end of the partition is unknown. */
+int64_t group_partition_lag(const struct topics *topics, const struct group_commit *commit);
+
+/* The sum over the committed partitions; -1 if the end of one is unknown. */
+int64_t group_lag(const struct topics *topics, const struct group *group);
+
+/* The end of the partition; -1: unknown. */
+int64_t groups_end(const struct topics *topics, const struct group_commit *commit);
+
+/* The member that owns the partition; NULL if there is none, or several share it. */
+const struct group_member *group_owner(const struct group *group, struct text topic,
+                                       int32_t partition);
+
+/* Returns NULL if the group has no offset for the partition. */
+const struct group_commit *group_committed(const struct group *group, struct text topic,
+                                           int32_t partition);
+
+int32_t group_assignment_size(const struct group_assignment *assignment); /* partitions */
+
+#endif

@@ -1,0 +1,205 @@
+/* Resolves positions to offsets, with one request to each leader for each kind of position. */
+#include "seek.h"
+
+#include "tools/shell/time_arg.h"
+
+bool seek_read_target(struct text t, int64_t now_ms, struct seek_target *ret_target)
+{
+    static const enum seek_kind KINDS[] = {
+        [POSITION_NONE] = SEEK_OFFSET,
+        [POSITION_EARLIEST] = SEEK_FIRST,
+        [POSITION_LATEST] = SEEK_LAST,
+        [POSITION_TIME] = SEEK_TIME,
+    };
+    int64_t n = 0;
+    enum seek_kind kind = KINDS[time_arg_parse_position(t, now_ms, &n)];
+    if (kind == SEEK_OFFSET && !text_to_i64(t, &n)) {
+        return false;
+    }
+    bool is_shift = kind == SEEK_OFFSET && (t.data[0] == '+' || t.data[0] == '-');
+    *ret_target = (struct seek_target){ is_shift ? SEEK_SHIFT : kind, n };
+    return true;
+}
+
+void seek_warn_of_seconds(struct ctl *ctl, struct text t)
+{
+    if (time_arg_looks_like_seconds(t)) {
+        ctl_note(ctl, "warning: %.*s is in milliseconds, a time in 1970; for seconds use %.*s000",
+                 TEXT_ARG(t), TEXT_ARG(t));
+    }
+}
+
+void seek_init(struct ctl *ctl, struct seek *seek, const struct topics *topics)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < topics->n; i++) {
+        n += (size_t)topics->items[i].metadata->n_partitions;
+    }
+    *seek = (struct seek){ .items = ctl_items(ctl, n, seek_item) };
+}
+
+void seek_add(struct seek *seek, const struct topic *topic, int32_t partition,
+              struct seek_target to, int64_t now)
+{
+    seek->items[seek->n++] = (struct seek_item){
+        .topic = topic, .partition = partition, .to = to, .now = now, .then = -1
+    };
+}
+
+static int64_t seek_offset(const struct seek_item *item)
+{
+    const struct partition_stats *f = &item->topic->stats[item->partition];
+    int64_t wanted = item->to.n;
+    if (f->start < 0 || f->end < 0) {
+        return -1;
+    }
+    switch (item->to.kind) {
+    case SEEK_FIRST:
+        return f->start;
+    case SEEK_LAST:
+        return f->end;
+    case SEEK_TIME:
+        return f->since >= 0 ? f->since : f->end;
+    case SEEK_STAY:
+        return item->now >= 0 ? item->now : f->end;
+    case SEEK_SHIFT:
+        wanted = (item->now >= 0 ? item->now : f->end) + item->to.n;
+        break;
+    case SEEK_OFFSET:
+        break;
+    }
+    return min_i64(max_i64(wanted, f->start), f->end);
+}
+
+void seek_resolve(struct ctl *ctl, const struct topics *topics, struct seek *seek)
+{
+    struct topics used = { .metadata = topics->metadata, .items = ctl_items(ctl, seek->n, topic) };
+    const struct topic *last = NULL;
+    for (size_t i = 0; i < seek->n; i++) {
+        if (seek->items[i].topic != last) {
+            last = seek->items[i].topic;
+            used.items[used.n++] = *last; /* shares the stats */
+        }
+    }
+    topics_measure(ctl, &used);
+    for (size_t i = 0; i < seek->n; i++) {
+        if (seek->items[i].to.kind == SEEK_TIME) {
+            topics_find_time(ctl, &used, seek->items[i].to.n);
+            break;
+        }
+    }
+    for (size_t i = 0; i < seek->n; i++) {
+        seek->items[i].then = seek_offset(&seek->items[i]);
+    }
+}
+
+/* ---- commit -----------------------------------------------------------------------------------*/
+
+static void seek_fill(struct ctl *ctl, const struct seek *seek,
+                      struct offset_commit_request *request)
+{
+    const struct topic *last = NULL;
+    struct offset_commit_request_topic *topic = NULL;
+    request->topics = ctl_items(ctl, seek->n, offset_commit_request_topic);
+    for (size_t i = 0; i < seek->n; i++) {
+        const struct seek_item *item = &seek->items[i];
+        if (item->topic != last) {
+            last = item->topic;
+            topic = &request->topics[request->n_topics++];
+            topic->name = last->metadata->name;
+            topic->topic_id = last->metadata->topic_id;
+            topic->partitions =
+                ctl_items(ctl, last->metadata->n_partitions, offset_commit_request_partition);
+        }
+        topic->partitions[topic->n_partitions++] = (struct offset_commit_request_partition){
+            .partition_index = item->partition,
+            .committed_offset = item->then,
+            .committed_leader_epoch = -1,
+            .committed_metadata = text_of(""),
+        };
+    }
+}
+
+static bool seek_alter_start_offsets(struct ctl *ctl, const struct group *group,
+                                     const struct seek *seek)
+{
+    struct alter_share_group_offsets_request request = { .group_id = group->id };
+    struct alter_share_group_offsets_request_partition *to =
+        ctl_items(ctl, seek->n, alter_share_group_offsets_request_partition);
+    request.topics = ctl_items(ctl, seek->n, alter_share_group_offsets_request_topic);
+    for (size_t i = 0; i < seek->n; i++, to++) {
+        if (i == 0 || seek->items[i].topic != seek->items[i - 1].topic) {
+            request.topics[request.n_topics].topic_name = seek->items[i].topic->metadata->name;
+            request.topics[request.n_topics++].partitions = to;
+        }
+        request.topics[request.n_topics - 1].n_partitions++;
+        to->partition_index = seek->items[i].partition;
+        to->start_offset = seek->items[i].then;
+    }
+    const struct alter_share_group_offsets_response *response =
+        ctl_request(ctl, &wire_alter_share_group_offsets, 0, group->node, &request);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "group", group->id, response->error, response->error_message);
+        return false;
+    }
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        for (int32_t k = 0; k < response->topics[i].n_partitions; k++) {
+            const struct alter_share_group_offsets_response_partition *p =
+                &response->topics[i].partitions[k];
+            if (p->error != KAFKA_NONE) {
+                ctl_refused(ctl, "partition",
+                            arena_printf(&ctl->arena, "%.*s-%d",
+                                         TEXT_ARG(response->topics[i].topic_name),
+                                         p->partition_index),
+                            p->error, p->error_message);
+            }
+        }
+    }
+    return ctl->code == CTL_OK;
+}
+
+bool seek_commit(struct ctl *ctl, const struct group *group, const struct seek *seek)
+{
+    if (group_is_share(group)) {
+        return seek_alter_start_offsets(ctl, group, seek);
+    }
+    struct offset_commit_request request = offset_commit_request_default;
+    request.group_id = group->id;
+    request.member_id = text_of("");
+    seek_fill(ctl, seek, &request);
+    const struct offset_commit_response *response =
+        ctl_request(ctl, &wire_offset_commit, 0, group->node, &request);
+    bool ok = response != NULL;
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        for (int32_t k = 0; k < response->topics[i].n_partitions; k++) {
+            const struct offset_commit_response_partition *p = &response->topics[i].partitions[k];
+            if (p->error != KAFKA_NONE) {
+                struct text name = request.topics[i < request.n_topics ? i : 0].name;
+                ctl_refused(
+                    ctl, "partition",
+                    arena_printf(&ctl->arena, "%.*s-%d", TEXT_ARG(name), p->partition_index),
+                    p->error, TEXT_NULL);
+                ok = false;
+            }
+        }
+    }
+    return ok;
+}
+
+const struct offset_delete_response *seek_delete_offsets(struct ctl *ctl, const struct group *group,
+                                                         const struct seek *seek)
+{
+    struct offset_delete_request request = { .group_id = group->id };
+    struct offset_delete_request_partition *from =
+        ctl_items(ctl, seek->n, offset_delete_request_partition);
+    request.topics = ctl_items(ctl, seek->n, offset_delete_request_topic);
+    for (size_t i = 0; i < seek->n; i++, from++) {
+        if (i == 0 || seek->items[i].topic != seek->items[i - 1].topic) {
+            request.topics[request.n_topics].name = text_of(seek->items[i].topic->name);
+            request.topics[request.n_topics++].partitions = from;
+        }
+        request.topics[request.n_topics - 1].n_partitions++;
+        from->partition_index = seek->items[i].partition;
+    }
+    return ctl_request(ctl, &wire_offset_delete, 0, group->node, &request);
+}

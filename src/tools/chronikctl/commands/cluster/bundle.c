@@ -1,0 +1,236 @@
+/* chronikctl bundle: a support bundle in one tar file. It holds the JSON output of other commands,
+ * the nodes' HTTP pages, and their logs. Brokers reveal no passwords, so it contains none. */
+#include "tools/shell/time_arg.h"
+#include "page.h"
+#include "tools/admin/cluster_view.h"
+#include "tools/shell/units.h"
+
+#include <chronik/base/diag_lines.h>
+#include <chronik/io/file.h>
+#include <stdio.h>
+
+enum { TAR_BLOCK = 512, BUNDLE_LAST_MS = 2 * 3600 * 1000 };
+
+/* The header of a file (POSIX ustar): names, then numbers in octal, then their sum. */
+static void bundle_put_header(struct buf *tar, const char *name, size_t len, int64_t now_ms)
+{
+    char header[TAR_BLOCK] = { 0 };
+    unsigned sum = 0;
+    snprintf(header, 100, "chronikctl-bundle/%s", name);
+    memcpy(header + 100, "0000600", 7);
+    memcpy(header + 108, "0000000", 7);
+    memcpy(header + 116, "0000000", 7);
+    snprintf(header + 124, 12, "%011o", (unsigned)len);
+    snprintf(header + 136, 12, "%011o", (unsigned)(now_ms / 1000));
+    memset(header + 148, ' ', 8);
+    header[156] = '0';
+    memcpy(header + 257, "ustar\00000", 8);
+    for (size_t i = 0; i < sizeof header; i++) {
+        sum += (unsigned char)header[i];
+    }
+    snprintf(header + 148, 8, "%06o", sum);
+    buf_put(tar, header, sizeof header);
+}
+
+static void bundle_put(struct ctl *ctl, struct buf *tar, const char *name, struct text content)
+{
+    bundle_put_header(tar, name, content.len, loop_wall_ms(ctl->loop));
+    buf_put(tar, content.data, content.len);
+    buf_put_zeros(tar, (TAR_BLOCK - content.len % TAR_BLOCK) % TAR_BLOCK);
+    output_text(&ctl->output, text_of(name));
+    output_number(&ctl->output, (int64_t)content.len);
+}
+
+/* Runs a command, and returns its JSON output. Its failures are reported, and are not fatal. */
+static struct text bundle_run(struct ctl *ctl, const char *noun, const char *verb,
+                              struct args_flag *flag)
+{
+    struct output output = ctl->output;
+    struct args args = ctl->args;
+    struct buf out = ctl->out;
+    const struct command *command = command_find(noun, verb);
+    check(command != NULL);
+    ctl->out = (struct buf){ 0 };
+    ctl->args = (struct args){ .command = command, .flags = flag, .n_flags = flag != NULL };
+    output_init(&ctl->output, command->columns, true, &ctl->arena, &ctl->out);
+    command->run(ctl);
+    struct text response = arena_text(&ctl->arena, text_part((char *)ctl->out.data, ctl->out.len));
+    buf_release(&ctl->out);
+    output_release(&ctl->output);
+    ctl->out = out;
+    ctl->output = output;
+    ctl->args = args;
+    ctl->code = CTL_OK;
+    return response;
+}
+
+static void bundle_put_node(struct ctl *ctl, struct buf *tar, const struct node_view *node)
+{
+    static const char *const PAGES[] = { "readyz", "metrics" };
+    const char *id = arena_printf(&ctl->arena, "%d", node->id).data;
+    struct args_flag broker = { FLAG_BROKER, id };
+    if (node->is_offline || node->error != 0) {
+        ctl_note(ctl, "node %s is %s: nothing of it is there", id, cluster_view_state(node));
+        return;
+    }
+    const char *name = arena_printf(&ctl->arena, "node-%s/settings.json", id).data;
+    bundle_put(ctl, tar, name, bundle_run(ctl, "config", "list", &broker));
+    const char *host = arena_printf(&ctl->arena, "%.*s", TEXT_ARG(node->host)).data;
+    for (size_t i = 0; i < countof(PAGES); i++) {
+
+        const char *path = arena_printf(&ctl->arena, "/%s", PAGES[i]).data;
+        struct page page = page_get(ctl, host, node->admin_port, path);
+        if (page.body.data != NULL) {
+            bundle_put(ctl, tar, arena_printf(&ctl->arena, "node-%s/%s.txt", id, PAGES[i]).data,
+                       page.body);
+        } else {
+            ctl_note(ctl, "node %s: no %s from %s:%d: %s", id, PAGES[i], host, node->admin_port,
+                     page.problem);
+        }
+    }
+}
+
+/* ---- logs -------------------------------------------------------------------------------------*/
+
+struct bundle_logs {
+    int64_t since_ms;
+    struct text since; /* the same, as lines begin */
+    unsigned n;
+    struct buf brief; /* "1, 3": nodes whose log begins later */
+};
+
+static struct client_call *bundle_request_log(struct ctl *ctl, int32_t node)
+{
+    struct text *key = ctl_items(ctl, 1, text);
+    struct describe_configs_request_resource *resource =
+        ctl_items(ctl, 1, describe_configs_request_resource);
+    const struct describe_configs_request request = { .resources = resource, .n_resources = 1 };
+    *key = text_of(DIAG_LINES_NAME);
+    resource->resource_type = 8; /* a broker's loggers */
+    resource->resource_name = arena_printf(&ctl->arena, "%d", node);
+    resource->configuration_keys = key;
+    resource->n_configuration_keys = 1;
+    return ctl_begin(ctl, &wire_describe_configs, 1, node, &request);
+}
+
+/* The reason why a node's log is unavailable, or NULL. */
+static const char *bundle_log_lacks(const struct node_view *node, const struct client_call *call)
+{
+    const struct describe_configs_response *response = call->response;
+    return call->error != 0                   ? client_error_text(call->error)
+           : response->n_results != 1         ? "it does not answer the question"
+           : response->results->error         ? kafka_error_text(response->results->error)
+           : response->results->n_configs > 0 ? NULL
+           : node->level < 0                  ? "Apache Kafka does not serve its log"
+                                              : "its release is too old to tell its log";
+}
+
+static void bundle_put_node_log(struct ctl *ctl, struct buf *tar, struct bundle_logs *logs,
+                                int32_t node,
+                                const struct describe_configs_response_result *response)
+{
+    struct buf log = { 0 };
+    for (int32_t i = 0; i < response->n_configs; i++) {
+        buf_put(&log, response->configs[i].value.data, response->configs[i].value.len);
+    }
+    struct text lines = text_part((char *)log.data, log.len);
+    if (text_compare(text_head(lines, logs->since.len), logs->since) > 0) {
+        buf_printf(&logs->brief, "%s%d", logs->brief.len > 0 ? ", " : "", node);
+    }
+    while (lines.len > 0 && text_compare(text_head(lines, logs->since.len), logs->since) < 0) {
+        text_cut(&lines, '\n');
+    }
+    bundle_put(ctl, tar, arena_printf(&ctl->arena, "node-%d/log.txt", node).data, lines);
+    logs->n++;
+    buf_release(&log);
+}
+
+/* Adds the systemd journal of the local node, which reaches back beyond its last start. */
+static void bundle_put_journal(struct ctl *ctl, struct buf *tar, struct bundle_logs *logs)
+{
+    struct buf log = { 0 };
+    if (ctl->platform->read_journal != NULL &&
+        ctl->platform->read_journal(logs->since_ms / 1000, &log) && log.len > 0) {
+        bundle_put(ctl, tar, "log.txt", text_part((char *)log.data, log.len));
+        logs->n++;
+    }
+    buf_release(&log);
+}
+
+static void bundle_put_logs(struct ctl *ctl, struct buf *tar, const struct cluster_view *view)
+{
+    struct client_call **calls = arena_zalloc_array(&ctl->arena, view->n_nodes, sizeof *calls);
+    const char *last = args_value(&ctl->args, FLAG_LAST);
+    int64_t last_ms = BUNDLE_LAST_MS;
+    struct buf since = { 0 };
+    if (last != NULL) {
+        units_parse_time(text_of(last), &last_ms);
+    }
+    struct bundle_logs logs = { .since_ms = loop_wall_ms(ctl->loop) - last_ms };
+    time_arg_put(logs.since_ms, &since);
+    logs.since = text_part((char *)since.data, since.len);
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct node_view *node = &view->nodes[i];
+        calls[i] = node->is_offline || node->error != 0 ? NULL : bundle_request_log(ctl, node->id);
+    }
+    ctl_wait(ctl);
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct node_view *node = &view->nodes[i];
+        const char *lack = calls[i] != NULL ? bundle_log_lacks(node, calls[i]) : NULL;
+        if (lack != NULL) {
+            ctl_note(ctl, "node %d: no log: %s", node->id, lack);
+        } else if (calls[i] != NULL) {
+            const struct describe_configs_response *response = calls[i]->response;
+            bundle_put_node_log(ctl, tar, &logs, node->id, response->results);
+        }
+    }
+    bundle_put_journal(ctl, tar, &logs);
+    if (logs.n == 0) {
+        ctl_note(ctl, "There is no log in it: add what journalctl, docker logs or kubectl logs "
+                      "prints for each node.");
+    } else if (logs.brief.len > 0) {
+        ctl_note(ctl,
+                 "Nodes remember the last 2 MiB of their log, since they were started. If it "
+                 "matters what was before, add what journalctl, docker logs or kubectl logs prints "
+                 "for nodes %.*s",
+                 (int)logs.brief.len, (char *)logs.brief.data);
+    }
+    buf_release(&logs.brief);
+    buf_release(&since);
+}
+
+/* ---- the command ------------------------------------------------------------------------------*/
+
+void run_bundle(struct ctl *ctl)
+{
+    static const struct {
+        const char *file, *noun, *verb;
+    } PARTS[] = {
+        { "status.json", "status", "" },        { "nodes.json", "node", "list" },
+        { "quorum.json", "cluster", "quorum" }, { "features.json", "cluster", "features" },
+        { "topics.json", "topic", "list" },     { "partitions.json", "partition", "list" },
+        { "groups.json", "group", "list" },     { "transactions.json", "transaction", "list" },
+        { "settings.json", "config", "list" },
+    };
+    struct buf tar = { 0 };
+    struct cluster_view view;
+    const char *path = ctl->args.n_names > 0 ? ctl->args.names[0] : "chronikd-bundle.tar";
+    if (!cluster_view_collect(ctl, &view)) {
+        return;
+    }
+    ctl->is_quiet = true; /* a part that fails does not fail the bundle */
+    for (size_t i = 0; i < countof(PARTS); i++) {
+        bundle_put(ctl, &tar, PARTS[i].file, bundle_run(ctl, PARTS[i].noun, PARTS[i].verb, NULL));
+    }
+    ctl->is_quiet = false;
+    for (size_t i = 0; i < view.n_nodes; i++) {
+        bundle_put_node(ctl, &tar, &view.nodes[i]);
+    }
+    bundle_put_logs(ctl, &tar, &view);
+    buf_put_zeros(&tar, (size_t)2 * TAR_BLOCK);
+    int error = file_replace_private(path, buf_bytes(&tar));
+    buf_release(&tar);
+    if (error != 0) {
+        ctl_fail(ctl, CTL_FAILED, "cannot write %s: %s", path, strerror(-error));
+    }
+}

@@ -1,0 +1,212 @@
+/* chronikctl client list. Each broker lists its own connections, page by page; the connections of
+ * one client are then added up over all brokers. */
+#include "clients.h"
+
+#include "tools/admin/topics.h"
+
+#include <errno.h>
+
+/* ---- reading ----------------------------------------------------------------------------------*/
+
+static int clients_compare_identity(const struct connection_view *a,
+                                    const struct connection_view *b)
+{
+    int order = text_compare(a->connection->client_id, b->connection->client_id);
+    order = order != 0 ? order : text_compare(a->connection->user, b->connection->user);
+    return order != 0 ? order : text_compare(a->connection->host, b->connection->host);
+}
+
+static int clients_compare(const void *a, const void *b)
+{
+    const struct connection_view *first = a, *second = b;
+    int order = clients_compare_identity(first, second);
+    order = order != 0 ? order : (first->node > second->node) - (first->node < second->node);
+    return order != 0 ? order : first->connection->port - second->connection->port;
+}
+
+/* Appends the page to `views`; returns the next cursor, or 0. */
+static int64_t clients_read_page(struct ctl *ctl, const struct client_call *call,
+                                 struct clients *clients, struct buf *views)
+{
+    if (call->error == -EPROTONOSUPPORT) {
+        clients->unsupported = call->node;
+        return 0;
+    }
+    const struct describe_connections_response *page = ctl_response(ctl, call);
+    if (page != NULL && page->error != KAFKA_NONE) {
+        ctl_refused(ctl, "node", arena_printf(&ctl->arena, "node %d", call->node), page->error,
+                    TEXT_NULL);
+        return 0;
+    }
+    for (int32_t i = 0; page != NULL && i < page->n_connections; i++) {
+        const struct connection_view view = { &page->connections[i], call->node };
+        buf_put(views, &view, sizeof view);
+    }
+    return page != NULL ? page->next_cursor : 0;
+}
+
+void clients_read(struct ctl *ctl, const struct metadata_response *metadata,
+                  struct clients *ret_clients)
+{
+    struct describe_connections_request request = { .cursor = 0 };
+    struct client_call **calls =
+        arena_zalloc_array(&ctl->arena, (size_t)metadata->n_brokers, sizeof *calls);
+    struct buf views = { 0 };
+    *ret_clients = (struct clients){ .unsupported = -1 };
+    for (int32_t i = 0; i < metadata->n_brokers; i++) {
+        calls[i] =
+            ctl_begin(ctl, &wire_describe_connections, 0, metadata->brokers[i].node_id, &request);
+    }
+    for (bool has_more = true; has_more;) {
+        ctl_wait(ctl);
+        has_more = false;
+        for (int32_t i = 0; i < metadata->n_brokers; i++) {
+            request.cursor =
+                calls[i] != NULL ? clients_read_page(ctl, calls[i], ret_clients, &views) : 0;
+            calls[i] = request.cursor != 0
+                           ? ctl_begin(ctl, &wire_describe_connections, 0, calls[i]->node, &request)
+                           : NULL;
+            has_more = has_more || calls[i] != NULL;
+        }
+    }
+    ret_clients->n = views.len / sizeof *ret_clients->items;
+    if (views.len > 0) {
+        ret_clients->items = arena_dup(&ctl->arena, views.data, views.len);
+        qsort(ret_clients->items, ret_clients->n, sizeof *ret_clients->items, clients_compare);
+    }
+    buf_release(&views);
+}
+
+size_t clients_span(const struct clients *clients, size_t at)
+{
+    size_t n = 1;
+    while (at + n < clients->n &&
+           clients_compare_identity(&clients->items[at], &clients->items[at + n]) == 0) {
+        n++;
+    }
+    return n;
+}
+
+/* ---- rows -------------------------------------------------------------------------------------*/
+
+enum clients_names { CLIENTS_WRITTEN, CLIENTS_READ, CLIENTS_LISTENERS };
+
+static int clients_compare_names(const void *a, const void *b)
+{
+    return text_compare(*(const struct text *)a, *(const struct text *)b);
+}
+
+/* Adds a cell with the distinct topics or listeners of the connections. */
+static void clients_put_names(const struct connection_view *views, size_t n,
+                              enum clients_names kind, struct output *output)
+{
+    struct buf all = { 0 }, list = { 0 };
+    bool has_more = false;
+    for (size_t i = 0; i < n; i++) {
+        const struct describe_connections_response_connection *c = views[i].connection;
+        if (kind == CLIENTS_LISTENERS) {
+            buf_put(&all, &c->listener, sizeof c->listener);
+        } else if (kind == CLIENTS_WRITTEN) {
+            buf_put(&all, c->topics_written, (size_t)c->n_topics_written * sizeof(struct text));
+        } else {
+            buf_put(&all, c->topics_read, (size_t)c->n_topics_read * sizeof(struct text));
+        }
+        has_more = has_more || (kind != CLIENTS_LISTENERS && c->has_more_topics);
+    }
+    struct text *names = (void *)all.data;
+    size_t n_names = all.len / sizeof *names;
+    if (n_names > 0) {
+        qsort(names, n_names, sizeof *names, clients_compare_names);
+    }
+    for (size_t i = 0; i < n_names; i++) {
+        if (i == 0 || !text_equal(names[i], names[i - 1])) {
+            buf_printf(&list, "%s%.*s", i > 0 ? "," : "", TEXT_ARG(names[i]));
+        }
+    }
+    buf_printf(&list, "%s", has_more && n_names > 0 ? ",…" : "");
+    output_text(output, text_part(list.len > 0 ? (char *)list.data : "", list.len));
+    buf_release(&list);
+    buf_release(&all);
+}
+
+void clients_put(struct ctl *ctl, const struct connection_view *views, size_t n,
+                 struct output *output)
+{
+    struct describe_connections_response_connection sum = *views->connection;
+    int32_t *nodes = arena_zalloc_array(&ctl->arena, n, sizeof *nodes), n_nodes = 1;
+    bool has_port = args_has(&ctl->args, FLAG_ALL);
+    nodes[0] = views->node;
+    for (size_t i = 1; i < n; i++) {
+        const struct describe_connections_response_connection *c = views[i].connection;
+        sum.bytes_in_per_s += c->bytes_in_per_s;
+        sum.bytes_out_per_s += c->bytes_out_per_s;
+        sum.requests_per_s += c->requests_per_s;
+        sum.age_ms = max_i64(sum.age_ms, c->age_ms);
+        sum.idle_ms = min_i64(sum.idle_ms, c->idle_ms);
+        if (sum.software_name.len == 0) {
+            sum.software_name = c->software_name;
+            sum.software_version = c->software_version;
+        }
+        if (views[i].node != nodes[n_nodes - 1]) {
+            nodes[n_nodes++] = views[i].node;
+        }
+    }
+    output_text(output, sum.client_id);
+    output_text(output, sum.user);
+    output_text(output, has_port
+                            ? arena_printf(&ctl->arena, "%.*s:%u", TEXT_ARG(sum.host), sum.port)
+                            : sum.host);
+    output_number(output, (int64_t)(sum.bytes_in_per_s + 0.5));
+    output_number(output, (int64_t)(sum.bytes_out_per_s + 0.5));
+    clients_put_names(views, n, CLIENTS_WRITTEN, output);
+    clients_put_names(views, n, CLIENTS_READ, output);
+    output_number(output, (int64_t)(sum.requests_per_s + 0.5));
+    output_text(output, sum.software_name);
+    output_text(output, sum.software_version);
+    output_number(output, sum.age_ms);
+    clients_put_names(views, n, CLIENTS_LISTENERS, output);
+    output_ids(output, nodes, n_nodes);
+    output_number(output, (int64_t)n);
+    output_number(output, sum.idle_ms);
+}
+
+/* ---- the command ------------------------------------------------------------------------------*/
+
+/* Returns true if one of the connections uses a topic of --topic, or if there is no such flag. */
+static bool clients_use_topic(const struct ctl *ctl, const struct connection_view *views, size_t n)
+{
+    bool uses = !args_has(&ctl->args, FLAG_TOPIC);
+    for (size_t i = 0; i < n && !uses; i++) {
+        const struct describe_connections_response_connection *c = views[i].connection;
+        for (int32_t k = 0; k < c->n_topics_written + c->n_topics_read && !uses; k++) {
+            uses = topics_is_selected(ctl,
+                                      k < c->n_topics_written
+                                          ? c->topics_written[k]
+                                          : c->topics_read[k - c->n_topics_written],
+                                      -1);
+        }
+    }
+    return uses;
+}
+
+void run_client_list(struct ctl *ctl)
+{
+    const struct metadata_response *metadata = topics_read_brokers(ctl);
+    struct clients clients;
+    if (metadata == NULL) {
+        return;
+    }
+    clients_read(ctl, metadata, &clients);
+    if (clients.unsupported >= 0) {
+        ctl_fail(ctl, CTL_FAILED,
+                 "node %d cannot list its clients: it runs Apache Kafka, or an older chronikd",
+                 clients.unsupported);
+    }
+    for (size_t at = 0, n; at < clients.n; at += n) {
+        const struct connection_view *views = &clients.items[at];
+        n = args_has(&ctl->args, FLAG_ALL) ? 1 : clients_span(&clients, at);
+        if (ctl_is_named(ctl, views->connection->client_id) && clients_use_topic(ctl, views, n)) {
+            clients_put(ctl, views, n, &ctl->output);
+        }
+    }
+}

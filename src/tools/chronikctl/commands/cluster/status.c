@@ -1,0 +1,840 @@
+/* chronikctl status: the cluster's health, with a remedy for each fault.
+ *
+ * Each check is a row. "bad" means that clients are affected, or would be after one more failure;
+ * "note" is a warning. "Healthy" is a promise, so a node that sends no report is a fault. */
+#include "tools/admin/groups.h"
+#include "page.h"
+#include "tools/shell/units.h"
+#include "tools/admin/cluster_view.h"
+
+#include <chronik/meta/features.h>
+#include <errno.h>
+
+enum {
+    WATCH_MS = 2000,
+    WAIT_MS = 300,
+    STATUS_NOTICE_MS = 1000, /* until --wait prints what it waits for */
+    STATUS_REPEAT_MS = 10000,
+    STATUS_ELECTION_MS = 3000, /* time for a starting node to find a majority */
+    STATUS_FENCED_MS = 500,    /* time for a node that is probably down to respond */
+    NAMED_MAX = 5,             /* partitions, before the others are only counted */
+    DISK_FULL = 95,            /* % */
+    SILENT_MS = 10000,         /* after which a voter counts as missing */
+};
+
+struct status {
+    struct ctl *ctl;
+    struct cluster_view view;
+    struct buf what, next; /* of the current check */
+    struct buf remedies;   /* printed below the table */
+    struct buf *fault;     /* gets the first bad check; may be NULL */
+    bool is_bad;
+    /* For each node of the view; empty if the node has sent none. */
+    struct describe_health_response *reports;
+    bool has_report;
+    struct buf reported; /* the checks of these that have a row, each between newlines */
+};
+
+enum status_state { STATUS_OK, STATUS_NOTE, STATUS_BAD };
+
+static enum status_state status_state_of(bool is_bad, bool is_noted)
+{
+    if (is_bad) {
+        return STATUS_BAD;
+    }
+    return is_noted ? STATUS_NOTE : STATUS_OK;
+}
+
+/* Returns true if the row of a check is shown although all is well. */
+static bool status_always_shows(const struct ctl *ctl, const char *check)
+{
+    static const char *const FIGURES[] = { "nodes", "controller", "voters", "disks",
+                                           "lag",   "level",      "load" };
+    for (size_t i = 0; i < countof(FIGURES); i++) {
+        if (strcmp(check, FIGURES[i]) == 0) {
+            return true;
+        }
+    }
+    return ctl->output.json || args_has(&ctl->args, FLAG_ALL);
+}
+
+/* Adds the row of a check, with the texts in `what` and `next`. */
+static void status_put(struct status *s, const char *check, enum status_state state, int64_t n)
+{
+    static const char *const STATES[] = { "ok", "note", "bad" };
+    struct text next = text_part((char *)s->next.data, s->next.len);
+    struct output *output = &s->ctl->output;
+    if (state != STATUS_OK || status_always_shows(s->ctl, check)) {
+        output_text(output, text_of(check));
+        output_text(output, text_of(STATES[state]));
+        output_text(output, text_part((char *)s->what.data, s->what.len));
+        output_number(output, n);
+        output_text(output, next);
+    }
+    if (next.len > 0) {
+        buf_printf(&s->remedies, "  - ");
+        put_wrapped(next, 4, output->width > 0 ? output->width : SIZE_MAX, &s->remedies);
+    }
+    if (state == STATUS_BAD && !s->is_bad && s->fault != NULL) {
+        buf_printf(s->fault, "%s: %.*s", check, (int)s->what.len, (char *)s->what.data);
+    }
+    s->is_bad = s->is_bad || state == STATUS_BAD;
+    buf_clear(&s->what);
+    buf_clear(&s->next);
+}
+
+/* ---- nodes ------------------------------------------------------------------------------------*/
+
+/* A node that is not there for all work, or has none. */
+static bool status_note_duty(struct status *s, const struct node_view *node, int64_t n_replicas)
+{
+    bool is_asked = node->duty.len > 0 && !text_is(node->duty, "active");
+    bool is_here = !node->is_offline && node->error == 0;
+    if (is_here && text_starts_with(node->duty, "draining") && node->holds == 0) {
+        buf_printf(&s->what, "; node %d is drained", node->id);
+        buf_printf(&s->next,
+                   "%sremove node %d (chronikctl node delete %d), or give it work again "
+                   "(chronikctl uncordon %d)",
+                   s->next.len > 0 ? "; " : "", node->id, node->id, node->id);
+    } else if (is_asked) {
+        buf_printf(&s->what, "; node %d is %s", node->id,
+                   text_is(node->duty, "resting") && is_here ? "cordoned"
+                                                             : cluster_view_state(node));
+    } else if (is_here && node->holds == 0 && n_replicas >= 2 * (int64_t)s->view.n_nodes) {
+        buf_printf(&s->what, "; node %d has no replicas yet", node->id);
+        buf_printf(&s->next,
+                   "%sgive node %d its share of the partitions (chronikctl balance); new topics "
+                   "use it anyway",
+                   s->next.len > 0 ? "; " : "", node->id);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void status_check_nodes(struct status *s)
+{
+    int64_t offline = 0, removed = 0, unreachable = 0, n_replicas = 0;
+    bool is_noted = false;
+    struct buf names = { 0 };
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct node_view *node = &s->view.nodes[i];
+        n_replicas += node->holds;
+        removed += node->is_removed;
+        if (node->is_offline && !node->is_removed) {
+            buf_printf(&names, offline++ > 0 ? ", " : "");
+            cluster_view_put_node(node, &names);
+        }
+    }
+    size_t n = s->view.n_nodes - (size_t)removed;
+    buf_printf(&s->what, "%zu of %zu are online", n - (size_t)offline, n);
+    if (offline > 0) {
+        buf_printf(&s->what, "; offline: %.*s", (int)names.len, (char *)names.data);
+        buf_printf(&s->next, "start node %.*s, unless it runs; its log has the reason",
+                   (int)names.len, (char *)names.data);
+    }
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct node_view *node = &s->view.nodes[i];
+        is_noted = status_note_duty(s, node, n_replicas) || is_noted;
+        if (node->error != 0) {
+            buf_printf(&s->what, "; unreachable from here: ");
+            cluster_view_put_node(node, &s->what);
+            buf_printf(&s->what, ": %s", client_error_text(node->error));
+            buf_printf(&s->next, "%scheck whether node %d runs, and its advertised.listeners",
+                       s->next.len > 0 ? "; " : "", node->id);
+            unreachable++;
+        }
+    }
+    buf_release(&names);
+    status_put(s, "nodes", status_state_of(offline + unreachable > 0, is_noted),
+               offline + unreachable);
+}
+
+static void status_check_controller(struct status *s)
+{
+    bool is_there = s->view.controller >= 0;
+    if (is_there) {
+        buf_printf(&s->what, "node %d", s->view.controller);
+    } else {
+        buf_printf(&s->what, "none: the metadata cannot be changed");
+        buf_printf(&s->next,
+                   "start voters until a majority runs, and check the network between them");
+    }
+    status_put(s, "controller", is_there ? STATUS_OK : STATUS_BAD, !is_there);
+}
+
+/* The latest fetch time of any voter, which is close to the leader's clock. */
+static int64_t status_newest_ms(const struct describe_quorum_response_partition *quorum)
+{
+    int64_t newest = -1;
+    for (int32_t i = 0; i < quorum->n_current_voters; i++) {
+        newest = max_i64(newest, quorum->current_voters[i].last_fetch_timestamp);
+    }
+    return newest;
+}
+
+/* Returns the number of voters that the controller works towards, at least. */
+static int64_t status_voters_wanted(const struct cluster_view *view)
+{
+    int64_t n_able = 0, configured = 0;
+    for (size_t i = 0; view->level >= LEVEL_OF_VOTERS && i < view->n_nodes; i++) {
+        const struct node_view *node = &view->nodes[i];
+        n_able += node->vote.len > 0 && !text_is(node->vote, "never") &&
+                  !text_starts_with(node->duty, "draining");
+        configured = max_i64(configured, node->n_voters);
+    }
+    if (configured > 0 && configured <= n_able) {
+        return configured;
+    }
+    return n_able >= 3 ? 3 : 1;
+}
+
+static void status_check_voters(struct status *s)
+{
+    const struct describe_quorum_response_partition *quorum = s->view.quorum;
+    if (quorum == NULL) {
+        if (s->has_report) { /* else an older broker, or a user without the right */
+            buf_printf(&s->what, "unknown: no controller has described them");
+            status_put(s, "voters", STATUS_BAD, 0);
+        }
+        return;
+    }
+    int32_t n = quorum->n_current_voters, missing = 0, lost = -1, removed = -1;
+    int64_t newest = status_newest_ms(quorum);
+    for (int32_t i = 0; i < n; i++) {
+        const struct describe_quorum_response_replica_state *v = &quorum->current_voters[i];
+        const struct node_view *node = cluster_view_node(&s->view, v->replica_id);
+        bool is_silent = v->last_fetch_timestamp >= 0 && v->replica_id != quorum->leader_id &&
+                         newest - v->last_fetch_timestamp > SILENT_MS;
+        lost = cluster_view_is_lost(&s->view, v) && !node->is_offline ? v->replica_id : lost;
+        removed = node->is_removed ? v->replica_id : removed;
+        missing +=
+            node->is_offline || node->error != 0 || is_silent || cluster_view_is_lost(&s->view, v);
+    }
+    int32_t spare = n - missing - (n / 2 + 1);
+    bool is_two = n == 2 && s->view.n_nodes > 2 && s->view.level >= LEVEL_OF_VOTERS;
+    bool is_only_one = n == 1 && missing == 0 && s->view.n_nodes > 1 && s->view.level >= 0;
+    for (int32_t i = 0; i < n; i++) {
+        buf_printf(&s->what, "%s%d",
+                   i > 0   ? ", "
+                   : n > 1 ? "nodes "
+                           : "node ",
+                   quorum->current_voters[i].replica_id);
+    }
+    buf_printf(&s->what, ": %d of %d are online; ", n - missing, n);
+    if (spare > 0) {
+        buf_printf(&s->what, "%d may fail", spare);
+    } else {
+        buf_printf(&s->what, spare == 0 ? "none may fail" : "no majority");
+    }
+    if (lost >= 0) {
+        buf_printf(&s->what, "; node %d lost its vote with its disk, and another one is given soon",
+                   lost);
+    }
+    if (removed >= 0) {
+        buf_printf(&s->what, "; node %d was removed, and its vote is being replaced", removed);
+    }
+    int64_t n_lacking = max_i64(status_voters_wanted(&s->view) - n, 0);
+    if (n_lacking > 0) {
+        buf_printf(&s->what, "; %lld more should vote", (long long)n_lacking);
+        buf_printf(&s->next, "stop no node before they vote: chronikctl status --wait");
+    } else if (is_two) {
+        buf_printf(&s->next, "stop no node before a third one votes (chronikctl cluster quorum)");
+    } else if (is_only_one) {
+        buf_printf(&s->next, "protect the disk of node %d: no other one has the metadata; %s",
+                   quorum->current_voters[0].replica_id,
+                   s->view.level < LEVEL_OF_VOTERS
+                       ? "raise the level (chronikctl upgrade): then three nodes vote"
+                       : "three nodes vote as soon as there are so many");
+    }
+    status_put(s, "voters", status_state_of(missing + n_lacking > 0, is_only_one || is_two),
+               missing + n_lacking);
+}
+
+/* ---- partitions -------------------------------------------------------------------------------*/
+
+/* Names the partition in `what`, unless there have been many. */
+static void status_name(struct status *s, int64_t n_before, const struct topic *topic,
+                        const struct metadata_response_partition *p)
+{
+    if (n_before < NAMED_MAX) {
+        buf_printf(&s->what, "%s%s-%d", n_before > 0 ? ", " : ": ", topic->name,
+                   p->partition_index);
+    } else if (n_before == NAMED_MAX) {
+        buf_printf(&s->what, ", …");
+    }
+}
+
+static void status_check_leaders(struct status *s)
+{
+    enum { CANDIDATES_MAX = 50 };
+    int64_t n = 0, n_candidates = 0, all = 0;
+    struct buf candidates = { 0 }; /* the partitions in which a replica could lead */
+    bool may_return = false;
+    bool is_past = s->view.controller < 0; /* without a controller, leaders may be stale */
+    buf_printf(&s->what, "partitions without a leader");
+    for (size_t i = 0; i < s->view.topics.n; i++) {
+        const struct topic *topic = &s->view.topics.items[i];
+        for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
+            const struct metadata_response_partition *p = &topic->metadata->partitions[k];
+            all++;
+            if (p->leader_id < 0) {
+                status_name(s, n++, topic, p);
+                if (p->n_offline_replicas < p->n_replica_nodes && n_candidates++ < CANDIDATES_MAX) {
+                    buf_printf(&candidates, " %s-%d", topic->name, p->partition_index);
+                }
+                for (int32_t r = 0; r < p->n_replica_nodes; r++) {
+                    may_return =
+                        may_return || cluster_view_node(&s->view, p->replica_nodes[r])->is_offline;
+                }
+            }
+        }
+    }
+    if (n == 0) {
+        buf_clear(&s->what);
+        buf_printf(&s->what, all > 0 ? "none of %lld partitions%s" : "there are no partitions",
+                   (long long)all, is_past ? " when there was a controller" : "");
+    } else if (may_return) {
+        buf_printf(&s->next, "start the nodes that are offline: they have the newest records");
+    } else {
+        buf_printf(
+            &s->next,
+            "no replica is known to be complete: bring back its disk or its whole log directory");
+    }
+    if (n_candidates > 0) {
+        buf_printf(&s->next,
+                   "; if these are lost for good: chronikctl partition elect --unclean --yes%.*s",
+                   n_candidates < n ? (int)candidates.len : 0, (const char *)candidates.data);
+    }
+    buf_release(&candidates);
+    status_put(s, "offline", status_state_of(n > 0, is_past), n);
+}
+
+static void status_check_min_isr(struct status *s)
+{
+    struct topics lacking = { .items = ctl_items(s->ctl, s->view.topics.n, topic) };
+    int64_t n = 0;
+    for (size_t i = 0; i < s->view.topics.n; i++) {
+        const struct topic *topic = &s->view.topics.items[i];
+        bool lacks = false;
+        for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
+            lacks = lacks ||
+                    cluster_view_out_of_sync(&s->view, topic, &topic->metadata->partitions[k]) > 0;
+        }
+        if (lacks) {
+            lacking.items[lacking.n++] = *topic;
+        }
+    }
+    const struct text *settings = topics_setting(s->ctl, &lacking, "min.insync.replicas");
+    buf_printf(&s->what, "writes with acks=all are refused");
+    for (size_t i = 0; settings != NULL && i < lacking.n; i++) {
+        const struct topic *topic = &lacking.items[i];
+        int64_t wanted = 1;
+        text_to_i64(settings[i], &wanted);
+        for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
+            const struct metadata_response_partition *p = &topic->metadata->partitions[k];
+            if (p->n_isr_nodes < min_i64(wanted, p->n_replica_nodes)) {
+                status_name(s, n++, topic, p);
+            }
+        }
+    }
+    if (n == 0) {
+        buf_clear(&s->what);
+        buf_printf(&s->what, "no partition");
+    }
+    status_put(s, "under-min-isr", n > 0 ? STATUS_BAD : STATUS_OK, n);
+}
+
+static void status_check_replicas(struct status *s)
+{
+    int64_t n = 0;
+    bool is_copying = false;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct node_view *node = &s->view.nodes[i];
+        if (node->lacks > 0) {
+            buf_printf(&s->what, "%s%d replica%s on node %d, which ", n > 0 ? "; " : "",
+                       node->lacks, node->lacks == 1 ? "" : "s", node->id);
+            if (node->is_offline) {
+                buf_printf(&s->what, node->is_removed ? "was removed" : "is offline");
+            } else if (node->disk_error != KAFKA_NONE) {
+                buf_printf(&s->what, "has a failed disk");
+            } else {
+                buf_printf(&s->what, "is catching up");
+                is_copying = true;
+            }
+            if (!node->is_offline && node->behind > 0) {
+                buf_printf(&s->what, ": lag %lld", (long long)node->behind);
+            }
+            n += node->lacks;
+        }
+    }
+    if (n == 0) {
+        buf_printf(&s->what, "all replicas are in sync");
+    }
+    if (is_copying) {
+        buf_printf(&s->next, "wait until the replicas are in sync: chronikctl status --wait");
+    }
+    status_put(s, "under-replicated", n > 0 ? STATUS_BAD : STATUS_OK, n);
+}
+
+static void status_check_moves(struct status *s)
+{
+    int64_t n = 0;
+    if (s->view.moves == NULL) {
+        return;
+    }
+    for (int32_t i = 0; i < s->view.moves->n_topics; i++) {
+        n += s->view.moves->topics[i].n_partitions;
+    }
+    buf_printf(&s->what, n > 0 ? "%lld partition%s: chronikctl partition list" : "no partition",
+               (long long)n, n == 1 ? "" : "s");
+    status_put(s, "reassigning", n > 0 ? STATUS_NOTE : STATUS_OK, n);
+}
+
+/* Compares preferred leaders, since others return to their nodes by themselves. A node without any
+ * replica has its note already. */
+static void status_check_balance(struct status *s)
+{
+    enum { SLACK = 8 }; /* partitions */
+    const struct node_view *most = NULL, *least = NULL;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct node_view *node = &s->view.nodes[i];
+        if (text_is(node->duty, "active") && node->holds > 0) {
+            most = most == NULL || node->prefers > most->prefers ? node : most;
+            least = least == NULL || node->prefers < least->prefers ? node : least;
+        }
+    }
+    if (!s->is_bad && most != NULL && most->prefers > 2 * least->prefers + SLACK) {
+        buf_printf(&s->what, "node %d is the preferred leader of %d partitions, node %d of %d",
+                   most->id, most->prefers, least->id, least->prefers);
+        buf_printf(&s->next, "spread the leaders: chronikctl balance --yes");
+        status_put(s, "balance", STATUS_NOTE, most->prefers - least->prefers);
+    }
+}
+
+/* ---- the rest ---------------------------------------------------------------------------------*/
+
+static void status_check_disks(struct status *s)
+{
+    int64_t n_bad = 0, n_filling = 0, fullest = -1;
+    const struct node_view *at = NULL;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct node_view *node = &s->view.nodes[i];
+        int64_t used = node->used;
+        if (node->disk_error != KAFKA_NONE) {
+            buf_printf(&s->what, "failed on node %d; ", node->id);
+            buf_printf(&s->next, "%scheck the disk of node %d; its log has the error",
+                       s->next.len > 0 ? "; " : "", node->id);
+            n_bad++;
+        } else if (used > node->disk_limit) {
+            buf_printf(&s->next, "%sfree space on node %d, or shorten retention%s",
+                       s->next.len > 0 ? "; " : "", node->id,
+                       used > DISK_FULL ? ": it refuses records while the disk is full" : "");
+            n_filling++;
+        }
+        at = used > fullest ? node : at;
+        fullest = max_i64(used, fullest);
+    }
+    if (at != NULL && at->n_dirs > 1) {
+        buf_printf(&s->what, "at most %lld %% full (node %d, %.*s)", (long long)fullest, at->id,
+                   TEXT_ARG(at->fullest));
+    } else if (at != NULL) {
+        buf_printf(&s->what, "at most %lld %% full (node %d)", (long long)fullest, at->id);
+    }
+    if (s->what.len > 0) {
+        status_put(s, "disks", status_state_of(n_bad > 0 || fullest > DISK_FULL, n_filling > 0),
+                   n_bad + n_filling);
+    }
+}
+
+/* Returns true if requests about groups may only time out. */
+static bool status_coordinator_stalls(const struct status *s)
+{
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        for (int32_t k = 0; k < s->reports[i].n_warnings; k++) {
+            if (text_is(s->reports[i].warnings[k].check, "coordinators")) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Finds the group with the largest lag. The check is left out for a user that may not list
+ * groups. */
+static void status_check_lag(struct status *s)
+{
+    struct ctl *ctl = s->ctl;
+    const struct topics *topics = &s->view.topics;
+    struct groups groups;
+    const struct group *worst = NULL;
+    int64_t most = 0;
+    int code = ctl->code;
+    bool is_quiet = ctl->is_quiet;
+    ctl->is_quiet = true;
+    bool is_known =
+        groups_list(ctl, topics->metadata, &groups) && groups_read(ctl, topics, &groups);
+    ctl->is_quiet = is_quiet;
+    ctl->code = code;
+    if (!is_known || groups.n == 0) {
+        return;
+    }
+    groups_measure(ctl, topics, &groups);
+    for (size_t i = 0; i < groups.n; i++) {
+        int64_t lag = group_lag(topics, &groups.items[i]);
+        worst = lag > most ? &groups.items[i] : worst;
+        most = max_i64(most, lag);
+    }
+    if (worst != NULL) {
+        buf_printf(&s->what, "%lld record%s at most: chronikctl group describe %s", (long long)most,
+                   most == 1 ? "" : "s", text_starts_with(worst->id, "-") ? "-- " : "");
+        text_put_shell(worst->id, &s->what);
+    } else {
+        buf_printf(&s->what, "no group is behind");
+    }
+    status_put(s, "lag", STATUS_OK, most);
+}
+
+static void status_check_level(struct status *s)
+{
+    int16_t lowest = INT16_MAX;
+    if (s->view.level < 0) {
+        return; /* a cluster of Apache Kafka */
+    }
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        lowest = (int16_t)min_i64(lowest, s->view.nodes[i].level);
+    }
+    bool may_rise = lowest > s->view.level;
+    buf_printf(&s->what, "chronik.version %d", s->view.level);
+    if (may_rise) {
+        buf_printf(&s->what, "; all nodes support %d", lowest);
+        buf_printf(&s->next, "raise the level when no node is to go back: chronikctl upgrade");
+    }
+    status_put(s, "level", may_rise ? STATUS_NOTE : STATUS_OK, may_rise);
+}
+
+/* The checks that every node with DescribeHealth makes, each with its text for no warning. The
+ * responses name the others. */
+static const struct {
+    const char *check, *fine;
+} STATUS_WARNINGS[] = {
+    { "clocks", "the nodes agree" },
+    { "cluster-size", "one node, or at least three" },
+    { "disk-growth", "no disk fills up within a week" },
+    { "log-directories", "all are online" },
+    { "certificates", "none expires soon" },
+    { "tokens", "none expires soon" },
+    { "clients", "none floods the cluster with requests" },
+    { "copies", "no topic has a single copy where it could have more" },
+};
+
+static void status_count_directories(struct status *s)
+{
+    int64_t n_dirs = 0, n_nodes = 0;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        n_dirs += s->view.nodes[i].n_dirs;
+        n_nodes += s->view.nodes[i].n_dirs > 0;
+    }
+    if (n_dirs > n_nodes) {
+        buf_printf(&s->what, ": %lld on %lld node%s", (long long)n_dirs, (long long)n_nodes,
+                   n_nodes > 1 ? "s" : "");
+    }
+}
+
+/* Shows the node with the busiest event loop. Older releases do not tell their load. */
+static void status_put_load(struct status *s)
+{
+    const struct describe_health_response *most = NULL;
+    int32_t at = -1;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct describe_health_response *health = &s->reports[i];
+        if (health->threads >= 0 && (most == NULL || health->loop_busy > most->loop_busy)) {
+            most = health;
+            at = s->view.nodes[i].id;
+        }
+    }
+    if (most == NULL) {
+        return;
+    }
+    buf_printf(&s->what, "loop %.0f %% busy", most->loop_busy * 100);
+    if (most->threads > 0) {
+        buf_printf(&s->what, ", %.1f of %d threads in use", most->threads_busy, most->threads);
+    }
+    if (s->view.n_nodes > 1) {
+        buf_printf(&s->what, " (node %d, the busiest)", at);
+    }
+    status_put(s, "load", STATUS_OK, 0);
+}
+
+/* Appends the faults, or the notes, that all nodes have for a check, after `n` others. Returns the
+ * new count. A remedy that several nodes give is printed once. */
+static int64_t status_add_warnings(struct status *s, struct text check, bool faults, int64_t n)
+{
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        for (int32_t k = 0; k < s->reports[i].n_warnings; k++) {
+            const struct describe_health_response_warning *w = &s->reports[i].warnings[k];
+            if (!text_equal(w->check, check) || w->is_fault != faults || n++ > NAMED_MAX) {
+                continue;
+            }
+            buf_printf(&s->what, n > NAMED_MAX ? "; …" : "%s%.*s", n > 1 ? "; " : "",
+                       TEXT_ARG(w->message));
+            if (n <= NAMED_MAX && w->remedy.len > 0 &&
+                (s->next.len == 0 ||
+                 memmem(s->next.data, s->next.len, w->remedy.data, w->remedy.len) == NULL)) {
+                buf_printf(&s->next, "%s%.*s", s->next.len > 0 ? "; " : "", TEXT_ARG(w->remedy));
+            }
+        }
+    }
+    return n;
+}
+
+/* Adds the row of a check that the nodes make, unless it has one. */
+static void status_put_reported(struct status *s, struct text check, struct text fine)
+{
+    struct text key = arena_printf(&s->ctl->arena, "\n%.*s\n", TEXT_ARG(check));
+    if (s->reported.len > 0 &&
+        memmem(s->reported.data, s->reported.len, key.data, key.len) != NULL) {
+        return;
+    }
+    buf_printf(&s->reported, "%s", key.data);
+    int64_t n_faults = status_add_warnings(s, check, true, 0);
+    int64_t n = status_add_warnings(s, check, false, n_faults);
+    text_hide_controls(s->next.data, s->next.len, "");
+    if (n == 0) {
+        buf_printf(&s->what, "%.*s", TEXT_ARG(fine));
+    }
+    if (n == 0 && text_is(check, "log-directories")) {
+        status_count_directories(s);
+    }
+    status_put(s, arena_printf(&s->ctl->arena, "%.*s", TEXT_ARG(check)).data,
+               status_state_of(n_faults > 0, n > 0), n);
+}
+
+/* Returns why the call has brought no report of a node that serves, or NULL. */
+static const char *status_report_failure(struct ctl *ctl, const struct client_call *call)
+{
+    if (call->error != 0) {
+        return client_error_text(call->error);
+    }
+    const struct describe_health_response *report = call->response;
+    if (report->error != KAFKA_NONE) {
+        return kafka_error_name(report->error);
+    }
+    if (report->waiting_for.len > 0) {
+        return arena_printf(&ctl->arena, "it waits for %.*s", TEXT_ARG(report->waiting_for)).data;
+    }
+    return NULL;
+}
+
+/* A fenced node may run, and know the reason. Returns NULL if the node cannot be asked. */
+static struct client_call *status_request_report(struct ctl *ctl, const struct cluster_view *view,
+                                                 const struct node_view *node)
+{
+    const struct describe_health_request request = { .probes = !node->is_offline };
+    if (!node->is_offline && node->error == 0 && node->level >= 0) {
+        return ctl_begin(ctl, &wire_describe_health, 0, node->id, &request);
+    }
+    if (!node->is_offline || view->level < 0 || node->host.len == 0 ||
+        !client_add_node(ctl->client, node->id, node->host, node->port)) {
+        return NULL;
+    }
+    struct client_call *call = ctl_begin(ctl, &wire_describe_health, 0, node->id, &request);
+    client_set_timeout(call, STATUS_FENCED_MS * NS_PER_MS);
+    return call;
+}
+
+/* Collects the nodes' reports, and adds a row if one is missing. Apache Kafka and older releases
+ * have no DescribeHealth: then its checks are left out. */
+static void status_check_reports(struct status *s)
+{
+    struct client_call **calls = arena_zalloc_array(&s->ctl->arena, s->view.n_nodes, sizeof *calls);
+    int64_t n_missing = 0, n_denied = 0;
+    s->reports = ctl_items(s->ctl, s->view.n_nodes, describe_health_response);
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        s->reports[i] = describe_health_response_default;
+        calls[i] = status_request_report(s->ctl, &s->view, &s->view.nodes[i]);
+    }
+    ctl_wait(s->ctl);
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        if (calls[i] == NULL || calls[i]->error == -EPROTONOSUPPORT) {
+            continue;
+        }
+        const struct describe_health_response *report = calls[i]->response;
+        const char *failure = status_report_failure(s->ctl, calls[i]);
+        if (failure == NULL) {
+            s->reports[i] = *report;
+            s->has_report = true;
+        } else if (calls[i]->error == 0 && report->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
+            n_denied++;
+            if (report->waiting_for.data != NULL && s->view.nodes[i].id == s->view.controller) {
+                s->view.controller = -1; /* Metadata has named this node in its place */
+            }
+        } else if (!s->view.nodes[i].is_offline) {
+            const char *separator = n_missing++ > 0 ? "; " : "";
+            int32_t id = s->view.nodes[i].id;
+            buf_printf(&s->what, "%snode %d has sent no report: %s", separator, id, failure);
+            buf_printf(&s->next, "%scheck whether node %d runs", separator, id);
+        }
+    }
+    if (n_missing > 0) {
+        status_put(s, "reports", STATUS_BAD, n_missing);
+    } else if (n_denied > 0) {
+        buf_printf(&s->what, "disks, logs and voters were not checked");
+        buf_printf(&s->next, "ask as a user that may describe the cluster");
+        status_put(s, "reports", STATUS_NOTE, n_denied);
+    }
+}
+
+static void status_check_warnings(struct status *s)
+{
+    status_put_load(s);
+    for (size_t i = 0; s->has_report && i < countof(STATUS_WARNINGS); i++) {
+        status_put_reported(s, text_of(STATUS_WARNINGS[i].check), text_of(STATUS_WARNINGS[i].fine));
+    }
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        const struct describe_health_response *report = &s->reports[i];
+        for (int32_t k = 0; k < report->n_passes; k++) {
+            status_put_reported(s, report->passes[k].check, report->passes[k].message);
+        }
+        for (int32_t k = 0; k < report->n_warnings; k++) {
+            status_put_reported(s, report->warnings[k].check, text_of(""));
+        }
+    }
+}
+
+/* ---- the command ------------------------------------------------------------------------------*/
+
+static void status_put_remedies(struct status *s)
+{
+    if (!s->ctl->output.json) {
+        output_flush(&s->ctl->output);
+        buf_put_u8(&s->ctl->out, '\n');
+        output_put_state(&s->ctl->output, text_of(s->is_bad ? "bad" : "ok"),
+                         text_of(s->is_bad ? "Not healthy." : "Healthy."), &s->ctl->out);
+        buf_put_u8(&s->ctl->out, '\n');
+        if (s->remedies.len > 0) {
+            buf_printf(&s->ctl->out, "%s\n%.*s",
+                       s->is_bad ? "What to do:" : "Notes:", (int)s->remedies.len,
+                       (char *)s->remedies.data);
+        }
+    }
+}
+
+static bool status_put_checks(struct ctl *ctl, const struct cluster_view *view, struct buf *fault)
+{
+    struct status s = { .ctl = ctl, .view = *view, .fault = fault };
+    status_check_nodes(&s);
+    status_check_reports(&s);
+    status_check_controller(&s);
+    status_check_voters(&s);
+    status_check_leaders(&s);
+    status_check_min_isr(&s);
+    status_check_replicas(&s);
+    status_check_moves(&s);
+    status_check_balance(&s);
+    status_check_disks(&s);
+    if (!status_coordinator_stalls(&s)) {
+        status_check_lag(&s);
+    }
+    status_check_level(&s);
+    status_check_warnings(&s);
+    status_put_remedies(&s);
+    if (s.is_bad) {
+        ctl->code = ctl->code != CTL_OK ? ctl->code : CTL_CHECK_FAILED;
+    }
+    buf_release(&s.what);
+    buf_release(&s.next);
+    buf_release(&s.remedies);
+    buf_release(&s.reported);
+    return !s.is_bad;
+}
+
+bool cluster_view_put_checks(struct ctl *ctl, const struct cluster_view *view)
+{
+    return status_put_checks(ctl, view, NULL);
+}
+
+/* A node that waits for a majority would hold Metadata until the timeout, but it answers
+ * DescribeHealth. Returns false, after reporting it, if the node does not serve or respond. */
+static bool status_await_serving(struct ctl *ctl, struct buf *fault)
+{
+    for (unsigned waited_ms = 0;; waited_ms += WAIT_MS) {
+        const struct client_call *call =
+            ctl_begin(ctl, &wire_describe_health, 0, CLIENT_ANY, &describe_health_request_default);
+        ctl_wait(ctl);
+        if (call->error == -EPROTONOSUPPORT) {
+            return true;
+        }
+        const struct describe_health_response *health = ctl_response(ctl, call);
+        if (health == NULL || !text_starts_with(health->waiting_for, "a majority")) {
+            return health != NULL;
+        }
+        buf_clear(fault);
+        client_node_put_address(client_node_at(ctl->client, call->at), fault);
+        buf_printf(fault, " is running, and waits for %.*s", TEXT_ARG(health->waiting_for));
+        if (waited_ms >= STATUS_ELECTION_MS) {
+            ctl_fail(ctl, CTL_UNREACHABLE, "%.*s", (int)fault->len, (char *)fault->data);
+            return false;
+        }
+        if (waited_ms / WAIT_MS == STATUS_NOTICE_MS / WAIT_MS) {
+            ctl_note(ctl, "waiting for the cluster to elect a controller");
+        }
+        ctl_sleep(ctl, WAIT_MS);
+    }
+}
+
+/* The node of this machine, by its own word. Returns false if it is not ready. */
+static bool status_check_local(struct ctl *ctl)
+{
+    const char *host;
+    uint16_t port;
+
+    page_find_local(ctl, &host, &port);
+    struct page page = page_get(ctl, host, port, "/readyz");
+    bool is_ready = page.problem == NULL;
+    if (page.body.data == NULL) {
+        ctl_fail(ctl, CTL_UNREACHABLE, "the node of this machine does not answer at %s:%d: %s",
+                 host, port, page.problem);
+        return false;
+    }
+    output_text(&ctl->output, text_of("node"));
+    output_text(&ctl->output, text_of(is_ready ? "ok" : "bad"));
+    output_text(&ctl->output, text_trim(page.body));
+    output_number(&ctl->output, !is_ready);
+    output_text(&ctl->output, TEXT_NULL);
+    ctl->code = is_ready ? ctl->code : CTL_CHECK_FAILED;
+    return is_ready;
+}
+
+void run_status(struct ctl *ctl)
+{
+    bool watches = args_has(&ctl->args, FLAG_WATCH), waits = args_has(&ctl->args, FLAG_WAIT);
+    uint64_t notice_ns = loop_clock_ns(ctl->loop) + STATUS_NOTICE_MS * NS_PER_MS;
+    struct buf fault = { 0 };
+    while (true) {
+        struct cluster_view view;
+        bool is_healthy = false;
+        if (args_has(&ctl->args, FLAG_LOCAL)) {
+            is_healthy = status_check_local(ctl);
+        } else if (status_await_serving(ctl, &fault)) {
+            buf_clear(&fault);
+            is_healthy = cluster_view_collect(ctl, &view) && status_put_checks(ctl, &view, &fault);
+        }
+        if (waits ? is_healthy : !watches) {
+            break;
+        }
+        ctl->is_quiet = false;
+        if (watches) {
+            ctl_redraw(ctl);
+        } else if (loop_clock_ns(ctl->loop) >= notice_ns) {
+            notice_ns = loop_clock_ns(ctl->loop) + STATUS_REPEAT_MS * NS_PER_MS;
+            ctl_note(ctl, "waiting for a healthy cluster%s%.*s", fault.len > 0 ? "; " : "",
+                     (int)fault.len, (char *)fault.data);
+        }
+        ctl->is_quiet = !watches; /* the same failure is printed once */
+        ctl_sleep(ctl, watches ? WATCH_MS : WAIT_MS);
+        ctl_reset(ctl);
+        buf_clear(&fault);
+    }
+    buf_release(&fault);
+}

@@ -1,0 +1,297 @@
+/* chronikctl group seek, delete and forget: committed offsets are replaced or deleted. Each command
+ * shows the change first, and refuses while the group has members, which would overwrite it. */
+#include "tools/admin/seek.h"
+
+#include <chronik/base/encoding.h>
+#include <chronik/io/file.h>
+
+enum { GROUP_FILE_MAX = 64 << 20 /* bytes */ };
+
+/* Returns false if the group has members, and names them, since they have to be stopped. */
+static bool group_is_idle(struct ctl *ctl, const struct group *group)
+{
+    enum { NAMED = 5 };
+    struct buf members = { 0 };
+    for (int32_t i = 0; i < group->n_members && i < NAMED; i++) {
+        buf_printf(&members, "%s%.*s on %.*s", i > 0 ? ", " : "",
+                   TEXT_ARG(group->members[i].client), TEXT_ARG(group->members[i].host));
+    }
+    if (group->n_members > NAMED) {
+        buf_printf(&members, ", and %d more", group->n_members - NAMED);
+    }
+    if (group->n_members > 0) {
+        ctl_refused(ctl, "group", group->id, KAFKA_NON_EMPTY_GROUP,
+                    arena_printf(&ctl->arena, "stop its members first: %.*s", (int)members.len,
+                                 (char *)members.data));
+    }
+    buf_release(&members);
+    return group->n_members <= 0;
+}
+
+/* Reads the groups of the command line. Returns false, after reporting it, if one cannot be read or
+ * has members. */
+static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct groups *groups)
+{
+    bool ok = topics_read_all(ctl, topics) && groups_find_named(ctl, topics->metadata, groups) &&
+              groups_read(ctl, topics, groups);
+    for (size_t i = 0; ok && i < groups->n; i++) {
+        group_is_idle(ctl, &groups->items[i]);
+    }
+    return ok && ctl->code == CTL_OK;
+}
+
+/* Like group_read_idle(), for commands that change one group: a pattern has to match only one. */
+static bool group_read_one(struct ctl *ctl, struct topics *topics, struct groups *groups)
+{
+    if (group_read_idle(ctl, topics, groups) && groups->n != 1) {
+        ctl_fail(ctl, CTL_USAGE, "%s matches %zu groups: name one", ctl->args.names[0], groups->n);
+    }
+    return ctl->code == CTL_OK;
+}
+
+/* ---- seek -------------------------------------------------------------------------------------*/
+
+/* Adds the partitions that --topic selects, or else those with a committed offset. */
+static void group_add_targets(const struct ctl *ctl, const struct topics *topics,
+                              const struct group *group, struct seek_target to, struct seek *seek)
+{
+    for (size_t i = 0; i < topics->n; i++) {
+        const struct topic *topic = &topics->items[i];
+
+        for (int32_t p = 0; p < topic->metadata->n_partitions; p++) {
+            const struct group_commit *commit = group_committed(group, text_of(topic->name), p);
+            if ((commit != NULL || args_has(&ctl->args, FLAG_TOPIC)) &&
+                topics_is_selected(ctl, topic->metadata->name, p)) {
+                seek_add(seek, topic, p, to, commit != NULL ? commit->offset : -1);
+            }
+        }
+    }
+}
+
+static bool group_has_target(const struct seek *seek, const struct topic *topic, int32_t partition)
+{
+    for (size_t i = 0; i < seek->n; i++) {
+        if (seek->items[i].topic == topic && seek->items[i].partition == partition) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool group_add_targets_from_file(struct ctl *ctl, const struct topics *topics,
+                                        const struct group *group, const char *path,
+                                        struct seek *seek)
+{
+    struct buf content = { 0 };
+    int error = file_load(path, GROUP_FILE_MAX, &content);
+    if (error != 0) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "--to %s: neither earliest, latest, an offset, +N, -N or a time such as -1h, nor "
+                 "a readable file: %s",
+                 path, strerror(-error));
+        buf_release(&content);
+        return false;
+    }
+    encoding_to_utf8(&content);
+    struct text rest = arena_text(&ctl->arena, text_part((char *)content.data, content.len));
+    buf_release(&content);
+    for (int number = 1; rest.data != NULL; number++) {
+        struct seek_line line;
+        const char *why =
+            seek_read_line(text_cut_line(&rest), topics, group->id, &ctl->arena, &line);
+        if (why == NULL && line.topic != NULL &&
+            group_has_target(seek, line.topic, line.partition)) {
+            why = "that partition stands there twice";
+        }
+        if (why != NULL) {
+            ctl_fail(ctl, CTL_FAILED, "%s, line %d: %s", path, number, why);
+            return false;
+        }
+        if (line.topic != NULL) {
+            const struct group_commit *commit =
+                group_committed(group, text_of(line.topic->name), line.partition);
+            seek_add(seek, line.topic, line.partition, line.to,
+                     commit != NULL ? commit->offset : -1);
+        }
+    }
+    if (seek->n == 0) {
+        ctl_fail(ctl, CTL_FAILED, "%s has no line for the group %.*s: write TOPIC,PARTITION,OFFSET",
+                 path, TEXT_ARG(group->id));
+    }
+    return seek->n > 0;
+}
+
+void run_group_seek(struct ctl *ctl)
+{
+    struct topics topics;
+    struct groups groups;
+    struct seek seek;
+    struct seek_target to;
+    const char *where = args_value(&ctl->args, FLAG_TO);
+    if (where == NULL) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "the position is missing: --to earliest, latest, OFFSET, +N, -N, -1h or FILE");
+        return;
+    }
+    if (!group_read_one(ctl, &topics, &groups)) {
+        return;
+    }
+    const struct group *group = groups.items;
+    seek_init(ctl, &seek, &topics);
+    seek_warn_of_seconds(ctl, text_of(where));
+    if (seek_read_target(text_of(where), loop_wall_ms(ctl->loop), &to)) {
+        group_add_targets(ctl, &topics, group, to, &seek);
+    } else if (!group_add_targets_from_file(ctl, &topics, group, where, &seek)) {
+        return;
+    }
+    if (seek.n == 0) {
+        ctl_fail(ctl, CTL_FAILED,
+                 args_has(&ctl->args, FLAG_TOPIC)
+                     ? "there is no topic with this name"
+                     : "the group has no offsets: name its topics with --topic");
+        return;
+    }
+    seek_resolve(ctl, &topics, &seek);
+    const struct seek_item *first = seek.items;
+    if (first->to.kind == SEEK_OFFSET && first->then < first->to.n && strlen(where) >= 10 &&
+        strspn(where, "0123456789") == strlen(where)) {
+        ctl_note(ctl, "Offset %s is beyond the end. For a Unix time: --to @%s%s", where, where,
+                 strlen(where) == 10 ? "000" : "");
+    }
+    for (size_t i = 0; i < seek.n; i++) {
+        output_text(&ctl->output, text_of(seek.items[i].topic->name));
+        output_number(&ctl->output, seek.items[i].partition);
+        output_number(&ctl->output, seek.items[i].now);
+        output_number(&ctl->output, seek.items[i].then);
+        if (seek.items[i].then < 0) {
+            ctl_fail(ctl, CTL_FAILED, "%s-%d has no leader: nothing was changed",
+                     seek.items[i].topic->name, seek.items[i].partition);
+        }
+    }
+    if (ctl->code == CTL_OK && ctl_confirm(ctl, "reset these offsets")) {
+        seek_commit(ctl, group, &seek);
+    }
+}
+
+/* ---- delete -----------------------------------------------------------------------------------*/
+
+void run_group_delete(struct ctl *ctl)
+{
+    struct topics topics;
+    struct groups groups;
+    size_t n = 0;
+    if (!group_read_idle(ctl, &topics, &groups)) {
+        return;
+    }
+    for (size_t i = 0; i < groups.n; i++) {
+        const struct group *group = &groups.items[i];
+        if (group_is_missing(group)) { /* the others go all the same */
+            if (!args_has(&ctl->args, FLAG_IF_EXISTS)) {
+                ctl_refused(ctl, "group", group->id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
+            }
+            continue;
+        }
+        output_text(&ctl->output, group->id);
+        output_text(&ctl->output, group->state);
+        output_number(&ctl->output, group->n_commits);
+        groups.items[n++] = *group;
+    }
+    groups.n = n;
+    if (n == 0 || !ctl_confirm(ctl, "delete these groups with their offsets")) {
+        return;
+    }
+    for (size_t i = 0; i < groups.n; i++) {
+        const struct delete_groups_request request = { .group_ids = &groups.items[i].id,
+                                                       .n_group_ids = 1 };
+        const struct delete_groups_response *response =
+            ctl_request(ctl, &wire_delete_groups, 0, groups.items[i].node, &request);
+        if (response != NULL && response->n_results == 1 &&
+            response->results->error != KAFKA_NONE) {
+            ctl_refused(ctl, "group", groups.items[i].id, response->results->error,
+                        response->results->error_message);
+        }
+    }
+}
+
+/* ---- forget -----------------------------------------------------------------------------------*/
+
+static void group_delete_offsets(struct ctl *ctl, const struct group *group,
+                                 const struct seek *seek)
+{
+    const struct offset_delete_response *response = seek_delete_offsets(ctl, group, seek);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "group", group->id, response->error, TEXT_NULL);
+    }
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        for (int32_t k = 0; k < response->topics[i].n_partitions; k++) {
+            if (response->topics[i].partitions[k].error != KAFKA_NONE) {
+                ctl_refused(ctl, "topic", response->topics[i].name,
+                            response->topics[i].partitions[k].error, TEXT_NULL);
+            }
+        }
+    }
+}
+
+/* A share group forgets whole topics. */
+static void group_delete_start_offsets(struct ctl *ctl, const struct group *group,
+                                       const struct seek *seek)
+{
+    struct delete_share_group_offsets_request request = { .group_id = group->id };
+    request.topics = ctl_items(ctl, seek->n, delete_share_group_offsets_request_topic);
+    for (size_t i = 0; i < seek->n; i++) {
+        if (i == 0 || seek->items[i].topic != seek->items[i - 1].topic) {
+            request.topics[request.n_topics++].topic_name = seek->items[i].topic->metadata->name;
+        }
+    }
+    const struct delete_share_group_offsets_response *response =
+        ctl_request(ctl, &wire_delete_share_group_offsets, 0, group->node, &request);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "group", group->id, response->error, response->error_message);
+    }
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        const struct delete_share_group_offsets_response_topic *topic = &response->topics[i];
+        if (topic->error != KAFKA_NONE) {
+            ctl_refused(ctl, "topic", topic->topic_name, topic->error, topic->error_message);
+        }
+    }
+}
+
+void run_group_forget(struct ctl *ctl)
+{
+    const struct seek_target nowhere = { .kind = SEEK_STAY };
+    struct topics topics;
+    struct groups groups;
+    struct seek seek;
+    if (!args_has(&ctl->args, FLAG_TOPIC)) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "the topic is missing: --topic TOPIC; for all topics: chronikctl group delete");
+        return;
+    }
+    if (!group_read_one(ctl, &topics, &groups)) {
+        return;
+    }
+    const struct group *group = groups.items;
+    seek_init(ctl, &seek, &topics);
+    for (int32_t i = 0; i < group->n_commits; i++) {
+        const struct group_commit *commit = &group->commits[i];
+        const struct topic *topic = topics_find(&topics, commit->topic);
+        if (topic != NULL && topics_is_selected(ctl, commit->topic, commit->partition)) {
+            seek_add(&seek, topic, commit->partition, nowhere, commit->offset);
+            output_text(&ctl->output, commit->topic);
+            output_number(&ctl->output, commit->partition);
+            output_number(&ctl->output, commit->offset);
+        } else if (group_is_share(group) && topic != NULL &&
+                   topics_is_selected(ctl, commit->topic, -1)) {
+            ctl_fail(ctl, CTL_USAGE,
+                     "the offsets of a share group are deleted for whole topics: use --topic %s",
+                     topic->name);
+            return;
+        }
+    }
+    if (seek.n == 0) {
+        ctl_fail(ctl, CTL_FAILED, "the group has no offsets of such a topic");
+    } else if (ctl_confirm(ctl, "delete these offsets")) {
+        (group_is_share(group) ? group_delete_start_offsets : group_delete_offsets)(ctl, group,
+                                                                                    &seek);
+    }
+}

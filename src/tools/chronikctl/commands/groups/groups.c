@@ -1,0 +1,215 @@
+/* chronikctl group list and describe. The lag of a partition is the distance from the committed
+ * offset to the end. */
+#include "tools/admin/groups.h"
+
+/* ---- list -------------------------------------------------------------------------------------*/
+
+/* Returns true if a row with this lag is shown. With --lag-above such a row also sets the exit
+ * code. */
+static bool groups_lag_counts(struct ctl *ctl, int64_t lag)
+{
+    if (!args_has(&ctl->args, FLAG_LAG_ABOVE)) {
+        return true;
+    }
+    if (lag <= args_number(&ctl->args, FLAG_LAG_ABOVE, 0)) {
+        return false;
+    }
+    ctl->code = ctl->code != CTL_OK ? ctl->code : CTL_CHECK_FAILED;
+    return true;
+}
+
+void run_group_list(struct ctl *ctl)
+{
+    struct topics topics;
+    struct groups groups;
+    if (!topics_read_all(ctl, &topics)) {
+        return;
+    }
+    groups_list(ctl, topics.metadata, &groups); /* of the brokers that respond */
+    size_t n = 0;
+    for (size_t i = 0; i < groups.n; i++) {
+        groups.items[n] = groups.items[i];
+        n += ctl_is_named(ctl, groups.items[i].id);
+    }
+    groups.n = n;
+    groups_read(ctl, &topics, &groups);
+    groups_measure(ctl, &topics, &groups);
+    for (size_t i = 0; i < groups.n; i++) {
+        const struct group *group = &groups.items[i];
+        int64_t lag = group_lag(&topics, group);
+        if (!groups_lag_counts(ctl, lag)) {
+            continue;
+        }
+        output_text(&ctl->output, group->id);
+        output_text(&ctl->output, group->type);
+        output_text(&ctl->output, group->state);
+        output_number(&ctl->output, group->n_members);
+        output_number(&ctl->output, lag);
+        output_number(&ctl->output, group->epoch);
+        output_number(&ctl->output, group->assigned_epoch);
+        output_text(&ctl->output, group->assignor.len > 0 ? group->assignor : TEXT_NULL);
+        output_number(&ctl->output, group->node);
+        int64_t max_lag = 0;
+        for (int32_t k = 0; k < group->n_commits; k++) {
+            max_lag = max_i64(max_lag, group_partition_lag(&topics, &group->commits[k]));
+        }
+        output_number(&ctl->output, lag >= 0 ? max_lag : -1);
+    }
+}
+
+/* ---- describe ---------------------------------------------------------------------------------*/
+
+static void groups_put_commit(struct ctl *ctl, const struct topics *topics,
+                              const struct group *group, const struct group_commit *commit)
+{
+    const struct group_member *reader = group_owner(group, commit->topic, commit->partition);
+    int64_t end = groups_end(topics, commit), lag = group_partition_lag(topics, commit);
+    if (!groups_lag_counts(ctl, lag)) {
+        return;
+    }
+    output_text(&ctl->output, group->id);
+    output_text(&ctl->output, commit->topic);
+    output_number(&ctl->output, commit->partition);
+    output_number(&ctl->output, commit->offset);
+    output_number(&ctl->output, end);
+    output_number(&ctl->output, lag);
+    output_number(&ctl->output, commit->behind_ms);
+    output_text(&ctl->output, reader != NULL ? reader->client : TEXT_NULL);
+    output_text(&ctl->output, reader != NULL ? reader->host : TEXT_NULL);
+    output_text(&ctl->output, reader != NULL ? reader->id : TEXT_NULL);
+}
+
+/* Reads the named groups with their lag. Those that do not exist are reported, and left out. */
+static bool groups_read_named(struct ctl *ctl, struct topics *topics, struct groups *groups)
+{
+    size_t n = 0;
+    *groups = (struct groups){ .n = 0 };
+    if (!topics_read_all(ctl, topics)) {
+        return false;
+    }
+    groups_find_named(ctl, topics->metadata, groups);
+    groups_read(ctl, topics, groups);
+    groups_measure(ctl, topics, groups);
+    for (size_t i = 0; i < groups->n; i++) {
+        if (group_is_missing(&groups->items[i])) {
+            ctl_refused(ctl, "group", groups->items[i].id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
+        } else {
+            groups->items[n++] = groups->items[i];
+        }
+    }
+    groups->n = n;
+    return true;
+}
+
+void run_group_describe(struct ctl *ctl)
+{
+    struct topics topics;
+    struct groups groups;
+    if (!groups_read_named(ctl, &topics, &groups)) {
+        return;
+    }
+    struct text *ids = ctl_items(ctl, groups.n, text);
+    groups_measure_time_lag(ctl, &topics, &groups, args_number(&ctl->args, FLAG_LAG_ABOVE, 0));
+    for (size_t i = 0; i < groups.n; i++) {
+        const struct group *group = &groups.items[i];
+        ids[i] = group->id;
+        for (int32_t k = 0; k < group->n_commits; k++) {
+            groups_put_commit(ctl, &topics, group, &group->commits[k]);
+        }
+        if (group->n_commits == 0 && group->n_members > 0 && !ctl->output.json) {
+            ctl_note(ctl,
+                     "%.*s has not committed an offset yet; chronikctl group members shows its "
+                     "assignment",
+                     TEXT_ARG(group->id));
+        }
+    }
+    if (args_has(&ctl->args, FLAG_SETTINGS) && groups.n > 0) {
+        settings_put_of(ctl, true, ids, groups.n);
+    }
+}
+
+/* ---- members ----------------------------------------------------------------------------------*/
+
+static int groups_compare_partitions(const void *a, const void *b)
+{
+    return (*(const int32_t *)a > *(const int32_t *)b) -
+           (*(const int32_t *)a < *(const int32_t *)b);
+}
+
+static int groups_compare_topics(const void *a, const void *b)
+{
+    return text_compare(((const struct member_assignment_topic *)a)->name,
+                        ((const struct member_assignment_topic *)b)->name);
+}
+
+/* "orders:0-3,7 payments:1" */
+static struct text groups_format_assignment(struct ctl *ctl,
+                                            const struct group_assignment *assignment)
+{
+    size_t n = (size_t)assignment->n_topics;
+    if (n == 0) {
+        return text_of("");
+    }
+    struct member_assignment_topic *topics =
+        arena_dup(&ctl->arena, assignment->topics, n * sizeof *topics);
+    struct buf out = { 0 };
+    qsort(topics, n, sizeof *topics, groups_compare_topics);
+    for (size_t t = 0; t < n; t++) {
+        int32_t *p = topics[t].partitions, n_partitions = topics[t].n_partitions;
+        if (n_partitions > 0) {
+            qsort(p, (size_t)n_partitions, sizeof *p, groups_compare_partitions);
+            buf_printf(&out, "%s%.*s", out.len > 0 ? " " : "", TEXT_ARG(topics[t].name));
+        }
+        for (int32_t i = 0, last; i < n_partitions; i = last + 1) {
+            for (last = i; last + 1 < n_partitions && p[last + 1] - 1 == p[last];) {
+                last++;
+            }
+            buf_printf(&out, last > i ? "%c%d-%d" : "%c%d", i > 0 ? ',' : ':', p[i], p[last]);
+        }
+    }
+    struct text text =
+        out.len > 0 ? arena_text(&ctl->arena, text_part((char *)out.data, out.len)) : text_of("");
+    buf_release(&out);
+    return text;
+}
+
+static void groups_put_member(struct ctl *ctl, const struct topics *topics,
+                              const struct group *group, const struct group_member *member)
+{
+    struct text now = groups_format_assignment(ctl, &member->now);
+    struct text then = groups_format_assignment(ctl, &member->then);
+    int64_t lag = 0;
+    for (int32_t t = 0; t < member->now.n_topics; t++) {
+        const struct member_assignment_topic *topic = &member->now.topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            const struct group_commit *commit =
+                group_committed(group, topic->name, topic->partitions[i]);
+            lag += commit != NULL ? max_i64(0, group_partition_lag(topics, commit)) : 0;
+        }
+    }
+    output_text(&ctl->output, group->id);
+    output_text(&ctl->output, member->client);
+    output_text(&ctl->output, member->host);
+    output_number(&ctl->output, member->epoch);
+    output_number(&ctl->output, lag);
+    output_text(&ctl->output, now);
+    output_text(&ctl->output, member->epoch < 0 || text_equal(now, then) ? TEXT_NULL
+                              : then.len > 0                             ? then
+                                                                         : text_of("none"));
+    output_text(&ctl->output, member->id);
+    output_text(&ctl->output, member->instance);
+    output_text(&ctl->output, member->protocol == 0 ? text_of("classic") : group->type);
+    output_text(&ctl->output, groups_format_assignment(ctl, &member->standby));
+}
+
+void run_group_members(struct ctl *ctl)
+{
+    struct topics topics;
+    struct groups groups;
+    groups_read_named(ctl, &topics, &groups);
+    for (size_t i = 0; i < groups.n; i++) {
+        for (int32_t k = 0; k < groups.items[i].n_members; k++) {
+            groups_put_member(ctl, &topics, &groups.items[i], &groups.items[i].members[k]);
+        }
+    }
+}

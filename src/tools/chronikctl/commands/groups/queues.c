@@ -1,0 +1,182 @@
+/* chronikctl queue list and describe: the records of share groups, by state.
+ *
+ * Start offsets and lag come from the group's coordinator. The other figures are known only to the
+ * leader of each partition, which exports them as metrics; they are unknown if its page cannot be
+ * reached, or if no member has fetched from the partition lately. */
+#include "tools/admin/cluster_view.h"
+#include "tools/admin/groups.h"
+#include "tools/chronikctl/commands/cluster/page.h"
+
+/* In the order of the columns, which begin with the lag. */
+static const char *const QUEUE_METRICS[] = {
+    "chronikd_share_waiting_records{",           "chronikd_share_acquired_records{",
+    "chronikd_share_released_records_total{",    "chronikd_share_archived_records_total{",
+    "chronikd_share_dead_letter_records_total{", "chronikd_share_accepted_records_total{",
+};
+
+struct queue_partition {
+    int64_t values[countof(QUEUE_METRICS)];
+    bool has_metrics;
+};
+
+struct queues {
+    struct cluster_view view;
+    struct groups groups;
+    struct queue_partition **partitions; /* of each group, one for each of its start offsets */
+};
+
+/* Cuts the next label off `name="value",…}`, and returns its value without escapes. */
+static struct text queue_cut_label(struct ctl *ctl, struct text *labels)
+{
+    size_t at = 0, len = 0;
+    text_cut(labels, '"');
+    char *value = arena_alloc(&ctl->arena, labels->len + 1);
+    for (; at < labels->len && labels->data[at] != '"'; at++) {
+        bool is_escaped = labels->data[at] == '\\' && at + 1 < labels->len;
+        at += is_escaped;
+        value[len++] = is_escaped && labels->data[at] == 'n' ? '\n' : labels->data[at];
+    }
+    *labels = at < labels->len ? text_part(labels->data + at + 1, labels->len - at - 1) : TEXT_NULL;
+    return text_part(value, len);
+}
+
+/* Takes a sample with the labels group, topic and partition, in that order. */
+static void queue_take_sample(struct ctl *ctl, struct queues *queues, size_t metric,
+                              struct text line)
+{
+    const struct group *group = groups_get(&queues->groups, queue_cut_label(ctl, &line));
+    struct text topic = queue_cut_label(ctl, &line), number = queue_cut_label(ctl, &line);
+    int64_t partition, value;
+    text_cut(&line, ' ');
+    if (group == NULL || !text_to_i64(number, &partition) || !text_to_i64(line, &value)) {
+        return;
+    }
+    const struct group_commit *start = group_committed(group, topic, (int32_t)partition);
+    if (start != NULL) {
+        struct queue_partition *p = queues->partitions[group - queues->groups.items];
+        p[start - group->commits].values[metric] = value;
+        p[start - group->commits].has_metrics = true;
+    }
+}
+
+static void queue_read_metrics(struct ctl *ctl, struct queues *queues, const struct node_view *node)
+{
+    const char *host = arena_printf(&ctl->arena, "%.*s", TEXT_ARG(node->host)).data;
+    struct page page = page_get(ctl, host, node->admin_port, "/metrics");
+    if (page.problem != NULL) {
+        ctl_note(ctl,
+                 "node %d: only the lag is known without its metrics: %s:%u "
+                 "(chronik.admin.listener): %s",
+                 node->id, host, node->admin_port, page.problem);
+    }
+    for (struct text rest = page.body; rest.len > 0;) {
+        struct text line = text_cut(&rest, '\n');
+        for (size_t i = 0; i < countof(QUEUE_METRICS); i++) {
+            if (text_starts_with(line, QUEUE_METRICS[i])) {
+                queue_take_sample(ctl, queues, i, line);
+            }
+        }
+    }
+}
+
+/* Reads the share groups that the command line names. Returns false if there is none. */
+static bool queue_read(struct ctl *ctl, struct queues *queues)
+{
+    struct groups *groups = &queues->groups;
+    size_t n = 0;
+    if (!cluster_view_collect(ctl, &queues->view)) {
+        return false;
+    }
+    groups_list(ctl, queues->view.topics.metadata, groups); /* of the brokers that respond */
+    for (size_t i = 0; i < groups->n; i++) {
+        groups->items[n] = groups->items[i];
+        n += group_is_share(&groups->items[i]) && ctl_is_named(ctl, groups->items[i].id);
+    }
+    groups->n = n;
+    groups_read(ctl, &queues->view.topics, groups);
+    groups_measure(ctl, &queues->view.topics, groups);
+    queues->partitions = arena_zalloc_array(&ctl->arena, n, sizeof *queues->partitions);
+    for (size_t i = 0; i < n; i++) {
+        queues->partitions[i] = ctl_items(ctl, groups->items[i].n_commits, queue_partition);
+    }
+    for (size_t i = 0; n > 0 && queues->view.level >= 0 && i < queues->view.n_nodes; i++) {
+        const struct node_view *node = &queues->view.nodes[i];
+        if (node->leads > 0 && !node->is_offline && node->error == 0) {
+            queue_read_metrics(ctl, queues, node);
+        }
+    }
+    return n > 0;
+}
+
+/* Adds the sums over `n` partitions of a group. Without members, whatever is left is waiting. */
+static void queue_put_figures(struct ctl *ctl, const struct queues *queues, size_t group_at,
+                              int32_t first, int32_t n)
+{
+    const struct group *group = &queues->groups.items[group_at];
+    int64_t lag = 0, sums[countof(QUEUE_METRICS)] = { 0 };
+    for (int32_t i = first; i < first + n; i++) {
+        const struct queue_partition *p = &queues->partitions[group_at][i];
+        int64_t own = group_partition_lag(&queues->view.topics, &group->commits[i]);
+        lag = own < 0 || lag < 0 ? -1 : lag + own;
+        for (size_t k = 0; k < countof(sums); k++) {
+            int64_t idle = k == 0 ? own : k == 1 ? 0 : -1;
+            int64_t value = p->has_metrics ? p->values[k] : group->n_members == 0 ? idle : -1;
+            sums[k] = value < 0 || sums[k] < 0 ? -1 : sums[k] + value;
+        }
+    }
+    output_number(&ctl->output, lag);
+    for (size_t k = 0; k < countof(sums); k++) {
+        output_number(&ctl->output, sums[k]);
+    }
+}
+
+void run_queue_list(struct ctl *ctl)
+{
+    struct queues queues;
+    bool has_groups = queue_read(ctl, &queues);
+    for (size_t i = 0; has_groups && i < queues.groups.n; i++) {
+        const struct group *group = &queues.groups.items[i];
+        if (group->n_commits == 0) { /* no member has fetched yet */
+            output_text(&ctl->output, group->id);
+            output_text(&ctl->output, TEXT_NULL);
+            for (size_t k = 0; k <= countof(QUEUE_METRICS); k++) {
+                output_number(&ctl->output, -1);
+            }
+        }
+        for (int32_t first = 0, end = 0; first < group->n_commits; first = end) {
+            while (end < group->n_commits &&
+                   text_equal(group->commits[end].topic, group->commits[first].topic)) {
+                end++;
+            }
+            output_text(&ctl->output, group->id);
+            output_text(&ctl->output, group->commits[first].topic);
+            queue_put_figures(ctl, &queues, i, first, end - first);
+        }
+    }
+}
+
+void run_queue_describe(struct ctl *ctl)
+{
+    struct queues queues;
+    if (!queue_read(ctl, &queues)) {
+        if (ctl->code == CTL_OK) {
+            ctl_refused(ctl, "group", text_of(ctl->args.names[0]), KAFKA_GROUP_ID_NOT_FOUND,
+                        text_of("there is no such share group"));
+        }
+        return;
+    }
+    for (size_t i = 0; i < queues.groups.n; i++) {
+        const struct group *group = &queues.groups.items[i];
+        if (group->n_commits == 0 && !ctl->output.json) {
+            ctl_note(ctl, "%.*s has no start offsets: no member has fetched yet",
+                     TEXT_ARG(group->id));
+        }
+        for (int32_t k = 0; k < group->n_commits; k++) {
+            output_text(&ctl->output, group->commits[k].topic);
+            output_number(&ctl->output, group->commits[k].partition);
+            queue_put_figures(ctl, &queues, i, k, 1);
+            output_number(&ctl->output, group->commits[k].offset);
+            output_text(&ctl->output, group->id);
+        }
+    }
+}

@@ -1,0 +1,247 @@
+/* chronikctl transaction: what producers with transactions have open, and its end.
+ *
+ * Each transactional id is known to its coordinator. A new producer of that id aborts what an
+ * earlier one has left open, and fences it: so does `abort`. */
+#include "tools/chronikctl/ctl.h"
+
+struct txn {
+    struct text id;
+    int32_t node;                                                         /* its coordinator */
+    const struct describe_transactions_response_transaction_state *state; /* NULL: not described */
+};
+
+struct txns {
+    struct txn *items;
+    size_t n;
+};
+
+/* ---- which ------------------------------------------------------------------------------------*/
+
+static int txns_compare(const void *a, const void *b)
+{
+    return text_compare(((const struct txn *)a)->id, ((const struct txn *)b)->id);
+}
+
+/* All ids, from all brokers. */
+static void txns_list(struct ctl *ctl, const struct metadata_response *metadata,
+                      struct txns *ret_txns)
+{
+    struct client_call **calls =
+        arena_zalloc_array(&ctl->arena, (size_t)metadata->n_brokers, sizeof *calls);
+    size_t n = 0;
+    for (int32_t i = 0; i < metadata->n_brokers; i++) {
+        calls[i] = ctl_begin(ctl, &wire_list_transactions, 0, metadata->brokers[i].node_id,
+                             &list_transactions_request_default);
+    }
+    ctl_wait(ctl);
+    for (int32_t i = 0; i < metadata->n_brokers; i++) {
+        const struct list_transactions_response *response = ctl_response(ctl, calls[i]);
+        if (response != NULL && response->error != KAFKA_NONE) {
+            ctl_refused(ctl, "node",
+                        arena_printf(&ctl->arena, "node %d", metadata->brokers[i].node_id),
+                        response->error, TEXT_NULL);
+        }
+        n += response != NULL ? (size_t)response->n_transaction_states : 0;
+    }
+    struct txns txns = { .items = ctl_items(ctl, n, txn) };
+    for (int32_t i = 0; i < metadata->n_brokers; i++) {
+        const struct list_transactions_response *response =
+            calls[i]->error == 0 ? calls[i]->response : NULL;
+        for (int32_t k = 0; response != NULL && k < response->n_transaction_states; k++) {
+            txns.items[txns.n++] =
+                (struct txn){ .id = response->transaction_states[k].transactional_id,
+                              .node = metadata->brokers[i].node_id };
+        }
+    }
+    qsort(txns.items, txns.n, sizeof *txns.items, txns_compare);
+    *ret_txns = txns;
+}
+
+/* Finds the transactions of the command line. */
+static void txns_find(struct ctl *ctl, struct txns *ret_txns)
+{
+    enum { TRANSACTION = 1 };
+    const struct args *args = &ctl->args;
+    struct txns txns = { .items = ctl_items(ctl, args->n_names, txn) };
+    for (size_t i = 0; i < args->n_names; i++) {
+        struct text id = text_of(args->names[i]);
+        const struct find_coordinator_request request = {
+            .key = id, /* up to version 3 */
+            .key_type = TRANSACTION,
+            .coordinator_keys = &id,
+            .n_coordinator_keys = 1,
+        };
+        const struct find_coordinator_response *response =
+            ctl_request(ctl, &wire_find_coordinator, 1, CLIENT_ANY, &request);
+        if (response == NULL) {
+            return;
+        }
+        bool is_new = response->n_coordinators == 1;
+        int16_t error = is_new ? response->coordinators->error : response->error;
+        if (error != KAFKA_NONE) {
+            ctl_refused(ctl, "transaction", id, error, response->error_message);
+        } else {
+            txns.items[txns.n++] = (struct txn){ .id = id,
+                                                 .node = is_new ? response->coordinators->node_id
+                                                                : response->node_id };
+        }
+    }
+    *ret_txns = txns;
+}
+
+/* ---- where they stand -------------------------------------------------------------------------*/
+
+static void txns_describe(struct ctl *ctl, const struct txns *txns)
+{
+    struct client_call **calls = arena_zalloc_array(&ctl->arena, txns->n + 1, sizeof *calls);
+    for (size_t i = 0; i < txns->n; i++) {
+        const struct describe_transactions_request request = { .transactional_ids =
+                                                                   &txns->items[i].id,
+                                                               .n_transactional_ids = 1 };
+        calls[i] = ctl_begin(ctl, &wire_describe_transactions, 0, txns->items[i].node, &request);
+    }
+    ctl_wait(ctl);
+    for (size_t i = 0; i < txns->n; i++) {
+        const struct describe_transactions_response *response = ctl_response(ctl, calls[i]);
+        if (response == NULL || response->n_transaction_states != 1) {
+            continue;
+        }
+        if (response->transaction_states->error != KAFKA_NONE) {
+            ctl_refused(ctl, "transaction", txns->items[i].id, response->transaction_states->error,
+                        TEXT_NULL);
+        } else {
+            txns->items[i].state = response->transaction_states;
+        }
+    }
+}
+
+/* How long it has been open; -1: it is not. */
+static int64_t txn_open_ms(const struct ctl *ctl, const struct txn *txn)
+{
+    bool is_open = txn->state->n_topics > 0 && txn->state->transaction_start_time_ms >= 0;
+    return is_open ? max_i64(0, loop_wall_ms(ctl->loop) - txn->state->transaction_start_time_ms)
+                   : -1;
+}
+
+void run_transaction_list(struct ctl *ctl)
+{
+    const struct metadata_request request = { .n_topics = 0 };
+    const struct metadata_response *metadata =
+        ctl_request(ctl, &wire_metadata, 1, CLIENT_ANY, &request);
+    struct txns txns;
+    if (metadata == NULL) {
+        return;
+    }
+    txns_list(ctl, metadata, &txns);
+    txns_describe(ctl, &txns);
+    for (size_t i = 0; i < txns.n; i++) {
+        const struct txn *txn = &txns.items[i];
+        if (txn->state != NULL) {
+            output_text(&ctl->output, txn->id);
+            output_text(&ctl->output, txn->state->transaction_state);
+            output_number(&ctl->output, txn_open_ms(ctl, txn));
+            output_number(&ctl->output, txn->state->producer_id);
+            output_number(&ctl->output, txn->state->producer_epoch);
+            output_number(&ctl->output, txn->node);
+        }
+    }
+}
+
+/* ---- one by one -------------------------------------------------------------------------------*/
+
+static void txn_put_place(struct ctl *ctl, const struct txn *txn, struct text topic,
+                          int32_t partition)
+{
+    output_text(&ctl->output, txn->id);
+    output_text(&ctl->output, txn->state->transaction_state);
+    output_number(&ctl->output, txn_open_ms(ctl, txn));
+    output_text(&ctl->output, topic);
+    output_number(&ctl->output, partition);
+}
+
+static void txns_show(struct ctl *ctl, struct txns *ret_txns)
+{
+    *ret_txns = (struct txns){ .n = 0 };
+    txns_find(ctl, ret_txns);
+    txns_describe(ctl, ret_txns);
+    for (size_t i = 0; i < ret_txns->n; i++) {
+        const struct txn *txn = &ret_txns->items[i];
+        if (txn->state != NULL && txn->state->n_topics == 0) {
+            txn_put_place(ctl, txn, TEXT_NULL, -1);
+        }
+        for (int32_t t = 0; txn->state != NULL && t < txn->state->n_topics; t++) {
+            const struct describe_transactions_response_topic *topic = &txn->state->topics[t];
+            for (int32_t p = 0; p < topic->n_partitions; p++) {
+                txn_put_place(ctl, txn, topic->topic, topic->partitions[p]);
+            }
+        }
+    }
+}
+
+void run_transaction_describe(struct ctl *ctl)
+{
+    struct txns txns;
+    txns_show(ctl, &txns);
+}
+
+/* The coordinator responds when the markers are written, or with an error while they are in
+ * progress. */
+static void txn_fence(struct ctl *ctl, const struct txn *txn)
+{
+    enum { ATTEMPTS = 100, PAUSE_MS = 50, TIMEOUT_MS = 60000 };
+    struct init_producer_id_request request = init_producer_id_request_default;
+    int16_t error = KAFKA_CONCURRENT_TRANSACTIONS;
+    request.transactional_id = txn->id;
+    request.transaction_timeout_ms = TIMEOUT_MS;
+    for (int i = 0; i < ATTEMPTS && error == KAFKA_CONCURRENT_TRANSACTIONS; i++) {
+        if (i > 0) {
+            ctl_sleep(ctl, PAUSE_MS);
+        }
+        const struct init_producer_id_response *response =
+            ctl_request(ctl, &wire_init_producer_id, 0, txn->node, &request);
+        if (response == NULL) {
+            return;
+        }
+        error = response->error;
+    }
+    if (error != KAFKA_NONE) {
+        ctl_refused(ctl, "transaction", txn->id, error, TEXT_NULL);
+    }
+}
+
+/* Drops, with a note, the ids without an open transaction, so that their producers are not fenced
+ * needlessly. */
+static void txns_keep_open(struct ctl *ctl, struct txns *txns)
+{
+    size_t n_open = 0;
+    for (size_t i = 0; i < txns->n; i++) {
+        const struct txn *txn = &txns->items[i];
+        if (text_is(txn->state->transaction_state, "Ongoing")) {
+            txns->items[n_open++] = *txn;
+        } else if (txn->state->n_topics > 0) {
+            ctl_note(ctl,
+                     "%.*s: its end is decided, and cannot change: it waits for these partitions. "
+                     "chronikctl status says what they lack",
+                     TEXT_ARG(txn->id));
+        } else {
+            ctl_note(ctl, "%.*s: no transaction is open, nothing to abort", TEXT_ARG(txn->id));
+        }
+    }
+    txns->n = n_open;
+}
+
+void run_transaction_abort(struct ctl *ctl)
+{
+    struct txns txns;
+    txns_show(ctl, &txns);
+    if (ctl->code == CTL_OK) {
+        txns_keep_open(ctl, &txns);
+    }
+    if (ctl->code == CTL_OK && txns.n > 0 &&
+        ctl_confirm(ctl, "abort these transactions, and fence their "
+                         "producers")) {
+        for (size_t i = 0; i < txns.n; i++) {
+            txn_fence(ctl, &txns.items[i]);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+/* Reads flags that several commands take. */
+#include "flags.h"
+
+#include "tools/shell/units.h"
+
+#include <strings.h>
+
+size_t flags_memory(struct ctl *ctl)
+{
+    const char *given = args_value(&ctl->args, FLAG_MEMORY);
+    int64_t bytes = (int64_t)MIB(64);
+    if (given != NULL && (!units_parse_bytes(text_of(given), &bytes) || bytes < (int64_t)MIB(1) ||
+                          bytes > (int64_t)GIB(2))) {
+        ctl_fail(ctl, CTL_USAGE, "--memory %s: it has to be a size from 1M to 2G", given);
+        return 0;
+    }
+    return (size_t)bytes;
+}
+
+bool flags_read_codec(const char *word, enum codec *ret_codec)
+{
+    enum codec codec = CODEC_NONE;
+    while (codec < CODEC_COUNT && strcasecmp(word, codec_name(codec)) != 0) {
+        codec++;
+    }
+    *ret_codec = codec;
+    return codec < CODEC_COUNT;
+}
+
+bool flags_codec(struct ctl *ctl, enum codec *ret_codec)
+{
+    const char *given = args_value(&ctl->args, FLAG_COMPRESS);
+    if (!flags_read_codec(given != NULL ? given : "none", ret_codec)) {
+        ctl_fail(ctl, CTL_USAGE, "--compress %s: none, gzip, snappy, lz4 or zstd", given);
+        return false;
+    }
+    return true;
+}
+
+bool flags_partitions(struct ctl *ctl, int32_t *ret_highest)
+{
+    const char *given = args_value(&ctl->args, FLAG_PARTITION);
+    int64_t n, highest = -1;
+    for (struct text rest = text_of(given); rest.data != NULL; highest = max_i64(highest, n)) {
+        if (!text_to_i64(text_cut(&rest, ','), &n) || n < 0 || n > INT32_MAX) {
+            ctl_fail(ctl, CTL_USAGE, "--partition %s: it has to be a number", given);
+            return false;
+        }
+    }
+    *ret_highest = (int32_t)highest;
+    return true;
+}
+
+bool flags_has_partition(const struct ctl *ctl, int32_t partition)
+{
+    int64_t n;
+    for (struct text rest = text_of(args_value(&ctl->args, FLAG_PARTITION)); rest.len > 0;) {
+        if (text_to_i64(text_cut(&rest, ','), &n) && n == partition) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool flags_partition(struct ctl *ctl, int32_t *ret_partition)
+{
+    const char *given = args_value(&ctl->args, FLAG_PARTITION);
+    if (given != NULL && strchr(given, ',') != NULL) {
+        ctl_fail(ctl, CTL_USAGE, "--partition %s: it has to be one number", given);
+        return false;
+    }
+    return flags_partitions(ctl, ret_partition);
+}
+
+bool flags_acks(struct ctl *ctl, int16_t *ret_acks)
+{
+    const char *given = args_value(&ctl->args, FLAG_ACKS);
+    bool is_all = given == NULL || strcmp(given, "all") == 0 || strcmp(given, "-1") == 0;
+    *ret_acks = is_all ? -1 : 1;
+    if (!is_all && strcmp(given, "1") != 0) {
+        ctl_fail(ctl, CTL_USAGE, "--acks %s: all (replicas in sync), or 1 (the leader)", given);
+        return false;
+    }
+    return true;
+}

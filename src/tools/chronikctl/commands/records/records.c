@@ -1,0 +1,226 @@
+/* chronikctl consume and produce: their flags, and the summary at the end. */
+#include "tools/admin/await.h"
+#include "tools/shell/records/consume.h"
+#include "flags.h"
+#include "tools/shell/records/produce.h"
+#include "record_json.h"
+#include "tools/shell/units.h"
+
+/* ---- what both take ---------------------------------------------------------------------------*/
+
+static bool records_format(struct ctl *ctl, const char *without, struct format *ret)
+{
+    const char *given = args_value(&ctl->args, FLAG_FORMAT);
+    struct buf why = { 0 };
+    *ret = (struct format){ .null = text_of(args_value(&ctl->args, FLAG_NULL)) };
+    bool ok = format_read(ret, given != NULL ? given : without, &ctl->line, &why);
+    if (!ok) {
+        ctl_fail(ctl, CTL_USAGE, "%.*s", (int)why.len, (char *)why.data);
+    }
+    buf_release(&why);
+    return ok;
+}
+
+/* "1,234,567": numbers of this size are read, not computed with. */
+static void records_put_count(uint64_t n, struct buf *out)
+{
+    char digits[24];
+    struct buf plain = { 0 };
+    format_put_number((int64_t)n, &plain);
+    size_t len = min_u64(plain.len, sizeof digits);
+    memcpy(digits, plain.data, len);
+    for (size_t i = 0; i < len; i++) {
+        buf_put(out, ",", i > 0 && (len - i) % 3 == 0);
+        buf_put_u8(out, (uint8_t)digits[i]);
+    }
+    buf_release(&plain);
+}
+
+/* Behind the "^C" of a terminal it begins a line. */
+static void records_report_count(struct ctl *ctl, uint64_t n, uint64_t n_refused, uint64_t since_ns,
+                                 bool was_interrupted)
+{
+    struct buf line = { 0 };
+    double seconds = (double)(loop_clock_ns(ctl->loop) - since_ns) / 1e9;
+    buf_put(&line, "\n", was_interrupted && ctl->platform->has_terminal);
+    records_put_count(n, &line);
+    buf_printf(&line, " record%s", n == 1 ? "" : "s");
+    if (n_refused > 0) {
+        buf_printf(&line, ", %llu refused", (unsigned long long)n_refused);
+    }
+    ctl_note(ctl, "%.*s, %.1f s", (int)line.len, (char *)line.data, seconds);
+    buf_release(&line);
+}
+
+/* ---- consume ----------------------------------------------------------------------------------*/
+
+static void records_put_formatted(void *arg, struct text topic, int32_t partition,
+                                  const struct batch *batch, const struct record *record,
+                                  struct buf *out)
+{
+    (void)batch;
+    format_put(arg, topic, partition, record, out);
+}
+
+static void records_put_json(void *arg, struct text topic, int32_t partition,
+                             const struct batch *batch, const struct record *record,
+                             struct buf *out)
+{
+    (void)arg, (void)batch;
+    record_json_put(topic, partition, record, out);
+}
+
+void run_consume(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    const char *offset = args_value(args, FLAG_OFFSET), *until = args_value(args, FLAG_UNTIL);
+    struct format format;
+    bool has_json = args_has(args, FLAG_JSON);
+    struct consume consume = {
+        .ctl = ctl,
+        .put = has_json ? records_put_json : records_put_formatted,
+        .arg = &format,
+        .grep = text_of(args_value(args, FLAG_GREP)),
+        .most = args_number(args, FLAG_NUMBER, -1),
+        .group = args_value(args, FLAG_GROUP),
+        .is_committed = args_has(args, FLAG_COMMITTED),
+        .memory = flags_memory(ctl),
+    };
+    if (consume.memory == 0 || !flags_partitions(ctl, &consume.partition) ||
+        !records_format(ctl, "%v", &format)) {
+        return;
+    }
+    format.is_screen = ctl->platform->is_screen;
+    if (!span_read(text_of(offset != NULL ? offset : "start"), loop_wall_ms(ctl->loop),
+                   &consume.span)) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "--offset %s: expected earliest, latest, 123, -10 (before the end), -1h, "
+                 "2026-12-20T10:00, or FROM:END of these",
+                 offset);
+    } else if (until != NULL &&
+               !span_read_end(text_of(until), loop_wall_ms(ctl->loop), &consume.span)) {
+        ctl_fail(ctl, CTL_USAGE, "--until %s: expected latest, never, 123, -1h or 2026-12-20T10:00",
+                 until);
+    } else if (topics_read(ctl, &consume.topics)) {
+        uint64_t since_ns = loop_clock_ns(ctl->loop);
+        consume_run(&consume);
+        if (ctl->platform->is_screen && consume.n > 0) {
+            records_report_count(ctl, consume.n, 0, since_ns, consume.has_signal);
+        }
+    }
+}
+
+void run_queue_consume(struct ctl *ctl)
+{
+    static const char *const ACKS[] = {
+        [CONSUME_ACCEPT] = "accept", [CONSUME_RELEASE] = "release", [CONSUME_REJECT] = "reject"
+    };
+    const struct args *args = &ctl->args;
+    const char *word = args_value(args, FLAG_ACKNOWLEDGE), *idle = args_value(args, FLAG_IDLE);
+    size_t ack = CONSUME_ACCEPT;
+    int64_t idle_ms = 0;
+    struct format format;
+    while (word != NULL && ack < countof(ACKS) && strcmp(word, ACKS[ack]) != 0) {
+        ack++;
+    }
+    if (idle != NULL) {
+        units_parse_time(text_of(idle), &idle_ms);
+    }
+    struct consume consume = {
+        .ctl = ctl,
+        .put = args_has(args, FLAG_JSON) ? records_put_json : records_put_formatted,
+        .arg = &format,
+        .most = args_number(args, FLAG_NUMBER, -1),
+        .group = args_value(args, FLAG_GROUP),
+        .idle_ms = (unsigned)min_i64(idle_ms, UINT32_MAX),
+    };
+    if (ack == countof(ACKS)) {
+        ctl_fail(ctl, CTL_USAGE, "--acknowledge takes accept, release or reject");
+    } else if (consume.group == NULL) {
+        ctl_fail(ctl, CTL_USAGE, "the share group is missing: --group GROUP");
+    } else if (records_format(ctl, "%v", &format) && topics_read(ctl, &consume.topics)) {
+        uint64_t since_ns = loop_clock_ns(ctl->loop);
+        format.is_screen = ctl->platform->is_screen;
+        share_consume_run(&consume, (enum consume_ack)ack);
+        if (ctl->platform->is_screen && consume.n > 0) {
+            records_report_count(ctl, consume.n, 0, since_ns, consume.has_signal);
+        }
+    }
+}
+
+/* ---- produce ----------------------------------------------------------------------------------*/
+
+static bool records_take_formatted(void *arg, struct text line, struct format_fields *fields,
+                                   const char **ret_why)
+{
+    return format_take(arg, line, fields, ret_why);
+}
+
+static bool records_take_json(void *arg, struct text line, struct format_fields *fields,
+                              const char **ret_why)
+{
+    (void)arg;
+    return record_json_take(line, fields, ret_why);
+}
+
+static void records_take_headers(const struct args *args, struct produce *produce)
+{
+    for (size_t i = 0; i < args->n_flags; i++) {
+        if (args->flags[i].key == FLAG_HEADER) {
+            struct text value = text_of(args->flags[i].value), name = text_cut(&value, '=');
+            record_header_put(&produce->headers, bytes_of(name.data, name.len),
+                              bytes_of(value.data, value.len));
+            produce->n_headers++;
+        }
+    }
+}
+
+void run_produce(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    const char *key = args_value(args, FLAG_KEY);
+    struct format format;
+    struct topics topics;
+    bool is_made;
+    struct buf why = { 0 };
+    bool has_json = args_has(args, FLAG_JSON);
+    struct produce produce = {
+        .ctl = ctl,
+        .topic = args->names[0],
+        .options = { .memory = flags_memory(ctl),
+                     .linger_ms = 5,
+                     .timeout_ms = PRODUCE_TIMEOUT_MS },
+        .skips_blank = true,
+        .take = has_json ? records_take_json : records_take_formatted,
+        .arg = &format,
+        .key = bytes_of(key, key != NULL ? strlen(key) : 0),
+    };
+    if (produce.options.memory == 0 || !flags_partition(ctl, &produce.partition) ||
+        !flags_codec(ctl, &produce.options.codec) || !flags_acks(ctl, &produce.options.acks) ||
+        !records_format(ctl, "%v", &format)) {
+        return;
+    }
+    produce.delimiter = has_json ? '\n' : format.end;
+    struct text last = format.n_parts > 0 ? format.parts[format.n_parts - 1].text : TEXT_NULL;
+    produce.keeps_cr = last.len > 0 && last.data[last.len - 1] == '\r';
+    if (!format_is_readable(&format, &why)) {
+        ctl_fail(ctl, CTL_USAGE, "%.*s", (int)why.len, (char *)why.data);
+    } else if (await_topic(ctl, args->names[0], &topics, &is_made)) {
+        uint64_t since_ns = loop_clock_ns(ctl->loop);
+        produce.topic = topics.items->name;
+        records_take_headers(args, &produce);
+        if (is_made) {
+            ctl_note(ctl, "%s is new, with %d partition%s.", produce.topic,
+                     topics.items->metadata->n_partitions,
+                     topics.items->metadata->n_partitions == 1 ? "" : "s");
+        }
+        if (ctl->platform->has_terminal) {
+            ctl_note(ctl, "Each line is a record; Ctrl-D ends.");
+        }
+        produce_run(&produce);
+        if (produce.n_lines > 0 || ctl->code == CTL_OK) {
+            records_report_count(ctl, produce.n, produce.n_refused, since_ns, produce.has_signal);
+        }
+    }
+    buf_release(&why);
+}

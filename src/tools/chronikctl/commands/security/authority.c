@@ -1,0 +1,132 @@
+/* chronikctl authority: list, renew, switch.
+ *
+ * The setting chronik.authority.renewal makes the cluster replace its CA, and chronik.authority has
+ * the current certificates. */
+#include "authorities.h"
+
+#include <chronik/base/pem.h>
+#include <chronik/io/crypto.h>
+#include <chronik/meta/config.h>
+
+static struct text authority_setting(enum broker_setting setting)
+{
+    return text_of(config_broker_setting(setting)->name);
+}
+
+struct text authorities_read(struct ctl *ctl)
+{
+    struct text key = authority_setting(SETTING_CHRONIK_AUTHORITY);
+    struct describe_configs_request_resource all = { .resource_type = IMAGE_BROKER,
+                                                     .resource_name = text_of(""),
+                                                     .configuration_keys = &key,
+                                                     .n_configuration_keys = 1 };
+    const struct describe_configs_request request = { .resources = &all, .n_resources = 1 };
+    const struct describe_configs_response *response =
+        ctl_request(ctl, &wire_describe_configs, 1, CLIENT_ANY, &request);
+    bool has_value = response != NULL && response->n_results == 1 &&
+                     response->results->n_configs == 1 && response->results->configs->value.len > 0;
+    return has_value          ? response->results->configs->value
+           : response != NULL ? text_of("")
+                              : TEXT_NULL;
+}
+
+static unsigned authority_count(struct text certificates)
+{
+    struct buf certificate = { 0 };
+    unsigned n = 0;
+    while (pem_next(&certificates, "CERTIFICATE", &certificate)) {
+        n++;
+    }
+    buf_release(&certificate);
+    return n;
+}
+
+/* ---- list -------------------------------------------------------------------------------------*/
+
+/* As `openssl x509 -fingerprint -sha256` writes it. */
+static struct text authority_fingerprint(struct ctl *ctl, struct bytes certificate)
+{
+    uint8_t hash[CRYPTO_SHA256];
+    struct text shown = text_of("");
+    crypto_digest(CRYPTO_HASH_256, certificate, hash);
+    for (unsigned i = 0; i < sizeof hash; i++) {
+        shown = arena_printf(&ctl->arena, "%.*s%s%02X", TEXT_ARG(shown), i > 0 ? ":" : "", hash[i]);
+    }
+    return shown;
+}
+
+void run_authority_list(struct ctl *ctl)
+{
+    struct text rest = authorities_read(ctl);
+    struct buf certificate = { 0 };
+    for (unsigned i = 0; pem_next(&rest, "CERTIFICATE", &certificate); i++) {
+        output_text(&ctl->output, text_of(i == 0 ? "signs" : "next"));
+        output_text(&ctl->output, authority_fingerprint(ctl, buf_bytes(&certificate)));
+    }
+    buf_release(&certificate);
+}
+
+/* ---- renew and switch -------------------------------------------------------------------------*/
+
+/* Sets chronik.authority.renewal, and waits until the cluster has `n` authorities. */
+static bool authority_change(struct ctl *ctl, const char *renewal, unsigned n)
+{
+    enum { LOOK_MS = 100, LOOKS_MAX = 100 };
+    struct incremental_alter_configs_request_config config = {
+        .name = authority_setting(SETTING_CHRONIK_AUTHORITY_RENEWAL),
+        .value = text_of(renewal),
+    };
+    struct incremental_alter_configs_request_resource all = { .resource_type = IMAGE_BROKER,
+                                                              .resource_name = text_of(""),
+                                                              .configs = &config,
+                                                              .n_configs = 1 };
+    const struct incremental_alter_configs_request request = { .resources = &all,
+                                                               .n_resources = 1 };
+    const struct incremental_alter_configs_response *response =
+        ctl_request(ctl, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+    if (response == NULL || response->n_responses != 1) {
+        return false;
+    }
+    if (response->responses->error != KAFKA_NONE) {
+        ctl_refused(ctl, "setting", config.name, response->responses->error,
+                    response->responses->error_message);
+        return false;
+    }
+    for (unsigned i = 0; i < LOOKS_MAX && ctl->code == CTL_OK; i++) {
+        if (authority_count(authorities_read(ctl)) == n) {
+            return true;
+        }
+        ctl_sleep(ctl, LOOK_MS);
+    }
+    ctl_fail(ctl, CTL_FAILED, "the cluster has not done that yet: its controller's log says why");
+    return false;
+}
+
+void run_authority_renew(struct ctl *ctl)
+{
+    struct text now = authorities_read(ctl);
+    if (now.len == 0) {
+        if (now.data != NULL) {
+            ctl_fail(ctl, CTL_FAILED,
+                     "the cluster has no authority of its own, or this user may not see it "
+                     "(describe-configs on the cluster); it has one from chronik.version 4 on: "
+                     "chronikctl upgrade");
+        }
+    } else if (authority_change(ctl, "new", 2)) {
+        ctl_note(ctl, "There is a second authority. Give each client a new file (chronikctl "
+                      "client-config), then: chronikctl authority switch");
+    }
+}
+
+void run_authority_switch(struct ctl *ctl)
+{
+    struct text now = authorities_read(ctl);
+    if (now.data != NULL && authority_count(now) < 2) {
+        ctl_fail(ctl, CTL_FAILED, "there is no second authority: chronikctl authority renew");
+    } else if (now.data != NULL &&
+               ctl_confirm(ctl, "lock out clients that do not know the new authority yet")) {
+        if (authority_change(ctl, "switch", 1)) {
+            ctl_note(ctl, "The new authority signs the certificates of all nodes.");
+        }
+    }
+}

@@ -1,0 +1,247 @@
+/* chronikctl quota: client quotas.
+ *
+ * Flags name the entity; a star is the default entity. Quotas have short names and units on the
+ * command line, and Kafka's names in the request. */
+#include "tools/chronikctl/ctl.h"
+#include "tools/shell/units.h"
+
+#include <chronik/meta/quota.h>
+
+/* In the order of the columns. */
+static const struct {
+    const char *word;
+    enum quota_kind kind;
+    bool is_bytes;
+} LIMITS[] = {
+    { "produce", QUOTA_PRODUCED, true },
+    { "consume", QUOTA_CONSUMED, true },
+    { "time", QUOTA_TIME, false },
+    { "partitions", QUOTA_MUTATIONS, false },
+    { "connections", QUOTA_CONNECTIONS, false },
+};
+
+static const enum flag_key QUOTA_FLAGS[QUOTA_PARTS] = {
+    [QUOTA_USER] = FLAG_USER,
+    [QUOTA_CLIENT] = FLAG_CLIENT,
+    [QUOTA_IP] = FLAG_IP,
+};
+
+/* Returns false if there is no such limit (reported). */
+static bool quota_find_limit(struct ctl *ctl, struct text word, size_t *ret_at)
+{
+    for (size_t i = 0; i < countof(LIMITS); i++) {
+        if (text_is(word, LIMITS[i].word) || text_is(word, quota_kind_word(LIMITS[i].kind))) {
+            *ret_at = i;
+            return true;
+        }
+    }
+    ctl_fail(ctl, CTL_USAGE,
+             "there is no quota '%.*s': produce, consume, time, partitions, connections",
+             TEXT_ARG(word));
+    return false;
+}
+
+/* "10M", "500000", "25%", "0.5" */
+static bool quota_read_value(size_t limit, struct text given, double *ret_value)
+{
+    int64_t bytes;
+    char number[32], *end;
+    if (LIMITS[limit].is_bytes && units_parse_bytes(given, &bytes)) {
+        *ret_value = (double)bytes;
+        return true;
+    }
+    if (LIMITS[limit].kind == QUOTA_TIME && given.len > 0 && given.data[given.len - 1] == '%') {
+        given.len--;
+    }
+    if (given.len == 0 || given.len >= sizeof number) {
+        return false;
+    }
+    memcpy(number, given.data, given.len);
+    number[given.len] = '\0';
+    *ret_value = strtod(number, &end);
+    return *end == '\0' && *ret_value > 0;
+}
+
+/* Reads the entity from the flags. Returns false, after reporting it, if they name none. */
+static bool quota_read_entity(struct ctl *ctl, struct quota_entity *ret_entity)
+{
+    *ret_entity = (struct quota_entity){ .parts = 0 };
+    for (unsigned i = 0; i < QUOTA_PARTS; i++) {
+        const char *name = args_value(&ctl->args, QUOTA_FLAGS[i]);
+        if (name != NULL) {
+            ret_entity->parts |= (uint8_t)(1 << i);
+            *quota_name(ret_entity, (enum quota_part)i) =
+                strcmp(name, "*") == 0 ? TEXT_NULL : text_of(name);
+        }
+    }
+    const char *fault = ret_entity->parts == 0 ? "the quota needs --user, --client or --ip"
+                                               : quota_entity_fault(ret_entity);
+    if (fault != NULL) {
+        ctl_fail(ctl, CTL_USAGE, "%s", fault);
+    }
+    return fault == NULL;
+}
+
+/* ---- list -------------------------------------------------------------------------------------*/
+
+static void quota_put_value(struct ctl *ctl, size_t limit, double value)
+{
+    if (LIMITS[limit].is_bytes) {
+        output_number(&ctl->output, value > 0 ? (int64_t)value : -1);
+    } else {
+        const char *unit = LIMITS[limit].kind == QUOTA_TIME ? "%" : "";
+        output_text(&ctl->output,
+                    value > 0 ? arena_printf(&ctl->arena, "%g%s", value, unit) : TEXT_NULL);
+    }
+}
+
+static void quota_put(struct ctl *ctl, const struct describe_client_quotas_response_entry *entry)
+{
+    struct text names[QUOTA_PARTS] = { TEXT_NULL };
+    double values[QUOTA_KINDS] = { 0 };
+    for (int32_t i = 0; i < entry->n_entities; i++) {
+        struct text name = entry->entities[i].entity_name;
+        enum quota_part part;
+        if (quota_find_part(entry->entities[i].entity_type, &part)) {
+            names[part] = name.data != NULL ? name : text_of("*");
+        }
+    }
+    for (int32_t i = 0; i < entry->n_values; i++) {
+        enum quota_kind kind;
+        if (quota_find_kind(entry->values[i].key, &kind)) {
+            values[kind] = entry->values[i].value;
+        }
+    }
+    for (unsigned i = 0; i < QUOTA_PARTS; i++) {
+        output_text(&ctl->output, names[i]);
+    }
+    for (size_t i = 0; i < countof(LIMITS); i++) {
+        quota_put_value(ctl, i, values[LIMITS[i].kind]);
+    }
+}
+
+/* Shows the quotas of an entity; `parts` 0: of all. Returns NULL after reporting a failure. */
+static const struct describe_client_quotas_response *quota_show(struct ctl *ctl,
+                                                                struct quota_entity entity)
+{
+    struct describe_client_quotas_request_component components[QUOTA_PARTS];
+    struct describe_client_quotas_request request = { .components = components,
+                                                      .strict = entity.parts != 0 };
+    for (unsigned i = 0; i < QUOTA_PARTS; i++) {
+        if ((entity.parts & 1 << i) != 0) {
+            struct text name = *quota_name(&entity, (enum quota_part)i);
+            components[request.n_components++] = (struct describe_client_quotas_request_component){
+                .entity_type = text_of(quota_part_word((enum quota_part)i)),
+                .match_type = name.data == NULL,
+                .match = name,
+            };
+        }
+    }
+    const struct describe_client_quotas_response *response =
+        ctl_request(ctl, &wire_describe_client_quotas, 0, CLIENT_ANY, &request);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "quotas", text_of("of clients"), response->error, response->error_message);
+        return NULL;
+    }
+    for (int32_t i = 0; response != NULL && i < response->n_entries; i++) {
+        quota_put(ctl, &response->entries[i]);
+    }
+    return response;
+}
+
+void run_quota_list(struct ctl *ctl)
+{
+    struct quota_entity entity = { .parts = 0 };
+    bool is_for_all = !args_has(&ctl->args, FLAG_USER) && !args_has(&ctl->args, FLAG_CLIENT) &&
+                      !args_has(&ctl->args, FLAG_IP);
+    if (is_for_all || quota_read_entity(ctl, &entity)) {
+        quota_show(ctl, entity);
+    }
+}
+
+/* ---- set and remove ---------------------------------------------------------------------------*/
+
+static bool quota_alter(struct ctl *ctl, struct quota_entity entity,
+                        struct alter_client_quotas_request_op *ops, size_t n)
+{
+    struct alter_client_quotas_request_entity entities[QUOTA_PARTS];
+    struct alter_client_quotas_request_entry entry = { .entities = entities,
+                                                       .ops = ops,
+                                                       .n_ops = (int32_t)n };
+    const struct alter_client_quotas_request request = {
+        .entries = &entry, .n_entries = 1, .validate_only = args_has(&ctl->args, FLAG_PLAN)
+    };
+    for (unsigned i = 0; i < QUOTA_PARTS; i++) {
+        if ((entity.parts & 1 << i) != 0) {
+            entities[entry.n_entities++] = (struct alter_client_quotas_request_entity){
+                text_of(quota_part_word((enum quota_part)i)),
+                *quota_name(&entity, (enum quota_part)i)
+            };
+        }
+    }
+    const struct alter_client_quotas_response *response =
+        ctl_request(ctl, &wire_alter_client_quotas, 0, CLIENT_CONTROLLER, &request);
+    if (response != NULL && response->n_entries > 0 && response->entries[0].error != KAFKA_NONE) {
+        ctl_refused(ctl, "quota", text_of("of the client"), response->entries[0].error,
+                    response->entries[0].error_message);
+        return false;
+    }
+    return response != NULL;
+}
+
+void run_quota_alter(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    struct alter_client_quotas_request_op *ops =
+        ctl_items(ctl, args->n_names, alter_client_quotas_request_op);
+    struct quota_entity entity;
+    if (!quota_read_entity(ctl, &entity)) {
+        return;
+    }
+    for (size_t i = 0; i < args->n_names; i++) {
+        struct text value = text_of(args->names[i]), word = text_cut(&value, '=');
+        size_t limit;
+        if (!quota_find_limit(ctl, word, &limit)) {
+            return;
+        }
+        ops[i].key = text_of(quota_kind_word(LIMITS[limit].kind));
+        if (!quota_read_value(limit, value, &ops[i].value)) {
+            ctl_fail(ctl, CTL_USAGE, "'%s' has no value such as %s", args->names[i],
+                     LIMITS[limit].is_bytes             ? "10M, for 10 MiB a second"
+                     : LIMITS[limit].kind == QUOTA_TIME ? "25%"
+                                                        : "10, for ten a second");
+            return;
+        }
+    }
+    if (quota_alter(ctl, entity, ops, args->n_names)) {
+        quota_show(ctl, entity);
+        if (args_has(args, FLAG_PLAN)) {
+            ctl_note(ctl, "The change is valid. Nothing was changed; the quotas in effect are:");
+        }
+    }
+}
+
+/* Deletes the named quotas of the entity, or all. */
+void run_quota_delete(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    struct alter_client_quotas_request_op *ops =
+        ctl_items(ctl, countof(LIMITS) + args->n_names, alter_client_quotas_request_op);
+    struct quota_entity entity;
+    size_t n = args->n_names > 0 ? args->n_names : countof(LIMITS);
+    if (!quota_read_entity(ctl, &entity)) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        size_t limit = i;
+        if (args->n_names > 0 && !quota_find_limit(ctl, text_of(args->names[i]), &limit)) {
+            return;
+        }
+        ops[i].key = text_of(quota_kind_word(LIMITS[limit].kind));
+        ops[i].remove = true;
+    }
+    const struct describe_client_quotas_response *response = quota_show(ctl, entity);
+    if (response != NULL && response->n_entries > 0 && ctl_confirm(ctl, "delete these quotas")) {
+        quota_alter(ctl, entity, ops, n);
+    }
+}

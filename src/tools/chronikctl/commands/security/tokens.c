@@ -1,0 +1,167 @@
+/* chronikctl token: delegation tokens, with which programs log in on behalf of a user. A token is
+ * changed by its HMAC, which the cluster reveals to its owner and renewers. */
+#include "tools/chronikctl/ctl.h"
+#include "tools/shell/units.h"
+
+#include <chronik/base/base64.h>
+
+static struct text token_user(struct text given)
+{
+    return text_starts_with(given, "User:") ? text_part(given.data + 5, given.len - 5) : given;
+}
+
+/* How long it has yet, at the cluster's time `at_ms`. */
+static int64_t token_left(const struct ctl *ctl, int64_t at_ms)
+{
+    return max_i64(0, at_ms - loop_wall_ms(ctl->loop));
+}
+
+/* ---- create -----------------------------------------------------------------------------------*/
+
+void run_token_create(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    const char *owner = args_value(args, FLAG_USER), *lifetime = args_value(args, FLAG_LIFETIME);
+    struct create_delegation_token_request request = create_delegation_token_request_default;
+    request.renewers = ctl_items(ctl, args->n_names, create_delegation_token_request_renewer);
+    request.n_renewers = (int32_t)args->n_names;
+    request.max_lifetime_ms = -1;
+    for (size_t i = 0; i < args->n_names; i++) {
+        request.renewers[i].principal_type = text_of("User");
+        request.renewers[i].principal_name = token_user(text_of(args->names[i]));
+    }
+    if (owner != NULL) {
+        request.owner_principal_type = text_of("User");
+        request.owner_principal_name = token_user(text_of(owner));
+    }
+    if (lifetime != NULL) {
+        units_parse_time(text_of(lifetime), &request.max_lifetime_ms);
+    }
+    const struct create_delegation_token_response *response = ctl_request(
+        ctl, &wire_create_delegation_token, owner != NULL ? 3 : 1, CLIENT_CONTROLLER, &request);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "token", text_of(owner != NULL ? owner : "yours"), response->error,
+                    TEXT_NULL);
+    } else if (response != NULL) {
+        struct buf password = { 0 };
+        base64_encode(&password, response->hmac);
+        output_text(&ctl->output, response->token_id);
+        output_text(&ctl->output,
+                    arena_text(&ctl->arena, text_part((char *)password.data, password.len)));
+        buf_release(&password);
+        output_text(&ctl->output, response->principal_name);
+        output_number(&ctl->output, token_left(ctl, response->expiry_timestamp_ms));
+        output_number(&ctl->output, token_left(ctl, response->max_timestamp_ms));
+    }
+}
+
+/* ---- list -------------------------------------------------------------------------------------*/
+
+/* Returns the tokens visible to this user, or NULL after reporting a failure. */
+static const struct describe_delegation_token_response *token_read(struct ctl *ctl)
+{
+    const struct describe_delegation_token_request all = { .n_owners = -1 };
+    const struct describe_delegation_token_response *response =
+        ctl_request(ctl, &wire_describe_delegation_token, 1, CLIENT_ANY, &all);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "token", text_of("all"), response->error, TEXT_NULL);
+        return NULL;
+    }
+    return response;
+}
+
+static void token_put(struct ctl *ctl, const struct describe_delegation_token_response_token *t)
+{
+    struct buf renewers = { 0 };
+    for (int32_t i = 0; i < t->n_renewers; i++) {
+        buf_printf(&renewers, "%s%.*s", i > 0 ? ", " : "", TEXT_ARG(t->renewers[i].principal_name));
+    }
+    output_text(&ctl->output, t->token_id);
+    output_text(&ctl->output, t->principal_name);
+    output_text(&ctl->output, text_part((char *)renewers.data, renewers.len));
+    output_number(&ctl->output, token_left(ctl, t->expiry_timestamp));
+    output_number(&ctl->output, token_left(ctl, t->max_timestamp));
+    buf_release(&renewers);
+}
+
+void run_token_list(struct ctl *ctl)
+{
+    const struct describe_delegation_token_response *response = token_read(ctl);
+    for (int32_t i = 0; response != NULL && i < response->n_tokens; i++) {
+        bool is_named = ctl->args.n_names == 0;
+        for (size_t k = 0; k < ctl->args.n_names; k++) {
+            is_named |= text_equal(token_user(text_of(ctl->args.names[k])),
+                                   response->tokens[i].principal_name);
+        }
+        if (is_named) {
+            token_put(ctl, &response->tokens[i]);
+        }
+    }
+}
+
+/* ---- renew and end ----------------------------------------------------------------------------*/
+
+/* Returns NULL, after reporting it, if no token has this id. */
+static const struct describe_delegation_token_response_token *
+token_find(struct ctl *ctl, const struct describe_delegation_token_response *response,
+           const char *id)
+{
+    for (int32_t i = 0; i < response->n_tokens; i++) {
+        if (text_is(response->tokens[i].token_id, id)) {
+            return &response->tokens[i];
+        }
+    }
+    ctl_refused(ctl, "token", text_of(id), KAFKA_DELEGATION_TOKEN_NOT_FOUND, TEXT_NULL);
+    return NULL;
+}
+
+void run_token_renew(struct ctl *ctl)
+{
+    const struct describe_delegation_token_response *all = token_read(ctl);
+    for (size_t i = 0; all != NULL && i < ctl->args.n_names; i++) {
+        struct describe_delegation_token_response_token token;
+        const struct describe_delegation_token_response_token *found =
+            token_find(ctl, all, ctl->args.names[i]);
+        if (found == NULL) {
+            continue;
+        }
+        const struct renew_delegation_token_request request = { .hmac = found->hmac,
+                                                                .renew_period_ms = -1 };
+        const struct renew_delegation_token_response *response =
+            ctl_request(ctl, &wire_renew_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        if (response != NULL && response->error != KAFKA_NONE) {
+            ctl_refused(ctl, "token", found->token_id, response->error, TEXT_NULL);
+        } else if (response != NULL) {
+            token = *found;
+            token.expiry_timestamp = response->expiry_timestamp_ms;
+            token_put(ctl, &token);
+        }
+    }
+}
+
+void run_token_delete(struct ctl *ctl)
+{
+    const struct describe_delegation_token_response *all = token_read(ctl);
+    size_t n = ctl->args.n_names;
+    const struct describe_delegation_token_response_token **found =
+        arena_zalloc_array(&ctl->arena, n, sizeof(void *));
+    for (size_t i = 0; all != NULL && i < n; i++) {
+        found[i] = token_find(ctl, all, ctl->args.names[i]);
+        if (found[i] != NULL) {
+            token_put(ctl, found[i]);
+        }
+    }
+    if (all == NULL || ctl->code != CTL_OK ||
+        !ctl_confirm(ctl, "expire these tokens, and close their connections")) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct expire_delegation_token_request request = { .hmac = found[i]->hmac,
+                                                                 .expiry_time_period_ms = -1 };
+        const struct expire_delegation_token_response *response =
+            ctl_request(ctl, &wire_expire_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        if (response != NULL && response->error != KAFKA_NONE) {
+            ctl_refused(ctl, "token", found[i]->token_id, response->error, TEXT_NULL);
+        }
+    }
+}

@@ -1,0 +1,213 @@
+/* chronikctl user: add, list, remove.
+ *
+ * A user gets the same password for both SCRAM mechanisms, so that every client can log in. It is
+ * salted here, and never typed on the command line, where others could see it. */
+#include "password.h"
+#include "tools/chronikctl/commands/warnings.h"
+
+#include <chronik/sasl/scram.h>
+
+/* Describes the users named on the command line, or all; NULL after reporting a failure. */
+static const struct describe_user_scram_credentials_response *user_describe(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    struct describe_user_scram_credentials_request request = { .n_users = -1 };
+    if (args->n_names > 0) {
+        request.n_users = (int32_t)args->n_names;
+        request.users = ctl_items(ctl, args->n_names, describe_user_scram_credentials_request_user);
+    }
+    for (size_t i = 0; i < args->n_names; i++) {
+        request.users[i].name = text_of(args->names[i]);
+    }
+    const struct describe_user_scram_credentials_response *response =
+        ctl_request(ctl, &wire_describe_user_scram_credentials, 0, CLIENT_ANY, &request);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "cluster", text_of("users"), response->error, response->error_message);
+        return NULL;
+    }
+    return response;
+}
+
+/* ---- add --------------------------------------------------------------------------------------*/
+
+static struct text user_make_password(struct ctl *ctl)
+{
+    uint8_t random[SCRAM_SEED], word[SCRAM_WORD_MAX];
+    loop_random(ctl->loop, random, sizeof random);
+    unsigned len = scram_write_base36(random, word);
+    return arena_text(&ctl->arena, text_part((char *)word, len));
+}
+
+/* Reports users that the cluster refuses. */
+static bool user_alter(struct ctl *ctl, const struct alter_user_scram_credentials_request *request)
+{
+    const struct alter_user_scram_credentials_response *response =
+        ctl_request(ctl, &wire_alter_user_scram_credentials, 0, CLIENT_CONTROLLER, request);
+    bool ok = response != NULL;
+    for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
+        if (response->results[i].error != KAFKA_NONE) {
+            ctl_refused(ctl, "user", response->results[i].user, response->results[i].error,
+                        response->results[i].error_message);
+            ok = false;
+        }
+    }
+    return ok;
+}
+
+static bool user_add(struct ctl *ctl, struct text name, struct text password)
+{
+    bool ok = true;
+    for (unsigned m = SASL_SCRAM_256; ok && m <= SASL_SCRAM_512; m++) {
+        struct alter_user_scram_credentials_request_upsertion user = { .name = name };
+        const struct alter_user_scram_credentials_request request = { .upsertions = &user,
+                                                                      .n_upsertions = 1 };
+        password_salt(ctl, m, SCRAM_ROUNDS_MIN, password, &user);
+        ok = user_alter(ctl, &request);
+    }
+    return ok;
+}
+
+static bool user_exists(const struct describe_user_scram_credentials_response *response,
+                        struct text name)
+{
+    for (int32_t i = 0; i < response->n_results; i++) {
+        if (response->results[i].error == KAFKA_NONE &&
+            text_equal(response->results[i].user, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void user_put_added(struct ctl *ctl, struct text name, struct text password, bool exists)
+{
+    output_text(&ctl->output, name);
+    output_text(&ctl->output, password);
+    output_text(&ctl->output, text_of(exists ? "new password" : "new user"));
+}
+
+/* Scripts for earlier releases have no --yes, so without a terminal there is only a warning. */
+static bool user_may_replace(struct ctl *ctl, struct text names)
+{
+    if (names.len == 0 || args_has(&ctl->args, FLAG_YES)) {
+        return true;
+    }
+    if (ctl->platform->has_terminal || ctl->args.command->run == run_user_alter) {
+        return ctl_confirm(ctl, "replace the password of %.*s, which programs may use",
+                           TEXT_ARG(names));
+    }
+    ctl_note(ctl,
+             "warning: %.*s existed: programs with the earlier password cannot log in any more; "
+             "--if-missing leaves a user as it is",
+             TEXT_ARG(names));
+    return true;
+}
+
+void run_user_create(struct ctl *ctl)
+{
+    const struct args *args = &ctl->args;
+    const char *path = args_value(args, FLAG_PASSWORD_FILE);
+    bool plan = args_has(args, FLAG_PLAN), only_missing = args_has(args, FLAG_IF_MISSING);
+    struct text given = path != NULL ? password_read(ctl, "password", path) : TEXT_NULL;
+    struct text existing = text_of("");
+    const struct describe_user_scram_credentials_response *response =
+        path != NULL && given.data == NULL ? NULL : user_describe(ctl);
+    for (size_t i = 0; response != NULL && i < args->n_names; i++) {
+        struct text name = text_of(args->names[i]);
+        bool exists = user_exists(response, name);
+        if (!exists && ctl->args.command->run == run_user_alter) {
+            ctl_refused(ctl, "user", name, KAFKA_RESOURCE_NOT_FOUND,
+                        text_of("there is no such user"));
+        } else if (plan && !(exists && only_missing)) {
+            user_put_added(ctl, name, TEXT_NULL, exists);
+        } else if (exists && !only_missing) {
+            existing = arena_printf(&ctl->arena, "%.*s%s%.*s", TEXT_ARG(existing),
+                                    existing.len > 0 ? ", " : "", TEXT_ARG(name));
+        }
+    }
+    if (response == NULL || plan || ctl->code != CTL_OK || !user_may_replace(ctl, existing)) {
+        return;
+    }
+    for (size_t i = 0; i < args->n_names; i++) {
+        struct text name = text_of(args->names[i]);
+        struct text password = path != NULL ? given : user_make_password(ctl);
+        bool exists = user_exists(response, name);
+        if (!(exists && only_missing) && user_add(ctl, name, password)) {
+            user_put_added(ctl, name, path != NULL ? TEXT_NULL : password, exists);
+        }
+    }
+}
+
+void run_user_alter(struct ctl *ctl)
+{
+    run_user_create(ctl);
+}
+
+/* ---- list and remove --------------------------------------------------------------------------*/
+
+static struct text
+user_mechanisms(struct ctl *ctl, const struct describe_user_scram_credentials_response_result *user)
+{
+    struct text names = text_of("");
+    for (int32_t i = 0; i < user->n_credential_infos; i++) {
+        int8_t m = user->credential_infos[i].mechanism;
+        bool is_known = m == SASL_SCRAM_256 || m == SASL_SCRAM_512;
+        names = arena_printf(&ctl->arena, "%.*s%s%s", TEXT_ARG(names), i > 0 ? ", " : "",
+                             is_known ? sasl_mechanism_name((enum sasl_mechanism)m) : "unknown");
+    }
+    return names;
+}
+
+static void user_show(struct ctl *ctl,
+                      const struct describe_user_scram_credentials_response *response)
+{
+    for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
+        const struct describe_user_scram_credentials_response_result *user = &response->results[i];
+        if (user->error != KAFKA_NONE) {
+            ctl_refused(ctl, "user", user->user, user->error, user->error_message);
+        } else {
+            output_text(&ctl->output, user->user);
+            output_text(&ctl->output, user_mechanisms(ctl, user));
+        }
+    }
+}
+
+void run_user_list(struct ctl *ctl)
+{
+    user_show(ctl, user_describe(ctl));
+}
+
+/* Deletes the credentials of one mechanism: a request must not name a user twice. */
+static void user_delete_credentials(struct ctl *ctl, int8_t mechanism,
+                                    const struct describe_user_scram_credentials_response *response)
+{
+    struct alter_user_scram_credentials_request request = { .n_deletions = 0 };
+    request.deletions =
+        ctl_items(ctl, response->n_results, alter_user_scram_credentials_request_deletion);
+    for (int32_t i = 0; i < response->n_results; i++) {
+        const struct describe_user_scram_credentials_response_result *user = &response->results[i];
+        for (int32_t k = 0; k < user->n_credential_infos; k++) {
+            if (user->credential_infos[k].mechanism == mechanism) {
+                request.deletions[request.n_deletions++] =
+                    (struct alter_user_scram_credentials_request_deletion){ user->user, mechanism };
+            }
+        }
+    }
+    if (request.n_deletions > 0) {
+        user_alter(ctl, &request);
+    }
+}
+
+void run_user_delete(struct ctl *ctl)
+{
+    const struct describe_user_scram_credentials_response *response = user_describe(ctl);
+    user_show(ctl, response);
+    if (response == NULL || ctl->code != CTL_OK) {
+        return;
+    }
+    warn_of_deleted_users(ctl);
+    if (ctl_confirm(ctl, "delete these users")) {
+        user_delete_credentials(ctl, SASL_SCRAM_256, response);
+        user_delete_credentials(ctl, SASL_SCRAM_512, response);
+    }
+}

@@ -1,0 +1,363 @@
+/* chronikctl stray restore: brings stray logs back as a topic.
+ *
+ * 1. The topic is created, closed to producers (STRAY_RESTORING_BYTES) and without a limit of
+ *    retention. Each partition is led by the node with its most recent stray log.
+ * 2. These nodes copy their stray logs.
+ * 3. The topic is opened.
+ * 4. Each stray log is compared with the replica on its node, and dropped if that has every batch.
+ *
+ * After an interruption the command finds the closed topic, and continues with it. */
+#include "strays.h"
+#include "tools/admin/topics.h"
+
+#include <chronik/meta/stray_restore.h>
+
+enum {
+    RESTORE_PAUSE_MS = 20,
+    RESTORE_STALL_S = 30,
+    RESTORE_STEM_MAX = 220, /* bytes of a name, so that a suffix fits */
+};
+
+static const char RESTORE_GATE[] = "max.message.bytes";
+
+/* The stray logs of one topic id. */
+struct restoration {
+    struct ctl *ctl;
+    const struct stray_row *rows;
+    size_t n_rows;
+    struct topics topics;
+    struct text name; /* of the topic to restore to */
+    bool exists;      /* an interrupted run has created it */
+};
+
+static bool restoration_is_source(const struct restoration *r, size_t i)
+{
+    return i == 0 || r->rows[i].log.partition != r->rows[i - 1].log.partition;
+}
+
+/* ---- the topic --------------------------------------------------------------------------------*/
+
+/* Returns true if the name is free, or is that of an interrupted run. */
+static bool restoration_try_name(struct restoration *r, struct text name)
+{
+    struct topics one = { r->topics.metadata, topics_find(&r->topics, name), 1 };
+    r->name = name;
+    r->exists = one.items != NULL;
+    if (!r->exists) {
+        return true;
+    }
+    const struct text *value = topics_setting(r->ctl, &one, RESTORE_GATE);
+    int64_t bytes;
+    return value != NULL && text_to_i64(*value, &bytes) && bytes == STRAY_RESTORING_BYTES;
+}
+
+/* Coordinators create their topics themselves, so names like theirs count as taken. */
+static bool restoration_choose_name(struct restoration *r)
+{
+    struct ctl *ctl = r->ctl;
+    struct text own = r->rows[0].log.topic;
+    const char *as = args_value(&ctl->args, FLAG_AS);
+    if (as != NULL) {
+        if (text_starts_with(text_of(as), "__") || !restoration_try_name(r, text_of(as))) {
+            ctl_fail(ctl, CTL_FAILED, "the name %s is taken: choose another one with --as", as);
+            return false;
+        }
+        return true;
+    }
+    bool found = !text_starts_with(own, "__") && restoration_try_name(r, own);
+    own.len = min_u64(own.len, RESTORE_STEM_MAX);
+    found =
+        found || restoration_try_name(r, arena_printf(&ctl->arena, "%.*s-restored", TEXT_ARG(own)));
+    for (unsigned i = 2; !found; i++) {
+        found = restoration_try_name(
+            r, arena_printf(&ctl->arena, "%.*s-restored-%u", TEXT_ARG(own), i));
+    }
+    return true;
+}
+
+/* Returns the replication factor, or 0 after reporting a failure. */
+static int32_t restoration_request_topic(struct ctl *ctl, struct create_topics_request_topic *topic,
+                                         bool validate_only)
+{
+    struct create_topics_request request = create_topics_request_default;
+    request.topics = topic;
+    request.n_topics = 1;
+    request.validate_only = validate_only;
+    const struct create_topics_response *response =
+        ctl_request(ctl, &wire_create_topics, 5, CLIENT_CONTROLLER, &request);
+    if (response == NULL || response->n_topics != 1) {
+        return 0;
+    }
+    const struct create_topics_response_topic *made = &response->topics[0];
+    if (made->error != KAFKA_NONE) {
+        ctl_refused(ctl, "topic", made->name, made->error, made->error_message);
+        return 0;
+    }
+    return (int32_t)max_i64(made->replication_factor, 1);
+}
+
+static void restoration_add_replica(struct create_topics_request_assignment *to, int32_t node)
+{
+    if (!ids_have(to->broker_ids, to->n_broker_ids, node)) {
+        to->broker_ids[to->n_broker_ids++] = node;
+    }
+}
+
+/* Every node with a stray log gets a replica; others follow up to the default `replication`. */
+static struct create_topics_request_assignment *restoration_assign(const struct restoration *r,
+                                                                   int32_t n, int32_t replication)
+{
+    struct ctl *ctl = r->ctl;
+    const struct metadata_response *cluster = r->topics.metadata;
+    struct create_topics_request_assignment *all =
+        ctl_items(ctl, n, create_topics_request_assignment);
+    size_t next = 0;
+    for (int32_t p = 0; p < n; p++) {
+        size_t first = next;
+        while (next < r->n_rows && r->rows[next].log.partition == p) {
+            next++;
+        }
+        all[p].partition_index = p;
+        all[p].broker_ids = arena_zalloc_array(
+            &ctl->arena, next - first + (size_t)cluster->n_brokers, sizeof(int32_t));
+        for (size_t i = first; i < next; i++) {
+            restoration_add_replica(&all[p], r->rows[i].node);
+        }
+        if (first == next) {
+            ctl_note(ctl, "no running node has a stray log for %.*s-%d: it starts empty",
+                     TEXT_ARG(r->name), p);
+        }
+        replication = (int32_t)max_i64(replication, all[p].n_broker_ids);
+    }
+    for (int32_t p = 0; p < n; p++) {
+        for (int32_t i = 0; i < cluster->n_brokers && all[p].n_broker_ids < replication; i++) {
+            restoration_add_replica(&all[p],
+                                    cluster->brokers[(p + i) % cluster->n_brokers].node_id);
+        }
+    }
+    return all;
+}
+
+static bool restoration_create(const struct restoration *r)
+{
+    struct ctl *ctl = r->ctl;
+    struct create_topics_request_config configs[] = {
+        { text_of("cleanup.policy"), text_of("delete") },
+        { text_of("retention.bytes"), text_of("-1") },
+        { text_of("retention.ms"), text_of("-1") },
+        { text_of(RESTORE_GATE), arena_printf(&ctl->arena, "%d", STRAY_RESTORING_BYTES) },
+    };
+    int64_t n = max_i64(r->rows[r->n_rows - 1].log.partition + INT64_C(1),
+                        args_number(&ctl->args, FLAG_PARTITIONS, 0));
+    struct create_topics_request_topic topic = { .name = r->name,
+                                                 .num_partitions = (int32_t)min_i64(n, INT32_MAX),
+                                                 .replication_factor = -1,
+                                                 .configs = configs,
+                                                 .n_configs = countof(configs) };
+    int32_t replication = restoration_request_topic(ctl, &topic, true);
+    if (replication == 0) {
+        return false;
+    }
+    topic.n_assignments = topic.num_partitions;
+    topic.assignments = restoration_assign(r, topic.n_assignments, replication);
+    topic.num_partitions = -1;
+    return restoration_request_topic(ctl, &topic, args_has(&ctl->args, FLAG_PLAN)) > 0;
+}
+
+static bool restoration_open(const struct restoration *r)
+{
+    enum { OF_TOPIC = 2, UNSET = 1 };
+    struct incremental_alter_configs_request_config config = { .name = text_of(RESTORE_GATE),
+                                                               .config_operation = UNSET };
+    struct incremental_alter_configs_request_resource resource = {
+        .resource_type = OF_TOPIC, .resource_name = r->name, .configs = &config, .n_configs = 1
+    };
+    const struct incremental_alter_configs_request request = { .resources = &resource,
+                                                               .n_resources = 1 };
+    const struct incremental_alter_configs_response *response =
+        ctl_request(r->ctl, &wire_incremental_alter_configs, 0, CLIENT_ANY, &request);
+    if (response == NULL || response->n_responses != 1) {
+        return false;
+    }
+    const struct incremental_alter_configs_response_response *result = &response->responses[0];
+    if (result->error != KAFKA_NONE) {
+        ctl_refused(r->ctl, "topic", r->name, result->error, result->error_message);
+    }
+    return result->error == KAFKA_NONE;
+}
+
+/* ---- the records ------------------------------------------------------------------------------*/
+
+/* Gives the lead back to the node with the stray log. The next step shows the result. */
+static void restoration_elect(const struct restoration *r, int32_t partition)
+{
+    struct elect_leaders_request_topic topic = { .name = r->name,
+                                                 .partitions = &partition,
+                                                 .n_partitions = 1 };
+    struct elect_leaders_request request = elect_leaders_request_default;
+    request.topics = &topic;
+    request.n_topics = 1;
+    ctl_begin(r->ctl, &wire_elect_leaders, 0, CLIENT_CONTROLLER, &request);
+    ctl_wait(r->ctl);
+}
+
+/* A long log takes millions of steps, so each has an arena of its own. */
+static struct alter_stray_response restoration_step(struct ctl *ctl, int32_t node,
+                                                    const struct alter_stray_request *request)
+{
+    struct arena arena;
+    arena_init(&arena, 0);
+    struct client_call call = {
+        .api = &wire_alter_stray, .request = request, .node = node, .arena = &arena
+    };
+    client_begin(ctl->client, &call);
+    ctl_wait(ctl);
+    const struct alter_stray_response *response = ctl_response(ctl, &call);
+    struct alter_stray_response result = { .error = KAFKA_NETWORK_EXCEPTION };
+    if (response != NULL) {
+        result = *response;
+    }
+    arena_release(&arena);
+    return result;
+}
+
+/* Copies or compares a whole stray log. */
+static int16_t restoration_walk(const struct restoration *r, const struct stray_row *row,
+                                enum stray_action action)
+{
+    struct ctl *ctl = r->ctl;
+    struct alter_stray_request request = { .path = row->log.path,
+                                           .action = (int8_t)action,
+                                           .topic = r->name };
+    uint64_t advanced_ns = loop_now_ns(ctl->loop);
+    while (loop_now_ns(ctl->loop) - advanced_ns < RESTORE_STALL_S * NS_PER_S) {
+        struct alter_stray_response step = restoration_step(ctl, row->node, &request);
+        if (step.error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
+            step.error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+            request.segment = request.position = 0; /* another leader may have dropped pieces */
+            restoration_elect(r, row->log.partition);
+        } else if (step.error != KAFKA_NONE || step.is_done) {
+            return step.error;
+        } else if (step.segment != request.segment || step.position != request.position) {
+            request.segment = step.segment;
+            request.position = step.position;
+            advanced_ns = loop_now_ns(ctl->loop);
+            continue;
+        }
+        ctl_sleep(ctl, RESTORE_PAUSE_MS);
+    }
+    return KAFKA_REQUEST_TIMED_OUT;
+}
+
+static struct text restoration_explain(int16_t error)
+{
+    switch (error) {
+    case KAFKA_INVALID_RECORD:
+        return text_of("it differs from the restored topic");
+    case KAFKA_CORRUPT_MESSAGE:
+        return text_of("it is damaged, and only its valid batches can be restored");
+    case KAFKA_KAFKA_STORAGE_ERROR:
+        return text_of("a disk of its node is full, or has failed");
+    case KAFKA_REQUEST_TIMED_OUT:
+        return text_of("the topic makes no progress on its node");
+    default:
+        return text_of(kafka_error_name((enum kafka_error)error));
+    }
+}
+
+static bool restoration_copy(const struct restoration *r)
+{
+    for (size_t i = 0; i < r->n_rows; i++) {
+        if (!restoration_is_source(r, i)) {
+            continue;
+        }
+        int16_t error = restoration_walk(r, &r->rows[i], STRAY_COPY);
+        if (error != KAFKA_NONE) {
+            ctl_refused(r->ctl, "stray log", r->rows[i].log.path, error,
+                        restoration_explain(error));
+            ctl_note(r->ctl,
+                     "all stray logs are kept, and %.*s takes no writes: repeat the command, or "
+                     "delete that topic to begin anew",
+                     TEXT_ARG(r->name));
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Drops a stray log if the topic, which was copied from `source`, has all of it. */
+static bool restoration_retire(const struct restoration *r, const struct stray_row *row,
+                               const struct stray_row *source)
+{
+    int16_t error = KAFKA_INVALID_RECORD;
+    if (row->log.end <= source->log.end) {
+        error = restoration_walk(r, row, STRAY_COMPARE);
+    }
+    if (error == KAFKA_NONE) {
+        return stray_row_drop(r->ctl, row);
+    }
+    struct text why = restoration_explain(error);
+    if (row == source) {
+        ctl_refused(r->ctl, "stray log", row->log.path, error, why);
+    } else {
+        ctl_note(r->ctl, "%.*s stays on node %d: %.*s", TEXT_ARG(row->log.path), row->node,
+                 TEXT_ARG(why));
+    }
+    return false;
+}
+
+static void restoration_run(struct restoration *r)
+{
+    struct ctl *ctl = r->ctl;
+    bool is_plan = args_has(&ctl->args, FLAG_PLAN);
+    if (!topics_read_all(ctl, &r->topics) || !restoration_choose_name(r) ||
+        (!r->exists && !restoration_create(r))) {
+        return;
+    }
+    if (!is_plan && !(restoration_copy(r) && restoration_open(r))) {
+        return;
+    }
+    const struct stray_row *source = r->rows;
+    for (size_t i = 0; i < r->n_rows; i++) {
+        const struct stray_row *row = &r->rows[i];
+        const char *state = "planned";
+        source = restoration_is_source(r, i) ? row : source;
+        if (!is_plan) {
+            state = restoration_retire(r, row, source) ? "restored" : "kept";
+        }
+        output_text(&ctl->output, r->name);
+        output_number(&ctl->output, row->log.partition);
+        output_number(&ctl->output, row->node);
+        output_number(&ctl->output, row->log.start);
+        output_number(&ctl->output, row->log.end);
+        output_text(&ctl->output, text_of(state));
+        output_text(&ctl->output, row->log.path);
+    }
+}
+
+void run_stray_restore(struct ctl *ctl)
+{
+    struct stray_rows rows;
+    if ((!args_has(&ctl->args, FLAG_PLAN) && !ctl_may_change(ctl)) ||
+        !stray_rows_read(ctl, &rows) || !stray_rows_cover_names(ctl, &rows)) {
+        return;
+    }
+    for (size_t first = 0, end = 0; first < rows.n; first = end) {
+        const struct describe_strays_response_stray *log = &rows.items[first].log;
+        while (end < rows.n && text_equal(rows.items[end].log.topic, log->topic) &&
+               uuid_equal(&rows.items[end].log.topic_id, &log->topic_id)) {
+            end++;
+        }
+        if (end < rows.n && args_has(&ctl->args, FLAG_AS)) {
+            ctl_fail(ctl, CTL_USAGE,
+                     "--as is for the stray logs of one topic: name them by the ids of chronikctl "
+                     "stray list --wide");
+            return;
+        }
+        /* After a failure a namesake would continue with the topic that was left closed. */
+        if (ctl->code == CTL_OK || !text_equal(rows.items[first - 1].log.topic, log->topic)) {
+            restoration_run(&(struct restoration){
+                .ctl = ctl, .rows = &rows.items[first], .n_rows = end - first });
+        }
+    }
+}

@@ -1,0 +1,178 @@
+/* chronikctl stray list and drop. */
+#include "strays.h"
+#include "tools/admin/topics.h"
+
+#include <chronik/meta/stray_restore.h>
+
+enum { STRAY_SCAN_PAUSE_MS = 20, STRAY_SCAN_TRIES = 500 };
+
+/* Returns the unique part of <topic>-<partition>.<id>-stray; of another name, the path. */
+static struct text stray_row_id(const struct stray_row *row)
+{
+    enum { DIGITS = 32 };
+    struct text path = row->log.path;
+    size_t len = DIGITS + strlen("-stray");
+    bool has_id = path.len > len && path.data[path.len - len - 1] == '.';
+    return has_id ? text_part(path.data + path.len - len, DIGITS) : path;
+}
+
+static bool stray_row_has_name(const struct ctl *ctl, const struct stray_row *row, const char *name)
+{
+    return ctl_name_matches(ctl, name, row->log.topic) || text_is(stray_row_id(row), name);
+}
+
+static int stray_row_compare(const void *x, const void *y)
+{
+    const struct stray_row *row_a = x, *row_b = y;
+    const struct describe_strays_response_stray *a = &row_a->log, *b = &row_b->log;
+    const int64_t differences[] = {
+        text_compare(a->topic, b->topic),
+        memcmp(&a->topic_id, &b->topic_id, sizeof a->topic_id),
+        (int64_t)a->partition - b->partition,
+        (int64_t)b->last_epoch - a->last_epoch,
+        b->end - a->end,
+        a->start - b->start,
+        (int64_t)row_a->node - row_b->node,
+    };
+    for (size_t i = 0; i < countof(differences); i++) {
+        if (differences[i] != 0) {
+            return differences[i] < 0 ? -1 : 1;
+        }
+    }
+    return text_compare(a->path, b->path);
+}
+
+/* Returns the page once its directory has been scanned, or NULL after reporting a failure. */
+static const struct describe_strays_response *
+stray_rows_page(struct ctl *ctl, int32_t node, struct describe_strays_request *request)
+{
+    for (unsigned tries = 0;; tries++) {
+        const struct describe_strays_response *page =
+            ctl_request(ctl, &wire_describe_strays, 0, node, request);
+        request->rescans = false;
+        if (page != NULL && page->error != KAFKA_NONE) {
+            ctl_refused(ctl, "node", arena_printf(&ctl->arena, "%d", node), page->error, TEXT_NULL);
+            return NULL;
+        }
+        if (page == NULL || page->is_settled) {
+            return page;
+        }
+        if (tries == STRAY_SCAN_TRIES) {
+            ctl_note(ctl, "node %d is still scanning a disk: stray logs may be missing", node);
+            return page;
+        }
+        ctl_sleep(ctl, STRAY_SCAN_PAUSE_MS);
+    }
+}
+
+static void stray_rows_of_node(struct ctl *ctl, int32_t node, struct buf *rows)
+{
+    struct describe_strays_request request = { .after = text_of(""), .rescans = true };
+    const struct describe_strays_response *page;
+    while (request.directory >= 0 && (page = stray_rows_page(ctl, node, &request)) != NULL) {
+        for (int32_t i = 0; i < page->n_strays; i++) {
+            const struct stray_row row = { node, page->strays[i] };
+            bool is_named = ctl->args.n_names == 0;
+            for (size_t k = 0; k < ctl->args.n_names; k++) {
+                is_named |= stray_row_has_name(ctl, &row, ctl->args.names[k]);
+            }
+            if (is_named) {
+                buf_put(rows, &row, sizeof row);
+            }
+        }
+        request.directory = page->directory;
+        request.after = page->after;
+    }
+}
+
+bool stray_rows_read(struct ctl *ctl, struct stray_rows *rows)
+{
+    const struct metadata_response *cluster = topics_read_brokers(ctl);
+    struct buf found = { 0 };
+    for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
+        stray_rows_of_node(ctl, cluster->brokers[i].node_id, &found);
+    }
+    *rows = (struct stray_rows){ .n = found.len / sizeof *rows->items };
+    if (rows->n > 0) {
+        rows->items = arena_dup(&ctl->arena, found.data, found.len);
+        qsort(rows->items, rows->n, sizeof *rows->items, stray_row_compare);
+    }
+    buf_release(&found);
+    return ctl->code == CTL_OK;
+}
+
+bool stray_rows_cover_names(struct ctl *ctl, const struct stray_rows *rows)
+{
+    for (size_t k = 0; k < ctl->args.n_names; k++) {
+        size_t i = 0;
+        while (i < rows->n && !stray_row_has_name(ctl, &rows->items[i], ctl->args.names[k])) {
+            i++;
+        }
+        if (i == rows->n) {
+            ctl_fail(ctl, CTL_FAILED,
+                     "no stray log has the topic or id %s: see chronikctl stray list",
+                     ctl->args.names[k]);
+        }
+    }
+    return ctl->code == CTL_OK;
+}
+
+bool stray_row_drop(struct ctl *ctl, const struct stray_row *row)
+{
+    const struct alter_stray_request request = { .path = row->log.path,
+                                                 .action = STRAY_DROP,
+                                                 .topic = text_of("") };
+    const struct alter_stray_response *response =
+        ctl_request(ctl, &wire_alter_stray, 0, row->node, &request);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "stray log", row->log.path, response->error, TEXT_NULL);
+    }
+    return response != NULL && response->error == KAFKA_NONE;
+}
+
+static void stray_row_put(struct ctl *ctl, const struct stray_row *row)
+{
+    char id[UUID_TEXT_LEN + 1];
+    uuid_format(&row->log.topic_id, id);
+    output_text(&ctl->output, row->log.topic);
+    output_number(&ctl->output, row->log.partition);
+    output_number(&ctl->output, row->node);
+    output_number(&ctl->output, row->log.start);
+    output_number(&ctl->output, row->log.end);
+    output_number(&ctl->output, row->log.size);
+    output_text(&ctl->output, row->log.why);
+    output_text(&ctl->output, stray_row_id(row));
+    output_text(&ctl->output, uuid_is_zero(&row->log.topic_id) ? TEXT_NULL : text_of(id));
+    output_text(&ctl->output, row->log.path);
+}
+
+void run_stray_list(struct ctl *ctl)
+{
+    struct stray_rows rows;
+    if (stray_rows_read(ctl, &rows) && rows.n == 0 && !ctl->output.json) {
+        ctl_note(ctl, "no running node has a stray log%s",
+                 ctl->args.n_names > 0 ? " of that name" : "");
+    }
+    for (size_t i = 0; i < rows.n; i++) {
+        stray_row_put(ctl, &rows.items[i]);
+    }
+}
+
+void run_stray_drop(struct ctl *ctl)
+{
+    struct stray_rows rows;
+    if (!stray_rows_read(ctl, &rows) || !stray_rows_cover_names(ctl, &rows)) {
+        return;
+    }
+    for (size_t i = 0; i < rows.n && !ctl_is_confirmed(ctl); i++) {
+        stray_row_put(ctl, &rows.items[i]);
+    }
+    if (!ctl_confirm(ctl, "delete these records for good, although there may be no other copy")) {
+        return;
+    }
+    for (size_t i = 0; i < rows.n; i++) {
+        if (stray_row_drop(ctl, &rows.items[i]) && ctl_is_confirmed(ctl)) {
+            stray_row_put(ctl, &rows.items[i]);
+        }
+    }
+}

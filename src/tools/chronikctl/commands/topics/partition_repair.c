@@ -1,0 +1,109 @@
+/* chronikctl partition repair: gives up the unreadable batches of partitions without another copy.
+ *
+ * Each leader first reads its log and names the offsets. The second request carries their digest,
+ * so that nothing else is given up. */
+#include "tools/admin/topics.h"
+
+#define REPAIR_TIMEOUT_NS (86400 * NS_PER_S) /* a leader reads its whole log */
+
+struct partition_repair {
+    struct text name;
+    int32_t leader;
+    struct repair_partition_request request;
+};
+
+/* Returns false after reporting a partition that does not exist, or has no leader. */
+static bool partition_repair_find(struct ctl *ctl, const struct topics *topics, const char *name,
+                                  struct partition_repair *r)
+{
+    struct text rest;
+    *r = (struct partition_repair){ .name = text_of(name) };
+    if (!partition_read(name, &r->request.topic, &r->request.partition, &rest) ||
+        rest.data != NULL) {
+        ctl_fail(ctl, CTL_USAGE, "'%s' is no partition, such as orders-0", name);
+        return false;
+    }
+    const struct topic *topic = topics_find(topics, r->request.topic);
+    if (topic == NULL || r->request.partition >= topic->metadata->n_partitions) {
+        ctl_refused(ctl, "partition", r->name, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, TEXT_NULL);
+        return false;
+    }
+    r->leader = topic->metadata->partitions[r->request.partition].leader_id;
+    if (r->leader < 0) {
+        ctl_refused(ctl, "partition", r->name, KAFKA_LEADER_NOT_AVAILABLE,
+                    text_of("It has no leader; chronikctl status has the remedy."));
+    }
+    return r->leader >= 0;
+}
+
+/* Returns NULL after reporting a failure. */
+static const struct repair_partition_response *
+partition_repair_send(struct ctl *ctl, const struct partition_repair *r)
+{
+    struct client_call *call = ctl_begin(ctl, &wire_repair_partition, 0, r->leader, &r->request);
+    if (!args_has(&ctl->args, FLAG_TIMEOUT)) {
+        client_set_timeout(call, REPAIR_TIMEOUT_NS);
+    }
+    ctl_wait(ctl);
+    const struct repair_partition_response *response = ctl_response(ctl, call);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_refused(ctl, "partition", r->name, response->error, response->error_message);
+        return NULL;
+    }
+    return response;
+}
+
+static void partition_repair_put(struct ctl *ctl, const struct partition_repair *r,
+                                 const struct repair_partition_response *response)
+{
+    for (int32_t i = 0; i < response->n_ranges; i++) {
+        const struct repair_partition_response_range *range = &response->ranges[i];
+        bool has_offsets = range->end > range->first;
+        output_text(&ctl->output, r->request.topic);
+        output_number(&ctl->output, r->request.partition);
+        output_number(&ctl->output, has_offsets ? range->first : -1);
+        output_number(&ctl->output, has_offsets ? range->end - 1 : -1);
+        output_number(&ctl->output, range->size);
+    }
+    if (response->n_ranges == 0) {
+        ctl_note(ctl, "%.*s: every batch is readable", TEXT_ARG(r->name));
+    }
+}
+
+void run_partition_repair(struct ctl *ctl)
+{
+    struct topics topics;
+    struct partition_repair *damaged = ctl_items(ctl, ctl->args.n_names, partition_repair);
+    size_t n = 0;
+    if ((!args_has(&ctl->args, FLAG_PLAN) && !ctl_may_change(ctl)) ||
+        !topics_read_all(ctl, &topics)) {
+        return;
+    }
+    for (size_t i = 0; i < ctl->args.n_names; i++) {
+        struct partition_repair *r = &damaged[n];
+        if (!partition_repair_find(ctl, &topics, ctl->args.names[i], r)) {
+            continue;
+        }
+        const struct repair_partition_response *response = partition_repair_send(ctl, r);
+        if (response != NULL) {
+            partition_repair_put(ctl, r, response);
+            r->request.gives_up = true;
+            r->request.digest = response->digest;
+            n += response->is_damaged;
+        }
+    }
+    if (n == 0 || !ctl_confirm(ctl, "give up the unreadable records of %zu partition%s", n,
+                               n == 1 ? "" : "s")) {
+        return;
+    }
+    ctl_flush(ctl);
+    for (const struct partition_repair *r = damaged; r < damaged + n; r++) {
+        const struct repair_partition_response *response = partition_repair_send(ctl, r);
+        if (response != NULL && response->kept.len > 0) {
+            ctl_note(ctl, "%.*s is repaired; node %d keeps the damaged bytes in %.*s",
+                     TEXT_ARG(r->name), r->leader, TEXT_ARG(response->kept));
+        } else if (response != NULL) {
+            ctl_note(ctl, "%.*s is repaired", TEXT_ARG(r->name));
+        }
+    }
+}

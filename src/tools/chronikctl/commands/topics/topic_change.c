@@ -1,0 +1,199 @@
+/* chronikctl topic create, undelete, grow and delete. Each shows its plan, has the cluster
+ * validate it, and asks for confirmation before an irreversible change. */
+#include "tools/admin/topics.h"
+#include "tools/shell/units.h"
+#include "tools/chronikctl/commands/warnings.h"
+
+#include <chronik/meta/features.h>
+
+enum { TOPIC_TIMEOUT_MS = 30000 }; /* for the change to reach all nodes */
+
+/* ---- create -----------------------------------------------------------------------------------*/
+
+static void topic_put_created(struct ctl *ctl, struct text name, int32_t partitions,
+                              int32_t replicas)
+{
+    output_text(&ctl->output, name);
+    output_number(&ctl->output, partitions);
+    output_number(&ctl->output, replicas);
+}
+
+/* Adds the row of a topic that already exists. */
+static void topic_put_existing(struct ctl *ctl, struct text name)
+{
+    struct metadata_request_topic asked = { .name = name };
+    const struct metadata_request request = { .topics = &asked, .n_topics = 1 };
+    const struct metadata_response *response =
+        ctl_request(ctl, &wire_metadata, 4, CLIENT_ANY, &request);
+    if (response != NULL && response->n_topics == 1 && response->topics->n_partitions > 0) {
+        topic_put_created(ctl, name, response->topics->n_partitions,
+                          response->topics->partitions->n_replica_nodes);
+    }
+}
+
+static void topic_fill_settings(struct ctl *ctl, struct create_topics_request_topic *topic)
+{
+    const struct args *args = &ctl->args;
+    topic->configs = ctl_items(ctl, args->n_flags, create_topics_request_config);
+    for (size_t i = 0; i < args->n_flags; i++) {
+        if (args->flags[i].key == FLAG_SETTING) {
+            struct text value = text_of(args->flags[i].value), name = text_cut(&value, '=');
+            value = value.data != NULL ? value : text_of("");
+            name = setting_name(name, value, &ctl->arena);
+            warn_of_missing_unit(ctl, name, value);
+            topic->configs[topic->n_configs++] = (struct create_topics_request_config){
+                .name = name,
+                .value = setting_value(name, value, &ctl->arena),
+            };
+        }
+    }
+}
+
+static void topic_create(struct ctl *ctl, bool undeletes)
+{
+    struct create_topics_request_config undelete = { text_of(UNDELETE_CONFIG), text_of("true") };
+    const struct args *args = &ctl->args;
+    struct create_topics_request request = create_topics_request_default;
+    request.validate_only = args_has(args, FLAG_PLAN);
+    request.topics = ctl_items(ctl, args->n_names, create_topics_request_topic);
+    request.n_topics = (int32_t)args->n_names;
+    for (size_t i = 0; i < args->n_names; i++) {
+        request.topics[i].name = text_of(args->names[i]);
+        request.topics[i].num_partitions = args_number(args, FLAG_PARTITIONS, -1);
+        request.topics[i].replication_factor = (int16_t)args_number(args, FLAG_REPLICAS, -1);
+        topic_fill_settings(ctl, &request.topics[i]);
+        if (undeletes) {
+            request.topics[i].configs = &undelete;
+            request.topics[i].n_configs = 1;
+        }
+    }
+    /* Versions before 4 cannot request the cluster's defaults. */
+    const struct create_topics_response *response =
+        ctl_request(ctl, &wire_create_topics, 4, CLIENT_CONTROLLER, &request);
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        const struct create_topics_response_topic *made = &response->topics[i];
+        if (made->error == KAFKA_NONE) {
+            topic_put_created(ctl, made->name, made->num_partitions, made->replication_factor);
+        } else if (made->error == KAFKA_TOPIC_ALREADY_EXISTS && args_has(args, FLAG_IF_MISSING)) {
+            topic_put_existing(ctl, made->name);
+        } else {
+            ctl_refused(ctl, "topic", made->name, made->error, made->error_message);
+        }
+    }
+}
+
+void run_topic_create(struct ctl *ctl)
+{
+    topic_create(ctl, false);
+}
+
+void run_topic_undelete(struct ctl *ctl)
+{
+    topic_create(ctl, true);
+}
+
+/* ---- grow -------------------------------------------------------------------------------------*/
+
+static int32_t topic_new_count(const struct args *args, const struct topic *topic)
+{
+    int64_t added = (int64_t)topic->metadata->n_partitions + args_number(args, FLAG_ADD, 0);
+    return args_number(args, FLAG_PARTITIONS, (int32_t)min_i64(added, INT32_MAX));
+}
+
+static const struct create_partitions_response *
+topic_create_partitions(struct ctl *ctl, const struct topics *topics, bool only_check)
+{
+    struct create_partitions_request request = { .timeout_ms = TOPIC_TIMEOUT_MS,
+                                                 .validate_only = only_check };
+    request.topics = ctl_items(ctl, topics->n, create_partitions_request_topic);
+    request.n_topics = (int32_t)topics->n;
+    for (size_t i = 0; i < topics->n; i++) {
+        request.topics[i] = (struct create_partitions_request_topic){
+            .name = text_of(topics->items[i].name),
+            .count = topic_new_count(&ctl->args, &topics->items[i]),
+            .n_assignments = -1, /* the broker chooses */
+        };
+    }
+    const struct create_partitions_response *response =
+        ctl_request(ctl, &wire_create_partitions, 0, CLIENT_CONTROLLER, &request);
+    for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
+        if (response->results[i].error != KAFKA_NONE) {
+            ctl_refused(ctl, "topic", response->results[i].name, response->results[i].error,
+                        response->results[i].error_message);
+        }
+    }
+    return response;
+}
+
+void run_topic_grow(struct ctl *ctl)
+{
+    struct topics topics;
+    if (args_has(&ctl->args, FLAG_PARTITIONS) == args_has(&ctl->args, FLAG_ADD)) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "give either the new number of partitions (-p N), or the number to add (--add N)");
+        return;
+    }
+    if (!topics_read(ctl, &topics) || topics.n == 0 ||
+        topic_create_partitions(ctl, &topics, true) == NULL || ctl->code != CTL_OK) {
+        return;
+    }
+    for (size_t i = 0; i < topics.n; i++) {
+        output_text(&ctl->output, text_of(topics.items[i].name));
+        output_number(&ctl->output, topics.items[i].metadata->n_partitions);
+        output_number(&ctl->output, topic_new_count(&ctl->args, &topics.items[i]));
+    }
+    if (ctl_confirm(ctl, "grow these topics for good")) {
+        topic_create_partitions(ctl, &topics, false);
+    }
+}
+
+/* ---- delete -----------------------------------------------------------------------------------*/
+
+static void topic_put_deleted(struct ctl *ctl, const struct topic *topic)
+{
+    output_text(&ctl->output, text_of(topic->name));
+    output_number(&ctl->output, topic->metadata->n_partitions);
+    output_number(&ctl->output, topic_size(topic));
+    output_number(&ctl->output, topic_records(topic));
+}
+
+static void topic_delete(struct ctl *ctl, const struct topics *topics)
+{
+    struct delete_topics_request request = { .timeout_ms = TOPIC_TIMEOUT_MS };
+    /* Up to version 5 names alone, then with what could be an id. */
+    request.topics = ctl_items(ctl, topics->n, delete_topics_request_topic);
+    request.topic_names = ctl_items(ctl, topics->n, text);
+    request.n_topics = request.n_topic_names = (int32_t)topics->n;
+    for (size_t i = 0; i < topics->n; i++) {
+        request.topics[i].name = request.topic_names[i] = text_of(topics->items[i].name);
+    }
+    const struct delete_topics_response *response =
+        ctl_request(ctl, &wire_delete_topics, 1, CLIENT_CONTROLLER, &request);
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        if (response->topics[i].error != KAFKA_NONE) {
+            ctl_refused(ctl, "topic", response->topics[i].name, response->topics[i].error,
+                        response->topics[i].error_message);
+        } else if (ctl_is_confirmed(ctl)) {
+            const struct topic *topic = topics_find(topics, response->topics[i].name);
+            if (topic != NULL) {
+                topic_put_deleted(ctl, topic);
+            }
+        }
+    }
+}
+
+void run_topic_delete(struct ctl *ctl)
+{
+    struct topics topics;
+    if (!topics_read(ctl, &topics) || topics.n == 0) {
+        return;
+    }
+    topics_measure(ctl, &topics);
+    for (size_t i = 0; i < topics.n && !ctl_is_confirmed(ctl); i++) {
+        topic_put_deleted(ctl, &topics.items[i]);
+    }
+    warn_of_internal_topics(ctl, &topics, "deleting it");
+    if (ctl_confirm(ctl, "delete these topics with all their records")) {
+        topic_delete(ctl, &topics);
+    }
+}

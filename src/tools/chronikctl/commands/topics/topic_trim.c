@@ -1,0 +1,157 @@
+/* chronikctl topic trim: records go before their time. */
+#include "tools/chronikctl/commands/records/flags.h"
+#include "tools/admin/seek.h"
+
+enum { TRIM_TIMEOUT_MS = 30000 }; /* for all replicas to have done it */
+
+/* Where to, of one partition: the last --before that is about it. "3=123" is about partition 3, and
+ * others about all. Returns false if none is. */
+static bool trim_read_target(const struct ctl *ctl, int32_t partition, struct seek_target *ret_to)
+{
+    bool is_there = false;
+    for (size_t i = 0; i < ctl->args.n_flags; i++) {
+        struct text where = text_of(ctl->args.flags[i].value);
+        int64_t only = partition;
+        if (ctl->args.flags[i].key != FLAG_BEFORE) {
+            continue;
+        }
+        if (memchr(where.data, '=', where.len) != NULL) {
+            text_to_i64(text_cut(&where, '='), &only);
+        }
+        is_there = (only == partition && where.data != NULL &&
+                    seek_read_target(where, loop_wall_ms(ctl->loop), ret_to)) ||
+                   is_there;
+    }
+    return is_there;
+}
+
+/* Says what cannot be read. */
+static bool trim_check_targets(struct ctl *ctl)
+{
+    for (size_t i = 0; i < ctl->args.n_flags; i++) {
+        struct text where = text_of(ctl->args.flags[i].value), part = TEXT_NULL;
+        struct seek_target to;
+        int64_t n = 0;
+        if (ctl->args.flags[i].key != FLAG_BEFORE) {
+            continue;
+        }
+        if (memchr(where.data, '=', where.len) != NULL) {
+            part = text_cut(&where, '=');
+        }
+        if ((part.data != NULL && (!text_to_i64(part, &n) || n < 0)) || where.data == NULL ||
+            !seek_read_target(where, 0, &to) || to.kind == SEEK_SHIFT) {
+            ctl_fail(
+                ctl, CTL_USAGE,
+                "--before %s: expected a time such as -7d, latest, an offset, or PARTITION=OFFSET",
+                ctl->args.flags[i].value);
+            return false;
+        }
+        seek_warn_of_seconds(ctl, where);
+    }
+    if (!args_has(&ctl->args, FLAG_BEFORE)) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "the position is missing: --before -7d, latest, or PARTITION=OFFSET");
+        return false;
+    }
+    return true;
+}
+
+/* Stores the new log start offsets, and reports failures. */
+static void trim_read(struct ctl *ctl, const struct topics *topics,
+                      const struct delete_records_response_topic *response)
+{
+    const struct topic *topic = topics_find(topics, response->name);
+    for (int32_t i = 0; i < response->n_partitions; i++) {
+        const struct delete_records_response_partition *p = &response->partitions[i];
+        if (p->error != KAFKA_NONE) {
+            ctl_refused(
+                ctl, "partition",
+                arena_printf(&ctl->arena, "%.*s-%d", TEXT_ARG(response->name), p->partition_index),
+                p->error, TEXT_NULL);
+        } else if (topic != NULL && p->partition_index >= 0 &&
+                   p->partition_index < topic->metadata->n_partitions) {
+            topic->stats[p->partition_index].start = p->low_watermark;
+        }
+    }
+}
+
+static void trim_send(struct ctl *ctl, const struct topics *topics, const struct seek *seek,
+                      int32_t node)
+{
+    struct delete_records_request request = { .timeout_ms = TRIM_TIMEOUT_MS };
+    const struct topic *last = NULL;
+    struct delete_records_request_partition *to =
+        ctl_items(ctl, seek->n, delete_records_request_partition);
+    request.topics = ctl_items(ctl, seek->n, delete_records_request_topic);
+    for (size_t i = 0; i < seek->n; i++) {
+        const struct seek_item *item = &seek->items[i];
+        if (item->topic->metadata->partitions[item->partition].leader_id != node ||
+            item->then <= item->now) {
+            continue;
+        }
+        if (item->topic != last) {
+            last = item->topic;
+            request.topics[request.n_topics].name = text_of(last->name);
+            request.topics[request.n_topics++].partitions = to;
+        }
+        request.topics[request.n_topics - 1].n_partitions++;
+        *to++ = (struct delete_records_request_partition){ .partition_index = item->partition,
+                                                           .offset = item->then };
+    }
+    const struct delete_records_response *response =
+        request.n_topics > 0 ? ctl_request(ctl, &wire_delete_records, 0, node, &request) : NULL;
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        trim_read(ctl, topics, &response->topics[i]);
+    }
+}
+
+/* Adds a row for each partition, or with `only_done` for each that was trimmed. */
+static void trim_put(struct ctl *ctl, const struct seek *seek, bool only_done)
+{
+    for (size_t i = 0; i < seek->n; i++) {
+        const struct seek_item *item = &seek->items[i];
+        if (only_done && item->topic->stats[item->partition].start < item->then) {
+            continue;
+        }
+        output_text(&ctl->output, text_of(item->topic->name));
+        output_number(&ctl->output, item->partition);
+        output_number(&ctl->output, item->now);
+        output_number(&ctl->output, item->then);
+        output_number(&ctl->output, item->then < 0 ? -1 : item->then - item->now);
+    }
+}
+
+void run_topic_trim(struct ctl *ctl)
+{
+    struct topics topics;
+    struct seek seek;
+    struct seek_target to;
+    int32_t highest;
+    if (!flags_partitions(ctl, &highest) || !trim_check_targets(ctl) ||
+        !topics_read(ctl, &topics) || ctl->code != CTL_OK) {
+        return;
+    }
+    seek_init(ctl, &seek, &topics);
+    for (size_t i = 0; i < topics.n; i++) {
+        for (int32_t p = 0; p < topics.items[i].metadata->n_partitions; p++) {
+            if ((highest < 0 || flags_has_partition(ctl, p)) && trim_read_target(ctl, p, &to)) {
+                seek_add(&seek, &topics.items[i], p, to, -1);
+            }
+        }
+    }
+    seek_resolve(ctl, &topics, &seek);
+    for (size_t i = 0; i < seek.n; i++) {
+        seek.items[i].now = seek.items[i].topic->stats[seek.items[i].partition].start;
+    }
+    if (!ctl_is_confirmed(ctl)) {
+        trim_put(ctl, &seek, false);
+    }
+    if (seek.n > 0 && ctl_confirm(ctl, "delete these records")) {
+        for (int32_t i = 0; i < topics.metadata->n_brokers; i++) {
+            trim_send(ctl, &topics, &seek, topics.metadata->brokers[i].node_id);
+        }
+        if (ctl_is_confirmed(ctl)) {
+            trim_put(ctl, &seek, true);
+        }
+    }
+}

@@ -1,0 +1,173 @@
+/* Looks up what a change would affect, and warns of it. */
+#include "warnings.h"
+
+#include "tools/shell/units.h"
+
+#include <chronik/meta/config.h>
+
+/* Returns the response, or NULL. Nothing is reported. */
+static const void *warn_request(struct ctl *ctl, const struct wire_api *api, int32_t node,
+                                const void *request)
+{
+    const struct client_call *call = ctl_begin(ctl, api, 0, node, request);
+    ctl_wait(ctl);
+    return call->error == 0 ? call->response : NULL;
+}
+
+/* Returns the settings of a topic, or with a null name those of any node; NULL: unknown. */
+static const struct describe_configs_response_result *warn_read_settings(struct ctl *ctl,
+                                                                         struct text topic)
+{
+    struct describe_configs_request_resource of = { .resource_type = IMAGE_TOPIC,
+                                                    .resource_name = topic,
+                                                    .n_configuration_keys = -1 };
+    const struct describe_configs_request request = { .resources = &of, .n_resources = 1 };
+    int32_t node = CLIENT_ANY;
+    if (topic.data == NULL) {
+        const struct metadata_response *cluster =
+            warn_request(ctl, &wire_metadata, node, &(struct metadata_request){ .n_topics = 0 });
+        if (cluster == NULL || cluster->n_brokers == 0) {
+            return NULL;
+        }
+        node = cluster->brokers->node_id;
+        of.resource_type = IMAGE_BROKER;
+        of.resource_name = arena_printf(&ctl->arena, "%d", node);
+    }
+    const struct describe_configs_response *response =
+        warn_request(ctl, &wire_describe_configs, node, &request);
+    return response != NULL && response->n_results == 1 ? response->results : NULL;
+}
+
+/* Returns an empty text if the setting is unknown. */
+static struct text warn_setting(const struct describe_configs_response_result *of, const char *name)
+{
+    for (int32_t i = 0; of != NULL && i < of->n_configs; i++) {
+        if (text_is(of->configs[i].name, name)) {
+            return of->configs[i].value;
+        }
+    }
+    return text_of("");
+}
+
+/* ---- topics -----------------------------------------------------------------------------------*/
+
+void warn_of_internal_topics(struct ctl *ctl, const struct topics *topics, const char *cause)
+{
+    static const struct {
+        const char *topic, *loss;
+    } LOSSES[] = {
+        { "__consumer_offsets",
+          "the committed offsets of all groups, which then skip or repeat records" },
+        { "__share_group_state",
+          "the progress of all share groups, which then get all records again" },
+        { "__transaction_state",
+          "the state of all transactions; open ones then block read_committed consumers" },
+    };
+    for (size_t i = 0; i < countof(LOSSES); i++) {
+        if (topics_find(topics, text_of(LOSSES[i].topic)) != NULL) {
+            ctl_note(ctl, "warning: %s is an internal topic: %s loses %s.", LOSSES[i].topic, cause,
+                     LOSSES[i].loss);
+        }
+    }
+}
+
+void warn_of_missing_unit(struct ctl *ctl, struct text name, struct text value)
+{
+    bool is_time = !text_equal(setting_name(name, text_of("1d"), &ctl->arena), name);
+    bool is_size = !text_equal(setting_name(name, text_of("1G"), &ctl->arena), name);
+    int64_t n;
+    if ((!is_time && !is_size) || !text_to_i64(value, &n)) {
+        return;
+    }
+    long long example = n > 0 ? n : 7;
+    if (is_time && is_size) {
+        ctl_note(ctl, "%.*s needs a unit, as in %lldd or %lldG.", TEXT_ARG(name), example, example);
+    } else {
+        ctl_note(ctl, "%.*s needs a unit, as in %lld%s.", TEXT_ARG(name), example,
+                 is_time ? "s" : "M");
+    }
+}
+
+void warn_of_dead_letter_queue(struct ctl *ctl, struct text name)
+{
+    const struct describe_configs_response_result *queue = warn_read_settings(ctl, name);
+    if (queue != NULL && queue->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+        !text_is(warn_setting(warn_read_settings(ctl, TEXT_NULL),
+                              "errors.deadletterqueue.auto.create.topics.enable"),
+                 "true")) {
+        ctl_note(ctl,
+                 "warning: %.*s does not exist, so dead letters are dropped; create it: chronikctl "
+                 "topic create %.*s errors.deadletterqueue.group.enable=true",
+                 TEXT_ARG(name), TEXT_ARG(name));
+    } else if (text_is(warn_setting(queue, "errors.deadletterqueue.group.enable"), "false")) {
+        ctl_note(ctl,
+                 "warning: %.*s takes no dead letters, so they are dropped; enable it: chronikctl "
+                 "topic alter %.*s errors.deadletterqueue.group.enable=true --yes",
+                 TEXT_ARG(name), TEXT_ARG(name));
+    } else if (config_list_has(warn_setting(queue, "cleanup.policy"), "compact")) {
+        ctl_note(ctl,
+                 "warning: %.*s is compacted: it keeps only the last dead letter of each key, and "
+                 "none without a key. Use a topic with cleanup.policy=delete.",
+                 TEXT_ARG(name));
+    }
+}
+
+/* ---- users ------------------------------------------------------------------------------------*/
+
+static bool warn_is_deleted(const struct ctl *ctl, struct text user)
+{
+    for (size_t i = 0; i < ctl->args.n_names; i++) {
+        if (text_is(user, ctl->args.names[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void warn_of_deleted_users(struct ctl *ctl)
+{
+    size_t n_deleted = 0, n_left = 0;
+    if (ctl->has_login && warn_is_deleted(ctl, ctl->login.user)) {
+        ctl_note(ctl, "warning: you are logged in as %.*s, and cannot log in afterwards.",
+                 TEXT_ARG(ctl->login.user));
+    }
+    for (struct text list = warn_setting(warn_read_settings(ctl, TEXT_NULL), "super.users");
+         list.len > 0;) {
+        struct text user = text_trim(text_cut(&list, ';'));
+        text_cut(&user, ':');
+        if (warn_is_deleted(ctl, user)) {
+            ctl_note(ctl, "warning: %.*s is a super user.", TEXT_ARG(user));
+            n_deleted++;
+        } else {
+            n_left += user.len > 0;
+        }
+    }
+    if (n_deleted > 0 && n_left == 0) {
+        ctl_note(ctl, "warning: no super user is left: only users with Alter on the cluster can "
+                      "then change users and ACLs.");
+    }
+}
+
+void warn_of_unknown_user(struct ctl *ctl, struct text principal)
+{
+    struct text name = principal;
+    if (!text_is(text_cut(&name, ':'), "User") || name.len == 0 || text_is(name, "*") ||
+        text_is(name, "ANONYMOUS") || memchr(name.data, '=', name.len) != NULL) {
+        return;
+    }
+    const struct describe_user_scram_credentials_request request = { .n_users = -1 };
+    const struct describe_user_scram_credentials_response *users =
+        warn_request(ctl, &wire_describe_user_scram_credentials, CLIENT_ANY, &request);
+    if (users == NULL || users->n_results == 0) {
+        return;
+    }
+    for (int32_t i = 0; i < users->n_results; i++) {
+        if (text_equal(users->results[i].user, name)) {
+            return;
+        }
+    }
+    ctl_note(ctl,
+             "note: there is no user %.*s in chronikctl user list; check the name, unless it logs "
+             "in by certificate, token or JAAS file.",
+             TEXT_ARG(name));
+}

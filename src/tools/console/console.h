@@ -1,0 +1,59 @@
+/* Declarations shared by the files of the console. */
+#ifndef CHRONIK_TOOLS_CONSOLE_CONSOLE_H
+#define CHRONIK_TOOLS_CONSOLE_CONSOLE_H
+
+#include "tools/chronikctl/ctl.h"
+
+/* ---- session.c: clients of the cluster that answer the page's queries -------------------------*/
+
+struct session;
+
+/* Returns a session with the profile of `ctl`, or NULL as ctl_open() does. With `reads_only` the
+ * session refuses changes. */
+struct session *session_new(const struct ctl *ctl, bool reads_only);
+void session_free(struct session *session);
+
+/* Runs a query of NUL-terminated words: a command of chronikctl, or one of the console's own. The
+ * response is JSON lines, the last of which is {"end":true,"code":0,"said":"","reads_only":false}.
+ * It blocks; one query at a time, on any thread. */
+void session_answer(struct session *session, struct bytes query, struct buf *ret_answer);
+
+/* ---- the console's own queries ----------------------------------------------------------------*/
+
+struct query {
+    const char *name;
+    void (*run)(struct ctl *ctl, size_t n_words,
+                char *const *words); /* gets the words after the name */
+};
+
+/* queries.c. Returns NULL for an unknown name. */
+const struct query *query_find(const char *name);
+
+/* read.c: records of a topic. */
+void query_read(struct ctl *ctl, size_t n_words, char *const *words);
+
+/* send.c: writes a message. */
+void query_send(struct ctl *ctl, size_t n_words, char *const *words);
+
+/* telemetry.c: metrics that clients push. */
+void query_clients(struct ctl *ctl, size_t n_words, char *const *words);
+void query_pushed(struct ctl *ctl, size_t n_words, char *const *words);
+void query_subscriptions(struct ctl *ctl, size_t n_words, char *const *words);
+void query_subscribe(struct ctl *ctl, size_t n_words, char *const *words);
+
+/* The topic's metadata; NULL: the topic is missing, which was reported. */
+const struct metadata_response *query_topic(struct ctl *ctl, const char *name);
+
+/* ---- the page, as src/tools/console/embed has packed it
+ * ---------------------------------------------*/
+
+struct page_file {
+    const char *path, *type;
+    const char *content;
+    size_t len; /* bytes */
+};
+
+extern const struct page_file page_files[];
+extern const size_t n_page_files;
+
+#endif

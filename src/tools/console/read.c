@@ -1,0 +1,373 @@
+/* Reads records of a topic, between offsets that the page knows:
+ *
+ *   read TOPIC PARTITION:FROM-TO… [find=TEXT] [rows=N] [wait=MS] [whole=1]
+ *
+ * Without TO the range has no end, and `wait` waits for new records. TEXT is searched in key, value
+ * and headers; "$.customer.id=42" is a field of a value of up to 4 MiB. The response comes within a
+ * second, with the position reached in each partition, from which the page continues:
+ *
+ *   {"p":0,"o":4711,"t":1766000000000,"s":17,"k":"order-17","v":"{…}","h":[["name","value"]]}
+ *   {"part":0,"next":4712,"end":5000,"error":null}
+ *
+ * client/reader.h reads ahead, and each response here would wait for that fetch.
+ *
+ * k, v and header values are text, null, or {"x":"00ff"} if they are binary. `s` is the length of
+ * the value, which is cut short unless `whole` is given. */
+#include "console.h"
+
+#include "tools/chronikctl/json_scan.h"
+#include "tools/admin/fetch.h"
+
+#include <chronik/io/timer.h>
+#include <errno.h>
+
+enum {
+    READ_MS = 800,   /* time limit of a query */
+    READ_ROWS = 200, /* default */
+    READ_ROWS_MAX = 1000,
+    READ_SHOWN = 2048,     /* bytes of a value or key that are shown */
+    READ_FIELDS = 4 << 20, /* of a value whose fields are looked at */
+    READ_WHOLE = 16 << 20, /* the same with `whole` */
+    READ_FETCH = 8 << 20,  /* bytes of a Fetch response; a larger batch comes whole */
+    READ_PART = 1 << 20,   /* of a partition */
+};
+
+struct read_part {
+    int32_t partition, leader;
+    struct reading *reading;
+    struct fetch_cursor cursor;
+    int64_t end;       /* high watermark; -1: unknown */
+    const char *error; /* static; NULL: none */
+};
+
+struct reading {
+    struct ctl *ctl;
+    struct text topic;
+    struct uuid topic_id;
+    struct read_part *parts;
+    size_t n_parts;
+    struct text find;  /* null: everything */
+    uint8_t skip[256]; /* how far `find` moves on when its end meets that byte */
+    struct text path;  /* null: `find` is anywhere; else a field of the value that has to be it */
+    struct buf unescaped; /* strings of the value that is searched */
+    int64_t rows_left, wait_ms;
+    size_t shown; /* bytes */
+    uint64_t until_ns;
+    struct codec_scratch scratch;
+};
+
+static bool read_visit(struct fetch_cursor *cursor, const struct record *record);
+
+/* ---- the query --------------------------------------------------------------------------------*/
+
+/* "PARTITION:FROM-" or "PARTITION:FROM-TO". */
+static bool read_take_part(struct reading *r, struct text word)
+{
+    struct text partition = text_cut(&word, ':'), from = text_cut(&word, '-');
+    int64_t index, next, to = INT64_MAX;
+    if (!text_to_i64(partition, &index) || !text_to_i64(from, &next) || index < 0 || next < 0 ||
+        index > INT32_MAX || (word.len > 0 && !text_to_i64(word, &to))) {
+        return false;
+    }
+    r->parts[r->n_parts++] = (struct read_part){
+        .partition = (int32_t)index,
+        .leader = -1,
+        .reading = r,
+        .cursor = { .next = next, .end = to, .visit = read_visit },
+        .end = -1,
+    };
+    return true;
+}
+
+static bool read_take_word(struct reading *r, char *word)
+{
+    int64_t n;
+    struct text value = text_of(word), name = text_cut(&value, '=');
+    if (value.data == NULL) {
+        return read_take_part(r, name);
+    }
+    if (text_is(name, "find")) {
+        r->find = value.len > 0 ? value : TEXT_NULL;
+        if (text_starts_with(value, "$.") && memchr(value.data, '=', value.len) != NULL) {
+            r->path = text_cut(&value, '=');
+            r->path = text_trim(text_part(r->path.data + 2, r->path.len - 2));
+            r->find = value.data != NULL ? text_trim(value) : text_of("");
+        }
+        return true;
+    }
+    if (!text_to_i64(value, &n) || n < 0) {
+        return false;
+    }
+    if (text_is(name, "rows")) {
+        r->rows_left = min_i64(n, READ_ROWS_MAX);
+    } else if (text_is(name, "wait")) {
+        r->wait_ms = min_i64(n, READ_MS);
+    } else if (text_is(name, "whole")) {
+        r->shown = n > 0 ? READ_WHOLE : READ_SHOWN;
+    }
+    return true;
+}
+
+/* Finds the leaders of the partitions. */
+static bool read_find_leaders(struct reading *r, const char *name)
+{
+    const struct metadata_response *metadata = query_topic(r->ctl, name);
+    if (metadata == NULL) {
+        return false;
+    }
+    r->topic = text_of(name);
+    r->topic_id = metadata->topics->topic_id;
+    for (size_t i = 0; i < r->n_parts; i++) {
+        struct read_part *part = &r->parts[i];
+        part->error = kafka_error_name(KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+        for (int32_t k = 0; k < metadata->topics->n_partitions; k++) {
+            const struct metadata_response_partition *p = &metadata->topics->partitions[k];
+            if (p->partition_index == part->partition) {
+                part->leader = p->leader_id;
+                part->error =
+                    p->leader_id < 0 ? kafka_error_name(KAFKA_LEADER_NOT_AVAILABLE) : NULL;
+            }
+        }
+    }
+    return true;
+}
+
+/* ---- records ----------------------------------------------------------------------------------*/
+
+static bool read_is_same(uint8_t a, uint8_t b)
+{
+    bool is_letter = (uint8_t)((a | 0x20) - 'a') < 26;
+    return is_letter ? (a | 0x20) == (b | 0x20) : a == b;
+}
+
+/* Both cases of a letter get the same skip. */
+static void read_prepare(struct reading *r)
+{
+    size_t len = r->find.len;
+    memset(r->skip, (int)min_u64(max_u64(len, 1), UINT8_MAX), sizeof r->skip);
+    for (size_t i = 0; i + 1 < len; i++) {
+        uint8_t c = (uint8_t)r->find.data[i], other = c ^ 0x20;
+        r->skip[c] = (uint8_t)min_u64(len - 1 - i, UINT8_MAX);
+        if (read_is_same(c, other)) {
+            r->skip[other] = r->skip[c];
+        }
+    }
+}
+
+/* Returns true if `in` contains the text, ignoring case. Horspool's algorithm looks at few of the
+ * bytes, which matters because topics are searched from end to end. */
+static bool read_has(const struct reading *r, struct bytes in)
+{
+    const uint8_t *find = (const uint8_t *)r->find.data;
+    size_t len = r->find.len;
+    for (size_t end = len; end <= in.len; end += r->skip[in.data[end - 1]]) {
+        const uint8_t *at = in.data + end - len;
+        size_t n = len;
+        while (n > 0 && read_is_same(find[n - 1], at[n - 1])) {
+            n--;
+        }
+        if (n == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns true if the field at the path has the wanted text. List items are named by number. */
+static bool read_has_field(struct reading *r, struct bytes value)
+{
+    const char *text = (const char *)value.data;
+    struct json_scan scan = {
+        .at = text, .end = text + value.len, .unescaped = &r->unescaped, .mends = true
+    };
+    buf_clear(&r->unescaped);
+    struct text found = json_scan_find(&scan, r->path);
+    return found.data != NULL && text_equal(found, r->find);
+}
+
+static bool read_is_wanted(struct reading *r, const struct record *record)
+{
+    if (r->path.data != NULL) {
+        return record->value.len > 0 && record->value.len <= READ_FIELDS &&
+               read_has_field(r, record->value);
+    }
+    struct bytes headers = record->headers, key, value;
+    bool is_wanted = r->find.len == 0 || read_has(r, record->key) || read_has(r, record->value);
+    while (!is_wanted && record_header_next(&headers, &key, &value)) {
+        is_wanted = read_has(r, key) || read_has(r, value);
+    }
+    return is_wanted;
+}
+
+static void read_put_data(const struct reading *r, struct bytes data)
+{
+    struct buf *out = &r->ctl->out;
+    struct text text = text_part((const char *)data.data, data.len);
+    size_t shown = min_u64(data.len, r->shown);
+    if (data.data == NULL) {
+        buf_put(out, "null", 4);
+    } else if (data.len == 0 || (memchr(data.data, '\0', data.len) == NULL && text_is_utf8(text))) {
+        text_put_json(text_head(text, shown), out);
+    } else {
+        buf_put(out, "{\"x\":\"", 6);
+        for (size_t i = 0; i < shown; i++) {
+            buf_put_u8(out, (uint8_t) "0123456789abcdef"[data.data[i] >> 4]);
+            buf_put_u8(out, (uint8_t) "0123456789abcdef"[data.data[i] & 15]);
+        }
+        buf_put(out, "\"}", 2);
+    }
+}
+
+static void read_put_record(const struct reading *r, const struct read_part *part,
+                            const struct record *record)
+{
+    struct buf *out = &r->ctl->out;
+    struct bytes headers = record->headers, key, value;
+    const char *comma = "";
+    buf_printf(out, "{\"p\":%d,\"o\":%lld,\"t\":%lld,\"s\":%zu,\"k\":", part->partition,
+               (long long)record->offset, (long long)record->timestamp, record->value.len);
+    read_put_data(r, record->key);
+    buf_put(out, ",\"v\":", 5);
+    read_put_data(r, record->value);
+    buf_put(out, ",\"h\":[", 6);
+    while (record_header_next(&headers, &key, &value)) {
+        buf_printf(out, "%s[", comma);
+        text_put_json(text_part((const char *)key.data, min_u64(key.len, r->shown)), out);
+        buf_put_u8(out, ',');
+        read_put_data(r, value);
+        buf_put_u8(out, ']');
+        comma = ",";
+    }
+    buf_put(out, "]}\n", 3);
+}
+
+static bool read_visit(struct fetch_cursor *cursor, const struct record *record)
+{
+    struct read_part *part = container_of(cursor, struct read_part, cursor);
+    struct reading *r = part->reading;
+    if (r->rows_left == 0) {
+        return false;
+    }
+    if (read_is_wanted(r, record)) {
+        read_put_record(r, part, record);
+        r->rows_left--;
+    }
+    return true;
+}
+
+/* ---- brokers ----------------------------------------------------------------------------------*/
+
+/* Returns NULL if that broker leads no open partition. */
+static struct client_call *read_fetch(struct reading *r, int32_t node)
+{
+    struct fetch_request request = fetch_request_default;
+    struct fetch_request_topic *topic = ctl_items(r->ctl, 1, fetch_request_topic);
+    topic->name = r->topic;
+    topic->topic_id = r->topic_id;
+    topic->partitions = ctl_items(r->ctl, r->n_parts, fetch_request_partition);
+    for (size_t i = 0; i < r->n_parts; i++) {
+        if (r->parts[i].leader == node && r->parts[i].error == NULL &&
+            r->parts[i].cursor.next < r->parts[i].cursor.end) {
+            struct fetch_request_partition *to = &topic->partitions[topic->n_partitions++];
+            *to = fetch_request_partition_default;
+            to->partition_index = r->parts[i].partition;
+            to->fetch_offset = r->parts[i].cursor.next;
+            to->partition_max_bytes = READ_PART;
+        }
+    }
+    request.max_wait_ms = (int32_t)r->wait_ms;
+    request.min_bytes = 1;
+    request.max_bytes = READ_FETCH;
+    request.topics = topic;
+    request.n_topics = 1;
+    return topic->n_partitions > 0 ? ctl_begin(r->ctl, &wire_fetch, 4, node, &request) : NULL;
+}
+
+static struct read_part *read_find_part(const struct reading *r, int32_t partition)
+{
+    for (size_t i = 0; i < r->n_parts; i++) {
+        if (r->parts[i].partition == partition) {
+            return &r->parts[i];
+        }
+    }
+    return NULL;
+}
+
+static void read_take_response(struct reading *r, const struct client_call *call)
+{
+    const struct fetch_response *response = ctl_response(r->ctl, call);
+    if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_fail(r->ctl, CTL_FAILED, "%s", kafka_error_text(response->error));
+    }
+    for (int32_t i = 0;
+         response != NULL && response->n_topics == 1 && i < response->topics->n_partitions; i++) {
+        const struct fetch_response_partition *from = &response->topics->partitions[i];
+        struct read_part *part = read_find_part(r, from->partition_index);
+        if (part != NULL && from->error != KAFKA_NONE) {
+            part->error = kafka_error_name(from->error);
+        } else if (part != NULL) {
+            part->end = from->high_watermark;
+            enum kafka_error error = fetch_visit(&part->cursor, from->records.view, &r->scratch);
+            part->error = error != KAFKA_NONE ? kafka_error_name(error) : NULL;
+        }
+    }
+}
+
+/* Fetches once from each leader. Returns false if no partition has advanced. */
+static bool read_round(struct reading *r)
+{
+    struct client_call **calls = arena_zalloc_array(&r->ctl->arena, r->n_parts, sizeof *calls);
+    int64_t before = 0, after = 0;
+    for (size_t i = 0; i < r->n_parts; i++) {
+        bool is_asked = false;
+        for (size_t k = 0; k < i; k++) {
+            is_asked = is_asked || r->parts[k].leader == r->parts[i].leader;
+        }
+        calls[i] = is_asked ? NULL : read_fetch(r, r->parts[i].leader);
+        before += r->parts[i].cursor.next;
+    }
+    ctl_wait(r->ctl);
+    for (size_t i = 0; i < r->n_parts; i++) {
+        if (calls[i] != NULL) {
+            read_take_response(r, calls[i]);
+        }
+    }
+    for (size_t i = 0; i < r->n_parts; i++) {
+        after += r->parts[i].cursor.next;
+    }
+    arena_reset(&r->ctl->responses);
+    r->wait_ms = 0;
+    return after > before && r->ctl->code == CTL_OK;
+}
+
+void query_read(struct ctl *ctl, size_t n_words, char *const *words)
+{
+    struct reading r = {
+        .ctl = ctl,
+        .parts = arena_zalloc_array(&ctl->arena, n_words, sizeof *r.parts),
+        .rows_left = READ_ROWS,
+        .shown = READ_SHOWN,
+        .until_ns = loop_clock_ns(ctl->loop) + READ_MS * NS_PER_MS,
+    };
+    for (size_t i = 1; i < n_words; i++) {
+        if (!read_take_word(&r, words[i])) {
+            ctl_fail(ctl, CTL_USAGE, "'%s' is neither PARTITION:FROM-TO nor NAME=VALUE", words[i]);
+            return;
+        }
+    }
+    if (n_words == 0 || !read_find_leaders(&r, words[0])) {
+        return;
+    }
+    read_prepare(&r);
+    while (r.rows_left > 0 && loop_clock_ns(ctl->loop) < r.until_ns && read_round(&r)) {
+    }
+    for (size_t i = 0; i < r.n_parts; i++) {
+        const struct read_part *part = &r.parts[i];
+        const char *quote = part->error != NULL ? "\"" : "";
+        buf_printf(&ctl->out, "{\"part\":%d,\"next\":%lld,\"end\":%lld,\"error\":%s%s%s}\n",
+                   part->partition, (long long)part->cursor.next, (long long)part->end, quote,
+                   part->error != NULL ? part->error : "null", quote);
+    }
+    codec_scratch_release(&r.scratch);
+    buf_release(&r.unescaped);
+}

@@ -1,0 +1,34 @@
+/* Profiles: named connection settings. Each is the properties file of a Kafka client,
+ * ~/.config/chronikctl/NAME.properties; the file `current` in that directory names the one in
+ * use. */
+#ifndef CHRONIK_TOOLS_SHELL_PROFILE_H
+#define CHRONIK_TOOLS_SHELL_PROFILE_H
+
+#include "tools/chronikctl/ctl.h"
+
+enum { PROFILE_MAX = 1 << 20 }; /* bytes */
+
+#define PROFILE_SUFFIX ".properties"
+
+/* The folder of the profiles; NULL if the home directory is unknown. */
+const char *profile_folder(struct ctl *ctl);
+
+/* Returns the profile's path, which need not exist, or NULL after reporting an invalid name. */
+const char *profile_path(struct ctl *ctl, const char *name);
+
+/* The name of the one in use; NULL: none is. */
+const char *profile_current(struct ctl *ctl);
+
+/* Returns true if the value of the setting must not be shown. */
+bool profile_is_secret(struct text name);
+
+/* The value of any setting in the file that was read; null if it is not there. */
+struct text profile_setting(struct ctl *ctl, const char *name);
+
+/* Reads the brokers, the protocol and the user of a file. Returns false if it is unreadable. */
+struct profile_summary {
+    struct text bootstrap, protocol, user; /* null: not set */
+};
+bool profile_summarize(struct ctl *ctl, const char *path, struct profile_summary *ret_summary);
+
+#endif

@@ -1,0 +1,34 @@
+/* Parses and prints numbers with units. */
+#ifndef CHRONIK_TOOLS_SHELL_UNITS_H
+#define CHRONIK_TOOLS_SHELL_UNITS_H
+
+#include <chronik/base/arena.h>
+
+/* "500ms", "10s", "5m", "2h", "7d", "4w"; milliseconds. Returns false if it is no time. */
+bool units_parse_time(struct text t, int64_t *ret_ms);
+
+/* "512K", "10G", "1.5T", also with B or iB after the letter. K is 1,024 bytes. */
+bool units_parse_bytes(struct text t, int64_t *ret_bytes);
+
+/* Appends "3d" or "1.2G": two digits at least, and never more than is so. */
+void units_put_time(int64_t ms, struct buf *out);
+void units_put_bytes(int64_t bytes, struct buf *out);
+
+/* Converts units in the value of a setting whose name ends in .ms or .bytes. */
+struct text setting_value(struct text name, struct text value, struct arena *arena);
+
+/* The reverse: "7d" for 604800000. The value is unchanged unless a unit divides it. */
+struct text setting_display(struct text name, struct text value, struct arena *arena);
+
+/* The full name of a setting: "retention.ms" for retention=7d, "retention.bytes" for
+ * retention=10G. */
+struct text setting_name(struct text name, struct text value, struct arena *arena);
+
+/* Appends text from that column on, and a line's end. Lines are broken between words, before they
+ * are longer than `width`, and indented as the first. */
+void put_wrapped(struct text text, size_t indent, size_t width, struct buf *out);
+
+/* Places on the screen: bytes that begin a character. */
+size_t text_width(struct text t);
+
+#endif
