@@ -152,7 +152,7 @@ int producers_save_packed(const char *dir, int64_t offset, struct bytes packed)
  * truncation would miss it. */
 static int save_restart(struct log_op_job *job)
 {
-    int error = log_dir_make(job->dir, &job->topic_id, job->to_dir);
+    int error = job->has_dir ? 0 : log_dir_make(job->dir, &job->topic_id, job->to_dir);
     job->has_dir = error == 0;
     error = error == 0 ? log_dir_sync(job->dir) : error;
     error = error == 0 ? dir_sync(job->parent) : error;

@@ -251,6 +251,7 @@ static void finish_new_start(struct log_op *op)
         return;
     }
     op->job.kind = LOG_OP_RESTART;
+    op->job.has_dir = log->has_dir;
     op->job.dir = log_dir_path(log);
     op->job.to_dir = log_renamed_path(log, LOG_DIR_STRAY);
     op->job.parent = store->path;

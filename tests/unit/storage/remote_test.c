@@ -211,6 +211,34 @@ static bool start_is_durable(struct fixture *fx)
     return log_start_is_durable(fx->log);
 }
 
+static void restart_keeps_a_directory_with_a_damaged_topic_id(void **state)
+{
+    struct fixture *fx = *state;
+    struct producers table;
+    struct buf packed = { 0 };
+    producers_init(&table, 1);
+    apply_batch(fx, &table, 8, 600);
+    producers_pack(&table, &packed);
+    producers_release(&table);
+    fixture_open(fx);
+    assert_int_equal(fixture_append(fx, fx->log, 0, 5, 20), 0);
+    fixture_close(fx);
+    fixture_open(fx);
+
+    struct buf id = fixture_load(fx, "t-0/partition.metadata");
+    id.data[0] ^= 1;
+    fixture_save(fx, "t-0/partition.metadata", &id);
+    assert_int_equal(log_restart(fx->log, 1000, buf_bytes(&packed)), 0);
+    fixture_run(fx, start_is_durable);
+    fixture_close(fx);
+
+    struct buf kept = fixture_load(fx, "t-0/partition.metadata");
+    assert_true(bytes_equal(buf_bytes(&kept), buf_bytes(&id)));
+    buf_release(&kept);
+    buf_release(&id);
+    buf_release(&packed);
+}
+
 static void a_restarted_log_keeps_the_producers_that_it_was_given(void **state)
 {
     struct fixture *fx = *state;
@@ -256,6 +284,7 @@ int main(void)
         cmocka_unit_test(a_leaf_gives_the_segments_that_count),
         cmocka_unit_test(keys_sort_by_offset_and_parse_again),
         BOTH_BACKENDS(a_restarted_log_keeps_the_producers_that_it_was_given),
+        BOTH_BACKENDS(restart_keeps_a_directory_with_a_damaged_topic_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
