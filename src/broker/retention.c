@@ -58,9 +58,13 @@ static void retain(struct timer *timer)
     int64_t interval_ms = config_number(&config, SETTING_LOG_RETENTION_CHECK_INTERVAL_MS);
     broker->retention.lines = 0;
     int64_t now_ms = retention_clock(broker, &config);
+    int64_t producer_ms = config_number(&config, SETTING_PRODUCER_ID_EXPIRATION_MS);
+    if (broker->retention.clock_state == CLOCK_CONTRADICTED &&
+        now_ms >= loop_wall_ms(broker->loop)) {
+        producer_ms = INT64_MAX; /* each step of a slow clock would count as idle time */
+    }
     for (size_t i = 0; i < broker->stores.n; i++) {
-        store_retain(broker->stores.items[i], now_ms,
-                     config_number(&config, SETTING_PRODUCER_ID_EXPIRATION_MS));
+        store_retain(broker->stores.items[i], now_ms, producer_ms);
     }
     remote_storage_retain(&broker->replicas, now_ms);
     timer_set_in(timer, ms_to_ns(interval_ms));

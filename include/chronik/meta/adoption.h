@@ -18,8 +18,8 @@
  * these as well, so that it alters only the settings it names. */
 const struct image_configs *image_topic_configs(const struct image_topic *topic);
 
-/* Returns true if the broker neither serves nor owes a report. If the metadata has lost entries,
- * such a broker may have logs of theirs. */
+/* Returns true if the broker is fenced and has no directory to report. If the metadata has lost
+ * entries, such a broker may have logs of theirs. */
 bool adoption_misses(const struct image_broker *broker);
 
 #endif
