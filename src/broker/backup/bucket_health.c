@@ -9,6 +9,34 @@
 /* A backup is late when a change has waited for both. */
 enum { BACKUP_LATE_INTERVALS = 6, BACKUP_LATE_S = 10 };
 
+enum { ADOPTED_NAMED_MAX = 20 };
+
+/* Only the lost metadata knew whether an adopted topic was tiered. */
+static void bucket_note_adopted(struct health_report *report)
+{
+    const char *names = "";
+    size_t n = 0;
+    for (size_t i = 0; i < image_topic_count(report->image) && n < ADOPTED_NAMED_MAX; i++) {
+        const struct image_topic *topic = image_topic_at(report->image, i);
+        if (topic->adopted && !topic->internal && health_may_name(report, topic->name)) {
+            names = arena_printf(report->arena, "%s %s", names, topic->name).data;
+            n++;
+        }
+    }
+    if (n == 0) {
+        return;
+    }
+    health_note(report,
+                arena_printf(report->arena,
+                             "the bucket may have older records of topics that have lost their "
+                             "settings:%s",
+                             names),
+                arena_printf(report->arena,
+                             "read them again, for the topics that were tiered: chronikctl topic "
+                             "alter%s remote.storage.enable=true --yes",
+                             names));
+}
+
 void bucket_check_health(struct health_report *report)
 {
     const struct remote_findings *findings =
@@ -20,6 +48,10 @@ void bucket_check_health(struct health_report *report)
             f.remedy = text_of("repeat this as a user that may describe all topics");
         }
         (f.is_fault ? health_fault : health_note)(report, f.message, f.remedy);
+    }
+    if (meta_is_controller(report->broker->meta) &&
+        remote_storage_may_write(&report->broker->replicas)) {
+        bucket_note_adopted(report);
     }
 }
 
