@@ -15,6 +15,8 @@
 
 #define PROBE_FILE "chronik-probe"
 
+enum { PROBE_ROOM = 512 * 1024 }; /* with less, the next segment of the Raft log may not fit */
+
 struct disk_probe {
     struct job job;
     struct list link;      /* in health.probes */
@@ -87,6 +89,11 @@ static void probe_write(struct job *job)
     file_close(file);
     file_remove(path);
     free(path);
+
+    struct disk_space space;
+    if (probe->error == 0 && dir_space(probe->dir, &space) == 0 && space.available < PROBE_ROOM) {
+        probe->error = -ENOSPC;
+    }
 }
 
 static void probe_written(struct job *job)
