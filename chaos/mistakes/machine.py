@@ -135,7 +135,9 @@ class Machine(Chronikd):
         return self.mounted == self.disks and not self.frozen_disks() and not self.fillers()
 
     def sees_data(self) -> bool:
-        return any(slot in self.mounted and os.path.isdir(self.data(slot)) for slot in self.slots())
+        """A directory that a node has created and never used tells it nothing."""
+        return any(os.path.exists(os.path.join(self.data(slot), name)) for slot in self.slots()
+                   if slot in self.mounted for name in ("raft", "meta.properties"))
 
     def directories(self) -> Iterator[tuple[int, str]]:
         """Yields all that may have records, mounted or not."""

@@ -10,8 +10,6 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#define STAMP_FILE "chronik-history"
-
 enum { STAMP_HEAD = 9, STAMP_COPIES = 2, STAMP_BYTES_MAX = 64 << 10 };
 
 static void stamp_put_line(struct text text, struct buf *to)

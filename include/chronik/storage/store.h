@@ -18,6 +18,7 @@
 #include <chronik/io/loop.h>
 
 #define JOURNAL_DIR "journal" /* in a log directory */
+#define STAMP_FILE  "chronik-history"
 
 struct store;
 struct log;

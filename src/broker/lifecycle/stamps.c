@@ -52,12 +52,25 @@ static bool directory_has_metadata(const struct store *store)
     return exists;
 }
 
+/* And the disk of a log directory may be mounted in the place of metadata.log.dir. */
+static bool metadata_dir_has_unlisted_logs(const struct broker *broker)
+{
+    const char *raft = broker->options->raft_dir;
+    char *path = mem_sprintf("%.*s/" STAMP_FILE, (int)(strrchr(raft, '/') - raft), raft);
+    bool exists = file_exists(path);
+    free(path);
+    return exists && directories_identity(broker).cluster_id[0] == '\0';
+}
+
 bool stamps_miss_metadata(struct broker *broker)
 {
     bool has_gap = broker->stores.n_missing > 0; /* or a directory is new */
     broker->stamps.lacks_metadata = !file_exists(broker->options->raft_dir);
     if (!broker->stamps.lacks_metadata) {
         return false;
+    }
+    if (metadata_dir_has_unlisted_logs(broker)) {
+        return true;
     }
     for (size_t i = 0; i < broker->stores.n; i++) {
         if (directory_has_served(broker, broker->stores.items[i]) ||
@@ -90,6 +103,12 @@ static const char *stamps_raft_dir(const struct broker *broker)
 bool stamps_find_metadata_elsewhere(const struct broker *broker)
 {
     const char *before = stamps_raft_dir(broker);
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        const struct store *store = broker->stores.items[i];
+        if (store_identity(store)->cluster_id[0] == '\0' && directory_has_metadata(store)) {
+            return true;
+        }
+    }
     return before != NULL && file_exists(before);
 }
 
