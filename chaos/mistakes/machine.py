@@ -5,6 +5,7 @@ node sees it through a bind mount."""
 
 import contextlib
 import ctypes
+import glob
 import os
 import re
 import signal
@@ -136,8 +137,9 @@ class Machine(Chronikd):
 
     def sees_data(self) -> bool:
         """A directory that a node has created and never used tells it nothing."""
-        return any(os.path.exists(os.path.join(self.data(slot), name)) for slot in self.slots()
-                   if slot in self.mounted for name in ("raft", "meta.properties"))
+        return any(glob.glob(os.path.join(self.data(slot), name))
+                   for slot in self.slots() if slot in self.mounted
+                   for name in ("raft", "chronik-history", "*/partition.metadata"))
 
     def directories(self) -> Iterator[tuple[int, str]]:
         """Yields all that may have records, mounted or not."""
