@@ -10,6 +10,7 @@
 #include <chronik/storage/remote_format.h>
 
 enum { BUNDLE_PARTS_MAX = 16384 };
+enum { BUNDLE_HEADER = 16, BUNDLE_ENTRY = 88 }; /* bytes, in a directory */
 
 /* The first three members order a node's bundles, also across its restarts. */
 struct bundle_name {

@@ -17,8 +17,6 @@ enum {
     BUNDLE_MAGIC = 0x434b7262,
     BUNDLE_VERSION = 1,
     BUNDLE_CRC_FROM = 12,
-    BUNDLE_HEADER = 16,
-    BUNDLE_ENTRY = 88,
     BUNDLE_DIRECTORY_MAX = 16 << 20, /* bytes, of any version */
 };
 

@@ -9,6 +9,7 @@
 #include <chronik/replica/remote_range.h>
 #include <chronik/storage/bundle_format.h>
 #include <chronik/storage/producers.h>
+#include <errno.h>
 
 enum { NEW_EPOCH = 100, PRODUCER = 7, PARTITIONS = 40 };
 
