@@ -5,6 +5,9 @@ add_library(sim_world OBJECT
   checkers/watch.c
   checkers/watch_end.c
   checkers/watch_groups.c
+  checkers/watch_image.c
+  checkers/watch_leaders.c
+  checkers/watch_logs.c
   checkers/watch_losses.c
   checkers/watch_raft.c
   checkers/watch_remote.c

@@ -1,4 +1,4 @@
-/* What the watch remembers (watch.c, watch_raft.c). */
+/* What the watch remembers, and what its files share. */
 #ifndef CHRONIK_TESTS_SIM_CHECKERS_WATCH_INTERNAL_H
 #define CHRONIK_TESTS_SIM_CHECKERS_WATCH_INTERNAL_H
 
@@ -160,6 +160,31 @@ static inline struct history_key *watch_key(const struct watch *watch, const str
 {
     return w->key < watch->history->n_keys ? &watch->history->keys[w->key] : NULL;
 }
+
+/* watch.c */
+bool watch_may_lack(const struct watched *w, const struct replica_seen *r);
+
+/* watch_logs.c */
+size_t batch_list_find(const struct batch_list *list, int64_t offset);
+void batch_list_add(struct batch_list *list, const struct seen_batch *b);
+int64_t batch_list_end(const struct batch_list *list);
+bool watch_is_thinned(const struct watch *watch, const struct log *log);
+void watch_check_retention(const struct watch *watch, struct watched *w, const struct node *node,
+                           const struct partition *p);
+void watch_check_deletion(const struct watch *watch, const struct watched *w,
+                          const struct node *node, const struct partition *p);
+void watch_follow_log(struct watch *watch, const struct node *node, struct watched *w,
+                      struct replica_seen *r, const struct partition *p);
+
+/* watch_leaders.c */
+struct replica_seen *watch_replica_of(struct watch *watch, struct watched *w, int32_t broker);
+void watch_follow_role(struct watch *watch, struct watched *w, const struct node *node,
+                       struct replica_seen *r, const struct partition *p);
+
+/* watch_image.c */
+void watch_check_new_state(struct watch *watch, struct watched *w, const struct node *node);
+int64_t watch_kept_end(const struct watch *watch, const struct watched *w, unsigned node);
+void watch_follow_moves(const struct watch *watch, struct watched *w, const struct node *node);
 
 /* watch_losses.c */
 void watch_recovered_damage(struct watch *watch, const struct node *node);
