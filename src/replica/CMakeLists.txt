@@ -39,9 +39,11 @@ chronik_layer(replica
     remote/leader/audit.c
     remote/leader/bundle.c
     remote/leader/commit.c
+    remote/leader/leader.c
     remote/leader/mount.c
     remote/leader/reconcile.c
     remote/leader/upload.c
+    remote/local/drop.c
     remote/local/recall.c
     remote/local/restart.c
     remote/read/cache.c

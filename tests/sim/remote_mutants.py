@@ -35,7 +35,7 @@ MUTANTS = {
         LIVES,
     ),
     "a-disk-drops-what-the-bucket-lacks (T3)": (
-        "src/replica/remote/partition.c",
+        "src/replica/remote/local/drop.c",
         "        .below = rp->range.end,",
         "        .below = INT64_MAX,",
         LIVES,

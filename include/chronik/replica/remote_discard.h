@@ -26,7 +26,7 @@ struct object_proof {
     enum object_reason reason;
     uint64_t since_ns; /* an origin's owner has to be read after this time */
     union {
-        struct remote_leader *leader;
+        struct remote_partition *rp;
         struct uuid topic_id;
         struct {
             enum history_case relation;

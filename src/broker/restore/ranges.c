@@ -7,6 +7,7 @@
  * What can go wrong: a request fails although it was repeated, which ends the whole restore. */
 #include "ranges_internal.h"
 
+#include <chronik/base/states.h>
 #include <chronik/meta/bucket_record.h>
 #include <chronik/meta/defaults.h>
 #include <errno.h>
@@ -20,6 +21,21 @@ enum {
     RESTORE_LINE = 2048,
 };
 
+/* A failure ends the restore in every phase. */
+static const struct state RESTORE_PHASES[] = {
+    [RESTORE_LISTING] = { "listing", .next = STATE(RESTORE_DIRECTORIES) | STATE(RESTORE_ENDING),
+                          .initial = true },
+    [RESTORE_DIRECTORIES] = { "directories",
+                              .next = STATE(RESTORE_MANIFESTS) | STATE(RESTORE_ENDING) },
+    [RESTORE_MANIFESTS] = { "manifests",
+                            .next = STATE(RESTORE_COLLECTING) | STATE(RESTORE_ENDING) },
+    [RESTORE_COLLECTING] = { "collecting",
+                             .next = STATE(RESTORE_UPLOADING) | STATE(RESTORE_ENDING) },
+    [RESTORE_UPLOADING] = { "uploading",
+                            .next = STATE(RESTORE_COLLECTING) | STATE(RESTORE_ENDING) },
+    [RESTORE_ENDING] = { .name = "ending" },
+};
+
 /* ---- the report -------------------------------------------------------------------------------*/
 
 void restore_fail(struct remote_restore *restore, int error, const char *fmt, ...)
@@ -31,7 +47,7 @@ void restore_fail(struct remote_restore *restore, int error, const char *fmt, ..
     va_end(args);
     buf_printf(&restore->message, "%s", line);
     restore->report.error = error;
-    restore->phase = RESTORE_ENDING;
+    state_move(RESTORE_PHASES, &restore->phase, RESTORE_ENDING);
     for (size_t i = 0; i < RESTORE_JOBS; i++) {
         restore_job_end(&restore->jobs[i]);
     }
@@ -283,7 +299,7 @@ static void restore_begin_uploads(struct remote_restore *restore)
             min_u64(restore->memory / restore->n_chains / 2, RESTORE_SEGMENT_BYTES);
     }
     restore->has_full_chain = false;
-    restore->phase = RESTORE_UPLOADING;
+    state_move(RESTORE_PHASES, &restore->phase, RESTORE_UPLOADING);
 }
 
 static void restore_end_phase(struct remote_restore *restore)
@@ -297,11 +313,11 @@ static void restore_end_phase(struct remote_restore *restore)
         return;
     }
     if (restore->phase == RESTORE_MANIFESTS && restore->is_dry_run) {
-        restore->phase = RESTORE_ENDING;
+        state_move(RESTORE_PHASES, &restore->phase, RESTORE_ENDING);
     } else if (restore->phase == RESTORE_UPLOADING && restore->n_collected < restore->n_bundles) {
-        restore->phase = RESTORE_COLLECTING;
+        state_move(RESTORE_PHASES, &restore->phase, RESTORE_COLLECTING);
     } else {
-        restore->phase++;
+        state_move(RESTORE_PHASES, &restore->phase, restore->phase + 1);
     }
     restore->next = 0;
     loop_defer(restore->loop, LOOP_NEXT, &restore->step);

@@ -11,9 +11,10 @@
 
 const char *restore_fault(int error)
 {
-    return error == -ENOENT    ? "is missing"
-           : error == -ENOTSUP ? "was written by a newer version"
-                               : "is damaged";
+    if (error == -ENOENT) {
+        return "is missing";
+    }
+    return error == -ENOTSUP ? "was written by a newer version" : "is damaged";
 }
 
 int restore_decode_manifest(const struct restore_partition *p, const struct remote_name *name,

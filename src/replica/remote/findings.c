@@ -43,7 +43,7 @@ static struct remote_finding findings_of_relation(const struct remote_storage *s
     const struct replicas *r = storage->replicas;
     const struct config_layers layers = { .file = r->file };
     const char *id = image_cluster_id(meta_image(r->meta));
-    enum history_case relation = storage->stamp.view.relation;
+    enum history_case relation = stamp_relation(storage);
     struct text url = config_text(&layers, SETTING_CHRONIK_REMOTE);
     struct remote_finding f = { .is_fault = true };
     if (relation == HISTORY_FOREIGN) {
@@ -79,7 +79,7 @@ static struct remote_finding findings_of_relation(const struct remote_storage *s
 static bool findings_blame_bucket(const struct remote_storage *storage)
 {
     return stamp_holds_bucket(storage) &&
-           !(storage->replicas->suspended && storage->stamp.view.relation == HISTORY_NEWER);
+           !(storage->replicas->suspended && stamp_relation(storage) == HISTORY_NEWER);
 }
 
 void findings_log_relation(const struct remote_storage *storage)
@@ -109,17 +109,17 @@ static bool findings_add_store(struct remote_findings *to, const struct remote_s
     struct remote_finding f = { .is_fault = true };
     bool is_refused =
         storage->refused_ns != 0 && (!storage->accepts_writes || meta_is_controller(r->meta));
-    if (storage->owner.is_foreign) {
+    if (owner_successor(storage) != NULL) {
         char *key = remote_owner_key(image_cluster_id(meta_image(r->meta)));
         f.message = arena_printf(
             arena, "the cluster %s has taken over this cluster's objects: " FINDINGS_HELD,
-            storage->owner.id);
+            owner_successor(storage));
         f.remedy = arena_printf(arena,
                                 "move the clients to that cluster, and stop this one. Or, if that "
                                 "one is given up, delete the object %s",
                                 key);
         free(key);
-    } else if (findings_has_lasted(storage, storage->stamp.concluded_ns) ||
+    } else if (findings_has_lasted(storage, stamp_concluded_ns(storage)) ||
                (is_refused && findings_has_lasted(storage, storage->refused_ns))) {
         f.message = arena_printf(arena, "node %" PRId32 " cannot use the bucket: %s", r->node_id,
                                  storage->failure != NULL ? storage->failure : "no response");
@@ -133,19 +133,19 @@ static bool findings_add_store(struct remote_findings *to, const struct remote_s
     return true;
 }
 
-static void findings_add_origin(struct remote_findings *to, const struct remote_owner *owner,
-                                struct arena *arena)
+static void findings_add_origin(struct remote_findings *to, const struct replicas *r,
+                                const char *origin, const char *owner, struct arena *arena)
 {
-    char *key = remote_owner_key(owner->origin);
+    char *key = remote_owner_key(origin);
     struct remote_finding f = {
         .message = arena_printf(arena,
                                 "the objects of cluster %s belong to cluster %s: this one is a "
                                 "copy, and loses the records that their owner deletes",
-                                owner->origin, owner->id[0] != '\0' ? owner->id : owner->origin),
+                                origin, owner),
         .remedy = arena_printf(arena,
                                "move the clients to that cluster. Or, if that one is given up, "
                                "write %s into the object %s",
-                               image_cluster_id(meta_image(owner->storage->replicas->meta)), key),
+                               image_cluster_id(meta_image(r->meta)), key),
     };
     findings_add(to, f);
     free(key);
@@ -159,7 +159,7 @@ static struct text findings_give_up(const struct remote_partition *rp, int64_t e
                                     struct arena *arena)
 {
     const struct partition *p = rp->partition;
-    if (rp->mode != REMOTE_BACKUP && !rp->restart.is_wanted) {
+    if (rp->mode != REMOTE_BACKUP && !remote_is_skipping(rp)) {
         return arena_printf(arena,
                             "the records before offset %" PRId64
                             ": chronikctl topic trim %s --before %" PRId32 "=%" PRId64 " --yes",
@@ -208,28 +208,25 @@ static void findings_add_lost(struct remote_findings *to, const struct remote_pa
 static void findings_add_partition(struct remote_findings *to, const struct remote_partition *rp,
                                    struct arena *arena)
 {
-    const struct remote_leader *leader = rp->leader;
+    const struct leader_status leader = leader_status(rp->leader);
     const struct partition *p = rp->partition;
-    const struct remote_name *lost = &leader->audit.lost.name;
+    const struct remote_name *lost = &leader.lost;
     struct remote_name named = remote_manifest_name(&rp->range);
     struct remote_finding f = { .is_fault = true, .topic = p->topic->name };
-    bool is_settled = leader_is_reconciled(leader) &&
-                      (leader->reconcile.is_for_loss || rp->current.error != -ENOENT);
-    if (leader->reconcile.state == RECONCILE_HELD ||
-        (leader_is_in_gap(leader) && manifest_is_lost(&leader->reconcile.load))) {
+    if (leader.is_held || leader.lacks_newest) {
         f.message = arena_printf(
             arena, "the bucket has a newer manifest of %s-%" PRId32 " than the metadata: %s",
             f.topic, p->index, rp->is_behind ? "writes are refused" : "nothing is copied");
         f.remedy = findings_take_in(rp->storage, arena);
         findings_add(to, f);
-    } else if (rp->restart.is_wanted && manifest_is_lost(&rp->current)) {
+    } else if (remote_is_skipping(rp) && manifest_is_lost(&rp->current)) {
         findings_add_lost(to, rp, &named, rp->range.start, rp->range.end, arena);
-    } else if (rp->range.on_hold && manifest_is_lost(&rp->current) && is_settled) {
-        int64_t end = reconcile_rewrite_base(leader) != NULL ? 0 : log_local_start(p->log);
+    } else if (rp->range.on_hold && manifest_is_lost(&rp->current) && leader.is_settled) {
+        int64_t end = leader.has_rewrite_base ? 0 : log_local_start(p->log);
         int64_t base = rp->range.start;
-        const struct manifest *incomplete = rp->current.incomplete;
-        if (incomplete != NULL && rp->current.lost_leaf < incomplete->n_leaves) {
-            named = incomplete->leaves[rp->current.lost_leaf].name;
+        const struct remote_name *leaf = manifest_lost_leaf(&rp->current);
+        if (leaf != NULL) {
+            named = *leaf;
             base = max_i64(base, end > named.base ? named.base : 0);
             end = min_i64(end, named.end);
         }
@@ -240,7 +237,7 @@ static void findings_add_partition(struct remote_findings *to, const struct remo
         f.remedy = text_of("wait until the leader has read the manifest");
         findings_add(to, f);
     } else if (lost->end > max_i64(rp->range.start, 0)) {
-        findings_add_lost(to, rp, lost, max_i64(leader->audit.lost_from, rp->range.start),
+        findings_add_lost(to, rp, lost, max_i64(leader.lost_from, rp->range.start),
                           min_i64(lost->end, log_local_start(p->log)), arena);
     }
 }
@@ -248,19 +245,18 @@ static void findings_add_partition(struct remote_findings *to, const struct remo
 static void findings_add_strays(struct remote_findings *to, const struct remote_partition *rp,
                                 struct arena *arena)
 {
-    const struct audit *audit = &rp->leader->audit;
+    const struct stray_objects strays = leader_status(rp->leader).strays;
     const struct partition *p = rp->partition;
-    if (audit->strays.n > 0) {
+    if (strays.n > 0) {
         const char *cluster =
-            image_origin_of(meta_image(p->replicas->meta), remote_topic(rp), audit->strays.epoch);
+            image_origin_of(meta_image(p->replicas->meta), remote_topic(rp), strays.epoch);
         char *prefix = remote_prefix(cluster, &rp->id, p->index);
         struct remote_finding f = {
             .topic = p->topic->name,
             .message = arena_printf(arena,
                                     "the bucket keeps stray objects of %s-%" PRId32 ": %" PRIu64
                                     " with %" PRIu64 " bytes under %s",
-                                    p->topic->name, p->index, audit->strays.n, audit->strays.bytes,
-                                    prefix),
+                                    p->topic->name, p->index, strays.n, strays.bytes, prefix),
             .remedy = text_of("delete all strays for good: chronikctl remote drop-strays --yes"),
         };
         findings_add(to, f);
@@ -315,11 +311,9 @@ const struct remote_findings *remote_findings_of(const struct replicas *r, struc
         return findings;
     }
     findings_each_leader(findings, storage, arena, findings_add_partition);
-    list_each (it, &storage->origins) {
-        const struct remote_owner *owner = container_of(it, struct remote_owner, link);
-        if (owner->is_foreign) {
-            findings_add_origin(findings, owner, arena);
-        }
+    const char *origin, *owner;
+    for (size_t i = 0; owner_lost_origin(storage, i, &origin, &owner); i++) {
+        findings_add_origin(findings, r, origin, owner, arena);
     }
     if (bucket_record_of(meta_image(r->meta)).keeps_strays) {
         findings_each_leader(findings, storage, arena, findings_add_strays);

@@ -55,26 +55,25 @@ static const struct remote_family {
 /* The gauges of a partition count on its leader. */
 static void remote_add_figures(struct remote_figures *to, const struct remote_partition *rp)
 {
-    const struct remote_leader *leader = rp->leader;
     for (unsigned i = 0; i < REMOTE_TRAFFIC_KINDS; i++) {
         to->of[i].requests += rp->traffic[i].requests;
         to->of[i].bytes += rp->traffic[i].bytes;
         to->of[i].errors += rp->traffic[i].errors;
     }
-    if (leader == NULL || rp->partition->log == NULL || rp->mode == REMOTE_MOUNTED) {
+    if (rp->leader == NULL || rp->partition->log == NULL || rp->mode == REMOTE_MOUNTED) {
         return;
     }
+    const struct leader_status leader = leader_status(rp->leader);
     to->bytes += (uint64_t)rp->range.bytes;
     to->segments += (uint64_t)rp->range.n_segments;
-    to->garbage_bytes += leader->audit.garbage_bytes;
-    to->garbage_objects += leader->audit.n_garbage;
-    to->held += rp->range.on_hold || leader->reconcile.state == RECONCILE_HELD ||
-                stamp_holds_bucket(rp->storage);
+    to->garbage_bytes += leader.garbage_bytes;
+    to->garbage_objects += leader.n_garbage;
+    to->held += rp->range.on_hold || leader.is_held || stamp_holds_bucket(rp->storage);
     if (remote_is_copied(rp) && max_i64(rp->range.end, 0) < rp->partition->high_watermark) {
         uint64_t bytes = log_bytes_from(rp->partition->log, rp->range.end);
         to->lag_bytes += bytes;
         to->lag_segments += bytes / rp->storage->config.segment_bytes;
-        to->lag_ns = max_u64(to->lag_ns, remote_now(rp->storage) - leader->copied_ns);
+        to->lag_ns = max_u64(to->lag_ns, remote_now(rp->storage) - leader.copied_ns);
     }
 }
 
@@ -144,11 +143,9 @@ static void remote_collect(struct buf *out, void *arg)
                        stamp_holds_bucket(storage));
     remote_write_gauge(out, "chronikd_remote_taken_over",
                        "1 if another cluster has taken over this cluster's objects.",
-                       storage->owner.is_foreign);
-    uint64_t memory = storage->upload_bytes + storage->block_bytes + storage->manifest_bytes;
-    for (size_t i = 0; i < storage->n_spares; i++) {
-        memory += storage->spares[i].cap;
-    }
+                       owner_successor(storage) != NULL);
+    uint64_t memory =
+        remote_leaders_memory(storage) + storage->block_bytes + storage->manifest_bytes;
     remote_write_gauge(out, "chronikd_remote_memory_bytes",
                        "Memory of uploads, downloads and manifests.", (double)memory);
     uint64_t expires_ns = storage->bucket != NULL ? bucket_status(storage->bucket).expires_ns : 0;

@@ -7,13 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum {
-    MANIFESTS_MEMORY = 32 << 20, /* bytes; beyond it, idle manifests are dropped sooner */
-    MANIFEST_IDLE_TICKS = 600,
-    MANIFEST_CROWDED_TICKS = 5,
-};
-
-void remote_complain(struct remote_partition *rp, const char *fmt, ...)
+void remote_log_error(struct remote_partition *rp, const char *fmt, ...)
 {
     struct remote_storage *storage = rp->storage;
     char what[512];
@@ -40,11 +34,11 @@ void remote_note_lost(struct remote_partition *rp, const struct remote_segment *
     if (rp->leader != NULL) {
         audit_note_lost(rp->leader, segment);
     }
-    remote_complain(rp,
-                    "the remote segment %s is %s, and its readers get an error: put back a sound "
-                    "copy from=%" PRId64 " to=%" PRId64,
-                    key, error == -ENOENT ? "missing" : "damaged", segment->name.base,
-                    segment->name.end - 1);
+    remote_log_error(rp,
+                     "the remote segment %s is %s, and its readers get an error: put back a sound "
+                     "copy from=%" PRId64 " to=%" PRId64,
+                     key, error == -ENOENT ? "missing" : "damaged", segment->name.base,
+                     segment->name.end - 1);
     free(key);
 }
 
@@ -73,39 +67,10 @@ void remote_get(struct remote_partition *rp, struct bucket_request *req,
 static bool remote_log_is_accepted(const struct remote_partition *rp)
 {
     const struct partition *p = rp->partition;
-    return !rp->restart.is_wanted && p->following.discard.op == NULL &&
+    return !remote_is_skipping(rp) && p->following.discard.op == NULL &&
            (p->role == PARTITION_LEADER ||
             (p->role == PARTITION_FOLLOWER &&
              (p->following.leader_high_watermark >= 0 || p->following.no_room)));
-}
-
-/* Rule T3. On a disk that is short of space, one segment goes each time. */
-static void remote_drop_local(struct remote_partition *rp)
-{
-    const struct tiering_config *config = &rp->partition->topic->config.tiering;
-    if (rp->range.on_hold || !stamp_permits_drop(rp->storage) || rp->storage->owner.is_foreign ||
-        (rp->leader != NULL && !leader_is_reconciled(rp->leader))) {
-        return;
-    }
-    struct log_limits limits = {
-        .now_ms = loop_wall_ms(rp->storage->loop),
-        .ms = config->copy_disabled ? -1 : config->local_retention_ms,
-        .bytes = config->copy_disabled ? -1 : config->local_retention_bytes,
-        .below = rp->range.end,
-        .is_local = true,
-    };
-    if (rp->leader != NULL && rp->leader->audit.check_from >= 0) {
-        limits.below = min_i64(limits.below, rp->leader->audit.check_from);
-    }
-    if (rp->leader != NULL && (rp->leader->audit.damaged >= 0 || rp->leader->repair != NULL ||
-                               rp->leader->is_rewriting || uploads_are_stale(rp->leader))) {
-        return;
-    }
-    if (!log_drop_local(rp->log, &limits) && store_is_short_of_space(log_store(rp->log))) {
-        limits.bytes = 0;
-        limits.below = min_i64(limits.below, log_first_segment_end(rp->log));
-        log_drop_local(rp->log, &limits);
-    }
 }
 
 static void remote_step(struct loop_task *task)
@@ -128,31 +93,16 @@ static void remote_step(struct loop_task *task)
     }
     restart_step(rp);
     if (rp->leader != NULL && p->role == PARTITION_LEADER) {
-        if (rp->mode == REMOTE_MOUNTED) {
-            mount_step(rp->leader);
-        } else {
-            reconcile_step(rp->leader);
-            audit_step(rp->leader);
-        }
-        if (rp->log != NULL && rp->mode != REMOTE_MOUNTED) {
-            restart_end_txns(rp);
-            uploads_step(rp->leader);
-        }
-        commit_step(rp->leader);
+        leader_step(rp->leader);
     }
     if (rp->log != NULL && rp->range.manifest > 0 && remote_log_is_accepted(rp)) {
         if (rp->mode == REMOTE_TIERED) {
-            remote_drop_local(rp);
+            drop_step(rp);
         } else if (remote_keeps_all(rp)) {
             recall_step(rp);
         }
     }
-    uint64_t ticks =
-        storage->manifest_bytes > MANIFESTS_MEMORY ? MANIFEST_CROWDED_TICKS : MANIFEST_IDLE_TICKS;
-    if (rp->current.manifest != NULL &&
-        remote_now(storage) > rp->current.used_ns + ticks * storage->config.tick_ns) {
-        manifest_load_set(&rp->current, NULL);
-    }
+    manifest_load_expire(&rp->current);
 }
 
 void remote_wake(struct remote_partition *rp)
@@ -211,49 +161,7 @@ void remote_note_leader_start(struct remote_partition *rp)
     }
 }
 
-void remote_move_start(struct remote_partition *rp, int64_t offset)
-{
-    if (rp->leader != NULL) {
-        rp->leader->wanted_start = max_i64(rp->leader->wanted_start, offset);
-        remote_wake(rp);
-    }
-}
-
 /* ---- following the metadata -------------------------------------------------------------------*/
-
-static void remote_leader_free(struct remote_partition *rp)
-{
-    struct remote_leader *leader = rp->leader;
-    if (leader == NULL) {
-        return;
-    }
-    reconcile_reset(leader);
-    audit_release(leader);
-    mount_release(leader);
-    commit_release(leader);
-    upload_free(leader->repair);
-    uploads_clear(leader);
-    list_remove(&leader->queue_link);
-    if (rp->storage->flush_candidate == leader) {
-        rp->storage->flush_candidate = NULL;
-    }
-    free(leader);
-    rp->leader = NULL;
-}
-
-static void remote_leader_new(struct remote_partition *rp, int32_t epoch)
-{
-    struct remote_leader *leader = rp->leader = mem_zalloc(sizeof *leader);
-    leader->rp = rp;
-    leader->epoch = epoch;
-    leader->copied_ns = leader->mark_ns = remote_now(rp->storage);
-    list_init(&leader->uploads);
-    list_init(&leader->queue_link);
-    list_init(&leader->commit.link);
-    list_init(&leader->reconcile.link);
-    leader->reconcile.load.rp = rp;
-    audit_init(leader);
-}
 
 static struct remote_partition *remote_partition_new(struct partition *p)
 {
@@ -313,8 +221,8 @@ void remote_follow(struct partition *p, const struct image_partition *state)
     }
     bool leads = state->leader == p->replicas->node_id;
     rp->is_behind &= leads;
-    if (rp->leader != NULL && (!leads || rp->leader->epoch != state->leader_epoch)) {
-        remote_leader_free(rp);
+    if (rp->leader != NULL && (!leads || leader_epoch_of(rp->leader) != state->leader_epoch)) {
+        leader_stop(rp);
     }
     if (state->remote != NULL && state->remote->version != rp->range.version) {
         rp->range = *state->remote;
@@ -327,12 +235,12 @@ void remote_follow(struct partition *p, const struct image_partition *state)
             recall_cancel(rp);
         }
         if (rp->leader != NULL && !commit_applied(rp->leader)) {
-            remote_leader_free(rp);
+            leader_stop(rp);
         }
         loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
     }
     if (leads && rp->leader == NULL) {
-        remote_leader_new(rp, state->leader_epoch);
+        leader_start(rp, state->leader_epoch);
         p->following.leader_start = 0;
     }
     if (rp->log != p->log || !image_remote_is_on(&rp->range)) {
@@ -360,17 +268,6 @@ int64_t remote_recalled_version(const struct remote_partition *rp)
     return is_recalled ? rp->range.version : 0;
 }
 
-int64_t remote_highest_start(const struct remote_partition *rp, int64_t log_start)
-{
-    if (rp == NULL || rp->range.version == 0) {
-        return INT64_MAX;
-    }
-    const struct commit *commit = rp->leader != NULL ? &rp->leader->commit : NULL;
-    bool may_be_off =
-        commit != NULL && commit->phase == COMMIT_PROPOSING && !image_remote_is_on(&commit->range);
-    return may_be_off ? log_start : max_i64(rp->range.end, log_start);
-}
-
 bool remote_allows_compaction(const struct remote_partition *rp)
 {
     return remote_range(rp) == NULL || remote_keeps_all(rp);
@@ -379,12 +276,12 @@ bool remote_allows_compaction(const struct remote_partition *rp)
 void remote_partition_free(struct remote_partition *rp)
 {
     remote_close_log(rp);
-    remote_leader_free(rp);
+    leader_stop(rp);
     manifest_load_set(&rp->current, NULL);
     loop_task_cancel(&rp->step);
     list_remove(&rp->link);
     list_remove(&rp->recall_link);
-    buf_release(&rp->restart.producers);
+    restart_release(rp);
     rp->storage->n_partitions--;
     free(rp->prefix);
     free(rp);

@@ -2,7 +2,6 @@
  *
  * A tick wakes every tiered partition, some in each turn of the loop, and then grants the flush to
  * the partition that has waited longest. An idle partition's step sends nothing. */
-#include "replica/remote/leader/bundle.h"
 #include "internal.h"
 
 #include <errno.h>
@@ -12,7 +11,6 @@ enum {
     SCAN_PARTITIONS = 256, /* in one turn */
     COMPLAINT_S = 30,
     BACKOFF_TICKS_MAX = 30,
-    SPARE_TICKS = 5,
 };
 
 /* ---- helpers of all parts ---------------------------------------------------------------------*/
@@ -37,7 +35,7 @@ int remote_note_result(struct remote_storage *storage, enum remote_traffic kind,
     uint32_t left_out;
     storage_count(&storage->stats.of[kind], result->error, bytes);
     if (result->error == -ENOENT) {
-        storage->stamp.due_ns = 0;
+        stamp_soon(storage);
     }
     if (result->error == 0 || result->error == -ENOENT) {
         return result->error;
@@ -128,13 +126,13 @@ void remote_wake_all(struct remote_storage *storage)
 void remote_review_access(struct remote_storage *storage)
 {
     bool is_matched = stamp_matches(storage);
-    bool may_write = is_matched && storage->owner.was_read && !storage->owner.is_foreign;
+    bool may_write = is_matched && owner_permits_writes(storage);
     if (is_matched != storage->is_matched) {
         list_each (it, &storage->partitions) {
             struct remote_partition *rp = container_of(it, struct remote_partition, link);
             manifest_load_set(&rp->current, NULL);
             if (rp->leader != NULL) {
-                rp->leader->store_has_changed = true;
+                leader_note_other_store(rp->leader);
             }
         }
     }
@@ -143,12 +141,7 @@ void remote_review_access(struct remote_storage *storage)
         storage->may_write = may_write;
         remote_wake_all(storage);
     }
-    struct list sweeps;
-    list_init(&sweeps);
-    list_splice_back(&sweeps, &storage->waiting_sweeps);
-    for (struct list *link; (link = list_pop_front(&sweeps)) != NULL;) {
-        sweep_continue(container_of(link, struct sweep, link));
-    }
+    sweeps_resume(storage);
 }
 
 static void storage_probed(struct bucket_request *req, const struct bucket_result *result)
@@ -186,13 +179,6 @@ static void storage_scan(struct loop_task *task)
     }
 }
 
-static void storage_free_spares(struct remote_storage *storage)
-{
-    while (storage->n_spares > 0) {
-        buf_release(&storage->spares[--storage->n_spares]);
-    }
-}
-
 static void storage_tick(struct timer *timer)
 {
     struct remote_storage *storage = container_of(timer, struct remote_storage, tick);
@@ -206,25 +192,18 @@ static void storage_tick(struct timer *timer)
         bucket_probe(storage->bucket, &storage->probe, key, storage_probed);
         free(key);
     }
-    if (storage->flush_candidate != NULL && now_ns >= storage->flush_ns) {
-        storage->flush_candidate->may_flush = true;
-        storage->flush_ns = now_ns + storage->config.flush_ns;
-    }
-    storage->flush_candidate = NULL;
-    if (now_ns > storage->spare_ns + SPARE_TICKS * storage->config.tick_ns) {
-        storage_free_spares(storage);
-    }
     bool has_written = storage->n_writes != storage->stats.of[REMOTE_COPY].requests;
     storage->n_writes = storage->stats.of[REMOTE_COPY].requests;
     if (has_written) {
-        storage->stamp.due_ns = 0;
+        stamp_soon(storage);
     }
     owner_step(storage, has_written);
     stamp_step(storage);
     remote_review_access(storage);
     cache_expire(storage);
     purge_tick(storage);
-    bundles_tick(storage);
+    remote_leaders_tick(storage);
+    bundle_purge_tick(storage);
     remote_wake_all(storage);
 }
 
@@ -245,17 +224,13 @@ struct remote_storage *remote_storage_of(struct replicas *r)
         storage->replicas = r;
         storage->loop = r->loop;
         list_init(&storage->partitions);
-        list_init(&storage->upload_queue);
-        list_init(&storage->proposals);
         list_init(&storage->blocks);
         list_init(&storage->recall_queue);
-        list_init(&storage->reconcile_queue);
         list_init(&storage->waiting_sweeps);
-        list_init(&storage->origins);
-        list_init(&storage->stamp.commits);
-        storage->owner.storage = storage;
+        stamp_init(storage);
+        owner_init(storage);
+        remote_leaders_init(storage);
         timer_init(&storage->tick, r->loop, storage_tick);
-        timer_init(&storage->propose, r->loop, commit_send_proposals);
         loop_task_init(&storage->scan, storage_scan);
         remote_storage_start(r);
     }
@@ -285,7 +260,7 @@ void remote_storage_start(struct replicas *r)
 {
     if (r->remote != NULL && r->started && !r->remote->is_stopped) {
         storage_configure(r->remote);
-        r->remote->stamp.concluded_ns = remote_now(r->remote);
+        stamp_start(r->remote);
         timer_set_in(&r->remote->tick, 0);
     }
 }
@@ -298,9 +273,9 @@ void remote_storage_stop(struct replicas *r)
     }
     storage->is_stopped = true;
     timer_cancel(&storage->tick);
-    timer_cancel(&storage->propose);
     loop_task_cancel(&storage->scan);
-    bundles_stop(storage);
+    remote_leaders_stop(storage);
+    bundle_purge_release(storage);
     stamp_stop(storage);
     bucket_close(storage->bucket);
     storage->bucket = NULL;
@@ -324,7 +299,7 @@ void remote_storage_free(struct replicas *r)
         purge_release(r->remote);
         owner_release(r->remote);
         free(r->remote->failure);
-        storage_free_spares(r->remote);
+        remote_leaders_release(r->remote);
         free(r->remote);
         r->remote = NULL;
     }

@@ -43,7 +43,7 @@ static void owner_arrived(struct bucket_request *req, const struct bucket_result
                    owner->id);
     }
     remote_review_access(storage);
-    stamp_wake_commits(storage);
+    stamp_wake_waits(storage);
     stamp_step(storage);
 }
 
@@ -118,6 +118,36 @@ int owner_permits_deletion(struct remote_storage *storage, const char *cluster_i
         return error;
     }
     return owner_check(owner_of_origin(storage, cluster_id), since_ns);
+}
+
+bool owner_permits_writes(const struct remote_storage *storage)
+{
+    return storage->owner.was_read && !storage->owner.is_foreign;
+}
+
+const char *owner_successor(const struct remote_storage *storage)
+{
+    return storage->owner.is_foreign ? storage->owner.id : NULL;
+}
+
+bool owner_lost_origin(struct remote_storage *storage, size_t nth, const char **ret_origin,
+                       const char **ret_owner)
+{
+    list_each (it, &storage->origins) {
+        const struct remote_owner *owner = container_of(it, struct remote_owner, link);
+        if (owner->is_foreign && nth-- == 0) {
+            *ret_origin = owner->origin;
+            *ret_owner = owner->id[0] != '\0' ? owner->id : owner->origin;
+            return true;
+        }
+    }
+    return false;
+}
+
+void owner_init(struct remote_storage *storage)
+{
+    storage->owner.storage = storage;
+    list_init(&storage->origins);
 }
 
 void owner_release(struct remote_storage *storage)

@@ -53,6 +53,26 @@ static bool stamp_is_ordered(const struct remote_storage *storage)
 
 /* ---- what the last round permits --------------------------------------------------------------*/
 
+enum history_case stamp_relation(const struct remote_storage *storage)
+{
+    return storage->stamp.view.relation;
+}
+
+uint64_t stamp_concluded_ns(const struct remote_storage *storage)
+{
+    return storage->stamp.concluded_ns;
+}
+
+uint64_t stamp_last_round(const struct remote_storage *storage)
+{
+    return storage->stamp.round;
+}
+
+uint64_t stamp_concluded_round(const struct remote_storage *storage)
+{
+    return storage->stamp.concluded;
+}
+
 bool stamp_holds_bucket(const struct remote_storage *storage)
 {
     return history_outcome(HISTORY_BUCKET, storage->stamp.view.relation) == HISTORY_HOLD;
@@ -110,8 +130,8 @@ static bool stamp_is_due(const struct remote_storage *storage)
     struct bucket_record record = bucket_record_of(image);
     struct history_mark now = history_mark_of(image);
     if (!meta_is_controller(storage->replicas->meta) || !history_mark_is_set(&now) ||
-        image_level(image) < LEVEL_OF_REMOTE_STORAGE || !storage->owner.was_read ||
-        storage->owner.is_foreign || stamp->view.stamp.index > record.stamp.index ||
+        image_level(image) < LEVEL_OF_REMOTE_STORAGE || !owner_permits_writes(storage) ||
+        stamp->view.stamp.index > record.stamp.index ||
         remote_now(storage) < stamp->write_backoff.until_ns) {
         return false;
     }
@@ -184,6 +204,8 @@ static void stamp_write(struct remote_storage *storage)
 {
     static const char CONTENT[] = "chronikd knows its bucket by this object. Do not delete it.\n";
     struct remote_stamp *stamp = &storage->stamp;
+    check(owner_permits_writes(storage));                             /* rule T10 */
+    check(!stamp_holds_bucket(storage) || stamp_is_ordered(storage)); /* rule T13 */
     char *key = stamp_key(storage, &stamp->next);
     bucket_put(storage->bucket, &stamp->write, key,
                (struct slice){ .bytes = bytes_of(CONTENT, sizeof CONTENT - 1) }, stamp_was_put);
@@ -202,10 +224,10 @@ static void stamp_give_up(struct remote_storage *storage)
     meta_note_bucket_view(storage->replicas->meta, &stamp->view);
 }
 
-void stamp_wake_commits(struct remote_storage *storage)
+void stamp_wake_waits(struct remote_storage *storage)
 {
-    for (struct list *link; (link = list_pop_front(&storage->stamp.commits)) != NULL;) {
-        remote_wake(container_of(link, struct remote_leader, commit.link)->rp);
+    for (struct list *link; (link = list_pop_front(&storage->stamp.waits)) != NULL;) {
+        remote_wake(container_of(link, struct stamp_wait, link)->rp);
     }
 }
 
@@ -213,6 +235,7 @@ static void stamp_conclude(struct remote_storage *storage, enum history_case rel
 {
     struct remote_stamp *stamp = &storage->stamp;
     bool has_changed = relation != stamp->view.relation, was_held = stamp_holds_bucket(storage);
+    check(stamp->is_running && stamp->concluded < stamp->round);
     stamp->is_running = false;
     stamp->view.is_known = true;
     stamp->view.relation = relation;
@@ -229,7 +252,7 @@ static void stamp_conclude(struct remote_storage *storage, enum history_case rel
         stamp_write(storage);
     }
     remote_review_access(storage);
-    stamp_wake_commits(storage);
+    stamp_wake_waits(storage);
 }
 
 static void stamp_list(struct remote_storage *storage);
@@ -356,7 +379,7 @@ void stamp_step(struct remote_storage *storage)
     }
     stamp->expected = bucket_record_of(stamp_image(storage)).stamp;
     stamp->is_for_write =
-        stamp->write.op == NULL && stamp->cleanup.storage == NULL && stamp_is_due(storage);
+        stamp->write.op == NULL && !sweep_is_running(&stamp->cleanup) && stamp_is_due(storage);
     if (now_ns < stamp->due_ns && !stamp->wants_list && !stamp->is_for_write &&
         stamp->expected.index == stamp->compared_index) {
         return;
@@ -377,21 +400,57 @@ void stamp_step(struct remote_storage *storage)
     }
 }
 
-bool stamp_confirms(struct remote_leader *leader)
+void stamp_soon(struct remote_storage *storage)
 {
-    struct remote_storage *storage = leader->rp->storage;
+    storage->stamp.due_ns = 0;
+}
+
+/* ---- confirmations ----------------------------------------------------------------------------*/
+
+void stamp_wait_init(struct stamp_wait *wait, struct remote_partition *rp)
+{
+    wait->rp = rp;
+    list_init(&wait->link);
+}
+
+void stamp_wait_start(struct stamp_wait *wait)
+{
+    wait->round = wait->rp->storage->stamp.round;
+    wait->since_ns = remote_now(wait->rp->storage);
+}
+
+void stamp_wait_stop(struct stamp_wait *wait)
+{
+    list_remove(&wait->link);
+}
+
+bool stamp_confirms(struct stamp_wait *wait)
+{
+    struct remote_storage *storage = wait->rp->storage;
     struct remote_stamp *stamp = &storage->stamp;
-    list_remove(&leader->commit.link);
-    int owner_error = owner_check(&storage->owner, leader->commit.written_ns);
-    if (stamp->concluded > leader->commit.round && owner_error != -EAGAIN) {
+    list_remove(&wait->link);
+    int owner_error = owner_check(&storage->owner, wait->since_ns);
+    if (stamp->concluded > wait->round && owner_error != -EAGAIN) {
         return storage->is_matched && owner_error == 0;
     }
-    list_push_back(&stamp->commits, &leader->commit.link);
-    if (stamp->round == leader->commit.round) {
+    list_push_back(&stamp->waits, &wait->link);
+    if (stamp->round == wait->round) {
         stamp->due_ns = 0;
         stamp_step(storage);
     }
     return false;
+}
+
+/* ---- life cycle -------------------------------------------------------------------------------*/
+
+void stamp_init(struct remote_storage *storage)
+{
+    list_init(&storage->stamp.waits);
+}
+
+void stamp_start(struct remote_storage *storage)
+{
+    storage->stamp.concluded_ns = remote_now(storage);
 }
 
 void stamp_stop(struct remote_storage *storage)

@@ -7,7 +7,7 @@
  *
  * What can go wrong: a request fails, and the next sweep tries again. This node's metadata may be
  * older than a bundle, which is then kept. One whose directory was damaged twice is deleted. */
-#include "replica/remote/leader/bundle.h"
+#include "replica/remote/internal.h"
 
 #include <errno.h>
 
@@ -42,25 +42,25 @@ static bool bundle_part_is_needed(const struct replicas *r, const struct bundle_
 
 /* ---- directories ------------------------------------------------------------------------------*/
 
-static void bundle_purge_read_on(struct bundles *bundles);
+static void bundle_purge_read_on(struct remote_storage *storage);
 
 static void bundle_purge_judge(struct bucket_request *req, const struct bucket_result *result)
 {
-    struct bundles *bundles = container_of(req, struct bundles, purge.req);
-    struct bundle_purge *purge = &bundles->purge;
+    struct remote_storage *storage = container_of(req, struct remote_storage, bundle_purge.req);
+    struct bundle_purge *purge = &storage->bundle_purge;
     struct known_bundle *bundle = &purge->known[purge->next++];
     struct bundle_directory directory;
     struct bundle_name name;
     check(bundle_name_parse(text_of(bundle->name), &name));
-    purge->busy_ns = remote_now(bundles->storage);
-    if (remote_note_result(bundles->storage, REMOTE_FETCH, result, result->data.bytes.len) != 0 &&
+    purge->busy_ns = remote_now(storage);
+    if (remote_note_result(storage, REMOTE_FETCH, result, result->data.bytes.len) != 0 &&
         result->error != -ENOENT) {
         purge->n_wanted = 2;
         return;
     }
     int error = result->error != 0 ? result->error
                                    : bundle_directory_parse(result->data.bytes, &name, &directory);
-    const struct replicas *r = bundles->storage->replicas;
+    const struct replicas *r = storage->replicas;
     bundle->has_witness = false;
     for (uint32_t i = 0; error == 0 && i < directory.n_parts && !bundle->has_witness; i++) {
         bundle->witness = bundle_directory_part(&directory, i);
@@ -72,13 +72,12 @@ static void bundle_purge_judge(struct bucket_request *req, const struct bucket_r
     if (bundle->is_garbage || bundle->was_damaged) {
         purge->n_wanted = 2;
     }
-    bundle_purge_read_on(bundles);
+    bundle_purge_read_on(storage);
 }
 
-static void bundle_purge_read_on(struct bundles *bundles)
+static void bundle_purge_read_on(struct remote_storage *storage)
 {
-    struct remote_storage *storage = bundles->storage;
-    struct bundle_purge *purge = &bundles->purge;
+    struct bundle_purge *purge = &storage->bundle_purge;
     for (; purge->next < purge->n_known; purge->next++) {
         const struct known_bundle *bundle = &purge->known[purge->next];
         struct bundle_name name;
@@ -86,7 +85,7 @@ static void bundle_purge_read_on(struct bundles *bundles)
         if (!bundle->is_garbage &&
             !(bundle->has_witness &&
               bundle_part_is_needed(storage->replicas, &name, &bundle->witness))) {
-            char *key = bundle_key(bundles->prefix, &name);
+            char *key = bundle_key(purge->prefix, &name);
             bucket_get(storage->bucket, &purge->req, key, name.parts_len, name.directory_len,
                        bundle_purge_judge);
             free(key);
@@ -123,9 +122,9 @@ static const struct known_bundle *bundle_purge_find(const struct bundle_purge *p
     return known;
 }
 
-bool bundle_is_covered(const struct bundles *bundles, struct text name)
+bool bundle_is_covered(const struct remote_storage *storage, struct text name)
 {
-    const struct known_bundle *known = bundle_purge_find(&bundles->purge, name);
+    const struct known_bundle *known = bundle_purge_find(&storage->bundle_purge, name);
     return known != NULL && known->is_garbage;
 }
 
@@ -159,8 +158,8 @@ static bool bundle_purge_is_garbage(struct sweep *sweep, struct text text)
 
 static void bundle_purge_swept(struct sweep *sweep, int error)
 {
-    struct bundles *bundles = container_of(sweep, struct bundles, purge.sweep);
-    struct bundle_purge *purge = &bundles->purge;
+    struct remote_storage *storage = container_of(sweep, struct remote_storage, bundle_purge.sweep);
+    struct bundle_purge *purge = &storage->bundle_purge;
     if (error != 0) {
         bundle_purge_forget(purge->listed, purge->n_listed);
         purge->n_wanted = 2;
@@ -172,22 +171,22 @@ static void bundle_purge_swept(struct sweep *sweep, int error)
         if (purge->n_known > 1) {
             qsort(purge->known, purge->n_known, sizeof *purge->known, bundle_purge_compare);
         }
-        bundle_purge_read_on(bundles);
+        bundle_purge_read_on(storage);
     }
     purge->listed = NULL;
     purge->n_listed = purge->cap_listed = 0;
 }
 
-void bundle_purge_tick(struct bundles *bundles)
+void bundle_purge_tick(struct remote_storage *storage)
 {
-    struct remote_storage *storage = bundles->storage;
-    struct bundle_purge *purge = &bundles->purge;
+    struct bundle_purge *purge = &storage->bundle_purge;
     const struct image *image = meta_image(storage->replicas->meta);
-    if (!remote_storage_may_write(storage->replicas) || !purge_is_ours(storage->replicas, image)) {
-        bundle_purge_release(bundles);
+    if (!remote_storage_may_write(storage->replicas) || image_cluster_id(image)[0] == '\0' ||
+        !purge_is_ours(storage->replicas, image)) {
+        bundle_purge_release(storage);
         return;
     }
-    if (purge->busy_ns == 0 || purge->sweep.storage != NULL || purge->req.op != NULL) {
+    if (purge->busy_ns == 0 || sweep_is_running(&purge->sweep) || purge->req.op != NULL) {
         purge->busy_ns = remote_now(storage);
         return;
     }
@@ -202,16 +201,19 @@ void bundle_purge_tick(struct bundles *bundles)
         purge->sweep = (struct sweep){ .is_garbage = bundle_purge_is_garbage,
                                        .done = bundle_purge_swept,
                                        .proof.reason = OBJECT_BUNDLE_COVERED };
-        sweep_start(&purge->sweep, storage, bundles->prefix);
+        free(purge->prefix);
+        purge->prefix = bundle_prefix(image_cluster_id(image));
+        sweep_start(&purge->sweep, storage, purge->prefix);
     }
 }
 
-void bundle_purge_release(struct bundles *bundles)
+void bundle_purge_release(struct remote_storage *storage)
 {
-    struct bundle_purge *purge = &bundles->purge;
+    struct bundle_purge *purge = &storage->bundle_purge;
     sweep_stop(&purge->sweep);
     bucket_cancel(&purge->req);
     bundle_purge_forget(purge->known, purge->n_known);
     bundle_purge_forget(purge->listed, purge->n_listed);
+    free(purge->prefix);
     *purge = (struct bundle_purge){ 0 };
 }

@@ -1,5 +1,5 @@
 /* The gate for deletions of objects (chronik/replica/remote_discard.h). */
-#include "replica/remote/leader/bundle.h"
+#include "replica/remote/internal.h"
 
 #include <chronik/meta/backup.h>
 
@@ -32,9 +32,9 @@ static bool object_reason_holds(const struct remote_storage *storage, const char
     case OBJECT_KEPT:
         return false;
     case OBJECT_UNNAMED: {
-        const struct remote_partition *rp = proof->leader->rp;
+        const struct remote_partition *rp = proof->rp;
         return object_is_under(key, remote_prefix(cluster, &rp->id, rp->partition->index)) &&
-               audit_is_unnamed(proof->leader, name);
+               audit_is_unnamed(rp->leader, name);
     }
     case OBJECT_TOPIC_PURGED: {
         const struct image_topic *topic = image_deleted_topic(image, &proof->topic_id);
@@ -42,8 +42,7 @@ static bool object_reason_holds(const struct remote_storage *storage, const char
                object_is_under(key, remote_prefix(cluster, image_remote_id(topic), -1));
     }
     case OBJECT_BUNDLE_COVERED:
-        return object_is_under(key, bundle_prefix(cluster)) &&
-               bundle_is_covered(storage->bundles, name);
+        return object_is_under(key, bundle_prefix(cluster)) && bundle_is_covered(storage, name);
     case OBJECT_BUNDLE_RESTORED:
         return object_is_under(key, bundle_prefix(cluster)) &&
                strcmp(cluster, image_cluster_id(image)) != 0 &&
@@ -78,6 +77,8 @@ int object_discard(struct replicas *r, struct bucket_request *req, const char *k
         error = stamp_permits_deletion(storage);
     }
     if (error == 0) {
+        check(owner_permits_writes(storage)); /* rule T10 */
+        check(proof->reason == OBJECT_STAMP_SUPERSEDED || !stamp_holds_bucket(storage)); /* T13 */
         bucket_delete(storage->bucket, req, key, done);
     }
     return error;

@@ -6,7 +6,7 @@
  * have been writing. Only when a later look finds nothing does the metadata forget the topic.
  *
  * The same broker deletes the bundles of clusters that were taken over. */
-#include "replica/remote/leader/bundle.h"
+#include "replica/remote/internal.h"
 
 static bool purge_is_garbage(struct sweep *sweep, struct text name)
 {
@@ -19,14 +19,13 @@ static void purge_swept(struct sweep *sweep, int error)
 {
     struct remote_storage *storage = container_of(sweep, struct remote_storage, purge.sweep);
     struct remote_purge *purge = &storage->purge;
+    uint64_t pause_ns = error == 0 ? storage->config.delete_delay_ns : 30 * storage->config.tick_ns;
     for (size_t i = 0; i < purge->n_topics; i++) {
         struct purged_topic *topic = &purge->topics[i];
         if (uuid_equal(&topic->id, &purge->sweeping)) {
             topic->is_empty = error == 0 && !purge->has_found && topic->n_sweeps > 0;
             topic->n_sweeps += error == 0;
-            topic->next_ns = remote_now(storage) + (topic->is_empty ? 0
-                                                    : error == 0 ? storage->config.delete_delay_ns
-                                                                 : 30 * storage->config.tick_ns);
+            topic->next_ns = remote_now(storage) + (topic->is_empty ? 0 : pause_ns);
         }
     }
 }
@@ -94,7 +93,7 @@ static void purge_origins(struct remote_storage *storage, const struct image *im
         purge->origins_ns =
             remote_now(storage) + min_u64(storage->config.delete_delay_ns, INT64_MAX);
     }
-    if (remote_now(storage) < purge->origins_ns || purge->sweep.storage != NULL ||
+    if (remote_now(storage) < purge->origins_ns || sweep_is_running(&purge->sweep) ||
         !purge_is_ours(storage->replicas, image) || bucket_record_of(image).keeps_strays) {
         return;
     }
@@ -108,7 +107,7 @@ static void purge_origins(struct remote_storage *storage, const struct image *im
     for (size_t i = 0; i < image_deleted_count(image); i++) {
         purge_add_origins(storage, image_deleted_at(image, i));
     }
-    if (purge->sweep.storage != NULL) {
+    if (sweep_is_running(&purge->sweep)) {
         sweep_continue(&purge->sweep);
     }
 }
@@ -142,7 +141,7 @@ void purge_tick(struct remote_storage *storage)
             meta_purge_topic(r->meta, &request, now_ns + REMOTE_PROPOSAL_MS * NS_PER_MS,
                              remote_ignore_response, NULL);
             n_requests++;
-        } else if (purge->sweep.storage == NULL) {
+        } else if (!sweep_is_running(&purge->sweep)) {
             purge->sweep =
                 (struct sweep){ .is_garbage = purge_is_garbage,
                                 .done = purge_swept,

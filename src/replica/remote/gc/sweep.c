@@ -133,3 +133,13 @@ void sweep_start_topic(struct sweep *sweep, struct remote_storage *storage,
     }
     sweep_continue(sweep);
 }
+
+void sweeps_resume(struct remote_storage *storage)
+{
+    struct list sweeps;
+    list_init(&sweeps);
+    list_splice_back(&sweeps, &storage->waiting_sweeps);
+    for (struct list *link; (link = list_pop_front(&sweeps)) != NULL;) {
+        sweep_continue(container_of(link, struct sweep, link));
+    }
+}

@@ -10,7 +10,7 @@
  *
  * An audit is due when an epoch begins, once more after the delay for what a former leader wrote
  * late, after each delay while the range changes, and otherwise once a month. */
-#include "replica/remote/internal.h"
+#include "leader_internal.h"
 
 #include <inttypes.h>
 
@@ -24,20 +24,24 @@ static uint64_t audit_delay(const struct remote_leader *leader)
 void audit_soon(struct remote_leader *leader)
 {
     struct audit *audit = &leader->audit;
-    audit->due_ns = min_u64(audit->due_ns, remote_now(leader->rp->storage) + audit_delay(leader));
+    uint64_t soon_ns = remote_now(leader->rp->storage) + audit_delay(leader);
+    audit->due_ns = min_u64(audit->due_ns, soon_ns);
+    audit->deletable_ns = min_u64(audit->deletable_ns, soon_ns); /* the setting may be lower now */
     audit->has_left_garbage = true;
 }
 
 /* ---- garbage ----------------------------------------------------------------------------------*/
 
-static bool audit_is_leaf_of(const struct manifest *manifest, const struct remote_name *name)
+static bool audit_is_named_by(const struct manifest *manifest, const struct remote_name *name)
 {
     for (size_t i = 0; name->is_leaf && i < manifest->n_leaves; i++) {
         if (remote_name_equal(&manifest->leaves[i].name, name)) {
             return true;
         }
     }
-    return false;
+    size_t i = manifest_find(manifest, name->base);
+    return remote_name_equal(name, &manifest->name) ||
+           (i < manifest->n_segments && remote_name_equal(name, &manifest->segments[i].name));
 }
 
 static bool audit_is_pending(const struct remote_leader *leader, const struct remote_name *name)
@@ -49,7 +53,7 @@ static bool audit_is_pending(const struct remote_leader *leader, const struct re
     }
     const struct manifest *next = leader->commit.manifest;
     return (leader->repair != NULL && remote_name_equal(&leader->repair->segment.name, name)) ||
-           (next != NULL && (remote_name_equal(&next->name, name) || audit_is_leaf_of(next, name)));
+           (next != NULL && audit_is_named_by(next, name));
 }
 
 static int audit_compare_marks(const void *a, const void *b)
@@ -82,12 +86,8 @@ static enum audit_verdict audit_judge(struct remote_leader *leader, struct remot
     if (!leader_is_reconciled(leader) || (rp->range.manifest > 0 && manifest == NULL)) {
         return AUDIT_UNDECIDED;
     }
-    if (manifest != NULL) {
-        size_t i = manifest_find(manifest, name.base);
-        if (remote_name_equal(&name, &manifest->name) || audit_is_leaf_of(manifest, &name) ||
-            (i < manifest->n_segments && remote_name_equal(&name, &manifest->segments[i].name))) {
-            return AUDIT_NAMED;
-        }
+    if (manifest != NULL && audit_is_named_by(manifest, &name)) {
+        return AUDIT_NAMED;
     }
     if (name.epoch > leader->epoch || audit_is_pending(leader, &name)) {
         return AUDIT_PENDING;
@@ -102,7 +102,14 @@ static enum audit_verdict audit_judge(struct remote_leader *leader, struct remot
 bool audit_is_unnamed(struct remote_leader *leader, struct text text)
 {
     struct remote_name name;
-    return remote_name_parse(text, &name) && audit_judge(leader, name) == AUDIT_UNNAMED;
+    if (!remote_name_parse(text, &name) || audit_judge(leader, name) != AUDIT_UNNAMED) {
+        return false;
+    }
+    const struct audit *audit = &leader->audit;
+    check(audit->has_swept && remote_now(leader->rp->storage) >= audit->deletable_ns); /* T5 */
+    check(name.epoch <= leader->epoch && !audit_is_pending(leader, &name));            /* T8 */
+    check(leader_is_reconciled(leader));                                               /* T14 */
+    return true;
 }
 
 /* Notes that the list has an object of the range's manifest. */
@@ -176,7 +183,8 @@ static void audit_swept(struct sweep *sweep, int error)
     struct remote_leader *leader = container_of(sweep, struct remote_leader, audit.sweep);
     struct remote_partition *rp = leader->rp;
     struct audit *audit = &leader->audit;
-    rp->storage->n_audits--;
+    check(rp->storage->leaders.n_audits > 0);
+    rp->storage->leaders.n_audits--;
     remote_wake(rp);
     if (error != 0) {
         remote_back_off(rp->storage, &audit->backoff);
@@ -188,6 +196,7 @@ static void audit_swept(struct sweep *sweep, int error)
     bool is_clean = audit->has_swept && !audit->has_left_garbage && leader->n_uploads == 0;
     audit->due_ns =
         remote_now(rp->storage) + audit_delay(leader) * (is_clean ? AUDIT_IDLE_DELAYS : 1);
+    audit->deletable_ns = remote_now(rp->storage) + audit_delay(leader);
     audit->has_swept = true;
     buf_release(&audit->marked);
     audit->marked = audit->marking;
@@ -226,7 +235,7 @@ static void audit_sweep(struct remote_leader *leader)
     audit->n_seen_leaves = audit->n_garbage = audit->garbage_bytes = 0;
     audit->seen_end = audit_epoch_start(rp, audit_first_epoch(rp));
     audit->seen_again = INT64_MAX;
-    rp->storage->n_audits++;
+    rp->storage->leaders.n_audits++;
     sweep_start_topic(&audit->sweep, rp->storage, remote_topic(rp), rp->partition->index);
 }
 
@@ -280,7 +289,7 @@ static void audit_repair(struct remote_leader *leader, const struct manifest *ma
     }
     if (!is_local || leader->repair != NULL || leader->needs_rewrite) {
         audit->damaged = -1;
-        remote_complain(
+        remote_log_error(
             rp, "the remote segment %s is missing or damaged%s from=%" PRId64 " to=%" PRId64, key,
             is_local ? "; uploading its records again"
                      : ", and its records cannot be read: put back a sound copy",
@@ -376,7 +385,7 @@ void audit_step(struct remote_leader *leader)
     struct audit *audit = &leader->audit;
     uint64_t now_ns = remote_now(storage);
     if (!storage->may_write || !leader_is_reconciled(leader) || now_ns < audit->backoff.until_ns ||
-        audit->sweep.storage != NULL) {
+        sweep_is_running(&audit->sweep)) {
         return;
     }
     if (audit->lost.name.end > 0 && audit->check.op == NULL &&
@@ -386,7 +395,8 @@ void audit_step(struct remote_leader *leader)
     if (rp->log != NULL && (audit->check_from >= 0 || audit->damaged >= 0)) {
         audit_check(leader);
     }
-    if (rp->range.version > 0 && now_ns >= audit->due_ns && storage->n_audits < AUDITS_MAX &&
+    if (rp->range.version > 0 && now_ns >= audit->due_ns &&
+        storage->leaders.n_audits < AUDITS_MAX &&
         (rp->range.manifest == 0 || remote_manifest(rp) != NULL)) {
         audit_sweep(leader);
     }
@@ -397,7 +407,7 @@ void audit_init(struct remote_leader *leader)
     leader->audit = (struct audit){
         .sweep = { .is_garbage = audit_is_garbage,
                    .done = audit_swept,
-                   .proof = { .reason = OBJECT_UNNAMED, .leader = leader } },
+                   .proof = { .reason = OBJECT_UNNAMED, .rp = leader->rp } },
         .check_from = -1,
         .damaged = -1,
     };
@@ -406,7 +416,7 @@ void audit_init(struct remote_leader *leader)
 void audit_release(struct remote_leader *leader)
 {
     struct audit *audit = &leader->audit;
-    leader->rp->storage->n_audits -= audit->sweep.storage != NULL;
+    leader->rp->storage->leaders.n_audits -= sweep_is_running(&audit->sweep);
     sweep_stop(&audit->sweep);
     bucket_cancel(&audit->check);
     buf_release(&audit->marked);

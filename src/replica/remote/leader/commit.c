@@ -8,7 +8,7 @@
  *
  * The controller's response is not used. A proposal is repeated unchanged until the range has its
  * version, or the leader epoch ends; no other proposal of this epoch can have that version. */
-#include "replica/remote/internal.h"
+#include "leader_internal.h"
 
 #include <chronik/meta/features.h>
 #include <inttypes.h>
@@ -19,6 +19,14 @@ enum {
     PROPOSAL_PAUSE_MS = 100, /* between two requests of a node */
 };
 
+static const struct state COMMIT_PHASES[] = {
+    [COMMIT_IDLE] = { "idle", .next = STATE(COMMIT_WRITING) | STATE(COMMIT_PROPOSING),
+                      .initial = true },
+    [COMMIT_WRITING] = { "writing", .next = STATE(COMMIT_CONFIRMING) | STATE(COMMIT_IDLE) },
+    [COMMIT_CONFIRMING] = { "confirming", .next = STATE(COMMIT_PROPOSING) | STATE(COMMIT_IDLE) },
+    [COMMIT_PROPOSING] = { "proposing", .next = STATE(COMMIT_IDLE) },
+};
+
 /* ---- proposals --------------------------------------------------------------------------------*/
 
 static void commit_queue(struct remote_leader *leader)
@@ -27,9 +35,9 @@ static void commit_queue(struct remote_leader *leader)
     uint64_t pause_ns = min_u64(PROPOSAL_PAUSE_MS * NS_PER_MS, storage->config.tick_ns);
     leader->commit.since_ns = remote_now(storage);
     list_remove(&leader->commit.link);
-    list_push_back(&storage->proposals, &leader->commit.link);
-    if (!timer_is_set(&storage->propose)) {
-        timer_set_at(&storage->propose, storage->proposed_ns + pause_ns);
+    list_push_back(&storage->leaders.proposals, &leader->commit.link);
+    if (!timer_is_set(&storage->leaders.propose)) {
+        timer_set_at(&storage->leaders.propose, storage->leaders.proposed_ns + pause_ns);
     }
 }
 
@@ -47,23 +55,23 @@ static void commit_put_change(const struct remote_leader *leader,
 
 void commit_send_proposals(struct timer *timer)
 {
-    struct remote_storage *storage = container_of(timer, struct remote_storage, propose);
+    struct remote_storage *storage = container_of(timer, struct remote_storage, leaders.propose);
     struct meta_set_remote_request request = { 0 };
     size_t cap = 0;
     for (struct list *link; request.n_changes < PROPOSAL_CHANGES_MAX &&
-                            (link = list_pop_front(&storage->proposals)) != NULL;) {
+                            (link = list_pop_front(&storage->leaders.proposals)) != NULL;) {
         request.changes =
             mem_grow(request.changes, &cap, (size_t)request.n_changes + 1, sizeof *request.changes);
         commit_put_change(container_of(link, struct remote_leader, commit.link),
                           &request.changes[request.n_changes++]);
     }
-    storage->proposed_ns = remote_now(storage);
+    storage->leaders.proposed_ns = remote_now(storage);
     if (request.n_changes > 0) {
         meta_set_remote(storage->replicas->meta, &request,
-                        storage->proposed_ns + REMOTE_PROPOSAL_MS * NS_PER_MS,
+                        storage->leaders.proposed_ns + REMOTE_PROPOSAL_MS * NS_PER_MS,
                         remote_ignore_response, NULL);
     }
-    if (!list_empty(&storage->proposals)) {
+    if (!list_empty(&storage->leaders.proposals)) {
         timer_set_in(timer, PROPOSAL_PAUSE_MS * NS_PER_MS);
     }
     free(request.changes);
@@ -74,10 +82,32 @@ static struct image_remote commit_empty_range(int64_t offset)
     return (struct image_remote){ .start = offset, .end = offset, .last_epoch = -1 };
 }
 
+/* Returns true if every replica has all records, and knows that it has to keep them. */
+static bool commit_is_recalled(const struct remote_partition *rp)
+{
+    const struct isr *isr = &rp->partition->isr;
+    bool is_recalled = remote_recalled_version(rp) == rp->range.version;
+    for (unsigned i = 0; i < isr->n_followers; i++) {
+        is_recalled &= isr->followers[i].in_isr && isr->followers[i].recalled == rp->range.version;
+    }
+    return is_recalled;
+}
+
 void commit_propose(struct remote_leader *leader, struct image_remote range)
 {
-    range.version = leader->rp->range.version + 1;
-    leader->commit.phase = COMMIT_PROPOSING;
+    const struct remote_partition *rp = leader->rp;
+    if (image_remote_is_on(&range)) {
+        check(range.start >= rp->range.start && range.start <= range.end); /* rule T4 */
+    } else {
+        check(rp->mode == REMOTE_OFF);
+        check(!remote_keeps_all(rp) || commit_is_recalled(rp)); /* rule T3 */
+    }
+    if (range.manifest > 0 && range.manifest != rp->range.manifest && rp->mode != REMOTE_MOUNTED) {
+        check(leader->commit.phase == COMMIT_CONFIRMING); /* rule T4: the manifest is stored */
+        check(rp->storage->may_write);                    /* rules T10 and T13 */
+    }
+    range.version = rp->range.version + 1;
+    state_move(COMMIT_PHASES, &leader->commit.phase, COMMIT_PROPOSING);
     leader->commit.range = range;
     commit_queue(leader);
 }
@@ -87,11 +117,14 @@ void commit_release(struct remote_leader *leader)
     struct commit *commit = &leader->commit;
     bucket_cancel(&commit->req);
     list_remove(&commit->link);
+    stamp_wait_stop(&commit->confirmation);
     manifest_free(commit->manifest);
     commit->manifest = NULL;
     commit->n_uploads = 0;
     commit->has_repair = commit->has_new_leaves = false;
-    commit->phase = COMMIT_IDLE;
+    if (commit->phase != COMMIT_IDLE) {
+        state_move(COMMIT_PHASES, &commit->phase, COMMIT_IDLE);
+    }
 }
 
 bool commit_applied(struct remote_leader *leader)
@@ -161,7 +194,8 @@ static void commit_fail(struct remote_leader *leader)
 static void commit_leaf_written(struct bucket_request *req, const struct bucket_result *result)
 {
     struct remote_leader *leader = container_of(req, struct remote_leader, commit.req);
-    if (remote_count_result(leader->rp, REMOTE_COPY, result, 0) != 0) {
+    if (remote_count_result(leader->rp, REMOTE_COPY, result, 0) != 0 ||
+        !leader->rp->storage->may_write) {
         commit_fail(leader);
     } else {
         commit_put_next(leader);
@@ -180,9 +214,9 @@ static void commit_written(struct bucket_request *req, const struct bucket_resul
     }
     commit->backoff = (struct remote_backoff){ 0 };
     commit->written_ns = remote_now(leader->rp->storage);
-    commit->phase = COMMIT_CONFIRMING;
+    state_move(COMMIT_PHASES, &commit->phase, COMMIT_CONFIRMING);
     commit->range = range;
-    commit->round = leader->rp->storage->stamp.round;
+    stamp_wait_start(&commit->confirmation);
     remote_wake(leader->rp);
 }
 
@@ -206,12 +240,10 @@ static void commit_put_next(struct remote_leader *leader)
     if (name->is_manifest) {
         manifest_encode(manifest, &object);
     }
-    char *key = remote_key(rp->prefix, name);
     struct slice slice = { blob_adopt(object.data, object.len), buf_bytes(&object) };
-    bucket_put(rp->storage->bucket, &leader->commit.req, key, slice,
+    leader_put(leader, &leader->commit.req, name, slice,
                name->is_manifest ? commit_written : commit_leaf_written);
     blob_unref(slice.blob);
-    free(key);
 }
 
 /* Gives the manifest those leaves of `base` that still count, and new ones while it has many
@@ -287,17 +319,20 @@ void commit_write(struct remote_leader *leader, const struct manifest *base, uns
     list_each (it, &leader->uploads) {
         const struct upload *upload = container_of(it, struct upload, link);
         if (commit->n_uploads < n) {
+            check(upload->state == UPLOAD_STORED); /* rule T4 */
             commit->n_uploads++;
             manifest->segments[manifest->n_segments++] = upload->segment;
             manifest->last_epoch = upload->last_epoch;
             producers = &upload->producers;
         }
     }
-    check(producers != NULL && manifest->n_segments > 0);
+    check(producers != NULL && manifest->n_segments > 0 && commit->n_uploads == n);
+    check(n == 0 || manifest_end(manifest) >= rp->range.end); /* rule T4 */
+    check(leader_is_reconciled(leader) || leader->reconcile.state == RECONCILE_JUDGING); /* T14 */
     buf_put(&manifest->producers, producers->data, producers->len);
     commit_plan_leaves(leader, manifest, leader->needs_leaves ? NULL : base);
     commit->manifest = manifest;
-    commit->phase = COMMIT_WRITING;
+    state_move(COMMIT_PHASES, &commit->phase, COMMIT_WRITING);
     commit->since_ns = remote_now(rp->storage);
     commit_put_next(leader);
 }
@@ -383,23 +418,13 @@ static bool commit_retain(struct remote_leader *leader, int64_t now_ms)
                   "retention.bytes topic=%s "
                   "partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
                   rp->partition->topic->name, rp->partition->index, rp->range.start, start - 1);
+        check(start <= max_i64(rp->range.end, local)); /* rule T9 */
         leader->wanted_start = start;
     }
     return !is_due || manifest != NULL;
 }
 
 /* ---- the step ---------------------------------------------------------------------------------*/
-
-/* Returns true if every replica has all records, and knows that it has to keep them. */
-static bool commit_is_recalled(const struct remote_partition *rp)
-{
-    const struct isr *isr = &rp->partition->isr;
-    bool is_recalled = remote_recalled_version(rp) == rp->range.version;
-    for (unsigned i = 0; i < isr->n_followers; i++) {
-        is_recalled &= isr->followers[i].in_isr && isr->followers[i].recalled == rp->range.version;
-    }
-    return is_recalled;
-}
 
 /* Turns the range on or off, as the topic's settings say. */
 static void commit_switch(struct remote_leader *leader)
@@ -432,7 +457,7 @@ void commit_step(struct remote_leader *leader)
     if (rp->mode == REMOTE_MOUNTED) {
         return;
     }
-    if (commit->phase == COMMIT_CONFIRMING && stamp_confirms(leader)) {
+    if (commit->phase == COMMIT_CONFIRMING && stamp_confirms(&commit->confirmation)) {
         commit_propose(leader, commit->range);
     }
     bool awaits_bucket = commit->phase == COMMIT_WRITING || commit->phase == COMMIT_CONFIRMING;

@@ -5,7 +5,7 @@
  * A source writes no further manifest in two cases. If it was taken over, its owner object says so,
  * and the topic has to be mounted again. If all records of the partition have expired, it deletes
  * all of their objects; its backups then show that this is still its bucket. */
-#include "replica/remote/internal.h"
+#include "leader_internal.h"
 
 #include <chronik/meta/backup.h>
 
@@ -31,8 +31,8 @@ static void mount_listed_backups(struct bucket_request *req, const struct bucket
         stamp_holds_bucket(storage)) {
         mount->empty_round = 0;
     } else if (mount->empty_round == 0) {
-        mount->empty_round = storage->stamp.round;
-    } else if (storage->stamp.concluded > mount->empty_round &&
+        mount->empty_round = stamp_last_round(storage);
+    } else if (stamp_concluded_round(storage) > mount->empty_round &&
                leader->commit.phase == COMMIT_IDLE) {
         commit_propose(leader, (struct image_remote){ .start = end, .end = end, .last_epoch = -1 });
     }
@@ -63,8 +63,8 @@ static void mount_got_owner(struct bucket_request *req, const struct bucket_resu
     mount->owner = NULL;
     if (result->error == 0 && !text_is(owner, mount_source(rp))) {
         mount->owner = text_dup(owner);
-        remote_complain(rp, "the source of this mounted topic was taken over: mount it again, as "
-                            "`chronikctl status` shows");
+        remote_log_error(rp, "the source of this mounted topic was taken over: mount it again, as "
+                             "`chronikctl status` shows");
     } else if (mount->newest.base == 0 && rp->range.manifest > 0) {
         char *prefix = remote_prefix(mount_source(rp), &rp->id, rp->partition->index);
         bucket_list(rp->storage->bucket, req, prefix, NULL, mount_listed_objects);
@@ -82,13 +82,7 @@ const char *remote_mount_owner(const struct remote_partition *rp)
 static bool mount_sees(struct sweep *sweep, struct text text)
 {
     struct mount *mount = container_of(sweep, struct mount, sweep);
-    char *whole = mem_sprintf("m-%.*s", TEXT_ARG(text));
-    struct remote_name name;
-    if (strchr(whole, '.') == NULL && remote_name_parse(text_of(whole), &name) &&
-        remote_name_is_newer(&name, &mount->newest)) {
-        mount->newest = name;
-    }
-    free(whole);
+    leader_see_manifest(&mount->newest, text);
     return false;
 }
 
@@ -101,8 +95,8 @@ static void mount_loaded(struct bucket_request *req, const struct bucket_result 
         return;
     }
     if (manifest_decode_of(rp, &leader->mount.newest, result->data.bytes, &manifest) != 0) {
-        remote_complain(rp, "the newest manifest of the mounted topic is damaged, or of a newer "
-                            "version");
+        remote_log_error(rp, "the newest manifest of the mounted topic is damaged, or of a newer "
+                             "version");
         return;
     }
     struct image_remote range = manifest_range(manifest);
@@ -138,7 +132,7 @@ void mount_step(struct remote_leader *leader)
     struct remote_storage *storage = rp->storage;
     struct mount *mount = &leader->mount;
     if (storage->bucket == NULL || remote_now(storage) < mount->due_ns ||
-        mount->sweep.storage != NULL || mount->req.op != NULL ||
+        sweep_is_running(&mount->sweep) || mount->req.op != NULL ||
         leader->commit.phase != COMMIT_IDLE) {
         return;
     }

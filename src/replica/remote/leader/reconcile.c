@@ -9,32 +9,39 @@
  *   older         the range's manifest is lost. A rewrite continues it, if the disk has the rest.
  *
  * A log that begins above the range's end has seen a newer range, and needs no operator's word. */
-#include "replica/remote/internal.h"
+#include "leader_internal.h"
 
 #include <chronik/storage/producers.h>
 #include <inttypes.h>
 
 enum { RECONCILES_MAX = 16 }; /* lists of a node at a time */
 
+/* A reset leads to "waiting" from every state, and each committed manifest to "done". */
+static const struct state RECONCILE_STATES[] = {
+    [RECONCILE_WAITING] = { "waiting", .next = STATE(RECONCILE_LISTING) | STATE(RECONCILE_WAITING),
+                            .initial = true },
+    [RECONCILE_LISTING] = { "listing",
+                            .next = STATE(RECONCILE_JUDGING) | STATE(RECONCILE_WAITING) },
+    [RECONCILE_JUDGING] = { "judging", .next = STATE(RECONCILE_HELD) | STATE(RECONCILE_DONE) |
+                                               STATE(RECONCILE_WAITING) },
+    [RECONCILE_HELD] = { "held", .next = STATE(RECONCILE_WAITING) },
+    [RECONCILE_DONE] = { "done", .next = STATE(RECONCILE_DONE) | STATE(RECONCILE_WAITING) },
+};
+
 /* ---- listing ----------------------------------------------------------------------------------*/
 
 static bool reconcile_sees(struct sweep *sweep, struct text text)
 {
     struct reconcile *reconcile = container_of(sweep, struct reconcile, sweep);
-    char *whole = mem_sprintf("m-%.*s", TEXT_ARG(text));
-    struct remote_name name;
-    if (strchr(whole, '.') == NULL && remote_name_parse(text_of(whole), &name) &&
-        remote_name_is_newer(&name, &reconcile->newest)) {
-        reconcile->newest = name;
-    }
-    free(whole);
+    leader_see_manifest(&reconcile->newest, text);
     return false;
 }
 
 static void reconcile_pass_turn(struct remote_storage *storage)
 {
-    struct list *link = list_pop_front(&storage->reconcile_queue);
-    storage->n_reconciles--;
+    struct list *link = list_pop_front(&storage->leaders.reconcile_queue);
+    check(storage->leaders.n_reconciles > 0);
+    storage->leaders.n_reconciles--;
     if (link != NULL) {
         remote_wake(container_of(link, struct remote_leader, reconcile.link)->rp);
     }
@@ -43,7 +50,8 @@ static void reconcile_pass_turn(struct remote_storage *storage)
 static void reconcile_listed(struct sweep *sweep, int error)
 {
     struct remote_leader *leader = container_of(sweep, struct remote_leader, reconcile.sweep);
-    leader->reconcile.state = error == 0 ? RECONCILE_JUDGING : RECONCILE_WAITING;
+    state_move(RECONCILE_STATES, &leader->reconcile.state,
+               error == 0 ? RECONCILE_JUDGING : RECONCILE_WAITING);
     if (error != 0) {
         remote_back_off(leader->rp->storage, &leader->reconcile.backoff);
     }
@@ -56,12 +64,12 @@ static void reconcile_list(struct remote_leader *leader)
     struct remote_partition *rp = leader->rp;
     struct reconcile *reconcile = &leader->reconcile;
     list_remove(&reconcile->link);
-    if (rp->storage->n_reconciles == RECONCILES_MAX) {
-        list_push_back(&rp->storage->reconcile_queue, &reconcile->link);
+    if (rp->storage->leaders.n_reconciles == RECONCILES_MAX) {
+        list_push_back(&rp->storage->leaders.reconcile_queue, &reconcile->link);
         return;
     }
-    rp->storage->n_reconciles++;
-    reconcile->state = RECONCILE_LISTING;
+    rp->storage->leaders.n_reconciles++;
+    state_move(RECONCILE_STATES, &reconcile->state, RECONCILE_LISTING);
     reconcile->newest = (struct remote_name){ 0 };
     reconcile->sweep = (struct sweep){ .is_garbage = reconcile_sees, .done = reconcile_listed };
     sweep_add(&reconcile->sweep, rp->storage, mem_sprintf("%sm-", rp->prefix));
@@ -72,7 +80,7 @@ static void reconcile_list(struct remote_leader *leader)
 
 void reconcile_finish(struct remote_leader *leader)
 {
-    leader->reconcile.state = RECONCILE_DONE;
+    state_move(RECONCILE_STATES, &leader->reconcile.state, RECONCILE_DONE);
     manifest_load_set(&leader->reconcile.load, NULL);
 }
 
@@ -85,7 +93,7 @@ static bool reconcile_extends_log(const struct remote_partition *rp, const struc
         return false;
     }
     int64_t end = log_end(rp->log);
-    if (end >= manifest_end(newest)) {
+    if (end >= manifest_end(newest) || rp->range.end > manifest_end(newest)) {
         return false;
     }
     return end == rp->range.end || (rp->range.manifest > 0 && end > log_local_start(rp->log) &&
@@ -160,7 +168,7 @@ static enum history_case reconcile_compare(const struct remote_leader *leader,
     const struct remote_partition *rp = leader->rp;
     struct history_mark mark = { 0 };
     if (leader->reconcile.newest.base > rp->range.version + 1 ||
-        rp->storage->stamp.view.relation == HISTORY_NEWER) {
+        stamp_relation(rp->storage) == HISTORY_NEWER) {
         return HISTORY_NEWER;
     }
     if (newest != NULL) {
@@ -187,9 +195,9 @@ static void reconcile_judge_newer(struct remote_leader *leader)
     rp->is_behind =
         (is_accepted || is_unknown) && newest != NULL && reconcile_extends_log(rp, newest);
     if (is_unknown && !is_accepted && !is_on_disk) {
-        reconcile->state = RECONCILE_HELD;
-        remote_complain(rp, "the bucket has a newer manifest than the metadata, and is left "
-                            "alone: chronikctl status names the next step");
+        state_move(RECONCILE_STATES, &reconcile->state, RECONCILE_HELD);
+        remote_log_error(rp, "the bucket has a newer manifest than the metadata, and is left "
+                             "alone: chronikctl status names the next step");
     } else if (newest != NULL && rp->is_behind) {
         reconcile_adopt(leader, newest, newest->n_segments);
     } else if (newest != NULL) {
@@ -213,7 +221,8 @@ static void reconcile_judge(struct remote_leader *leader)
     } else if (!reconcile->is_for_loss || newest->base == 0 || newest->base >= named.base ||
                manifest_load_get(&reconcile->load, newest, MANIFEST_SEGMENTS_MAX) != NULL ||
                manifest_is_lost(&reconcile->load)) {
-        reconcile->state = RECONCILE_DONE; /* an older manifest stays loaded */
+        /* An older manifest stays loaded. */
+        state_move(RECONCILE_STATES, &reconcile->state, RECONCILE_DONE);
     }
 }
 
@@ -237,7 +246,7 @@ void reconcile_step(struct remote_leader *leader)
     struct reconcile *reconcile = &leader->reconcile;
     bool is_lost = rp->range.on_hold && rp->current.error == -ENOENT;
     if (leader_is_reconciled(leader) && log_end(rp->partition->log) >= rp->range.end) {
-        rp->is_behind &= rp->restart.is_wanted;
+        rp->is_behind &= remote_is_skipping(rp);
     }
     if (leader->store_has_changed && leader->commit.phase != COMMIT_PROPOSING) {
         leader->store_has_changed = false;
@@ -257,7 +266,7 @@ void reconcile_step(struct remote_leader *leader)
         reconcile_reset(leader);
         uploads_clear(leader);
     }
-    if (!storage->is_matched && storage->stamp.view.relation != HISTORY_NEWER) {
+    if (!storage->is_matched && stamp_relation(storage) != HISTORY_NEWER) {
         return;
     }
     if (reconcile->state == RECONCILE_JUDGING) {
@@ -277,7 +286,7 @@ void reconcile_reset(struct remote_leader *leader)
         sweep_stop(&reconcile->sweep);
         reconcile_pass_turn(leader->rp->storage);
     }
-    reconcile->state = RECONCILE_WAITING;
+    state_move(RECONCILE_STATES, &reconcile->state, RECONCILE_WAITING);
     manifest_load_set(&reconcile->load, NULL);
 }
 

@@ -13,8 +13,7 @@
  *
  * What can go wrong: a write fails, and is repeated under the same key; the log cannot be read, or
  * its start has passed the upload, which is then given up. */
-#include "bundle.h"
-#include "replica/remote/internal.h"
+#include "leader_internal.h"
 
 #include <chronik/storage/producers.h>
 #include <errno.h>
@@ -34,27 +33,35 @@ enum {
     STALE_MS_MAX = 24 * 3600 * 1000,
 };
 
+static const struct state UPLOAD_STATES[] = {
+    [UPLOAD_READING] = { "reading", .next = STATE(UPLOAD_SENDING), .initial = true },
+    [UPLOAD_SENDING] = { "sending", .next = STATE(UPLOAD_STORED) },
+    [UPLOAD_STORED] = { .name = "stored" },
+};
+
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
 static void upload_release_memory(struct upload *upload)
 {
     struct remote_storage *storage = upload->leader->rp->storage;
     struct blob *blob = upload->object.blob;
-    if (blob != NULL && blob->refs == 1 && storage->n_spares < countof(storage->spares)) {
-        storage->spares[storage->n_spares++] =
+    if (blob != NULL && blob->refs == 1 &&
+        storage->leaders.n_spares < countof(storage->leaders.spares)) {
+        storage->leaders.spares[storage->leaders.n_spares++] =
             (struct buf){ .data = blob->data, .cap = upload->capacity };
         blob->data = NULL;
-        storage->spare_ns = remote_now(storage);
+        storage->leaders.spare_ns = remote_now(storage);
     }
     blob_unref(blob);
     upload->object = (struct slice){ 0 };
     if (upload->reserved == 0) {
         return;
     }
-    storage->upload_bytes -= upload->reserved;
-    storage->n_uploads--;
+    check(storage->leaders.n_uploads > 0 && storage->leaders.upload_bytes >= upload->reserved);
+    storage->leaders.upload_bytes -= upload->reserved;
+    storage->leaders.n_uploads--;
     upload->reserved = 0;
-    for (struct list *link; (link = list_pop_front(&storage->upload_queue)) != NULL;) {
+    for (struct list *link; (link = list_pop_front(&storage->leaders.upload_queue)) != NULL;) {
         remote_wake(container_of(link, struct remote_leader, queue_link)->rp);
     }
 }
@@ -77,6 +84,7 @@ void upload_free(struct upload *upload)
     if (leader->repair == upload) {
         leader->repair = NULL;
     } else {
+        check(leader->n_uploads > 0);
         list_remove(&upload->link);
         leader->n_uploads--;
     }
@@ -125,7 +133,7 @@ static void upload_sent(struct bucket_request *req, const struct bucket_result *
         remote_back_off(rp->storage, &upload->backoff);
         return;
     }
-    upload->state = UPLOAD_STORED;
+    state_move(UPLOAD_STATES, &upload->state, UPLOAD_STORED);
     upload_release_memory(upload);
     remote_wake(rp);
 }
@@ -136,11 +144,10 @@ static void upload_send(struct upload *upload)
     struct remote_storage *storage = rp->storage;
     if (upload->state == UPLOAD_SENDING && upload->req.op == NULL && storage->may_write &&
         remote_now(storage) >= upload->backoff.until_ns &&
-        remote_take_rate(storage, &storage->copy_ns, storage->config.copy_rate,
+        remote_take_rate(storage, &storage->leaders.copy_ns, storage->config.copy_rate,
                          upload->object.bytes.len)) {
-        char *key = remote_key(rp->prefix, &upload->segment.name);
-        bucket_put(storage->bucket, &upload->req, key, upload->object, upload_sent);
-        free(key);
+        leader_put(upload->leader, &upload->req, &upload->segment.name, upload->object,
+                   upload_sent);
     }
 }
 
@@ -198,7 +205,7 @@ static void upload_seal(struct upload *upload)
     struct remote_segment *segment = &upload->segment;
     int64_t base = segment->name.base, end = upload->builder.end;
     /* The log forgets aborted transactions below the local start, and with compaction. */
-    if (end == base || log_local_start(rp->log) > base ||
+    if (end <= base || log_local_start(rp->log) > base ||
         (rp->partition->topic->config.log.compact &&
          log_aborted_forgotten(rp->log) != upload->n_forgotten) ||
         (upload == leader->repair && end != upload->below)) {
@@ -216,7 +223,7 @@ static void upload_seal(struct upload *upload)
         upload_release_table(upload);
     }
     leader->read_backoff = (struct remote_backoff){ 0 };
-    upload->state = UPLOAD_SENDING;
+    state_move(UPLOAD_STATES, &upload->state, UPLOAD_SENDING);
     upload_send(upload);
     remote_wake(rp);
 }
@@ -271,10 +278,12 @@ static struct upload *upload_new(struct remote_leader *leader, int64_t base, int
                                  uint64_t bytes)
 {
     struct remote_storage *storage = leader->rp->storage;
-    if (storage->n_uploads >= UPLOADS_IN_MEMORY ||
-        (storage->n_uploads > 0 && storage->upload_bytes + bytes > storage->config.memory)) {
+    check(leader_is_reconciled(leader)); /* rule T14 */
+    if (storage->leaders.n_uploads >= UPLOADS_IN_MEMORY ||
+        (storage->leaders.n_uploads > 0 &&
+         storage->leaders.upload_bytes + bytes > storage->config.memory)) {
         list_remove(&leader->queue_link);
-        list_push_back(&storage->upload_queue, &leader->queue_link);
+        list_push_back(&storage->leaders.upload_queue, &leader->queue_link);
         return NULL;
     }
     struct upload *upload = mem_zalloc(sizeof *upload);
@@ -285,12 +294,12 @@ static struct upload *upload_new(struct remote_leader *leader, int64_t base, int
     upload->n_forgotten = log_aborted_forgotten(leader->rp->log);
     upload->builder.row_bytes =
         (uint32_t)min_u64(storage->config.segment_bytes / 8, UPLOAD_ROW_BYTES);
-    if (storage->n_spares > 0) {
-        upload->builder.object = storage->spares[--storage->n_spares];
+    if (storage->leaders.n_spares > 0) {
+        upload->builder.object = storage->leaders.spares[--storage->leaders.n_spares];
     }
     remote_builder_reserve(&upload->builder, bytes + bytes / 16);
-    storage->n_uploads++;
-    storage->upload_bytes += bytes;
+    storage->leaders.n_uploads++;
+    storage->leaders.upload_bytes += bytes;
     loop_task_init(&upload->resume, upload_read);
     loop_defer(storage->loop, LOOP_NEXT, &upload->resume);
     return upload;
@@ -299,6 +308,7 @@ static struct upload *upload_new(struct remote_leader *leader, int64_t base, int
 void upload_begin_repair(struct remote_leader *leader, const struct remote_segment *segment)
 {
     int64_t base = max_i64(segment->name.base, log_local_start(leader->rp->log));
+    check(leader->repair == NULL && !leader->is_rewriting);
     leader->repair = upload_new(leader, base, segment->name.end, max_u64(segment->bytes, 1));
 }
 
@@ -340,10 +350,10 @@ static bool upload_is_due(struct remote_leader *leader, int64_t next, int64_t be
         return true;
     }
     uint64_t intervals = min_u64(1 + rp->range.n_segments / SEGMENTS_A_FLUSH, FLUSH_INTERVALS_MAX);
-    const struct remote_leader *rival = storage->flush_candidate;
+    const struct remote_leader *rival = storage->leaders.flush_candidate;
     if (leader->n_uploads == 0 && age_ns / intervals >= storage->config.flush_ns &&
         (rival == NULL || leader->copied_ns < rival->copied_ns)) {
-        storage->flush_candidate = leader;
+        storage->leaders.flush_candidate = leader;
     }
     return false;
 }
@@ -530,6 +540,8 @@ void uploads_step(struct remote_leader *leader)
     if (last != NULL && leader->is_rewriting && last->link.prev != &leader->uploads) {
         buf_release(&container_of(last->link.prev, struct upload, link)->producers);
     }
+    check(upload->below <= partition_visible_end(rp->partition, true)); /* rule T2 */
+    check(last == NULL || last->segment.name.end <= upload->segment.name.base);
     list_push_back(&leader->uploads, &upload->link);
     leader->n_uploads++;
     leader->may_flush = false;

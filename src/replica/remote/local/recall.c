@@ -40,6 +40,7 @@ void recall_cancel(struct remote_partition *rp)
     list_remove(&rp->recall_link);
     free(recall);
     rp->recall = NULL;
+    check(rp->storage->n_recalls > 0);
     rp->storage->n_recalls--;
     struct list *next = list_pop_front(&rp->storage->recall_queue);
     if (next != NULL) {
@@ -59,7 +60,7 @@ static void recall_end(struct remote_partition *rp, int error)
 {
     recall_cancel(rp);
     if (error == -ENOSPC) {
-        remote_complain(rp, "the disk has no room for the records that only the bucket has");
+        remote_log_error(rp, "the disk has no room for the records that only the bucket has");
     }
     if (error != 0) {
         remote_back_off(rp->storage, &rp->recall_backoff);

@@ -43,6 +43,9 @@ static bool restart_is_needed(const struct remote_partition *rp)
 bool remote_may_lead(struct remote_partition *rp)
 {
     rp->restart.is_wanted |= restart_is_needed(rp);
+    if (!rp->restart.is_wanted && rp->log != NULL && rp->mode != REMOTE_OFF) {
+        check(log_end(rp->log) >= restart_offset(rp)); /* rule T7 */
+    }
     remote_wake(rp);
     return !rp->restart.is_wanted;
 }
@@ -70,6 +73,7 @@ bool remote_skip_ahead(struct remote_partition *rp, int64_t offset, struct bytes
     if (!restart_is_needed(rp)) {
         return false;
     }
+    check(restart->offset <= rp->range.end); /* rule T6 */
     restart->is_wanted = true;
     restart->producers.len = 0;
     buf_put(&restart->producers, producers.data, producers.len);
@@ -102,6 +106,11 @@ void restart_cancel(struct remote_partition *rp)
 {
     log_discard_cancel(&rp->restart.copy);
     rp->restart.has_kept = false;
+}
+
+void restart_release(struct remote_partition *rp)
+{
+    buf_release(&rp->restart.producers);
 }
 
 static void restart_end(struct remote_partition *rp)
@@ -170,9 +179,9 @@ void restart_step(struct remote_partition *rp)
     if (!follows && rp->range.manifest > 0 && rp->mode != REMOTE_MOUNTED) {
         const struct manifest *manifest = remote_readable_manifest(rp);
         if (manifest == NULL && rp->current.error != 0) {
-            remote_complain(rp, "this replica lacks records that the bucket has, and waits for "
-                                "the bucket before it leads; remote.log.delete.on.disable=true "
-                                "with remote.storage.enable=false gives them up");
+            remote_log_error(rp, "this replica lacks records that the bucket has, and waits for "
+                                 "the bucket before it leads; remote.log.delete.on.disable=true "
+                                 "with remote.storage.enable=false gives them up");
         }
         if (manifest == NULL) {
             return;

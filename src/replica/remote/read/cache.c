@@ -233,8 +233,10 @@ static int cache_result(struct remote_partition *rp, struct remote_block *block,
 int cache_manifest(struct remote_partition *rp, const struct manifest **ret_manifest)
 {
     *ret_manifest = rp->range.manifest > 0 ? remote_readable_manifest(rp) : NULL;
-    return *ret_manifest != NULL ? 0
-                                 : cache_wait(rp, rp->range.manifest ? rp->current.error : -ENOENT);
+    if (*ret_manifest != NULL) {
+        return 0;
+    }
+    return cache_wait(rp, rp->range.manifest ? rp->current.error : -ENOENT);
 }
 
 int cache_index(struct remote_partition *rp, const struct remote_segment *segment,

@@ -7,6 +7,12 @@
 
 #include <inttypes.h>
 
+enum {
+    MANIFESTS_MEMORY = 32 << 20, /* bytes; beyond it, idle manifests are dropped sooner */
+    MANIFEST_IDLE_TICKS = 600,
+    MANIFEST_CROWDED_TICKS = 5,
+};
+
 struct leaf_load {
     struct bucket_request req;
     struct manifest_load *load;
@@ -72,13 +78,14 @@ static void manifest_load_fail(struct manifest_load *load, struct remote_name na
         fault = "was written by a newer version: upgrade this node";
     }
     if (name.is_leaf && load == &rp->current) {
-        remote_complain(rp,
-                        "the leaf %s %s; or give up the records up to its end: chronikctl topic "
-                        "trim %s --before %" PRId32 "=%" PRId64 " --yes",
-                        key, fault, rp->partition->topic->name, rp->partition->index, name.end);
+        remote_log_error(rp,
+                         "the leaf %s %s; or give up the records up to its end: chronikctl topic "
+                         "trim %s --before %" PRId32 "=%" PRId64 " --yes",
+                         key, fault, rp->partition->topic->name, rp->partition->index, name.end);
     } else {
-        remote_complain(rp, "the manifest %s %s; until then the partition's disks keep all records",
-                        key, fault);
+        remote_log_error(rp,
+                         "the manifest %s %s; until then the partition's disks keep all records",
+                         key, fault);
     }
     free(key);
 }
@@ -180,12 +187,31 @@ const struct manifest *manifest_load_get(struct manifest_load *load, const struc
     }
     if (storage->bucket == NULL) {
         load->error = -ENXIO;
-        remote_complain(load->rp, "records are in a bucket, but this node has none: set "
-                                  "chronik.remote as on the other nodes");
+        remote_log_error(load->rp, "records are in a bucket, but this node has none: set "
+                                   "chronik.remote as on the other nodes");
         return NULL;
     }
     remote_get(load->rp, &load->req, name, 0, manifest_bytes_max(n_segments_max), manifest_loaded);
     return NULL;
+}
+
+void manifest_load_expire(struct manifest_load *load)
+{
+    const struct remote_storage *storage = load->rp->storage;
+    uint64_t ticks =
+        storage->manifest_bytes > MANIFESTS_MEMORY ? MANIFEST_CROWDED_TICKS : MANIFEST_IDLE_TICKS;
+    if (load->manifest != NULL &&
+        remote_now(storage) > load->used_ns + ticks * storage->config.tick_ns) {
+        manifest_load_set(load, NULL);
+    }
+}
+
+const struct remote_name *manifest_lost_leaf(const struct manifest_load *load)
+{
+    if (load->incomplete == NULL || load->lost_leaf >= load->incomplete->n_leaves) {
+        return NULL;
+    }
+    return &load->incomplete->leaves[load->lost_leaf].name;
 }
 
 const struct manifest *remote_manifest(struct remote_partition *rp)

@@ -1,0 +1,117 @@
+/* Whether this node may write to the store, delete there, and rely on it.
+ *
+ *   owner.c   whether another cluster has taken the objects over (rule T10)
+ *   stamp.c   whether the store is the bucket that the metadata knows (rule T13) */
+#ifndef CHRONIK_SRC_REPLICA_REMOTE_ACCESS_ACCESS_H
+#define CHRONIK_SRC_REPLICA_REMOTE_ACCESS_ACCESS_H
+
+#include "replica/remote/gc/gc.h"
+
+/* ---- owner.c ----------------------------------------------------------------------------------*/
+
+/* What the object CLUSTER/owner says, of this cluster or of an origin. */
+struct remote_owner {
+    struct list link; /* in storage->origins */
+    struct remote_storage *storage;
+    char *origin; /* NULL: this cluster */
+    struct bucket_request req;
+    struct remote_backoff backoff;
+    uint64_t asked_ns, read_ns; /* when the last request was made, and the last with a result */
+    bool is_wanted, was_read, is_foreign;
+    char id[65]; /* the object's content, for messages */
+};
+
+void owner_init(struct remote_storage *storage);
+
+/* owner_may_hold(): this cluster has taken the origin, and no other is known to have.
+ * owner_permits_deletion() returns what object_discard() does. */
+void owner_step(struct remote_storage *storage, bool has_written);
+bool owner_may_hold(struct remote_storage *storage, const struct image_origin *origin);
+int owner_permits_deletion(struct remote_storage *storage, const char *cluster_id,
+                           uint64_t since_ns);
+void owner_release(struct remote_storage *storage);
+
+/* Returns 0 if a read since that time has found this cluster to be the owner; -EPERM if it is not;
+ * -EAGAIN while the owner is being read. */
+int owner_check(struct remote_owner *owner, uint64_t since_ns);
+
+/* Returns true if the owner has been read, and is no other cluster. */
+bool owner_permits_writes(const struct remote_storage *storage);
+
+/* Returns the id of the cluster that has taken this one's objects over, or NULL. */
+const char *owner_successor(const struct remote_storage *storage);
+
+/* Gives the nth origin that this cluster has lost, and its owner. Returns false after the last. */
+bool owner_lost_origin(struct remote_storage *storage, size_t nth, const char **ret_origin,
+                       const char **ret_owner);
+
+/* ---- stamp.c ----------------------------------------------------------------------------------*/
+
+/* The comparison of the store with the metadata. */
+struct remote_stamp {
+    struct bucket_view view;
+    uint64_t round, concluded; /* the number of the last round, and of the last with a result */
+    uint64_t concluded_ns, listed_ns; /* when that one began, and the last full one */
+    int64_t compared_index;           /* of the stamp that it expected */
+    uint64_t due_ns;
+    bool wants_list;
+    struct remote_backoff backoff;
+    struct list waits; /* of struct stamp_wait */
+
+    /* Of the running round: */
+    bool is_running, is_full, is_for_write;
+    uint64_t round_ns;
+    struct history_mark expected;
+    bool listed[HISTORY_MISSING + 1]; /* a stamp of that case */
+    struct sweep list;
+    struct bucket_request read;
+    struct backup_search *search;
+
+    /* On the controller: */
+    struct history_mark next;
+    struct bucket_request write;
+    struct remote_backoff write_backoff;
+    struct sweep cleanup;
+    uint64_t written_ns;
+};
+
+void stamp_init(struct remote_storage *storage);
+void stamp_start(struct remote_storage *storage);
+
+/* The store matches, or is held, or has yet to be compared or stamped. */
+void stamp_step(struct remote_storage *storage);
+void stamp_stop(struct remote_storage *storage);
+bool stamp_matches(const struct remote_storage *storage);
+bool stamp_holds_bucket(const struct remote_storage *storage);
+bool stamp_permits_drop(const struct remote_storage *storage); /* of local records */
+int stamp_permits_deletion(struct remote_storage *storage);
+bool stamp_is_superseded(const struct remote_storage *storage, struct text name);
+
+/* Has the next step begin a round. */
+void stamp_soon(struct remote_storage *storage);
+
+/* Return the result of the last round that had one, and when that began. */
+enum history_case stamp_relation(const struct remote_storage *storage);
+uint64_t stamp_concluded_ns(const struct remote_storage *storage);
+
+/* Return the number of the last round that has begun, and of the last with a result. */
+uint64_t stamp_last_round(const struct remote_storage *storage);
+uint64_t stamp_concluded_round(const struct remote_storage *storage);
+
+/* A wait for the confirmation that an object was written to this cluster's bucket. */
+struct stamp_wait {
+    struct list link;
+    struct remote_partition *rp;
+    uint64_t round, since_ns;
+};
+
+void stamp_wait_init(struct stamp_wait *wait, struct remote_partition *rp);
+void stamp_wait_start(struct stamp_wait *wait);
+void stamp_wait_stop(struct stamp_wait *wait);
+
+/* Returns true if the store has matched, and has been this cluster's, since the wait's start.
+ * Otherwise stamp_wake_waits() wakes the partition's step. */
+bool stamp_confirms(struct stamp_wait *wait);
+void stamp_wake_waits(struct remote_storage *storage);
+
+#endif

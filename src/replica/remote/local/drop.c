@@ -1,0 +1,29 @@
+/* Local retention: a replica drops segments that the bucket has (rule T3). */
+#include "replica/remote/internal.h"
+
+/* On a disk that is short of space, one segment goes each time. */
+void drop_step(struct remote_partition *rp)
+{
+    const struct tiering_config *config = &rp->partition->topic->config.tiering;
+    if (rp->range.on_hold || !stamp_permits_drop(rp->storage) ||
+        owner_successor(rp->storage) != NULL) {
+        return;
+    }
+    struct log_limits limits = {
+        .now_ms = loop_wall_ms(rp->storage->loop),
+        .ms = config->copy_disabled ? -1 : config->local_retention_ms,
+        .bytes = config->copy_disabled ? -1 : config->local_retention_bytes,
+        .below = rp->range.end,
+        .is_local = true,
+    };
+    if (rp->leader != NULL && !leader_permits_drop(rp->leader, &limits.below)) {
+        return;
+    }
+    int64_t before = log_local_start(rp->log);
+    if (!log_drop_local(rp->log, &limits) && store_is_short_of_space(log_store(rp->log))) {
+        limits.bytes = 0;
+        limits.below = min_i64(limits.below, log_first_segment_end(rp->log));
+        log_drop_local(rp->log, &limits);
+    }
+    check(log_local_start(rp->log) <= max_i64(before, rp->range.end)); /* rule T3 */
+}
