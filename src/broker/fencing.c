@@ -119,9 +119,11 @@ void fencing_contact_changed(struct broker *broker, bool lost)
     broker->fencing.no_controller = lost;
     revoke_lease(broker);
     if (broker->state == BROKER_SERVING) {
-        diag_warn(broker->diag, DIAG_BROKER,
-                  lost ? "no controller was heard for a session: produce requests are refused"
-                       : "a controller is heard again");
+        diag_warn(
+            broker->diag, DIAG_BROKER,
+            lost ? "no contact with the controller for broker.session.timeout.ms: produce requests "
+                   "are refused; check the network, and that a majority of the voters is running"
+                 : "contact with the controller is restored");
     }
     update_self_fence(broker);
     if (!lost && broker->state == BROKER_SERVING) {
@@ -149,7 +151,8 @@ static void watch_disk(struct broker *broker)
     if (hangs != broker->fencing.disk_hangs) {
         broker->fencing.disk_hangs = hangs;
         diag_warn(broker->diag, DIAG_BROKER,
-                  hangs ? "a write is stalled: produce requests are refused"
+                  hangs ? "a disk write is stalled: produce requests are refused until it "
+                          "completes; check the disk"
                         : "the disk works again");
         revoke_lease(broker);
         update_self_fence(broker);

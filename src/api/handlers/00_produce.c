@@ -279,9 +279,10 @@ static void say_clocks_differ(struct api *api, const struct part *part)
     uint32_t left_out;
     if (diag_allow(&api->clock_limit, loop_now_ns(api->loop), SAY_AGAIN_S * NS_PER_S, &left_out)) {
         diag_warn(api->diag, DIAG_API,
-                  "records are refused for their time stamps: check the clocks of this machine and "
-                  "of the producer (message.timestamp.before.max.ms, .after.max.ms) topic=%s "
-                  "partition=%" PRId32 " ahead_s=%" PRId64 " not_shown=%" PRIu32,
+                  "records are refused for their timestamps (INVALID_TIMESTAMP): check the clocks "
+                  "of this machine and of the producer (message.timestamp.before.max.ms, "
+                  ".after.max.ms) topic=%s partition=%" PRId32 " ahead_s=%" PRId64
+                  " not_shown=%" PRIu32,
                   part->topic->name, part->reply->partition_index,
                   (part->batch.max_timestamp - loop_wall_ms(api->loop)) / 1000, left_out);
     }

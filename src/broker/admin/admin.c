@@ -9,7 +9,7 @@
 static const char *const ADMIN_STATE_TEXT[] = {
     [BROKER_RECOVERING] = "recovering the log directory",
     [BROKER_JOINING] = "waiting for a leader of the metadata group",
-    [BROKER_REPORTING] = "waiting until the topics of this directory are settled",
+    [BROKER_REPORTING] = "waiting until the topics in the log directories are adopted",
     [BROKER_SERVING] = "serving",
     [BROKER_STOPPING] = "stopping",
     [BROKER_STOPPED] = "stopped",
@@ -32,8 +32,8 @@ static void admin_livez(struct broker *broker, struct http_request *request)
 static const char *admin_not_ready_reason(const struct broker *broker, bool has_listener)
 {
     return broker->state != BROKER_SERVING ? admin_state_text(broker)
-           : broker->fencing.no_controller ? "standing back: no controller is heard"
-           : broker->fencing.disk_hangs    ? "standing back: the disk hangs"
+           : broker->fencing.no_controller ? "fenced: no contact with the controller"
+           : broker->fencing.disk_hangs    ? "fenced: the disk hangs"
            : !has_listener                 ? "waiting for a certificate: no client can connect"
                                            : NULL;
 }

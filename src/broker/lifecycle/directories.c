@@ -278,7 +278,8 @@ static void directory_opened(void *arg, int error, const char *message)
     if (directory->is_late) {
         if (directory->is_open) {
             diag_warn(broker->diag, DIAG_STORE,
-                      "the log directory has opened late; restart the node to use it data=%s",
+                      "the log directory responds again, but the node has started without it; "
+                      "restart the node to use it data=%s",
                       store_path(directory->store));
         }
         return;

@@ -284,7 +284,9 @@ static void report_reported(void *arg, enum kafka_error error, const void *respo
         return;
     }
     if (error != KAFKA_NONE || answer->error != KAFKA_NONE) {
-        diag_error(broker->diag, DIAG_BROKER, "the cluster refused this directory error=%s %.*s",
+        diag_error(broker->diag, DIAG_BROKER,
+                   "the controller did not adopt the topics in this node's log directories, so the "
+                   "node stops error=%s %.*s",
                    kafka_error_name(error != KAFKA_NONE ? error : (enum kafka_error)answer->error),
                    TEXT_ARG(error == KAFKA_NONE ? answer->message : TEXT_NULL));
         report_release(report);

@@ -74,7 +74,8 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
     }
     if (error != KAFKA_NONE || answer->error != KAFKA_NONE) {
         diag_error(broker->diag, DIAG_BROKER,
-                   "the controller does not let this node serve error=%s",
+                   "the controller did not unfence this broker, which stops: see the controller's "
+                   "log, then start it again error=%s",
                    kafka_error_name(error != KAFKA_NONE ? error : (enum kafka_error)answer->error));
         broker_fail(broker, EXIT_FATAL);
         return;
@@ -136,8 +137,9 @@ static void stamp_directories(struct broker *broker)
         if (history_outcome(HISTORY_LOG_DIRECTORY, relation) != HISTORY_USE) {
             broker->replicas.returned = true;
             diag_warn(broker->diag, DIAG_STORE,
-                      "the log directory is not where the metadata left it: its logs are compared "
-                      "with the other replicas, and records that differ are kept data=%s stamp=%s",
+                      "the log directory does not match the metadata, as after a restore from a "
+                      "backup: its logs are compared with the other replicas, and records that "
+                      "differ are kept data=%s stamp=%s",
                       store_path(broker->stores.items[i]), history_case_name(relation));
         }
     }
@@ -372,7 +374,8 @@ static void meta_opened(void *arg, int error, const char *message)
 static void meta_failed(void *arg, int error, const char *message)
 {
     struct broker *broker = arg;
-    diag_error(broker->diag, DIAG_META, "the metadata failed: %s", message);
+    diag_error(broker->diag, DIAG_META, "the metadata log cannot be used, so this node stops: %s",
+               message);
     broker->exit_code = error == -EIO || error == -ENOSPC ? EXIT_STORAGE : EXIT_FATAL;
     loop_stop(broker->loop); /* a replica that cannot trust its disk must not continue */
 }

@@ -211,7 +211,9 @@ char *cluster_make_secret(struct broker *broker)
     int error = dir_create(broker->options->data_dir);
     error = error ? error : file_replace_private(path, bytes_of(secret, strlen(secret)));
     if (error != 0) {
-        diag_warn(broker->diag, DIAG_BROKER, "cannot write %s: %s; no other node can join this one",
+        diag_warn(broker->diag, DIAG_BROKER,
+                  "cannot write %s: %s; no other node can join this one: check the directory, then "
+                  "restart the node",
                   path, strerror(-error));
         free(secret);
         secret = NULL;

@@ -173,8 +173,8 @@ static void check_joining(struct options *o)
     } else if (o->n_seeds > 0 && o->n_voters == 0 && has_voted(o)) {
         options_complain(o, DIAG_WARN, SEEDS,
                          "it names other machines, but this node is a cluster of its own, and "
-                         "stays one since its directory has served; to join them, start it with "
-                         "an empty one");
+                         "stays one since its log directory has data of that cluster; to join "
+                         "them, start it with an empty directory");
     }
     if (o->n_voters > 0 || has_voted(o)) {
         while (o->n_seeds > 0) {
@@ -226,18 +226,17 @@ static void check_alone(struct options *o, const struct options_source *source)
         return;
     }
     if (is_lone_container(o, sign)) {
-        options_complain(
-            o, DIAG_WARN, sign,
-            "there is no ZooKeeper here, and this broker is taken for the only one, as "
-            "offsets.topic.replication.factor is 1; several have to be named in %s",
-            VOTERS);
+        options_complain(o, DIAG_WARN, sign,
+                         "there is no ZooKeeper here, and this broker starts as a cluster of one, "
+                         "as offsets.topic.replication.factor is 1; several have to be named in %s",
+                         VOTERS);
         return;
     }
     if (options_have_served(o)) {
         options_complain(o, DIAG_WARN, sign,
                          "it names other machines, but this node is a cluster of its own, and "
-                         "stays one since its directory has served; if that is meant, say "
-                         "%s=%d@localhost:9093",
+                         "stays one since its log directory has data of that cluster; if that is "
+                         "intended, set %s=%d@localhost:9093",
                          VOTERS, o->node_id >= 0 ? o->node_id : 1);
         return;
     }

@@ -160,7 +160,7 @@ static bool name_taken(const struct options *o, const struct endpoint *e)
 static void take_listener(struct options *o, const struct endpoint *e)
 {
     if (name_taken(o, e)) {
-        options_refuse(o, "listeners", "listener %.*s, or its address, comes twice",
+        options_refuse(o, "listeners", "listener %.*s, or its address, is listed twice",
                        TEXT_ARG(e->name));
         return;
     }
@@ -378,7 +378,7 @@ static void add_voter(struct options *o, struct text entry)
         return;
     }
     if (options_find_voter(o->voters, o->n_voters, id) != NULL) {
-        options_refuse(o, VOTERS, "id %lld comes twice", (long long)id);
+        options_refuse(o, VOTERS, "id %lld is listed twice", (long long)id);
         return;
     }
     o->voters = mem_realloc_array(o->voters, o->n_voters + 1, sizeof *o->voters);

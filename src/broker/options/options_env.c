@@ -133,10 +133,12 @@ static void warn_unknown_variable(struct options *o, const char *where, struct t
     }
     const char *nearest = config_suggest(name);
     if (nearest != NULL) {
-        options_log(o, DIAG_WARN, "%s is no setting (%.*s) and is ignored: did you mean %s?", where,
+        options_log(o, DIAG_WARN,
+                    "%s is not a known setting (%.*s) and is ignored: did you mean %s?", where,
                     TEXT_ARG(name), nearest);
     } else {
-        options_log(o, DIAG_DEBUG, "%s is no setting (%.*s) and is ignored", where, TEXT_ARG(name));
+        options_log(o, DIAG_DEBUG, "%s is not a known setting (%.*s) and is ignored", where,
+                    TEXT_ARG(name));
     }
 }
 

@@ -97,8 +97,8 @@ void options_read_file(struct options *o)
         snprintf(where, sizeof where, "%s:%u", o->file, properties.line);
         if ((key.len > 0 && memchr(key.data, '\0', key.len) != NULL) ||
             (value.len > 0 && memchr(value.data, '\0', value.len) != NULL)) {
-            options_log(o, DIAG_ERROR, "%s: there are zero bytes: the file is damaged, or no text",
-                        where);
+            options_log(o, DIAG_ERROR,
+                        "%s: it contains NUL bytes: the file is damaged, or is not text", where);
             continue;
         }
         options_give(o, where, key, value, true);
@@ -109,7 +109,7 @@ void options_read_file(struct options *o)
         options_log(o, DIAG_WARN, "%s: the file sets nothing: everything has its default", o->file);
     } else if (is_other_format(text) || !has_any_setting(o, first)) {
         options_log(o, DIAG_ERROR,
-                    "%s: these are no settings of a broker: it has to be a properties file, with "
+                    "%s: these are not a broker's settings: it has to be a properties file, with "
                     "name=value in each line, not YAML, JSON or settings of a client",
                     o->file);
         options_forget_given(o, first);

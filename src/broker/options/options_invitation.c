@@ -47,13 +47,13 @@ static bool invitation_parse(struct options *o, const char *path, struct text co
         value = text_visible(text_trim(value));
         if (at == countof(INVITATION)) {
             options_log(o, DIAG_ERROR,
-                        "%s:%u: this is no invitation: it has to be the file that `chronikctl "
+                        "%s:%u: this is not an invitation: it has to be the file that `chronikctl "
                         "invite` writes, with nothing else in it",
                         path, properties.line);
             return false;
         }
         if (memchr(value.data, '\0', value.len) != NULL) {
-            options_log(o, DIAG_ERROR, "%s:%u: there are zero bytes: the file is damaged", path,
+            options_log(o, DIAG_ERROR, "%s:%u: it contains NUL bytes: the file is damaged", path,
                         properties.line);
             return false;
         }
@@ -85,9 +85,10 @@ void options_read_invitation(struct options *o, const char *path)
         options_log(o, DIAG_ERROR, "--join @%s: cannot read the invitation: %s%.*s", path,
                     strerror(-error), (int)hint.len, (char *)hint.data);
     } else if (text_trim(text).len == 0) {
-        options_log(o, DIAG_ERROR,
-                    "%s: the file is empty: `chronikctl invite` has said why it wrote nothing",
-                    path);
+        options_log(
+            o, DIAG_ERROR,
+            "%s: the file is empty: run `chronikctl invite` again, and read its error message",
+            path);
     } else if (invitation_parse(o, path, text, &arena, values)) {
         for (unsigned i = 0; i < countof(INVITATION); i++) {
             options_give(o, "--join", text_of(config_broker_setting(INVITATION[i])->name),

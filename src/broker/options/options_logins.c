@@ -151,8 +151,8 @@ static void refuse_handlers(struct options *o)
             !login_class_is_known(text_of(o->foreign.items[i].value))) {
             options_refuse(
                 o, name,
-                "classes cannot be loaded, and other clients could log in: remove the line, "
-                "and make users with chronikctl user create");
+                "classes cannot be loaded, and ignoring this one could admit clients that it "
+                "refuses: remove the line, and make users with chronikctl user create");
         }
     }
 }

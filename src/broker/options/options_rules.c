@@ -22,8 +22,10 @@ static void check_super_users(struct options *o, struct text users)
     while (users.len > 0) {
         struct text one = text_trim(text_cut(&users, ';'));
         if (one.len > 0 && (!text_starts_with(one, "User:") || one.len == 5)) {
-            options_refuse(o, "super.users",
-                           "%.*s is no user: write User:NAME, and ';' between two", TEXT_ARG(one));
+            options_refuse(
+                o, "super.users",
+                "%.*s is not a principal: write User:NAME, and separate several with ';'",
+                TEXT_ARG(one));
         } else if (memmem(one.data, one.len, ",User:", 6) != NULL) {
             options_refuse(o, "super.users", "%.*s is one name; separate users with ';'",
                            TEXT_ARG(one));
@@ -51,7 +53,7 @@ void options_check_rules(struct options *o)
     }
     if (class.len > 0 && users.len == 0) {
         options_log(o, DIAG_WARN,
-                    "authorizer.class.name is set and super.users is empty: until there is a rule "
-                    "that allows it, no client can make rules; set super.users=User:NAME");
+                    "authorizer.class.name is set and super.users is empty: no client can create "
+                    "ACLs unless an ACL allows it; set super.users=User:NAME");
     }
 }

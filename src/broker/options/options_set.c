@@ -225,7 +225,7 @@ static void option_validate(struct options *o, char *const *env, const struct op
                             const char *name)
 {
     if (strcmp(name, g->name) != 0) {
-        options_log(o, DIAG_WARN, "%s: %s is taken for %s: write it like that", g->where, g->name,
+        options_log(o, DIAG_WARN, "%s: %s is read as %s: correct the spelling", g->where, g->name,
                     name);
     }
 

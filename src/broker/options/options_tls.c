@@ -73,11 +73,10 @@ static void read_tls(struct options *o, struct options_listener *l)
     if (l->security == IMAGE_SASL_SSL) {
         const char *name = names[TLS_PRINCIPAL_RULES];
         if (listener_of(name).data != NULL) {
-            options_complain(
-                o, DIAG_WARN, name,
-                "clients of listener %s log in, and have the names of their users: the "
-                "rules change nothing",
-                l->name);
+            options_complain(o, DIAG_WARN, name,
+                             "clients of listener %s log in by SASL, which gives the principal: "
+                             "the mapping rules change nothing",
+                             l->name);
         }
         values[TLS_PRINCIPAL_RULES] = TEXT_NULL;
     }
@@ -89,7 +88,7 @@ static void read_tls(struct options *o, struct options_listener *l)
     if (config_list_has(values[TLS_PROTOCOLS], "TLSv1.1") ||
         config_list_has(values[TLS_PROTOCOLS], "TLSv1")) {
         options_complain(o, DIAG_WARN, names[TLS_PROTOCOLS],
-                         "versions before TLSv1.2 are left out");
+                         "versions before TLSv1.2 are not supported, and are ignored");
     }
     if (tls_names_keystore(values)) {
         struct buf notes = { 0 };
@@ -149,7 +148,7 @@ static void warn_unused_keystores(struct options *o)
         if (listener.data != NULL && find_secure(o, listener) == NULL &&
             !options_is_for_nodes(o, listener)) {
             options_complain(o, DIAG_WARN, name,
-                             "no listener for clients that speaks SSL has the name %.*s",
+                             "there is no SSL or SASL_SSL listener for clients with the name %.*s",
                              TEXT_ARG(listener));
         }
     }

@@ -92,8 +92,8 @@ static void token_find_keys(struct options *o, struct options_listener *l, const
         jwk_set_free(keys);
     } else {
         options_refuse(o, name,
-                       "listener %s offers OAUTHBEARER: set it to where the keys are that tokens "
-                       "are signed with, https://HOST/PATH or file:///PATH",
+                       "listener %s offers OAUTHBEARER: set it to the issuer's signing keys "
+                       "(JWKS), https://HOST/PATH or file:///PATH",
                        l->name);
     }
 }

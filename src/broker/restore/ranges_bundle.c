@@ -93,7 +93,8 @@ static void restore_got_directory(struct restore_job *job, const struct bucket_r
         }
         if (epoch >= restore->new_epoch) {
             restore_fail(restore, -ERANGE,
-                         "the bundle %s has a leader epoch that is meant for the new cluster",
+                         "the bundle %s has a leader epoch far above those of the backup, so the "
+                         "two do not belong together",
                          job->key);
             return;
         }

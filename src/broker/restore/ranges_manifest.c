@@ -168,7 +168,8 @@ static void restore_listed_manifests(struct restore_job *job, const struct bucke
         }
         if (name.epoch >= job->restore->new_epoch) {
             restore_fail(job->restore, -ERANGE,
-                         "the manifest %s has a leader epoch that is meant for the new cluster",
+                         "the manifest %s has a leader epoch far above those of the backup, so the "
+                         "two do not belong together",
                          object->key);
             return;
         }

@@ -65,7 +65,9 @@ static uint64_t liveness_check_peer(struct meta *meta, const struct meta_peer *p
             diag_warn(meta->diag, DIAG_ELECTOR,
                       "a node is down: its address refuses connections node=%" PRId32, peer->id);
         } else {
-            diag_warn(meta->diag, DIAG_ELECTOR, "a node is silent node=%" PRId32 " for_ms=%" PRIu64,
+            diag_warn(meta->diag, DIAG_ELECTOR,
+                      "no heartbeat from a node, so it counts as down: check its process and the "
+                      "network node=%" PRId32 " for_ms=%" PRIu64,
                       peer->id, meta->liveness.session_ns / NS_PER_MS);
         }
     }
@@ -87,10 +89,10 @@ static uint64_t liveness_check_disk(struct meta *meta, uint64_t now)
     bool waits = meta->queue.in_flight != 0 || !meta->role.ready;
     if (waits && now >= since + l->session_ns) {
         if (diag_allow(&l->disk_lines, now, 60 * NS_PER_S, &n_suppressed)) {
-            diag_warn(
-                meta->diag, DIAG_ELECTOR,
-                "this node's disk hangs or is full: it resigns as controller pending_ms=%" PRIu64,
-                (now - since) / NS_PER_MS);
+            diag_warn(meta->diag, DIAG_ELECTOR,
+                      "this node's disk hangs or is full: it resigns as controller; check the disk "
+                      "of the metadata log pending_ms=%" PRIu64,
+                      (now - since) / NS_PER_MS);
         }
         meta_resign(meta);
         return now + l->session_ns / 4;

@@ -283,7 +283,8 @@ void log_dirs_set_hanging(struct replicas *r, size_t i, bool hangs)
     if ((r->log_dirs.hanging >> i & 1) != hangs) {
         r->log_dirs.hanging ^= UINT64_C(1) << i;
         diag_warn(r->diag, DIAG_STORE,
-                  hangs ? "a write is stalled: the directory is offline data=%s"
+                  hangs ? "a disk write is stalled: the directory is offline until it completes; "
+                          "check the disk data=%s"
                         : "the disk works again data=%s",
                   store_path(r->stores->items[i]));
         log_dirs_changed(r);

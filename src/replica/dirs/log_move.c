@@ -112,7 +112,8 @@ static void move_fail(struct log_move *move, const char *why)
 {
     struct partition *p = move->partition;
     diag_warn(p->replicas->diag, DIAG_REPLICA,
-              "a replica stays in its directory: %s topic=%s partition=%" PRId32 " data=%s to=%s",
+              "cannot move a replica to another log directory: %s topic=%s partition=%" PRId32
+              " data=%s to=%s",
               why, p->topic->name, p->index, store_path(p->dir.store), store_path(move->target));
     log_dirs_moved(p->replicas, true);
     log_move_cancel(p);

@@ -143,11 +143,11 @@ static void backup_read_done(struct backup_read *read, int error)
         fetcher_request_later(p, BROKEN_MS);
     } else if (append_fetched(p, buf_bytes(&batches))) {
         if (from != following->restored_end) { /* one message for consecutive reads */
-            diag_warn(
-                p->replicas->diag, DIAG_REPLICA,
-                "the leader cannot read some records; restoring them from this node's kept files "
-                "topic=%s partition=%" PRId32 " offset=%" PRId64 " leader=%" PRId32,
-                p->topic->name, p->index, from, p->leader);
+            diag_warn(p->replicas->diag, DIAG_REPLICA,
+                      "the leader cannot read some records; restoring them from this replica's "
+                      "previous log topic=%s partition=%" PRId32 " offset=%" PRId64
+                      " leader=%" PRId32,
+                      p->topic->name, p->index, from, p->leader);
         }
         following->restored_end = log_end(p->log);
         fetcher_request(p);

@@ -35,8 +35,8 @@ void remote_note_lost(struct remote_partition *rp, const struct remote_segment *
         audit_note_lost(rp->leader, segment);
     }
     remote_log_error(rp,
-                     "the remote segment %s is %s, and its readers get an error: put back a sound "
-                     "copy from=%" PRId64 " to=%" PRId64,
+                     "the remote segment %s is %s, and its readers get an error: restore the "
+                     "object from a backup of the bucket from=%" PRId64 " to=%" PRId64,
                      key, error == -ENOENT ? "missing" : "damaged", segment->name.base,
                      segment->name.end - 1);
     free(key);

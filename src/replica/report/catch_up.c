@@ -16,8 +16,8 @@ static void catch_up_end(struct replicas *r)
     c->done = true;
     if (c->behind.partitions > 0) {
         diag_warn(r->diag, DIAG_REPLICA,
-                  "ready, though replicas are not catching up: they have no leader, or cannot get "
-                  "its records; SIGUSR1 names them partitions=%" PRIu64,
+                  "ready, though replicas are not catching up: they have no leader, or cannot "
+                  "fetch from it; send SIGUSR1 to list them in the log partitions=%" PRIu64,
                   c->behind.partitions);
     } else {
         diag_info(r->diag, DIAG_REPLICA, "ready: all replicas are in sync after_ms=%" PRIu64,

@@ -147,7 +147,7 @@ void wrong_protocol_closed(struct conn *conn, int error)
             wrong_protocol_advice(conn, true));
         wrong_protocol_log(conn, WRONG_PROTOCOL_PLAIN, what);
     } else {
-        snprintf(what, sizeof what, "connection closed: no TLS with a client: %s", problem);
+        snprintf(what, sizeof what, "connection closed: TLS with a client failed: %s", problem);
         wrong_protocol_log(conn, WRONG_PROTOCOL_HANDSHAKE, what);
     }
 }

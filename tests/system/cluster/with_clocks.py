@@ -98,7 +98,7 @@ def a_lone_clock_that_jumps_ahead_deletes_nothing(test):
             if wire.values(connection, "new", 0) != [b"new"]:
                 raise Failed("what is new has gone")
             late = wire.produce(connection, "new", 0, batch(b"late", days_ago=-9))[0]
-            if late != INVALID_TIMESTAMP or "refused for their time stamps" not in node.output():
+            if late != INVALID_TIMESTAMP or "refused for their timestamps" not in node.output():
                 raise Failed("a record from another day: error %d" % late)
         node.stop()
         node.start()

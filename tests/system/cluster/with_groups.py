@@ -149,7 +149,7 @@ def a_coordinator_is_sure_again_soon_after_the_others_came_back(test):
     kept, *others = cluster.nodes
     for node in others:
         cluster[node].kill()
-    wait_until(lambda: "no controller was heard" in cluster[kept].output(), 20,
+    wait_until(lambda: "no contact with the controller" in cluster[kept].output(), 20,
                "node %d misses the others" % kept)
     cluster.start(others)
     begin = time.monotonic()

@@ -32,7 +32,7 @@ static const struct {
       NULL },
     { "confluent-zookeeper.env",
       "PLAINTEXT *:29092 broker:29092, PLAINTEXT_HOST *:9092 localhost:9092, nodes *:9093",
-      "this broker is taken for the only one" },
+      "this broker starts as a cluster of one" },
     { "bitnami-cluster.env", NULL, "in the environment CHRONIKD_CLUSTER_SECRET" },
     { "wurstmeister.env", "PLAINTEXT *:9092 192.168.99.100:9092, nodes *:9093",
       "KAFKA_CREATE_TOPICS changes nothing here" },

@@ -72,7 +72,7 @@ static void names_count_without_capitals_and_unseen_characters(void **state)
     assert_string_equal(value(s, "num.partitions"), "3");
     assert_string_equal(value(s, "broker.rack"), "a");
     assert_string_equal(value(s, "max.connections"), "9");
-    assert_true(said(s, DIAG_WARN, ":1: NUM.PARTITIONS is taken for num.partitions"));
+    assert_true(said(s, DIAG_WARN, ":1: NUM.PARTITIONS is read as num.partitions"));
 }
 
 /* ---- references -------------------------------------------------------------------------------*/
@@ -230,7 +230,7 @@ static void a_directory_that_has_served_goes_on(void **state)
     file(s, "zookeeper.connect=zk1:2181,zk2:2181\n");
     has_served(s, true);
     assert_int_equal(run(s), 0);
-    assert_true(said(s, DIAG_WARN, "stays one since its directory has served"));
+    assert_true(said(s, DIAG_WARN, "stays one since its log directory has data"));
 }
 
 /* The file may be the same on all machines; the flag is meant. */
@@ -240,7 +240,7 @@ static void a_founder_joins_no_other_cluster(void **state)
     has_served(s, true);
     file(s, "controller.quorum.bootstrap.servers=elsewhere:9093\n");
     assert_int_equal(run(s), 0);
-    assert_true(said(s, DIAG_WARN, "stays one since its directory has served"));
+    assert_true(said(s, DIAG_WARN, "stays one since its log directory has data"));
     assert_int_equal(s->options.n_seeds, 0);
     arg(s, "--join=localhost:9093");
     refused(s, "has the data of a cluster that this node has begun");
@@ -418,12 +418,12 @@ static void an_invitation_in_utf16_is_read(void **state)
 static void what_is_no_invitation_is_refused_by_its_cause(void **state)
 {
     static const char *const CASES[][2] = {
-        { "", "the file is empty: `chronikctl invite` has said why" },
+        { "", "the file is empty: run `chronikctl invite` again" },
         { "\xef\xbb\xbf\r\n", "the file is empty" },
         { SERVERS CLUSTER, "chronik.cluster.secret is missing: the invitation is not complete" },
         { CLUSTER PASSWORD, "controller.quorum.bootstrap.servers is missing" },
-        { SERVERS CLUSTER PASSWORD "log.dirs=/data\n", ":4: this is no invitation" },
-        { "one.example:9093\n", ":1: this is no invitation" },
+        { SERVERS CLUSTER PASSWORD "log.dirs=/data\n", ":4: this is not an invitation" },
+        { "one.example:9093\n", ":1: this is not an invitation" },
     };
     struct fixture *s = *state;
     for (unsigned i = 0; i < countof(CASES); i++) {

@@ -304,7 +304,7 @@ static void what_would_leave_the_broker_open_is_refused(void **state)
     static const char *const OPEN[][2] = {
         { "authorizer.class.name=a.B", "classes cannot be loaded: use org.apache.kafka" },
         { "super.users=User:a,User:b", "is one name; separate users with ';'" },
-        { "super.users=User:a;admin", "admin is no user: write User:NAME" },
+        { "super.users=User:a;admin", "admin is not a principal: write User:NAME" },
         { "create.topic.policy.class.name=a.B", "every topic would be allowed" },
         { "alter.config.policy.class.name=a.B", "every change of a setting would be allowed" },
         { "client.quota.callback.class=a.B", "no client would be slowed down" },
@@ -508,7 +508,7 @@ static void bad_listeners_are_refused(void **state)
         { "listeners=PLAINTEXT://::1", "is not NAME://host:port" },
         { "listeners=://h:1", "is not NAME://host:port" },
         { "listeners=CONTROLLER://:9093", "none is for clients" },
-        { "listeners=PLAINTEXT://:1,PLAINTEXT://:2", "comes twice" },
+        { "listeners=PLAINTEXT://:1,PLAINTEXT://:2", "is listed twice" },
         { "listeners=MINE://:9093", "add MINE:PLAINTEXT" },
         { "advertised.listeners=PLAINTEXT://0.0.0.0:9092", "clients cannot connect to '0.0.0.0'" },
         { "advertised.listeners=OTHER://h:1", "there is no listener OTHER" },
@@ -587,7 +587,7 @@ static void bad_voters_are_refused(void **state)
         { "controller.quorum.voters=1@a", "is not id@host:port" },
         { "controller.quorum.voters=1@:9093", "is not id@host:port" },
         { "controller.quorum.voters=-1@a:1", "is not id@host:port" },
-        { "controller.quorum.voters=1@a:1,1@b:1,2@c:1", "id 1 comes twice" },
+        { "controller.quorum.voters=1@a:1,1@b:1,2@c:1", "id 1 is listed twice" },
         { "controller.quorum.voters=1@a:1,2@b:1", "a cluster has 1, 3 or 5" },
         { "controller.quorum.voters=1@a:1,2@b:1,3@c:1", "set node.id" },
     };

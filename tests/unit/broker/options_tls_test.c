@@ -52,7 +52,7 @@ static void each_listener_has_its_own_settings(void **state)
     assert_int_equal(s->options.n_messages, 0);
     arg(s, "--override=listener.name.out.ssl.enabled.protocols=TLSv1.2,TLSv1.1,TLSv1");
     assert_int_equal(run(s), 0);
-    assert_true(said(s, DIAG_WARN, "versions before TLSv1.2 are left out"));
+    assert_true(said(s, DIAG_WARN, "versions before TLSv1.2 are not supported"));
     arg(s, "--override=listener.name.out.ssl.enabled.protocols=TLSv1");
     refused(s, "'TLSv1' is not supported");
     unlink(key);
@@ -190,7 +190,7 @@ static void keys_that_no_listener_uses_are_noted(void **state)
     assert_true(said(s, DIAG_WARN, "ssl.keystore.location=/x.pem: no listener speaks SSL"));
     arg(s, "--override=listener.name.exernal.ssl.client.auth=required");
     assert_int_equal(run(s), 0);
-    assert_true(said(s, DIAG_WARN, "no listener for clients that speaks SSL has the name exernal"));
+    assert_true(said(s, DIAG_WARN, "SASL_SSL listener for clients with the name exernal"));
 }
 
 int main(void)

@@ -104,8 +104,8 @@ static void classic_restore(struct classic_group *group)
     if (version < 0 || !coord_decode(&coord_group_metadata_value, (int16_t)version, group->saved,
                                      &groups->scratch, &value)) {
         diag_warn(groups->log->diag, DIAG_COORD,
-                  "the record of a group cannot be read: its members join anew group=%.*s "
-                  "version=%" PRId32,
+                  "a group's metadata in __consumer_offsets cannot be read: its members have to "
+                  "rejoin group=%.*s version=%" PRId32,
                   TEXT_ARG(group->base->id), version);
         return;
     }

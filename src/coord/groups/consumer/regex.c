@@ -150,8 +150,8 @@ static enum kafka_error resolution_write(struct consumer_group *group)
     coord_batch_release(&batch);
     if (error == KAFKA_UNKNOWN_SERVER_ERROR) {
         diag_warn(log->diag, DIAG_COORD,
-                  "a pattern matches more topics than one record holds: narrow it, or raise "
-                  "max.message.bytes of __consumer_offsets group=%.*s topics=%zu",
+                  "a subscription pattern matches more topics than one record holds: narrow it, or "
+                  "raise max.message.bytes of __consumer_offsets group=%.*s topics=%zu",
                   TEXT_ARG(group->base->id), r->n);
     }
     consumer_target_schedule(group);

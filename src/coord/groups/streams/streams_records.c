@@ -186,8 +186,8 @@ void streams_decode(struct streams_group *group)
     account_charge(&group->base->kept, group->arena.used);
     if (fault.data != NULL) {
         diag_warn(group->groups->log->diag, DIAG_COORD,
-                  "the topology of a group cannot be used: its members join anew group=%.*s "
-                  "reason=\"%.*s\"",
+                  "the stored topology of a streams group cannot be used: its members have to "
+                  "rejoin group=%.*s reason=\"%.*s\"",
                   TEXT_ARG(group->base->id), TEXT_ARG(fault));
     }
     streams_decode_epochs(group, scratch);

@@ -292,7 +292,8 @@ static void audit_repair(struct remote_leader *leader, const struct manifest *ma
         remote_log_error(
             rp, "the remote segment %s is missing or damaged%s from=%" PRId64 " to=%" PRId64, key,
             is_local ? "; uploading its records again"
-                     : ", and its records cannot be read: put back a sound copy",
+                     : ", and its records cannot be read: restore the object from a backup of the "
+                       "bucket",
             segment->name.base, segment->name.end - 1);
     }
     free(key);

@@ -95,8 +95,9 @@ static void mount_loaded(struct bucket_request *req, const struct bucket_result 
         return;
     }
     if (manifest_decode_of(rp, &leader->mount.newest, result->data.bytes, &manifest) != 0) {
-        remote_log_error(rp, "the newest manifest of the mounted topic is damaged, or of a newer "
-                             "version");
+        remote_log_error(
+            rp, "the newest manifest of the mounted topic is damaged, or of a newer version, so "
+                "its new records cannot be read: upgrade this node if the source cluster is newer");
         return;
     }
     struct image_remote range = manifest_range(manifest);

@@ -196,8 +196,9 @@ static void reconcile_judge_newer(struct remote_leader *leader)
         (is_accepted || is_unknown) && newest != NULL && reconcile_extends_log(rp, newest);
     if (is_unknown && !is_accepted && !is_on_disk) {
         state_move(RECONCILE_STATES, &reconcile->state, RECONCILE_HELD);
-        remote_log_error(rp, "the bucket has a newer manifest than the metadata, and is left "
-                             "alone: chronikctl status names the next step");
+        remote_log_error(rp,
+                         "the bucket has a newer manifest than the metadata, so nothing of the "
+                         "partition is uploaded or deleted: chronikctl status names the next step");
     } else if (newest != NULL && rp->is_behind) {
         reconcile_adopt(leader, newest, newest->n_segments);
     } else if (newest != NULL) {

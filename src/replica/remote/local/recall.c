@@ -60,7 +60,8 @@ static void recall_end(struct remote_partition *rp, int error)
 {
     recall_cancel(rp);
     if (error == -ENOSPC) {
-        remote_log_error(rp, "the disk has no room for the records that only the bucket has");
+        remote_log_error(rp, "the disk has no room for the records that only the bucket has: free "
+                             "space, and their download continues");
     }
     if (error != 0) {
         remote_back_off(rp->storage, &rp->recall_backoff);

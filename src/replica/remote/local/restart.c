@@ -154,8 +154,9 @@ static void restart_truncate(struct remote_partition *rp)
     restart->copy = (struct discard){ .reason = DISCARD_DIVERGED, .done = restart_kept };
     if (log_keep_suffix(rp->log, start, &restart->copy) == -EINPROGRESS) {
         diag_warn(p->replicas->diag, DIAG_REPLICA,
-                  "the bucket has another history than this replica; a copy of its records is kept "
-                  "in %s topic=%s partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
+                  "this replica has diverged from the bucket, and is truncated; a copy of its "
+                  "records is kept in %s topic=%s partition=%" PRId32 " from=%" PRId64
+                  " to=%" PRId64,
                   restart->copy.dir, p->topic->name, p->index, start, log_end(rp->log));
     }
 }

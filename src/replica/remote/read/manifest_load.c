@@ -71,16 +71,17 @@ static void manifest_load_fail(struct manifest_load *load, struct remote_name na
         return;
     }
     char *key = remote_key_of(rp, &name);
-    const char *fault = error == -ENOENT ? "is missing: check chronik.remote, or put it back"
-                                         : "is damaged: put back a sound copy";
+    const char *fault = error == -ENOENT
+                            ? "is missing: check chronik.remote, or put it back"
+                            : "is damaged: restore the object from a backup of the bucket";
     rp->storage->stats.missing++;
     if (error == -ENOTSUP) {
         fault = "was written by a newer version: upgrade this node";
     }
     if (name.is_leaf && load == &rp->current) {
         remote_log_error(rp,
-                         "the leaf %s %s; or give up the records up to its end: chronikctl topic "
-                         "trim %s --before %" PRId32 "=%" PRId64 " --yes",
+                         "the manifest part %s %s; or give up the records up to its end: "
+                         "chronikctl topic trim %s --before %" PRId32 "=%" PRId64 " --yes",
                          key, fault, rp->partition->topic->name, rp->partition->index, name.end);
     } else {
         remote_log_error(rp,
