@@ -62,4 +62,4 @@ chronik_layer(broker
     restore/ranges_manifest.c
     restore/ranges_upload.c
     restore/restore.c
-  USES chronik_server chronik_options)
+  USES chronik_server chronik_options chronik_http)

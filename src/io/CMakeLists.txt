@@ -1,6 +1,5 @@
 pkg_check_modules(UV REQUIRED libuv)
 pkg_check_modules(URING REQUIRED liburing)
-pkg_check_modules(MHD REQUIRED libmicrohttpd)
 pkg_check_modules(PCRE REQUIRED libpcre2-8)
 pkg_check_modules(CURL REQUIRED libcurl>=7.87) # its header only: net/http_client.c loads it
 
@@ -29,13 +28,11 @@ chronik_layer(io
     net/address.c
     net/dial.c
     net/handover.c
-    net/http.c
     net/http_client.c
     net/listener.c
     net/host_locality.c
     net/cidr.c
     net/stream.c
-    net/https_get.c
     signature.c
     tls/certificate.c
     tls/tls.c
@@ -47,4 +44,4 @@ chronik_layer(io
     tls/tls_handshake.c
     tls/tls_ticket.c
   USES chronik_base
-  LIBRARIES ${UV_LIBRARIES} ${URING_LIBRARIES} ${MHD_LIBRARIES} ${PCRE_LIBRARIES} ssl crypto)
+  LIBRARIES ${UV_LIBRARIES} ${URING_LIBRARIES} ${PCRE_LIBRARIES} ssl crypto)

@@ -9,5 +9,5 @@ chronik_layer(sasl
     mechanism.c
     scram.c
     scram_client.c
-  USES chronik_io
+  USES chronik_http chronik_io
   LIBRARIES ${JANSSON_LIBRARIES})

@@ -3,10 +3,10 @@
 #include <chronik/sasl/issuer.h>
 
 #include <chronik/base/encoding.h>
+#include <chronik/http/get.h>
 #include <chronik/io/file.h>
 #include <chronik/io/job.h>
 #include <chronik/io/timer.h>
-#include <chronik/io/https_get.h>
 
 enum {
     KEYS_MAX = 1 << 20, /* bytes */

@@ -1,5 +1,5 @@
 # With sanitizers: the optimised code is tested as a whole, in tests/system and tests/sim.
-foreach(layer base io sasl bucket wire client storage raft meta replica coord api server broker
+foreach(layer base io http sasl bucket wire client storage raft meta replica coord api server broker
         chronikctl chaos)
   add_subdirectory(${layer})
   set_property(DIRECTORY ${layer} PROPERTY LABELS sanitized)

@@ -6,8 +6,8 @@
  * the system's certificates are trusted. */
 #include "internal.h"
 
+#include <chronik/http/get.h>
 #include <chronik/io/timer.h>
-#include <chronik/io/https_get.h>
 
 #define BETWEEN "oauthbearer."
 

@@ -21,12 +21,6 @@ int address_list(const struct net_address *address, struct addrinfo **ret_list);
 
 /* ---- listeners (listener.c) -------------------------------------------------------------------*/
 
-typedef void accepted_socket(void *arg, int fd, const struct sockaddr *peer, socklen_t len);
-
-/* listener_open() for callers that want the raw, non-blocking sockets. */
-int listener_open_sockets(struct loop *loop, const char *host, uint16_t port,
-                          accepted_socket *accepted, void *arg, struct listener **ret_listener);
-
 /* Sets the options of all our sockets. Accepted sockets inherit them from the listener. */
 void socket_set_options(int fd);
 

@@ -29,10 +29,8 @@ struct listening {
 
 struct listener {
     struct loop *loop;
-    accepted_socket *accepted_socket;
+    void (*accepted)(void *arg, struct stream *stream);
     void *arg;
-    void (*accepted_stream)(void *arg, struct stream *stream);
-    void *stream_arg;
     struct listening sockets[SOCKETS_MAX];
     unsigned n, n_closed; /* sockets */
     struct timer backoff; /* pauses accepting when out of descriptors */
@@ -80,7 +78,10 @@ static void accept_some(uv_poll_t *poll, int status, int events)
         socklen_t len = sizeof peer;
         int fd = accept4(socket->fd, (struct sockaddr *)&peer, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
-            listener->accepted_socket(listener->arg, fd, (struct sockaddr *)&peer, len);
+            struct stream *stream = stream_new(listener->loop, STREAM_ACCEPTED);
+            stream->fd = fd;
+            stream->peer = address_of((struct sockaddr *)&peer);
+            listener->accepted(listener->arg, stream);
         } else if (errno == EAGAIN) {
             return;
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
@@ -229,12 +230,13 @@ static int bind_host(struct listener *listener, const char *host, uint16_t port)
     return err;
 }
 
-int listener_open_sockets(struct loop *loop, const char *host, uint16_t port,
-                          accepted_socket *accepted, void *arg, struct listener **ret_listener)
+int listener_open(struct loop *loop, const char *host, uint16_t port,
+                  void (*accepted)(void *arg, struct stream *stream), void *arg,
+                  struct listener **ret_listener)
 {
     struct listener *listener = mem_zalloc(sizeof *listener);
     listener->loop = loop;
-    listener->accepted_socket = accepted;
+    listener->accepted = accepted;
     listener->arg = arg;
     timer_init(&listener->backoff, loop, backoff_over);
     int err = bind_host(listener, host, port);
@@ -248,29 +250,6 @@ int listener_open_sockets(struct loop *loop, const char *host, uint16_t port,
     update_polling(listener);
     *ret_listener = listener;
     return 0;
-}
-
-static void accepted_as_stream(void *arg, int fd, const struct sockaddr *peer, socklen_t len)
-{
-    struct listener *listener = arg;
-    struct stream *stream = stream_new(listener->loop, STREAM_ACCEPTED);
-    (void)len;
-    stream->fd = fd;
-    stream->peer = address_of(peer);
-    listener->accepted_stream(listener->stream_arg, stream);
-}
-
-int listener_open(struct loop *loop, const char *host, uint16_t port,
-                  void (*accepted)(void *arg, struct stream *stream), void *arg,
-                  struct listener **ret_listener)
-{
-    int err = listener_open_sockets(loop, host, port, accepted_as_stream, NULL, ret_listener);
-    if (err == 0) {
-        (*ret_listener)->arg = *ret_listener;
-        (*ret_listener)->accepted_stream = accepted;
-        (*ret_listener)->stream_arg = arg;
-    }
-    return err;
 }
 
 uint16_t listener_port(const struct listener *listener)

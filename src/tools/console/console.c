@@ -9,8 +9,8 @@
  * report, and the next query tries again. */
 #include "console.h"
 
+#include <chronik/http/server.h>
 #include <chronik/io/crypto.h>
-#include <chronik/io/http.h>
 #include <chronik/io/job.h>
 #include <chronik/io/process.h>
 #include <chronik/io/timer.h>

@@ -1,5 +1,4 @@
-/* The process, its messages, and its HTTP listener, as far as a simulated one has them. */
-#include <chronik/io/http.h>
+/* The process and its messages, as far as a simulated one has them. */
 #include <chronik/io/process.h>
 
 #include "io_internal.h"
@@ -52,48 +51,4 @@ void process_log_init(struct process_log *log, bool json, enum diag_level level)
     diag_init(&log->diag, level, sink);
     log->json = json;
     log->journal = false;
-}
-
-/* ---- HTTP -------------------------------------------------------------------------------------*/
-
-struct http_server {
-    uint16_t port;
-};
-
-int http_serve(struct loop *loop, const char *host, uint16_t port, size_t max_body,
-               http_handler *ask, void *arg, struct http_server **ret_server)
-{
-    struct http_server *server = mem_zalloc(sizeof *server);
-    (void)loop, (void)host, (void)max_body, (void)ask, (void)arg;
-    server->port = port;
-    *ret_server = server;
-    return 0;
-}
-
-/* No request comes. */
-bool http_names_loopback(const struct http_request *request)
-{
-    (void)request;
-    return true;
-}
-
-struct text http_header(const struct http_request *request, const char *name)
-{
-    (void)request, (void)name;
-    return TEXT_NULL;
-}
-
-void http_respond(struct http_request *request, struct http_reply *reply)
-{
-    (void)request, (void)reply;
-}
-
-void http_close(struct http_server *server)
-{
-    free(server);
-}
-
-uint16_t http_port(const struct http_server *server)
-{
-    return server->port;
 }

@@ -1,7 +1,7 @@
 /* The HTTP client, against the HTTP server on the same loop. */
 #include "io_test.h"
 
-#include <chronik/io/http.h>
+#include <chronik/http/server.h>
 #include <chronik/io/http_client.h>
 #include <errno.h>
 

@@ -1,7 +1,7 @@
 /* Fetches a page of a node, and waits for it. */
 #include "page.h"
 
-#include <chronik/io/https_get.h>
+#include <chronik/http/get.h>
 #include <chronik/meta/config.h>
 
 enum { PAGE_MAX = 256 << 20 }; /* bytes */

@@ -1,10 +1,10 @@
-/* A small HTTP server for operators and monitoring (libmicrohttpd, driven by the loop). A request
- * may be answered at once or later. */
-#ifndef CHRONIK_IO_HTTP_H
-#define CHRONIK_IO_HTTP_H
+/* A small HTTP/1.1 server: keep-alive, pipelining, HEAD, chunked requests, "Expect: 100-continue".
+ * A request may be answered at once or later. */
+#ifndef CHRONIK_HTTP_SERVER_H
+#define CHRONIK_HTTP_SERVER_H
 
 #include <chronik/base/bytes.h>
-#include <chronik/io/loop.h>
+#include <chronik/io/net.h>
 
 struct http_server;
 
@@ -17,8 +17,9 @@ struct http_reply {
 
 /* A completely received request of any method. http_respond() ends it. */
 struct http_request {
-    const char *method, *path; /* the path without the query */
+    const char *method, *path, *query; /* as in parser.h */
     struct bytes body;
+    struct net_address peer;
 };
 
 typedef void http_handler(void *arg, struct http_request *request);
@@ -26,7 +27,7 @@ typedef void http_handler(void *arg, struct http_request *request);
 /* Listens; returns 0 or -errno. Beyond 64 connections, a new one evicts the oldest. A request must
  * arrive within 10 s. A body of more than `max_body` bytes is rejected. */
 int http_serve(struct loop *loop, const char *host, uint16_t port, size_t max_body,
-               http_handler *ask, void *arg, struct http_server **ret_server);
+               http_handler *handler, void *arg, struct http_server **ret_server);
 
 /* Returns a request header, looked up without regard to case, or null. */
 struct text http_header(const struct http_request *request, const char *name);
@@ -41,7 +42,7 @@ bool http_is_connected(const struct http_request *request);
 /* Sends the reply, taking ownership of its body. Call it on the loop's thread. */
 void http_respond(struct http_request *request, struct http_reply *reply);
 
-/* Every request must have been answered. */
+/* Closes all connections. A request that is being handled stays valid until http_respond(). */
 void http_close(struct http_server *server);
 uint16_t http_port(const struct http_server *server);
 

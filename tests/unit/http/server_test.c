@@ -1,7 +1,9 @@
 /* The HTTP server, asked through plain sockets by a thread. */
-#include "net_test.h"
+#include "../io/net_test.h"
 
-#include <chronik/io/http.h>
+#include <chronik/http/server.h>
+#include <chronik/io/offload.h>
+#include <chronik/io/pool.h>
 #include <chronik/io/timer.h>
 #include <pthread.h>
 
@@ -237,6 +239,34 @@ static void an_open_connection_does_not_keep_the_server_from_closing(void **stat
     close(fd);
 }
 
+static void answer_and_stop(void *arg, struct http_request *request)
+{
+    answer_page(arg, request);
+    loop_stop(((struct asking *)arg)->loop);
+}
+
+static void server_closes_while_a_network_thread_sends(void **state)
+{
+    (void)state;
+    static const char REQUEST[] = "GET /large" CLOSE;
+    static char buffer[1 << 16];
+    struct asking asking = { .loop = new_loop() };
+    size_t len = 0;
+    loop_reserve_threads(asking.loop, NULL, 0, 1);
+    offload_configure(asking.loop, 1, true);
+    assert_int_equal(
+        http_serve(asking.loop, "localhost", 0, 0, answer_and_stop, &asking, &asking.server), 0);
+    int fd = raw_connect(http_port(asking.server));
+    send(fd, REQUEST, strlen(REQUEST), 0);
+    loop_run(asking.loop);
+    stop(&asking);
+    for (ssize_t n; (n = recv(fd, buffer, sizeof buffer, 0)) > 0;) {
+        len += (size_t)n;
+    }
+    assert_in_range(len, 1, LARGE - 1);
+    close(fd);
+}
+
 /* ---- answers that take their time -------------------------------------------------------------*/
 
 struct slow {
@@ -321,6 +351,7 @@ int main(void)
         cmocka_unit_test(the_oldest_of_too_many_connections_gives_way),
         cmocka_unit_test(replies_that_are_not_read_give_way),
         cmocka_unit_test(an_open_connection_does_not_keep_the_server_from_closing),
+        cmocka_unit_test(server_closes_while_a_network_thread_sends),
         cmocka_unit_test(an_answer_may_take_its_time),
         cmocka_unit_test(a_disconnected_client_is_noticed),
     };

@@ -1,6 +1,6 @@
 /* Fetches a small document over HTTPS. */
-#ifndef CHRONIK_IO_HTTPS_GET_H
-#define CHRONIK_IO_HTTPS_GET_H
+#ifndef CHRONIK_HTTP_GET_H
+#define CHRONIK_HTTP_GET_H
 
 #include <chronik/io/tls.h>
 

@@ -1,7 +1,7 @@
 /* Documents over https: answers as servers give them, and servers that are not what they should. */
-#include "tls_test.h"
+#include "../io/tls_test.h"
 
-#include <chronik/io/https_get.h>
+#include <chronik/http/get.h>
 
 static struct made own;
 static struct net_tls ends;
