@@ -4,8 +4,7 @@
  *   answer    0 number  uint32    4 the message */
 #include <chronik/coord/calls.h>
 
-#include <chronik/coord/dead_letter.h>
-#include <chronik/coord/question.h>
+#include <chronik/coord/coord.h>
 #include <chronik/wire/codec.h>
 #include <errno.h>
 
@@ -16,10 +15,6 @@ enum {
     QUESTION_HEAD = 5,
     ANSWER_HEAD = 4,
 };
-
-static const struct wire_api *const QUESTIONS[] = { &coord_txn_ask,        &coord_txn_end,
-                                                    &coord_partition_ends, &coord_share_persist,
-                                                    &coord_share_notify,   &coord_dlq_append };
 
 static void call_finish(struct coord_call *call, const void *answer)
 {
@@ -165,16 +160,6 @@ void coord_calls_closed(struct coord_calls *calls, int32_t node)
 
 /* ---- answering --------------------------------------------------------------------------------*/
 
-static const struct wire_api *question_type(uint8_t key)
-{
-    for (size_t i = 0; i < countof(QUESTIONS); i++) {
-        if (QUESTIONS[i]->key == key) {
-            return QUESTIONS[i];
-        }
-    }
-    return NULL;
-}
-
 static void asked_free(struct coord_asked *asked)
 {
     arena_release(&asked->arena);
@@ -184,10 +169,12 @@ static void asked_free(struct coord_asked *asked)
 int coord_calls_asked(struct coord_calls *calls, int32_t node, uint64_t connection,
                       struct bytes frame)
 {
-    const struct wire_api *api = frame.len >= QUESTION_HEAD ? question_type(frame.data[4]) : NULL;
-    if (api == NULL) {
+    const struct coord_route *route =
+        frame.len >= QUESTION_HEAD ? coord_route_of(frame.data[4]) : NULL;
+    if (route == NULL) {
         return -EBADMSG;
     }
+    const struct wire_api *api = route->api;
     struct coord_asked *asked = mem_zalloc(sizeof *asked);
     *asked = (struct coord_asked){ .calls = calls,
                                    .api = api,

@@ -5,9 +5,6 @@
 #include "shard.h"
 #include "share_state/share_coordinator.h"
 
-#include <chronik/coord/dead_letter.h>
-#include <chronik/coord/group_page.h>
-#include <chronik/coord/question.h>
 #include <chronik/coord/share_fetch.h>
 #include <chronik/coord/transactions.h>
 #include <inttypes.h>
@@ -60,9 +57,9 @@ int32_t coord_partition_of(struct text key, int32_t n)
 
 static const struct image_topic *coord_find_topic(const struct coord *coord, enum coord_kind kind)
 {
-    return coord->meta != NULL
-               ? image_topic(meta_image(coord->meta), text_of(coord_machines[kind].topic->name))
-               : NULL;
+    return coord->meta != NULL ? image_topic(meta_image(coord->meta),
+                                             text_of(coord->topics[kind].machine->topic->name))
+                               : NULL;
 }
 
 int32_t coord_leader_of(const struct coord *coord, enum coord_kind kind, struct text key)
@@ -77,7 +74,7 @@ bool coord_place_of(const struct coord *coord, enum coord_kind kind, struct text
     const struct image_topic *topic = coord_find_topic(coord, kind);
     if (topic != NULL) {
         *ret_place =
-            (struct txn_place){ .topic = text_of(coord_machines[kind].topic->name),
+            (struct txn_place){ .topic = text_of(coord->topics[kind].machine->topic->name),
                                 .topic_id = topic->id,
                                 .partition = coord_partition_of(key, topic->n_partitions) };
     }
@@ -124,7 +121,7 @@ struct coord_shard *coord_shard_of(const struct coord *coord, const struct parti
 {
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         const struct coord_topic *topic = &coord->topics[kind];
-        if (strcmp(coord_machines[kind].topic->name, p->topic->name) == 0 &&
+        if (strcmp(topic->machine->topic->name, p->topic->name) == 0 &&
             p->index < topic->n_shards) {
             return topic->shards[p->index];
         }
@@ -171,11 +168,11 @@ static struct config_layers layers_of(const struct coord *coord)
     return layers;
 }
 
-static const struct coord_machine *machine_named(struct text name)
+static const struct coord_machine *machine_named(const struct coord *coord, struct text name)
 {
     for (int kind = 0; kind < COORD_KINDS; kind++) {
-        if (text_is(name, coord_machines[kind].topic->name)) {
-            return &coord_machines[kind];
+        if (text_is(name, coord->topics[kind].machine->topic->name)) {
+            return coord->topics[kind].machine;
         }
     }
     return NULL;
@@ -186,7 +183,7 @@ static const struct coord_machine *machine_named(struct text name)
 bool coord_creation(const struct coord *coord, struct text name, struct arena *arena,
                     struct meta_create_topics_request_topic *ret_topic)
 {
-    const struct coord_machine *machine = machine_named(name);
+    const struct coord_machine *machine = machine_named(coord, name);
     if (machine == NULL || coord->meta == NULL) {
         return false;
     }
@@ -214,7 +211,7 @@ bool coord_creation(const struct coord *coord, struct text name, struct arena *a
         .name = text_of(spec->name),
         .partitions = (int32_t)config_number(&layers, spec->partitions),
         .replication = (int16_t)config_number(&layers, spec->replication),
-        .internal = true,
+        .internal = machine->accepts == NULL,
         .configs = arena_dup(arena, configs, sizeof configs),
         .n_configs = n,
     };
@@ -250,8 +247,9 @@ bool coord_topic_want(struct coord *coord, enum coord_kind kind, struct coord_wa
 
 /* ---- following the replicas -------------------------------------------------------------------*/
 
-static void coord_follow(struct coord_topic *topic, const struct topic_replicas *replicas)
+static void coord_follow(struct coord_topic *topic, struct topic_replicas *replicas)
 {
+    replicas->has_machine = true;
     if (replicas->n_partitions > topic->n_shards) {
         size_t had = (size_t)topic->n_shards, n = (size_t)replicas->n_partitions;
         topic->shards = mem_realloc_array(topic->shards, n, sizeof *topic->shards);
@@ -283,7 +281,7 @@ static void coord_drop(struct coord_topic *topic)
 static struct coord_topic *topic_named(struct coord *coord, const char *name)
 {
     for (int kind = 0; kind < COORD_KINDS; kind++) {
-        if (strcmp(coord_machines[kind].topic->name, name) == 0) {
+        if (strcmp(coord->topics[kind].machine->topic->name, name) == 0) {
             return &coord->topics[kind];
         }
     }
@@ -293,9 +291,9 @@ static struct coord_topic *topic_named(struct coord *coord, const char *name)
 void coord_topic_changed(struct coord *coord, const struct image_topic *changed)
 {
     struct coord_topic *topic = topic_named(coord, changed->name);
-    const struct topic_replicas *replicas =
-        topic != NULL && coord->meta != NULL ? replicas_topic_by_id(coord->replicas, &changed->id)
-                                             : NULL;
+    struct topic_replicas *replicas = topic != NULL && coord->meta != NULL
+                                          ? replicas_topic_by_id(coord->replicas, &changed->id)
+                                          : NULL;
     if (replicas != NULL) {
         coord_follow(topic, replicas);
     }
@@ -338,15 +336,7 @@ void coord_topic_deleted(struct coord *coord, const struct image_topic *deleted)
 
 static void coord_dispatch_call(void *arg, struct coord_asked *asked)
 {
-    if (asked->api == &coord_share_persist || asked->api == &coord_share_notify) {
-        share_persister_answer(arg, asked);
-    } else if (asked->api == &coord_dlq_append) {
-        dead_letters_asked(arg, asked);
-    } else if (asked->api == &coord_partition_ends) {
-        group_page_answer(arg, asked);
-    } else {
-        txn_answer(arg, asked);
-    }
+    coord_route_of(asked->api->key)->answer(arg, asked);
 }
 
 void coord_init(struct coord *coord, struct loop *loop, struct diag *diag,

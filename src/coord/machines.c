@@ -3,13 +3,36 @@
 
 #include "share_state/share_coordinator.h"
 
+#include <chronik/coord/dead_letter.h>
+#include <chronik/coord/group_page.h>
 #include <chronik/coord/groups.h>
+#include <chronik/coord/question.h>
+#include <chronik/coord/share_fetch.h>
 #include <chronik/coord/transactions.h>
+
+static const struct coord_route GROUP_CALLS[] = {
+    { &coord_partition_ends, group_page_answer },
+    { NULL, NULL },
+};
+
+static const struct coord_route TRANSACTION_CALLS[] = {
+    { &coord_txn_ask, txn_answer_verify },
+    { &coord_txn_end, txn_answer_end },
+    { NULL, NULL },
+};
+
+static const struct coord_route SHARE_CALLS[] = {
+    { &coord_share_persist, share_persister_answer },
+    { &coord_share_notify, share_persister_answer_notice },
+    { &coord_dlq_append, dead_letters_asked },
+    { NULL, NULL },
+};
 
 const struct coord_machine coord_machines[COORD_KINDS] = {
     [COORD_GROUPS] = {
         .label = "kind=\"groups\"",
         .topic = &internal_topics[INTERNAL_OFFSETS],
+        .calls = GROUP_CALLS,
         .compresses = true,
         .state_new = groups_new,
         .state_free = groups_free,
@@ -22,6 +45,7 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
     [COORD_TRANSACTIONS] = {
         .label = "kind=\"transactions\"",
         .topic = &internal_topics[INTERNAL_TRANSACTIONS],
+        .calls = TRANSACTION_CALLS,
         .state_new = transactions_new,
         .state_free = transactions_free,
         .knows = transactions_know,
@@ -33,6 +57,7 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
     [COORD_SHARE] = {
         .label = "kind=\"share\"",
         .topic = &internal_topics[INTERNAL_SHARE_STATE],
+        .calls = SHARE_CALLS,
         .state_new = share_coordinator_new,
         .state_free = share_coordinator_free,
         .apply = share_coordinator_apply,
@@ -41,3 +66,15 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
         .hash = share_coordinator_hash,
     },
 };
+
+const struct coord_route *coord_route_of(int16_t key)
+{
+    for (int kind = 0; kind < COORD_KINDS; kind++) {
+        for (const struct coord_route *r = coord_machines[kind].calls; r->api != NULL; r++) {
+            if (r->api->key == key) {
+                return r;
+            }
+        }
+    }
+    return NULL;
+}

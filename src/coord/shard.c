@@ -13,6 +13,7 @@
 
 #include <chronik/base/states.h>
 #include <chronik/replica/remote.h>
+#include <chronik/storage/producers.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -240,6 +241,74 @@ static const struct coord_log_ops SHARD_LOG = {
     .admits = admits,
 };
 
+static struct coord_record shard_record_of(const struct batch *batch, const struct record *from)
+{
+    return (struct coord_record){
+        .offset = from->offset,
+        .producer_id = batch->producer_id,
+        .producer_epoch = batch->producer_epoch,
+        .transactional = (batch->attributes & BATCH_TRANSACTIONAL) != 0,
+        .control = (batch->attributes & BATCH_CONTROL) != 0,
+        .key = from->key,
+        .value = from->value,
+    };
+}
+
+/* ---- clients' batches -------------------------------------------------------------------------*/
+
+/* Opens the batch, as it would lie at the log's end, and has the machine check its records. That
+ * runs on the loop, so max.message.bytes limits the inflated size too. */
+static enum kafka_error shard_check_batch(struct coord_shard *shard, const struct batch *batch,
+                                          struct record_iter *ret_records)
+{
+    const struct partition *p = shard->watch.partition;
+    struct record from;
+    if (machine_of(shard)->accepts == NULL) {
+        return topic_kind_check(TOPIC_KIND_INTERNAL, TOPIC_OP_WRITE);
+    }
+    if (record_iter_init(ret_records, batch, p->topic->config.max_message_bytes, &shard->scratch) !=
+        0) {
+        return KAFKA_INVALID_RECORD;
+    }
+    for (struct record_iter it = *ret_records; record_iter_next(&it, &from);) {
+        const struct coord_record record = shard_record_of(batch, &from);
+        if (!machine_of(shard)->accepts(shard->machine, &record)) {
+            return KAFKA_INVALID_RECORD;
+        }
+    }
+    return KAFKA_NONE;
+}
+
+enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partition *p,
+                                              struct produce *produce)
+{
+    struct coord_shard *shard = coord_shard_of(coord, p);
+    struct batch batch = *produce->batch;
+    struct record_iter records;
+    struct record from;
+    produce->message = NULL;
+    if (shard == NULL || shard_check(shard) != KAFKA_NONE) {
+        produce->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+        partition_note_refusal(p, produce, produce->error);
+        return PRODUCE_DONE;
+    }
+    if (producers_decide(log_producers(p->log), &batch).duplicate) {
+        return partition_produce(p, produce); /* the original was accepted and applied */
+    }
+    batch.base_offset = log_end(p->log);
+    produce->error = shard_check_batch(shard, &batch, &records);
+    if (produce->error != KAFKA_NONE) {
+        return PRODUCE_DONE;
+    }
+    enum produce_outcome outcome = partition_produce(p, produce);
+    bool is_appended = log_end(p->log) > batch.base_offset;
+    while (is_appended && record_iter_next(&records, &from)) {
+        const struct coord_record record = shard_record_of(&batch, &from);
+        machine_of(shard)->apply(shard->machine, &record);
+    }
+    return outcome;
+}
+
 /* ---- loading ----------------------------------------------------------------------------------*/
 
 static void unload(struct coord_shard *shard)
@@ -292,15 +361,7 @@ static bool apply_batch(struct coord_shard *shard, const struct batch *batch, si
         if (from.offset < shard->next) {
             continue; /* below the log start, or applied in an earlier turn */
         }
-        const struct coord_record record = {
-            .offset = from.offset,
-            .producer_id = batch->producer_id,
-            .producer_epoch = batch->producer_epoch,
-            .transactional = (batch->attributes & BATCH_TRANSACTIONAL) != 0,
-            .control = (batch->attributes & BATCH_CONTROL) != 0,
-            .key = from.key,
-            .value = from.value,
-        };
+        const struct coord_record record = shard_record_of(batch, &from);
         if (machine_of(shard)->knows != NULL && !machine_of(shard)->knows(&record)) {
             shard->is_newer = true;
             return false;

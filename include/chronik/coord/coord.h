@@ -20,15 +20,23 @@
 #include <chronik/meta/meta.h>
 #include <chronik/replica/replicas.h>
 
+struct coord;
 struct coord_shard;
 
 enum coord_kind { COORD_GROUPS, COORD_TRANSACTIONS, COORD_SHARE, COORD_KINDS };
 
-/* What runs on the partitions of an internal topic. */
+/* A call between nodes (calls.h), and the function that answers it. */
+struct coord_route {
+    const struct wire_api *api;
+    void (*answer)(struct coord *coord, struct coord_asked *request);
+};
+
+/* What runs on the partitions of a coordinator's topic. */
 struct coord_machine {
     const char *label; /* in metrics */
     const struct topic_spec *topic;
-    bool compresses; /* with offsets.topic.compression.codec */
+    bool compresses;                 /* with offsets.topic.compression.codec */
+    const struct coord_route *calls; /* that it receives or sends; the last has no `api` */
 
     void *(*state_new)(struct coord_log *log);
     /* Answers waiting requests with NOT_COORDINATOR, and frees. */
@@ -36,6 +44,9 @@ struct coord_machine {
     /* Returns true if this release can read the record; if not, the log is not loaded. NULL:
      * unknown records are skipped. */
     bool (*knows)(const struct coord_record *record);
+    /* Returns true if a client may produce the record, given the state before its batch. NULL:
+     * clients may not write, and the topic is internal. */
+    bool (*accepts)(const void *state, const struct coord_record *record);
     /* Total, deterministic, no I/O. */
     void (*apply)(void *state, const struct coord_record *record);
     /* All of the log is applied: timers start here. */
@@ -47,6 +58,9 @@ struct coord_machine {
 };
 
 extern const struct coord_machine coord_machines[COORD_KINDS];
+
+/* Returns the call with that key, of any machine, or NULL. */
+const struct coord_route *coord_route_of(int16_t key);
 
 /* One topic's shards. */
 struct coord_topic {
@@ -92,6 +106,19 @@ void coord_start(struct coord *coord, struct meta *meta);
 /* A topic was made or has more partitions; one is deleted. */
 void coord_topic_changed(struct coord *coord, const struct image_topic *topic);
 void coord_topic_deleted(struct coord *coord, const struct image_topic *topic);
+
+/* The slow path of coord_produce(). */
+enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partition *p,
+                                              struct produce *produce);
+
+/* As partition_produce(). If a machine lives in the partition, it has to accept every record
+ * (INVALID_RECORD), and applies them; while it loads, the error is retriable. */
+static inline enum produce_outcome coord_produce(struct coord *coord, struct partition *p,
+                                                 struct produce *produce)
+{
+    return p->topic->has_machine ? coord_produce_to_machine(coord, p, produce)
+                                 : partition_produce(p, produce);
+}
 
 /* ---- finding a coordinator --------------------------------------------------------------------*/
 

@@ -142,7 +142,9 @@ void coord_ask_txn(struct coord *coord, struct txn_ask *ask);
 enum produce_outcome coord_end_txn(struct coord *coord, struct partition *p,
                                    const struct txn_marker *marker, struct produce *produce);
 
-/* Answers a call about a transaction (chronik/coord/calls.h). */
-void txn_answer(struct coord *coord, struct coord_asked *asked);
+/* Answer the two calls about transactions (chronik/coord/calls.h): at the coordinator, and at the
+ * leader of partitions. */
+void txn_answer_verify(struct coord *coord, struct coord_asked *asked);
+void txn_answer_end(struct coord *coord, struct coord_asked *asked);
 
 #endif

@@ -303,7 +303,7 @@ static enum kafka_error persist_decide(struct share_coordinator *coordinator,
     return error;
 }
 
-static void persist_answer_notice(struct coord *coord, struct coord_asked *asked)
+void share_persister_answer_notice(struct coord *coord, struct coord_asked *asked)
 {
     const struct share_notify_request *in = asked->question;
     const struct share_key key = { in->group, in->topic_id, in->partition };
@@ -327,10 +327,6 @@ static void persist_answer_notice(struct coord *coord, struct coord_asked *asked
 
 void share_persister_answer(struct coord *coord, struct coord_asked *asked)
 {
-    if (asked->api == &coord_share_notify) {
-        persist_answer_notice(coord, asked);
-        return;
-    }
     const struct share_persist_request *in = asked->question;
     struct persist_answer *answer = arena_zalloc(&asked->arena, sizeof *answer);
     enum kafka_error error = KAFKA_NOT_COORDINATOR;

@@ -58,5 +58,6 @@ void share_persister_stop(struct share_persister *persister);
 
 /* Answers a call of another node's persister, or of this one's. */
 void share_persister_answer(struct coord *coord, struct coord_asked *asked);
+void share_persister_answer_notice(struct coord *coord, struct coord_asked *asked);
 
 #endif

@@ -74,7 +74,7 @@ static void asked_txn_done(struct txn_call *call, enum kafka_error error)
     coord_answer(a->asked, &answer);
 }
 
-static void answer_txn_ask(struct coord *coord, struct coord_asked *asked)
+void txn_answer_verify(struct coord *coord, struct coord_asked *asked)
 {
     const struct txn_ask_request *in = asked->question;
     size_t n = (size_t)in->n_partitions;
@@ -151,7 +151,7 @@ static bool end_txn_in(struct coord *coord, const struct txn_end_request_partiti
     return coord_end_txn(coord, p, marker, produce) == PRODUCE_WAITS;
 }
 
-static void answer_txn_end(struct coord *coord, struct coord_asked *asked)
+void txn_answer_end(struct coord *coord, struct coord_asked *asked)
 {
     const struct txn_end_request *in = asked->question;
     size_t n = (size_t)in->n_partitions;
@@ -179,14 +179,5 @@ static void answer_txn_end(struct coord *coord, struct coord_asked *asked)
     }
     if (--ending->n_waiting == 0) {
         coord_answer(asked, &ending->answer);
-    }
-}
-
-void txn_answer(struct coord *coord, struct coord_asked *asked)
-{
-    if (asked->api == &coord_txn_ask) {
-        answer_txn_ask(coord, asked);
-    } else {
-        answer_txn_end(coord, asked);
     }
 }

@@ -1,4 +1,5 @@
-/* Coordinators that load at the same time, as after a start or a failover. */
+/* Coordinators that load at the same time, as after a start or a failover; and one to which clients
+ * write. */
 #include "../replica/replica_fixture.h"
 
 #include "coord/shard.h"
@@ -112,10 +113,95 @@ static void a_turn_applies_no_more_when_many_load(void **state)
     replica_fixture_release(&fx);
 }
 
+/* ---- a state that clients write to ------------------------------------------------------------*/
+
+/* The offset of each one-letter key, plus one; a key may be written once. */
+static int64_t key_ends[UINT8_MAX + 1];
+
+static bool keys_accept(const void *state, const struct coord_record *record)
+{
+    (void)state;
+    return key_ends[record->key.data[0]] == 0;
+}
+
+static void keys_apply(void *state, const struct coord_record *record)
+{
+    assert_true(keys_accept(state, record));
+    key_ends[record->key.data[0]] = record->offset + 1;
+}
+
+static enum kafka_error produce_keys(struct coord *coord, struct partition *p, int32_t sequence,
+                                     const char *keys)
+{
+    struct batch_builder builder;
+    struct batch batch;
+    struct produce produce = { .batch = &batch };
+    batch_builder_init(&builder);
+    builder.codec = CODEC_GZIP;
+    builder.producer_id = builder.producer_epoch = 1;
+    builder.base_sequence = sequence;
+    for (const char *key = keys; *key != '\0'; key++) {
+        batch_builder_add(&builder, loop_wall_ms(coord->loop), bytes_of(key, 1), bytes_of(NULL, 0),
+                          bytes_of(NULL, 0), 0);
+    }
+    assert_int_equal(batch_parse(batch_builder_finish(&builder), &batch), KAFKA_NONE);
+    assert_int_equal(coord_produce(coord, p, &produce), PRODUCE_DONE);
+    batch_builder_release(&builder);
+    return produce.error;
+}
+
+static bool one_is_loaded(struct replica_fixture *fx)
+{
+    (void)fx;
+    return turn.n_loaded == 1;
+}
+
+static void clients_write_through_a_machine_that_accepts_records(void **state)
+{
+    struct replica_fixture fx;
+    struct coord coord;
+    struct coord_machine machine = COUNTS;
+    struct topic_spec spec = internal_topics[INTERNAL_OFFSETS];
+    struct meta_create_topics_request_topic creation;
+    struct arena arena = { 0 };
+    (void)state;
+    replica_fixture_init(&fx, 1);
+    make_topic(&fx, 1, true);
+    struct partition *p = partition_at(&fx, 1);
+    spec.name = p->topic->name;
+    machine.topic = &spec;
+    machine.accepts = keys_accept;
+    machine.apply = keys_apply;
+    turn.n_loaded = 0;
+    coord_init(&coord, fx.loop, &fx.diag, &fx.nodes[1].replicas, &fx.file, MIB(1));
+    coord.meta = &fx.nodes[1].meta;
+    coord.topics[COORD_SHARE].machine = &machine;
+    assert_true(coord_creation(&coord, text_of(spec.name), &arena, &creation) &&
+                !creation.internal);
+    coord_topic_changed(&coord, image_topic(meta_image(coord.meta), text_of(spec.name)));
+    assert_int_equal(produce_keys(&coord, p, 0, "ab"), KAFKA_NOT_LEADER_OR_FOLLOWER);
+
+    run_until(&fx, one_is_loaded);
+    assert_int_equal(produce_keys(&coord, p, 0, "ab"), KAFKA_NONE);
+    assert_int_equal(produce_keys(&coord, p, 0, "ab"), KAFKA_NONE); /* a retry */
+    assert_int_equal(produce_keys(&coord, p, 2, "ca"), KAFKA_INVALID_RECORD);
+    assert_int_not_equal(produce_keys(&coord, p, 9, "c"), KAFKA_NONE); /* after a gap */
+    assert_int_equal(produce_keys(&coord, p, 2, "d"), KAFKA_NONE);
+    machine.accepts = NULL;
+    assert_int_equal(produce_keys(&coord, p, 3, "c"), KAFKA_INVALID_TOPIC_EXCEPTION);
+    assert_true(key_ends['a'] == 1 && key_ends['b'] == 2 && key_ends['c'] == 0 &&
+                key_ends['d'] == 3);
+    assert_int_equal(log_end(p->log), 3);
+    arena_release(&arena);
+    coord_stop(&coord);
+    replica_fixture_release(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_turn_applies_no_more_when_many_load),
+        cmocka_unit_test(clients_write_through_a_machine_that_accepts_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
