@@ -91,6 +91,10 @@ chronik_layer(api
     handlers/telemetry.c
     handlers/tokens.c
     handlers/voters.c
+    produce/admit.c
+    produce/append.c
+    produce/response.c
+    produce/validate.c
     telemetry/export.c
     telemetry/otlp.c
     telemetry/store.c

@@ -158,9 +158,9 @@ MUTANTS = {
         "io-handover_test",
     ),
     "a-batch-is-appended-by-the-rights-of-its-arrival (network threads)": (
-        "src/api/handlers/00_produce.c",
-        "            topic != NULL && is_there\n",
-        "            topic != NULL && !is_there && state->n_parts == 0\n",
+        "src/api/produce/admit.c",
+        "    *ret_error = authorize(",
+        "    *ret_error = loop_now_ns(r->loop) > request->received_ns ? KAFKA_NONE : authorize(",
         "api-parked_test",
     ),
     "the-loop-reads-beside-a-thread (network threads)": (
@@ -189,9 +189,8 @@ MUTANTS = {
     ),
     "a-handler-goes-on-by-pointer (turns)": (
         "src/api/handlers/00_produce.c",
-        "    produce_check_again(state);\n    request_hold(state->request, false);\n"
-        "    produce_append_all",
-        "    request_hold(state->request, false);\n    produce_append_all",
+        "    produce_admit(state, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);\n",
+        "",
         "api-turns_test",
     ),
     "each-request-has-a-budget-of-its-own (turns)": (
@@ -207,8 +206,8 @@ MUTANTS = {
         "io-stream_test",
     ),
     "the-inflated-size-counts-per-batch (turns)": (
-        "src/api/handlers/00_produce.c",
-        "left = LOOP_INFLATED - state->n_inflated;",
+        "src/api/produce/validate.c",
+        "left = LOOP_INFLATED - used->inflated;",
         "left = LOOP_INFLATED;",
         "api-parked_test",
     ),

@@ -152,6 +152,63 @@ static void a_small_batch_passes_one_that_yields(struct node *node, struct clien
     list_remove(&large);
 }
 
+static void note_deleted(void *arg, const void *response)
+{
+    struct answers *answers = arg;
+    const struct delete_topics_response *out = response;
+    answers->last = out != NULL ? out->topics[0].error : -1;
+    answers->n++;
+}
+
+/* The first part is transactional and needs the coordinator; the second one waits for room. */
+static void unverified_part_of_a_deleted_topic_is_refused(struct node *node,
+                                                          struct client *producer,
+                                                          struct client *admin)
+{
+    struct text names[] = { text_of("doomed"), text_of("t") };
+    struct batch_builder batches[countof(names)];
+    struct produce_request_partition partitions[countof(names)];
+    struct produce_request_topic topics[countof(names)];
+    struct answers produced = { 0 }, deleted = { 0 };
+    for (size_t i = 0; i < countof(names); i++) {
+        batch_builder_init(&batches[i]);
+        if (i == 0) {
+            batches[i].attributes = BATCH_TRANSACTIONAL;
+            batches[i].producer_id = batches[i].base_sequence = batches[i].producer_epoch = 0;
+        }
+        batch_builder_add(&batches[i], sound_wall_ms(), bytes_of(NULL, 0), bytes_of("x", 1),
+                          bytes_of(NULL, 0), 0);
+        partitions[i] =
+            (struct produce_request_partition){ .records.view = batch_builder_finish(&batches[i]) };
+        topics[i] = (struct produce_request_topic){ .name = names[i],
+                                                    .partitions = &partitions[i],
+                                                    .n_partitions = 1 };
+    }
+    const struct produce_request in = { .transactional_id = text_of("txn"),
+                                        .acks = -1,
+                                        .timeout_ms = 60000,
+                                        .topics = topics,
+                                        .n_topics = countof(topics) };
+    const struct delete_topics_request deletion = { .topic_names = names,
+                                                    .n_topic_names = 1,
+                                                    .timeout_ms = 60000 };
+    struct log *log = replicas_topic(&node->broker->replicas, names[1])->partitions[0]->log;
+    int64_t end = log_end(log);
+    log_freeze(log, true);
+    parked_ask(producer, &wire_produce, 9, &in, note_produced, &produced);
+    world_run(world->now_ns + NS_PER_S);
+    parked_ask(admin, &wire_delete_topics, 5, &deletion, note_deleted, &deleted);
+    answers_wait(&deleted, 1);
+    check(deleted.last == KAFKA_NONE && produced.n == 0);
+    struct machine *was = machine_enter(&node->machine);
+    log_freeze(log, false);
+    machine_leave(was);
+    answers_wait(&produced, 1);
+    check(produced.last == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && log_end(log) == end + 1);
+    batch_builder_release(&batches[0]);
+    batch_builder_release(&batches[1]);
+}
+
 /* ---- compressed batches -----------------------------------------------------------------------*/
 
 enum { PARTS = 20, SHARE = 256 * 1024, RECORDS_SHARE = 20000 };
@@ -281,10 +338,12 @@ int main(void)
     }
     check(node_serves(&node));
     make_parked_topic(&admin, "t", 1, "producer");
+    make_parked_topic(&admin, "doomed", 1, "producer");
     make_parked_topic(&admin, "wide", PARTS, "producer");
     make_parked_topic(&admin, "plain", PARTS, "uncompressed");
     the_loop_opens_a_share_of_the_batches(&node, &producer);
     a_small_batch_passes_one_that_yields(&node, &producer);
+    unverified_part_of_a_deleted_topic_is_refused(&node, &producer, &admin);
     what_waits_for_room_obeys_the_newest_rules(&node, &producer, &admin);
     printf("passed\n");
     return 0;

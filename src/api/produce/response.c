@@ -1,0 +1,134 @@
+/* The response to a Produce request: offsets, or errors with what clients need to recover. */
+#include "produce.h"
+
+#include <inttypes.h>
+
+static void fill_record_errors(struct produce_state *state, struct produce_part *part)
+{
+    part->reply->record_errors =
+        request_items(state->request, part->n_faults, produce_response_record_error);
+    part->reply->n_record_errors = (int32_t)part->n_faults;
+    for (size_t i = 0; i < part->n_faults; i++) {
+        part->reply->record_errors[i].batch_index = part->faults[i].record;
+        part->reply->record_errors[i].message = text_of(part->faults[i].text);
+    }
+}
+
+static void produce_add_node(struct produce_state *state, int32_t node_id)
+{
+    struct produce_response *reply = state->request->reply;
+    struct api_node at;
+    for (int32_t i = 0; i < reply->n_node_endpoints; i++) {
+        if (reply->node_endpoints[i].node_id == node_id) {
+            return;
+        }
+    }
+    if (!api_find_node(state->request, node_id, &at)) {
+        return;
+    }
+    if (reply->node_endpoints == NULL) {
+        reply->node_endpoints =
+            request_items(state->request, state->n_parts, produce_response_node_endpoint);
+    }
+    reply->node_endpoints[reply->n_node_endpoints++] = (struct produce_response_node_endpoint){
+        .node_id = node_id, .host = at.host, .port = at.port, .rack = at.rack
+    };
+}
+
+/* Tells the client where the leader is now, so that it need not ask (KIP-951). */
+static void produce_fill_leader(struct produce_state *state, struct produce_part *part)
+{
+    const struct image_partition *now =
+        part->topic ? image_partition(meta_image(state->request->api->meta), &part->topic->id,
+                                      part->reply->partition_index)
+                    : NULL;
+    if (now == NULL || now->leader == state->request->api->node_id) {
+        return;
+    }
+    part->reply->current_leader.leader_id = now->leader;
+    part->reply->current_leader.leader_epoch = now->leader_epoch;
+    if (now->leader >= 0) {
+        produce_add_node(state, now->leader);
+    }
+}
+
+/* One of two clocks is wrong; if it is this one, the producers cannot notice. */
+static void produce_warn_clock_skew(struct api *api, const struct produce_part *part)
+{
+    enum { SAY_AGAIN_S = 600 };
+    uint32_t left_out;
+    if (diag_allow(&api->clock_limit, loop_now_ns(api->loop), SAY_AGAIN_S * NS_PER_S, &left_out)) {
+        diag_warn(api->diag, DIAG_API,
+                  "records are refused for their timestamps (INVALID_TIMESTAMP): check the clocks "
+                  "of this machine and of the producer (message.timestamp.before.max.ms, "
+                  ".after.max.ms) topic=%s partition=%" PRId32 " ahead_s=%" PRId64
+                  " not_shown=%" PRIu32,
+                  part->topic->name, part->reply->partition_index,
+                  (part->batch.max_timestamp - loop_wall_ms(api->loop)) / 1000, left_out);
+    }
+}
+
+/* Clients tell by it whether records that are missing were deleted or lost. So Apache Kafka names
+ * it with errors, too, where it has looked at the log. */
+static int64_t produce_log_start(const struct produce_part *part)
+{
+    const struct partition *p = part->partition;
+    enum kafka_error e = part->error;
+    bool is_told = e != KAFKA_CORRUPT_MESSAGE && e != KAFKA_KAFKA_STORAGE_ERROR &&
+                   e != KAFKA_MESSAGE_TOO_LARGE && e != KAFKA_NOT_LEADER_OR_FOLLOWER;
+    return is_told && p != NULL && p->log != NULL ? log_start_offset(p->log) : -1;
+}
+
+void produce_set_result(struct produce_state *state, struct produce_part *part)
+{
+    struct produce_response_partition *reply = part->reply;
+    check(part->state != PART_ANSWERED);
+    state->n_appended -= part->state == PART_APPENDED;
+    part->state = PART_ANSWERED;
+    state->failed = state->failed || part->error != KAFKA_NONE;
+    reply->error = (int16_t)part->error;
+    reply->base_offset = reply->log_append_time_ms = -1;
+    reply->log_start_offset = produce_log_start(part);
+    if (part->error == KAFKA_NONE) {
+        reply->base_offset = part->produce.base_offset;
+        reply->log_append_time_ms = part->produce.log_append_ms;
+        connection_note_write(state->request, &part->topic->id);
+        return;
+    }
+    if (part->topic != NULL) {
+        part->topic->traffic.failed_produce++;
+        part->topic->traffic.bytes_rejected +=
+            part->error == KAFKA_MESSAGE_TOO_LARGE ? part->batch.raw.len : 0;
+        if (part->error == KAFKA_INVALID_TIMESTAMP) {
+            produce_warn_clock_skew(state->request->api, part);
+        }
+    }
+    if (part->message != NULL) {
+        reply->error_message = text_of(part->message);
+    }
+    if (part->error == KAFKA_NOT_LEADER_OR_FOLLOWER) {
+        produce_fill_leader(state, part);
+    }
+    /* The client splits a batch that is too large, and sends the pieces. */
+    if (part->error == KAFKA_MESSAGE_TOO_LARGE && part->partition != NULL) {
+        part->produce.batch = &part->batch;
+        partition_note_refusal(part->partition, &part->produce, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    }
+    fill_record_errors(state, part);
+}
+
+void produce_respond(struct produce_state *state)
+{
+    for (struct produce_part *part = state->parts; part < state->parts_end; part++) {
+        check(part->state == PART_ANSWERED);
+        if (part->recompress || part->faults != NULL) {
+            buf_release(&part->rebuilt);
+            free(part->faults);
+        }
+    }
+    if (state->in->acks != 0) {
+        request_reply(state->request);
+    } else { /* a closed connection is the only way to report an error */
+        request_finish(state->request, state->failed ? REQUEST_CLOSE : REQUEST_SILENT);
+    }
+}
