@@ -1,17 +1,21 @@
 chronik_layer(api
   SOURCES
     api_metrics.c
-    authorize.c
     common.c
     connections.c
     dispatch.c
-    login.c
     long.c
     request.c
     table.c
-    tokens.c
     turns.c
     watch.c
+    auth/access.c
+    auth/authorize.c
+    auth/bearer.c
+    auth/login.c
+    auth/login_log.c
+    auth/password.c
+    auth/tokens.c
     handlers/00_produce.c
     handlers/01_fetch.c
     handlers/02_list_offsets.c

@@ -5,6 +5,7 @@
 #ifndef CHRONIK_API_API_H
 #define CHRONIK_API_API_H
 
+#include <chronik/api/auth.h>
 #include <chronik/api/connections.h>
 #include <chronik/api/login.h>
 #include <chronik/api/table.h>

@@ -1,8 +1,8 @@
 /* SaslHandshake and SaslAuthenticate (keys 17 and 36): client logins (api/login.h).
  *
- * SCRAM costs the loop a few microseconds (sasl/scram.h). PLAIN sends the password itself: it is
- * compared with the listener's settings, or hashed as for SCRAM, in a job. OAUTHBEARER is in
- * sasl_bearer.c, SCRAM with a delegation token in sasl_token.c.
+ * SCRAM costs the loop a few microseconds (sasl/scram.h). PLAIN sends the password itself, which
+ * api/auth checks. OAUTHBEARER is in sasl_bearer.c, SCRAM with a delegation token in
+ * sasl_token.c.
  *
  * An attacker learns nothing from a failure: whatever is wrong, the response is the same, is
  * delayed, and takes as many messages; unknown users get a challenge like any other. The reason for
@@ -12,8 +12,6 @@
  * ILLEGAL_SASL_STATE lets it report that the listener has no login; if the connection just closed,
  * it would suspect the network, and retry. */
 #include "sasl.h"
-
-#include <chronik/io/job.h>
 
 /* ---- the mechanism ----------------------------------------------------------------------------*/
 
@@ -55,65 +53,6 @@ static void sasl_wipe_message(const struct request *request)
     crypto_wipe((void *)(uintptr_t)in->auth_bytes.data, in->auth_bytes.len);
 }
 
-/* Appends the reason for a failed login, for the log. */
-static void sasl_explain(const struct request *request, struct text user, struct buf *out)
-{
-    const struct image *image = meta_image(request->api->meta);
-    const struct login *login = request->login;
-    const struct scram_credential *other = NULL;
-    for (unsigned i = SASL_SCRAM_256; i <= SASL_SCRAM_512; i++) {
-        const struct scram_credential *c = image_credential(image, user, i);
-        other = c != NULL ? c : other;
-    }
-    if (user.len == 0) {
-        buf_printf(out, "the client's message cannot be read");
-    } else if (other == NULL && config_set_get(login->rules->passwords, user) != NULL) {
-        buf_printf(out,
-                   login->mechanism == SASL_PLAIN
-                       ? "the password is wrong"
-                       : "the user has PLAIN only, and the client used %s",
-                   sasl_mechanism_name(login->mechanism));
-    } else if (image_credential_count(image) == 0) {
-        buf_printf(out, "there are no users yet; chronikctl user create adds one");
-    } else if (other == NULL) {
-        buf_printf(out, "there is no such user; chronikctl user list shows them");
-    } else if (login->mechanism != SASL_PLAIN &&
-               image_credential(image, user, login->mechanism) == NULL) {
-        buf_printf(out, "the user has %s only, the client used %s",
-                   sasl_mechanism_name(other->mechanism), sasl_mechanism_name(login->mechanism));
-    } else {
-        buf_printf(out, "the password is wrong%s",
-                   login->mechanism == SASL_PLAIN &&
-                           image_credential(image, user, SASL_SCRAM_256) != NULL &&
-                           image_credential(image, user, SASL_SCRAM_512) != NULL
-                       ? "; by PLAIN the one for SCRAM-SHA-256 counts, which may be another one"
-                       : "");
-    }
-}
-
-void sasl_log_refusal(const struct attempt *attempt)
-{
-    const struct request *request = attempt->request;
-    struct api *api = request->api;
-    struct buf line = { 0 };
-    char peer[NET_ADDRESS_TEXT];
-    uint32_t suppressed;
-    if (diag_allow(&api->logins.limit, loop_now_ns(api->loop), NS_PER_S, &suppressed)) {
-        if (attempt->why.data != NULL) {
-            buf_put(&line, attempt->why.data, attempt->why.len);
-        } else {
-            sasl_explain(request, attempt->user, &line);
-        }
-        buf_printf(&line, " user=");
-        diag_put_value(&line, text_head(attempt->user, 100));
-        diag_warn(api->diag, DIAG_SERVER,
-                  "login failed: %.*s mechanism=%s peer=%s listener=%s not_shown=%u", (int)line.len,
-                  (char *)line.data, sasl_mechanism_name(request->login->mechanism),
-                  net_format(request->peer, peer), request->listener, suppressed);
-    }
-    buf_release(&line);
-}
-
 static void sasl_refused(struct timer *timer)
 {
     request_finish(container_of(timer, struct attempt, delay)->request, REQUEST_LAST);
@@ -146,7 +85,7 @@ void sasl_answer_refusal(struct attempt *attempt)
 
 void sasl_refuse(struct attempt *attempt)
 {
-    sasl_log_refusal(attempt);
+    auth_log_refusal(&attempt->auth);
     sasl_answer_refusal(attempt);
 }
 
@@ -157,8 +96,8 @@ void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left
     struct sasl_authenticate_response *out = request->reply;
     struct login *login = request->login;
     int64_t session_ms = login->rules->session_ms;
-    if (login->user != NULL && !text_is(attempt->user, login->user)) {
-        attempt->why = text_of("the client re-authenticates as another user");
+    if (login->user != NULL && !text_is(attempt->auth.client.user, login->user)) {
+        attempt->auth.why = text_of("the client re-authenticates as another user");
         sasl_refuse(attempt);
         return;
     }
@@ -166,7 +105,7 @@ void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left
         session_ms = left_ms;
     }
     if (login->user == NULL) {
-        login->user = text_dup(attempt->user);
+        login->user = text_dup(attempt->auth.client.user);
     }
     login->source = source;
     if (source != LOGIN_BY_TOKEN) {
@@ -181,162 +120,38 @@ void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left
     request_reply(request);
 }
 
+static bool sasl_is_connected(const struct auth_attempt *auth)
+{
+    return container_of((struct auth_attempt *)auth, struct attempt, auth)->request->login != NULL;
+}
+
+void sasl_checked(struct auth_attempt *auth, enum auth_result result)
+{
+    struct attempt *attempt = container_of(auth, struct attempt, auth);
+    switch (result) {
+    case AUTH_ACCEPTED:
+        sasl_accept(attempt, auth->source, auth->lifetime_ms);
+        break;
+    case AUTH_REFUSED:
+        sasl_refuse(attempt);
+        break;
+    case AUTH_ABANDONED:
+        sasl_wipe_message(attempt->request);
+        request_finish(attempt->request, REQUEST_CLOSE);
+        break;
+    }
+}
+
 /* ---- PLAIN ------------------------------------------------------------------------------------*/
-
-/* A PLAIN password being verified against the user's credential in the metadata. */
-struct plain {
-    struct attempt *attempt;
-    struct job job;
-    struct text password;
-    struct scram_credential credential;
-    uint8_t seal[CRYPTO_SHA256];
-    bool matches;
-    struct list link; /* in logins->waiting */
-    uint8_t address;  /* a hash of the client's address */
-};
-
-static void plain_hash(struct job *job)
-{
-    struct plain *plain = container_of(job, struct plain, job);
-    plain->matches = scram_matches_slowly(&plain->credential, plain->password);
-}
-
-/* Returns true if the listener's settings have the user, with that password. */
-static bool plain_user_in_settings(const struct attempt *attempt, struct text password)
-{
-    const struct request *request = attempt->request;
-    const struct bytes key = bytes_of(request->api->logins.key, sizeof request->api->logins.key);
-    const char *set = config_set_get(request->login->rules->passwords, attempt->user);
-    uint8_t given[CRYPTO_SHA256], right[CRYPTO_SHA256]; /* MACs hide the length too */
-    if (set == NULL) {
-        return false;
-    }
-    crypto_mac(CRYPTO_HASH_256, key, bytes_of(password.data, password.len), given);
-    crypto_mac(CRYPTO_HASH_256, key, bytes_of(set, strlen(set)), right);
-    return crypto_equal(given, right, sizeof right);
-}
-
-/* Returns the credential that PLAIN checks a password against, or NULL. */
-static const struct scram_credential *plain_credential(const struct image *image, struct text user)
-{
-    const struct scram_credential *c = image_credential(image, user, SASL_SCRAM_256);
-    return c != NULL ? c : image_credential(image, user, SASL_SCRAM_512);
-}
-
-/* Gets the user's credential, or else a decoy that never matches, and takes as long to check as
- * some real user's. */
-static void plain_find(const struct attempt *attempt, struct scram_credential *ret_credential)
-{
-    const struct api *api = attempt->request->api;
-    const struct image *image = meta_image(api->meta);
-    const struct scram_credential *c = plain_credential(image, attempt->user);
-    size_t n = image_credential_count(image);
-    if (c != NULL) {
-        *ret_credential = *c;
-        return;
-    }
-    scram_make_decoy(ret_credential, SASL_SCRAM_256,
-                     bytes_of(api->logins.key, sizeof api->logins.key), attempt->user);
-    if (n > 0) {
-        const char *user = image_credential_at(image, ret_credential->stored_key[0] % n)->user;
-        c = plain_credential(image, text_of(user));
-        ret_credential->mechanism = c->mechanism;
-        ret_credential->rounds = c->rounds;
-    }
-}
-
-static void plain_hashed(struct job *job);
-
-/* Hashes one password at a time, since each takes milliseconds. The address that was served least
- * recently goes first, so one address's attempts delay only each other. */
-static void plain_start_next(struct logins *logins)
-{
-    struct plain *next = NULL;
-    list_each (it, &logins->waiting) {
-        struct plain *plain = container_of(it, struct plain, link);
-        struct request *request = plain->attempt->request;
-        if (request->login == NULL) { /* the connection has closed */
-            list_remove(it);
-            sasl_wipe_message(request);
-            request_finish(request, REQUEST_CLOSE);
-        } else if (next == NULL || logins->served[plain->address] < logins->served[next->address]) {
-            next = plain;
-        }
-    }
-    if (next != NULL && !logins->compares) {
-        list_remove(&next->link);
-        logins->compares = true;
-        logins->served[next->address] = ++logins->n_compared;
-        job_start_crypto(next->attempt->request->api->loop, &next->job, plain_hash, plain_hashed);
-    }
-}
-
-static void plain_compare(struct plain *plain)
-{
-    struct attempt *attempt = plain->attempt;
-    struct logins *logins = &attempt->request->api->logins;
-    plain_find(attempt, &plain->credential);
-    crypto_hmac(bytes_of(logins->key, sizeof logins->key),
-                bytes_of(plain->credential.stored_key, sizeof plain->credential.stored_key),
-                bytes_of(plain->password.data, plain->password.len), plain->seal);
-    if (crypto_equal(logins->good[plain->seal[0]], plain->seal, sizeof plain->seal)) {
-        sasl_accept(attempt, LOGIN_BY_METADATA, 0);
-    } else {
-        const struct request *request = attempt->request;
-        uint8_t mac[CRYPTO_HASH_MAX];
-        char text[NET_ADDRESS_TEXT];
-        struct text address =
-            text_of(request->peer != NULL ? net_format_ip(request->peer, text) : "");
-        crypto_mac(CRYPTO_HASH_256, bytes_of(logins->key, sizeof logins->key),
-                   bytes_of(address.data, address.len), mac);
-        plain->address = mac[0];
-
-        list_push_back(&logins->waiting, &plain->link);
-        plain_start_next(logins);
-    }
-}
-
-/* The user may have been removed or got a new password during the job: then the check starts
- * over. */
-static void plain_hashed(struct job *job)
-{
-    struct plain *plain = container_of(job, struct plain, job);
-    struct request *request = plain->attempt->request;
-    struct logins *logins = &request->api->logins;
-    struct scram_credential now;
-    logins->compares = false;
-    plain_start_next(logins);
-    if (request->login == NULL) { /* the connection has closed */
-        sasl_wipe_message(request);
-        request_finish(request, REQUEST_CLOSE);
-        return;
-    }
-    plain_find(plain->attempt, &now);
-    if (!crypto_equal(now.stored_key, plain->credential.stored_key, sizeof now.stored_key)) {
-        plain_compare(plain);
-    } else if (plain->matches) {
-        memcpy(request->api->logins.good[plain->seal[0]], plain->seal, sizeof plain->seal);
-        sasl_accept(plain->attempt, LOGIN_BY_METADATA, 0);
-    } else {
-        sasl_refuse(plain->attempt);
-    }
-}
 
 static void plain_take(struct attempt *attempt, struct bytes message)
 {
     struct text password;
-    if (!sasl_read_plain(message, &attempt->user, &password)) {
+    if (sasl_read_plain(message, &attempt->auth.client.user, &password)) {
+        auth_check_password(&attempt->auth, attempt->auth.client.user, password);
+    } else {
         sasl_refuse(attempt);
-        return;
     }
-    if (plain_user_in_settings(attempt, password)) {
-        sasl_accept(attempt, LOGIN_BY_SETTINGS, 0);
-        return;
-    }
-    struct plain *plain = request_alloc(attempt->request, 1, sizeof *plain);
-    plain->attempt = attempt;
-    plain->password = password;
-    plain_compare(plain);
 }
 
 /* ---- SCRAM ------------------------------------------------------------------------------------*/
@@ -400,7 +215,7 @@ static void scram_finish(struct attempt *attempt, struct bytes message)
     struct scram_login *scram = login->scram;
     struct text answer;
     bool proved = scram_login_prove(scram, message, &answer), is_token = scram->is_token;
-    attempt->user = arena_text(&request->arena, scram->user);
+    attempt->auth.client.user = arena_text(&request->arena, scram->user);
     if (proved) {
         answer = arena_text(&request->arena, answer);
         out->auth_bytes = bytes_of(answer.data, answer.len);
@@ -432,7 +247,15 @@ void handle_sasl_authenticate(struct request *request)
     }
     struct attempt *attempt = request_alloc(request, 1, sizeof *attempt);
     attempt->request = request;
-    attempt->user = text_of("");
+    attempt->auth = (struct auth_attempt){
+        .api = request->api,
+        .arena = &request->arena,
+        .rules = login->rules,
+        .mechanism = login->mechanism,
+        .is_connected = sasl_is_connected,
+        .done = sasl_checked,
+        .client = { text_of(""), request->peer, request->listener },
+    };
     if (login->mechanism == SASL_PLAIN) {
         plain_take(attempt, in->auth_bytes);
     } else if (login->mechanism == SASL_OAUTHBEARER) {

@@ -7,21 +7,23 @@
 /* The login message being handled. */
 struct attempt {
     struct request *request;
-    struct text user; /* "" until it is known */
-    struct text why;  /* the reason for a refusal, for the log; null: derive it from `user` */
+    struct auth_attempt auth;
+    struct text authzid; /* OAUTHBEARER: the authorization identity; null: the token's user */
     struct timer delay;
 };
 
-/* Logs the client in as `attempt->user`. `left_ms` is the remaining lifetime of its credential; 0:
- * unlimited. */
+/* Logs the client in as the attempt's user. `left_ms` is the remaining lifetime of its credential;
+ * 0: unlimited. */
 void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left_ms);
 
 /* Fails the login: logs the reason, and answers after a delay. */
 void sasl_refuse(struct attempt *attempt);
 
-/* The two halves of sasl_refuse(). */
-void sasl_log_refusal(const struct attempt *attempt);
+/* Like sasl_refuse(), without the line in the log. */
 void sasl_answer_refusal(struct attempt *attempt);
+
+/* Ends the request with the result of a check (api/auth.h). */
+void sasl_checked(struct auth_attempt *auth, enum auth_result result);
 
 /* Sends the SCRAM challenge for the credential. */
 void sasl_challenge(struct attempt *attempt, const struct scram_credential *credential);

@@ -89,28 +89,31 @@ static struct text token_explain(const struct attempt *attempt, const struct ima
         return text_of("there is no such delegation token; expired ones are removed");
     }
     tokens_secret(tokens, text_of(token->id), secret);
-    return tokens_fingerprint(secret) != token->mark
-               ? text_of("the delegation token was made with another delegation.token.secret.key: "
-                         "all nodes need the same")
-           : token->expires_ms <= now_ms
-               ? arena_printf(&request->arena, "the delegation token expired %lld s ago",
-                              (long long)((now_ms - token->expires_ms) / 1000))
-               : text_of("the password is not that of the delegation token");
+    if (tokens_fingerprint(secret) != token->mark) {
+        return text_of("the delegation token was made with another delegation.token.secret.key: "
+                       "all nodes need the same");
+    }
+    if (token->expires_ms <= now_ms) {
+        return arena_printf(&request->arena, "the delegation token expired %lld s ago",
+                            (long long)((now_ms - token->expires_ms) / 1000));
+    }
+    return text_of("the password is not that of the delegation token");
 }
 
 void token_take(struct attempt *attempt, bool proved)
 {
     struct request *request = attempt->request;
     struct login *login = request->login;
-    const struct image_token *token = image_token(meta_image(request->api->meta), attempt->user);
+    const struct image_token *token =
+        image_token(meta_image(request->api->meta), attempt->auth.client.user);
     int64_t left_ms = token != NULL ? token->expires_ms - loop_wall_ms(request->api->loop) : 0;
     if (!proved || left_ms <= 0) {
-        attempt->why = token_explain(attempt, token);
+        attempt->auth.why = token_explain(attempt, token);
         sasl_refuse(attempt);
         return;
     }
     free(login->token);
     login->token = mem_strdup(token->id);
-    attempt->user = request_text(request, token->owner);
+    attempt->auth.client.user = request_text(request, token->owner);
     sasl_accept(attempt, LOGIN_BY_TOKEN, left_ms);
 }

@@ -1,5 +1,5 @@
-/* Checks requests against the ACLs in the metadata, and logs each denial with its reason and
- * remedy. */
+/* Checks a user and an address against the ACLs in the metadata, and logs each denial with its
+ * reason and remedy. */
 #include <chronik/api/api.h>
 
 void authorizer_init(struct authorizer *authorizer, const struct image_configs *file)
@@ -111,27 +111,26 @@ static struct diag_limit *audit_limit_of(struct authorizer *a, uint64_t hash)
 
 /* Logs a denial. The same line is written at most once in ten seconds, and at most 256 different
  * ones. */
-static void audit_log(struct request *request, const struct acl_rule *rule, enum acl_type type,
-                      struct text name, enum acl_operation operation)
+static void audit_log(struct api *api, const struct auth_client *client, const char *request_name,
+                      const struct acl_rule *rule, enum acl_type type, struct text name,
+                      enum acl_operation operation)
 {
     enum { LOG_AGAIN_S = 10 };
-    struct api *api = request->api;
     struct authorizer *a = &api->authorizer;
-    struct text host = api_client_host(request);
+    char ip[NET_ADDRESS_TEXT];
     struct buf line = { 0 };
     uint32_t suppressed;
     if (rule->type != 0) {
         audit_put_rule(&line, rule);
     } else {
-        audit_put_remedy(&line, a->policy.super_users, request->principal.name, type, name,
-                         operation);
+        audit_put_remedy(&line, a->policy.super_users, client->user, type, name, operation);
     }
     buf_printf(&line, " user=");
-    diag_put_value(&line, request->principal.name);
+    diag_put_value(&line, client->user);
     buf_printf(&line, " operation=%s %s=", acl_operation_word(operation), acl_type_word(type));
     diag_put_value(&line, name);
-    buf_printf(&line, " address=%.*s listener=%s request=%s", (int)host.len - 1, host.data + 1,
-               request->listener, request->entry->wire->name);
+    buf_printf(&line, " address=%s listener=%s request=%s", net_format_ip(client->address, ip),
+               client->listener, request_name);
     struct diag_limit *limit = audit_limit_of(a, hash_bytes(0, line.data, line.len));
     if (diag_allow(limit, loop_now_ns(api->loop), LOG_AGAIN_S * NS_PER_S, &suppressed)) {
         diag_info(api->diag, DIAG_AUDIT, "access denied: %.*s not_shown=%u", (int)line.len,
@@ -142,113 +141,30 @@ static void audit_log(struct request *request, const struct acl_rule *rule, enum
 
 /* ---- checks -----------------------------------------------------------------------------------*/
 
-static bool needs_have(const struct api_needs *needs, enum acl_type type,
-                       enum acl_operation operation)
+static bool access_decide(const struct api *api, const struct auth_client *client,
+                          enum acl_type type, struct text name, enum acl_operation operation,
+                          struct acl_rule *ret_rule)
 {
-    const struct api_right *right = needs->rights;
-    while (right->type != 0 && (right->type != type || right->operation != operation)) {
-        right++;
-    }
-    return right->type != 0;
-}
-
-static bool authorize_check(struct request *request, enum acl_type type, struct text name,
-                            enum acl_operation operation, struct acl_rule *ret_rule)
-{
-    const struct api *api = request->api;
-    const struct acl_client client = { request->principal.name, request->peer };
-    return acl_allows(image_acl(meta_image(api->meta)), &api->authorizer.policy, &client, type,
+    const struct acl_client subject = { client->user, client->address };
+    return !api->authorizer.is_on ||
+           acl_allows(image_acl(meta_image(api->meta)), &api->authorizer.policy, &subject, type,
                       name, operation, ret_rule);
 }
 
-enum kafka_error authorize_audited(struct request *request, enum acl_type type, struct text name,
-                                   enum acl_operation operation)
+bool auth_permits(const struct api *api, const struct auth_client *client, enum acl_type type,
+                  struct text name, enum acl_operation operation)
 {
-    static const enum kafka_error REFUSALS[] = {
-        [ACL_TOPIC] = KAFKA_TOPIC_AUTHORIZATION_FAILED,
-        [ACL_GROUP] = KAFKA_GROUP_AUTHORIZATION_FAILED,
-        [ACL_CLUSTER] = KAFKA_CLUSTER_AUTHORIZATION_FAILED,
-        [ACL_TRANSACTIONAL_ID] = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-        [ACL_TOKEN] = KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED,
-        [ACL_USER] = KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED,
-    };
+    return access_decide(api, client, type, name, operation, NULL);
+}
+
+bool auth_permits_or_logs(struct api *api, const struct auth_client *client,
+                          const char *request_name, enum acl_type type, struct text name,
+                          enum acl_operation operation)
+{
     struct acl_rule rule;
-    check(needs_have(&request->entry->needs, type, operation));
-    if (authorize_check(request, type, name, operation, &rule)) {
-        return KAFKA_NONE;
+    if (access_decide(api, client, type, name, operation, &rule)) {
+        return true;
     }
-    audit_log(request, &rule, type, name, operation);
-    return REFUSALS[type];
-}
-
-bool authorize_quietly(struct request *request, enum acl_type type, struct text name,
-                       enum acl_operation operation)
-{
-    check(needs_have(&request->entry->needs, type, operation));
-    return authorize_check(request, type, name, operation, NULL);
-}
-
-int32_t authorized_operations(struct request *request, enum acl_type type, struct text name)
-{
-    /* The operations that each resource type has in Apache Kafka. */
-    static const int32_t ALL[] = {
-        [ACL_TOPIC] = 0x0df8, [ACL_GROUP] = 0x0d48, [ACL_CLUSTER] = 0x1fa0
-    };
-    int32_t allowed = 0;
-    if (!request->api->authorizer.is_on) {
-        return ALL[type];
-    }
-    if (type == ACL_CLUSTER && !authorize_check(request, type, name, ACL_DESCRIBE, NULL)) {
-        return 0;
-    }
-    for (int operation = ACL_READ; operation <= ACL_IDEMPOTENT_WRITE; operation++) {
-        if ((ALL[type] & 1 << operation) != 0 &&
-            authorize_check(request, type, name, (enum acl_operation)operation, NULL)) {
-            allowed |= 1 << operation;
-        }
-    }
-    return allowed;
-}
-
-enum kafka_error authorize_producer(struct request *request)
-{
-    const struct api *api = request->api;
-    const struct acl_client client = { request->principal.name, request->peer };
-    if (!api->authorizer.is_on || permits_cluster(request, ACL_IDEMPOTENT_WRITE) ||
-        acl_allows_any(image_acl(meta_image(api->meta)), &api->authorizer.policy, &client,
-                       ACL_TOPIC, ACL_WRITE)) {
-        return KAFKA_NONE;
-    }
-    return authorize_cluster(request, ACL_IDEMPOTENT_WRITE);
-}
-
-/* ---- whole requests ---------------------------------------------------------------------------*/
-
-/* Sends the default response, with the error in its top-level error fields. */
-static void refuse_whole(struct request *request, enum kafka_error error)
-{
-    const struct wire_struct *s = request->entry->wire->response;
-    struct text message = text_of(kafka_error_text(error));
-    int16_t code = (int16_t)error;
-    for (unsigned i = 0; i < s->n_fields; i++) {
-        uint8_t *value = (uint8_t *)request->reply + s->fields[i].offset;
-        if (strcmp(s->fields[i].name, "error") == 0) {
-            memcpy(value, &code, sizeof code);
-        } else if (strcmp(s->fields[i].name, "error_message") == 0) {
-            memcpy(value, &message, sizeof message);
-        }
-    }
-    request_reply(request);
-}
-
-bool authorize_request(struct request *request)
-{
-    const struct api_needs *needs = &request->entry->needs;
-    enum kafka_error error =
-        needs->whole ? authorize_cluster(request, (enum acl_operation)needs->rights->operation)
-                     : KAFKA_NONE;
-    if (error != KAFKA_NONE) {
-        refuse_whole(request, error);
-    }
-    return error == KAFKA_NONE;
+    audit_log(api, client, request_name, &rule, type, name, operation);
+    return false;
 }

@@ -1,0 +1,66 @@
+/* Authentication and authorization, whatever protocol the client speaks: credentials give a user,
+ * and a user with an address has rights.
+ *
+ * Kafka's requests come here through the SASL handlers (login.h) and authorize.h. Loop thread only,
+ * and only once the broker has its metadata. */
+#ifndef CHRONIK_API_AUTH_H
+#define CHRONIK_API_AUTH_H
+
+#include <chronik/api/login.h>
+#include <chronik/base/arena.h>
+#include <chronik/io/net.h>
+
+struct api;
+
+struct auth_client {
+    struct text user; /* without "User:" */
+    const struct net_address *address;
+    const char *listener; /* its name, for the log */
+};
+
+/* ---- authentication ---------------------------------------------------------------------------*/
+
+enum auth_result {
+    AUTH_ACCEPTED,
+    AUTH_REFUSED,   /* the caller logs that, and responds no sooner than `logins.delay_ns` */
+    AUTH_ABANDONED, /* the client has disconnected */
+};
+
+/* One check of credentials, embedded by the caller. The attempt, its arena and the credentials stay
+ * valid until `done`, which is called once, possibly before the check's function returns. */
+struct auth_attempt {
+    struct api *api;
+    struct arena *arena;
+    const struct login_rules *rules;
+    enum sasl_mechanism mechanism;
+    bool (*is_connected)(const struct auth_attempt *attempt);
+    void (*done)(struct auth_attempt *attempt, enum auth_result result);
+
+    struct auth_client client; /* `user` is "" until it is known */
+    enum login_source source;  /* out, if accepted */
+    int64_t lifetime_ms;       /* out, if accepted: until the credentials expire; 0: never */
+    struct text why;           /* out, if refused: for the log; null: derive it from the user */
+};
+
+/* Checks a password against the listener's settings, then against the user's SCRAM credential. An
+ * unknown user takes as long as a wrong password. */
+void auth_check_password(struct auth_attempt *attempt, struct text user, struct text password);
+
+/* Checks that the listener's issuer, which must exist, has signed the token. */
+void auth_check_bearer(struct auth_attempt *attempt, struct text token);
+
+/* Logs a failed login with its reason, at most once a second. */
+void auth_log_refusal(const struct auth_attempt *attempt);
+
+/* ---- authorization ----------------------------------------------------------------------------*/
+
+/* Returns true if the ACLs allow the operation, or there is no authorizer. */
+bool auth_permits(const struct api *api, const struct auth_client *client, enum acl_type type,
+                  struct text name, enum acl_operation operation);
+
+/* Like auth_permits(), and logs a denial with its remedy. `request_name` is for that line. */
+bool auth_permits_or_logs(struct api *api, const struct auth_client *client,
+                          const char *request_name, enum acl_type type, struct text name,
+                          enum acl_operation operation);
+
+#endif

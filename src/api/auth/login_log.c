@@ -1,0 +1,60 @@
+/* Logs failed logins. The operator gets the reason, which the client does not. */
+#include <chronik/api/api.h>
+
+/* Appends the reason for a failed login, for the log. */
+static void login_explain(const struct auth_attempt *attempt, struct buf *out)
+{
+    const struct image *image = meta_image(attempt->api->meta);
+    struct text user = attempt->client.user;
+    const struct scram_credential *other = NULL;
+    for (unsigned i = SASL_SCRAM_256; i <= SASL_SCRAM_512; i++) {
+        const struct scram_credential *c = image_credential(image, user, i);
+        other = c != NULL ? c : other;
+    }
+    if (user.len == 0) {
+        buf_printf(out, "the client's message cannot be read");
+    } else if (other == NULL && config_set_get(attempt->rules->passwords, user) != NULL) {
+        buf_printf(out,
+                   attempt->mechanism == SASL_PLAIN
+                       ? "the password is wrong"
+                       : "the user has PLAIN only, and the client used %s",
+                   sasl_mechanism_name(attempt->mechanism));
+    } else if (image_credential_count(image) == 0) {
+        buf_printf(out, "there are no users yet; chronikctl user create adds one");
+    } else if (other == NULL) {
+        buf_printf(out, "there is no such user; chronikctl user list shows them");
+    } else if (attempt->mechanism != SASL_PLAIN &&
+               image_credential(image, user, attempt->mechanism) == NULL) {
+        buf_printf(out, "the user has %s only, the client used %s",
+                   sasl_mechanism_name(other->mechanism), sasl_mechanism_name(attempt->mechanism));
+    } else {
+        buf_printf(out, "the password is wrong%s",
+                   attempt->mechanism == SASL_PLAIN &&
+                           image_credential(image, user, SASL_SCRAM_256) != NULL &&
+                           image_credential(image, user, SASL_SCRAM_512) != NULL
+                       ? "; by PLAIN the one for SCRAM-SHA-256 counts, which may be another one"
+                       : "");
+    }
+}
+
+void auth_log_refusal(const struct auth_attempt *attempt)
+{
+    struct api *api = attempt->api;
+    struct buf line = { 0 };
+    char peer[NET_ADDRESS_TEXT];
+    uint32_t suppressed;
+    if (diag_allow(&api->logins.limit, loop_now_ns(api->loop), NS_PER_S, &suppressed)) {
+        if (attempt->why.data != NULL) {
+            buf_put(&line, attempt->why.data, attempt->why.len);
+        } else {
+            login_explain(attempt, &line);
+        }
+        buf_printf(&line, " user=");
+        diag_put_value(&line, text_head(attempt->client.user, 100));
+        diag_warn(api->diag, DIAG_SERVER,
+                  "login failed: %.*s mechanism=%s peer=%s listener=%s not_shown=%u", (int)line.len,
+                  (char *)line.data, sasl_mechanism_name(attempt->mechanism),
+                  net_format(attempt->client.address, peer), attempt->client.listener, suppressed);
+    }
+    buf_release(&line);
+}
