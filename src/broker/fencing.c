@@ -81,8 +81,11 @@ static void fencing_request(struct broker *broker)
         return;
     }
     if (broker->state != BROKER_SERVING || broker->state_request != NULL ||
-        !uuid_equal(&self->incarnation, &broker->incarnation) ||
-        self->fenced == broker->fencing.disk_hangs) {
+        !uuid_equal(&self->incarnation, &broker->incarnation)) {
+        return;
+    }
+    /* A serving broker is `stopping` if the controller has begun to fence it. */
+    if (broker->fencing.disk_hangs ? self->fenced : !self->fenced && !self->stopping) {
         return;
     }
     const struct meta_broker_state_request request = { .epoch = self->epoch,

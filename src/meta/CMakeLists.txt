@@ -67,9 +67,11 @@ chronik_layer(meta
     image/image_apply.c
     image/image_authorities.c
     image/image_compare.c
+    image/image_encoder.c
     image/image_history.c
     image/image_state.c
     image/image_remote.c
+    image/image_tally.c
     image/image_tokens.c
     image/image_users.c
     image/kafka_metadata.c
@@ -87,6 +89,7 @@ chronik_layer(meta
     node/queue.c
     node/replica.c
     node/requests.c
+    node/snapshot.c
     node/status.c
     node/unsafe_recovery.c
     node/voters.c

@@ -189,6 +189,18 @@ bool raft_entry_get(struct bytes *left, struct raft_item *ret_item)
 
 /* ---- snapshots --------------------------------------------------------------------------------*/
 
+struct blob *raft_snapshot_blob(const struct raft_image *snapshot)
+{
+    if (snapshot->blob != NULL) {
+        return blob_ref(snapshot->blob);
+    }
+    struct blob *copy = blob_new(snapshot->data.len);
+    if (copy->len > 0) {
+        memcpy(copy->data, snapshot->data.data, copy->len);
+    }
+    return copy;
+}
+
 void raft_snapshot_put(const struct uuid *directory, const struct raft_image *snapshot,
                        struct buf *to)
 {

@@ -55,8 +55,7 @@ static void put_snapshot(const struct raft_node *node, struct buf *to)
     buf_put_be64(to, s->members_index);
     buf_put_be32(to, (uint32_t)s->members.len);
     buf_put(to, s->members.data, s->members.len);
-    buf_put_be32(to, (uint32_t)s->data.len);
-    buf_put(to, s->data.data, s->data.len);
+    buf_put_be32(to, (uint32_t)s->data->len);
 }
 
 static uint64_t term_of_message(const struct raft_message *m)

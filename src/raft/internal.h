@@ -64,7 +64,8 @@ static inline struct raft_item raft_cached_item(const struct raft_cached *cached
 /* A snapshot that is kept in memory. */
 struct raft_held_snapshot {
     uint64_t index, term, members_index; /* index 0: there is none */
-    struct buf members, data;
+    struct buf members;
+    struct blob *data;
 };
 
 /* A write that the host is performing. */
@@ -119,12 +120,13 @@ struct raft_node {
     uint64_t applied_bytes; /* since the snapshot */
     uint64_t members_index; /* of the set of servers that was applied last */
     struct buf members;
-    uint64_t lead_index;     /* first entry of the term in which this node leads; 0: none */
-    bool taking, installing; /* a snapshot is being written */
-    bool stale_sender;       /* the message of this step has an older term than ours */
-    bool heartbeat;          /* that message is an AppendEntries without entries */
-    uint64_t prev_term;      /* of the entry that precedes those of that AppendEntries */
-    struct raft_role role;   /* as reported last */
+    uint64_t lead_index;       /* first entry of the term in which this node leads; 0: none */
+    struct raft_write *taking; /* a local snapshot that is being encoded or written */
+    bool installing;           /* a snapshot from the leader is being written */
+    bool stale_sender;         /* the message of this step has an older term than ours */
+    bool heartbeat;            /* that message is an AppendEntries without entries */
+    uint64_t prev_term;        /* of the entry that precedes those of that AppendEntries */
+    struct raft_role role;     /* as reported last */
 
     uint64_t next_ticket;
     uint64_t vote_ticket; /* 0: no vote is being written */
@@ -163,7 +165,7 @@ void raft_node_end_hint(struct raft_node *node);
 /* ---- messages ---------------------------------------------------------------------------------*/
 
 /* Appends a message as a frame. An AppendEntries gets the entries [first, first + n) from the
- * cache, an InstallSnapshot the node's snapshot. */
+ * cache, an InstallSnapshot the node's snapshot up to its data, which the caller adds. */
 void raft_frame_put(const struct raft_node *node, const struct raft_message *message,
                     uint64_t first, size_t n, struct buf *to);
 

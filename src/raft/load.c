@@ -279,7 +279,9 @@ static bool raft_load_snapshot(struct raft_load *load, const char *path)
     if (errors[0] != 0 && errors[1] != 0) {
         return raft_load_damaged(load, path, "both copies of the snapshot are damaged");
     }
+    blob_unref(load->snapshot.blob);
     load->snapshot = images[errors[0] == 0 ? 0 : 1];
+    load->snapshot.blob = raft_snapshot_blob(&load->snapshot); /* copied here, in the job */
     load->state.disk.snapshot = &load->snapshot;
     if (!uuid_equal(&head.directory, &load->state.identity.directory)) {
         return raft_load_damaged(load, path, "the snapshot belongs to another directory");
@@ -605,6 +607,8 @@ void raft_load_forget(struct raft_load *load)
     for (size_t i = 0; i < load->n_files; i++) {
         buf_release(&load->files[i]);
     }
+    blob_unref(load->snapshot.blob);
+    load->snapshot.blob = NULL;
     free(load->files);
     free(load->items);
     load->files = NULL;

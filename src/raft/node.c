@@ -4,6 +4,7 @@
  * and its consequences (step.c). While a vote is being written no step is made: inputs wait in the
  * queue, and messages that depend on the vote wait in `outgoing`. Ticks are not queued; the
  * deadline is simply infinite meanwhile. */
+#include "format.h"
 #include "internal.h"
 
 #include <errno.h>
@@ -33,7 +34,7 @@ static void raft_node_load_snapshot(struct raft_node *node, const struct raft_im
     s->term = image->term;
     s->members_index = image->members_index;
     buf_put(&s->members, image->members.data, image->members.len);
-    buf_put(&s->data, image->data.data, image->data.len);
+    s->data = raft_snapshot_blob(image);
     node->applied = s->index;
     node->members_index = s->members_index;
     buf_put(&node->members, image->members.data, image->members.len);
@@ -166,13 +167,13 @@ void raft_node_close(struct raft_node *node)
     list_each (it, &node->writes) {
         struct raft_write *write = container_of(it, struct raft_write, link);
         buf_release(&write->taken.members);
-        buf_release(&write->taken.data);
+        blob_unref(write->taken.data);
         free(write);
     }
     raft_close(&node->raft, NULL);
     raft_cache_release(&node->cache);
     buf_release(&node->snapshot.members);
-    buf_release(&node->snapshot.data);
+    blob_unref(node->snapshot.data);
     buf_release(&node->members);
     free(node->peers);
     free(node->address);

@@ -19,6 +19,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+enum { SNAPSHOT_BYTES_PER_MS = 10000 }; /* a slow transfer and installation */
+
 struct raft_peer *raft_peer(struct raft_node *node, uint64_t id)
 {
     for (size_t i = 0; i < node->n_peers; i++) {
@@ -56,7 +58,7 @@ static struct raft_write *new_write(struct raft_node *node, int kind)
 static void held_snapshot_release(struct raft_held_snapshot *kept)
 {
     buf_release(&kept->members);
-    buf_release(&kept->data);
+    blob_unref(kept->data);
     *kept = (struct raft_held_snapshot){ 0 };
 }
 
@@ -105,7 +107,14 @@ static struct raft_image image_of(const struct raft_held_snapshot *kept)
                                 .term = kept->term,
                                 .members_index = kept->members_index,
                                 .members = buf_bytes(&kept->members),
-                                .data = buf_bytes(&kept->data) };
+                                .data = bytes_of(kept->data->data, kept->data->len),
+                                .blob = kept->data };
+}
+
+static void install_release_chunk(struct blob *blob)
+{
+    raft_free(blob->data);
+    free(blob);
 }
 
 static void install_snapshot(struct raft_node *node, struct raft_update *update)
@@ -118,9 +127,9 @@ static void install_snapshot(struct raft_node *node, struct raft_update *update)
     s->term = meta->term;
     s->members_index = meta->configuration_index;
     raft_configuration_put(&meta->configuration, &s->members);
-    buf_put(&s->data, update->snapshot.chunk.base, update->snapshot.chunk.len);
+    s->data = blob_adopt(update->snapshot.chunk.base, update->snapshot.chunk.len);
+    s->data->release = install_release_chunk;
     raft_configuration_close(&meta->configuration);
-    raft_free(update->snapshot.chunk.base);
 
     node->installing = true;
     forget_unwritten(node, 1);
@@ -132,7 +141,8 @@ static void install_snapshot(struct raft_node *node, struct raft_update *update)
 
 /* ---- messages ---------------------------------------------------------------------------------*/
 
-static void send_frame(struct raft_node *node, uint64_t peer, struct buf *frame)
+/* Queues a frame, and returns it. */
+static struct chain *send_frame(struct raft_node *node, uint64_t peer, struct buf *frame)
 {
     struct raft_outgoing *out = mem_zalloc(sizeof *out);
     struct blob *blob = blob_adopt(frame->data, frame->len);
@@ -140,6 +150,7 @@ static void send_frame(struct raft_node *node, uint64_t peer, struct buf *frame)
     chain_add(&out->frame, blob, bytes_of(blob->data, blob->len));
     blob_unref(blob);
     list_push_back(&node->outgoing, &out->link);
+    return &out->frame;
 }
 
 static void note_sent_commit(struct raft_peer *peer, uint64_t committed)
@@ -175,8 +186,10 @@ static void send_entries(struct raft_node *node, const struct raft_message *m)
 static bool snapshot_is_in_flight(struct raft_node *node, uint64_t peer)
 {
     struct raft_peer *p = raft_peer(node, peer);
-    bool sent = p->snapshot_index == node->snapshot.index &&
-                node->now_ms - p->snapshot_ms < node->raft.install_snapshot_timeout;
+    uint64_t timeout_ms =
+        node->raft.install_snapshot_timeout + node->snapshot.data->len / SNAPSHOT_BYTES_PER_MS;
+    bool sent =
+        p->snapshot_index == node->snapshot.index && node->now_ms - p->snapshot_ms < timeout_ms;
     if (!sent) {
         p->snapshot_index = node->snapshot.index;
         p->snapshot_ms = node->now_ms;
@@ -236,7 +249,10 @@ static void raft_step_send_message(struct raft_node *node, struct raft_message *
     }
     struct buf frame = { 0 };
     raft_frame_put(node, m, 0, 0, &frame);
-    send_frame(node, m->server_id, &frame);
+    struct chain *queued = send_frame(node, m->server_id, &frame);
+    if (m->type == RAFT_INSTALL_SNAPSHOT && node->snapshot.data->len > 0) {
+        chain_add(queued, node->snapshot.data, image_of(&node->snapshot).data);
+    }
 }
 
 void raft_node_send_outgoing(struct raft_node *node)
@@ -358,7 +374,8 @@ static int apply_committed(struct raft_node *node)
     int error = 0;
     while (error == 0 && !node->installing) {
         uint64_t index = node->applied + 1;
-        if (index > min_u64(raft_commit_index(&node->raft), node->raft.last_stored)) {
+        if (index > min_u64(raft_commit_index(&node->raft), node->raft.last_stored) ||
+            (node->host->may_apply != NULL && !node->host->may_apply(node->host_arg))) {
             break;
         }
         const struct raft_cached *cached = raft_cache_find(&node->cache, index);
@@ -374,30 +391,53 @@ static int apply_committed(struct raft_node *node)
     return error;
 }
 
-static void take_snapshot(struct raft_node *node)
+/* One that a snapshot from the leader has overtaken must not replace that on the disk. */
+void raft_node_snapshot_taken(struct raft_node *node, struct buf *state)
 {
-    struct raft_write *write = new_write(node, RAFT_WRITE_TAKEN);
+    struct raft_write *write = node->taking;
     struct raft_held_snapshot *taken = &write->taken;
     uint64_t trailing = node->config.trailing;
 
-    taken->index = node->applied;
-    taken->term = raft_node_term_of(node, node->applied);
-    taken->members_index = node->members_index;
-    buf_put(&taken->members, node->members.data, node->members.len);
-    node->host->take_snapshot(node->host_arg, &taken->data);
-    node->taking = true;
-    node->applied_bytes = 0;
-
+    check(taken->data == NULL);
+    taken->data = blob_adopt(state->data, state->len);
+    *state = (struct buf){ 0 };
+    if (taken->index <= node->snapshot.index) {
+        node->taking = NULL;
+        held_snapshot_release(taken);
+        list_remove(&write->link);
+        free(write);
+        return;
+    }
     struct raft_image image = image_of(taken);
     uint64_t keep_from = taken->index > trailing ? taken->index - trailing + 1 : 1;
     node->host->write_snapshot(node->host_arg, write->ticket, &image, keep_from, false);
 }
 
+static void take_snapshot(struct raft_node *node)
+{
+    node->taking = new_write(node, RAFT_WRITE_TAKEN);
+    struct raft_held_snapshot *taken = &node->taking->taken;
+    struct buf state = { 0 };
+
+    taken->index = node->applied;
+    taken->term = raft_node_term_of(node, node->applied);
+    taken->members_index = node->members_index;
+    buf_put(&taken->members, node->members.data, node->members.len);
+    node->applied_bytes = 0;
+    if (node->host->take_snapshot(node->host_arg, &state)) {
+        raft_node_snapshot_taken(node, &state);
+    }
+}
+
+/* The thresholds grow with the snapshot, so that its cost for each entry stays about the same. */
 static bool log_has_grown(const struct raft_node *node)
 {
-    return !node->taking && !node->installing && node->applied > node->snapshot.index &&
-           (node->applied - node->snapshot.index >= node->config.snapshot_entries ||
-            node->applied_bytes >= node->config.snapshot_bytes);
+    enum { FACTOR_MAX = 8 };
+    size_t len = node->snapshot.data != NULL ? node->snapshot.data->len : 0;
+    uint64_t factor = min_u64(1 + len / MIB(4), FACTOR_MAX);
+    return node->taking == NULL && !node->installing && node->applied > node->snapshot.index &&
+           (node->applied - node->snapshot.index >= factor * node->config.snapshot_entries ||
+            node->applied_bytes >= factor * node->config.snapshot_bytes);
 }
 
 /* ---- roles ------------------------------------------------------------------------------------*/
@@ -497,7 +537,7 @@ static int log_written(struct raft_node *node, const struct raft_write *write)
 /* A local snapshot is durable. It is discarded if one from the leader has overtaken it. */
 static int taken_written(struct raft_node *node, struct raft_write *write)
 {
-    node->taking = false;
+    node->taking = NULL;
     if (node->installing || write->taken.index <= node->snapshot.index) {
         return 0;
     }

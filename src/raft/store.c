@@ -29,15 +29,16 @@ struct op {
     struct raft_store *store;
     enum op_kind kind;
     uint64_t ticket;
-    uint64_t term, vote;       /* OP_VOTE */
-    uint64_t first;            /* OP_LOG: index of the first entry */
-    uint32_t n;                /* OP_LOG: entries */
-    struct buf body;           /* OP_LOG: the entries; OP_SNAPSHOT: the file */
-    uint64_t index, keep_from; /* OP_SNAPSHOT */
-    bool install;              /* OP_SNAPSHOT */
-    struct job job;            /* OP_SNAPSHOT */
-    struct timer retry;        /* OP_SNAPSHOT */
-    int error;                 /* of the job */
+    uint64_t term, vote;          /* OP_VOTE */
+    uint64_t first;               /* OP_LOG: index of the first entry */
+    uint32_t n;                   /* OP_LOG: entries */
+    struct buf body;              /* OP_LOG: the entries; OP_SNAPSHOT: the members */
+    struct raft_image snapshot;   /* OP_SNAPSHOT */
+    uint64_t keep_from, file_len; /* OP_SNAPSHOT */
+    bool install;                 /* OP_SNAPSHOT */
+    struct job job;               /* OP_SNAPSHOT */
+    struct timer retry;           /* OP_SNAPSHOT */
+    int error;                    /* of the job */
 };
 
 /* A file that is not needed any more. */
@@ -169,6 +170,7 @@ static void raft_store_free_op(struct op *op)
 {
     if (op->kind == OP_SNAPSHOT) {
         timer_cancel(&op->retry);
+        blob_unref(op->snapshot.blob);
     }
     list_remove(&op->link);
     buf_release(&op->body);
@@ -490,8 +492,12 @@ static void start_pending_snapshot(struct raft_store *store);
 static void run_write_snapshot(struct job *job)
 {
     struct op *op = container_of(job, struct op, job);
-    char *path = raft_snapshot_path(op->store->path, op->index);
-    op->error = file_replace(path, buf_bytes(&op->body));
+    char *path = raft_snapshot_path(op->store->path, op->snapshot.index);
+    struct buf file = { 0 };
+    raft_snapshot_put(&op->store->load.state.identity.directory, &op->snapshot, &file);
+    op->file_len = file.len;
+    op->error = file_replace(path, buf_bytes(&file));
+    buf_release(&file);
     free(path);
 }
 
@@ -510,8 +516,8 @@ static void snapshot_written(struct job *job)
         if (load->snapshot_path != NULL) {
             raft_store_remove_file(store, load->snapshot_path);
         }
-        load->snapshot_path = raft_snapshot_path(store->path, op->index);
-        load->snapshot_bytes = op->body.len;
+        load->snapshot_path = raft_snapshot_path(store->path, op->snapshot.index);
+        load->snapshot_bytes = op->file_len;
         if (op->install) {
             load->restart = load->n_segments > 0;
         } else {
@@ -614,11 +620,14 @@ void raft_store_write_snapshot(struct raft_store *store, uint64_t ticket,
                                const struct raft_image *snapshot, uint64_t keep_from, bool install)
 {
     struct op *op = raft_store_new_op(store, OP_SNAPSHOT, ticket);
-    op->index = snapshot->index;
+    buf_put(&op->body, snapshot->members.data, snapshot->members.len);
+    op->snapshot = *snapshot;
+    op->snapshot.members = buf_bytes(&op->body);
+    op->snapshot.blob = raft_snapshot_blob(snapshot);
+    op->snapshot.data.data = op->snapshot.blob->data;
     op->keep_from = keep_from;
     op->install = install;
     timer_init(&op->retry, store->loop, retry_snapshot);
-    raft_snapshot_put(&store->load.state.identity.directory, snapshot, &op->body);
     list_push_back(install ? &store->ops : &store->pending_snapshots, &op->link);
     start_pending_snapshot(store);
     raft_store_advance(store);

@@ -82,9 +82,10 @@ static void restore(void *h, const struct raft_image *snapshot)
     (void)h, (void)snapshot;
 }
 
-static void take_snapshot(void *h, struct buf *to)
+static bool take_snapshot(void *h, struct buf *to)
 {
     (void)h, (void)to;
+    return true;
 }
 
 static void role_changed(void *h, const struct raft_role *role)
@@ -92,8 +93,8 @@ static void role_changed(void *h, const struct raft_role *role)
     (void)h, (void)role;
 }
 
-static const struct raft_host HOST = { save_vote, write_log, write_snapshot, send_frame,
-                                       apply,     restore,   take_snapshot,  role_changed };
+static const struct raft_host HOST = { save_vote, write_log,     write_snapshot, send_frame, apply,
+                                       restore,   take_snapshot, role_changed,   NULL };
 
 /* Frames with their lengths in front, from one peer, to a fresh member of a group of three. */
 static void fuzz_frames(struct bytes in)

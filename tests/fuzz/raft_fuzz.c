@@ -101,10 +101,11 @@ static void restore(void *arg, const struct raft_image *snapshot)
     f->state = crc32c(0, snapshot->data.data, snapshot->data.len);
 }
 
-static void take_snapshot(void *arg, struct buf *to)
+static bool take_snapshot(void *arg, struct buf *to)
 {
     const struct fuzz *f = arg;
     buf_put_be32(to, f->state);
+    return true;
 }
 
 static void role_changed(void *arg, const struct raft_role *role)
@@ -113,8 +114,8 @@ static void role_changed(void *arg, const struct raft_role *role)
     check(role->ready <= role->leads && role->leader <= 3);
 }
 
-static const struct raft_host HOST = { save_vote, write_log, write_snapshot, send_frame,
-                                       apply,     restore,   take_snapshot,  role_changed };
+static const struct raft_host HOST = { save_vote, write_log,     write_snapshot, send_frame, apply,
+                                       restore,   take_snapshot, role_changed,   NULL };
 
 /* ---- messages ---------------------------------------------------------------------------------*/
 

@@ -50,9 +50,20 @@ struct backup {
     bool is_unsealed;
 };
 
-/* Appends a backup. `salt` must be random. */
+/* Makes a backup. `salt` must be random. */
 void backup_encode(const struct image *image, int64_t time_ms, struct text key,
-                   const uint8_t salt[CRYPTO_SALT], struct buf *to);
+                   const uint8_t salt[CRYPTO_SALT], struct buf *ret_backup);
+
+struct backup_encoder {
+    struct image_encoder *open; /* NULL: released */
+    struct buf sealed;
+};
+
+/* backup_encode() in steps, as with image_encoder_step(). A zeroed encoder may be released. */
+void backup_encoder_init(struct backup_encoder *e, const struct image *image, int64_t time_ms,
+                         struct text key, const uint8_t salt[CRYPTO_SALT]);
+bool backup_encoder_step(struct backup_encoder *e, size_t len, struct buf *ret_backup);
+void backup_encoder_release(struct backup_encoder *e);
 
 /* Decodes a backup, with its secrets if one of the keys opens them. Returns 0, -EBADMSG, or
  * -ENOTSUP for one of a newer version. */

@@ -29,8 +29,9 @@
 
 enum {
     IMAGE_REPLICAS_MAX = 64,       /* of a partition */
-    IMAGE_PARTITIONS_MAX = 200000, /* of the cluster; of one topic 100000 */
-    /* The highest partition and leader epoch in an imported image, and in an adopted log. Each
+    IMAGE_PARTITIONS_MAX = 200000, /* of a topic; below LEVEL_OF_SCALE also of the cluster */
+    IMAGE_CLUSTER_PARTITIONS_MAX = 1500000, /* the highest chronik.partitions.max */
+    /* The highest partition and leader epoch in an image, and in an adopted log. Each
      * leaves room for a million changes. */
     IMAGE_EPOCH_MAX = INT32_MAX - (1 << 20),
     IMAGE_EPOCH_ADOPTED_MAX = INT32_MAX - (2 << 20),
@@ -133,6 +134,7 @@ struct image_partition {
     uint8_t recovery; /* enum image_recovery */
     bool own_move;    /* the controller, not an operator, started the reassignment */
     uint8_t n_replicas, n_isr, n_elr, n_adding, n_removing;
+    bool is_counted; /* private */
     /* Broker ids, in one allocation; the first replica is the preferred leader. `elr` holds the
      * eligible leader replicas (KIP-966), which left the in-sync set while it was below
      * min.insync.replicas. `adding` and `removing` describe a reassignment in progress. */
@@ -140,6 +142,13 @@ struct image_partition {
     struct uuid *directories;    /* of each replica, or NULL: see image_replica_directory() */
     struct image_remote *remote; /* NULL: it was never tiered */
 };
+
+/* Returns true if an epoch has only the step left that takes the leader away. The controller then
+ * changes the partition no more. */
+static inline bool image_epochs_are_exhausted(const struct image_partition *p)
+{
+    return p->epoch >= IMAGE_EPOCH_MAX - 1 || p->leader_epoch >= IMAGE_EPOCH_MAX - 1;
+}
 
 /* A cluster from which a topic was restored or mounted. The objects whose names have a leader epoch
  * below `below_epoch` are under its id, unless an earlier origin has them. */
@@ -173,9 +182,12 @@ struct image_topic {
     struct image_partition *partitions;
     struct image_configs configs;
 
-    uint64_t known_since; /* index of the entry or snapshot that brought it to this node */
+    uint64_t known_since;    /* index of the entry or snapshot that brought it to this node */
+    uint8_t fewest_replicas; /* that any of its partitions has had since then */
 
-    struct map_node by_id; /* private */
+    /* Private. */
+    struct map_node by_id, by_metric_name;
+    uint64_t hash; /* of all but the partitions */
 };
 
 /* ---- users ------------------------------------------------------------------------------------*/
@@ -290,6 +302,22 @@ size_t image_topic_from(const struct image *image, struct text name);
 const struct image_topic *image_topic_after(const struct image *image, struct text name);
 const struct image_topic *image_topic(const struct image *image, struct text name);
 const struct image_topic *image_topic_by_id(const struct image *image, const struct uuid *id);
+
+/* Returns a topic whose name differs from `name` at most in '.' and '_', or NULL. */
+const struct image_topic *image_colliding_topic(const struct image *image, struct text name);
+
+/* Counts of partitions, which the image keeps up to date: those with a replica on a broker, with it
+ * as their first replica, and with it as their leader (-1: those without one). */
+size_t image_replica_count(const struct image *image, int32_t broker);
+size_t image_preferred_count(const struct image *image, int32_t broker);
+size_t image_leader_count(const struct image *image, int32_t broker);
+
+/* Likewise: partitions whose replicas begin with these two, those that their first replica does not
+ * lead, and those that are being reassigned; and replicas on brokers that were removed. */
+size_t image_successor_count(const struct image *image, int32_t first, int32_t second);
+size_t image_imbalance_count(const struct image *image);
+size_t image_reassignment_count(const struct image *image);
+size_t image_removed_replica_count(const struct image *image);
 
 /* Returns true if this metadata has deleted the topic. It remembers at least IMAGE_TOMBSTONES_MIN
  * deletions; below LEVEL_OF_HISTORY only those since the snapshot that it was decoded from. */
@@ -453,13 +481,21 @@ uint64_t image_base(const struct image *image);
 bool image_find_result(const struct image *image, const struct command_id *id,
                        struct apply_result *ret_result);
 
-/* A hash of the whole state. */
+/* A hash of the whole state. Below LEVEL_OF_SCALE it costs as much as image_encode(). */
 uint64_t image_hash(const struct image *image);
 
 /* Append the whole state as bytes, and decode it. Decoding returns -EBADMSG for malformed bytes,
  * and -ENOTSUP for those of a newer version. */
 void image_encode(const struct image *image, struct buf *to);
 int image_decode(struct bytes from, struct image **ret_image);
+
+/* image_encode() in steps. The result is the state at image_encoder_new(); the image may change or
+ * be freed meanwhile. A step encodes about `len` bytes, and the last one returns true. */
+enum { IMAGE_STEP_BYTES = 256 << 10 }; /* take a millisecond or two to encode, decode or apply */
+struct image_encoder;
+struct image_encoder *image_encoder_new(const struct image *image);
+bool image_encoder_step(struct image_encoder *e, size_t len, struct buf *ret_encoded);
+void image_encoder_free(struct image_encoder *e);
 
 /* Reports the differences between two images to `listener`, as if they had been applied one by
  * one. */

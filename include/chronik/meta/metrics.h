@@ -6,12 +6,9 @@
 
 struct meta;
 
-/* The result of the last scan of all partitions, and earlier totals for rates. */
+/* Earlier totals for rates. */
 struct meta_metrics_cache {
     struct meta *meta;
-    uint64_t index;            /* of the scanned image */
-    uint64_t unreachable_hash; /* of the nodes that were unreachable then */
-    double offline, not_preferred;
     struct metric_window entries;
     struct metric_recent commits;
 };

@@ -42,6 +42,7 @@ struct raft_image {
     uint64_t members_index;
     struct bytes members;
     struct bytes data;
+    struct blob *blob; /* that is exactly `data`, to be kept without a copy; may be NULL */
 };
 
 enum { RAFT_MEMBERS_MAX = 64 };
@@ -87,10 +88,15 @@ struct raft_host {
     /* Replace the state by that of a snapshot. */
     void (*restore)(void *host, const struct raft_image *snapshot);
 
-    /* Appends the encoded state, as of the last applied entry, to `to`. */
-    void (*take_snapshot)(void *host, struct buf *to);
+    /* Puts the encoded state, as of the last applied entry, into `to`. Returns false if that takes
+     * longer: raft_node_snapshot_taken() then brings the state of this moment. */
+    bool (*take_snapshot)(void *host, struct buf *to);
 
     void (*role_changed)(void *host, const struct raft_role *role);
+
+    /* Returns false if committed entries have to wait until a later call, such as
+     * raft_node_tick(). NULL: they never wait. */
+    bool (*may_apply)(void *host);
 };
 
 struct raft_node_config {
@@ -160,6 +166,9 @@ int raft_node_peer_closed(struct raft_node *node, uint64_t now_ms, uint64_t peer
 /* Reports that the write with this ticket is durable. Votes, log writes and snapshots may complete
  * in any order, but log writes among themselves in the order of their requests. */
 int raft_node_written(struct raft_node *node, uint64_t now_ms, uint64_t ticket);
+
+/* Completes a `take_snapshot` that has returned false, and takes ownership of the state. */
+void raft_node_snapshot_taken(struct raft_node *node, struct buf *state);
 
 /* Appends a copy of one command to the log, at `*ret_index`. Another leader may still overwrite the
  * entry, so only its application is final. Returns -EAGAIN if this node is not the leader. */

@@ -62,8 +62,8 @@ bool raft_store_is_forbidden(const char *path);
 const struct raft_store_state *raft_store_state(const struct raft_store *store);
 void raft_store_release_state(struct raft_store *store);
 
-/* The writes of struct raft_host; all arguments are copied. The first write to a fresh directory
- * must be a vote, which records the directory's owner. */
+/* The writes of struct raft_host; all arguments are copied, except a snapshot's blob. The first
+ * write to a fresh directory must be a vote, which records the directory's owner. */
 void raft_store_save_vote(struct raft_store *store, uint64_t ticket, uint64_t term, uint64_t vote);
 void raft_store_write_log(struct raft_store *store, uint64_t ticket, uint64_t first,
                           const struct raft_item *items, size_t n);

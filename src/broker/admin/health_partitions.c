@@ -170,7 +170,9 @@ void health_check_leaders(struct health_report *report)
                                   broker->node_id),
                      text_of("check the network between the nodes"));
     }
-    replicas_each(&broker->replicas, health_find_idle_leader, &l);
+    if (broker->replicas.n_leaders != image_leader_count(report->image, broker->node_id)) {
+        replicas_each(&broker->replicas, health_find_idle_leader, &l);
+    }
     if (l.idle.n > 0) {
         health_fault(report,
                      arena_printf(arena, "node %" PRId32 " does not serve %s, which it leads",

@@ -98,17 +98,36 @@ static void writer_choose_key(struct broker *broker, const struct image *image,
     backup_derive_key(secret, ret_key);
 }
 
+static void writer_encode(struct timer *timer)
+{
+    struct broker *broker = container_of(timer, struct broker, backup.encode);
+    struct backup_writer *w = &broker->backup;
+    struct buf content;
+    if (!remote_storage_may_write(&broker->replicas)) {
+        backup_encoder_release(&w->encoder);
+        w->is_current = false;
+        return;
+    }
+    if (!backup_encoder_step(&w->encoder, IMAGE_STEP_BYTES, &content)) {
+        timer_set_in(timer, 0);
+        return;
+    }
+    backup_encoder_release(&w->encoder);
+    struct slice data = { blob_adopt(content.data, content.len), buf_bytes(&content) };
+    bucket_put(remote_storage_bucket(&broker->replicas), &w->request, w->key, data, writer_written);
+    blob_unref(data.blob);
+}
+
 static void writer_write(struct broker *broker, const struct image *image, uint64_t above)
 {
     struct backup_writer *w = &broker->backup;
     char key[BACKUP_KEY_LEN + 1];
     uint8_t salt[CRYPTO_SALT];
     uint32_t mark;
-    struct buf content = { 0 };
     loop_random(broker->loop, salt, sizeof salt);
     loop_random(broker->loop, &mark, sizeof mark);
     writer_choose_key(broker, image, key);
-    backup_encode(image, loop_wall_ms(broker->loop), text_of(key), salt, &content);
+    backup_encoder_init(&w->encoder, image, loop_wall_ms(broker->loop), text_of(key), salt);
     crypto_wipe(key, sizeof key);
 
     w->is_current = true;
@@ -119,9 +138,7 @@ static void writer_write(struct broker *broker, const struct image *image, uint6
     w->number = max_u64(w->number, above + 1);
     free(w->key);
     w->key = backup_object_key(image_cluster_id(image), w->number, mark);
-    struct slice data = { blob_adopt(content.data, content.len), buf_bytes(&content) };
-    bucket_put(remote_storage_bucket(&broker->replicas), &w->request, w->key, data, writer_written);
-    blob_unref(data.blob);
+    writer_encode(&w->encode);
 }
 
 static void writer_looked(struct bucket_request *req, const struct bucket_result *result)
@@ -151,7 +168,7 @@ static void writer_tick(struct timer *timer)
     if (is_due && w->due_ns == 0) {
         w->due_ns = loop_now_ns(broker->loop);
     }
-    if (w->request.op != NULL || !may_write) {
+    if (w->encoder.open != NULL || w->request.op != NULL || !may_write) {
         return;
     }
     backup_prune_step(broker);
@@ -197,6 +214,7 @@ void backup_writer_start(struct broker *broker)
     if (writer_has_seen_seal(broker)) {
         meta_note_sealed_backup(broker->meta);
     }
+    timer_init(&broker->backup.encode, broker->loop, writer_encode);
     timer_init(&broker->backup.timer, broker->loop, writer_tick);
     writer_tick(&broker->backup.timer);
 }
@@ -204,6 +222,10 @@ void backup_writer_start(struct broker *broker)
 void backup_writer_controller_changed(struct broker *broker)
 {
     struct backup_writer *w = &broker->backup;
+    if (w->encoder.open != NULL) {
+        timer_cancel(&w->encode);
+        backup_encoder_release(&w->encoder);
+    }
     bucket_cancel(&w->request);
     backup_prune_release(&w->prune);
     free(w->key);

@@ -56,6 +56,9 @@ static void stop_server(struct broker *broker)
 static bool others_can_lead(const struct broker *broker)
 {
     const struct image *image = meta_image(broker->meta);
+    if (image_leader_count(image, broker->node_id) == 0) {
+        return false;
+    }
     for (size_t t = 0; t < image_topic_count(image); t++) {
         const struct image_topic *topic = image_topic_at(image, t);
         for (int32_t i = 0; i < topic->n_partitions; i++) {

@@ -89,35 +89,63 @@ static uint32_t backup_count_users(const struct image_state *state)
     return n;
 }
 
-void backup_encode(const struct image *image, int64_t time_ms, struct text key,
-                   const uint8_t salt[CRYPTO_SALT], struct buf *to)
+void backup_encoder_init(struct backup_encoder *e, const struct image *image, int64_t time_ms,
+                         struct text key, const uint8_t salt[CRYPTO_SALT])
 {
     const struct image_state none = image_state_default;
     struct image_state open, secret = none;
     struct arena arena = { 0 };
     int16_t version = wire_version_at(&meta_image_state, image_level(image));
-    size_t at = to->len;
+    struct buf head = { 0 };
 
     image_to_state(image, &arena, &open);
     backup_copy_secrets(&secret, &open);
     backup_copy_secrets(&open, &none);
     uint32_t n_passwords = backup_strip_passwords(&open, &secret, &arena);
-    struct bytes first = message_encode(meta_image_state.request, version, &open, &arena);
     struct bytes second = message_encode(meta_image_state.request, version, &secret, &arena);
 
-    buf_put(to, BACKUP_MAGIC, 4);
-    buf_put_be32(to, BACKUP_VERSION);
-    buf_put_be32(to, 0);
-    buf_put_be16(to, (uint16_t)version);
-    buf_put_be64(to, (uint64_t)time_ms);
-    buf_put_be32(to, backup_count_users(&secret));
-    buf_put_be32(to, (uint32_t)secret.n_credentials + (uint32_t)secret.n_tokens + n_passwords);
-    buf_put_be32(to, (uint32_t)first.len);
-    buf_put(to, first.data, first.len);
-    crypto_seal(key, BACKUP_PURPOSE, salt, second, to);
-    store_be32(to->data + at + 8,
-               crc32c(0, to->data + at + BACKUP_CHECKED_AT, to->len - at - BACKUP_CHECKED_AT));
+    buf_put(&head, BACKUP_MAGIC, 4);
+    buf_put_be32(&head, BACKUP_VERSION);
+    buf_put_be32(&head, 0);
+    buf_put_be16(&head, (uint16_t)version);
+    buf_put_be64(&head, (uint64_t)time_ms);
+    buf_put_be32(&head, backup_count_users(&secret));
+    buf_put_be32(&head, (uint32_t)secret.n_credentials + (uint32_t)secret.n_tokens + n_passwords);
+    buf_put_be32(&head, 0);
+    e->open = image_encoder_of_state(image, &open, version, buf_bytes(&head));
+    e->sealed = (struct buf){ 0 };
+    crypto_seal(key, BACKUP_PURPOSE, salt, second, &e->sealed);
+    buf_release(&head);
     arena_release(&arena);
+}
+
+bool backup_encoder_step(struct backup_encoder *e, size_t len, struct buf *ret_backup)
+{
+    struct buf all;
+    if (!image_encoder_step(e->open, len, &all)) {
+        return false;
+    }
+    store_be32(all.data + 30, (uint32_t)(all.len - BACKUP_HEAD));
+    buf_put(&all, e->sealed.data, e->sealed.len);
+    store_be32(all.data + 8, crc32c(0, all.data + BACKUP_CHECKED_AT, all.len - BACKUP_CHECKED_AT));
+    *ret_backup = all;
+    return true;
+}
+
+void backup_encoder_release(struct backup_encoder *e)
+{
+    image_encoder_free(e->open);
+    e->open = NULL;
+    buf_release(&e->sealed);
+}
+
+void backup_encode(const struct image *image, int64_t time_ms, struct text key,
+                   const uint8_t salt[CRYPTO_SALT], struct buf *ret_backup)
+{
+    struct backup_encoder e;
+    backup_encoder_init(&e, image, time_ms, key, salt);
+    backup_encoder_step(&e, SIZE_MAX, ret_backup);
+    backup_encoder_release(&e);
 }
 
 /* ---- decoding ---------------------------------------------------------------------------------*/
@@ -138,7 +166,8 @@ static bool backup_topic_is_valid(const struct image_topic *topic)
 
 static bool backup_image_is_valid(const struct image *image)
 {
-    bool is_valid = image->cluster_id[0] != '\0' && image->n_partitions <= IMAGE_PARTITIONS_MAX &&
+    bool is_valid = image->cluster_id[0] != '\0' &&
+                    image->n_partitions <= IMAGE_CLUSTER_PARTITIONS_MAX &&
                     image->next_producer_id >= 0 && image->next_producer_id < INT64_MAX / 2;
     for (size_t i = 0; i < image->n_topics; i++) {
         is_valid = is_valid && backup_topic_is_valid(image->topics[i]);

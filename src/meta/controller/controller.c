@@ -359,6 +359,13 @@ void controller_elector(const struct controller *c, struct decision *d, struct e
     }
 }
 
+void controller_batch_elector(const struct controller *c, struct decision *d, struct elector *ret_e)
+{
+    controller_elector(c, d, ret_e);
+    ret_e->limit = d->level >= LEVEL_OF_SCALE ? c->changes_max : 0;
+    ret_e->cursor = c->cursor;
+}
+
 void decision_add_changes(struct decision *d, int item, struct elector *e)
 {
     if (e->n > 0) {
@@ -372,6 +379,9 @@ void controller_add_changes(struct controller *c, struct decision *d, struct ele
 {
     c->election_due = c->election_due || e->waits;
     c->hands_over = c->hands_over || e->hands_over;
+    if (e->limit > 0) {
+        c->cursor = e->cursor;
+    }
     decision_add_changes(d, -1, e);
 }
 
@@ -416,6 +426,7 @@ void controller_forget(struct controller *c)
     c->n_ends = 0;
     c->voters_timed_out = c->ends_timed_out = c->balance_due = c->balance_soon = c->moves =
         c->hands_over = false;
+    c->stop_due = false;
     c->election_due = true;
 }
 

@@ -111,6 +111,7 @@ struct controller {
     struct prng prng;                /* for ids, and for the starting point of placement */
     struct token_buckets *buckets;   /* for controller_mutation_rate; NULL: no limits */
     uint64_t now_ns;                 /* loop time of the decision */
+    size_t changes_max;              /* in one entry of controller_batch_elector(); 0: any number */
 
     /* Volatile state, which is lost when another node becomes the controller. */
     struct controller_registrant *registrants;
@@ -121,13 +122,15 @@ struct controller {
     size_t n_reports;
     struct log_ends *ends; /* as brokers have reported them */
     size_t n_ends, ends_cap;
-    bool election_due;   /* leaderless partitions may be waiting for an election */
-    bool ends_timed_out; /* those elections no longer wait for missing reports */
-    bool balance_due;    /* a preferred leader election is due */
-    bool balance_soon;   /* a replica joined an in-sync set, so a balance may soon be due */
-    bool moves;          /* a scan for replicas to move is due */
-    bool hands_over;     /* a move waits until a departing leader has learned of its successor */
-    int32_t *overdue;    /* brokers that have been absent for too long (auto_reassign.c) */
+    struct elector_cursor cursor; /* where the last batch has ended */
+    bool stop_due;                /* a stopping broker may have partitions left to hand over */
+    bool election_due;            /* leaderless partitions may be waiting for an election */
+    bool ends_timed_out;          /* those elections no longer wait for missing reports */
+    bool balance_due;             /* a preferred leader election is due */
+    bool balance_soon; /* a replica joined an in-sync set, so a balance may soon be due */
+    bool moves;        /* a scan for replicas to move is due */
+    bool hands_over;   /* a move waits until a departing leader has learned of its successor */
+    int32_t *overdue;  /* brokers that have been absent for too long (auto_reassign.c) */
     size_t n_overdue;
 };
 
@@ -161,6 +164,7 @@ struct decision {
     const struct wire_struct *item_schema; /* of the request's items */
     int16_t level;                         /* at which commands are written */
     int64_t n_partitions;                  /* that the request adds so far */
+    bool is_partial; /* the commands are proposed, and then the request is decided again */
     struct mutations mutations;
     const struct moves *moves; /* the result of a duty's scan; NULL if there was none */
     struct text stall;         /* a log message on what elections wait for; null if none */
@@ -343,6 +347,15 @@ bool controller_broker_is_gone(const struct controller *c, const struct image_br
 
 /* Initialises an elector with the controller's knowledge of the brokers' liveness. */
 void controller_elector(const struct controller *c, struct decision *d, struct elector *ret_e);
+
+/* Like controller_elector(), for an event that may take several entries from LEVEL_OF_SCALE on. */
+void controller_batch_elector(const struct controller *c, struct decision *d,
+                              struct elector *ret_e);
+
+/* Adds the changes that precede the fencing of the elector's `down` brokers, and releases it.
+ * Returns false if more will follow. The brokers are `stopping` until then, so that no leader takes
+ * them back; one that turns out to be alive asks to serve again, as after being fenced. */
+bool controller_prepare_fencing(struct controller *c, struct decision *d, struct elector *e);
 
 /* Validates a client's list of replicas, of which there must be `n_expected` (-1: any number).
  * Returns an error message, or NULL. */

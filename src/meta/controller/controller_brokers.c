@@ -282,6 +282,7 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
         controller_note_ends(c, b->id, request);
     }
     bool stays = b->fenced == request->fenced && b->stopping == request->stopping;
+    c->stop_due |= stays && b->stopping; /* an earlier controller may not have finished */
     if (decision_is_duplicate(c, d, 0) ||
         (stays && request->n_ends == 0 && request->stamped == 0)) {
         return DECIDE_DONE;
@@ -292,24 +293,28 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
                                                       .stopping = request->stopping,
                                                       .stamped = request->stamped };
     struct elector e;
-    controller_elector(c, d, &e);
+    controller_batch_elector(c, d, &e);
     if (stays) { /* the broker has only reported stamps, or log ends for an election */
         if (request->stamped > 0) {
             decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
         }
         elector_unfence(&e, b->id);
+        c->election_due |= e.is_partial;
         controller_add_changes(c, d, &e);
     } else if (request->fenced) {
         elector_take_down(&e, b->id);
-        elector_fence(&e);
-        controller_add_changes(c, d, &e);
-        decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
+        d->is_partial = !controller_prepare_fencing(c, d, &e);
+        if (!d->is_partial) {
+            decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
+        }
     } else {
         decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
         if (request->stopping) {
             elector_stop(&e, b->id);
+            c->stop_due |= e.is_partial;
         } else {
             elector_unfence(&e, b->id);
+            c->election_due |= e.is_partial;
         }
         controller_add_changes(c, d, &e);
     }

@@ -5,7 +5,8 @@
  * is simply found again.
  *
  *   fencing    brokers that are gone lose their leaderships and their places in in-sync sets: all
- *              such brokers and partitions in one entry
+ *              such brokers at once, in batches of partitions. The last entry fences them
+ *   stopping   the further batches of a controlled shutdown
  *   electing   for elections that waited for replicas that may return (rule 17)
  *   min ISR    the value from the controller's file is stored (controller_configs.c)
  *   bucket     a new stamp is recorded (controller_bucket.c)
@@ -34,6 +35,23 @@ static bool no_peer_heard_yet(const struct controller *c)
     return expects;
 }
 
+bool controller_prepare_fencing(struct controller *c, struct decision *d, struct elector *e)
+{
+    elector_fence(e);
+    bool is_partial = e->is_partial;
+    for (size_t i = 0; is_partial && i < e->down.n; i++) {
+        const struct image_broker *b = image_broker(c->image, e->down.ids[i]);
+        const struct command_set_broker_state command = { .id = b->id,
+                                                          .epoch = b->epoch,
+                                                          .stopping = true };
+        if (broker_usable(c->image, b->id)) {
+            decision_add(d, COMMAND_SET_BROKER_STATE, -1, &command);
+        }
+    }
+    controller_add_changes(c, d, e);
+    return !is_partial;
+}
+
 static void fence_gone_brokers(struct controller *c, struct decision *d)
 {
     struct elector e;
@@ -48,9 +66,10 @@ static void fence_gone_brokers(struct controller *c, struct decision *d)
     if (n == 0) {
         return;
     }
-    controller_elector(c, d, &e);
-    elector_fence(&e);
-    controller_add_changes(c, d, &e);
+    controller_batch_elector(c, d, &e);
+    if (!controller_prepare_fencing(c, d, &e)) {
+        return;
+    }
     for (size_t i = 0; i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
         const struct command_set_broker_state command = { .id = b->id,
@@ -60,6 +79,20 @@ static void fence_gone_brokers(struct controller *c, struct decision *d)
             decision_add(d, COMMAND_SET_BROKER_STATE, -1, &command);
         }
     }
+}
+
+static void relieve_stopping_brokers(struct controller *c, struct decision *d)
+{
+    for (size_t i = 0; c->stop_due && d->n == 0 && i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+        struct elector e;
+        if (b->stopping && !b->fenced && !controller_broker_is_gone(c, b)) {
+            controller_batch_elector(c, d, &e);
+            elector_stop(&e, b->id);
+            controller_add_changes(c, d, &e);
+        }
+    }
+    c->stop_due = d->n > 0;
 }
 
 /* ---- electing ---------------------------------------------------------------------------------*/
@@ -90,10 +123,12 @@ static void elect_leaderless(struct controller *c, struct decision *d)
     if (!c->election_due) {
         return;
     }
-    controller_elector(c, d, &e);
+    controller_batch_elector(c, d, &e);
     elector_elect_leaderless(&e);
-    c->election_due = c->ends_timed_out = false;
-    d->stall = e.stall.n_partitions > 0 ? explain_stall(d->arena, &e.stall) : TEXT_NULL;
+    if (!e.is_partial) {
+        c->election_due = c->ends_timed_out = false;
+        d->stall = e.stall.n_partitions > 0 ? explain_stall(d->arena, &e.stall) : TEXT_NULL;
+    }
     controller_add_changes(c, d, &e); /* sets `election_due` again if an election still waits */
 }
 
@@ -107,7 +142,7 @@ static void balance_leaders(struct controller *c, struct decision *d)
     if (!c->balance_due || !config_bool(&layers, SETTING_AUTO_LEADER_REBALANCE_ENABLE)) {
         return;
     }
-    controller_elector(c, d, &e);
+    controller_batch_elector(c, d, &e);
     elector_balance(&e, CHANGES_MAX);
     c->balance_due = e.n == CHANGES_MAX;
     controller_add_changes(c, d, &e);
@@ -116,9 +151,10 @@ static void balance_leaders(struct controller *c, struct decision *d)
 /* ---- the table --------------------------------------------------------------------------------*/
 
 static void (*const DUTIES[])(struct controller *c, struct decision *d) = {
-    fence_gone_brokers, controller_sync_min_isr,  controller_remember_defaults,
-    elect_leaderless,   controller_record_bucket, controller_move,
-    balance_leaders,
+    fence_gone_brokers,      relieve_stopping_brokers,
+    controller_sync_min_isr, controller_remember_defaults,
+    elect_leaderless,        controller_record_bucket,
+    controller_move,         balance_leaders,
 };
 
 void controller_decide_duty(struct controller *c, struct decision *d)

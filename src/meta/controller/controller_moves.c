@@ -28,7 +28,7 @@ void controller_move(struct controller *c, struct decision *d)
     controller_elector(c, d, &e);
     e.own_moves = true;
     elector_evacuate_leaders(&e, CHANGES_MAX);
-    if (e.n == 0) {
+    if (e.n == 0 && image_reassignment_count(c->image) > 0) {
         finish_moves(c, &e);
     }
     c->moves = e.n > 0; /* scan again once these changes are applied */

@@ -67,7 +67,7 @@ static enum kafka_error change_one(struct controller *c, struct decision *d, str
     if (error != KAFKA_NONE) {
         return error;
     }
-    if (asked->n_isr > IMAGE_REPLICAS_MAX) {
+    if (asked->n_isr > IMAGE_REPLICAS_MAX || image_epochs_are_exhausted(p)) {
         return KAFKA_INVALID_REQUEST;
     }
     for (int32_t i = 0; i < asked->n_isr; i++) {

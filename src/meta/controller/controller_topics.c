@@ -23,6 +23,8 @@ bool decide_topic_op(struct decision *d, const struct image_topic *topic, enum t
     return false;
 }
 
+#include <inttypes.h>
+
 /* ---- shared by CreateTopics and CreatePartitions ----------------------------------------------*/
 
 /* Voters that have not registered yet count too; otherwise topics created before they do would have
@@ -98,20 +100,38 @@ const char *controller_check_replicas(const struct controller *c, const int32_t 
 }
 
 /* Returns true if the request may create `n` more partitions, and counts them. */
-static bool decide_has_room(const struct controller *c, struct decision *d, int64_t n)
+static bool decide_has_room(const struct controller *c, struct decision *d, int64_t n,
+                            struct text *ret_message)
 {
-    int64_t all = d->n_partitions + n;
-    if (all > META_BATCH_MAX ||
-        all > IMAGE_PARTITIONS_MAX - (int64_t)image_partition_count(c->image)) {
+    struct config_layers layers = controller_layers(c);
+    int64_t limit = config_number(&layers, SETTING_CHRONIK_PARTITIONS_MAX);
+    int64_t total = (int64_t)image_partition_count(c->image) + d->n_partitions + n;
+    if (d->n_partitions + n > META_BATCH_MAX) {
+        *ret_message = arena_printf(
+            d->arena,
+            "Too many partitions: a request may create %d. Add the others with further requests.",
+            META_BATCH_MAX);
         return false;
     }
-    d->n_partitions = all;
+    if (total > IMAGE_PARTITIONS_MAX && d->level < LEVEL_OF_SCALE) {
+        *ret_message =
+            arena_printf(d->arena,
+                         "Too many partitions: a cluster may have %d below " LEVEL_FEATURE
+                         " %d. Raise that (chronikctl upgrade), and chronik.partitions.max.",
+                         IMAGE_PARTITIONS_MAX, LEVEL_OF_SCALE);
+        return false;
+    }
+    if (total > limit) {
+        *ret_message = arena_printf(d->arena,
+                                    "Too many partitions: the cluster would have %" PRId64
+                                    ", and chronik.partitions.max is %" PRId64
+                                    ". Delete topics, or raise that setting.",
+                                    total, limit);
+        return false;
+    }
+    d->n_partitions += n;
     return true;
 }
-
-#define TOO_MANY                                                                                   \
-    "Too many partitions: a request may create %d, a cluster may have %d", META_BATCH_MAX,         \
-        IMAGE_PARTITIONS_MAX
 
 /* ---- creating ---------------------------------------------------------------------------------*/
 
@@ -129,8 +149,8 @@ assign_replicas(struct controller *c, struct decision *d,
                     topic->replication != -1 ? "replication factor" : "the number of partitions");
         return NULL;
     }
-    if (!decide_has_room(c, d, n)) {
-        REFUSE_ITEM(d, out, KAFKA_INVALID_PARTITIONS, TOO_MANY);
+    if (!decide_has_room(c, d, n, &out->message)) {
+        out->error = KAFKA_INVALID_PARTITIONS;
         return NULL;
     }
     for (int32_t i = 0; i < n; i++) {
@@ -171,8 +191,8 @@ place_replicas(struct controller *c, struct decision *d, struct placement *place
                     "Number of partitions must be larger than 0, or -1 to use the default value");
         return NULL;
     }
-    if (!decide_has_room(c, d, n)) {
-        REFUSE_ITEM(d, out, KAFKA_INVALID_PARTITIONS, TOO_MANY);
+    if (!decide_has_room(c, d, n, &out->message)) {
+        out->error = KAFKA_INVALID_PARTITIONS;
         return NULL;
     }
     struct command_create_partitions_partition *partitions = place(c, d, placement, n, replication);
@@ -229,7 +249,6 @@ struct creation {
     struct decision *d;
     const struct meta_create_topics_request *request;
     struct placement placement;
-    struct metric_names taken;
     bool *repeated; /* per topic: its name occurs more than once */
 };
 
@@ -266,7 +285,7 @@ static bool name_is_free(struct creation *k, struct text name,
                     TEXT_ARG(name));
         return false;
     }
-    if (topic_name_check(name, &k->taken, k->d->arena, &message) != KAFKA_NONE) {
+    if (topic_name_check(name, k->c->image, k->d->arena, &message) != KAFKA_NONE) {
         out->error = KAFKA_INVALID_TOPIC_EXCEPTION;
         out->message = message;
         return false;
@@ -333,9 +352,7 @@ enum decide_result decide_create_topics(struct controller *c, const void *in, st
     const struct meta_create_topics_request *request = in;
     struct meta_create_topics_response *r = out;
     size_t n = (size_t)request->n_topics;
-    struct creation k = {
-        .c = c, .d = d, .request = request, .taken = { .image = c->image, .arena = d->arena }
-    };
+    struct creation k = { .c = c, .d = d, .request = request };
     struct text *names = arena_zalloc_array(d->arena, n, sizeof *names);
     for (size_t i = 0; i < n; i++) {
         names[i] = request->topics[i].name;
@@ -470,8 +487,17 @@ place_added_partitions(struct controller *c, struct decision *d, struct placemen
                     now->name, (int)now->n_partitions, (int)topic->count);
         return NULL;
     }
-    if (!decide_has_room(c, d, n)) {
-        REFUSE_ITEM(d, out, KAFKA_INVALID_PARTITIONS, TOO_MANY);
+    if (!decide_has_room(c, d, n, &out->message)) {
+        out->error = KAFKA_INVALID_PARTITIONS;
+        return NULL;
+    }
+    if (topic->count > IMAGE_PARTITIONS_MAX) {
+        REFUSE_ITEM(d, out, KAFKA_INVALID_PARTITIONS, "Too many partitions: a topic may have %d.",
+                    IMAGE_PARTITIONS_MAX);
+        return NULL;
+    }
+    if (!controller_has_room(c, d)) {
+        REFUSE_ITEM(d, out, KAFKA_POLICY_VIOLATION, NO_ROOM);
         return NULL;
     }
     if (topic->n_assignments > 0) {

@@ -3,7 +3,8 @@
  *
  * For each affected partition a plan is built from the image: the new sets, and the leader that
  * follows from them. A plan that differs from the current state becomes a change, conditional on
- * the leader epoch and the partition epoch. All changes of one event go into one command. */
+ * the leader epoch and the partition epoch. The changes of one event go into one command, up to its
+ * limit. */
 #include "elector_plan.h"
 
 #include "meta/image/command_kind.h"
@@ -351,6 +352,17 @@ void elector_propose(struct elector *e, const struct plan *plan)
         plan->directories == NULL) {
         return;
     }
+    if (image_epochs_are_exhausted(now)) {
+        return;
+    }
+    if (plan->leader != now->leader && plan->leader != NO_LEADER) {
+        /* Rule 16. The last case is a replica that its leader adds to the set in this change. */
+        check(has(&plan->isr, plan->leader) && elector_serves(e, plan->leader));
+        check(image_has(now->isr, now->n_isr, plan->leader) ||
+              image_has(now->elr, now->n_elr, plan->leader) ||
+              (plan->unclean_allowed && plan->recovery == IMAGE_RECOVERING) ||
+              plan->bump_partition_epoch);
+    }
     struct command_change_partitions_change change = command_change_partitions_change_default;
     change.topic_id = plan->topic->id;
     change.partition = plan->partition;
@@ -408,31 +420,66 @@ void elector_applied(struct elector *e, int32_t broker, uint64_t index)
     e->applied[e->n_applied++] = (struct elector_applied){ broker, index };
 }
 
-static bool has_replica_on(const struct image_partition *p, const struct elector_brokers *brokers)
+static bool has_any(const int32_t *ids, unsigned n, const struct elector_brokers *brokers)
 {
-    for (unsigned i = 0; i < p->n_replicas; i++) {
-        if (is_among(brokers, p->replicas[i])) {
+    for (unsigned i = 0; i < n; i++) {
+        if (is_among(brokers, ids[i])) {
             return true;
         }
     }
     return false;
 }
 
-/* Calls `plan_one` for every partition of which one of the brokers is a replica. */
-static void each_replica(struct elector *e, const struct elector_brokers *brokers,
-                         void (*plan_one)(struct elector *e, struct plan *plan,
-                                          const struct elector_brokers *brokers))
+static bool has_replica_on(const struct image_partition *p, const struct elector_brokers *brokers)
 {
-    for (size_t t = 0; t < image_topic_count(e->image); t++) {
-        const struct image_topic *topic = image_topic_at(e->image, t);
-        for (int32_t i = 0; i < topic->n_partitions; i++) {
-            if (has_replica_on(&topic->partitions[i], brokers)) {
-                struct plan plan = plan_for(e, topic, i);
-                plan_one(e, &plan, brokers);
-                elector_propose(e, &plan);
+    return has_any(p->replicas, p->n_replicas, brokers);
+}
+
+/* Returns false if the partition goes on without the brokers as it is. */
+static bool depends_on(const struct image_partition *p, const struct elector_brokers *brokers)
+{
+    if (p->leader != NO_LEADER && p->n_elr == 0) {
+        return has_any(p->isr, p->n_isr, brokers);
+    }
+    return has_replica_on(p, brokers);
+}
+
+/* `brokers` NULL: wherever the replicas are. */
+static bool is_leaderless_on(const struct image_partition *p, const struct elector_brokers *brokers)
+{
+    return p->leader == NO_LEADER && (brokers == NULL || has_replica_on(p, brokers));
+}
+
+typedef bool elector_filter(const struct image_partition *p, const struct elector_brokers *brokers);
+typedef void elector_planner(struct elector *e, struct plan *plan,
+                             const struct elector_brokers *brokers);
+
+/* Plans and proposes every partition that passes the filter, up to the limit. The scan also ends
+ * after many elections that wait for reports, since it is repeated when that wait is over. */
+static void elector_scan(struct elector *e, const struct elector_brokers *brokers,
+                         elector_filter *concerns, elector_planner *plan_one)
+{
+    enum { WAITING_MAX = 20000 };
+    size_t left = image_partition_count(e->image), n_waiting = 0;
+    for (struct elector_cursor at = e->cursor; left > 0; at.topic++, at.partition = 0) {
+        at.topic %= image_topic_count(e->image);
+        const struct image_topic *topic = image_topic_at(e->image, at.topic);
+        for (; at.partition < topic->n_partitions && left > 0; at.partition++, left--) {
+            if (!concerns(&topic->partitions[at.partition], brokers)) {
+                continue;
             }
+            if (e->limit > 0 && (e->n >= e->limit || n_waiting == WAITING_MAX)) {
+                e->is_partial = e->n > 0;
+                e->cursor = at;
+                return;
+            }
+            struct plan plan = plan_for(e, topic, at.partition);
+            plan_one(e, &plan, brokers);
+            elector_propose(e, &plan);
+            n_waiting += concerns == is_leaderless_on && plan.waits && e->waits;
         }
     }
+    e->cursor = (struct elector_cursor){ 0 };
 }
 
 /* All brokers are fenced at once, so that replicas that died while in sync with each other become
@@ -453,7 +500,7 @@ void plan_drop_replica(struct elector *e, struct plan *plan, int32_t id)
 
 void elector_fence(struct elector *e)
 {
-    each_replica(e, &e->down, plan_fence);
+    elector_scan(e, &e->down, depends_on, plan_fence);
 }
 
 /* Returns true if another replica is up that has all acknowledged records. */
@@ -505,6 +552,8 @@ static void plan_unproven(struct elector *e, struct plan *plan,
         plan_accept_loss(e, plan, broker->ids[0]);
     } else {
         plan_elect(e, plan);
+        check(!has(&plan->elr, broker->ids[0])); /* rules 3 and 17 */
+        check(!has(&plan->isr, broker->ids[0]) || plan->unclean_allowed);
     }
 }
 
@@ -540,7 +589,13 @@ void elector_restart(struct elector *e, int32_t broker, bool clean, bool proven)
 {
     struct elector_brokers one = { .ids = &broker, .n = 1 };
     elector_take_down(e, broker);
-    each_replica(e, &one, !proven ? plan_unproven : clean ? plan_clean : plan_unclean);
+    elector_filter *concerns = elector_reassigns_directories(e) ? has_replica_on : depends_on;
+    check(e->limit == 0); /* rule 3: all changes are in the entry that registers the broker */
+    if (proven) {
+        elector_scan(e, &one, concerns, clean ? plan_clean : plan_unclean);
+    } else {
+        elector_scan(e, &one, concerns, plan_unproven);
+    }
 }
 
 void elector_damaged(struct elector *e, const struct image_topic *topic, int32_t partition,
@@ -561,32 +616,26 @@ void elector_damaged(struct elector *e, const struct image_topic *topic, int32_t
     }
 }
 
-static void plan_unfence(struct elector *e, struct plan *plan, const struct elector_brokers *broker)
+static void plan_leaderless(struct elector *e, struct plan *plan,
+                            const struct elector_brokers *brokers)
 {
-    (void)broker;
-    if (plan->now->leader == NO_LEADER) {
-        plan_elect(e, plan);
-    }
+    (void)brokers;
+    plan_elect(e, plan);
 }
 
 void elector_unfence(struct elector *e, int32_t broker)
 {
     struct elector_brokers one = { .ids = &broker, .n = 1 };
     e->up = broker;
-    each_replica(e, &one, plan_unfence);
+    if (image_leader_count(e->image, NO_LEADER) > 0) {
+        elector_scan(e, &one, is_leaderless_on, plan_leaderless);
+    }
 }
 
 void elector_elect_leaderless(struct elector *e)
 {
-    for (size_t t = 0; t < image_topic_count(e->image); t++) {
-        const struct image_topic *topic = image_topic_at(e->image, t);
-        for (int32_t i = 0; i < topic->n_partitions; i++) {
-            if (topic->partitions[i].leader == NO_LEADER) {
-                struct plan plan = plan_for(e, topic, i);
-                plan_elect(e, &plan);
-                elector_propose(e, &plan);
-            }
-        }
+    if (image_leader_count(e->image, NO_LEADER) > 0) {
+        elector_scan(e, NULL, is_leaderless_on, plan_leaderless);
     }
 }
 
@@ -596,8 +645,8 @@ void elector_forget_eligible(struct elector *e, struct text name)
         const struct image_topic *topic = image_topic_at(e->image, t);
         bool meant = name.data == NULL || text_is(name, topic->name);
         for (int32_t i = 0; i < topic->n_partitions && meant; i++) {
-            struct plan plan = plan_for(e, topic, i);
-            if (plan.isr.n > 0) {
+            if (topic->partitions[i].n_isr > 0 && topic->partitions[i].n_elr > 0) {
+                struct plan plan = plan_for(e, topic, i);
                 plan.elr.n = 0;
                 elector_propose(e, &plan);
             }
@@ -628,17 +677,7 @@ void elector_stop(struct elector *e, int32_t broker)
 {
     struct elector_brokers one = { .ids = &broker, .n = 1 };
     elector_take_down(e, broker);
-    each_replica(e, &one, plan_stop);
-}
-
-void elector_balance(struct elector *e, size_t max)
-{
-    for (size_t t = 0; t < image_topic_count(e->image); t++) {
-        const struct image_topic *topic = image_topic_at(e->image, t);
-        for (int32_t i = 0; i < topic->n_partitions && e->n < max; i++) {
-            elector_elect(e, topic, i, ELECT_PREFERRED);
-        }
-    }
+    elector_scan(e, &one, depends_on, plan_stop);
 }
 
 void elector_set_isr(struct elector *e, const struct image_topic *topic, int32_t partition,
@@ -670,8 +709,28 @@ static enum kafka_error elect_preferred(struct elector *e, struct plan *plan)
         return KAFKA_PREFERRED_LEADER_NOT_AVAILABLE;
     }
     plan->leader = preferred;
-    elector_propose(e, plan);
     return KAFKA_NONE;
+}
+
+static bool is_imbalanced(const struct image_partition *p, const struct elector_brokers *resting)
+{
+    return p->leader != p->replicas[0] && image_has(p->isr, p->n_isr, p->replicas[0]) &&
+           !is_among(resting, p->replicas[0]);
+}
+
+static void plan_balance(struct elector *e, struct plan *plan,
+                         const struct elector_brokers *resting)
+{
+    (void)resting;
+    elect_preferred(e, plan);
+}
+
+void elector_balance(struct elector *e, size_t max)
+{
+    e->limit = max;
+    if (image_imbalance_count(e->image) > 0) {
+        elector_scan(e, &e->resting, is_imbalanced, plan_balance);
+    }
 }
 
 enum kafka_error elector_elect(struct elector *e, const struct image_topic *topic,
@@ -679,7 +738,9 @@ enum kafka_error elector_elect(struct elector *e, const struct image_topic *topi
 {
     struct plan plan = plan_for(e, topic, partition);
     if (election == ELECT_PREFERRED) {
-        return elect_preferred(e, &plan);
+        enum kafka_error error = elect_preferred(e, &plan);
+        elector_propose(e, &plan);
+        return error;
     }
     if (plan.now->leader != NO_LEADER) {
         return KAFKA_ELECTION_NOT_NEEDED;

@@ -88,6 +88,12 @@ struct elector_directories {
     bool assigns; /* it has several, or had, so the metadata names the one of each replica */
 };
 
+/* Where a scan of all partitions begins. It goes round, so any value is valid. */
+struct elector_cursor {
+    size_t topic;
+    int32_t partition;
+};
+
 /* Collects the partition changes of one event. */
 struct elector {
     const struct image *image;
@@ -112,6 +118,10 @@ struct elector {
     bool lost;           /* the restarting broker has lost its directory, or was removed */
     bool accepts_loss;   /* data that only the restarting broker had is given up */
     struct elector_stall stall; /* out: partitions that stay undecided after the timeout */
+    /* With a limit, an event ends after so many changes, and is repeated once they are applied. */
+    size_t limit;                 /* 0: none */
+    bool is_partial;              /* out: it has ended for that reason */
+    struct elector_cursor cursor; /* in and out */
     struct command_change_partitions_change *changes;
     size_t n, cap;
 };

@@ -55,6 +55,17 @@ bool plan_serves(const struct elector *e, const struct plan *plan, int32_t id)
     return directory != NULL ? !directory->offline : image_replica_is_online(b, plan->now);
 }
 
+bool elector_reassigns_directories(const struct elector *e)
+{
+    const struct image_broker *b = e->directories.broker;
+    for (unsigned i = 0; e->directories.assigns && i < b->n_directories; i++) {
+        if (b->n_directories == 1 || e->directories.fates[i] == DIRECTORY_LOST) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void plan_register_directory(const struct elector *e, struct plan *plan)
 {
     const struct image_broker *b = e->directories.broker;

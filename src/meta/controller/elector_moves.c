@@ -129,7 +129,11 @@ static void move_leadership_away(struct elector *e, const struct image_topic *to
 
 void elector_evacuate_leaders(struct elector *e, size_t max)
 {
-    for (size_t t = 0; t < image_topic_count(e->image) && e->resting.n > 0; t++) {
+    size_t n_led = 0;
+    for (size_t i = 0; i < e->resting.n; i++) {
+        n_led += image_leader_count(e->image, e->resting.ids[i]);
+    }
+    for (size_t t = 0; t < image_topic_count(e->image) && n_led > 0; t++) {
         const struct image_topic *topic = image_topic_at(e->image, t);
         for (int32_t i = 0; i < topic->n_partitions && e->n < max; i++) {
             if (is_among(&e->resting, topic->partitions[i].leader)) {

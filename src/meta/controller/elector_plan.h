@@ -52,6 +52,9 @@ enum directory_fate plan_fate(const struct elector *e, const struct plan *plan);
  * or unassigns it if its directory is lost. */
 void plan_register_directory(const struct elector *e, struct plan *plan);
 
+/* Returns true if plan_register_directory() may change a plan. */
+bool elector_reassigns_directories(const struct elector *e);
+
 /* Removes a replica from the in-sync set, and elects another leader if necessary. */
 void plan_drop_replica(struct elector *e, struct plan *plan, int32_t id);
 

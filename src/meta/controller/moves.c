@@ -1,8 +1,9 @@
 /* Plans automatic reassignments; moves.h describes the priorities.
  *
  * Every partition is checked once for a replica that has to leave, one that can stay after all, or
- * missing replicas. Partitions that need a move are sorted, and get their destinations in that
- * order, as long as the brokers involved have capacity for another copy. */
+ * missing replicas, unless the image's counts rule that out. Partitions that need a move are
+ * sorted, and get their destinations in that order, as long as the brokers involved have capacity
+ * for another copy. */
 #include "moves.h"
 
 #include "move_brokers.h"
@@ -20,6 +21,9 @@ struct need {
 
 enum urgency { FREES_A_PLACE, CANNOT_ACKNOWLEDGE, ONE_IN_SYNC, ORDINARY, GROWS };
 
+/* Of one urgency. Only a few moves begin at a time, so further needs are just counted. */
+enum { NEEDS_MAX = 5000 };
+
 struct planner {
     const struct controller *c;
     const struct elector *elector;
@@ -27,6 +31,10 @@ struct planner {
     struct move_brokers brokers;
     struct need *needs;
     size_t n_needs, cap;
+    size_t n_placeable[GROWS + 1]; /* needs that are sure to have a destination */
+    size_t n_takers;               /* brokers that accept replicas */
+    int32_t *leaving;              /* brokers with replicas that have to leave */
+    unsigned n_leaving;
     struct moves *out;
 };
 
@@ -68,17 +76,23 @@ static bool is_in_sync(const struct image_partition *now, int32_t id)
     return image_has(now->isr, now->n_isr, id);
 }
 
-static void note_replicas(struct planner *p, const struct image_partition *now)
+static void note_replicas(struct planner *p)
 {
-    for (unsigned i = 0; i < now->n_replicas; i++) {
-        struct move_broker *broker = move_brokers_find(&p->brokers, now->replicas[i]);
-        if (broker != NULL) {
-            broker->n_replicas++;
-            broker->n_preferred += i == 0;
+    p->leaving = arena_alloc_array(p->elector->arena, p->brokers.n, sizeof *p->leaving);
+    for (size_t i = 0; i < p->brokers.n; i++) {
+        struct move_broker *broker = &p->brokers.items[i];
+        broker->n_replicas = image_replica_count(p->c->image, broker->id);
+        broker->n_preferred = image_preferred_count(p->c->image, broker->id);
+        p->n_takers += broker->accepts_replicas;
+        if (broker->leave_reason != MOVE_NONE && broker->n_replicas > 0) {
+            p->leaving[p->n_leaving++] = broker->id;
         }
     }
+}
 
-    /* A copy occupies two brokers: the leader and the new replica. */
+/* A copy occupies two brokers: the leader and the new replica. */
+static void note_copies(struct planner *p, const struct image_partition *now)
+{
     struct move_broker *leader = move_brokers_find(&p->brokers, now->leader);
     for (unsigned i = 0; i < now->n_adding; i++) {
         struct move_broker *to = move_brokers_find(&p->brokers, now->adding[i]);
@@ -166,13 +180,52 @@ static void add_need(struct planner *p, const struct image_topic *topic, int32_t
         p->out->n_stuck += reason != MOVE_GROWTH;
         return;
     }
+    enum urgency urgency = urgency_of(p, topic, partition, reason);
+    bool is_placeable = p->n_takers >= max_u64(now->n_replicas, (uint64_t)wanted);
+    if (is_placeable && !topic->internal && p->n_placeable[urgency]++ >= NEEDS_MAX) {
+        p->out->n_waiting++;
+        return;
+    }
     p->needs = mem_grow(p->needs, &p->cap, p->n_needs + 1, sizeof *p->needs);
     p->needs[p->n_needs] = (struct need){ .topic = topic,
                                           .partition = partition,
                                           .reason = reason,
-                                          .urgency = urgency_of(p, topic, partition, reason),
+                                          .urgency = urgency,
                                           .order = p->n_needs };
     p->n_needs++;
+}
+
+static bool may_need_move(const struct planner *p, const struct image_partition *now,
+                          int32_t wanted)
+{
+    for (unsigned i = 0; i < p->n_leaving; i++) {
+        if (image_has(now->replicas, now->n_replicas, p->leaving[i])) {
+            return true;
+        }
+    }
+    return now->n_adding > 0 || now->n_replicas < wanted;
+}
+
+static void find_needs(struct planner *p)
+{
+    const struct image *image = p->c->image;
+    bool has_removed = image_removed_replica_count(image) > 0;
+    bool is_settled = !has_removed && p->n_leaving == 0 && image_reassignment_count(image) == 0;
+    for (size_t t = 0; t < image_topic_count(image); t++) {
+        const struct image_topic *topic = image_topic_at(image, t);
+        int32_t wanted = wanted_replicas(p, topic);
+        if (is_settled && topic->fewest_replicas >= wanted) {
+            continue;
+        }
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            if (topic->partitions[i].n_adding > 0) {
+                note_copies(p, &topic->partitions[i]);
+            }
+            if (has_removed || may_need_move(p, &topic->partitions[i], wanted)) {
+                add_need(p, topic, i, wanted);
+            }
+        }
+    }
 }
 
 /* Small topics grow before large ones, since they are complete sooner. */
@@ -365,14 +418,8 @@ void moves_plan(const struct controller *c, const struct elector *e, struct move
     *ret_moves = (struct moves){ 0 };
     move_brokers_init(&p.brokers, c->image, e->arena);
     note_absent(&p);
-    for (size_t t = 0; t < image_topic_count(c->image); t++) {
-        const struct image_topic *topic = image_topic_at(c->image, t);
-        int32_t wanted = wanted_replicas(&p, topic);
-        for (int32_t i = 0; i < topic->n_partitions; i++) {
-            note_replicas(&p, &topic->partitions[i]);
-            add_need(&p, topic, i, wanted);
-        }
-    }
+    note_replicas(&p);
+    find_needs(&p);
 
     struct moves *out = p.out;
     out->empty = arena_zalloc_array(p.elector->arena, p.brokers.n, sizeof *out->empty);

@@ -25,39 +25,27 @@ static struct placement_broker *placement_find(struct placement *p, int32_t id)
     return NULL;
 }
 
-static void placement_count(struct placement *p, const int32_t *replicas, unsigned n)
-{
-    for (unsigned i = 0; i < n; i++) {
-        struct placement_broker *b = placement_find(p, replicas[i]);
-        if (b != NULL) {
-            b->n_replicas++;
-            b->n_preferred += i == 0;
-        }
-    }
-}
-
 void placement_init(struct placement *p, const struct image *image, struct prng *prng,
                     struct arena *arena)
 {
     size_t n = image_broker_count(image);
     *p = (struct placement){ .brokers = arena_zalloc_array(arena, n, sizeof *p->brokers),
-                             .image = image };
+                             .image = image,
+                             .arena = arena };
     for (size_t i = 0; i < n; i++) {
         const struct image_broker *b = image_broker_at(image, i);
         enum broker_duty duty = broker_duty(image, b->id);
         bool usable = !b->fenced && !b->stopping;
         if (duty != DUTY_DRAINING) {
-            p->brokers[p->n++] = (struct placement_broker){ .id = b->id,
-                                                            .usable = usable,
-                                                            .resting = duty == DUTY_RESTING,
-                                                            .rack = placement_rack_of(image, i) };
+            p->brokers[p->n++] = (struct placement_broker){
+                .id = b->id,
+                .usable = usable,
+                .resting = duty == DUTY_RESTING,
+                .rack = placement_rack_of(image, i),
+                .n_preferred = image_preferred_count(image, b->id),
+                .n_replicas = image_replica_count(image, b->id),
+            };
             p->n_usable += usable;
-        }
-    }
-    for (size_t t = 0; t < image_topic_count(image); t++) {
-        const struct image_topic *topic = image_topic_at(image, t);
-        for (int32_t i = 0; i < topic->n_partitions; i++) {
-            placement_count(p, topic->partitions[i].replicas, topic->partitions[i].n_replicas);
         }
     }
     p->turn = p->n > 0 ? (size_t)prng_below(prng, p->n) : 0;
@@ -73,27 +61,30 @@ void placement_expect(struct placement *p, int32_t id, struct arena *arena)
     brokers[p->n] =
         (struct placement_broker){ .id = id,
                                    .rack = (unsigned)(image_broker_count(p->image) + p->n) };
+    for (size_t i = 0; i < p->n; i++) {
+        check(brokers[i].n_successions == NULL);
+    }
     p->brokers = brokers;
     p->n++;
 }
 
-/* Returns true if no replica chosen so far is in the rack of `b`. */
-static bool rack_is_new(struct placement *p, const struct placement_broker *b,
-                        const int32_t *chosen, unsigned n)
+/* Returns, for each broker, the partitions in which it is the replica after `leader`. */
+static uint64_t *placement_successions(struct placement *p, struct placement_broker *leader)
 {
-    for (unsigned i = 0; i < n; i++) {
-        const struct placement_broker *other = placement_find(p, chosen[i]);
-        if (other != NULL && other->rack == b->rack) {
-            return false;
+    if (leader->n_successions == NULL) {
+        leader->n_successions = arena_alloc_array(p->arena, p->n, sizeof *leader->n_successions);
+        for (size_t i = 0; i < p->n; i++) {
+            leader->n_successions[i] =
+                image_successor_count(p->image, leader->id, p->brokers[i].id);
         }
     }
-    return true;
+    return leader->n_successions;
 }
 
 /* The cost of a broker as the next replica; the members are compared in order. */
 struct cost {
     bool unusable, resting, rack_taken;
-    uint64_t first, chosen, second;
+    uint64_t first, second, third;
 };
 
 static bool is_less(const struct cost *a, const struct cost *b)
@@ -110,22 +101,33 @@ static bool is_less(const struct cost *a, const struct cost *b)
     if (a->first != b->first) {
         return a->first < b->first;
     }
-    return a->chosen != b->chosen ? a->chosen < b->chosen : a->second < b->second;
+    return a->second != b->second ? a->second < b->second : a->third < b->third;
 }
 
-static struct placement_broker *cheapest(struct placement *p, const int32_t *chosen, unsigned n)
+static struct placement_broker *cheapest(struct placement *p, struct placement_broker **chosen,
+                                         unsigned n)
 {
     struct placement_broker *best = NULL;
     struct cost least = { 0 };
     for (size_t k = 0; k < p->n; k++) {
-        struct placement_broker *b = &p->brokers[(p->turn + k) % p->n];
-        struct cost cost = { .unusable = !b->usable,
-                             .resting = b->resting,
-                             .rack_taken = !rack_is_new(p, b, chosen, n),
-                             .first = n == 0 ? b->n_preferred : b->n_replicas,
-                             .chosen = n == 0 ? b->n_chosen : 0,
-                             .second = n == 0 ? b->n_replicas : b->n_preferred };
-        if (!image_has(chosen, n, b->id) && (best == NULL || is_less(&cost, &least))) {
+        size_t at = (p->turn + k) % p->n;
+        struct placement_broker *b = &p->brokers[at];
+        struct cost cost = { .unusable = !b->usable, .resting = b->resting };
+        bool is_chosen = false;
+        for (unsigned i = 0; i < n; i++) {
+            is_chosen |= chosen[i] == b;
+            cost.rack_taken |= chosen[i]->rack == b->rack;
+        }
+        if (n == 0) {
+            cost.first = b->n_preferred;
+            cost.second = b->n_chosen;
+            cost.third = b->n_replicas;
+        } else {
+            cost.first = b->n_replicas;
+            cost.second = n == 1 ? placement_successions(p, chosen[0])[at] : 0;
+            cost.third = b->n_preferred;
+        }
+        if (!is_chosen && (best == NULL || is_less(&cost, &least))) {
             best = b;
             least = cost;
         }
@@ -138,11 +140,17 @@ bool placement_choose(struct placement *p, unsigned n, int32_t to[IMAGE_REPLICAS
     if (n == 0 || p->n_usable == 0 || n > p->n || n > IMAGE_REPLICAS_MAX) {
         return false;
     }
+    struct placement_broker *chosen[IMAGE_REPLICAS_MAX] = { NULL };
     for (unsigned i = 0; i < n; i++) {
-        to[i] = cheapest(p, to, i)->id;
+        chosen[i] = cheapest(p, chosen, i);
+        chosen[i]->n_replicas++;
+        to[i] = chosen[i]->id;
     }
-    placement_count(p, to, n);
-    placement_find(p, to[0])->n_chosen++;
+    chosen[0]->n_preferred++;
+    chosen[0]->n_chosen++;
+    if (n > 1) {
+        placement_successions(p, chosen[0])[chosen[1] - p->brokers]++;
+    }
     p->turn = (p->turn + 1) % p->n;
     return true;
 }

@@ -3,9 +3,10 @@
  * A partition's first replica, its preferred leader, goes to the broker that is preferred by the
  * fewest partitions; among equals, by the fewest of the same request. Each further replica goes to
  * a rack that the partition does not use yet, if there is one, and there to the broker with the
- * fewest replicas. Ties are broken round-robin from a random start. Resting brokers get replicas
- * only when there are not enough others, and fenced brokers follower replicas only after that;
- * draining brokers get none (meta/duty.h). */
+ * fewest replicas. The second replica takes over when the leader dies, so among equals it goes to
+ * the broker that follows this leader least often. Other ties are broken round-robin from a random
+ * start. Resting brokers get replicas only when there are not enough others, and fenced brokers
+ * follower replicas only after that; draining brokers get none (meta/duty.h). */
 #ifndef CHRONIK_SRC_META_CONTROLLER_PLACEMENT_H
 #define CHRONIK_SRC_META_CONTROLLER_PLACEMENT_H
 
@@ -23,24 +24,26 @@ struct placement_broker {
     bool resting;  /* used only if there are not enough other brokers */
     unsigned rack; /* as from placement_rack_of() */
     uint64_t n_preferred,
-        n_replicas;    /* partitions that prefer it as leader, and all its replicas */
-    uint64_t n_chosen; /* of `n_preferred`, by this placement */
+        n_replicas;          /* partitions that prefer it as leader, and all its replicas */
+    uint64_t n_chosen;       /* of `n_preferred`, by this placement */
+    uint64_t *n_successions; /* `n_preferred` by the second replica; NULL until it is needed */
 };
 
 struct placement {
     const struct image *image;
+    struct arena *arena;
     struct placement_broker *brokers;
     size_t n, n_usable;
     size_t turn; /* the broker that wins the next tie */
 };
 
-/* Counts the replicas in the image. Later choices are counted too, so one placement serves a whole
+/* Starts from the image's counts. Later choices are counted too, so one placement serves a whole
  * request. */
 void placement_init(struct placement *p, const struct image *image, struct prng *prng,
                     struct arena *arena);
 
 /* Adds a node that may not have registered yet, as a broker that does not serve. A draining broker
- * is not added. */
+ * is not added. Call it before the first choice. */
 void placement_expect(struct placement *p, int32_t id, struct arena *arena);
 
 /* Chooses `n` different brokers, the preferred leader first. Returns false if there are not that

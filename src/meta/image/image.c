@@ -13,6 +13,9 @@ struct image *image_new(void)
     image->acl = acl_new();
     image->quotas = quotas_new();
     map_init(&image->topics_by_id);
+    map_init(&image->topics_by_metric_name);
+    image->encoders = mem_alloc(sizeof *image->encoders);
+    list_init(image->encoders);
     return image;
 }
 
@@ -35,6 +38,8 @@ void image_free(struct image *image)
     if (image == NULL) {
         return;
     }
+    image_encoders_finish(image);
+    free(image->encoders);
     for (size_t i = 0; i < image->n_topics; i++) {
         image_free_topic(image->topics[i]);
     }
@@ -61,6 +66,8 @@ void image_free(struct image *image)
     acl_free(image->acl);
     quotas_free(image->quotas);
     map_release(&image->topics_by_id);
+    map_release(&image->topics_by_metric_name);
+    image_sums_release(&image->sums);
     free(image->topics);
     free(image->reserved);
     free(image->brokers);
@@ -366,6 +373,38 @@ const struct image_partition *image_partition(const struct image *image,
     return there ? &topic->partitions[partition] : NULL;
 }
 
+/* Metrics write '.' as '_'. */
+static struct text topic_metric_name(struct text name, char to[TOPIC_NAME_MAX])
+{
+    size_t len = min_u64(name.len, TOPIC_NAME_MAX);
+    for (size_t i = 0; i < len; i++) {
+        to[i] = (char)(name.data[i] == '.' ? '_' : name.data[i]);
+    }
+    return text_part(to, len);
+}
+
+static uint64_t topic_metric_hash(struct text name)
+{
+    char room[TOPIC_NAME_MAX] = "";
+    struct text metric = topic_metric_name(name, room);
+    return hash_bytes(0, metric.data, metric.len);
+}
+
+static bool topic_collides(const struct map_node *node, const void *name)
+{
+    const struct image_topic *topic = container_of(node, struct image_topic, by_metric_name);
+    char a[TOPIC_NAME_MAX] = "", b[TOPIC_NAME_MAX] = "";
+    return text_equal(topic_metric_name(text_of(topic->name), a),
+                      topic_metric_name(*(const struct text *)name, b));
+}
+
+const struct image_topic *image_colliding_topic(const struct image *image, struct text name)
+{
+    struct map_node *node =
+        map_find(&image->topics_by_metric_name, topic_metric_hash(name), topic_collides, &name);
+    return node ? container_of(node, struct image_topic, by_metric_name) : NULL;
+}
+
 struct image_topic *image_add_topic(struct image *image, const struct uuid *id, struct text name)
 {
     size_t at = image_topic_from(image, name);
@@ -373,11 +412,13 @@ struct image_topic *image_add_topic(struct image *image, const struct uuid *id, 
     topic->id = *id;
     topic->name = text_dup(name);
     topic->known_since = image->index;
+    topic->fewest_replicas = IMAGE_REPLICAS_MAX;
     image->topics = mem_grow(image->topics, &image->topics_cap, image->n_topics + 1,
                              sizeof(struct image_topic *));
     SORTED_OPEN(image->topics, image->n_topics, at);
     image->topics[at] = topic;
     map_insert(&image->topics_by_id, &topic->by_id, id_hash(id));
+    map_insert(&image->topics_by_metric_name, &topic->by_metric_name, topic_metric_hash(name));
     return topic;
 }
 
@@ -388,8 +429,11 @@ void image_remove_topic(struct image *image, struct image_topic *topic)
     image->n_partitions -= (size_t)topic->n_partitions;
     SORTED_REMOVE(image->topics, image->n_topics, at);
     map_remove(&image->topics_by_id, &topic->by_id);
+    map_remove(&image->topics_by_metric_name, &topic->by_metric_name);
+    image_topic_changing(image, topic);
     bool was_tiered = !uuid_is_zero(&topic->remote_id);
     for (int32_t i = 0; i < topic->n_partitions; i++) {
+        image_partition_changing(image, topic, i);
         was_tiered |= topic->partitions[i].remote != NULL;
     }
     if (!was_tiered || topic->is_mounted) {
@@ -426,20 +470,27 @@ static int32_t *image_put_ids(int32_t *to, struct id_list list)
 void image_set_lists(struct image_partition *p, struct id_list replicas, struct id_list isr,
                      struct id_list elr, struct id_list adding, struct id_list removing)
 {
+    int32_t ids[5 * IMAGE_REPLICAS_MAX];
     size_t n = (size_t)(replicas.n + isr.n + elr.n + adding.n + removing.n);
-    int32_t *ids = mem_alloc(n * sizeof *ids), *before = p->replicas;
-    p->replicas = ids;
-    p->isr = image_put_ids(p->replicas, replicas);
-    p->elr = image_put_ids(p->isr, isr);
-    p->adding = image_put_ids(p->elr, elr);
-    p->removing = image_put_ids(p->adding, adding);
-    image_put_ids(p->removing, removing);
+    check(n <= countof(ids));
+    int32_t *end = image_put_ids(ids, replicas);
+    end = image_put_ids(end, isr);
+    end = image_put_ids(end, elr);
+    end = image_put_ids(end, adding);
+    image_put_ids(end, removing);
+
+    /* The lists mostly stay in place, so those of a topic remain neighbours in memory. */
+    p->replicas = mem_realloc_array(p->replicas, n, sizeof *ids);
+    memcpy(p->replicas, ids, n * sizeof *ids);
+    p->isr = p->replicas + replicas.n;
+    p->elr = p->isr + isr.n;
+    p->adding = p->elr + elr.n;
+    p->removing = p->adding + adding.n;
     p->n_replicas = (uint8_t)replicas.n;
     p->n_isr = (uint8_t)isr.n;
     p->n_elr = (uint8_t)elr.n;
     p->n_adding = (uint8_t)adding.n;
     p->n_removing = (uint8_t)removing.n;
-    free(before);
 }
 
 void image_set_directories(struct image_partition *p, const struct uuid *directories)

@@ -49,17 +49,20 @@ static void set_leader(struct image_partition *p, int32_t leader)
 /* Removes a broker from the leadership of all partitions. */
 static void depose(struct image *image, int32_t id)
 {
-    for (size_t t = 0; t < image->n_topics; t++) {
+    for (size_t t = 0; t < image->n_topics && image_leader_count(image, id) > 0; t++) {
         struct image_topic *topic = image->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             struct image_partition *p = &topic->partitions[i];
             if (p->leader == id) {
+                image_partition_changing(image, topic, i);
                 set_leader(p, -1);
                 raise_epochs(image, p, true);
+                image_partition_changed(image, topic, i);
                 NOTIFY(image, partition_changed, topic, i);
             }
         }
     }
+    check(image_leader_count(image, id) == 0); /* rule 4 */
 }
 
 static struct apply_result apply_form_cluster(struct image *image, const void *body)
@@ -333,14 +336,19 @@ static struct apply_result apply_create_partitions(struct image *image, const vo
     }
     struct image_topic *topic = c->made ? apply_make_topic(image, &c->topic_id, c->made)
                                         : image_find_topic(image, &c->topic_id);
+    image_topic_changing(image, topic);
     struct image_partition *p = image_add_partitions(image, topic, c->n_partitions);
     for (int32_t i = 0; i < c->n_partitions; i++) {
         apply_fill_partition(&p[i], &c->partitions[i]);
     }
+    if (c->made != NULL && !uuid_is_zero(&topic->remote_id) && topic->n_origins == 0) {
+        image_undelete(image, topic);
+    }
+    for (int32_t i = c->first; i < topic->n_partitions; i++) {
+        image_partition_changed(image, topic, i);
+    }
+    image_topic_changed(image, topic);
     if (c->made != NULL) {
-        if (!uuid_is_zero(&topic->remote_id) && topic->n_origins == 0) {
-            image_undelete(image, topic);
-        }
         NOTIFY(image, topic_created, topic);
         return APPLIED;
     }
@@ -360,6 +368,7 @@ static struct apply_result apply_delete_topic(struct image *image, const void *b
     NOTIFY(image, topic_deleted, topic);
     image_add_tombstone(image, &topic->id);
     image_remove_topic(image, topic);
+    check(image_has_deleted(image, &c->topic_id)); /* rule 29 */
     return APPLIED;
 }
 
@@ -383,6 +392,15 @@ static const struct uuid *kept_directories(const struct image *image,
     return to;
 }
 
+static void set_by_default(struct image *image, struct image_topic *topic, bool by_default)
+{
+    if (topic->by_default != by_default) {
+        image_topic_changing(image, topic);
+        topic->by_default = by_default;
+        image_topic_changed(image, topic);
+    }
+}
+
 static bool change_partition(struct image *image, const struct command_change_partitions_change *c)
 {
     struct image_topic *topic = image_find_topic(image, &c->topic_id);
@@ -401,14 +419,16 @@ static bool change_partition(struct image *image, const struct command_change_pa
                  is_subset(elr, replicas) && is_subset(adding, replicas) &&
                  is_subset(removing, replicas) && leader_fits(image, leader, isr) &&
                  (c->n_directories < 0 || c->n_directories == replicas.n);
-    if (!valid) {
+    if (!valid || (image_epochs_are_exhausted(p) && image_level(image) >= LEVEL_OF_SCALE)) {
         return false;
     }
+    int32_t leader_before = p->leader;
     bool moved = c->n_replicas >= 0;
     bool resized = replicas.n - removing.n != (int32_t)p->n_replicas - (int32_t)p->n_removing;
     if (c->own_move == 0 && resized) { /* an operator has chosen the replication factor */
-        topic->by_default = false;
+        set_by_default(image, topic, false);
     }
+    image_partition_changing(image, topic, c->partition);
     if (c->own_move >= 0 || adding.n + removing.n == 0) {
         p->own_move = c->own_move == 1 && adding.n + removing.n > 0;
     }
@@ -426,6 +446,11 @@ static bool change_partition(struct image *image, const struct command_change_pa
     if (c->leader != LEADER_STAYS && c->min_leader_epoch <= IMAGE_EPOCH_ADOPTED_MAX) {
         p->leader_epoch = (int32_t)max_i64(p->leader_epoch, c->min_leader_epoch);
     }
+    /* Rule 1: no change is applied twice, and a leader epoch has one leader. Rule 16. */
+    check(p->epoch > c->partition_epoch && p->leader_epoch >= c->leader_epoch);
+    check(p->leader == leader_before || p->leader_epoch > c->leader_epoch);
+    check(p->leader == -1 || image_has(p->isr, p->n_isr, p->leader));
+    image_partition_changed(image, topic, c->partition);
     NOTIFY(image, partition_changed, topic, c->partition);
     return true;
 }
@@ -456,6 +481,11 @@ static struct apply_result change_configs(struct image *image, const void *body)
     if (configs == NULL) {
         return refused(fits ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : KAFKA_INVALID_REQUEST);
     }
+    struct image_topic *topic = NULL;
+    if (type == IMAGE_TOPIC) {
+        topic = container_of(configs, struct image_topic, configs);
+        image_topic_changing(image, topic);
+    }
     bool was_tiered = config_set_is_tiered(configs);
     for (int32_t i = 0; i < c->n_changes; i++) {
         const struct command_change_configs_change *change = &c->changes[i];
@@ -465,9 +495,9 @@ static struct apply_result change_configs(struct image *image, const void *body)
             config_set_remove(configs, change->name);
         }
     }
-    if (type == IMAGE_TOPIC) {
-        struct image_topic *topic = image_find_topic(image, &image_topic(image, c->name)->id);
+    if (topic != NULL) {
         topic->adopted = false;
+        image_topic_changed(image, topic);
         if (!was_tiered && config_set_is_tiered(configs)) {
             image_void_proposals(image, topic);
         }
@@ -505,7 +535,7 @@ static struct apply_result set_features(struct image *image, const void *body)
      * existing topics, only internal ones are known to have the default. */
     bool reached = before < LEVEL_OF_MOVES && image_level(image) >= LEVEL_OF_MOVES;
     for (size_t i = 0; reached && i < image->n_topics; i++) {
-        image->topics[i]->by_default = image->topics[i]->internal;
+        set_by_default(image, image->topics[i], image->topics[i]->internal);
     }
     if (before < LEVEL_OF_HISTORY && image_level(image) >= LEVEL_OF_HISTORY) {
         image->n_tombstones = 0; /* snapshots had none so far, so they differ between nodes */
@@ -697,9 +727,10 @@ static struct apply_result apply_command(struct image *image, const struct comma
     return result;
 }
 
-/* Decodes all commands of an entry. Returns 0 and their bodies, -EBADMSG or -ENOTSUP. */
-static int apply_decode_entry(struct bytes in, struct arena *arena, struct command_entry *entry,
-                              void ***ret_bodies)
+/* Decodes the commands of an entry; unless `only` is 0, those of that kind. Returns 0 and their
+ * bodies, -EBADMSG or -ENOTSUP. */
+static int apply_decode_entry(struct bytes in, int16_t only, struct arena *arena,
+                              struct command_entry *entry, void ***ret_bodies)
 {
     struct wire_error error =
         wire_decode(meta_command_entry.request, 0, true, in, arena, entry, NULL);
@@ -712,6 +743,9 @@ static int apply_decode_entry(struct bytes in, struct arena *arena, struct comma
         if (c->kind <= 0 || c->kind >= (int16_t)countof(APPLY) ||
             c->version > meta_commands[c->kind]->max_version) {
             return -ENOTSUP;
+        }
+        if (only != 0 && c->kind != only) {
+            continue;
         }
         const struct wire_struct *s = meta_commands[c->kind]->request;
         bodies[i] = arena_zalloc(arena, s->size);
@@ -729,10 +763,10 @@ int image_apply(struct image *image, uint64_t index, struct bytes in, image_appl
 {
     struct command_entry entry;
     struct arena arena;
-    void **bodies;
+    void **bodies = NULL;
     check(index > image->index);
     arena_init(&arena, 0);
-    int error = in.len > 0 ? apply_decode_entry(in, &arena, &entry, &bodies) : 0;
+    int error = in.len > 0 ? apply_decode_entry(in, 0, &arena, &entry, &bodies) : 0;
     if (error != -ENOTSUP) {
         image->index = index;
     }
@@ -758,11 +792,13 @@ void image_registrations(struct bytes in, image_registered *registered, void *ar
 {
     struct command_entry entry;
     struct arena arena;
-    void **bodies;
+    void **bodies = NULL;
     arena_init(&arena, 0);
-    int32_t n =
-        in.len > 0 && apply_decode_entry(in, &arena, &entry, &bodies) == 0 ? entry.n_commands : 0;
-    for (int32_t i = 0; i < n; i++) {
+    int error = -ENODATA;
+    if (in.len > 0) {
+        error = apply_decode_entry(in, COMMAND_REGISTER_BROKER, &arena, &entry, &bodies);
+    }
+    for (int32_t i = 0; error == 0 && i < entry.n_commands; i++) {
         if (entry.commands[i].kind == COMMAND_REGISTER_BROKER) {
             const struct command_register_broker *c = bodies[i];
             registered(arg, c->id, &c->raft_directory,

@@ -44,7 +44,7 @@ void image_forget_leader(const struct image *image, struct image_partition *p)
     }
     int64_t next = min_i64((int64_t)p->leader_epoch + EPOCHS_UNKNOWN, IMAGE_EPOCH_ADOPTED_MAX);
     p->leader_epoch = (int32_t)max_i64(p->leader_epoch, next);
-    p->epoch++;
+    p->epoch += p->epoch < IMAGE_EPOCH_MAX;
     p->led_since = image->index;
     p->last_leader = p->leader >= 0 ? p->leader : p->last_leader;
     p->leader = -1;
@@ -74,7 +74,9 @@ void image_skip_history_of(struct image *image, struct image_broker *b)
             struct image_partition *p = &topic->partitions[i];
             if (image_has(p->replicas, p->n_replicas, b->id) &&
                 (p->leader < 0 || image_has(p->elr, p->n_elr, b->id))) {
+                image_partition_changing(image, topic, i);
                 image_forget_leader(image, p);
+                image_partition_changed(image, topic, i);
                 NOTIFY(image, partition_changed, topic, i);
             }
         }

@@ -116,7 +116,9 @@ void image_void_proposals(struct image *image, struct image_topic *topic)
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         struct image_remote *range = topic->partitions[i].remote;
         if (image_remote_is_on(range)) {
+            image_partition_changing(image, topic, i);
             range->version += 2;
+            image_partition_changed(image, topic, i);
             NOTIFY(image, partition_changed, topic, i);
         }
     }
@@ -145,8 +147,10 @@ static bool change_remote(struct image *image, const struct command_set_remote_c
         image_remote_is_on(before) != image_remote_is_on(&after)) {
         image->revision = image->index;
     }
+    image_partition_changing(image, topic, from->partition);
     free(p->remote);
     p->remote = mem_dup(&after, sizeof after);
+    image_partition_changed(image, topic, from->partition);
     NOTIFY(image, partition_changed, topic, from->partition);
     return true;
 }

@@ -1,7 +1,7 @@
-/* Snapshots of an image, and its hash.
+/* Snapshots of an image.
  *
  * A snapshot is one record (schema/state.api), filled with views into the image and encoded.
- * Everything is sorted, so that equal images give equal bytes, over which the hash is computed.
+ * Everything is sorted, so that equal images give equal bytes.
  *
  * Snapshots carry checksums and were written by chronikd itself; all the same they are decoded like
  * any input, and whatever other code relies on is validated. */
@@ -38,8 +38,13 @@ static void put_broker(struct arena *arena, const struct broker_entry *entry,
     }
 }
 
-static void image_state_put_partition(const struct image_partition *from,
-                                      struct image_state_partition *to)
+static void image_state_put_remote(const struct image_remote *from, struct image_state_remote *to)
+{
+    REMOTE_FIELDS(COPY_FIELD, NO_ARRAY)
+}
+
+void image_partition_to_state(const struct image_partition *from, struct image_state_remote *remote,
+                              struct image_state_partition *to)
 {
     *to = (struct image_state_partition){
         .replicas = from->replicas,
@@ -56,34 +61,35 @@ static void image_state_put_partition(const struct image_partition *from,
         .n_directories = from->directories ? from->n_replicas : -1,
     };
     PARTITION_FIELDS(COPY_FIELD, NO_ARRAY)
+    if (from->remote != NULL) {
+        image_state_put_remote(from->remote, remote);
+        to->remote = remote;
+    }
 }
 
-static struct image_state_remote *image_state_put_remote(struct arena *arena,
-                                                         const struct image_remote *from)
-{
-    struct image_state_remote *to = arena_zalloc(arena, sizeof *to);
-    REMOTE_FIELDS(COPY_FIELD, NO_ARRAY)
-    return to;
-}
-
-static void image_state_put_topic(struct arena *arena, const struct image_topic *t,
-                                  struct image_state_topic *to)
+void image_topic_to_state(const struct image_topic *t, struct arena *arena,
+                          struct image_state_topic *to)
 {
     const struct wire_struct *schema = state_schema("topics");
     *to = (struct image_state_topic){ .id = t->id,
                                       .name = text_of(t->name),
-                                      .n_configs = (int32_t)t->configs.n,
-                                      .n_partitions = t->n_partitions };
+                                      .n_configs = (int32_t)t->configs.n };
     layout_export(&TOPIC_LAYOUT, t, schema, to, arena);
-    to->partitions = arena_zalloc_array(arena, (size_t)t->n_partitions, sizeof *to->partitions);
-    for (int32_t i = 0; i < t->n_partitions; i++) {
-        image_state_put_partition(&t->partitions[i], &to->partitions[i]);
-        if (t->partitions[i].remote != NULL) {
-            to->partitions[i].remote = image_state_put_remote(arena, t->partitions[i].remote);
-        }
-    }
     to->configs = layout_export_array(&CONFIG_LAYOUT, t->configs.items, t->configs.n,
                                       message_field(schema, "configs")->of, arena);
+}
+
+static void put_deleted_topic(struct arena *arena, const struct image_topic *t,
+                              struct image_state_topic *to)
+{
+    size_t n = (size_t)t->n_partitions;
+    struct image_state_remote *ranges = arena_alloc_array(arena, n, sizeof *ranges);
+    image_topic_to_state(t, arena, to);
+    to->partitions = arena_alloc_array(arena, n, sizeof *to->partitions);
+    to->n_partitions = t->n_partitions;
+    for (size_t i = 0; i < n; i++) {
+        image_partition_to_state(&t->partitions[i], &ranges[i], &to->partitions[i]);
+    }
 }
 
 static struct image_state_credential *put_credentials(struct arena *arena,
@@ -162,7 +168,6 @@ void image_to_state(const struct image *image, struct arena *arena, struct image
                                 .n_features = (int32_t)image->n_features,
                                 .n_brokers = (int32_t)image->n_brokers,
                                 .n_reserved = (int32_t)image->n_reserved,
-                                .n_topics = (int32_t)image->n_topics,
                                 .n_resources = (int32_t)image->n_resources,
                                 .restore_stage = (int8_t)image->restore_stage,
                                 .decoy_key = image_decoy_key(image),
@@ -183,20 +188,16 @@ void image_to_state(const struct image *image, struct arena *arena, struct image
     to->brokers = arena_zalloc_array(arena, image->n_brokers, sizeof *to->brokers);
     to->reserved = layout_export_array(&RESERVED_LAYOUT, image->reserved, image->n_reserved,
                                        state_schema("reserved"), arena);
-    to->topics = arena_zalloc_array(arena, image->n_topics, sizeof *to->topics);
     to->resources = arena_zalloc_array(arena, image->n_resources, sizeof *to->resources);
 
     for (size_t i = 0; i < image->n_brokers; i++) {
         put_broker(arena, image->brokers[i], &to->brokers[i]);
     }
 
-    for (size_t i = 0; i < image->n_topics; i++) {
-        image_state_put_topic(arena, image->topics[i], &to->topics[i]);
-    }
     to->deleted_topics = arena_zalloc_array(arena, image->n_deleted, sizeof *to->deleted_topics);
     to->n_deleted_topics = (int32_t)image->n_deleted;
     for (size_t i = 0; i < image->n_deleted; i++) {
-        image_state_put_topic(arena, image->deleted[i], &to->deleted_topics[i]);
+        put_deleted_topic(arena, image->deleted[i], &to->deleted_topics[i]);
     }
     for (size_t i = 0; i < image->n_resources; i++) {
         const struct resource_entry *r = &image->resources[i];
@@ -209,32 +210,47 @@ void image_to_state(const struct image *image, struct arena *arena, struct image
     }
 }
 
-void image_encode(const struct image *image, struct buf *to)
+static int16_t image_state_version(const struct image *image)
 {
     /* Up to LEVEL_OF_KEYS each level has a version. A later level has one only if it added a field:
      * the releases of the other levels would refuse a version with that number. */
     int16_t level = image_level(image);
-    int16_t version = level <= LEVEL_OF_KEYS ? level : wire_version_at(&meta_image_state, level);
-    struct image_state state;
-    struct arena arena;
-    struct chain chain = { 0 };
-    arena_init(&arena, 0);
-    image_to_state(image, &arena, &state);
-    wire_encode(meta_image_state.request, version, true, &state, &chain);
-    buf_put_be16(to, (uint16_t)version);
-    chain_copy(&chain, buf_reserve(to, chain.len));
-    to->len += chain.len;
-    chain_release(&chain);
-    arena_release(&arena);
+    return level <= LEVEL_OF_KEYS ? level : wire_version_at(&meta_image_state, level);
 }
 
-uint64_t image_hash(const struct image *image)
+struct image_encoder *image_encoder_new(const struct image *image)
 {
-    struct buf state = { 0 };
-    image_encode(image, &state);
-    uint64_t hash = hash_bytes(0, state.data, state.len);
-    buf_release(&state);
-    return hash;
+    int16_t version = image_state_version(image);
+    uint8_t prefix[VERSION_BYTES];
+    struct image_state state;
+    struct arena arena = { 0 };
+    store_be16(prefix, (uint16_t)version);
+    image_to_state(image, &arena, &state);
+    struct image_encoder *e =
+        image_encoder_of_state(image, &state, version, bytes_of(prefix, sizeof prefix));
+    arena_release(&arena);
+    return e;
+}
+
+void image_encode(const struct image *image, struct buf *to)
+{
+    struct image_encoder *e = image_encoder_new(image);
+    struct buf encoded = { 0 };
+    image_encoder_step(e, SIZE_MAX, &encoded);
+    image_encoder_free(e);
+    buf_put(to, encoded.data, encoded.len);
+    buf_release(&encoded);
+}
+
+void image_encode_without_topics(const struct image *image, struct buf *to)
+{
+    struct image_state state;
+    struct arena arena = { 0 };
+    image_to_state(image, &arena, &state);
+    struct bytes encoded =
+        message_encode(meta_image_state.request, image_state_version(image), &state, &arena);
+    buf_put(to, encoded.data, encoded.len);
+    arena_release(&arena);
 }
 
 /* ---- decoding ---------------------------------------------------------------------------------*/
@@ -297,7 +313,9 @@ static bool get_topic(struct image *image, const struct image_state_topic *from)
             return false;
         }
         p[i].led_since = image->index;
+        image_partition_changed(image, topic, i);
     }
+    image_topic_changed(image, topic);
     return true;
 }
 

@@ -1,11 +1,12 @@
 /* The internals of an image, shared by image.c (containers and lookups), image_apply.c (commands),
- * image_state.c (snapshots) and image_compare.c. */
+ * image_tally.c (sums), image_state.c and image_encoder.c (snapshots), and image_compare.c. */
 #ifndef CHRONIK_SRC_META_IMAGE_INTERNAL_H
 #define CHRONIK_SRC_META_IMAGE_INTERNAL_H
 
 #include "layout.h"
 
 #include <chronik/base/arena.h>
+#include <chronik/base/list.h>
 #include <chronik/meta/command.h>
 #include <chronik/meta/config.h>
 #include <chronik/meta/image.h>
@@ -38,6 +39,19 @@ struct resource_entry {
 
 enum { DECOY_KEY = 32 }; /* bytes */
 
+/* Counts by key. */
+struct tally {
+    struct tally_item *items; /* sorted */
+    size_t n, cap;
+};
+
+struct image_sums {
+    struct tally replicas, preferred, leaders; /* by broker */
+    struct tally successors;                   /* by first and second replica */
+    size_t n_imbalanced, n_reassigning;
+    uint64_t hash;
+};
+
 struct image {
     uint64_t index, base, revision;
     enum image_restore_stage restore_stage;
@@ -51,7 +65,9 @@ struct image {
     size_t n_reserved;
     struct image_topic **topics; /* by name */
     size_t n_topics, topics_cap, n_partitions;
-    struct map topics_by_id;
+    struct map topics_by_id, topics_by_metric_name;
+    struct image_sums sums;       /* over `topics` */
+    struct list *encoders;        /* unfinished ones; a pointer, since they join a const image */
     struct image_topic **deleted; /* with objects in the bucket; the oldest first */
     size_t n_deleted, deleted_cap;
     struct uuid *tombstones; /* ids of deleted topics; the oldest first */
@@ -103,6 +119,14 @@ void image_remove_broker(struct image *image, struct broker_entry *entry);
 struct image_topic *image_find_topic(const struct image *image, const struct uuid *id);
 struct image_topic *image_add_topic(struct image *image, const struct uuid *id, struct text name);
 
+/* Every change of a partition, or of a topic's other fields, lies between two of these calls. A new
+ * object gets only the second, a deleted one only the first. */
+void image_partition_changing(struct image *image, struct image_topic *topic, int32_t index);
+void image_partition_changed(struct image *image, struct image_topic *topic, int32_t index);
+void image_topic_changing(struct image *image, struct image_topic *topic);
+void image_topic_changed(struct image *image, struct image_topic *topic);
+void image_sums_release(struct image_sums *sums);
+
 /* A topic that was ever tiered moves to `deleted`, unless it is mounted; any other is freed. */
 void image_remove_topic(struct image *image, struct image_topic *topic);
 void image_free_topic(struct image_topic *topic);
@@ -137,11 +161,34 @@ struct image_remote image_first_remote(const struct command_create_partitions_re
 struct image_topic *image_find_undeletable(const struct image *image, const struct uuid *remote_id);
 void image_undelete(struct image *image, struct image_topic *topic);
 
-/* image_state.c: fills a snapshot's record with views into the image; and builds an image from such
- * a record, or returns NULL if that is invalid. */
+/* image_state.c: fill a snapshot's records with views into the image. The state is left without
+ * `topics`, and a topic without `partitions`. `remote` is room for a partition's range. */
 struct image_state;
+struct image_state_topic;
+struct image_state_partition;
+struct image_state_remote;
 void image_to_state(const struct image *image, struct arena *arena, struct image_state *to);
+void image_topic_to_state(const struct image_topic *t, struct arena *arena,
+                          struct image_state_topic *to);
+void image_partition_to_state(const struct image_partition *from, struct image_state_remote *remote,
+                              struct image_state_partition *to);
+void image_encode_without_topics(const struct image *image, struct buf *to);
+
+/* Returns NULL if the record is invalid. */
 struct image *image_from_state(const struct image_state *from);
+
+/* image_encoder.c: an encoder of `prefix`, and then of `state` with the image's topics. */
+struct image_encoder *image_encoder_of_state(const struct image *image,
+                                             const struct image_state *state, int16_t version,
+                                             struct bytes prefix);
+
+/* Appends a topic's head: its record up to the first partition. */
+void image_encode_topic_head(const struct image_topic *topic, int16_t version, struct buf *to);
+
+/* Have all encoders keep a partition or head that is about to change; and run them to their end. */
+enum { TOPIC_HEAD = -1 };
+void image_encoders_save(struct image *image, const struct image_topic *topic, int32_t index);
+void image_encoders_finish(struct image *image);
 
 /* For PARTITION_FIELDS and REMOTE_FIELDS: partitions are too many to look up their names in a
  * layout. */

@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-/* A scan visits every partition, so its delay grows with their number. */
+/* A scan may visit every partition, so its delay grows with their number. */
 enum { DEBOUNCE_MS = 100, PARTITIONS_PER_MS = 200 };
 
 static const char *const REASONS[] = {

@@ -7,6 +7,7 @@
  *   voter_reconfig.c   the controller adds, promotes and removes voters
  *   observer.c         a node without a vote fetches the metadata
  *   observer_feed.c    a voter sends it
+ *   snapshot.c         large snapshots are encoded in steps, and decoded in a job
  *   heartbeat.c        heartbeats between the controller and all other nodes
  *   liveness.c         failure detection
  *   requests.c         this node's requests: sent, retried, completed
@@ -94,7 +95,10 @@ struct meta {
         uint64_t index, hash;
     } * hash; /* cache of meta_image_hash() */
     uint64_t entries_applied;
-    bool caught_up; /* this broker's registration is applied, so changes are reported */
+    size_t step_bytes;    /* of entries or of a snapshot: about as many are handled in a turn */
+    size_t applied_bytes; /* since the last pause */
+    struct timer pause;   /* set while entries wait for the next turn */
+    bool caught_up;       /* this broker's registration is applied, so changes are reported */
 
     bool votes;
     struct raft_role role;
@@ -120,6 +124,8 @@ struct meta {
 
     struct loop_task work;
     struct loop_task open_close; /* completes meta_open() or meta_close() without a replica */
+    unsigned n_decodings;        /* jobs of snapshot_decode(), cancelled ones too */
+    bool close_waits;            /* for those only */
     void (*closed)(void *arg);
     void *closed_arg;
 };
@@ -132,13 +138,17 @@ static inline uint64_t meta_now_ms(const struct meta *meta)
 /* Enters META_RUNNING and delivers `opened`. */
 void meta_run(struct meta *meta);
 
+/* Delivers `closed`, as soon as no job is left. */
+void meta_finish_close(struct meta *meta);
+
 /* Enters META_FAILED and reports the error; later calls do nothing. */
 void meta_fail(struct meta *meta, int error, const char *message);
 
 /* meta_apply() applies the next entry, which is empty if it has no commands. meta_restore()
- * replaces the image by a snapshot. */
+ * replaces the image by a snapshot; it takes ownership of `decoded`, and decodes `state` if that is
+ * NULL. */
 void meta_apply(struct meta *meta, uint64_t index, struct bytes entry);
-void meta_restore(struct meta *meta, uint64_t index, struct bytes state);
+void meta_restore(struct meta *meta, uint64_t index, struct bytes state, struct image *decoded);
 
 static inline bool meta_runs(const struct meta *meta)
 {

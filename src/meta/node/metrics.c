@@ -20,17 +20,6 @@ static bool is_unreachable(const struct meta *meta, int32_t node)
            (peer->process_exited || peer->disconnected_ns != 0);
 }
 
-/* Returns a number that changes with the set of unreachable nodes. */
-static uint64_t unreachable_hash(const struct meta *meta)
-{
-    uint64_t hash = 0;
-    for (size_t i = 0; meta->liveness.lost && i < meta->peers.n; i++) {
-        int32_t id = meta->peers.items[i]->id;
-        hash = is_unreachable(meta, id) ? hash_u64(hash, (uint64_t)id + 1) : hash;
-    }
-    return hash;
-}
-
 static double count_brokers(const struct meta *meta, bool serves)
 {
     double n = 0;
@@ -48,27 +37,16 @@ static bool exports_cluster_metrics(const struct meta *meta)
 
 /* ---- partitions -------------------------------------------------------------------------------*/
 
-/* Scans all partitions, but only if something has changed since the last scrape. */
-static const struct meta_metrics_cache *metrics_refresh(const void *arg)
+static double count_leaderless(const struct meta *meta)
 {
-    struct meta_metrics_cache *f = (struct meta_metrics_cache *)arg; /* a cache */
-    const struct image *image = f->meta->image;
-    uint64_t away = unreachable_hash(f->meta);
-    if (f->index == image_index(image) && f->unreachable_hash == away) {
-        return f;
-    }
-    f->index = image_index(image);
-    f->unreachable_hash = away;
-    f->offline = f->not_preferred = 0;
-    for (size_t t = 0; t < image_topic_count(image); t++) {
-        const struct image_topic *topic = image_topic_at(image, t);
-        for (int32_t i = 0; i < topic->n_partitions; i++) {
-            const struct image_partition *p = &topic->partitions[i];
-            f->offline += p->leader < 0 || is_unreachable(f->meta, p->leader);
-            f->not_preferred += p->leader != p->replicas[0];
+    size_t n = image_leader_count(meta->image, -1);
+    for (size_t i = 0; i < image_broker_count(meta->image); i++) {
+        int32_t id = image_broker_at(meta->image, i)->id;
+        if (is_unreachable(meta, id)) {
+            n += image_leader_count(meta->image, id);
         }
     }
-    return f;
+    return (double)n;
 }
 
 /* ---- the metadata group -----------------------------------------------------------------------*/
@@ -168,8 +146,8 @@ static void collect_cluster(struct buf *out, void *arg)
 #define READ_CLUSTER(name, expression)                                                             \
     READ(name, exports_cluster_metrics(f->meta) ? (expression) : NAN)
 
-READ_CLUSTER(read_offline, metrics_refresh(f)->offline)
-READ_CLUSTER(read_not_preferred, metrics_refresh(f)->not_preferred)
+READ_CLUSTER(read_offline, count_leaderless(f->meta))
+READ_CLUSTER(read_not_preferred, (double)image_imbalance_count(f->meta->image))
 READ_CLUSTER(read_fenced, count_brokers(f->meta, false))
 READ_CLUSTER(read_serving, count_brokers(f->meta, true))
 READ_CLUSTER(read_topics, (double)image_topic_count(f->meta->image))
@@ -237,7 +215,7 @@ static const struct {
 
 void meta_metrics_init(struct meta_metrics_cache *cache, struct meta *meta, struct metrics *metrics)
 {
-    *cache = (struct meta_metrics_cache){ .meta = meta, .index = UINT64_MAX };
+    *cache = (struct meta_metrics_cache){ .meta = meta };
     metric_window_init(&cache->entries, loop_now_ns(meta->loop));
     for (size_t i = 0; i < countof(GAUGES); i++) {
         metrics_gauge(metrics, GAUGES[i].name, GAUGES[i].help, "", GAUGES[i].read, cache);

@@ -1,8 +1,8 @@
 /* One node's metadata: the image, and the work that follows from its changes.
  *
  * Entries come from the local Raft replica (replica.c), or from a voter if this node is an observer
- * (observer.c). Their callbacks apply entries at once; one task in the advance step does everything
- * else.
+ * (observer.c). Their callbacks apply entries at once, but a long backlog over several turns; one
+ * task in the advance step does everything else.
  *
  * What can go wrong: an entry cannot be decoded. That ends the process, since a node must not serve
  * from metadata that it cannot trust. */
@@ -83,12 +83,26 @@ void meta_apply(struct meta *meta, uint64_t index, struct bytes entry)
     }
     meta_feeds_note(meta, index, entry);
     meta_controller_applied(meta, index);
+    meta->applied_bytes += entry.len;
+    if (meta->applied_bytes >= meta->step_bytes) {
+        meta->applied_bytes = 0;
+        timer_set_in(&meta->pause, 0);
+    }
 }
 
-void meta_restore(struct meta *meta, uint64_t index, struct bytes state)
+static void meta_resume(struct timer *timer)
 {
-    struct image *before = meta->image, *after;
-    int error = image_decode(state, &after);
+    struct meta *meta = container_of(timer, struct meta, pause);
+    if (meta_runs(meta) && meta_replica_has_log(meta)) {
+        meta_after_raft(meta, raft_node_tick(meta->replica.node, meta_now_ms(meta)));
+    }
+    meta_observer_resume(meta);
+}
+
+void meta_restore(struct meta *meta, uint64_t index, struct bytes state, struct image *decoded)
+{
+    struct image *before = meta->image, *after = decoded;
+    int error = decoded == NULL ? image_decode(state, &after) : 0;
     if (error != 0) {
         entry_failed(meta, index, error);
         return;
@@ -171,10 +185,18 @@ static void run_without_replica(struct loop_task *task)
     meta_run(container_of(task, struct meta, open_close));
 }
 
+void meta_finish_close(struct meta *meta)
+{
+    meta->close_waits = meta->n_decodings > 0;
+    if (!meta->close_waits) {
+        meta->closed(meta->closed_arg);
+    }
+}
+
 static void report_closed(struct loop_task *task)
 {
     struct meta *meta = container_of(task, struct meta, open_close);
-    meta->closed(meta->closed_arg);
+    meta_finish_close(meta);
 }
 
 struct meta *meta_open(struct loop *loop, const char *dir, const struct meta_config *config,
@@ -201,6 +223,8 @@ struct meta *meta_open(struct loop *loop, const char *dir, const struct meta_con
     meta->last_controller = -1;
     meta->image = image_new();
     meta->hash = mem_zalloc(sizeof *meta->hash);
+    meta->step_bytes = IMAGE_STEP_BYTES;
+    timer_init(&meta->pause, loop, meta_resume);
     loop_task_init(&meta->work, meta_node_work);
     meta_requests_init(meta);
     meta_controller_init(meta, config);
@@ -235,6 +259,11 @@ static void meta_stop_work(struct meta *meta)
     meta_requests_end(meta);
     timer_cancel(&meta->reconfig);
     timer_cancel(&meta->observer.timeout);
+    timer_cancel(&meta->pause);
+    meta_observer_drop_received(meta);
+    meta_replica_drop_snapshots(meta);
+    snapshot_encode_cancel(&meta->feeds.encoding);
+    timer_cancel(&meta->feeds.keepalive);
     loop_task_cancel(&meta->open_close);
 }
 
@@ -259,7 +288,6 @@ void meta_free(struct meta *meta)
     meta_controller_release(meta);
     meta_replica_release(meta);
 
-    buf_release(&meta->observer.state);
     meta_feeds_release(meta);
     meta_peers_release(meta);
     image_free(meta->image);

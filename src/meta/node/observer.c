@@ -20,6 +20,12 @@ enum {
     STATE_BYTES_MAX = 256 << 20 /* the limit of any frame between nodes */
 };
 
+struct observer_frame {
+    struct list link; /* in the backlog */
+    size_t len;
+    uint8_t data[];
+};
+
 /* ---- choosing a voter -------------------------------------------------------------------------*/
 
 /* Each observer starts with a different voter, and tries them in turn. Voters promoted while it was
@@ -40,7 +46,7 @@ static void observer_switch_voter(struct meta *meta)
             break;
         }
     }
-    buf_clear(&f->state);
+    meta_observer_drop_received(meta);
     timer_set_in(&f->timeout, SILENCE_TIMEOUT_MS * NS_PER_MS);
     if (f->voter != meta->node_id) {
         meta->transport->follow(meta->transport_arg, f->voter);
@@ -50,7 +56,9 @@ static void observer_switch_voter(struct meta *meta)
 static void observer_timed_out(struct timer *timer)
 {
     struct meta *meta = container_of(timer, struct meta, observer.timeout);
-    if (meta_runs(meta) && meta->observer.follows) {
+    if (meta->observer.decoding != NULL) {
+        timer_set_in(timer, SILENCE_TIMEOUT_MS * NS_PER_MS);
+    } else if (meta_runs(meta) && meta->observer.follows) {
         observer_switch_voter(meta);
     }
 }
@@ -89,16 +97,29 @@ static bool observer_keeps_image(const struct meta *meta)
     return meta->caught_up || meta_replica_has_log(meta);
 }
 
-static int observer_install_snapshot(struct meta *meta, uint64_t index)
+static int observer_install_snapshot(struct meta *meta, struct bytes state, struct image *decoded)
 {
     struct meta_observer *f = &meta->observer;
-    if (observer_keeps_image(meta) && index < image_index(meta->image)) {
+    if (observer_keeps_image(meta) && f->state_index < image_index(meta->image)) {
+        image_free(decoded);
         return -ESTALE;
     }
-    meta_restore(meta, index, buf_bytes(&f->state));
-    buf_clear(&f->state);
+    meta_restore(meta, f->state_index, state, decoded);
     f->needs_snapshot = false;
     return 0;
+}
+
+static void observer_decoded(struct meta *meta, struct bytes state, struct image *image)
+{
+    if (!meta_runs(meta)) {
+        image_free(image);
+    } else if (observer_install_snapshot(meta, state, image) != 0) {
+        observer_switch_voter(meta);
+    } else if (meta_runs(meta)) {
+        observer_arm_timeout(meta, true);
+        loop_defer(meta->loop, LOOP_ADVANCE, &meta->work);
+        meta_observer_resume(meta);
+    }
 }
 
 static int observer_receive_chunk(struct meta *meta, uint64_t index, struct bytes frame)
@@ -109,13 +130,26 @@ static int observer_receive_chunk(struct meta *meta, uint64_t index, struct byte
     }
     uint32_t whole = load_be32(frame.data + 9), at = load_be32(frame.data + 13);
     struct bytes piece = bytes_part(frame, FEED_PIECE_HEAD, frame.len - FEED_PIECE_HEAD);
-    if (at != f->state.len || whole > STATE_BYTES_MAX || piece.len == 0 || piece.len > whole - at ||
-        (at > 0 && index != f->state_index)) {
+    if (at != f->state.len || whole > STATE_BYTES_MAX || whole < at || piece.len == 0 ||
+        piece.len > whole - at || (at > 0 && index != f->state_index)) {
         return -EBADMSG;
     }
     f->state_index = index;
+    buf_reserve(&f->state, whole - at);
     buf_put(&f->state, piece.data, piece.len);
-    return f->state.len == whole ? observer_install_snapshot(meta, index) : 0;
+    if (f->state.len < whole) {
+        return 0;
+    }
+    struct blob *state = blob_adopt(f->state.data, whole);
+    int error = 0;
+    f->state = (struct buf){ 0 };
+    if (whole > meta->step_bytes) {
+        snapshot_decode(&f->decoding, meta, state, observer_decoded);
+    } else {
+        error = observer_install_snapshot(meta, bytes_of(state->data, whole), NULL);
+    }
+    blob_unref(state);
+    return error;
 }
 
 static int take_entries(struct meta *meta, uint64_t index, struct bytes frame)
@@ -155,14 +189,8 @@ static int observer_verify_hash(struct meta *meta, uint64_t index, struct bytes 
     return -ESTALE;
 }
 
-int meta_observer_receive(struct meta *meta, int32_t voter, struct bytes frame)
+static int observer_take_frame(struct meta *meta, struct bytes frame)
 {
-    if (!meta_runs(meta) || voter != meta->observer.voter) {
-        return 0;
-    }
-    if (frame.len < FEED_HEAD) {
-        return -EBADMSG;
-    }
     uint64_t index = load_be64(frame.data + 1);
     int error = -EBADMSG;
     meta->observer.silent = 0;
@@ -188,6 +216,61 @@ int meta_observer_receive(struct meta *meta, int32_t voter, struct bytes frame)
     return error;
 }
 
+static bool observer_is_busy(const struct meta *meta)
+{
+    return meta->observer.decoding != NULL || timer_is_set(&meta->pause);
+}
+
+int meta_observer_receive(struct meta *meta, int32_t voter, struct bytes frame)
+{
+    struct meta_observer *f = &meta->observer;
+    if (!meta_runs(meta) || voter != f->voter) {
+        return 0;
+    }
+    if (frame.len < FEED_HEAD) {
+        return -EBADMSG;
+    }
+    if (!observer_is_busy(meta) && list_empty(&f->backlog)) {
+        return observer_take_frame(meta, frame);
+    }
+    if (f->backlog_bytes > STATE_BYTES_MAX) {
+        return -ESTALE;
+    }
+    struct observer_frame *waiting = mem_alloc(sizeof *waiting + frame.len);
+    waiting->len = frame.len;
+    memcpy(waiting->data, frame.data, frame.len);
+    list_push_back(&f->backlog, &waiting->link);
+    f->backlog_bytes += sizeof *waiting + frame.len;
+    return 0;
+}
+
+void meta_observer_resume(struct meta *meta)
+{
+    struct meta_observer *f = &meta->observer;
+    while (meta_runs(meta) && !observer_is_busy(meta) && !list_empty(&f->backlog)) {
+        struct observer_frame *next =
+            container_of(list_pop_front(&f->backlog), struct observer_frame, link);
+        f->backlog_bytes -= sizeof *next + next->len;
+        int error = observer_take_frame(meta, bytes_of(next->data, next->len));
+        free(next);
+        if (error != 0 && meta_runs(meta)) {
+            observer_switch_voter(meta);
+        }
+    }
+}
+
+void meta_observer_drop_received(struct meta *meta)
+{
+    struct meta_observer *f = &meta->observer;
+    list_each (it, &f->backlog) {
+        free(container_of(it, struct observer_frame, link));
+    }
+    list_init(&f->backlog);
+    f->backlog_bytes = 0;
+    snapshot_decode_cancel(&f->decoding);
+    buf_release(&f->state);
+}
+
 void meta_observer_opened(struct meta *meta, struct chain *ret_frame)
 {
     struct meta_observer *f = &meta->observer;
@@ -197,12 +280,13 @@ void meta_observer_opened(struct meta *meta, struct chain *ret_frame)
     to[1] = f->needs_snapshot || index == 0;
     store_be64(to + 2, index);
     store_be64(to + 10, (uint64_t)meta_broker_epoch(meta));
-    buf_clear(&f->state);
+    meta_observer_drop_received(meta);
 }
 
 void meta_observer_closed(struct meta *meta, int32_t voter)
 {
     if (meta_runs(meta) && voter == meta->observer.voter) {
+        meta_observer_drop_received(meta);
         timer_set_in(&meta->observer.timeout, 0); /* the link is still being closed */
     }
 }
@@ -214,6 +298,7 @@ void meta_observer_init(struct meta *meta)
     struct meta_observer *f = &meta->observer;
     f->voter = -1;
     f->turn = (unsigned)meta->node_id;
+    list_init(&f->backlog);
     timer_init(&f->timeout, meta->loop, observer_timed_out);
 }
 
@@ -232,7 +317,7 @@ void meta_observer_stop(struct meta *meta)
         f->follows = false;
         f->voter = -1;
         timer_cancel(&f->timeout);
-        buf_clear(&f->state);
+        meta_observer_drop_received(meta);
         meta->transport->follow(meta->transport_arg, -1);
     }
 }

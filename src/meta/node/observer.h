@@ -2,6 +2,8 @@
 #ifndef CHRONIK_META_NODE_OBSERVER_H
 #define CHRONIK_META_NODE_OBSERVER_H
 
+#include "snapshot.h"
+
 #include <chronik/io/timer.h>
 #include <chronik/meta/meta.h>
 
@@ -15,11 +17,19 @@ struct meta_observer {
     struct buf state;     /* the part of a snapshot that has been received */
     uint64_t state_index; /* of that snapshot */
     bool needs_snapshot;  /* the image here failed a hash check */
+
+    struct snapshot_decoding *decoding;
+    struct list backlog; /* frames that wait for the decoding, or for the end of a pause */
+    size_t backlog_bytes;
 };
 
 void meta_observer_init(struct meta *meta);
 void meta_observer_start(struct meta *meta);
 void meta_observer_stop(struct meta *meta);
+
+/* Go on with the frames that wait; and drop them, with a snapshot that is not installed yet. */
+void meta_observer_resume(struct meta *meta);
+void meta_observer_drop_received(struct meta *meta);
 
 /* Notes that the controller has applied the entry with this index. */
 void meta_observer_set_target(struct meta *meta, uint64_t index);

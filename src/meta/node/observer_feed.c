@@ -17,6 +17,7 @@
 enum {
     PIECE_BYTES = 256 << 10,     /* approximate size of a frame with a snapshot chunk or entries */
     FEED_QUEUED_BYTES = 1 << 20, /* the feed pauses above this many unsent bytes */
+    FEED_KEEPALIVE_MS = 100,
     RECENT_ENTRIES_MAX = 8192,
     RECENT_BYTES_MAX = 16 << 20,
 };
@@ -34,6 +35,7 @@ struct meta_feed {
     uint64_t at_least;  /* the observer's own index; an older image is of no use to it */
     int64_t epoch;      /* the broker epoch that it claims; -1 if none, or once verified */
     struct blob *state; /* the snapshot being sent, or NULL */
+    bool waits;         /* for the snapshot that is being encoded */
     uint64_t state_index;
     size_t sent; /* bytes of that snapshot */
     uint64_t checked;
@@ -98,6 +100,35 @@ static void feed_send(struct meta_feed *feed, struct chain *frame)
     feed->transport->send(feed->to, frame);
 }
 
+static void feeds_send_keepalive(struct timer *timer)
+{
+    struct meta *meta = container_of(timer, struct meta, feeds.keepalive);
+    list_each (it, &meta->feeds.list) {
+        struct meta_feed *feed = container_of(it, struct meta_feed, link);
+        if (feed->waits) {
+            struct chain frame = { 0 };
+            store_be64(feed_begin_frame(&frame, FEED_CHECK, UINT64_MAX, FEED_CHECK_BYTES) + 9, 0);
+            feed_send(feed, &frame);
+            timer_set_in(timer, FEED_KEEPALIVE_MS * NS_PER_MS);
+        }
+    }
+}
+
+static void feeds_snapshot_encoded(struct meta *meta, struct buf *encoded)
+{
+    struct blob *state = blob_adopt(encoded->data, encoded->len);
+    list_each (it, &meta->feeds.list) {
+        struct meta_feed *feed = container_of(it, struct meta_feed, link);
+        if (feed->waits && meta->feeds.encoding_index >= feed->at_least) {
+            feed->state = blob_ref(state);
+            feed->state_index = meta->feeds.encoding_index;
+        }
+        feed->waits = false;
+    }
+    blob_unref(state);
+    loop_defer(meta->loop, LOOP_ADVANCE, &meta->work);
+}
+
 /* Observers that join at the same time share one snapshot. */
 static void begin_snapshot_transfer(struct meta_feed *feed)
 {
@@ -113,16 +144,24 @@ static void begin_snapshot_transfer(struct meta_feed *feed)
             return;
         }
     }
-    struct buf state = { 0 };
-    image_encode(meta->image, &state);
-    feed->state = blob_adopt(state.data, state.len);
-    feed->state_index = image_index(meta->image);
+    feed->waits = true;
+    if (meta->feeds.encoding.encoder == NULL) {
+        struct buf state;
+        meta->feeds.encoding_index = image_index(meta->image);
+        if (snapshot_encode(&meta->feeds.encoding, meta, feeds_snapshot_encoded, &state)) {
+            feeds_snapshot_encoded(meta, &state);
+        }
+    }
+    if (feed->waits && !timer_is_set(&meta->feeds.keepalive)) {
+        timer_set_in(&meta->feeds.keepalive, FEED_KEEPALIVE_MS * NS_PER_MS);
+    }
 }
 
 static void end_snapshot_transfer(struct meta_feed *feed)
 {
     blob_unref(feed->state);
     feed->state = NULL;
+    feed->waits = false;
 }
 
 static void send_snapshot_chunk(struct meta_feed *feed)
@@ -171,7 +210,7 @@ static void observer_feed_pump(struct meta_feed *feed)
 {
     const struct meta *meta = feed->meta;
     uint64_t applied = image_index(meta->image);
-    if (!feed->asked || applied == 0 || applied < feed->at_least) {
+    if (!meta_runs(meta) || !feed->asked || applied == 0 || applied < feed->at_least) {
         return;
     }
     if (!observer_is_registered(feed)) {
@@ -182,7 +221,7 @@ static void observer_feed_pump(struct meta_feed *feed)
         return;
     }
     feed->epoch = -1;
-    while (feed->transport->queued(feed->to) < FEED_QUEUED_BYTES &&
+    while (!feed->waits && feed->transport->queued(feed->to) < FEED_QUEUED_BYTES &&
            (feed->next <= applied || !feed->answered)) {
         if (feed->state != NULL) {
             send_snapshot_chunk(feed);
@@ -232,6 +271,7 @@ void meta_feeds_init(struct meta *meta)
     enum { CHECK_S = 10 };
     list_init(&meta->feeds.list);
     meta->feeds.check_ns = CHECK_S * NS_PER_S;
+    timer_init(&meta->feeds.keepalive, meta->loop, feeds_send_keepalive);
     timer_init(&meta->feeds.check, meta->loop, feeds_check);
 }
 

@@ -13,9 +13,12 @@
  *      9 chunk:   length of the snapshot uint32, offset of the chunk uint32, the bytes
  *        entries: for each its length uint32 and its bytes (none if it has no commands), with
  *                 consecutive indexes. A frame without entries says that the observer is current
- *        check:   the hash of the image uint64 */
+ *        check:   the hash of the image uint64. With the index 2^64 - 1, which no image has, it
+ *                 says that a snapshot is being encoded */
 #ifndef CHRONIK_SRC_META_NODE_OBSERVER_FEED_H
 #define CHRONIK_SRC_META_NODE_OBSERVER_FEED_H
+
+#include "snapshot.h"
 
 #include <chronik/io/timer.h>
 #include <chronik/meta/meta.h>
@@ -36,6 +39,9 @@ struct observer_feeds {
     struct recent_entries recent;
     struct timer check; /* sends the observers the hash of the image */
     uint64_t check_ns;
+    struct snapshot_encoding encoding; /* for the feeds that wait for a snapshot */
+    uint64_t encoding_index;
+    struct timer keepalive; /* keeps their observers from switching to another voter */
 };
 
 void meta_feeds_init(struct meta *meta);

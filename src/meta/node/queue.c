@@ -26,6 +26,7 @@ enum {
     /* After the last replica came in sync; in a rolling restart, moving leaders twice for each node
      * would delay producers. */
     BALANCE_SOON_S = 5,
+    ENTRY_CHANGES_MAX = 5000, /* of partitions; every node applies an entry in one turn */
 };
 
 /* A voter that is starting may have the data of an earlier cluster, and is waited for. */
@@ -97,6 +98,7 @@ void meta_controller_init(struct meta *meta, const struct meta_config *config)
     *c = (struct controller){ .image = meta->image,
                               .node_id = meta->node_id,
                               .file = config->file,
+                              .changes_max = ENTRY_CHANGES_MAX,
                               .default_partitions = config->default_partitions,
                               .default_replication = config->default_replication };
     prng_init(&c->prng, seed);
@@ -307,6 +309,7 @@ static bool queue_propose(struct meta *meta, struct decision *d)
     struct buf entry = { 0 };
     uint64_t index = 0;
     struct history_mark mark = history_mark_of(meta->image);
+    check(meta->queue.in_flight == 0); /* rule 1: the decision has seen all earlier ones */
     if (!uuid_equal(&mark.timeline, &meta->queue.timeline)) {
         struct command_change_configs begin =
             history_begin_timeline(meta->image, &meta->queue.timeline, d->arena);
@@ -347,7 +350,8 @@ static enum decide_result queue_decide(struct meta *meta, struct queued_request 
         controller_decide(&meta->controller, asked->kind, asked->message, &d, &response);
     bool must_confirm = d.n == 0 && !is_confirmed(meta, asked);
     bool proposes = d.n > 0 || must_confirm;
-    if (result == DECIDE_DONE && proposes && (!queue_propose(meta, &d) || must_confirm)) {
+    if (result == DECIDE_DONE && proposes &&
+        (!queue_propose(meta, &d) || must_confirm || d.is_partial)) {
         result = DECIDE_LATER;
     }
     if (result == DECIDE_LATER) {

@@ -37,9 +37,13 @@ static void on_write_snapshot(void *host, uint64_t ticket, const struct raft_ima
                               uint64_t keep_from, bool install)
 {
     struct meta *meta = host;
-    meta->controller.snapshot_and_log_bytes = snapshot->data.len;
+    meta->controller.snapshot_and_log_bytes = snapshot->data.len + meta->replica.later_bytes;
     diag_debug(meta->diag, DIAG_RAFT, "snapshot %s index=%" PRIu64 " bytes=%zu",
                install ? "from the controller" : "taken", snapshot->index, snapshot->data.len);
+    if (install && snapshot->data.len > meta->step_bytes) {
+        meta->replica.received = blob_ref(snapshot->blob);
+        meta->replica.received_ticket = ticket;
+    }
     raft_store_write_snapshot(meta->replica.store, ticket, snapshot, keep_from, install);
 }
 
@@ -52,25 +56,43 @@ static void on_apply(void *host, uint64_t index, const struct raft_item *item)
 {
     struct meta *meta = host;
     meta->controller.snapshot_and_log_bytes += item->data.len;
+    meta->replica.later_bytes += item->data.len;
     if (index > image_index(meta->image)) {
         meta_apply(host, index, item->kind == RAFT_ENTRY_COMMAND ? item->data : bytes_of(NULL, 0));
     }
 }
 
-/* The image may be ahead of the replica; that is safe, since its extra entries are committed
- * too. */
-static void on_take_snapshot(void *host, struct buf *to)
+/* A sole voter applies its whole log while the replica opens. */
+static bool on_may_apply(void *host)
 {
     struct meta *meta = host;
-    image_encode(meta->image, to);
+    return meta->replica.node == NULL || !timer_is_set(&meta->pause);
+}
+
+static void replica_snapshot_encoded(struct meta *meta, struct buf *state)
+{
+    raft_node_snapshot_taken(meta->replica.node, state);
+}
+
+/* The image may be ahead of the replica; that is safe, since its extra entries are committed
+ * too. */
+static bool on_take_snapshot(void *host, struct buf *to)
+{
+    struct meta *meta = host;
+    meta->replica.later_bytes = 0;
+    return snapshot_encode(&meta->replica.encoding, meta, replica_snapshot_encoded, to);
 }
 
 static void on_restore(void *host, const struct raft_image *snapshot)
 {
     struct meta *meta = host;
     meta->controller.snapshot_and_log_bytes = snapshot->data.len;
+    struct image *decoded = meta->replica.decoded;
+    meta->replica.decoded = NULL;
     if (snapshot->index > image_index(meta->image)) {
-        meta_restore(host, snapshot->index, snapshot->data);
+        meta_restore(host, snapshot->index, snapshot->data, decoded);
+    } else {
+        image_free(decoded);
     }
 }
 
@@ -92,6 +114,7 @@ static const struct raft_host HOST = {
     .restore = on_restore,
     .take_snapshot = on_take_snapshot,
     .role_changed = on_role_changed,
+    .may_apply = on_may_apply,
 };
 
 /* ---- ticks ------------------------------------------------------------------------------------*/
@@ -254,6 +277,13 @@ static void replica_start(struct meta *meta)
     }
 }
 
+static void replica_stored_decoded(struct meta *meta, struct bytes state, struct image *image)
+{
+    (void)state;
+    meta->replica.decoded = image;
+    replica_start(meta);
+}
+
 static void replica_store_opened(void *arg, int error, const char *message)
 {
     struct meta *meta = arg;
@@ -270,16 +300,35 @@ static void replica_store_opened(void *arg, int error, const char *message)
                       "dir=%s copies=%" PRIu64,
                       meta->replica.dir, state->repaired);
         }
-        replica_start(meta);
+        const struct raft_image *snapshot = state->disk.snapshot;
+        if (snapshot != NULL && snapshot->data.len > meta->step_bytes) {
+            snapshot_decode(&meta->replica.decoding, meta, snapshot->blob, replica_stored_decoded);
+        } else {
+            replica_start(meta);
+        }
     }
+}
+
+static void store_written(void *arg, uint64_t ticket);
+
+static void replica_received_decoded(struct meta *meta, struct bytes state, struct image *image)
+{
+    (void)state;
+    meta->replica.decoded = image;
+    store_written(meta, meta->replica.received_ticket);
 }
 
 static void store_written(void *arg, uint64_t ticket)
 {
     struct meta *meta = arg;
     bool alive = meta->state != META_FAILED && meta->state != META_CLOSING;
-    if (alive && meta->replica.state == REPLICA_STARTING &&
-        ticket == meta->replica.starting_ticket) {
+    if (meta->replica.received != NULL && ticket == meta->replica.received_ticket) {
+        snapshot_decode(&meta->replica.decoding, meta, meta->replica.received,
+                        replica_received_decoded);
+        blob_unref(meta->replica.received);
+        meta->replica.received = NULL;
+    } else if (alive && meta->replica.state == REPLICA_STARTING &&
+               ticket == meta->replica.starting_ticket) {
         replica_run(meta);
     } else if (meta_runs(meta) && meta->replica.state == REPLICA_RUNNING) {
         meta_after_raft(meta, raft_node_written(meta->replica.node, meta_now_ms(meta), ticket));
@@ -386,7 +435,7 @@ static void replica_removed(struct job *job)
     struct meta *meta = container_of(job, struct meta, replica.removal);
     meta->replica.state = REPLICA_NONE;
     if (meta->state == META_CLOSING) {
-        meta->closed(meta->closed_arg);
+        meta_finish_close(meta);
     } else {
         loop_defer(meta->loop, LOOP_ADVANCE, &meta->work);
     }
@@ -400,8 +449,20 @@ static void dismissed_store_closed(void *arg)
     job_start(meta->loop, &meta->replica.removal, remove_replica, replica_removed);
 }
 
+void meta_replica_drop_snapshots(struct meta *meta)
+{
+    struct meta_replica *r = &meta->replica;
+    snapshot_encode_cancel(&r->encoding);
+    snapshot_decode_cancel(&r->decoding);
+    blob_unref(r->received);
+    image_free(r->decoded);
+    r->received = NULL;
+    r->decoded = NULL;
+}
+
 void meta_replica_end(struct meta *meta)
 {
+    meta_replica_drop_snapshots(meta);
     meta->replica.state = REPLICA_ENDING;
     timer_cancel(&meta->replica.tick);
     raft_node_close(meta->replica.node);
@@ -412,7 +473,7 @@ void meta_replica_end(struct meta *meta)
 static void replica_store_closed(void *arg)
 {
     struct meta *meta = arg;
-    meta->closed(meta->closed_arg);
+    meta_finish_close(meta);
 }
 
 bool meta_replica_close(struct meta *meta)

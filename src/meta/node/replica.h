@@ -2,6 +2,8 @@
 #ifndef CHRONIK_META_NODE_REPLICA_H
 #define CHRONIK_META_NODE_REPLICA_H
 
+#include "snapshot.h"
+
 #include <chronik/io/job.h>
 #include <chronik/io/timer.h>
 #include <chronik/meta/meta.h>
@@ -25,6 +27,15 @@ struct meta_replica {
     struct timer tick;
     struct job removal; /* of `dir` */
 
+    struct snapshot_encoding encoding;
+    size_t later_bytes; /* of the entries that were applied since the last encoding began */
+
+    /* A large snapshot is decoded before the replica gets it, or learns that it is durable. */
+    struct snapshot_decoding *decoding;
+    struct blob *received; /* from the leader, while it is written */
+    uint64_t received_ticket;
+    struct image *decoded;
+
     /* Used while the replica starts. */
     uint64_t starting_ticket; /* the last write that must be durable first */
     struct raft_disk_state disk;
@@ -46,6 +57,9 @@ void meta_replica_open(struct meta *meta, uint32_t number);
 
 /* Removes the replica and its directory, after it has ceased to be a member. */
 void meta_replica_end(struct meta *meta);
+
+/* Gives up snapshots that are being encoded or decoded. */
+void meta_replica_drop_snapshots(struct meta *meta);
 
 /* Returns false if there is nothing to close; otherwise meta->closed is called later. */
 bool meta_replica_close(struct meta *meta);

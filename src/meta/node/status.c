@@ -162,7 +162,7 @@ void meta_quorum_update_controller(struct meta *meta)
     }
 }
 
-/* Hashing takes milliseconds with thousands of topics. */
+/* Hashing takes milliseconds with thousands of ACLs or users. */
 uint64_t meta_image_hash(const struct meta *meta)
 {
     struct meta_hash *cached = meta->hash;

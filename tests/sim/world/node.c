@@ -33,6 +33,10 @@ static void make_more_happen(const struct node *node)
     }
     if (meta != NULL && meta->state == META_OPENING && node->raft_entries > 0) {
         meta->replica.config.snapshot_entries = meta->replica.config.trailing = node->raft_entries;
+        if (node->machine.manners.budget == 1) { /* as with very many partitions */
+            meta->step_bytes = 256;
+            meta->controller.changes_max = 3;
+        }
     }
 }
 

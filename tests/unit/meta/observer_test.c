@@ -244,6 +244,29 @@ static void it_gets_the_whole_state_when_it_was_away_for_long(void **state)
     assert_int_equal(k->nodes[OBSERVER].c.topics_created, 80);
 }
 
+/* The encoding takes longer than the observer waits for a silent voter. */
+static void a_large_snapshot_arrives_while_the_metadata_changes(void **state)
+{
+    struct cluster *k = *state;
+    form(k);
+    admit(k);
+    assert_int_equal(meta_case_create(&k->nodes[0].c, "large", 2000), KAFKA_NONE);
+    for (unsigned i = 0; i < NODES; i++) {
+        k->nodes[i].c.meta->step_bytes = 1;
+    }
+    open_node(k, OBSERVER);
+    observer(k)->step_bytes = 1;
+    for (unsigned i = 0; i < 20; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "t%u", i);
+        create(k, 0, name);
+    }
+    serve(k);
+    assert_true(run_until(k, has_all));
+    assert_equal_images(k);
+    assert_int_equal(image_topic_count(observer(k)->image), 21);
+}
+
 static bool trusts_its_image(struct cluster *k)
 {
     return !observer(k)->observer.needs_snapshot && has_all(k);
@@ -347,6 +370,7 @@ int main(void)
         WITH_CLUSTER(a_voter_that_dies_is_left),
         WITH_CLUSTER(every_voter_is_tried_after_a_long_silence),
         WITH_CLUSTER(it_gets_the_whole_state_when_it_was_away_for_long),
+        WITH_CLUSTER(a_large_snapshot_arrives_while_the_metadata_changes),
         WITH_CLUSTER(an_image_that_differs_is_replaced),
         WITH_CLUSTER(the_controller_hears_whether_it_lives),
         WITH_CLUSTER(another_controller_knows_it_too),

@@ -91,10 +91,11 @@ static inline void on_restore(void *host, const struct raft_image *snapshot)
     b->restored++;
 }
 
-static inline void on_take_snapshot(void *host, struct buf *to)
+static inline bool on_take_snapshot(void *host, struct buf *to)
 {
     ((struct bench *)host)->snapshots_taken++;
     buf_put(to, "state", 5);
+    return true;
 }
 
 static inline void on_role_changed(void *host, const struct raft_role *role)

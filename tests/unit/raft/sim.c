@@ -278,10 +278,11 @@ static void on_apply(void *host, uint64_t index, const struct raft_item *item)
     check_state(s);
 }
 
-static void on_take_snapshot(void *host, struct buf *to)
+static bool on_take_snapshot(void *host, struct buf *to)
 {
     struct server *s = host;
     s->sim->options->machine->encode(s->machine, to);
+    return true;
 }
 
 static void on_restore(void *host, const struct raft_image *snapshot)
