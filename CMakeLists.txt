@@ -42,7 +42,8 @@ if(CHRONIK_SANITIZE)
   add_compile_options(-O1 -fsanitize=${CHRONIK_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CHRONIK_SANITIZE})
   set(chronik_quickly -O0)
-  set(chronik_quick_layers sasl bucket client coord api server options broker ctl)
+  set(chronik_quick_layers sasl bucket client coord api server options broker
+      admin shell ctl kafka console)
 elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
   # Only the daemon is optimised across files, and of it the way of every request. These layers

@@ -1,5 +1,7 @@
 /* chronikctl: looks after a cluster from outside. Here are its arguments, environment and terminal;
- * ctl.c has the rest, and kafka/ what it does by the names of Kafka's scripts. */
+ * main() joins the three front ends, and chooses the one that begins. */
+#include "tools/chronikctl/ctl.h"
+#include "tools/console/console.h"
 #include "tools/kafka/tool.h"
 
 #include <chronik/io/process.h>
@@ -245,5 +247,6 @@ int main(int argc, char **argv)
             return kafka_run(&platform, script, (size_t)(argc - i - 1), argv + i + 1);
         }
     }
-    return ctl_run(&platform, argc > 0 ? (size_t)argc - 1 : 0, argv + 1);
+    const struct front_ends front_ends = { .scripts = &kafka_scripts, .console = console_run };
+    return ctl_run(&platform, &front_ends, argc > 0 ? (size_t)argc - 1 : 0, argv + 1);
 }

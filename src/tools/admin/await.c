@@ -7,14 +7,15 @@ enum {
     AWAIT_LEADERS = 100,
 };
 
-bool await_topic(struct ctl *ctl, const char *name, struct topics *ret_topics, bool *ret_made)
+bool await_topic(struct admin *admin, const char *name, struct topics *ret_topics,
+                 enum await_origin *origin)
 {
     struct metadata_request_topic asked = { .name = text_of(name) };
     struct metadata_request request = { .topics = &asked, .n_topics = 1 };
     bool was_missing = false, is_ready = false, may_come = true;
     for (unsigned n = 0; !is_ready && may_come; n++) {
         const struct metadata_response *response =
-            ctl_request(ctl, &wire_metadata, 4, CLIENT_ANY, &request);
+            admin_request(admin, &wire_metadata, 4, CLIENT_ANY, &request);
         if (response == NULL || response->n_topics != 1) {
             return false;
         }
@@ -28,18 +29,13 @@ bool await_topic(struct ctl *ctl, const char *name, struct topics *ret_topics, b
         may_come = n < (is_missing ? AWAIT_MISSING : AWAIT_LEADERS) &&
                    (error == KAFKA_NONE || kafka_error_retriable(error));
         if (!is_ready && may_come && request.allow_auto_topic_creation) {
-            ctl_sleep(ctl, AWAIT_PAUSE_MS);
+            admin_sleep(admin, AWAIT_PAUSE_MS);
         }
-        request.allow_auto_topic_creation = !ctl->is_read_only; /* the first one only looks */
+        request.allow_auto_topic_creation = !admin->is_read_only; /* the first one only looks */
     }
-    ctl->args.names = arena_dup(&ctl->line, &name, sizeof name);
-    ctl->args.n_names = 1;
-    if (ret_made != NULL) {
-        *ret_made = was_missing && is_ready;
+    if (origin != NULL && was_missing) {
+        *origin = is_ready ? AWAIT_CREATED : AWAIT_NOT_CREATED;
     }
-    bool is_there = topics_read(ctl, ret_topics) && ret_topics->n == 1;
-    if (!is_there && was_missing && ctl->on_failure == NULL) {
-        ctl_note(ctl, "To create it: chronikctl topic create NAME -p PARTITIONS");
-    }
-    return is_there;
+    return topics_read(admin, (struct names){ .items = &name, .n = 1 }, ret_topics) &&
+           ret_topics->n == 1;
 }

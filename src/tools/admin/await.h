@@ -4,9 +4,12 @@
 
 #include "topics.h"
 
+enum await_origin { AWAIT_EXISTED, AWAIT_CREATED, AWAIT_NOT_CREATED };
+
 /* Reads one topic, and waits until each partition has a leader. A missing topic is created if the
- * brokers allow it, which sets `*ret_made` (may be NULL). Returns false after reporting a
- * failure. */
-bool await_topic(struct ctl *ctl, const char *name, struct topics *ret_topics, bool *ret_made);
+ * brokers allow it; only then `*origin` (may be NULL) is changed, even if that fails. Returns false
+ * after reporting a failure. */
+bool await_topic(struct admin *admin, const char *name, struct topics *ret_topics,
+                 enum await_origin *origin);
 
 #endif

@@ -34,13 +34,14 @@ void cluster_view_put_node(const struct node_view *node, struct buf *out)
 }
 
 /* The node; offline until a broker's response shows that it is not. */
-static struct node_view *cluster_view_add(struct ctl *ctl, struct cluster_view *view, int32_t id)
+static struct node_view *cluster_view_add(struct admin *admin, struct cluster_view *view,
+                                          int32_t id)
 {
     struct node_view *node = cluster_view_find(view, id);
     if (node != NULL) {
         return node;
     }
-    struct node_view *nodes = ctl_items(ctl, view->n_nodes + 1, node_view);
+    struct node_view *nodes = admin_items(admin, view->n_nodes + 1, node_view);
     size_t at = 0;
     while (at < view->n_nodes && view->nodes[at].id < id) {
         at++;
@@ -68,13 +69,13 @@ static struct node_view *cluster_view_add(struct ctl *ctl, struct cluster_view *
 }
 
 /* Adds the live brokers, the fenced ones, and the members of the quorum. */
-static void cluster_view_add_nodes(struct ctl *ctl, struct cluster_view *view,
+static void cluster_view_add_nodes(struct admin *admin, struct cluster_view *view,
                                    const struct describe_cluster_response *cluster)
 {
     const struct metadata_response *metadata = view->topics.metadata;
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         const struct metadata_response_broker *from = &metadata->brokers[i];
-        struct node_view *node = cluster_view_add(ctl, view, from->node_id);
+        struct node_view *node = cluster_view_add(admin, view, from->node_id);
         node->host = from->host;
         node->port = from->port;
         node->rack = from->rack;
@@ -82,17 +83,17 @@ static void cluster_view_add_nodes(struct ctl *ctl, struct cluster_view *view,
     }
     for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
         const struct describe_cluster_response_broker *from = &cluster->brokers[i];
-        struct node_view *node = cluster_view_add(ctl, view, from->broker_id);
+        struct node_view *node = cluster_view_add(admin, view, from->broker_id);
         node->host = from->host;
         node->port = from->port;
         node->rack = from->rack;
         node->is_offline = node->is_offline || from->is_fenced;
     }
     for (int32_t i = 0; view->quorum != NULL && i < view->quorum->n_current_voters; i++) {
-        cluster_view_add(ctl, view, view->quorum->current_voters[i].replica_id);
+        cluster_view_add(admin, view, view->quorum->current_voters[i].replica_id);
     }
     for (int32_t i = 0; view->quorum != NULL && i < view->quorum->n_observers; i++) {
-        cluster_view_add(ctl, view, view->quorum->observers[i].replica_id);
+        cluster_view_add(admin, view, view->quorum->observers[i].replica_id);
     }
 }
 
@@ -140,7 +141,7 @@ int32_t cluster_view_out_of_sync(const struct cluster_view *view, const struct t
     return n;
 }
 
-static void cluster_view_count_replicas(struct ctl *ctl, struct cluster_view *view)
+static void cluster_view_count_replicas(struct admin *admin, struct cluster_view *view)
 {
     for (size_t i = 0; i < view->topics.n; i++) {
         const struct topic *topic = &view->topics.items[i];
@@ -151,7 +152,7 @@ static void cluster_view_count_replicas(struct ctl *ctl, struct cluster_view *vi
                 leader->leads++;
             }
             for (int32_t r = 0; r < p->n_replica_nodes; r++) {
-                struct node_view *node = cluster_view_add(ctl, view, p->replica_nodes[r]);
+                struct node_view *node = cluster_view_add(admin, view, p->replica_nodes[r]);
                 node->holds++;
                 node->prefers += r == 0;
                 node->lacks += p->n_isr_nodes < p->n_replica_nodes &&
@@ -213,20 +214,20 @@ static const enum broker_setting CLUSTER_VIEW_SETTINGS[] = {
     SETTING_CHRONIK_DISK_LIMIT, SETTING_CHRONIK_ADMIN_LISTENER,
 };
 
-static struct client_call *cluster_view_request_settings(struct ctl *ctl, int32_t node)
+static struct client_call *cluster_view_request_settings(struct admin *admin, int32_t node)
 {
-    struct text *keys = ctl_items(ctl, countof(CLUSTER_VIEW_SETTINGS), text);
+    struct text *keys = admin_items(admin, countof(CLUSTER_VIEW_SETTINGS), text);
     struct describe_configs_request_resource *resource =
-        ctl_items(ctl, 1, describe_configs_request_resource);
+        admin_items(admin, 1, describe_configs_request_resource);
     const struct describe_configs_request request = { .resources = resource, .n_resources = 1 };
     for (unsigned i = 0; i < countof(CLUSTER_VIEW_SETTINGS); i++) {
         keys[i] = text_of(config_broker_setting(CLUSTER_VIEW_SETTINGS[i])->name);
     }
     resource->resource_type = 4; /* a broker */
-    resource->resource_name = arena_printf(&ctl->arena, "%d", node);
+    resource->resource_name = arena_printf(&admin->arena, "%d", node);
     resource->configuration_keys = keys;
     resource->n_configuration_keys = countof(CLUSTER_VIEW_SETTINGS);
-    return ctl_begin(ctl, &wire_describe_configs, 1, node, &request);
+    return admin_begin(admin, &wire_describe_configs, 1, node, &request);
 }
 
 static void cluster_view_read_settings(struct node_view *node,
@@ -297,12 +298,7 @@ int64_t cluster_view_room(const struct node_view *node)
     return node->total / 100 * node->disk_limit - (node->total - node->free);
 }
 
-struct text cluster_view_word(const struct output *output, const char *word)
-{
-    return text_of(!output->json && strcmp(word, "resting") == 0 ? "cordoned" : word);
-}
-
-static void cluster_view_query_nodes(struct ctl *ctl, struct cluster_view *view)
+static void cluster_view_query_nodes(struct admin *admin, struct cluster_view *view)
 {
     struct calls {
         struct client_call *versions, *disk, *duty;
@@ -310,17 +306,17 @@ static void cluster_view_query_nodes(struct ctl *ctl, struct cluster_view *view)
     struct api_versions_request hello = api_versions_request_default;
     hello.client_software_name = text_of("chronikctl");
     hello.client_software_version = text_of(CHRONIK_VERSION);
-    struct calls *calls = arena_zalloc_array(&ctl->arena, view->n_nodes, sizeof *calls);
+    struct calls *calls = arena_zalloc_array(&admin->arena, view->n_nodes, sizeof *calls);
     for (size_t i = 0; i < view->n_nodes; i++) {
         if (!view->nodes[i].is_offline) {
             int32_t id = view->nodes[i].id;
-            calls[i].versions = ctl_begin(ctl, &wire_api_versions, 0, id, &hello);
-            calls[i].duty = cluster_view_request_settings(ctl, id);
-            calls[i].disk =
-                topics_request_log_dirs(ctl, &view->topics, id, cluster_view_is_out_of_sync, view);
+            calls[i].versions = admin_begin(admin, &wire_api_versions, 0, id, &hello);
+            calls[i].duty = cluster_view_request_settings(admin, id);
+            calls[i].disk = topics_request_log_dirs(admin, &view->topics, id,
+                                                    cluster_view_is_out_of_sync, view);
         }
     }
-    ctl_wait(ctl);
+    admin_wait(admin);
     for (size_t i = 0; i < view->n_nodes; i++) {
         struct node_view *node = &view->nodes[i];
         if (node->is_offline) {
@@ -355,27 +351,27 @@ static void cluster_view_find_removed(struct cluster_view *view)
 
 /* ---- the command ------------------------------------------------------------------------------*/
 
-bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_view)
+bool cluster_view_collect(struct admin *admin, struct cluster_view *ret_view)
 {
     struct cluster_view view = { .level = -1 };
     const struct describe_cluster_request cluster_request = { .endpoint_type = 1,
                                                               .include_fenced_brokers = true };
     struct describe_quorum_request quorum_request = { .n_topics = 1 };
-    quorum_request.topics = ctl_items(ctl, 1, describe_quorum_request_topic);
+    quorum_request.topics = admin_items(admin, 1, describe_quorum_request_topic);
     quorum_request.topics->topic_name = text_of("__cluster_metadata");
-    quorum_request.topics->partitions = ctl_items(ctl, 1, describe_quorum_request_partition);
+    quorum_request.topics->partitions = admin_items(admin, 1, describe_quorum_request_partition);
     quorum_request.topics->n_partitions = 1;
-    if (!topics_read_all(ctl, &view.topics)) {
+    if (!topics_read_all(admin, &view.topics)) {
         return false;
     }
     const struct client_call *cluster =
-        ctl_begin(ctl, &wire_describe_cluster, 2, CLIENT_ANY, &cluster_request);
+        admin_begin(admin, &wire_describe_cluster, 2, CLIENT_ANY, &cluster_request);
     const struct client_call *moves =
-        ctl_begin(ctl, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                  &list_partition_reassignments_request_default);
+        admin_begin(admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
+                    &list_partition_reassignments_request_default);
     const struct client_call *quorum =
-        ctl_begin(ctl, &wire_describe_quorum, 0, CLIENT_ANY, &quorum_request);
-    ctl_wait(ctl);
+        admin_begin(admin, &wire_describe_quorum, 0, CLIENT_ANY, &quorum_request);
+    admin_wait(admin);
     view.cluster_id = view.topics.metadata->cluster_id;
     const struct list_partition_reassignments_response *listed =
         moves->error == 0 ? moves->response : NULL;
@@ -390,9 +386,9 @@ bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_view)
     if (quorum->error == -ETIMEDOUT) {
         view.controller = -1; /* Metadata names a broker also while there is no controller */
     }
-    cluster_view_add_nodes(ctl, &view, cluster->error == 0 ? cluster->response : NULL);
-    cluster_view_count_replicas(ctl, &view);
-    cluster_view_query_nodes(ctl, &view);
+    cluster_view_add_nodes(admin, &view, cluster->error == 0 ? cluster->response : NULL);
+    cluster_view_count_replicas(admin, &view);
+    cluster_view_query_nodes(admin, &view);
     if (cluster->error == 0) { /* else nodes that are offline are unknown either */
         cluster_view_find_removed(&view);
     }

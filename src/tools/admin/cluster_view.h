@@ -42,7 +42,7 @@ struct cluster_view {
 };
 
 /* Returns false if no broker responds. */
-bool cluster_view_collect(struct ctl *ctl, struct cluster_view *ret_view);
+bool cluster_view_collect(struct admin *admin, struct cluster_view *ret_view);
 
 /* "offline", "unreachable", "disk failed", "draining", "resting", "catching up" or "online". */
 const char *cluster_view_state(const struct node_view *node);
@@ -52,9 +52,6 @@ bool cluster_view_takes_replicas(const struct node_view *node);
 
 /* The bytes that the node can take below chronik.disk.limit; INT64_MAX: unknown. */
 int64_t cluster_view_room(const struct node_view *node);
-
-/* A state or duty for this output: "resting", which JSON keeps, is "cordoned" in a table. */
-struct text cluster_view_word(const struct output *output, const char *word);
 
 /* "leader", "voter" or "observer" of the metadata; of a node that is unknown to vote the last. */
 const char *cluster_view_role(const struct cluster_view *view, int32_t node);
@@ -81,12 +78,5 @@ bool cluster_view_is_added(const struct cluster_view *view, const struct topic *
 /* How many replicas of the partition should be in sync, and are not. */
 int32_t cluster_view_out_of_sync(const struct cluster_view *view, const struct topic *topic,
                                  const struct metadata_response_partition *p);
-
-/* status.c: puts a row for each check of the cluster's health. Returns false if something is
- * bad. */
-bool cluster_view_put_checks(struct ctl *ctl, const struct cluster_view *view);
-
-/* cluster.c: puts a row for each node. */
-void cluster_view_put_nodes(struct ctl *ctl, const struct cluster_view *view);
 
 #endif

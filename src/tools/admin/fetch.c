@@ -47,7 +47,7 @@ enum kafka_error fetch_visit(struct fetch_cursor *cursor, struct bytes batches,
     return KAFKA_NONE;
 }
 
-enum kafka_error fetch_range(struct ctl *ctl, const struct topic *topic, int32_t partition,
+enum kafka_error fetch_range(struct admin *admin, const struct topic *topic, int32_t partition,
                              struct fetch_cursor *cursor)
 {
     struct fetch_request request = fetch_request_default;
@@ -75,8 +75,8 @@ enum kafka_error fetch_range(struct ctl *ctl, const struct topic *topic, int32_t
                                     .node = leader,
                                     .arena = &arena };
         wanted.fetch_offset = cursor->next;
-        client_begin(ctl->client, &call);
-        client_wait(ctl->client);
+        client_begin(admin->client, &call);
+        client_wait(admin->client);
         const struct fetch_response *response = call.error == 0 ? call.response : NULL;
         if (response == NULL || response->n_topics != 1 || response->topics->n_partitions != 1) {
             error = KAFKA_NETWORK_EXCEPTION;

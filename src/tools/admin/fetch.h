@@ -22,7 +22,7 @@ enum kafka_error fetch_visit(struct fetch_cursor *cursor, struct bytes batches,
 
 /* Fetches until the cursor ends or stops, or the log ends. Returns the broker's error, or
  * KAFKA_NETWORK_EXCEPTION if the leader does not respond. Nothing is reported. */
-enum kafka_error fetch_range(struct ctl *ctl, const struct topic *topic, int32_t partition,
+enum kafka_error fetch_range(struct admin *admin, const struct topic *topic, int32_t partition,
                              struct fetch_cursor *cursor);
 
 #endif

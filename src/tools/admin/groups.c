@@ -11,27 +11,28 @@ static int groups_compare(const void *a, const void *b)
     return text_compare(((const struct group *)a)->id, ((const struct group *)b)->id);
 }
 
-bool groups_list(struct ctl *ctl, const struct metadata_response *metadata,
+bool groups_list(struct admin *admin, const struct metadata_response *metadata,
                  struct groups *ret_groups)
 {
-    struct client_call **calls =
-        arena_zalloc_array(&ctl->arena, (size_t)metadata->n_brokers, sizeof(struct client_call *));
+    uint64_t n_errors = admin->n_errors;
+    struct client_call **calls = arena_zalloc_array(&admin->arena, (size_t)metadata->n_brokers,
+                                                    sizeof(struct client_call *));
     size_t n = 0;
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        calls[i] = ctl_begin(ctl, &wire_list_groups, 0, metadata->brokers[i].node_id,
-                             &list_groups_request_default);
+        calls[i] = admin_begin(admin, &wire_list_groups, 0, metadata->brokers[i].node_id,
+                               &list_groups_request_default);
     }
-    ctl_wait(ctl);
+    admin_wait(admin);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        const struct list_groups_response *response = ctl_response(ctl, calls[i]);
+        const struct list_groups_response *response = admin_response(admin, calls[i]);
         if (response != NULL && response->error != KAFKA_NONE) {
-            ctl_refused(ctl, "node",
-                        arena_printf(&ctl->arena, "node %d", metadata->brokers[i].node_id),
-                        response->error, TEXT_NULL);
+            admin_refused(admin, "node",
+                          arena_printf(&admin->arena, "node %d", metadata->brokers[i].node_id),
+                          response->error, TEXT_NULL);
         }
         n += response != NULL ? (size_t)response->n_groups : 0;
     }
-    struct groups groups = { .items = ctl_items(ctl, n, group) };
+    struct groups groups = { .items = admin_items(admin, n, group) };
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         const struct list_groups_response *response =
             calls[i]->error == 0 ? calls[i]->response : NULL;
@@ -51,12 +52,13 @@ bool groups_list(struct ctl *ctl, const struct metadata_response *metadata,
     }
     qsort(groups.items, groups.n, sizeof *groups.items, groups_compare);
     *ret_groups = groups;
-    return ctl->code == CTL_OK;
+    return admin->n_errors == n_errors;
 }
 
-bool groups_find(struct ctl *ctl, const char *const *names, size_t n, struct groups *ret_groups)
+bool groups_find(struct admin *admin, const char *const *names, size_t n, struct groups *ret_groups)
 {
-    struct groups groups = { .items = ctl_items(ctl, n, group) };
+    uint64_t n_errors = admin->n_errors;
+    struct groups groups = { .items = admin_items(admin, n, group) };
     for (size_t i = 0; i < n; i++) {
         struct text id = text_of(names[i]);
         const struct find_coordinator_request request = {
@@ -65,14 +67,14 @@ bool groups_find(struct ctl *ctl, const char *const *names, size_t n, struct gro
             .n_coordinator_keys = 1,
         };
         const struct find_coordinator_response *response =
-            ctl_request(ctl, &wire_find_coordinator, 0, CLIENT_ANY, &request);
+            admin_request(admin, &wire_find_coordinator, 0, CLIENT_ANY, &request);
         if (response == NULL) {
             return false;
         }
         bool is_new = response->n_coordinators == 1;
         int16_t error = is_new ? response->coordinators->error : response->error;
         if (error != KAFKA_NONE) {
-            ctl_refused(ctl, "group", id, error, response->error_message);
+            admin_refused(admin, "group", id, error, response->error_message);
         } else {
             groups.items[groups.n++] = (struct group){
                 .id = id,
@@ -84,43 +86,38 @@ bool groups_find(struct ctl *ctl, const char *const *names, size_t n, struct gro
         }
     }
     *ret_groups = groups;
-    return ctl->code == CTL_OK;
+    return admin->n_errors == n_errors;
 }
 
 /* Takes those of all groups that the name fits. */
-static void groups_match(struct ctl *ctl, const struct groups *all, const char *wanted,
-                         struct groups *groups)
+static void groups_match(struct admin *admin, const struct groups *all, const char *wanted,
+                         bool is_regex, struct groups *groups)
 {
     size_t before = groups->n;
     for (size_t i = 0; i < all->n; i++) {
-        if (ctl_name_matches(ctl, wanted, all->items[i].id)) {
+        if (name_matches(wanted, is_regex, all->items[i].id)) {
             groups->items[groups->n++] = all->items[i];
         }
     }
     if (groups->n == before) {
-        ctl_refused(ctl, "group", text_of(wanted), KAFKA_GROUP_ID_NOT_FOUND,
-                    text_of("no group has such a name"));
+        admin_refused(admin, "group", text_of(wanted), KAFKA_GROUP_ID_NOT_FOUND,
+                      text_of("no group has such a name"));
     }
 }
 
-bool groups_find_named(struct ctl *ctl, const struct metadata_response *metadata,
-                       struct groups *ret_groups)
+bool groups_find_named(struct admin *admin, const struct metadata_response *metadata,
+                       struct names names, struct groups *ret_groups)
 {
-    const struct args *args = &ctl->args;
     struct groups all, groups = { .n = 0 };
-    bool has_pattern = false;
-    for (size_t i = 0; i < args->n_names; i++) {
-        has_pattern = has_pattern || ctl_is_pattern(ctl, args->names[i]);
+    if (!names_have_pattern(names)) {
+        return groups_find(admin, names.items, names.n, ret_groups);
     }
-    if (!has_pattern) {
-        return groups_find(ctl, args->names, args->n_names, ret_groups);
-    }
-    if (!groups_list(ctl, metadata, &all)) {
+    if (!groups_list(admin, metadata, &all)) {
         return false;
     }
-    groups.items = ctl_items(ctl, all.n * args->n_names, group);
-    for (size_t i = 0; i < args->n_names; i++) {
-        groups_match(ctl, &all, args->names[i], &groups);
+    groups.items = admin_items(admin, all.n * names.n, group);
+    for (size_t i = 0; i < names.n; i++) {
+        groups_match(admin, &all, names.items[i], names.is_regex, &groups);
     }
     *ret_groups = groups;
     return true;
@@ -128,29 +125,29 @@ bool groups_find_named(struct ctl *ctl, const struct metadata_response *metadata
 
 /* ---- what their coordinators know -------------------------------------------------------------*/
 
-static struct client_call *groups_request_members(struct ctl *ctl, const struct groups *groups,
+static struct client_call *groups_request_members(struct admin *admin, const struct groups *groups,
                                                   int32_t node)
 {
-    struct describe_groups_request request = { .groups = ctl_items(ctl, groups->n, text) };
+    struct describe_groups_request request = { .groups = admin_items(admin, groups->n, text) };
     for (size_t i = 0; i < groups->n; i++) {
         if (groups->items[i].node == node) {
             request.groups[request.n_groups++] = groups->items[i].id;
         }
     }
-    return ctl_begin(ctl, &wire_describe_groups, 0, node, &request);
+    return admin_begin(admin, &wire_describe_groups, 0, node, &request);
 }
 
 /* All offsets of one group; several in one request are newer than many brokers. */
-static struct client_call *groups_request_offsets(struct ctl *ctl, const struct group *group)
+static struct client_call *groups_request_offsets(struct admin *admin, const struct group *group)
 {
     if (group_is_share(group)) {
         struct describe_share_group_offsets_request all = { .n_groups = 1 };
-        all.groups = ctl_items(ctl, 1, describe_share_group_offsets_request_group);
+        all.groups = admin_items(admin, 1, describe_share_group_offsets_request_group);
         all.groups->group_id = group->id;
         all.groups->n_topics = -1;
-        return ctl_begin(ctl, &wire_describe_share_group_offsets, 0, group->node, &all);
+        return admin_begin(admin, &wire_describe_share_group_offsets, 0, group->node, &all);
     }
-    struct offset_fetch_request_group *asked = ctl_items(ctl, 1, offset_fetch_request_group);
+    struct offset_fetch_request_group *asked = admin_items(admin, 1, offset_fetch_request_group);
     asked->group_id = group->id;
     asked->member_epoch = -1;
     asked->n_topics = -1; /* all */
@@ -160,17 +157,17 @@ static struct client_call *groups_request_offsets(struct ctl *ctl, const struct 
         .groups = asked,
         .n_groups = 1,
     };
-    return ctl_begin(ctl, &wire_offset_fetch, 2, group->node, &request);
+    return admin_begin(admin, &wire_offset_fetch, 2, group->node, &request);
 }
 
-static void groups_add_commit(struct ctl *ctl, struct group *group, struct group_commit commit)
+static void groups_add_commit(struct admin *admin, struct group *group, struct group_commit commit)
 {
     if (commit.offset < 0) {
         return;
     }
     if ((group->n_commits & (group->n_commits - 1)) == 0) { /* full: twice as many */
         struct group_commit *more =
-            ctl_items(ctl, group->n_commits > 0 ? 2 * group->n_commits : 1, group_commit);
+            admin_items(admin, group->n_commits > 0 ? 2 * group->n_commits : 1, group_commit);
         if (group->n_commits > 0) {
             memcpy(more, group->commits, (size_t)group->n_commits * sizeof *more);
         }
@@ -190,15 +187,15 @@ static struct text groups_topic_name(const struct topics *topics, const struct u
     return TEXT_NULL;
 }
 
-static void groups_read_offsets(struct ctl *ctl, const struct topics *topics, struct group *group,
-                                const struct client_call *call)
+static void groups_read_offsets(struct admin *admin, const struct topics *topics,
+                                struct group *group, const struct client_call *call)
 {
-    const struct offset_fetch_response *response = ctl_response(ctl, call);
+    const struct offset_fetch_response *response = admin_response(admin, call);
     for (int32_t t = 0; response != NULL && t < response->n_topics; t++) {
         const struct offset_fetch_response_topic *topic = &response->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             const struct offset_fetch_response_partition *p = &topic->partitions[i];
-            groups_add_commit(ctl, group,
+            groups_add_commit(admin, group,
                               (struct group_commit){ topic->name, p->partition_index,
                                                      p->committed_offset, p->committed_leader_epoch,
                                                      -1, -1 });
@@ -211,23 +208,23 @@ static void groups_read_offsets(struct ctl *ctl, const struct topics *topics, st
         struct text name = by_id ? groups_topic_name(topics, &topic->topic_id) : topic->name;
         for (int32_t i = 0; name.data != NULL && i < topic->n_partitions; i++) {
             const struct offset_fetch_response_group_partition *p = &topic->partitions[i];
-            groups_add_commit(ctl, group,
+            groups_add_commit(admin, group,
                               (struct group_commit){ name, p->partition_index, p->committed_offset,
                                                      p->committed_leader_epoch, -1, -1 });
         }
     }
 }
 
-static void groups_read_start_offsets(struct ctl *ctl, struct group *group,
+static void groups_read_start_offsets(struct admin *admin, struct group *group,
                                       const struct client_call *call)
 {
-    const struct describe_share_group_offsets_response *response = ctl_response(ctl, call);
+    const struct describe_share_group_offsets_response *response = admin_response(admin, call);
     if (response == NULL || response->n_groups != 1) {
         return;
     }
     if (response->groups->error != KAFKA_NONE) {
-        ctl_refused(ctl, "group", group->id, response->groups->error,
-                    response->groups->error_message);
+        admin_refused(admin, "group", group->id, response->groups->error,
+                      response->groups->error_message);
     }
     for (int32_t t = 0; t < response->groups->n_topics; t++) {
         const struct describe_share_group_offsets_response_topic *topic =
@@ -235,12 +232,12 @@ static void groups_read_start_offsets(struct ctl *ctl, struct group *group,
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             const struct describe_share_group_offsets_response_partition *p = &topic->partitions[i];
             if (p->error == KAFKA_NONE) {
-                groups_add_commit(ctl, group,
+                groups_add_commit(admin, group,
                                   (struct group_commit){ topic->topic_name, p->partition_index,
                                                          p->start_offset, p->leader_epoch, -1,
                                                          p->lag });
             } else if (p->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
-                ctl_refused(ctl, "topic", topic->topic_name, p->error, p->error_message);
+                admin_refused(admin, "topic", topic->topic_name, p->error, p->error_message);
             }
         }
     }
@@ -257,21 +254,21 @@ struct group *groups_get(const struct groups *groups, struct text id)
 }
 
 /* Decodes the assignment of a classic member, which is in the consumer protocol's format. */
-static struct group_assignment groups_decode_assignment(struct ctl *ctl, struct bytes from)
+static struct group_assignment groups_decode_assignment(struct admin *admin, struct bytes from)
 {
     enum { NEWEST = 3 };
     struct member_assignment assignment;
     int16_t version = from.len >= 2 ? (int16_t)load_be16(from.data) : -1;
     if (version < 0 ||
         wire_decode(client_member_assignment.request, (int16_t)min_i64(version, NEWEST), false,
-                    bytes_part(from, 2, from.len - 2), &ctl->responses, &assignment, NULL)
+                    bytes_part(from, 2, from.len - 2), &admin->responses, &assignment, NULL)
                 .result != WIRE_OK) {
         return (struct group_assignment){ .n_topics = 0 };
     }
     return (struct group_assignment){ assignment.topics, assignment.n_topics };
 }
 
-static void groups_read_classic(struct ctl *ctl, const struct groups *groups,
+static void groups_read_classic(struct admin *admin, const struct groups *groups,
                                 const struct describe_groups_response *response)
 {
     for (int32_t i = 0; response != NULL && i < response->n_groups; i++) {
@@ -283,7 +280,7 @@ static void groups_read_classic(struct ctl *ctl, const struct groups *groups,
         group->state = from->group_state;
         group->assignor = from->protocol_data;
         group->type = group->type.len > 0 ? group->type : text_of("classic");
-        group->members = ctl_items(ctl, from->n_members, group_member);
+        group->members = admin_items(admin, from->n_members, group_member);
         group->n_members = from->n_members;
         for (int32_t k = 0; k < from->n_members; k++) {
             const struct describe_groups_response_member *m = &from->members[k];
@@ -294,18 +291,18 @@ static void groups_read_classic(struct ctl *ctl, const struct groups *groups,
                                                        .epoch = -1,
                                                        .protocol = -1 };
             if (text_is(from->protocol_type, "consumer")) {
-                group->members[k].now = groups_decode_assignment(ctl, m->member_assignment);
+                group->members[k].now = groups_decode_assignment(admin, m->member_assignment);
             }
         }
     }
 }
 
 static struct group_assignment
-groups_copy_assignment(struct ctl *ctl,
+groups_copy_assignment(struct admin *admin,
                        const struct consumer_group_describe_response_assignment *from)
 {
     struct member_assignment_topic *topics =
-        ctl_items(ctl, from->n_topic_partitions, member_assignment_topic);
+        admin_items(admin, from->n_topic_partitions, member_assignment_topic);
     for (int32_t t = 0; t < from->n_topic_partitions; t++) {
         const struct consumer_group_describe_response_topic *topic = &from->topic_partitions[t];
         topics[t] = (struct member_assignment_topic){
@@ -317,7 +314,7 @@ groups_copy_assignment(struct ctl *ctl,
     return (struct group_assignment){ topics, from->n_topic_partitions };
 }
 
-static void groups_read_consumer(struct ctl *ctl, struct group *group,
+static void groups_read_consumer(struct admin *admin, struct group *group,
                                  const struct consumer_group_describe_response_group *from)
 {
     group->state = from->group_state;
@@ -325,7 +322,7 @@ static void groups_read_consumer(struct ctl *ctl, struct group *group,
     group->type = text_of("consumer");
     group->epoch = from->group_epoch;
     group->assigned_epoch = from->assignment_epoch;
-    group->members = ctl_items(ctl, from->n_members, group_member);
+    group->members = admin_items(admin, from->n_members, group_member);
     group->n_members = from->n_members;
     for (int32_t k = 0; k < from->n_members; k++) {
         const struct consumer_group_describe_response_member *m = &from->members[k];
@@ -334,8 +331,8 @@ static void groups_read_consumer(struct ctl *ctl, struct group *group,
             .client = m->client_id,
             .host = m->client_host,
             .instance = m->instance_id,
-            .now = groups_copy_assignment(ctl, &m->assignment),
-            .then = groups_copy_assignment(ctl, &m->target_assignment),
+            .now = groups_copy_assignment(admin, &m->assignment),
+            .then = groups_copy_assignment(admin, &m->target_assignment),
             .epoch = m->member_epoch,
             .protocol = m->member_type,
         };
@@ -368,7 +365,7 @@ static void groups_put_tasks(const struct streams_group_describe_response_topolo
 
 /* The input partitions of the active tasks, or else of the standby and warm-up tasks. */
 static struct group_assignment groups_task_partitions(
-    struct ctl *ctl, const struct streams_group_describe_response_topology *topology,
+    struct admin *admin, const struct streams_group_describe_response_topology *topology,
     const struct streams_group_describe_response_assignment *from, bool of_active)
 {
     struct buf topics = { 0 };
@@ -380,12 +377,12 @@ static struct group_assignment groups_task_partitions(
     }
     struct group_assignment assignment = { .n_topics =
                                                (int32_t)(topics.len / sizeof *assignment.topics) };
-    assignment.topics = topics.len > 0 ? arena_dup(&ctl->arena, topics.data, topics.len) : NULL;
+    assignment.topics = topics.len > 0 ? arena_dup(&admin->arena, topics.data, topics.len) : NULL;
     buf_release(&topics);
     return assignment;
 }
 
-static void groups_read_streams(struct ctl *ctl, struct group *group,
+static void groups_read_streams(struct admin *admin, struct group *group,
                                 const struct streams_group_describe_response_group *from)
 {
     group->type = text_of("streams");
@@ -393,7 +390,7 @@ static void groups_read_streams(struct ctl *ctl, struct group *group,
     group->assignor = from->assignor_name;
     group->epoch = from->group_epoch;
     group->assigned_epoch = from->assignment_epoch;
-    group->members = ctl_items(ctl, from->n_members, group_member);
+    group->members = admin_items(admin, from->n_members, group_member);
     group->n_members = from->n_members;
     for (int32_t k = 0; k < from->n_members; k++) {
         const struct streams_group_describe_response_member *m = &from->members[k];
@@ -402,16 +399,16 @@ static void groups_read_streams(struct ctl *ctl, struct group *group,
             .client = m->client_id,
             .host = m->client_host,
             .instance = m->instance_id,
-            .now = groups_task_partitions(ctl, from->topology, &m->assignment, true),
-            .then = groups_task_partitions(ctl, from->topology, &m->target_assignment, true),
-            .standby = groups_task_partitions(ctl, from->topology, &m->assignment, false),
+            .now = groups_task_partitions(admin, from->topology, &m->assignment, true),
+            .then = groups_task_partitions(admin, from->topology, &m->target_assignment, true),
+            .standby = groups_task_partitions(admin, from->topology, &m->assignment, false),
             .epoch = m->member_epoch,
             .protocol = !m->is_classic,
         };
     }
 }
 
-static void groups_read_share(struct ctl *ctl, struct group *group,
+static void groups_read_share(struct admin *admin, struct group *group,
                               const struct share_group_describe_response_group *from)
 {
     group->type = text_of("share");
@@ -419,12 +416,13 @@ static void groups_read_share(struct ctl *ctl, struct group *group,
     group->assignor = from->assignor_name;
     group->epoch = from->group_epoch;
     group->assigned_epoch = from->assignment_epoch;
-    group->members = ctl_items(ctl, from->n_members, group_member);
+    group->members = admin_items(admin, from->n_members, group_member);
     group->n_members = from->n_members;
     for (int32_t k = 0; k < from->n_members; k++) {
         const struct share_group_describe_response_member *m = &from->members[k];
         int32_t n_topics = m->assignment.n_topic_partitions;
-        struct member_assignment_topic *topics = ctl_items(ctl, n_topics, member_assignment_topic);
+        struct member_assignment_topic *topics =
+            admin_items(admin, n_topics, member_assignment_topic);
         for (int32_t t = 0; t < n_topics; t++) {
             topics[t].name = m->assignment.topic_partitions[t].topic_name;
             topics[t].partitions = m->assignment.topic_partitions[t].partitions;
@@ -444,10 +442,10 @@ static void groups_read_share(struct ctl *ctl, struct group *group,
 
 /* Describes the groups that are still unknown as groups of the type that `api` is for. Older
  * brokers have none of these requests. */
-static void groups_describe_others(struct ctl *ctl, const struct groups *groups,
+static void groups_describe_others(struct admin *admin, const struct groups *groups,
                                    const struct wire_api *api)
 {
-    struct client_call **calls = arena_zalloc_array(&ctl->arena, groups->n, sizeof *calls);
+    struct client_call **calls = arena_zalloc_array(&admin->arena, groups->n, sizeof *calls);
     bool of_streams = api == &wire_streams_group_describe,
          of_share = api == &wire_share_group_describe;
     for (size_t i = 0; i < groups->n; i++) {
@@ -459,13 +457,13 @@ static void groups_describe_others(struct ctl *ctl, const struct groups *groups,
         const struct share_group_describe_request share = { .group_ids = &group->id,
                                                             .n_group_ids = 1 };
         if (group->n_members < 0) {
-            calls[i] = ctl_begin(ctl, api, 0, group->node,
-                                 of_streams ? (const void *)&streams
-                                 : of_share ? (const void *)&share
-                                            : &consumer);
+            calls[i] = admin_begin(admin, api, 0, group->node,
+                                   of_streams ? (const void *)&streams
+                                   : of_share ? (const void *)&share
+                                              : &consumer);
         }
     }
-    ctl_wait(ctl);
+    admin_wait(admin);
     for (size_t i = 0; i < groups->n; i++) {
         if (calls[i] == NULL || calls[i]->error != 0) {
             continue;
@@ -474,12 +472,12 @@ static void groups_describe_others(struct ctl *ctl, const struct groups *groups,
         const struct streams_group_describe_response *streams = calls[i]->response;
         const struct share_group_describe_response *share = calls[i]->response;
         if (of_share && share->n_groups == 1 && share->groups->error == KAFKA_NONE) {
-            groups_read_share(ctl, &groups->items[i], share->groups);
+            groups_read_share(admin, &groups->items[i], share->groups);
         } else if (of_streams && streams->n_groups == 1 && streams->groups->error == KAFKA_NONE) {
-            groups_read_streams(ctl, &groups->items[i], streams->groups);
+            groups_read_streams(admin, &groups->items[i], streams->groups);
         } else if (!of_streams && !of_share && consumer->n_groups == 1 &&
                    consumer->groups->error == KAFKA_NONE) {
-            groups_read_consumer(ctl, &groups->items[i], consumer->groups);
+            groups_read_consumer(admin, &groups->items[i], consumer->groups);
         }
     }
 }
@@ -493,46 +491,47 @@ static int groups_compare_commits(const void *a, const void *b)
                : (first->partition > second->partition) - (first->partition < second->partition);
 }
 
-bool groups_read(struct ctl *ctl, const struct topics *topics, struct groups *groups)
+bool groups_read(struct admin *admin, const struct topics *topics, struct groups *groups)
 {
+    uint64_t n_errors = admin->n_errors;
     const struct metadata_response *metadata = topics->metadata;
     struct client_call **members =
-        arena_zalloc_array(&ctl->arena, (size_t)metadata->n_brokers, sizeof *members);
-    struct client_call **offsets = arena_zalloc_array(&ctl->arena, groups->n, sizeof *offsets);
+        arena_zalloc_array(&admin->arena, (size_t)metadata->n_brokers, sizeof *members);
+    struct client_call **offsets = arena_zalloc_array(&admin->arena, groups->n, sizeof *offsets);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        members[i] = groups_request_members(ctl, groups, metadata->brokers[i].node_id);
+        members[i] = groups_request_members(admin, groups, metadata->brokers[i].node_id);
     }
-    ctl_wait(ctl);
+    admin_wait(admin);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        groups_read_classic(ctl, groups, ctl_response(ctl, members[i]));
+        groups_read_classic(admin, groups, admin_response(admin, members[i]));
     }
-    groups_describe_others(ctl, groups, &wire_consumer_group_describe);
-    groups_describe_others(ctl, groups, &wire_streams_group_describe);
-    groups_describe_others(ctl, groups, &wire_share_group_describe);
+    groups_describe_others(admin, groups, &wire_consumer_group_describe);
+    groups_describe_others(admin, groups, &wire_streams_group_describe);
+    groups_describe_others(admin, groups, &wire_share_group_describe);
     for (size_t i = 0; i < groups->n; i++) {
-        offsets[i] = groups_request_offsets(ctl, &groups->items[i]);
+        offsets[i] = groups_request_offsets(admin, &groups->items[i]);
     }
-    ctl_wait(ctl);
+    admin_wait(admin);
     for (size_t i = 0; i < groups->n; i++) {
         struct group *group = &groups->items[i];
         if (group_is_share(group)) {
-            groups_read_start_offsets(ctl, group, offsets[i]);
+            groups_read_start_offsets(admin, group, offsets[i]);
         } else {
-            groups_read_offsets(ctl, topics, group, offsets[i]);
+            groups_read_offsets(admin, topics, group, offsets[i]);
         }
         if (group->n_commits > 0) {
             qsort(group->commits, (size_t)group->n_commits, sizeof *group->commits,
                   groups_compare_commits);
         }
     }
-    return ctl->code == CTL_OK;
+    return admin->n_errors == n_errors;
 }
 
-void groups_measure(struct ctl *ctl, const struct topics *topics, const struct groups *groups)
+void groups_measure(struct admin *admin, const struct topics *topics, const struct groups *groups)
 {
     struct topics used = { .metadata = topics->metadata,
-                           .items = ctl_items(ctl, topics->n, topic) };
-    bool *is_used = arena_zalloc_array(&ctl->arena, topics->n, sizeof *is_used);
+                           .items = admin_items(admin, topics->n, topic) };
+    bool *is_used = arena_zalloc_array(&admin->arena, topics->n, sizeof *is_used);
     for (size_t i = 0; i < groups->n; i++) {
         for (int32_t k = 0; k < groups->items[i].n_commits; k++) {
             const struct topic *topic = topics_find(topics, groups->items[i].commits[k].topic);
@@ -546,7 +545,7 @@ void groups_measure(struct ctl *ctl, const struct topics *topics, const struct g
             used.items[used.n++] = topics->items[i]; /* shares the stats */
         }
     }
-    topics_measure(ctl, &used);
+    topics_measure(admin, &used);
 }
 
 /* ---- what was read ----------------------------------------------------------------------------*/

@@ -49,24 +49,25 @@ struct groups {
 };
 
 /* Lists all groups, sorted by id. Returns false if a broker fails or refuses. */
-bool groups_list(struct ctl *ctl, const struct metadata_response *metadata,
+bool groups_list(struct admin *admin, const struct metadata_response *metadata,
                  struct groups *ret_groups);
 
 /* Finds the coordinators of these groups, which need not exist. Fails like groups_list(). */
-bool groups_find(struct ctl *ctl, const char *const *names, size_t n, struct groups *ret_groups);
+bool groups_find(struct admin *admin, const char *const *names, size_t n,
+                 struct groups *ret_groups);
 
-/* Finds the groups of the command line, expanding patterns. Failures are reported. */
-bool groups_find_named(struct ctl *ctl, const struct metadata_response *metadata,
-                       struct groups *ret_groups);
+/* Finds the named groups, expanding patterns. Failures are reported. */
+bool groups_find_named(struct admin *admin, const struct metadata_response *metadata,
+                       struct names names, struct groups *ret_groups);
 
 /* Reads members and offsets; the offsets are sorted. Fails like groups_list(). */
-bool groups_read(struct ctl *ctl, const struct topics *topics, struct groups *groups);
+bool groups_read(struct admin *admin, const struct topics *topics, struct groups *groups);
 
 /* Measures the topics for which the groups have offsets. */
-void groups_measure(struct ctl *ctl, const struct topics *topics, const struct groups *groups);
+void groups_measure(struct admin *admin, const struct topics *topics, const struct groups *groups);
 
 /* Sets `behind_ms` of the partitions whose lag exceeds `lag_above`. */
-void groups_measure_time_lag(struct ctl *ctl, const struct topics *topics,
+void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
                              const struct groups *groups, int64_t lag_above);
 
 /* Returns true if the group has neither members nor offsets. Coordinators describe unknown groups

@@ -17,7 +17,7 @@ struct lag_probe {
     struct group_commit *commit;
 };
 
-static void lag_fetch(struct ctl *ctl, struct lag_probe *b, const struct topic *topic,
+static void lag_fetch(struct admin *admin, struct lag_probe *b, const struct topic *topic,
                       struct group_commit *commit, struct arena *arena)
 {
     const int32_t p = commit->partition;
@@ -43,7 +43,7 @@ static void lag_fetch(struct ctl *ctl, struct lag_probe *b, const struct topic *
                                     .max_version = LAG_TOPIC_IDS - 1,
                                     .node = topic->metadata->partitions[p].leader_id,
                                     .arena = arena };
-    client_begin(ctl->client, &b->call);
+    client_begin(admin->client, &b->call);
 }
 
 /* A failure is not reported: the offset lag is known anyway. */
@@ -58,20 +58,20 @@ static void lag_read(const struct lag_probe *b, int64_t now_ms)
     }
 }
 
-static void lag_finish(struct ctl *ctl, const struct lag_probe *asked, size_t n,
+static void lag_finish(struct admin *admin, const struct lag_probe *asked, size_t n,
                        struct arena *arena)
 {
-    client_wait(ctl->client);
+    client_wait(admin->client);
     for (size_t i = 0; i < n; i++) {
-        lag_read(&asked[i], loop_wall_ms(ctl->loop));
+        lag_read(&asked[i], loop_wall_ms(admin->loop));
     }
     arena_reset(arena);
 }
 
-void groups_measure_time_lag(struct ctl *ctl, const struct topics *topics,
+void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
                              const struct groups *groups, int64_t lag_above)
 {
-    struct lag_probe *asked = ctl_items(ctl, LAG_IN_FLIGHT, lag_probe);
+    struct lag_probe *asked = admin_items(admin, LAG_IN_FLIGHT, lag_probe);
     struct arena arena;
     size_t n = 0;
     arena_init(&arena, 0);
@@ -83,13 +83,13 @@ void groups_measure_time_lag(struct ctl *ctl, const struct topics *topics,
             if (lag <= max_i64(0, lag_above) || groups_end(topics, commit) < 0) {
                 continue;
             }
-            lag_fetch(ctl, &asked[n++], topics_find(topics, commit->topic), commit, &arena);
+            lag_fetch(admin, &asked[n++], topics_find(topics, commit->topic), commit, &arena);
             if (n == LAG_IN_FLIGHT) {
-                lag_finish(ctl, asked, n, &arena);
+                lag_finish(admin, asked, n, &arena);
                 n = 0;
             }
         }
     }
-    lag_finish(ctl, asked, n, &arena);
+    lag_finish(admin, asked, n, &arena);
     arena_release(&arena);
 }

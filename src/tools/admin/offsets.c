@@ -19,20 +19,20 @@ struct offsets_search {
     int16_t **errors; /* KAFKA_NONE: it is found */
 };
 
-static struct client_call *offsets_request(struct ctl *ctl, const struct offsets_search *s,
+static struct client_call *offsets_request(struct admin *admin, const struct offsets_search *s,
                                            int32_t node)
 {
     struct list_offsets_request request = {
         .replica_id = -1,
         .isolation_level = s->is_committed,
-        .topics = ctl_items(ctl, s->topics->n, list_offsets_request_topic),
+        .topics = admin_items(admin, s->topics->n, list_offsets_request_topic),
         .timeout_ms = 10000,
     };
     for (size_t i = 0; i < s->topics->n; i++) {
         const struct metadata_response_topic *topic = s->topics->items[i].metadata;
         struct list_offsets_request_topic *to = &request.topics[request.n_topics];
         to->name = topic->name;
-        to->partitions = ctl_items(ctl, topic->n_partitions, list_offsets_request_partition);
+        to->partitions = admin_items(admin, topic->n_partitions, list_offsets_request_partition);
         for (int32_t p = 0; p < topic->n_partitions; p++) {
             if (topic->partitions[p].leader_id == node && s->errors[i][p] != KAFKA_NONE) {
                 to->partitions[to->n_partitions++] = (struct list_offsets_request_partition){
@@ -48,7 +48,8 @@ static struct client_call *offsets_request(struct ctl *ctl, const struct offsets
                      : s->time == OFFSETS_NEWEST_RECORD ? OFFSETS_NEWEST
                      : s->is_committed                  ? OFFSETS_COMMITTED
                                                         : OFFSETS_SIMPLE;
-    return request.n_topics > 0 ? ctl_begin(ctl, &wire_list_offsets, oldest, node, &request) : NULL;
+    return request.n_topics > 0 ? admin_begin(admin, &wire_list_offsets, oldest, node, &request)
+                                : NULL;
 }
 
 static void offsets_take(const struct offsets_search *s,
@@ -69,15 +70,15 @@ static void offsets_take(const struct offsets_search *s,
 
 /* Sends one request to each leader. Returns a transient error, or KAFKA_NONE if a retry would find
  * nothing more. */
-static int16_t offsets_try(struct ctl *ctl, const struct offsets_search *s)
+static int16_t offsets_try(struct admin *admin, const struct offsets_search *s)
 {
     int32_t n = s->topics->metadata->n_brokers;
     int16_t error = KAFKA_NONE;
-    struct client_call **calls = arena_zalloc_array(&ctl->arena, (size_t)n, sizeof *calls);
+    struct client_call **calls = arena_zalloc_array(&admin->arena, (size_t)n, sizeof *calls);
     for (int32_t i = 0; i < n; i++) {
-        calls[i] = offsets_request(ctl, s, s->topics->metadata->brokers[i].node_id);
+        calls[i] = offsets_request(admin, s, s->topics->metadata->brokers[i].node_id);
     }
-    ctl_wait(ctl);
+    admin_wait(admin);
     for (int32_t i = 0; i < n; i++) {
         if (calls[i] != NULL && calls[i]->error == 0) {
             offsets_take(s, calls[i]->response);
@@ -92,11 +93,11 @@ static int16_t offsets_try(struct ctl *ctl, const struct offsets_search *s)
 }
 
 /* The leaders may be others by now. */
-static void offsets_refresh_metadata(struct ctl *ctl, const struct topics *topics)
+static void offsets_refresh_metadata(struct admin *admin, const struct topics *topics)
 {
     struct topics now;
-    ctl_sleep(ctl, OFFSETS_PAUSE_MS);
-    if (!topics_read_all(ctl, &now)) {
+    admin_sleep(admin, OFFSETS_PAUSE_MS);
+    if (!topics_read_all(admin, &now)) {
         return;
     }
     for (size_t i = 0; i < topics->n; i++) {
@@ -112,7 +113,7 @@ static void offsets_refresh_metadata(struct ctl *ctl, const struct topics *topic
 }
 
 /* Reports each partition once, however often it is looked up. */
-static void offsets_report_missing(struct ctl *ctl, const struct offsets_search *s)
+static void offsets_report_missing(struct admin *admin, const struct offsets_search *s)
 {
     for (size_t i = 0; i < s->topics->n; i++) {
         const struct topic *topic = &s->topics->items[i];
@@ -120,35 +121,37 @@ static void offsets_report_missing(struct ctl *ctl, const struct offsets_search 
             if (s->errors[i][p] != KAFKA_NONE) {
                 s->found[i][p] = OFFSETS_UNKNOWN;
                 topic->metadata->partitions[p].leader_id = OFFSETS_GIVEN_UP;
-                ctl_refused(ctl, "partition", arena_printf(&ctl->arena, "%s-%d", topic->name, p),
-                            s->errors[i][p], TEXT_NULL);
+                admin_refused(admin, "partition",
+                              arena_printf(&admin->arena, "%s-%d", topic->name, p), s->errors[i][p],
+                              TEXT_NULL);
             }
         }
     }
 }
 
-int64_t **offsets_at(struct ctl *ctl, const struct topics *topics, int64_t time, bool is_committed)
+int64_t **offsets_at(struct admin *admin, const struct topics *topics, int64_t time,
+                     bool is_committed)
 {
     struct offsets_search s = {
         .topics = topics,
         .time = time,
         .is_committed = is_committed,
-        .found = arena_zalloc_array(&ctl->arena, topics->n, sizeof(int64_t *)),
-        .errors = arena_zalloc_array(&ctl->arena, topics->n, sizeof(int16_t *)),
+        .found = arena_zalloc_array(&admin->arena, topics->n, sizeof(int64_t *)),
+        .errors = arena_zalloc_array(&admin->arena, topics->n, sizeof(int16_t *)),
     };
     for (size_t i = 0; i < topics->n; i++) {
         size_t n = (size_t)topics->items[i].metadata->n_partitions;
-        s.found[i] = arena_zalloc_array(&ctl->arena, n, sizeof(int64_t));
-        s.errors[i] = arena_zalloc_array(&ctl->arena, n, sizeof(int16_t));
+        s.found[i] = arena_zalloc_array(&admin->arena, n, sizeof(int64_t));
+        s.errors[i] = arena_zalloc_array(&admin->arena, n, sizeof(int16_t));
         for (size_t p = 0; p < n; p++) {
             bool is_lost = topics->items[i].metadata->partitions[p].leader_id == OFFSETS_GIVEN_UP;
             s.errors[i][p] = is_lost ? KAFKA_NONE : KAFKA_LEADER_NOT_AVAILABLE;
             s.found[i][p] = OFFSETS_UNKNOWN;
         }
     }
-    for (unsigned n = 0; offsets_try(ctl, &s) != KAFKA_NONE && n < OFFSETS_TRIES; n++) {
-        offsets_refresh_metadata(ctl, topics);
+    for (unsigned n = 0; offsets_try(admin, &s) != KAFKA_NONE && n < OFFSETS_TRIES; n++) {
+        offsets_refresh_metadata(admin, topics);
     }
-    offsets_report_missing(ctl, &s);
+    offsets_report_missing(admin, &s);
     return s.found;
 }

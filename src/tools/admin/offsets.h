@@ -16,7 +16,8 @@ enum {
 /* Returns an array for each topic, with the offset in each partition of the first record not older
  * than `time`, or -1 if there is none. Without a response of the leader it is OFFSETS_UNKNOWN
  * (reported). */
-int64_t **offsets_at(struct ctl *ctl, const struct topics *topics, int64_t time, bool is_committed);
+int64_t **offsets_at(struct admin *admin, const struct topics *topics, int64_t time,
+                     bool is_committed);
 
 enum { OFFSETS_UNKNOWN = -2 };
 

@@ -1,41 +1,13 @@
 /* Resolves positions to offsets, with one request to each leader for each kind of position. */
 #include "seek.h"
 
-#include "tools/shell/time_arg.h"
-
-bool seek_read_target(struct text t, int64_t now_ms, struct seek_target *ret_target)
-{
-    static const enum seek_kind KINDS[] = {
-        [POSITION_NONE] = SEEK_OFFSET,
-        [POSITION_EARLIEST] = SEEK_FIRST,
-        [POSITION_LATEST] = SEEK_LAST,
-        [POSITION_TIME] = SEEK_TIME,
-    };
-    int64_t n = 0;
-    enum seek_kind kind = KINDS[time_arg_parse_position(t, now_ms, &n)];
-    if (kind == SEEK_OFFSET && !text_to_i64(t, &n)) {
-        return false;
-    }
-    bool is_shift = kind == SEEK_OFFSET && (t.data[0] == '+' || t.data[0] == '-');
-    *ret_target = (struct seek_target){ is_shift ? SEEK_SHIFT : kind, n };
-    return true;
-}
-
-void seek_warn_of_seconds(struct ctl *ctl, struct text t)
-{
-    if (time_arg_looks_like_seconds(t)) {
-        ctl_note(ctl, "warning: %.*s is in milliseconds, a time in 1970; for seconds use %.*s000",
-                 TEXT_ARG(t), TEXT_ARG(t));
-    }
-}
-
-void seek_init(struct ctl *ctl, struct seek *seek, const struct topics *topics)
+void seek_init(struct admin *admin, struct seek *seek, const struct topics *topics)
 {
     size_t n = 0;
     for (size_t i = 0; i < topics->n; i++) {
         n += (size_t)topics->items[i].metadata->n_partitions;
     }
-    *seek = (struct seek){ .items = ctl_items(ctl, n, seek_item) };
+    *seek = (struct seek){ .items = admin_items(admin, n, seek_item) };
 }
 
 void seek_add(struct seek *seek, const struct topic *topic, int32_t partition,
@@ -71,9 +43,10 @@ static int64_t seek_offset(const struct seek_item *item)
     return min_i64(max_i64(wanted, f->start), f->end);
 }
 
-void seek_resolve(struct ctl *ctl, const struct topics *topics, struct seek *seek)
+void seek_resolve(struct admin *admin, const struct topics *topics, struct seek *seek)
 {
-    struct topics used = { .metadata = topics->metadata, .items = ctl_items(ctl, seek->n, topic) };
+    struct topics used = { .metadata = topics->metadata,
+                           .items = admin_items(admin, seek->n, topic) };
     const struct topic *last = NULL;
     for (size_t i = 0; i < seek->n; i++) {
         if (seek->items[i].topic != last) {
@@ -81,10 +54,10 @@ void seek_resolve(struct ctl *ctl, const struct topics *topics, struct seek *see
             used.items[used.n++] = *last; /* shares the stats */
         }
     }
-    topics_measure(ctl, &used);
+    topics_measure(admin, &used);
     for (size_t i = 0; i < seek->n; i++) {
         if (seek->items[i].to.kind == SEEK_TIME) {
-            topics_find_time(ctl, &used, seek->items[i].to.n);
+            topics_find_time(admin, &used, seek->items[i].to.n);
             break;
         }
     }
@@ -95,12 +68,12 @@ void seek_resolve(struct ctl *ctl, const struct topics *topics, struct seek *see
 
 /* ---- commit -----------------------------------------------------------------------------------*/
 
-static void seek_fill(struct ctl *ctl, const struct seek *seek,
+static void seek_fill(struct admin *admin, const struct seek *seek,
                       struct offset_commit_request *request)
 {
     const struct topic *last = NULL;
     struct offset_commit_request_topic *topic = NULL;
-    request->topics = ctl_items(ctl, seek->n, offset_commit_request_topic);
+    request->topics = admin_items(admin, seek->n, offset_commit_request_topic);
     for (size_t i = 0; i < seek->n; i++) {
         const struct seek_item *item = &seek->items[i];
         if (item->topic != last) {
@@ -109,7 +82,7 @@ static void seek_fill(struct ctl *ctl, const struct seek *seek,
             topic->name = last->metadata->name;
             topic->topic_id = last->metadata->topic_id;
             topic->partitions =
-                ctl_items(ctl, last->metadata->n_partitions, offset_commit_request_partition);
+                admin_items(admin, last->metadata->n_partitions, offset_commit_request_partition);
         }
         topic->partitions[topic->n_partitions++] = (struct offset_commit_request_partition){
             .partition_index = item->partition,
@@ -120,13 +93,14 @@ static void seek_fill(struct ctl *ctl, const struct seek *seek,
     }
 }
 
-static bool seek_alter_start_offsets(struct ctl *ctl, const struct group *group,
+static bool seek_alter_start_offsets(struct admin *admin, const struct group *group,
                                      const struct seek *seek)
 {
+    uint64_t n_errors = admin->n_errors;
     struct alter_share_group_offsets_request request = { .group_id = group->id };
     struct alter_share_group_offsets_request_partition *to =
-        ctl_items(ctl, seek->n, alter_share_group_offsets_request_partition);
-    request.topics = ctl_items(ctl, seek->n, alter_share_group_offsets_request_topic);
+        admin_items(admin, seek->n, alter_share_group_offsets_request_partition);
+    request.topics = admin_items(admin, seek->n, alter_share_group_offsets_request_topic);
     for (size_t i = 0; i < seek->n; i++, to++) {
         if (i == 0 || seek->items[i].topic != seek->items[i - 1].topic) {
             request.topics[request.n_topics].topic_name = seek->items[i].topic->metadata->name;
@@ -137,9 +111,9 @@ static bool seek_alter_start_offsets(struct ctl *ctl, const struct group *group,
         to->start_offset = seek->items[i].then;
     }
     const struct alter_share_group_offsets_response *response =
-        ctl_request(ctl, &wire_alter_share_group_offsets, 0, group->node, &request);
+        admin_request(admin, &wire_alter_share_group_offsets, 0, group->node, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
-        ctl_refused(ctl, "group", group->id, response->error, response->error_message);
+        admin_refused(admin, "group", group->id, response->error, response->error_message);
         return false;
     }
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
@@ -147,37 +121,37 @@ static bool seek_alter_start_offsets(struct ctl *ctl, const struct group *group,
             const struct alter_share_group_offsets_response_partition *p =
                 &response->topics[i].partitions[k];
             if (p->error != KAFKA_NONE) {
-                ctl_refused(ctl, "partition",
-                            arena_printf(&ctl->arena, "%.*s-%d",
-                                         TEXT_ARG(response->topics[i].topic_name),
-                                         p->partition_index),
-                            p->error, p->error_message);
+                admin_refused(admin, "partition",
+                              arena_printf(&admin->arena, "%.*s-%d",
+                                           TEXT_ARG(response->topics[i].topic_name),
+                                           p->partition_index),
+                              p->error, p->error_message);
             }
         }
     }
-    return ctl->code == CTL_OK;
+    return admin->n_errors == n_errors;
 }
 
-bool seek_commit(struct ctl *ctl, const struct group *group, const struct seek *seek)
+bool seek_commit(struct admin *admin, const struct group *group, const struct seek *seek)
 {
     if (group_is_share(group)) {
-        return seek_alter_start_offsets(ctl, group, seek);
+        return seek_alter_start_offsets(admin, group, seek);
     }
     struct offset_commit_request request = offset_commit_request_default;
     request.group_id = group->id;
     request.member_id = text_of("");
-    seek_fill(ctl, seek, &request);
+    seek_fill(admin, seek, &request);
     const struct offset_commit_response *response =
-        ctl_request(ctl, &wire_offset_commit, 0, group->node, &request);
+        admin_request(admin, &wire_offset_commit, 0, group->node, &request);
     bool ok = response != NULL;
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         for (int32_t k = 0; k < response->topics[i].n_partitions; k++) {
             const struct offset_commit_response_partition *p = &response->topics[i].partitions[k];
             if (p->error != KAFKA_NONE) {
                 struct text name = request.topics[i < request.n_topics ? i : 0].name;
-                ctl_refused(
-                    ctl, "partition",
-                    arena_printf(&ctl->arena, "%.*s-%d", TEXT_ARG(name), p->partition_index),
+                admin_refused(
+                    admin, "partition",
+                    arena_printf(&admin->arena, "%.*s-%d", TEXT_ARG(name), p->partition_index),
                     p->error, TEXT_NULL);
                 ok = false;
             }
@@ -186,13 +160,13 @@ bool seek_commit(struct ctl *ctl, const struct group *group, const struct seek *
     return ok;
 }
 
-const struct offset_delete_response *seek_delete_offsets(struct ctl *ctl, const struct group *group,
-                                                         const struct seek *seek)
+const struct offset_delete_response *
+seek_delete_offsets(struct admin *admin, const struct group *group, const struct seek *seek)
 {
     struct offset_delete_request request = { .group_id = group->id };
     struct offset_delete_request_partition *from =
-        ctl_items(ctl, seek->n, offset_delete_request_partition);
-    request.topics = ctl_items(ctl, seek->n, offset_delete_request_topic);
+        admin_items(admin, seek->n, offset_delete_request_partition);
+    request.topics = admin_items(admin, seek->n, offset_delete_request_topic);
     for (size_t i = 0; i < seek->n; i++, from++) {
         if (i == 0 || seek->items[i].topic != seek->items[i - 1].topic) {
             request.topics[request.n_topics].name = text_of(seek->items[i].topic->name);
@@ -201,5 +175,5 @@ const struct offset_delete_response *seek_delete_offsets(struct ctl *ctl, const 
         request.topics[request.n_topics - 1].n_partitions++;
         from->partition_index = seek->items[i].partition;
     }
-    return ctl_request(ctl, &wire_offset_delete, 0, group->node, &request);
+    return admin_request(admin, &wire_offset_delete, 0, group->node, &request);
 }

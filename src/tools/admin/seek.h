@@ -31,13 +31,6 @@ struct seek {
     size_t n;
 };
 
-/* "start", "end", "123", "+10", "-10", "@2026-12-20T10:00", "@-1h". Returns false if it is none of
- * these. */
-bool seek_read_target(struct text t, int64_t now_ms, struct seek_target *ret_target);
-
-/* Prints a warning if the position was probably meant as a Unix time in seconds. */
-void seek_warn_of_seconds(struct ctl *ctl, struct text t);
-
 struct seek_line {
     const struct topic *topic; /* NULL: the line is empty, or another group's */
     int32_t partition;
@@ -49,18 +42,18 @@ const char *seek_read_line(struct text line, const struct topics *topics, struct
                            struct arena *arena, struct seek_line *ret_line);
 
 /* Allocates an item for each partition of the topics. */
-void seek_init(struct ctl *ctl, struct seek *seek, const struct topics *topics);
+void seek_init(struct admin *admin, struct seek *seek, const struct topics *topics);
 void seek_add(struct seek *seek, const struct topic *topic, int32_t partition,
               struct seek_target to, int64_t now);
 
 /* Sets `then` of each item. Items of kind SEEK_TIME must have the same time. */
-void seek_resolve(struct ctl *ctl, const struct topics *topics, struct seek *seek);
+void seek_resolve(struct admin *admin, const struct topics *topics, struct seek *seek);
 
 /* Commits the offsets for a group without members. Returns false after reporting a failure. */
-bool seek_commit(struct ctl *ctl, const struct group *group, const struct seek *seek);
+bool seek_commit(struct admin *admin, const struct group *group, const struct seek *seek);
 
 /* Deletes a group's offsets of these partitions. Returns NULL after reporting a failure. */
-const struct offset_delete_response *seek_delete_offsets(struct ctl *ctl, const struct group *group,
-                                                         const struct seek *seek);
+const struct offset_delete_response *
+seek_delete_offsets(struct admin *admin, const struct group *group, const struct seek *seek);
 
 #endif

@@ -13,8 +13,9 @@ static const char *const THROTTLED_LOG_DIRS[] = { "replica.alter.log.dirs.io.max
 
 /* Sets two settings (one, if the second key is NULL), or deletes them if `values` is NULL. A
  * failure sets `*ret_refusal`. */
-static bool throttle_alter(struct ctl *ctl, int8_t type, struct text name, const char *const *keys,
-                           const struct text *values, struct throttle_refusal *ret_refusal)
+static bool throttle_alter(struct admin *admin, int8_t type, struct text name,
+                           const char *const *keys, const struct text *values,
+                           struct throttle_refusal *ret_refusal)
 {
     struct incremental_alter_configs_request_config changes[2];
     struct incremental_alter_configs_request_resource resource = { .resource_type = type,
@@ -35,7 +36,7 @@ static bool throttle_alter(struct ctl *ctl, int8_t type, struct text name, const
         };
     }
     const struct incremental_alter_configs_response *response =
-        ctl_request(ctl, &wire_incremental_alter_configs, 0, node, &request);
+        admin_request(admin, &wire_incremental_alter_configs, 0, node, &request);
     if (response != NULL &&
         (response->n_responses == 0 || response->responses->error == KAFKA_NONE)) {
         return true;
@@ -62,11 +63,11 @@ static void throttle_put_replicas(const struct move *move, struct buf *from, str
     }
 }
 
-bool throttles_set(struct ctl *ctl, const struct metadata_response *cluster,
+bool throttles_set(struct admin *admin, const struct metadata_response *cluster,
                    const struct move *moves, size_t n, int64_t rate,
                    struct throttle_refusal *ret_refusal)
 {
-    const struct text number = arena_printf(&ctl->arena, "%lld", (long long)rate);
+    const struct text number = arena_printf(&admin->arena, "%lld", (long long)rate);
     bool ok = true;
     for (size_t first = 0, next; ok && first < n; first = next) {
         struct buf from = { 0 }, to = { 0 };
@@ -75,39 +76,39 @@ bool throttles_set(struct ctl *ctl, const struct metadata_response *cluster,
         }
         const struct text lists[] = { text_part((char *)from.data, from.len),
                                       text_part(to.data ? (char *)to.data : "", to.len) };
-        ok = throttle_alter(ctl, THROTTLE_TOPIC, moves[first].topic, THROTTLED_REPLICAS, lists,
+        ok = throttle_alter(admin, THROTTLE_TOPIC, moves[first].topic, THROTTLED_REPLICAS, lists,
                             ret_refusal);
         buf_release(&from);
         buf_release(&to);
     }
     for (int32_t i = 0; ok && i < cluster->n_brokers; i++) {
-        struct text id = arena_printf(&ctl->arena, "%d", cluster->brokers[i].node_id);
-        ok = throttle_alter(ctl, THROTTLE_BROKER, id, THROTTLED_RATES,
+        struct text id = arena_printf(&admin->arena, "%d", cluster->brokers[i].node_id);
+        ok = throttle_alter(admin, THROTTLE_BROKER, id, THROTTLED_RATES,
                             (const struct text[]){ number, number }, ret_refusal);
     }
     return ok;
 }
 
-bool throttle_log_dirs(struct ctl *ctl, int32_t node, int64_t rate,
+bool throttle_log_dirs(struct admin *admin, int32_t node, int64_t rate,
                        struct throttle_refusal *ret_refusal)
 {
-    const struct text number = arena_printf(&ctl->arena, "%lld", (long long)rate);
-    return throttle_alter(ctl, THROTTLE_BROKER, arena_printf(&ctl->arena, "%d", node),
+    const struct text number = arena_printf(&admin->arena, "%lld", (long long)rate);
+    return throttle_alter(admin, THROTTLE_BROKER, arena_printf(&admin->arena, "%d", node),
                           THROTTLED_LOG_DIRS, rate >= 0 ? &number : NULL, ret_refusal);
 }
 
 /* Goes on where something fails: the less is left the better. */
-bool throttles_clear(struct ctl *ctl, const struct metadata_response *cluster,
+bool throttles_clear(struct admin *admin, const struct metadata_response *cluster,
                      const struct move *moves, size_t n, struct throttle_refusal *ret_refusal)
 {
     bool ok = true;
     for (int32_t i = 0; i < cluster->n_brokers; i++) {
-        struct text id = arena_printf(&ctl->arena, "%d", cluster->brokers[i].node_id);
-        ok = throttle_alter(ctl, THROTTLE_BROKER, id, THROTTLED_RATES, NULL, ret_refusal) && ok;
+        struct text id = arena_printf(&admin->arena, "%d", cluster->brokers[i].node_id);
+        ok = throttle_alter(admin, THROTTLE_BROKER, id, THROTTLED_RATES, NULL, ret_refusal) && ok;
     }
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || !text_equal(moves[i].topic, moves[i - 1].topic)) {
-            ok = throttle_alter(ctl, THROTTLE_TOPIC, moves[i].topic, THROTTLED_REPLICAS, NULL,
+            ok = throttle_alter(admin, THROTTLE_TOPIC, moves[i].topic, THROTTLED_REPLICAS, NULL,
                                 ret_refusal) &&
                  ok;
         }

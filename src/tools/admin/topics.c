@@ -20,14 +20,14 @@ static int topics_compare_partitions(const void *a, const void *b)
            (first->partition_index < second->partition_index);
 }
 
-static void topics_add(struct ctl *ctl, struct topics *topics,
+static void topics_add(struct admin *admin, struct topics *topics,
                        struct metadata_response_topic *response)
 {
     struct topic *topic = &topics->items[topics->n++];
-    topic->name = arena_printf(&ctl->arena, "%.*s", TEXT_ARG(response->name)).data;
+    topic->name = arena_printf(&admin->arena, "%.*s", TEXT_ARG(response->name)).data;
     topic->metadata = response;
     topic->remote_size = -1;
-    topic->stats = ctl_items(ctl, response->n_partitions, partition_stats);
+    topic->stats = admin_items(admin, response->n_partitions, partition_stats);
     for (int32_t i = 0; i < response->n_partitions; i++) {
         topic->stats[i] = (struct partition_stats){ -1, -1, -1, -1 };
     }
@@ -37,19 +37,18 @@ static void topics_add(struct ctl *ctl, struct topics *topics,
     }
 }
 
-/* Returns true if a name or pattern of the command line matches, and counts the matches of each. A
+/* Returns true if a name or pattern matches, and counts the matches of each. A
  * pattern skips internal topics unless it begins with '_': "delete '*'" must not delete the groups'
  * offsets. */
-static bool topics_is_named(const struct ctl *ctl, struct text name, bool is_internal,
+static bool topics_is_named(struct names names, struct text name, bool is_internal,
                             unsigned *n_fits)
 {
-    const struct args *args = &ctl->args;
-    bool fits = args->n_names == 0;
-    for (size_t i = 0; i < args->n_names; i++) {
-        const char *wanted = args->names[i];
-        bool may_be = !is_internal || !ctl_is_pattern(ctl, wanted) || wanted[0] == '_' ||
-                      args_has(args, FLAG_INTERNAL);
-        if (may_be && ctl_name_matches(ctl, wanted, name)) {
+    bool fits = names.n == 0;
+    for (size_t i = 0; i < names.n; i++) {
+        const char *wanted = names.items[i];
+        bool may_be = !is_internal || !name_is_pattern(wanted, names.is_regex) ||
+                      wanted[0] == '_' || names.with_internal;
+        if (may_be && name_matches(wanted, names.is_regex, name)) {
             n_fits[i]++;
             fits = true;
         }
@@ -57,35 +56,33 @@ static bool topics_is_named(const struct ctl *ctl, struct text name, bool is_int
     return fits;
 }
 
-/* Takes over the response; `typed` NULL: all of it. */
-static void topics_select(struct ctl *ctl, const struct args *args,
+/* Takes over the response. */
+static void topics_select(struct admin *admin, struct names names,
                           struct metadata_response *response, struct topics *ret_topics)
 {
-    bool may_be_missing = args != NULL && args_has(args, FLAG_IF_EXISTS);
-    size_t n_names = args != NULL ? args->n_names : 0;
-    unsigned *n_fits = arena_zalloc_array(&ctl->arena, n_names + 1, sizeof *n_fits);
+    unsigned *n_fits = arena_zalloc_array(&admin->arena, names.n + 1, sizeof *n_fits);
     struct topics topics = { .metadata = response,
-                             .items = ctl_items(ctl, response->n_topics, topic) };
+                             .items = admin_items(admin, response->n_topics, topic) };
     for (int32_t i = 0; i < response->n_topics; i++) {
         struct metadata_response_topic *topic = &response->topics[i];
-        bool fits = args == NULL || topics_is_named(ctl, topic->name, topic->is_internal, n_fits);
-        if (may_be_missing && topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        bool fits = topics_is_named(names, topic->name, topic->is_internal, n_fits);
+        if (names.may_be_missing && topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
             continue;
         }
         if (fits && topic->error != KAFKA_NONE && topic->error != KAFKA_LEADER_NOT_AVAILABLE) {
             struct text why = topic->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION
                                   ? text_of("there is no such topic")
                                   : TEXT_NULL;
-            ctl_refused(ctl, "topic", topic->name, topic->error, why);
+            admin_refused(admin, "topic", topic->name, topic->error, why);
         } else if (fits) {
-            topics_add(ctl, &topics, topic);
+            topics_add(admin, &topics, topic);
         }
     }
-    for (size_t i = 0; i < n_names; i++) {
-        if (n_fits[i] == 0 && !may_be_missing) {
-            bool is_pattern = ctl_is_pattern(ctl, args->names[i]);
-            ctl_refused(
-                ctl, "topic", text_of(args->names[i]), KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+    for (size_t i = 0; i < names.n; i++) {
+        if (n_fits[i] == 0 && !names.may_be_missing) {
+            bool is_pattern = name_is_pattern(names.items[i], names.is_regex);
+            admin_refused(
+                admin, "topic", text_of(names.items[i]), KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                 text_of(is_pattern ? "no topic has such a name" : "there is no such topic"));
         }
     }
@@ -93,63 +90,40 @@ static void topics_select(struct ctl *ctl, const struct args *args,
     *ret_topics = topics;
 }
 
-bool topics_read(struct ctl *ctl, struct topics *ret_topics)
+bool topics_read(struct admin *admin, struct names names, struct topics *ret_topics)
 {
-    const struct args *args = &ctl->args;
     struct metadata_request request = { .n_topics = -1 }; /* all topics */
-    bool by_name = args->n_names > 0;
-    for (size_t i = 0; i < args->n_names; i++) {
-        by_name = by_name && !ctl_is_pattern(ctl, args->names[i]);
-    }
-    if (by_name) {
-        request.topics = ctl_items(ctl, args->n_names, metadata_request_topic);
-        request.n_topics = (int32_t)args->n_names;
+    if (names.n > 0 && !names_have_pattern(names)) {
+        request.topics = admin_items(admin, names.n, metadata_request_topic);
+        request.n_topics = (int32_t)names.n;
     }
     for (int32_t i = 0; i < request.n_topics; i++) {
-        request.topics[i].name = text_of(args->names[i]);
+        request.topics[i].name = text_of(names.items[i]);
     }
     /* Before version 4, Metadata creates a missing topic. */
-    struct metadata_response *response = ctl_request(ctl, &wire_metadata, 4, CLIENT_ANY, &request);
+    struct metadata_response *response =
+        admin_request(admin, &wire_metadata, 4, CLIENT_ANY, &request);
     if (response != NULL) {
-        topics_select(ctl, args, response, ret_topics);
+        topics_select(admin, names, response, ret_topics);
     }
     return response != NULL;
 }
 
-bool topics_read_all(struct ctl *ctl, struct topics *ret_topics)
+bool topics_read_all(struct admin *admin, struct topics *ret_topics)
 {
     const struct metadata_request request = { .n_topics = -1 };
-    struct metadata_response *response = ctl_request(ctl, &wire_metadata, 1, CLIENT_ANY, &request);
+    struct metadata_response *response =
+        admin_request(admin, &wire_metadata, 1, CLIENT_ANY, &request);
     if (response != NULL) {
-        topics_select(ctl, NULL, response, ret_topics);
+        topics_select(admin, (struct names){ .n = 0 }, response, ret_topics);
     }
     return response != NULL;
 }
 
-const struct metadata_response *topics_read_brokers(struct ctl *ctl)
+const struct metadata_response *topics_read_brokers(struct admin *admin)
 {
     const struct metadata_request no_topics = { .n_topics = 0 };
-    return ctl_request(ctl, &wire_metadata, 1, CLIENT_ANY, &no_topics);
-}
-
-bool topics_is_selected(const struct ctl *ctl, struct text name, int32_t partition)
-{
-    bool is_selected = !args_has(&ctl->args, FLAG_TOPIC);
-    for (size_t i = 0; i < ctl->args.n_flags && !is_selected; i++) {
-        if (ctl->args.flags[i].key != FLAG_TOPIC) {
-            continue;
-        }
-        struct text partitions = text_of(ctl->args.flags[i].value);
-        char *wanted = text_dup(text_cut(&partitions, ':'));
-        is_selected = partition < 0 || partitions.len == 0;
-        while (partitions.len > 0 && !is_selected) {
-            int64_t n;
-            is_selected = text_to_i64(text_cut(&partitions, ','), &n) && n == partition;
-        }
-        is_selected = is_selected && ctl_name_matches(ctl, wanted, name);
-        free(wanted);
-    }
-    return is_selected;
+    return admin_request(admin, &wire_metadata, 1, CLIENT_ANY, &no_topics);
 }
 
 struct topic *topics_find(const struct topics *topics, struct text name)
@@ -188,16 +162,16 @@ bool partition_read(const char *text, struct text *ret_topic, int32_t *ret_parti
 
 /* ---- what the leaders know --------------------------------------------------------------------*/
 
-static struct client_call *topics_request_offsets(struct ctl *ctl, const struct topics *topics,
+static struct client_call *topics_request_offsets(struct admin *admin, const struct topics *topics,
                                                   int32_t node, int64_t time)
 {
     struct list_offsets_request request = { .replica_id = -1, .timeout_ms = 10000 };
-    request.topics = ctl_items(ctl, topics->n, list_offsets_request_topic);
+    request.topics = admin_items(admin, topics->n, list_offsets_request_topic);
     for (size_t i = 0; i < topics->n; i++) {
         const struct metadata_response_topic *response = topics->items[i].metadata;
         struct list_offsets_request_topic *to = &request.topics[request.n_topics];
         to->name = response->name;
-        to->partitions = ctl_items(ctl, response->n_partitions, list_offsets_request_partition);
+        to->partitions = admin_items(admin, response->n_partitions, list_offsets_request_partition);
         for (int32_t k = 0; k < response->n_partitions; k++) {
             if (response->partitions[k].leader_id == node) {
                 to->partitions[to->n_partitions++] = (struct list_offsets_request_partition){
@@ -209,20 +183,20 @@ static struct client_call *topics_request_offsets(struct ctl *ctl, const struct 
         }
         request.n_topics += to->n_partitions > 0;
     }
-    return request.n_topics > 0 ? ctl_begin(ctl, &wire_list_offsets, 1, node, &request) : NULL;
+    return request.n_topics > 0 ? admin_begin(admin, &wire_list_offsets, 1, node, &request) : NULL;
 }
 
-struct client_call *topics_request_log_dirs(struct ctl *ctl, const struct topics *topics,
+struct client_call *topics_request_log_dirs(struct admin *admin, const struct topics *topics,
                                             int32_t node, topics_pick *pick, const void *arg)
 {
     struct describe_log_dirs_request request = { .n_topics = 0 };
-    request.topics = ctl_items(ctl, topics->n, describe_log_dirs_request_topic);
+    request.topics = admin_items(admin, topics->n, describe_log_dirs_request_topic);
     for (size_t i = 0; i < topics->n; i++) {
         const struct metadata_response_topic *response = topics->items[i].metadata;
         struct describe_log_dirs_request_topic *to = &request.topics[request.n_topics];
         to->name = response->name;
         to->partitions =
-            arena_zalloc_array(&ctl->arena, (size_t)response->n_partitions, sizeof(int32_t));
+            arena_zalloc_array(&admin->arena, (size_t)response->n_partitions, sizeof(int32_t));
         for (int32_t k = 0; k < response->n_partitions; k++) {
             if (pick(&topics->items[i], &response->partitions[k], node, arg)) {
                 to->partitions[to->n_partitions++] = response->partitions[k].partition_index;
@@ -230,7 +204,7 @@ struct client_call *topics_request_log_dirs(struct ctl *ctl, const struct topics
         }
         request.n_topics += to->n_partitions > 0;
     }
-    return ctl_begin(ctl, &wire_describe_log_dirs, 1, node, &request);
+    return admin_begin(admin, &wire_describe_log_dirs, 1, node, &request);
 }
 
 static bool topics_is_led(const struct topic *topic, const struct metadata_response_partition *p,
@@ -283,20 +257,20 @@ static void topics_read_sizes(const struct topics *topics, const struct client_c
     }
 }
 
-void topics_measure(struct ctl *ctl, const struct topics *topics)
+void topics_measure(struct admin *admin, const struct topics *topics)
 {
     struct calls {
         struct client_call *start, *end, *disk;
     };
     int32_t n = topics->metadata->n_brokers;
-    struct calls *calls = arena_zalloc_array(&ctl->arena, (size_t)n, sizeof *calls);
+    struct calls *calls = arena_zalloc_array(&admin->arena, (size_t)n, sizeof *calls);
     for (int32_t i = 0; i < n; i++) {
         int32_t node = topics->metadata->brokers[i].node_id;
-        calls[i].start = topics_request_offsets(ctl, topics, node, EARLIEST);
-        calls[i].end = topics_request_offsets(ctl, topics, node, LATEST);
-        calls[i].disk = topics_request_log_dirs(ctl, topics, node, topics_is_led, NULL);
+        calls[i].start = topics_request_offsets(admin, topics, node, EARLIEST);
+        calls[i].end = topics_request_offsets(admin, topics, node, LATEST);
+        calls[i].disk = topics_request_log_dirs(admin, topics, node, topics_is_led, NULL);
     }
-    ctl_wait(ctl);
+    admin_wait(admin);
     for (int32_t i = 0; i < n; i++) {
         topics_read_offsets(topics, calls[i].start, offsetof(struct partition_stats, start));
         topics_read_offsets(topics, calls[i].end, offsetof(struct partition_stats, end));
@@ -304,11 +278,11 @@ void topics_measure(struct ctl *ctl, const struct topics *topics)
     }
 }
 
-bool topics_measure_remote(struct ctl *ctl, const struct topics *topics)
+bool topics_measure_remote(struct admin *admin, const struct topics *topics)
 {
     const struct client_call *call =
-        ctl_begin(ctl, &wire_describe_remote, 0, CLIENT_ANY, &describe_remote_request_default);
-    ctl_wait(ctl);
+        admin_begin(admin, &wire_describe_remote, 0, CLIENT_ANY, &describe_remote_request_default);
+    admin_wait(admin);
     const struct describe_remote_response *response = call->error == 0 ? call->response : NULL;
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         struct topic *topic = topics_find(topics, response->topics[i].name);
@@ -319,15 +293,15 @@ bool topics_measure_remote(struct ctl *ctl, const struct topics *topics)
     return response != NULL && response->has_bucket;
 }
 
-void topics_find_time(struct ctl *ctl, const struct topics *topics, int64_t time_ms)
+void topics_find_time(struct admin *admin, const struct topics *topics, int64_t time_ms)
 {
     int32_t n = topics->metadata->n_brokers;
-    struct client_call **calls = arena_zalloc_array(&ctl->arena, (size_t)n, sizeof *calls);
+    struct client_call **calls = arena_zalloc_array(&admin->arena, (size_t)n, sizeof *calls);
     for (int32_t i = 0; i < n; i++) {
         calls[i] =
-            topics_request_offsets(ctl, topics, topics->metadata->brokers[i].node_id, time_ms);
+            topics_request_offsets(admin, topics, topics->metadata->brokers[i].node_id, time_ms);
     }
-    ctl_wait(ctl);
+    admin_wait(admin);
     for (int32_t i = 0; i < n; i++) {
         topics_read_offsets(topics, calls[i], offsetof(struct partition_stats, since));
     }
@@ -344,21 +318,21 @@ static struct partition_details *topics_details(const struct topics *topics,
 }
 
 /* The replicas that may lead though they are not in sync. */
-static void topics_read_eligible(struct ctl *ctl, const struct topics *topics, int32_t page,
+static void topics_read_eligible(struct admin *admin, const struct topics *topics, int32_t page,
                                  struct partition_details **all)
 {
     struct describe_topic_partitions_request request = describe_topic_partitions_request_default;
     struct describe_topic_partitions_request_cursor cursor;
     request.response_partition_limit = page;
-    request.topics = ctl_items(ctl, topics->n, describe_topic_partitions_request_topic);
+    request.topics = admin_items(admin, topics->n, describe_topic_partitions_request_topic);
     request.n_topics = (int32_t)topics->n;
     for (size_t i = 0; i < topics->n; i++) {
         request.topics[i].name = text_of(topics->items[i].name);
     }
     for (bool continues = topics->n > 0; continues;) {
         const struct client_call *call =
-            ctl_begin(ctl, &wire_describe_topic_partitions, 0, CLIENT_ANY, &request);
-        ctl_wait(ctl);
+            admin_begin(admin, &wire_describe_topic_partitions, 0, CLIENT_ANY, &request);
+        admin_wait(admin);
         const struct describe_topic_partitions_response *response =
             call->error == 0 ? call->response : NULL;
         for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
@@ -381,14 +355,14 @@ static void topics_read_eligible(struct ctl *ctl, const struct topics *topics, i
 }
 
 /* The moves that are in flight. */
-static void topics_read_moves(struct ctl *ctl, const struct topics *topics,
+static void topics_read_moves(struct admin *admin, const struct topics *topics,
                               struct partition_details **all)
 {
     static const struct list_partition_reassignments_response_partition NONE = { 0 };
     const struct client_call *call =
-        ctl_begin(ctl, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                  &list_partition_reassignments_request_default);
-    ctl_wait(ctl);
+        admin_begin(admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
+                    &list_partition_reassignments_request_default);
+    admin_wait(admin);
     const struct list_partition_reassignments_response *response =
         call->error == 0 ? call->response : NULL;
     bool is_known_to_broker = response != NULL && response->error == KAFKA_NONE;
@@ -409,15 +383,15 @@ static void topics_read_moves(struct ctl *ctl, const struct topics *topics,
     }
 }
 
-struct partition_details **topics_read_details(struct ctl *ctl, const struct topics *topics,
+struct partition_details **topics_read_details(struct admin *admin, const struct topics *topics,
                                                int32_t page)
 {
-    struct partition_details **all = arena_zalloc_array(&ctl->arena, topics->n, sizeof *all);
+    struct partition_details **all = arena_zalloc_array(&admin->arena, topics->n, sizeof *all);
     for (size_t i = 0; i < topics->n; i++) {
-        all[i] = ctl_items(ctl, topics->items[i].metadata->n_partitions, partition_details);
+        all[i] = admin_items(admin, topics->items[i].metadata->n_partitions, partition_details);
     }
-    topics_read_eligible(ctl, topics, page, all);
-    topics_read_moves(ctl, topics, all);
+    topics_read_eligible(admin, topics, page, all);
+    topics_read_moves(admin, topics, all);
     return all;
 }
 
@@ -448,13 +422,13 @@ int64_t topic_size(const struct topic *topic)
 
 /* ---- settings ---------------------------------------------------------------------------------*/
 
-struct text *topics_setting(struct ctl *ctl, const struct topics *topics, const char *name)
+struct text *topics_setting(struct admin *admin, const struct topics *topics, const char *name)
 {
     enum { TOPIC = 2 };
     struct text key = text_of(name);
-    struct text *values = ctl_items(ctl, topics->n, text);
+    struct text *values = admin_items(admin, topics->n, text);
     struct describe_configs_request request = { .n_resources = (int32_t)topics->n };
-    request.resources = ctl_items(ctl, topics->n, describe_configs_request_resource);
+    request.resources = admin_items(admin, topics->n, describe_configs_request_resource);
     for (size_t i = 0; i < topics->n; i++) {
         request.resources[i] = (struct describe_configs_request_resource){
             .resource_type = TOPIC,
@@ -467,7 +441,7 @@ struct text *topics_setting(struct ctl *ctl, const struct topics *topics, const 
         return values;
     }
     const struct describe_configs_response *response =
-        ctl_request(ctl, &wire_describe_configs, 1, CLIENT_ANY, &request);
+        admin_request(admin, &wire_describe_configs, 1, CLIENT_ANY, &request);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct topic *topic = topics_find(topics, response->results[i].resource_name);
         if (topic != NULL && response->results[i].n_configs == 1) {

@@ -2,7 +2,8 @@
 #ifndef CHRONIK_TOOLS_ADMIN_TOPICS_H
 #define CHRONIK_TOOLS_ADMIN_TOPICS_H
 
-#include "tools/chronikctl/ctl.h"
+#include "admin.h"
+#include "names.h"
 
 struct partition_stats {
     int64_t start, end; /* offsets; -1: unknown, as there is no leader */
@@ -24,24 +25,22 @@ struct topics {
     size_t n;
 };
 
-/* Reads the topics of the command line, expanding patterns; all topics if it names none. Failures
- * are reported. Returns false if no broker responds. */
-bool topics_read(struct ctl *ctl, struct topics *ret_topics);
-
-/* Reads all topics, whatever the command line names. */
-bool topics_read_all(struct ctl *ctl, struct topics *ret_topics);
+/* Reads the named topics, and reports those that are missing or refused. Returns false if no broker
+ * responds. */
+bool topics_read(struct admin *admin, struct names names, struct topics *ret_topics);
+bool topics_read_all(struct admin *admin, struct topics *ret_topics);
 
 /* Returns NULL if there is no such topic. */
 struct topic *topics_find(const struct topics *topics, struct text name);
 
 /* Fills in the stats, with one request of each kind to each leader. */
-void topics_measure(struct ctl *ctl, const struct topics *topics);
+void topics_measure(struct admin *admin, const struct topics *topics);
 
 /* Fills in `remote_size`. Returns false if the cluster has no bucket, or does not tell. */
-bool topics_measure_remote(struct ctl *ctl, const struct topics *topics);
+bool topics_measure_remote(struct admin *admin, const struct topics *topics);
 
 /* Asks for the first record of each partition that is not older than that. */
-void topics_find_time(struct ctl *ctl, const struct topics *topics, int64_t time_ms);
+void topics_find_time(struct admin *admin, const struct topics *topics, int64_t time_ms);
 
 /* More about a partition's replicas. A member is NULL if the cluster is too old for it, or denies
  * it. */
@@ -52,7 +51,7 @@ struct partition_details {
 };
 
 /* Returns an array for each topic; `page` is the number of partitions per request. */
-struct partition_details **topics_read_details(struct ctl *ctl, const struct topics *topics,
+struct partition_details **topics_read_details(struct admin *admin, const struct topics *topics,
                                                int32_t page);
 
 enum { TOPICS_PAGE = 2000 }; /* as Kafka's tools do */
@@ -62,27 +61,14 @@ int64_t topic_records(const struct topic *topic);
 int64_t topic_size(const struct topic *topic);
 
 /* The value of a setting for each of the topics; null: unknown. NULL: no broker responds. */
-struct text *topics_setting(struct ctl *ctl, const struct topics *topics, const char *name);
-
-/* settings.c: adds a table of the settings that differ from their default, of topics or groups. */
-void settings_put_of(struct ctl *ctl, bool of_groups, const struct text *names, size_t n);
-
-/* settings.c: the value of a group's setting; null if it has none, or after reporting a failure. */
-struct text settings_group_value(struct ctl *ctl, struct text group, const char *name);
-
-/* settings.c: min.insync.replicas as it is set, however few replicas the topic has; 0 after
- * reporting a failure. */
-int64_t settings_min_isr(struct ctl *ctl, struct text topic);
-
-/* topic_replicas.c: runs topic alter --replicas. */
-void topic_alter_replicas(struct ctl *ctl);
+struct text *topics_setting(struct admin *admin, const struct topics *topics, const char *name);
 
 /* Selects the partitions for a request to a node. */
 typedef bool topics_pick(const struct topic *topic, const struct metadata_response_partition *p,
                          int32_t node, const void *arg);
 
 /* Asks a node how large its replicas are, of the partitions that are picked. */
-struct client_call *topics_request_log_dirs(struct ctl *ctl, const struct topics *topics,
+struct client_call *topics_request_log_dirs(struct admin *admin, const struct topics *topics,
                                             int32_t node, topics_pick *pick, const void *arg);
 
 /* Parses "orders-3" or "orders/3", and returns false for other text. `*ret_rest` is the text after
@@ -90,12 +76,8 @@ struct client_call *topics_request_log_dirs(struct ctl *ctl, const struct topics
 bool partition_read(const char *text, struct text *ret_topic, int32_t *ret_partition,
                     struct text *ret_rest);
 
-/* Returns true if a --topic flag selects the topic, and with "orders:0,1" this partition of it, or
- * if there is no such flag. `partition` -1: any. */
-bool topics_is_selected(const struct ctl *ctl, struct text name, int32_t partition);
-
 /* The metadata without topics; NULL, after reporting it, if no broker responds. */
-const struct metadata_response *topics_read_brokers(struct ctl *ctl);
+const struct metadata_response *topics_read_brokers(struct admin *admin);
 
 static inline bool ids_have(const int32_t *ids, int32_t n, int32_t id)
 {

@@ -194,30 +194,29 @@ static void console_idle_expired(struct timer *timer)
     loop_stop(timer->loop);
 }
 
-static void console_serve(struct console *console, struct ctl *ctl)
+static void console_serve(struct console *console, struct shell *shell, int32_t port)
 {
-    int32_t port = args_number(&ctl->args, FLAG_PORT, 0);
     int error = port > UINT16_MAX ? -ERANGE : 0;
     if (error == 0) {
         error = http_serve(console->loop, "127.0.0.1", (uint16_t)port, QUERY_MAX, console_route,
                            console, &console->http);
     }
     if (error != 0) {
-        ctl_fail(ctl, CTL_FAILED, "port %d: %s; choose another one with --port", port,
-                 strerror(-error));
+        shell_fail(shell, CTL_FAILED, "port %d: %s; choose another one with --port", port,
+                   strerror(-error));
         return;
     }
-    buf_printf(&ctl->out, "http://127.0.0.1:%u/#k=%s\n", http_port(console->http), console->key);
-    ctl_flush(ctl);
-    ctl_note(ctl, "Open this address in a browser. Ctrl+C ends the console.");
+    buf_printf(&shell->out, "http://127.0.0.1:%u/#k=%s\n", http_port(console->http), console->key);
+    shell_flush(shell);
+    shell_note(shell, "Open this address in a browser. Ctrl+C ends the console.");
     timer_set_in(&console->idle_timer, IDLE_MAX_MS * NS_PER_MS);
     loop_run(console->loop);
     http_close(console->http);
 }
 
-void run_console(struct ctl *ctl)
+void console_run(struct shell *shell, const struct console_options *options)
 {
-    struct console console = { .loop = ctl->loop };
+    struct console console = { .loop = shell->admin->loop };
     process_ignore_sigpipe();
     process_share_memory();
     list_init(&console.waiting);
@@ -229,11 +228,11 @@ void run_console(struct ctl *ctl)
         console.key[2 * i + 1] = "0123456789abcdef"[random[i] & 15];
     }
     while (console.n_idle < SESSIONS) {
-        struct session *session = session_new(ctl, args_has(&ctl->args, FLAG_READ_ONLY));
-        check(session != NULL); /* the same was possible for `ctl` */
+        struct session *session = session_new(shell, options);
+        check(session != NULL); /* the same was possible for `shell` */
         console.idle[console.n_idle++] = session;
     }
-    console_serve(&console, ctl);
+    console_serve(&console, shell, options->port);
     while (console.n_idle > 0) {
         session_free(console.idle[--console.n_idle]);
     }

@@ -2,15 +2,17 @@
 #ifndef CHRONIK_TOOLS_CONSOLE_CONSOLE_H
 #define CHRONIK_TOOLS_CONSOLE_CONSOLE_H
 
-#include "tools/chronikctl/ctl.h"
+#include "tools/shell/front_ends.h"
+
+/* console.c: serves the page until a signal comes, or until it has been idle for hours. */
+void console_run(struct shell *shell, const struct console_options *options);
 
 /* ---- session.c: clients of the cluster that answer the page's queries -------------------------*/
 
 struct session;
 
-/* Returns a session with the profile of `ctl`, or NULL as ctl_open() does. With `reads_only` the
- * session refuses changes. */
-struct session *session_new(const struct ctl *ctl, bool reads_only);
+/* Returns a session with the profile of `parent`, or NULL if that cannot be read. */
+struct session *session_new(struct shell *parent, const struct console_options *options);
 void session_free(struct session *session);
 
 /* Runs a query of NUL-terminated words: a command of chronikctl, or one of the console's own. The
@@ -22,7 +24,7 @@ void session_answer(struct session *session, struct bytes query, struct buf *ret
 
 struct query {
     const char *name;
-    void (*run)(struct ctl *ctl, size_t n_words,
+    void (*run)(struct shell *shell, size_t n_words,
                 char *const *words); /* gets the words after the name */
 };
 
@@ -30,19 +32,19 @@ struct query {
 const struct query *query_find(const char *name);
 
 /* read.c: records of a topic. */
-void query_read(struct ctl *ctl, size_t n_words, char *const *words);
+void query_read(struct shell *shell, size_t n_words, char *const *words);
 
 /* send.c: writes a message. */
-void query_send(struct ctl *ctl, size_t n_words, char *const *words);
+void query_send(struct shell *shell, size_t n_words, char *const *words);
 
 /* telemetry.c: metrics that clients push. */
-void query_clients(struct ctl *ctl, size_t n_words, char *const *words);
-void query_pushed(struct ctl *ctl, size_t n_words, char *const *words);
-void query_subscriptions(struct ctl *ctl, size_t n_words, char *const *words);
-void query_subscribe(struct ctl *ctl, size_t n_words, char *const *words);
+void query_clients(struct shell *shell, size_t n_words, char *const *words);
+void query_pushed(struct shell *shell, size_t n_words, char *const *words);
+void query_subscriptions(struct shell *shell, size_t n_words, char *const *words);
+void query_subscribe(struct shell *shell, size_t n_words, char *const *words);
 
 /* The topic's metadata; NULL: the topic is missing, which was reported. */
-const struct metadata_response *query_topic(struct ctl *ctl, const char *name);
+const struct metadata_response *query_topic(struct shell *shell, const char *name);
 
 /* ---- the page, as src/tools/console/embed has packed it
  * ---------------------------------------------*/

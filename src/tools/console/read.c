@@ -15,9 +15,9 @@
  * the value, which is cut short unless `whole` is given. */
 #include "console.h"
 
-#include "tools/chronikctl/json_scan.h"
 #include "tools/admin/fetch.h"
 
+#include <chronik/base/json.h>
 #include <chronik/io/timer.h>
 #include <errno.h>
 
@@ -41,7 +41,7 @@ struct read_part {
 };
 
 struct reading {
-    struct ctl *ctl;
+    struct shell *shell;
     struct text topic;
     struct uuid topic_id;
     struct read_part *parts;
@@ -111,7 +111,7 @@ static bool read_take_word(struct reading *r, char *word)
 /* Finds the leaders of the partitions. */
 static bool read_find_leaders(struct reading *r, const char *name)
 {
-    const struct metadata_response *metadata = query_topic(r->ctl, name);
+    const struct metadata_response *metadata = query_topic(r->shell, name);
     if (metadata == NULL) {
         return false;
     }
@@ -201,7 +201,7 @@ static bool read_is_wanted(struct reading *r, const struct record *record)
 
 static void read_put_data(const struct reading *r, struct bytes data)
 {
-    struct buf *out = &r->ctl->out;
+    struct buf *out = &r->shell->out;
     struct text text = text_part((const char *)data.data, data.len);
     size_t shown = min_u64(data.len, r->shown);
     if (data.data == NULL) {
@@ -221,7 +221,7 @@ static void read_put_data(const struct reading *r, struct bytes data)
 static void read_put_record(const struct reading *r, const struct read_part *part,
                             const struct record *record)
 {
-    struct buf *out = &r->ctl->out;
+    struct buf *out = &r->shell->out;
     struct bytes headers = record->headers, key, value;
     const char *comma = "";
     buf_printf(out, "{\"p\":%d,\"o\":%lld,\"t\":%lld,\"s\":%zu,\"k\":", part->partition,
@@ -261,10 +261,10 @@ static bool read_visit(struct fetch_cursor *cursor, const struct record *record)
 static struct client_call *read_fetch(struct reading *r, int32_t node)
 {
     struct fetch_request request = fetch_request_default;
-    struct fetch_request_topic *topic = ctl_items(r->ctl, 1, fetch_request_topic);
+    struct fetch_request_topic *topic = admin_items(r->shell->admin, 1, fetch_request_topic);
     topic->name = r->topic;
     topic->topic_id = r->topic_id;
-    topic->partitions = ctl_items(r->ctl, r->n_parts, fetch_request_partition);
+    topic->partitions = admin_items(r->shell->admin, r->n_parts, fetch_request_partition);
     for (size_t i = 0; i < r->n_parts; i++) {
         if (r->parts[i].leader == node && r->parts[i].error == NULL &&
             r->parts[i].cursor.next < r->parts[i].cursor.end) {
@@ -280,7 +280,8 @@ static struct client_call *read_fetch(struct reading *r, int32_t node)
     request.max_bytes = READ_FETCH;
     request.topics = topic;
     request.n_topics = 1;
-    return topic->n_partitions > 0 ? ctl_begin(r->ctl, &wire_fetch, 4, node, &request) : NULL;
+    return topic->n_partitions > 0 ? admin_begin(r->shell->admin, &wire_fetch, 4, node, &request)
+                                   : NULL;
 }
 
 static struct read_part *read_find_part(const struct reading *r, int32_t partition)
@@ -295,9 +296,9 @@ static struct read_part *read_find_part(const struct reading *r, int32_t partiti
 
 static void read_take_response(struct reading *r, const struct client_call *call)
 {
-    const struct fetch_response *response = ctl_response(r->ctl, call);
+    const struct fetch_response *response = admin_response(r->shell->admin, call);
     if (response != NULL && response->error != KAFKA_NONE) {
-        ctl_fail(r->ctl, CTL_FAILED, "%s", kafka_error_text(response->error));
+        shell_fail(r->shell, CTL_FAILED, "%s", kafka_error_text(response->error));
     }
     for (int32_t i = 0;
          response != NULL && response->n_topics == 1 && i < response->topics->n_partitions; i++) {
@@ -316,7 +317,8 @@ static void read_take_response(struct reading *r, const struct client_call *call
 /* Fetches once from each leader. Returns false if no partition has advanced. */
 static bool read_round(struct reading *r)
 {
-    struct client_call **calls = arena_zalloc_array(&r->ctl->arena, r->n_parts, sizeof *calls);
+    struct client_call **calls =
+        arena_zalloc_array(&r->shell->admin->arena, r->n_parts, sizeof *calls);
     int64_t before = 0, after = 0;
     for (size_t i = 0; i < r->n_parts; i++) {
         bool is_asked = false;
@@ -326,7 +328,7 @@ static bool read_round(struct reading *r)
         calls[i] = is_asked ? NULL : read_fetch(r, r->parts[i].leader);
         before += r->parts[i].cursor.next;
     }
-    ctl_wait(r->ctl);
+    admin_wait(r->shell->admin);
     for (size_t i = 0; i < r->n_parts; i++) {
         if (calls[i] != NULL) {
             read_take_response(r, calls[i]);
@@ -335,23 +337,24 @@ static bool read_round(struct reading *r)
     for (size_t i = 0; i < r->n_parts; i++) {
         after += r->parts[i].cursor.next;
     }
-    arena_reset(&r->ctl->responses);
+    arena_reset(&r->shell->admin->responses);
     r->wait_ms = 0;
-    return after > before && r->ctl->code == CTL_OK;
+    return after > before && r->shell->code == CTL_OK;
 }
 
-void query_read(struct ctl *ctl, size_t n_words, char *const *words)
+void query_read(struct shell *shell, size_t n_words, char *const *words)
 {
     struct reading r = {
-        .ctl = ctl,
-        .parts = arena_zalloc_array(&ctl->arena, n_words, sizeof *r.parts),
+        .shell = shell,
+        .parts = arena_zalloc_array(&shell->admin->arena, n_words, sizeof *r.parts),
         .rows_left = READ_ROWS,
         .shown = READ_SHOWN,
-        .until_ns = loop_clock_ns(ctl->loop) + READ_MS * NS_PER_MS,
+        .until_ns = loop_clock_ns(shell->admin->loop) + READ_MS * NS_PER_MS,
     };
     for (size_t i = 1; i < n_words; i++) {
         if (!read_take_word(&r, words[i])) {
-            ctl_fail(ctl, CTL_USAGE, "'%s' is neither PARTITION:FROM-TO nor NAME=VALUE", words[i]);
+            shell_fail(shell, CTL_USAGE, "'%s' is neither PARTITION:FROM-TO nor NAME=VALUE",
+                       words[i]);
             return;
         }
     }
@@ -359,12 +362,12 @@ void query_read(struct ctl *ctl, size_t n_words, char *const *words)
         return;
     }
     read_prepare(&r);
-    while (r.rows_left > 0 && loop_clock_ns(ctl->loop) < r.until_ns && read_round(&r)) {
+    while (r.rows_left > 0 && loop_clock_ns(shell->admin->loop) < r.until_ns && read_round(&r)) {
     }
     for (size_t i = 0; i < r.n_parts; i++) {
         const struct read_part *part = &r.parts[i];
         const char *quote = part->error != NULL ? "\"" : "";
-        buf_printf(&ctl->out, "{\"part\":%d,\"next\":%lld,\"end\":%lld,\"error\":%s%s%s}\n",
+        buf_printf(&shell->out, "{\"part\":%d,\"next\":%lld,\"end\":%lld,\"error\":%s%s%s}\n",
                    part->partition, (long long)part->cursor.next, (long long)part->end, quote,
                    part->error != NULL ? part->error : "null", quote);
     }

@@ -8,7 +8,7 @@
 
 #include "tools/shell/records/write.h"
 
-void query_send(struct ctl *ctl, size_t n_words, char *const *words)
+void query_send(struct shell *shell, size_t n_words, char *const *words)
 {
     struct producer_record record = { .partition = -1 };
     struct buf headers = { 0 };
@@ -32,12 +32,12 @@ void query_send(struct ctl *ctl, size_t n_words, char *const *words)
         }
     }
     record.headers = buf_bytes(&headers);
-    if (ctl->is_read_only) {
-        ctl_fail(ctl, CTL_DENIED, "nothing is written: this console only reads");
+    if (shell->admin->is_read_only) {
+        shell_fail(shell, CTL_DENIED, "nothing is written: this console only reads");
     } else if (!is_valid) {
-        ctl_fail(ctl, CTL_USAGE, "the query has to be: TOPIC NAME=VALUE...");
+        shell_fail(shell, CTL_USAGE, "the query has to be: TOPIC NAME=VALUE...");
     } else {
-        write_records(ctl, words[0], &record, 1);
+        write_records(shell, words[0], &record, 1);
     }
     buf_release(&headers);
 }

@@ -21,13 +21,13 @@ static const char *const SUBSCRIPTION[] = { "metrics", "interval.ms", "match" };
 /* ---- pushed metrics ---------------------------------------------------------------------------*/
 
 /* One resource for each name, so that the node may pause between them. */
-static struct client_call *pushed_request(struct ctl *ctl, int32_t node, size_t n,
+static struct client_call *pushed_request(struct shell *shell, int32_t node, size_t n,
                                           char *const *names)
 {
     struct describe_configs_request request = { .n_resources = (int32_t)n };
-    request.resources = ctl_items(ctl, n, describe_configs_request_resource);
+    request.resources = admin_items(shell->admin, n, describe_configs_request_resource);
     for (size_t i = 0; i < n; i++) {
-        struct text *key = arena_zalloc(&ctl->arena, sizeof *key);
+        struct text *key = arena_zalloc(&shell->admin->arena, sizeof *key);
         *key = text_of(names[i]);
         request.resources[i] = (struct describe_configs_request_resource){
             .resource_type = CLIENT_METRICS,
@@ -36,82 +36,83 @@ static struct client_call *pushed_request(struct ctl *ctl, int32_t node, size_t 
             .n_configuration_keys = 1,
         };
     }
-    return ctl_begin(ctl, &wire_describe_configs, 1, node, &request);
+    return admin_begin(shell->admin, &wire_describe_configs, 1, node, &request);
 }
 
-static void pushed_put_clients(struct ctl *ctl, const struct describe_configs_response_result *from,
-                               int32_t node)
+static void pushed_put_clients(struct shell *shell,
+                               const struct describe_configs_response_result *from, int32_t node)
 {
     for (int32_t i = 0; i < from->n_configs; i++) {
-        buf_put_u8(&ctl->out, '[');
-        text_put_json(from->configs[i].name, &ctl->out);
-        buf_printf(&ctl->out, ",%d,", node);
-        text_put_json(from->configs[i].value, &ctl->out);
-        buf_put(&ctl->out, "]\n", 2);
+        buf_put_u8(&shell->out, '[');
+        text_put_json(from->configs[i].name, &shell->out);
+        buf_printf(&shell->out, ",%d,", node);
+        text_put_json(from->configs[i].value, &shell->out);
+        buf_put(&shell->out, "]\n", 2);
     }
 }
 
 /* A node of an older release refuses as Apache Kafka does: then the others count. */
-void query_clients(struct ctl *ctl, size_t n_words, char *const *words)
+void query_clients(struct shell *shell, size_t n_words, char *const *words)
 {
     static char ALL[] = CLIENT_METRICS_ALL_CLIENTS;
     char *const names[] = { ALL };
     const struct metadata_request brokers = { .n_topics = 0 };
     const struct metadata_response *metadata =
-        ctl_request(ctl, &wire_metadata, 1, CLIENT_ANY, &brokers);
+        admin_request(shell->admin, &wire_metadata, 1, CLIENT_ANY, &brokers);
     int32_t n = metadata != NULL ? metadata->n_brokers : 0, n_answers = 0;
-    struct client_call **calls = arena_zalloc_array(&ctl->arena, (size_t)n, sizeof *calls);
+    struct client_call **calls = arena_zalloc_array(&shell->admin->arena, (size_t)n, sizeof *calls);
     enum kafka_error error = KAFKA_NONE;
     (void)n_words, (void)words;
     for (int32_t i = 0; i < n; i++) {
-        calls[i] = pushed_request(ctl, metadata->brokers[i].node_id, 1, names);
+        calls[i] = pushed_request(shell, metadata->brokers[i].node_id, 1, names);
     }
-    ctl_wait(ctl);
+    admin_wait(shell->admin);
     for (int32_t i = 0; i < n; i++) {
-        const struct describe_configs_response *response = ctl_response(ctl, calls[i]);
+        const struct describe_configs_response *response = admin_response(shell->admin, calls[i]);
         if (response != NULL && response->n_results == 1) {
             error = response->results->error != KAFKA_NONE ? response->results->error : error;
             n_answers += response->results->error == KAFKA_NONE;
-            pushed_put_clients(ctl, response->results, metadata->brokers[i].node_id);
+            pushed_put_clients(shell, response->results, metadata->brokers[i].node_id);
         }
     }
     if (n_answers == 0 && error != KAFKA_NONE) {
-        ctl_fail(ctl, CTL_FAILED, "%s",
-                 error == KAFKA_INVALID_REQUEST ? "these brokers do not show the metrics of clients"
-                                                : kafka_error_text(error));
+        shell_fail(shell, CTL_FAILED, "%s",
+                   error == KAFKA_INVALID_REQUEST
+                       ? "these brokers do not show the metrics of clients"
+                       : kafka_error_text(error));
     }
 }
 
-void query_pushed(struct ctl *ctl, size_t n_words, char *const *words)
+void query_pushed(struct shell *shell, size_t n_words, char *const *words)
 {
     int64_t node;
     if (n_words < 2 || !text_to_i64(text_of(words[0]), &node) || node < 0 || node > INT32_MAX) {
-        ctl_fail(ctl, CTL_USAGE, "it has to be NODE ID\xe2\x80\xa6");
+        shell_fail(shell, CTL_USAGE, "it has to be NODE ID\xe2\x80\xa6");
         return;
     }
-    struct client_call *call = pushed_request(ctl, (int32_t)node, n_words - 1, words + 1);
-    ctl_wait(ctl);
-    const struct describe_configs_response *response = ctl_response(ctl, call);
+    struct client_call *call = pushed_request(shell, (int32_t)node, n_words - 1, words + 1);
+    admin_wait(shell->admin);
+    const struct describe_configs_response *response = admin_response(shell->admin, call);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct describe_configs_response_result *of = &response->results[i];
         for (int32_t k = 0; k < of->n_configs && (size_t)i + 1 < n_words; k++) {
-            buf_put_u8(&ctl->out, '[');
-            text_put_json(text_of(words[i + 1]), &ctl->out);
-            buf_put_u8(&ctl->out, ',');
-            text_put_json(of->configs[k].name, &ctl->out);
-            buf_put_u8(&ctl->out, ',');
-            text_put_json(of->configs[k].value, &ctl->out);
-            buf_put(&ctl->out, "]\n", 2);
+            buf_put_u8(&shell->out, '[');
+            text_put_json(text_of(words[i + 1]), &shell->out);
+            buf_put_u8(&shell->out, ',');
+            text_put_json(of->configs[k].name, &shell->out);
+            buf_put_u8(&shell->out, ',');
+            text_put_json(of->configs[k].value, &shell->out);
+            buf_put(&shell->out, "]\n", 2);
         }
     }
 }
 
 /* ---- subscriptions ----------------------------------------------------------------------------*/
 
-static void subscription_put(struct ctl *ctl, const struct describe_configs_response_result *of)
+static void subscription_put(struct shell *shell, const struct describe_configs_response_result *of)
 {
-    buf_put_u8(&ctl->out, '[');
-    text_put_json(of->resource_name, &ctl->out);
+    buf_put_u8(&shell->out, '[');
+    text_put_json(of->resource_name, &shell->out);
     for (size_t i = 0; i < countof(SUBSCRIPTION); i++) {
         struct text value = text_of("");
         for (int32_t k = 0; k < of->n_configs; k++) {
@@ -119,28 +120,28 @@ static void subscription_put(struct ctl *ctl, const struct describe_configs_resp
                 value = of->configs[k].value;
             }
         }
-        buf_put_u8(&ctl->out, ',');
-        text_put_json(value, &ctl->out);
+        buf_put_u8(&shell->out, ',');
+        text_put_json(value, &shell->out);
     }
-    buf_put(&ctl->out, "]\n", 2);
+    buf_put(&shell->out, "]\n", 2);
 }
 
-void query_subscriptions(struct ctl *ctl, size_t n_words, char *const *words)
+void query_subscriptions(struct shell *shell, size_t n_words, char *const *words)
 {
     const struct list_config_resources_request all = { .n_resource_types = 0 };
     const struct list_config_resources_response *found =
-        ctl_request(ctl, &wire_list_config_resources, 0, CLIENT_ANY, &all);
+        admin_request(shell->admin, &wire_list_config_resources, 0, CLIENT_ANY, &all);
     struct describe_configs_request request = { .n_resources = 0 };
     (void)n_words, (void)words;
     if (found == NULL) {
         return;
     }
     if (found->error != KAFKA_NONE) {
-        ctl_fail(ctl, CTL_FAILED, "%s", kafka_error_text(found->error));
+        shell_fail(shell, CTL_FAILED, "%s", kafka_error_text(found->error));
         return;
     }
     request.resources =
-        ctl_items(ctl, found->n_config_resources, describe_configs_request_resource);
+        admin_items(shell->admin, found->n_config_resources, describe_configs_request_resource);
     for (int32_t i = 0; i < found->n_config_resources; i++) {
         if (found->config_resources[i].resource_type == CLIENT_METRICS) {
             request.resources[request.n_resources++] = (struct describe_configs_request_resource){
@@ -151,14 +152,15 @@ void query_subscriptions(struct ctl *ctl, size_t n_words, char *const *words)
         }
     }
     const struct describe_configs_response *response =
-        request.n_resources > 0 ? ctl_request(ctl, &wire_describe_configs, 1, CLIENT_ANY, &request)
-                                : NULL;
+        request.n_resources > 0
+            ? admin_request(shell->admin, &wire_describe_configs, 1, CLIENT_ANY, &request)
+            : NULL;
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
-        subscription_put(ctl, &response->results[i]);
+        subscription_put(shell, &response->results[i]);
     }
 }
 
-void query_subscribe(struct ctl *ctl, size_t n_words, char *const *words)
+void query_subscribe(struct shell *shell, size_t n_words, char *const *words)
 {
     struct incremental_alter_configs_request_config configs[countof(SUBSCRIPTION)];
     struct incremental_alter_configs_request_resource resource = {
@@ -181,11 +183,11 @@ void query_subscribe(struct ctl *ctl, size_t n_words, char *const *words)
             }
         }
     }
-    const struct incremental_alter_configs_response *response =
-        ctl_request(ctl, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+    const struct incremental_alter_configs_response *response = admin_request(
+        shell->admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
     if (response != NULL && response->n_responses == 1 &&
         response->responses->error != KAFKA_NONE) {
-        ctl_refused(ctl, "subscription", resource.resource_name, response->responses->error,
-                    response->responses->error_message);
+        shell_refused(shell, "subscription", resource.resource_name, response->responses->error,
+                      response->responses->error_message);
     }
 }

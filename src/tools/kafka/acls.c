@@ -34,7 +34,7 @@ static const struct kafka_option ACLS_OPTIONS[] = {
 
 static void acls_on_failure(struct kafka *k, const char *why)
 {
-    buf_printf(&k->ctl.out, "Error while executing ACL command: %s\n", why);
+    buf_printf(&k->shell.out, "Error while executing ACL command: %s\n", why);
 }
 
 /* A resource with its operations. */
@@ -174,7 +174,7 @@ static bool acls_read_resources(struct kafka *k, struct acls *acls)
     if (operations == 0 || !acls_read_pattern(k, &pattern)) {
         return false;
     }
-    acls->resources = arena_zalloc_array(&k->ctl.line, k->n_given + 1, sizeof *acls->resources);
+    acls->resources = arena_zalloc_array(&k->shell.line, k->n_given + 1, sizeof *acls->resources);
     for (size_t i = 0; i < countof(OPTIONS); i++) {
         for (size_t at = 0; (name = kafka_next(k, OPTIONS[i].option, &at)) != NULL;) {
             acls->resources[acls->n_resources++] = (struct acls_resource){
@@ -209,7 +209,7 @@ static void acls_make_rules(struct kafka *k, struct acls *acls, const struct acl
     } SIDES[] = { { "allow-principal", "allow-host", ACL_ALLOW },
                   { "deny-principal", "deny-host", ACL_DENY } };
     size_t most = (k->n_given + 1) * (k->n_given + 1) * ACL_TWO_PHASE_COMMIT;
-    acls->rules = ctl_items(&k->ctl, most, acl_rule);
+    acls->rules = admin_items(&k->admin, most, acl_rule);
     acls->n_rules = 0;
     for (size_t s = 0; s < countof(SIDES); s++) {
         const char *principal, *host;
@@ -250,7 +250,7 @@ static const struct describe_acls_response *acls_read(struct kafka *k,
         .permission_type = ACL_ANY_PERMISSION,
     };
     const struct describe_acls_response *response =
-        ctl_request(&k->ctl, &wire_describe_acls, 1, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_describe_acls, 1, CLIENT_ANY, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, response->error_message);
         return NULL;
@@ -290,7 +290,7 @@ static void acls_list(struct kafka *k, struct acls *acls)
     do {
         principal = kafka_next(k, "principal", &at);
         if (principal != NULL) {
-            buf_printf(&k->ctl.out, "ACLs for principal `%s`\n", principal);
+            buf_printf(&k->shell.out, "ACLs for principal `%s`\n", principal);
         }
         for (size_t i = 0; i < acls->n_resources || i == 0; i++) {
             const struct describe_acls_response *response =
@@ -298,7 +298,7 @@ static void acls_list(struct kafka *k, struct acls *acls)
             if (response == NULL) {
                 return;
             }
-            acls_put_resources(response, principal, &k->ctl.out);
+            acls_put_resources(response, principal, &k->shell.out);
         }
     } while (principal != NULL && at < k->n_given);
 }
@@ -321,13 +321,13 @@ static bool acls_has(const struct describe_acls_response *response, const struct
 
 static bool acls_add_to(struct kafka *k, struct acls *acls, const struct acls_resource *of)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     struct create_acls_request request = { .n_creations = 0 };
     const struct describe_acls_response *now = acls_read(k, of);
     if (now == NULL) {
         return false;
     }
-    request.creations = ctl_items(&k->ctl, acls->n_rules, create_acls_request_creation);
+    request.creations = admin_items(&k->admin, acls->n_rules, create_acls_request_creation);
     for (size_t i = 0; i < acls->n_rules; i++) {
         const struct acl_rule *rule = &acls->rules[i];
         if (acls_has(now, rule)) {
@@ -357,7 +357,7 @@ static bool acls_add_to(struct kafka *k, struct acls *acls, const struct acls_re
     }
     buf_printf(out, "\n");
     const struct create_acls_response *response =
-        ctl_request(&k->ctl, &wire_create_acls, 1, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_create_acls, 1, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
             kafka_threw(k, response->results[i].error, response->results[i].error_message);
@@ -370,11 +370,11 @@ static bool acls_add_to(struct kafka *k, struct acls *acls, const struct acls_re
 /* Asks for confirmation, unless --force is given. */
 static bool acls_confirm(struct kafka *k, const struct acls *acls, const struct acls_resource *of)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     if (kafka_has(k, "force")) {
         return true;
     }
-    if (!k->ctl.platform->has_terminal) {
+    if (!k->shell.platform->has_terminal) {
         kafka_failed(k, "there is no terminal to ask at: add --force");
         return false;
     }
@@ -390,8 +390,8 @@ static bool acls_confirm(struct kafka *k, const struct acls *acls, const struct 
     buf_printf(out, "%s", acls->n_rules > 0 ? " from resource filter `" : "");
     acls_put_resource(of->type, of->name, of->pattern, out);
     buf_printf(out, "`? (y/n)\n");
-    ctl_flush(&k->ctl);
-    return k->ctl.platform->ask("");
+    shell_flush(&k->shell);
+    return k->shell.platform->ask("");
 }
 
 static bool acls_remove_from(struct kafka *k, struct acls *acls, const struct acls_resource *of)
@@ -400,7 +400,7 @@ static bool acls_remove_from(struct kafka *k, struct acls *acls, const struct ac
     if (!acls_confirm(k, acls, of)) {
         return false;
     }
-    request.filters = ctl_items(&k->ctl, request.n_filters, delete_acls_request_filter);
+    request.filters = admin_items(&k->admin, request.n_filters, delete_acls_request_filter);
     for (int32_t i = 0; i < request.n_filters; i++) {
         const struct acl_rule *rule = acls->n_rules > 0 ? &acls->rules[i] : NULL;
         request.filters[i] = (struct delete_acls_request_filter){
@@ -414,7 +414,7 @@ static bool acls_remove_from(struct kafka *k, struct acls *acls, const struct ac
         };
     }
     const struct delete_acls_response *response =
-        ctl_request(&k->ctl, &wire_delete_acls, 1, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_delete_acls, 1, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_filter_results; i++) {
         if (response->filter_results[i].error != KAFKA_NONE) {
             kafka_threw(k, response->filter_results[i].error,

@@ -84,19 +84,19 @@ static void api_versions_run(struct kafka *k)
 {
     struct api_versions_request hello = api_versions_request_default;
     const struct metadata_request no_topics = { .n_topics = 0 };
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     if (!kafka_needs(k, "bootstrap-server") || !kafka_connect(k)) {
         return;
     }
     hello.client_software_name = text_of("chronikctl");
     hello.client_software_version = text_of(CHRONIK_VERSION);
     const struct metadata_response *cluster =
-        ctl_request(&k->ctl, &wire_metadata, 1, CLIENT_ANY, &no_topics);
+        admin_request(&k->admin, &wire_metadata, 1, CLIENT_ANY, &no_topics);
     for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
         const struct metadata_response_broker *b = &cluster->brokers[i];
         const struct client_call *call =
-            ctl_begin(&k->ctl, &wire_api_versions, 0, b->node_id, &hello);
-        ctl_wait(&k->ctl);
+            admin_begin(&k->admin, &wire_api_versions, 0, b->node_id, &hello);
+        admin_wait(&k->admin);
         buf_printf(out, "%.*s:%d (id: %d rack: %.*s isFenced: false) -> ", TEXT_ARG(b->host),
                    b->port, b->node_id, TEXT_ARG(b->rack.data ? b->rack : text_of("null")));
         if (call->error != 0) {

@@ -32,7 +32,7 @@ static const struct {
 
 static void metrics_on_failure(struct kafka *k, const char *why)
 {
-    buf_printf(&k->ctl.out, "Error while executing client metrics command : %s\n", why);
+    buf_printf(&k->shell.out, "Error while executing client metrics command : %s\n", why);
 }
 
 /* ---- reading ----------------------------------------------------------------------------------*/
@@ -44,7 +44,7 @@ static const struct list_config_resources_response *metrics_read_names(struct ka
     const struct list_config_resources_request request = { .resource_types = &type,
                                                            .n_resource_types = 1 };
     const struct list_config_resources_response *response =
-        ctl_request(&k->ctl, &wire_list_config_resources, 0, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_list_config_resources, 0, CLIENT_ANY, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_refused(k, response->error, TEXT_NULL);
         return NULL;
@@ -61,7 +61,7 @@ static const struct describe_configs_response_result *metrics_read(struct kafka 
                                                           .n_configuration_keys = -1 };
     const struct describe_configs_request request = { .resources = &resource, .n_resources = 1 };
     const struct describe_configs_response *response =
-        ctl_request(&k->ctl, &wire_describe_configs, 1, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_describe_configs, 1, CLIENT_ANY, &request);
     if (response == NULL || response->n_results != 1) {
         return NULL;
     }
@@ -76,10 +76,10 @@ static void metrics_list(struct kafka *k)
 {
     const struct list_config_resources_response *response = metrics_read_names(k);
     for (int32_t i = 0; response != NULL && i < response->n_config_resources; i++) {
-        buf_printf(&k->ctl.out, "%s%.*s", i > 0 ? "\n" : "",
+        buf_printf(&k->shell.out, "%s%.*s", i > 0 ? "\n" : "",
                    TEXT_ARG(response->config_resources[i].resource_name));
     }
-    buf_printf(&k->ctl.out, response != NULL ? "\n" : ""); /* even for an empty list */
+    buf_printf(&k->shell.out, response != NULL ? "\n" : ""); /* even for an empty list */
 }
 
 static void metrics_describe(struct kafka *k)
@@ -97,14 +97,14 @@ static void metrics_describe(struct kafka *k)
             return;
         }
         is_there = true;
-        buf_printf(&k->ctl.out, "Client metrics configs for %.*s are:\n", TEXT_ARG(name));
+        buf_printf(&k->shell.out, "Client metrics configs for %.*s are:\n", TEXT_ARG(name));
         for (int32_t c = 0; c < response->n_configs; c++) {
-            buf_printf(&k->ctl.out, "  %.*s=%.*s\n", TEXT_ARG(response->configs[c].name),
+            buf_printf(&k->shell.out, "  %.*s=%.*s\n", TEXT_ARG(response->configs[c].name),
                        TEXT_ARG(response->configs[c].value));
         }
     }
     if (!is_there) {
-        buf_printf(&k->ctl.out,
+        buf_printf(&k->shell.out,
                    "The client metric resource %s doesn't exist and doesn't have dynamic config.\n",
                    given);
     }
@@ -122,7 +122,7 @@ static bool metrics_change(struct kafka *k, struct text name,
     const struct incremental_alter_configs_request request = { .resources = &resource,
                                                                .n_resources = 1 };
     const struct incremental_alter_configs_response *response =
-        ctl_request(&k->ctl, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
     if (response != NULL && response->n_responses > 0 && response->responses->error != KAFKA_NONE) {
         kafka_refused(k, response->responses->error, response->responses->error_message);
         return false;
@@ -138,7 +138,7 @@ metrics_change_of(struct kafka *k, const char *option, const char *setting)
     struct text value = text_of("");
     const char *given;
     for (size_t at = 0; (given = kafka_next(k, option, &at)) != NULL;) {
-        value = arena_printf(&k->ctl.arena, "%.*s%s%s", TEXT_ARG(value), value.len > 0 ? "," : "",
+        value = arena_printf(&k->admin.arena, "%.*s%s%s", TEXT_ARG(value), value.len > 0 ? "," : "",
                              given);
     }
     return (struct incremental_alter_configs_request_config){
@@ -154,7 +154,7 @@ static void metrics_alter(struct kafka *k)
     struct text name = text_of(kafka_value(k, "name"));
     if (name.data == NULL) {
         uint8_t random[16];
-        loop_random(k->ctl.loop, random, sizeof random);
+        loop_random(k->admin.loop, random, sizeof random);
         const struct uuid id = uuid_from_random(random);
         name = text_of(uuid_format(&id, made_up));
     }
@@ -165,7 +165,7 @@ static void metrics_alter(struct kafka *k)
         }
     }
     if (metrics_change(k, name, changes, n)) {
-        buf_printf(&k->ctl.out, "Altered client metrics config for %.*s.\n", TEXT_ARG(name));
+        buf_printf(&k->shell.out, "Altered client metrics config for %.*s.\n", TEXT_ARG(name));
     }
 }
 
@@ -177,7 +177,7 @@ static void metrics_delete(struct kafka *k)
         changes[i] = metrics_change_of(k, METRICS_SETTINGS[i].option, METRICS_SETTINGS[i].setting);
     }
     if (metrics_change(k, name, changes, countof(changes))) {
-        buf_printf(&k->ctl.out, "Deleted client metrics config for %.*s.\n", TEXT_ARG(name));
+        buf_printf(&k->shell.out, "Deleted client metrics config for %.*s.\n", TEXT_ARG(name));
     }
 }
 

@@ -15,12 +15,12 @@ static void cluster_put_endpoints(struct kafka *k)
     static const char *const HEADINGS[] = {
         "ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"
     };
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     bool all = kafka_has(k, "include-fenced-brokers");
     const struct describe_cluster_request request = { .endpoint_type = 1,
                                                       .include_fenced_brokers = all };
     const struct describe_cluster_response *response =
-        ctl_request(&k->ctl, &wire_describe_cluster, all ? 2 : 0, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_describe_cluster, all ? 2 : 0, CLIENT_ANY, &request);
     int host = 4, rack = 10;
     for (int32_t i = 0; response != NULL && i < response->n_brokers; i++) {
         host = (int)max_i64(host, (int64_t)response->brokers[i].host.len);
@@ -47,7 +47,7 @@ static void cluster_unregister(struct kafka *k, bool is_controller)
     if (is_controller) {
         const struct unregister_controller_request request = { .controller_id = id };
         const struct unregister_controller_response *response =
-            ctl_request(&k->ctl, &wire_unregister_controller, 0, CLIENT_CONTROLLER, &request);
+            admin_request(&k->admin, &wire_unregister_controller, 0, CLIENT_CONTROLLER, &request);
         if (response == NULL) {
             return;
         }
@@ -56,7 +56,7 @@ static void cluster_unregister(struct kafka *k, bool is_controller)
     } else {
         const struct unregister_broker_request request = { .broker_id = id };
         const struct unregister_broker_response *response =
-            ctl_request(&k->ctl, &wire_unregister_broker, 0, CLIENT_CONTROLLER, &request);
+            admin_request(&k->admin, &wire_unregister_broker, 0, CLIENT_CONTROLLER, &request);
         if (response == NULL) {
             return;
         }
@@ -66,7 +66,7 @@ static void cluster_unregister(struct kafka *k, bool is_controller)
     if (error != KAFKA_NONE) {
         kafka_threw(k, error, message);
     } else {
-        buf_printf(&k->ctl.out, "%s %d is no longer registered.\n",
+        buf_printf(&k->shell.out, "%s %d is no longer registered.\n",
                    is_controller ? "Controller" : "Broker", id);
     }
 }
@@ -88,9 +88,9 @@ static void cluster_run(struct kafka *k)
     } else if (strcmp(command, "cluster-id") == 0) {
         const struct metadata_request no_topics = { .n_topics = 0 };
         const struct metadata_response *response =
-            ctl_request(&k->ctl, &wire_metadata, 2, CLIENT_ANY, &no_topics);
+            admin_request(&k->admin, &wire_metadata, 2, CLIENT_ANY, &no_topics);
         if (response != NULL) {
-            buf_printf(&k->ctl.out, "Cluster ID: %.*s\n", TEXT_ARG(response->cluster_id));
+            buf_printf(&k->shell.out, "Cluster ID: %.*s\n", TEXT_ARG(response->cluster_id));
         }
     } else {
         cluster_put_endpoints(k);

@@ -206,7 +206,7 @@ static void configs_make_room(struct kafka *k, struct configs *c, struct text te
     for (size_t i = 0; i < text.len; i++) {
         n += text.data[i] == separator;
     }
-    c->added = arena_zalloc_array(&k->ctl.line, n, sizeof *c->added);
+    c->added = arena_zalloc_array(&k->shell.line, n, sizeof *c->added);
 }
 
 /* Returns the end of the value at `from`: a comma, or a closing bracket before a comma. */
@@ -250,7 +250,7 @@ static bool configs_read_file(struct kafka *k, struct configs *c, const char *pa
     struct text name, value;
     int error = file_load(path, CONFIGS_FILE_MAX, &content);
     encoding_to_utf8(&content);
-    struct properties file = { .rest = arena_text(&k->ctl.line,
+    struct properties file = { .rest = arena_text(&k->shell.line,
                                                   text_part((char *)content.data, content.len)) };
     buf_release(&content);
     if (error != 0) {
@@ -258,7 +258,7 @@ static bool configs_read_file(struct kafka *k, struct configs *c, const char *pa
         return false;
     }
     configs_make_room(k, c, file.rest, '\n');
-    while (properties_next(&file, &k->ctl.line, &name, &value)) {
+    while (properties_next(&file, &k->shell.line, &name, &value)) {
         if (!configs_add(k, c, name, value)) {
             return false;
         }
@@ -283,7 +283,7 @@ static bool configs_read_changes(struct kafka *k, struct configs *c)
         struct text rest = text_of(list);
         n += rest.len + 1;
     }
-    c->removed = arena_zalloc_array(&k->ctl.line, n, sizeof *c->removed);
+    c->removed = arena_zalloc_array(&k->shell.line, n, sizeof *c->removed);
     for (size_t at = 0; (list = kafka_next(k, "delete-config", &at)) != NULL;) {
         struct text rest = text_of(list);
         while (rest.data != NULL) {
@@ -321,8 +321,8 @@ configs_read(struct kafka *k, const struct configs_type *type, struct text name)
     const struct describe_configs_request request = { .resources = &resource,
                                                       .n_resources = 1,
                                                       .include_synonyms = true };
-    const struct describe_configs_response *response = ctl_request(
-        &k->ctl, &wire_describe_configs, 1, configs_node(type, name, CLIENT_ANY), &request);
+    const struct describe_configs_response *response = admin_request(
+        &k->admin, &wire_describe_configs, 1, configs_node(type, name, CLIENT_ANY), &request);
     if (response == NULL || response->n_results != 1) {
         return NULL;
     }
@@ -364,7 +364,7 @@ static void configs_put(struct kafka *k, const struct configs_type *type, struct
         "DYNAMIC_CLIENT_METRICS_CONFIG",
         "DYNAMIC_GROUP_CONFIG",
     };
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     const struct describe_configs_response_result *result = configs_read(k, type, name);
     if (result == NULL) {
         return;
@@ -403,10 +403,10 @@ static bool configs_list(struct kafka *k, const struct configs_type *type, struc
     if (resource != TOPICS_TYPE && resource != BROKERS_TYPE) {
         const struct list_config_resources_request request = { .resource_types = &resource,
                                                                .n_resource_types = 1 };
-        const struct list_config_resources_response *response = ctl_request(
-            &k->ctl, &wire_list_config_resources, resource == 16 ? 0 : 1, CLIENT_ANY, &request);
+        const struct list_config_resources_response *response = admin_request(
+            &k->admin, &wire_list_config_resources, resource == 16 ? 0 : 1, CLIENT_ANY, &request);
         struct text *names =
-            ctl_items(&k->ctl, response != NULL ? response->n_config_resources : 0, text);
+            admin_items(&k->admin, response != NULL ? response->n_config_resources : 0, text);
         for (int32_t i = 0; response != NULL && i < response->n_config_resources; i++) {
             names[n++] = response->config_resources[i].resource_name;
         }
@@ -414,16 +414,16 @@ static bool configs_list(struct kafka *k, const struct configs_type *type, struc
         *ret_n = n;
         return response != NULL;
     }
-    if (!topics_read_all(&k->ctl, &topics)) {
+    if (!topics_read_all(&k->admin, &topics)) {
         return false;
     }
     struct text *names =
-        ctl_items(&k->ctl, topics.n + (size_t)topics.metadata->n_brokers + 1, text);
+        admin_items(&k->admin, topics.n + (size_t)topics.metadata->n_brokers + 1, text);
     for (size_t i = 0; resource == TOPICS_TYPE && i < topics.n; i++) {
         names[n++] = text_of(topics.items[i].name);
     }
     for (int32_t i = 0; resource == BROKERS_TYPE && i < topics.metadata->n_brokers; i++) {
-        names[n++] = arena_printf(&k->ctl.arena, "%d", topics.metadata->brokers[i].node_id);
+        names[n++] = arena_printf(&k->admin.arena, "%d", topics.metadata->brokers[i].node_id);
     }
     if (resource == BROKERS_TYPE) {
         names[n++] = text_of("");
@@ -460,7 +460,8 @@ static void configs_describe(struct kafka *k, const struct configs *c)
     if (is_there) {
         configs_put(k, type, c->names[0]);
     } else {
-        buf_printf(&k->ctl.out, "The %.*s '%.*s' doesn't exist and doesn't have dynamic config.\n",
+        buf_printf(&k->shell.out,
+                   "The %.*s '%.*s' doesn't exist and doesn't have dynamic config.\n",
                    TEXT_ARG(configs_singular(type)), TEXT_ARG(c->names[0]));
     }
 }
@@ -471,7 +472,7 @@ static bool configs_alter_resource(struct kafka *k, const struct configs *c)
 {
     const struct configs_type *type = c->types[0];
     struct incremental_alter_configs_request_config *changes =
-        ctl_items(&k->ctl, c->n_added + c->n_removed, incremental_alter_configs_request_config);
+        admin_items(&k->admin, c->n_added + c->n_removed, incremental_alter_configs_request_config);
     struct incremental_alter_configs_request_resource resource = { .resource_type = type->resource,
                                                                    .resource_name = c->names[0],
                                                                    .configs = changes };
@@ -488,8 +489,8 @@ static bool configs_alter_resource(struct kafka *k, const struct configs *c)
                                                                .value = c->added[i].value };
     }
     const struct incremental_alter_configs_response *response =
-        ctl_request(&k->ctl, &wire_incremental_alter_configs, 0,
-                    configs_node(type, c->names[0], CLIENT_CONTROLLER), &request);
+        admin_request(&k->admin, &wire_incremental_alter_configs, 0,
+                      configs_node(type, c->names[0], CLIENT_CONTROLLER), &request);
     if (response != NULL && response->n_responses > 0 && response->responses->error != KAFKA_NONE) {
         kafka_threw(k, response->responses->error, response->responses->error_message);
         return false;
@@ -504,10 +505,10 @@ static void configs_alter(struct kafka *k, const struct configs *c)
         return;
     }
     if (c->names[0].len > 0) {
-        buf_printf(&k->ctl.out, "Completed updating config for %.*s %.*s.\n",
+        buf_printf(&k->shell.out, "Completed updating config for %.*s %.*s.\n",
                    TEXT_ARG(configs_singular(type)), TEXT_ARG(c->names[0]));
     } else {
-        buf_printf(&k->ctl.out, "Completed updating default config for %s in the cluster.\n",
+        buf_printf(&k->shell.out, "Completed updating default config for %s in the cluster.\n",
                    type->plural);
     }
 }

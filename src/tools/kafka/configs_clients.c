@@ -1,6 +1,6 @@
 /* kafka-configs.sh about users, clients and addresses: quotas, and the passwords of SCRAM. */
-#include "tools/chronikctl/commands/security/password.h"
 #include "configs.h"
+#include "tools/admin/credentials.h"
 
 #include <chronik/sasl/scram.h>
 #include <math.h>
@@ -73,7 +73,7 @@ static const struct describe_client_quotas_response *clients_read_quotas(struct 
         };
     }
     const struct describe_client_quotas_response *response =
-        ctl_request(&k->ctl, &wire_describe_client_quotas, 0, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_describe_client_quotas, 0, CLIENT_ANY, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, response->error_message);
         return NULL;
@@ -83,13 +83,13 @@ static const struct describe_client_quotas_response *clients_read_quotas(struct 
 
 static void clients_describe_passwords(struct kafka *k, const struct configs *c)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     struct describe_user_scram_credentials_request_user user = { .name = c->names[0] };
     const struct describe_user_scram_credentials_request request = { .users = &user,
                                                                      .n_users =
                                                                          c->n_names > 0 ? 1 : -1 };
     const struct describe_user_scram_credentials_response *response =
-        ctl_request(&k->ctl, &wire_describe_user_scram_credentials, 0, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_describe_user_scram_credentials, 0, CLIENT_ANY, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, response->error_message);
         return;
@@ -113,7 +113,7 @@ static void clients_describe_passwords(struct kafka *k, const struct configs *c)
 
 void configs_describe_clients(struct kafka *k, const struct configs *c)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     const struct describe_client_quotas_response *response = clients_read_quotas(k, c);
     for (int32_t i = 0; response != NULL && i < response->n_entries; i++) {
         buf_printf(out, "Quota configs for ");
@@ -170,9 +170,9 @@ static bool clients_alter_passwords(struct kafka *k, const struct configs *c)
 {
     struct alter_user_scram_credentials_request request = { .n_deletions = 0 };
     request.deletions =
-        ctl_items(&k->ctl, c->n_removed, alter_user_scram_credentials_request_deletion);
+        admin_items(&k->admin, c->n_removed, alter_user_scram_credentials_request_deletion);
     request.upsertions =
-        ctl_items(&k->ctl, c->n_added, alter_user_scram_credentials_request_upsertion);
+        admin_items(&k->admin, c->n_added, alter_user_scram_credentials_request_upsertion);
     for (size_t i = 0; i < c->n_removed; i++) {
         request.deletions[request.n_deletions++] =
             (struct alter_user_scram_credentials_request_deletion){
@@ -186,12 +186,12 @@ static bool clients_alter_passwords(struct kafka *k, const struct configs *c)
             return false;
         }
         request.upsertions[i].name = c->names[0];
-        password_salt(&k->ctl, clients_mechanism(c->added[i].name), rounds, password,
+        password_salt(&k->admin, clients_mechanism(c->added[i].name), rounds, password,
                       &request.upsertions[i]);
         request.n_upsertions++;
     }
-    const struct alter_user_scram_credentials_response *response =
-        ctl_request(&k->ctl, &wire_alter_user_scram_credentials, 0, CLIENT_CONTROLLER, &request);
+    const struct alter_user_scram_credentials_response *response = admin_request(
+        &k->admin, &wire_alter_user_scram_credentials, 0, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
             kafka_threw(k, response->results[i].error, response->results[i].error_message);
@@ -224,7 +224,7 @@ static bool clients_alter_quotas(struct kafka *k, const struct configs *c)
     struct alter_client_quotas_request_entry entry = { .entities = entities,
                                                        .n_entities = (int32_t)c->n_types };
     const struct alter_client_quotas_request request = { .entries = &entry, .n_entries = 1 };
-    entry.ops = ctl_items(&k->ctl, c->n_added + c->n_removed, alter_client_quotas_request_op);
+    entry.ops = admin_items(&k->admin, c->n_added + c->n_removed, alter_client_quotas_request_op);
     for (size_t i = 0; i < c->n_types; i++) {
         entities[i] = (struct alter_client_quotas_request_entity){
             text_of(c->types[i]->quota), c->names[i].len > 0 ? c->names[i] : TEXT_NULL
@@ -251,7 +251,7 @@ static bool clients_alter_quotas(struct kafka *k, const struct configs *c)
         return false;
     }
     const struct alter_client_quotas_response *response =
-        ctl_request(&k->ctl, &wire_alter_client_quotas, 0, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_alter_client_quotas, 0, CLIENT_CONTROLLER, &request);
     if (response != NULL && response->n_entries > 0 && response->entries->error != KAFKA_NONE) {
         kafka_threw(k, response->entries->error, response->entries->error_message);
         return false;

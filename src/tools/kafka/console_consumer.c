@@ -234,7 +234,7 @@ static struct text console_client_property(struct kafka *k, const char *name)
 {
     struct text value = kafka_property(k, "command-property", name);
     value = value.data != NULL ? value : kafka_property(k, "consumer-property", name);
-    return value.data != NULL ? value : profile_setting(&k->ctl, name);
+    return value.data != NULL ? value : profile_setting(&k->shell, name);
 }
 
 /* In which group, and as what. Returns false if a property makes no sense (reported). */
@@ -258,10 +258,10 @@ static bool console_read_membership(struct kafka *k, struct consume *to)
     }
     to->group = kafka_value(k, "group");
     if (to->group == NULL && group.len > 0 && !kafka_has(k, "partition")) {
-        to->group = arena_printf(&k->ctl.line, "%.*s", TEXT_ARG(group)).data;
+        to->group = arena_printf(&k->shell.line, "%.*s", TEXT_ARG(group)).data;
     }
     if (instance.data != NULL) {
-        to->instance = arena_printf(&k->ctl.line, "%.*s", TEXT_ARG(instance)).data;
+        to->instance = arena_printf(&k->shell.line, "%.*s", TEXT_ARG(instance)).data;
     }
     to->session_ms = (unsigned)session_ms;
     return true;
@@ -314,10 +314,10 @@ static bool console_find_topics(struct kafka *k, struct topics *ret)
     struct topic_filter filter = { .excludes_internal = true };
     size_t n = 0;
     if (kafka_has(k, "topic")) {
-        return await_topic(&k->ctl, kafka_value(k, "topic"), ret, NULL);
+        return await_topic(&k->admin, kafka_value(k, "topic"), ret, NULL);
     }
     const char *list = kafka_value(k, kafka_has(k, "include") ? "include" : "whitelist");
-    bool ok = topic_filter_begin(&filter, k, list) && topics_read_all(&k->ctl, ret);
+    bool ok = topic_filter_begin(&filter, k, list) && topics_read_all(&k->admin, ret);
     for (size_t i = 0; ok && i < ret->n; i++) {
         const struct metadata_response_topic *topic = ret->items[i].metadata;
         if (topic_filter_allows(&filter, topic->name, topic->is_internal)) {
@@ -336,7 +336,7 @@ static void console_consumer_run(struct kafka *k)
 {
     struct console_printer printer;
     struct consume consume = {
-        .ctl = &k->ctl,
+        .shell = &k->shell,
         .partition = (int32_t)kafka_number(k, "partition", -1),
         .put = console_put,
         .arg = &printer,
@@ -394,7 +394,7 @@ static void console_share_consumer_run(struct kafka *k)
 {
     struct console_printer printer;
     struct consume consume = {
-        .ctl = &k->ctl,
+        .shell = &k->shell,
         .put = console_put,
         .arg = &printer,
         .group = kafka_value(k, "group"),
@@ -405,12 +405,12 @@ static void console_share_consumer_run(struct kafka *k)
         !kafka_needs(k, "bootstrap-server") || !console_read_printer(k, &printer) ||
         !kafka_connect_to(k, kafka_value(k, "bootstrap-server"),
                           kafka_value(k, "consumer-config")) ||
-        !await_topic(&k->ctl, kafka_value(k, "topic"), &consume.topics, NULL)) {
+        !await_topic(&k->admin, kafka_value(k, "topic"), &consume.topics, NULL)) {
         return;
     }
     if (consume.group == NULL) {
         struct text group = console_client_property(k, "group.id");
-        consume.group = group.len > 0 ? arena_printf(&k->ctl.line, "%.*s", TEXT_ARG(group)).data
+        consume.group = group.len > 0 ? arena_printf(&k->shell.line, "%.*s", TEXT_ARG(group)).data
                                       : "console-share-consumer";
     }
     printer.delivery = console_shows(k, "print.delivery", false);

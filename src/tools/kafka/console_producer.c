@@ -1,6 +1,5 @@
 /* kafka-console-producer: takes lines apart as LineMessageReader does. */
 #include "tools/admin/await.h"
-#include "tools/chronikctl/commands/records/flags.h"
 #include "tools/shell/records/produce.h"
 #include "records.h"
 
@@ -141,7 +140,7 @@ static bool console_read_options(struct kafka *k, struct producer_options *optio
     char *name = text_dup(codec.data != NULL                  ? codec
                           : kafka_has(k, "compression-codec") ? text_of("gzip")
                                                               : text_of("none"));
-    bool ok = flags_read_codec(name, &options->codec);
+    bool ok = produce_find_codec(name, &options->codec);
     if (!ok) {
         kafka_failed(k, "Unknown compression name: %s", name);
     }
@@ -164,7 +163,7 @@ static void console_producer_run(struct kafka *k)
     };
     struct topics topics;
     struct produce produce = {
-        .ctl = &k->ctl,
+        .shell = &k->shell,
         .topic = kafka_value(k, "topic"),
         .options = { .memory = MIB(64),
                      .linger_ms = 5,
@@ -175,7 +174,7 @@ static void console_producer_run(struct kafka *k)
         .arg = &form,
         .partition = -1,
         .max_refused = 1,
-        .prompt = k->ctl.platform->has_terminal ? ">" : NULL,
+        .prompt = k->shell.platform->has_terminal ? ">" : NULL,
     };
     const char *brokers = kafka_has(k, "bootstrap-server") ? "bootstrap-server" : "broker-list";
     if (!kafka_needs(k, "topic") || !console_read_options(k, &produce.options)) {
@@ -184,7 +183,7 @@ static void console_producer_run(struct kafka *k)
     if (!kafka_has(k, brokers)) {
         kafka_needs(k, "bootstrap-server");
     } else if (kafka_connect_to(k, kafka_value(k, brokers), kafka_value(k, "producer.config")) &&
-               await_topic(&k->ctl, produce.topic, &topics, NULL)) {
+               await_topic(&k->admin, produce.topic, &topics, NULL)) {
         produce_run(&produce);
     }
 }

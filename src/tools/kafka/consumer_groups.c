@@ -44,7 +44,7 @@ void consumer_groups_put_error(struct kafka *k, const char *fmt, ...)
     va_list args;
     va_start(args, fmt);
     if (vasprintf(&text, fmt, args) >= 0) {
-        buf_printf(&k->ctl.out, "\nError: %s\n", text);
+        buf_printf(&k->shell.out, "\nError: %s\n", text);
         free(text);
     }
     va_end(args);
@@ -95,7 +95,7 @@ static bool consumer_groups_list_all(struct kafka *k, const struct metadata_resp
                                      struct groups *groups)
 {
     size_t n = 0;
-    if (!groups_list(&k->ctl, metadata, groups)) {
+    if (!groups_list(&k->admin, metadata, groups)) {
         return false;
     }
     for (size_t i = 0; i < groups->n; i++) {
@@ -112,7 +112,7 @@ struct text consumer_groups_type(struct kafka *k, const struct group *group)
     if (group->type.len == 0) {
         return text_of("Unknown");
     }
-    char *type = arena_dup(&k->ctl.arena, group->type.data, group->type.len);
+    char *type = arena_dup(&k->admin.arena, group->type.data, group->type.len);
     type[0] = (char)(type[0] >= 'a' && type[0] <= 'z' ? type[0] - 'a' + 'A' : type[0]);
     return text_part(type, group->type.len);
 }
@@ -121,14 +121,14 @@ static void consumer_groups_list(struct kafka *k)
 {
     struct topics topics;
     struct groups groups;
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     bool types = kafka_has(k, "type"), states = kafka_has(k, "state");
     int width = 15;
     if (!consumer_groups_check_words(k, "state", "state",
                                      "PreparingRebalance, CompletingRebalance, Stable, Dead, "
                                      "Empty, Assigning, Reconciling") ||
         !consumer_groups_check_words(k, "type", "types", "Consumer, Classic, Share, Streams") ||
-        !topics_read_all(&k->ctl, &topics) ||
+        !topics_read_all(&k->admin, &topics) ||
         !consumer_groups_list_all(k, topics.metadata, &groups)) {
         return;
     }
@@ -163,17 +163,17 @@ static void consumer_groups_list(struct kafka *k)
 
 bool consumer_groups_read(struct kafka *k, struct topics *topics, struct groups *groups)
 {
-    const char **names = arena_zalloc_array(&k->ctl.line, k->n_given, sizeof *names), *name;
+    const char **names = arena_zalloc_array(&k->shell.line, k->n_given, sizeof *names), *name;
     size_t n = 0;
-    if (!topics_read_all(&k->ctl, topics)) {
+    if (!topics_read_all(&k->admin, topics)) {
         return false;
     }
     for (size_t at = 0; (name = kafka_next(k, "group", &at)) != NULL;) {
         names[n++] = name;
     }
     return (kafka_has(k, "all-groups") ? consumer_groups_list_all(k, topics->metadata, groups)
-                                       : groups_find(&k->ctl, names, n, groups)) &&
-           groups_read(&k->ctl, topics, groups);
+                                       : groups_find(&k->admin, names, n, groups)) &&
+           groups_read(&k->admin, topics, groups);
 }
 
 /* ---- describe ---------------------------------------------------------------------------------*/
@@ -208,7 +208,7 @@ static struct consumer_groups_row *consumer_groups_rows(struct kafka *k, const s
     for (int32_t i = 0; i < group->n_members; i++) {
         n += (size_t)group_assignment_size(&group->members[i].now);
     }
-    struct consumer_groups_row *output = ctl_items(&k->ctl, n, consumer_groups_row);
+    struct consumer_groups_row *output = admin_items(&k->admin, n, consumer_groups_row);
     for (int32_t i = 0; i < group->n_members; i++) {
         const struct group_assignment *share = &group->members[i].now;
         for (int32_t t = 0; t < share->n_topics; t++) {
@@ -244,7 +244,7 @@ static void consumer_groups_put_offsets(struct kafka *k, const struct topics *to
     enum { GROUP, TOPIC, MEMBER, HOST };
     size_t n;
     const struct consumer_groups_row *output = consumer_groups_rows(k, group, &n);
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     int widths[] = { 15, 15, 15, 15 };
     bool verbose = kafka_has(k, "verbose");
     if (n == 0) {
@@ -298,7 +298,7 @@ static struct text consumer_groups_assignment(struct kafka *k, const struct grou
         }
     }
     struct text copy = text.len > 0
-                           ? arena_text(&k->ctl.arena, text_part((char *)text.data, text.len))
+                           ? arena_text(&k->admin.arena, text_part((char *)text.data, text.len))
                            : text_of("-");
     buf_release(&text);
     return copy;
@@ -337,7 +337,7 @@ static struct consumer_groups_widths consumer_groups_measure(struct kafka *k,
 static void consumer_groups_put_member(struct kafka *k, const struct consumer_groups_widths *w,
                                        const struct group *group, const struct group_member *m)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     buf_printf(out, "%-*.*s %-*.*s ", w->group, TEXT_ARG(group->id), w->member, TEXT_ARG(m->id));
     if (w->instance >= 0) {
         buf_printf(out, "%-*.*s ", w->instance, TEXT_ARG(m->instance));
@@ -359,7 +359,7 @@ static void consumer_groups_put_member(struct kafka *k, const struct consumer_gr
 
 static void consumer_groups_put_members(struct kafka *k, const struct group *group)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     const struct consumer_groups_widths w = consumer_groups_measure(k, group);
     buf_printf(out, "\n%-*s %-*s ", w.group, "GROUP", w.member, "CONSUMER-ID");
     if (w.instance >= 0) {
@@ -379,13 +379,13 @@ static void consumer_groups_put_members(struct kafka *k, const struct group *gro
 static void consumer_groups_put_state(struct kafka *k, const struct topics *topics,
                                       const struct group *group)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     struct text where = text_of("-"), assignor = group->assignor;
     bool verbose = kafka_has(k, "verbose");
     for (int32_t i = 0; i < topics->metadata->n_brokers; i++) {
         const struct metadata_response_broker *b = &topics->metadata->brokers[i];
         if (b->node_id == group->node) {
-            where = arena_printf(&k->ctl.arena, "%.*s:%d  (%d)", TEXT_ARG(b->host), b->port,
+            where = arena_printf(&k->admin.arena, "%.*s:%d  (%d)", TEXT_ARG(b->host), b->port,
                                  b->node_id);
         }
     }
@@ -421,7 +421,7 @@ static void consumer_groups_describe(struct kafka *k)
         }
     }
     if (!members && !state) {
-        groups_measure(&k->ctl, &topics, &groups);
+        groups_measure(&k->admin, &topics, &groups);
     }
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
@@ -451,7 +451,7 @@ static void consumer_groups_delete(struct kafka *k)
         const struct delete_groups_request request = { .group_ids = &groups.items[i].id,
                                                        .n_group_ids = 1 };
         const struct delete_groups_response *response =
-            ctl_request(&k->ctl, &wire_delete_groups, 0, group->node, &request);
+            admin_request(&k->admin, &wire_delete_groups, 0, group->node, &request);
         if (response == NULL || response->n_results != 1) {
             break;
         }
@@ -465,14 +465,15 @@ static void consumer_groups_delete(struct kafka *k)
         }
     }
     if (failed.len == 0) {
-        buf_printf(&k->ctl.out, "Deletion of requested consumer groups ('%.*s') was successful.\n",
+        buf_printf(&k->shell.out,
+                   "Deletion of requested consumer groups ('%.*s') was successful.\n",
                    (int)done.len, (char *)done.data);
     } else {
         consumer_groups_put_error(k, "Deletion of some consumer groups failed:");
-        buf_put(&k->ctl.out, failed.data, failed.len);
+        buf_put(&k->shell.out, failed.data, failed.len);
     }
     if (failed.len > 0 && done.len > 0) {
-        buf_printf(&k->ctl.out, "\nThese consumer groups were deleted successfully: '%.*s'\n",
+        buf_printf(&k->shell.out, "\nThese consumer groups were deleted successfully: '%.*s'\n",
                    (int)done.len, (char *)done.data);
     }
     buf_release(&done);
@@ -485,7 +486,7 @@ static void consumer_groups_validate_regex(struct kafka *k)
 {
     const char *source = kafka_value(k, "validate-regex");
     struct pattern *pattern = pattern_new(text_of(source));
-    buf_printf(&k->ctl.out, "The regular expression `%s` is %s.\n", source,
+    buf_printf(&k->shell.out, "The regular expression `%s` is %s.\n", source,
                pattern != NULL ? "valid" : "invalid: it cannot be read, or is too long");
     pattern_free(pattern);
 }

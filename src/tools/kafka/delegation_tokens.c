@@ -33,8 +33,9 @@ struct tokens_users {
 static bool tokens_read_users(struct kafka *k, const char *option, struct tokens_users *ret)
 {
     const char *given;
-    *ret = (struct tokens_users){ .items = ctl_items(&k->ctl, k->n_given,
-                                                     describe_delegation_token_response_renewer) };
+    *ret =
+        (struct tokens_users){ .items = admin_items(&k->admin, k->n_given,
+                                                    describe_delegation_token_response_renewer) };
     for (size_t at = 0; (given = kafka_next(k, option, &at)) != NULL;) {
         struct text name = text_trim(text_of(given)), type = text_cut(&name, ':');
         if (name.data == NULL) {
@@ -54,7 +55,7 @@ static bool tokens_read_hmac(struct kafka *k, struct bytes *ret)
     struct buf hmac = { 0 };
     bool ok = base64_decode(&hmac, text_of(kafka_value(k, "hmac"))) && hmac.len > 0;
     if (ok) {
-        *ret = bytes_of(arena_dup(&k->ctl.arena, hmac.data, hmac.len), hmac.len);
+        *ret = bytes_of(arena_dup(&k->admin.arena, hmac.data, hmac.len), hmac.len);
     } else {
         kafka_wrong(k, "--hmac: that is not what --create and --describe print below HMAC");
     }
@@ -75,7 +76,7 @@ static struct text tokens_list(struct kafka *k, const struct tokens_users *users
                    TEXT_ARG(users->items[i].principal_name));
     }
     buf_put_u8(&list, ']');
-    struct text text = arena_text(&k->ctl.arena, text_part((char *)list.data, list.len));
+    struct text text = arena_text(&k->admin.arena, text_part((char *)list.data, list.len));
     buf_release(&list);
     return text;
 }
@@ -86,7 +87,7 @@ static struct text tokens_date(struct kafka *k, int64_t ms)
     const time_t seconds = (time_t)(ms / 1000);
     struct tm t = { 0 };
     localtime_r(&seconds, &t);
-    return arena_printf(&k->ctl.arena, "%04d-%02d-%02dT%02d:%02d", t.tm_year + 1900, t.tm_mon + 1,
+    return arena_printf(&k->admin.arena, "%04d-%02d-%02dT%02d:%02d", t.tm_year + 1900, t.tm_mon + 1,
                         t.tm_mday, t.tm_hour, t.tm_min);
 }
 
@@ -107,8 +108,8 @@ static void tokens_put(struct kafka *k, const struct describe_delegation_token_r
         text_of("TOKENID"),  text_of("HMAC"),      text_of("OWNER"),      text_of("REQUESTER"),
         text_of("RENEWERS"), text_of("ISSUEDATE"), text_of("EXPIRYDATE"), text_of("MAXDATE"),
     };
-    struct arena *arena = &k->ctl.arena;
-    tokens_put_row(headings, &k->ctl.out);
+    struct arena *arena = &k->admin.arena;
+    tokens_put_row(headings, &k->shell.out);
     for (int32_t i = 0; i < n; i++) {
         const struct describe_delegation_token_response_token *t = &all[i];
         struct buf hmac = { 0 };
@@ -125,7 +126,7 @@ static void tokens_put(struct kafka *k, const struct describe_delegation_token_r
             tokens_date(k, t->expiry_timestamp),
             tokens_date(k, t->max_timestamp),
         };
-        tokens_put_row(cells, &k->ctl.out);
+        tokens_put_row(cells, &k->shell.out);
         buf_release(&hmac);
     }
 }
@@ -141,7 +142,7 @@ static void tokens_create(struct kafka *k)
         return;
     }
     request.max_lifetime_ms = kafka_number(k, "max-life-time-period", -1);
-    request.renewers = ctl_items(&k->ctl, renewers.n, create_delegation_token_request_renewer);
+    request.renewers = admin_items(&k->admin, renewers.n, create_delegation_token_request_renewer);
     request.n_renewers = renewers.n;
     for (int32_t i = 0; i < renewers.n; i++) {
         request.renewers[i].principal_type = renewers.items[i].principal_type;
@@ -151,11 +152,12 @@ static void tokens_create(struct kafka *k)
         request.owner_principal_type = owners.items[0].principal_type;
         request.owner_principal_name = owners.items[0].principal_name;
     }
-    buf_printf(&k->ctl.out,
+    buf_printf(&k->shell.out,
                "Calling create token operation with renewers :%.*s , max-life-time-period :%lld\n",
                TEXT_ARG(tokens_list(k, &renewers)), (long long)request.max_lifetime_ms);
-    const struct create_delegation_token_response *response = ctl_request(
-        &k->ctl, &wire_create_delegation_token, owners.n > 0 ? 3 : 1, CLIENT_CONTROLLER, &request);
+    const struct create_delegation_token_response *response =
+        admin_request(&k->admin, &wire_create_delegation_token, owners.n > 0 ? 3 : 1,
+                      CLIENT_CONTROLLER, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, TEXT_NULL);
     } else if (response != NULL) {
@@ -172,7 +174,7 @@ static void tokens_create(struct kafka *k)
             .renewers = renewers.items,
             .n_renewers = renewers.n,
         };
-        buf_printf(&k->ctl.out, "Created delegation token with tokenId : %.*s\n",
+        buf_printf(&k->shell.out, "Created delegation token with tokenId : %.*s\n",
                    TEXT_ARG(response->token_id));
         tokens_put(k, &token, 1);
     }
@@ -184,7 +186,7 @@ static void tokens_put_expiry(struct kafka *k, const char *what, int16_t error, 
     if (error != KAFKA_NONE) {
         kafka_threw(k, error, TEXT_NULL);
     } else {
-        buf_printf(&k->ctl.out, "Completed %s operation. New expiry date : %.*s", what,
+        buf_printf(&k->shell.out, "Completed %s operation. New expiry date : %.*s", what,
                    TEXT_ARG(tokens_date(k, expiry_ms)));
     }
 }
@@ -196,11 +198,11 @@ static void tokens_renew(struct kafka *k)
     if (!tokens_read_hmac(k, &request.hmac)) {
         return;
     }
-    buf_printf(&k->ctl.out,
+    buf_printf(&k->shell.out,
                "Calling renew token operation with hmac :%s , renew-time-period :%lld\n",
                kafka_value(k, "hmac"), (long long)request.renew_period_ms);
     const struct renew_delegation_token_response *response =
-        ctl_request(&k->ctl, &wire_renew_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_renew_delegation_token, 1, CLIENT_CONTROLLER, &request);
     if (response != NULL) {
         tokens_put_expiry(k, "renew", response->error, response->expiry_timestamp_ms);
     }
@@ -213,11 +215,11 @@ static void tokens_expire(struct kafka *k)
     if (!tokens_read_hmac(k, &request.hmac)) {
         return;
     }
-    buf_printf(&k->ctl.out,
+    buf_printf(&k->shell.out,
                "Calling expire token operation with hmac :%s , expire-time-period :%lld\n",
                kafka_value(k, "hmac"), (long long)request.expiry_time_period_ms);
     const struct expire_delegation_token_response *response =
-        ctl_request(&k->ctl, &wire_expire_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_expire_delegation_token, 1, CLIENT_CONTROLLER, &request);
     if (response != NULL) {
         tokens_put_expiry(k, "expire", response->error, response->expiry_timestamp_ms);
     }
@@ -231,23 +233,23 @@ static void tokens_describe(struct kafka *k)
         return;
     }
     if (owners.n > 0) {
-        request.owners = ctl_items(&k->ctl, owners.n, describe_delegation_token_request_owner);
+        request.owners = admin_items(&k->admin, owners.n, describe_delegation_token_request_owner);
         request.n_owners = owners.n;
-        buf_printf(&k->ctl.out, "Calling describe token operation for owners: %.*s\n",
+        buf_printf(&k->shell.out, "Calling describe token operation for owners: %.*s\n",
                    TEXT_ARG(tokens_list(k, &owners)));
     } else {
-        buf_printf(&k->ctl.out, "Calling describe token operation for current user.\n");
+        buf_printf(&k->shell.out, "Calling describe token operation for current user.\n");
     }
     for (int32_t i = 0; i < owners.n; i++) {
         request.owners[i].principal_type = owners.items[i].principal_type;
         request.owners[i].principal_name = owners.items[i].principal_name;
     }
     const struct describe_delegation_token_response *response =
-        ctl_request(&k->ctl, &wire_describe_delegation_token, 1, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_describe_delegation_token, 1, CLIENT_ANY, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, TEXT_NULL);
     } else if (response != NULL) {
-        buf_printf(&k->ctl.out, "Total number of tokens : %d", response->n_tokens);
+        buf_printf(&k->shell.out, "Total number of tokens : %d", response->n_tokens);
         tokens_put(k, response->tokens, response->n_tokens);
     }
 }

@@ -11,7 +11,7 @@ static const struct kafka_option DELETE_RECORDS_OPTIONS[] = {
 /* One partition: the response names it, as requests to several leaders go out at once. */
 static void delete_records_of(struct kafka *k, const struct topics *topics, const json_t *from)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     struct text name = kafka_json_text(from, "topic");
     int32_t index = (int32_t)kafka_json_number(json_object_get(from, "partition"), -1);
     const struct topic *topic = topics_find(topics, name);
@@ -29,7 +29,8 @@ static void delete_records_of(struct kafka *k, const struct topics *topics, cons
     if (topic != NULL && index >= 0 && index < topic->metadata->n_partitions) {
         int32_t leader = topic->metadata->partitions[index].leader_id;
         const struct delete_records_response *response =
-            leader >= 0 ? ctl_request(&k->ctl, &wire_delete_records, 0, leader, &request) : NULL;
+            leader >= 0 ? admin_request(&k->admin, &wire_delete_records, 0, leader, &request)
+                        : NULL;
         error = KAFKA_LEADER_NOT_AVAILABLE;
         if (response != NULL && response->n_topics == 1 && response->topics->n_partitions == 1) {
             error = response->topics->partitions->error;
@@ -81,11 +82,11 @@ static void delete_records_run(struct kafka *k)
             }
         }
     }
-    if (!kafka_connect(k) || !topics_read_all(&k->ctl, &topics)) {
+    if (!kafka_connect(k) || !topics_read_all(&k->admin, &topics)) {
         return;
     }
-    buf_printf(&k->ctl.out, "Executing records delete operation\n"
-                            "Records delete operation completed:\n");
+    buf_printf(&k->shell.out, "Executing records delete operation\n"
+                              "Records delete operation completed:\n");
     for (size_t at = 0; at < json_array_size(partitions); at++) {
         const json_t *p = json_array_get(partitions, at);
         delete_records_of(k, &topics, p);

@@ -53,7 +53,7 @@ static void dump_log_put_control(const struct record *r, struct buf *out)
 
 static void dump_log_put_record(struct kafka *k, const struct batch *b, const struct record *r)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     struct bytes headers = r->headers, key, value;
     bool is_control = b->attributes & BATCH_CONTROL,
          is_short = kafka_has(k, "skip-record-metadata");
@@ -105,7 +105,7 @@ static void dump_log_put_records(struct kafka *k, const struct batch *b,
 
 static void dump_log_file(struct kafka *k, const char *path)
 {
-    struct buf *out = &k->ctl.out, content = { 0 };
+    struct buf *out = &k->shell.out, content = { 0 };
     struct codec_scratch scratch = { 0 };
     const char *slash = strrchr(path, '/'), *name = slash != NULL ? slash + 1 : path;
     bool is_deep = kafka_has(k, "deep-iteration") || kafka_has(k, "print-data-log") ||
@@ -132,7 +132,7 @@ static void dump_log_file(struct kafka *k, const char *path)
         if (is_deep && batch_crc_ok(&b)) {
             dump_log_put_records(k, &b, &scratch);
         }
-        ctl_flush(&k->ctl);
+        shell_flush(&k->shell);
     }
     if (at < content.len) {
         buf_printf(out, "Found %zu invalid bytes at the end of %s\n", content.len - at, name);
@@ -149,7 +149,7 @@ static void dump_log_run(struct kafka *k)
     }
     while (rest.data != NULL) {
         struct text path = text_trim(text_cut(&rest, ','));
-        dump_log_file(k, arena_printf(&k->ctl.line, "%.*s", TEXT_ARG(path)).data);
+        dump_log_file(k, arena_printf(&k->shell.line, "%.*s", TEXT_ARG(path)).data);
     }
 }
 

@@ -52,11 +52,11 @@ static int features_compare(const void *a, const void *b)
 static void features_describe(struct kafka *k)
 {
     struct api_versions_request hello = api_versions_request_default;
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     hello.client_software_name = text_of("chronikctl");
     hello.client_software_version = text_of(CHRONIK_VERSION);
     const struct api_versions_response *response =
-        ctl_request(&k->ctl, &wire_api_versions, 3, CLIENT_ANY, &hello);
+        admin_request(&k->admin, &wire_api_versions, 3, CLIENT_ANY, &hello);
     if (response == NULL) {
         return;
     }
@@ -86,7 +86,7 @@ static bool features_fill(struct kafka *k, const char *command, struct update_fe
     const char *given, *metadata = kafka_value(k, "metadata");
     int8_t type = strcmp(command, "upgrade") == 0 ? 1 : kafka_has(k, "unsafe") ? 3 : 2;
     to->feature_updates =
-        ctl_items(&k->ctl, k->n_given + 1, update_features_request_feature_update);
+        admin_items(&k->admin, k->n_given + 1, update_features_request_feature_update);
     for (size_t at = 0; (given = kafka_next(k, "feature", &at)) != NULL;) {
         struct text level = text_of(given), name = text_trim(text_cut(&level, '='));
         int64_t n = 0;
@@ -123,7 +123,7 @@ static bool features_fill(struct kafka *k, const char *command, struct update_fe
 static void features_update(struct kafka *k, const char *command)
 {
     struct update_features_request request = update_features_request_default;
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     bool dry = kafka_has(k, "dry-run"), disables = strcmp(command, "disable") == 0;
     int32_t n_failed = 0;
     request.validate_only = dry;
@@ -131,7 +131,7 @@ static void features_update(struct kafka *k, const char *command)
         return;
     }
     const struct update_features_response *response =
-        ctl_request(&k->ctl, &wire_update_features, 1, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_update_features, 1, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < request.n_feature_updates; i++) {
         const struct update_features_request_feature_update *update = &request.feature_updates[i];
         int16_t error = response->error;

@@ -118,10 +118,9 @@ static int get_compare(const void *a, const void *b)
 
 static void get_print(struct kafka *k, const struct get_rule *rules, size_t n_rules, int64_t time)
 {
-    struct ctl *ctl = &k->ctl;
     struct topics topics;
     size_t n = 0, n_topics = 0;
-    if (!topics_read_all(ctl, &topics)) {
+    if (!topics_read_all(&k->admin, &topics)) {
         return;
     }
     for (size_t i = 0; i < topics.n; i++) {
@@ -141,21 +140,21 @@ static void get_print(struct kafka *k, const struct get_rule *rules, size_t n_ru
         return;
     }
     topics.n = n_topics;
-    int64_t **offsets = offsets_at(ctl, &topics, time, false);
-    struct get_row *output = ctl_items(ctl, n, get_row);
+    int64_t **offsets = offsets_at(&k->admin, &topics, time, false);
+    struct get_row *output = admin_items(&k->admin, n, get_row);
     n = 0;
     for (size_t i = 0; i < topics.n; i++) {
         for (int32_t p = 0; p < topics.items[i].metadata->n_partitions; p++) {
             if (offsets[i][p] >= 0 && get_wants(k, rules, n_rules, &topics.items[i], p)) {
-                output[n++] =
-                    (struct get_row){ arena_printf(&ctl->arena, "%s-%d", topics.items[i].name, p),
-                                      topics.items[i].name, p, offsets[i][p] };
+                output[n++] = (struct get_row){ arena_printf(&k->admin.arena, "%s-%d",
+                                                             topics.items[i].name, p),
+                                                topics.items[i].name, p, offsets[i][p] };
             }
         }
     }
     qsort(output, n, sizeof *output, get_compare);
     for (size_t i = 0; i < n; i++) {
-        buf_printf(&ctl->out, "%s:%d:%lld\n", output[i].topic, output[i].partition,
+        buf_printf(&k->shell.out, "%s:%d:%lld\n", output[i].topic, output[i].partition,
                    (long long)output[i].offset);
     }
 }
@@ -164,7 +163,7 @@ static void get_offsets_run(struct kafka *k)
 {
     const char *list = kafka_value(k, "topic-partitions");
     struct get_rule *rules =
-        arena_zalloc_array(&k->ctl.line, (list ? strlen(list) : 0) + 1, sizeof *rules);
+        arena_zalloc_array(&k->shell.line, (list ? strlen(list) : 0) + 1, sizeof *rules);
     size_t n = 0;
     int64_t time;
     bool ok = false;

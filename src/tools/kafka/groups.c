@@ -19,7 +19,7 @@ static void kafka_groups_put(struct kafka *k, const struct groups *groups)
                          : kafka_has(k, "streams") ? "streams"
                                                    : kafka_value(k, "group-type");
     const char *protocol = kafka_value(k, "protocol");
-    struct text *cells = arena_zalloc_array(&k->ctl.arena, 3 * (groups->n + 1), sizeof *cells);
+    struct text *cells = arena_zalloc_array(&k->admin.arena, 3 * (groups->n + 1), sizeof *cells);
     int widths[] = { WIDTH, WIDTH, WIDTH };
     size_t n = 0;
     for (; n < countof(HEADINGS); n++) {
@@ -40,7 +40,7 @@ static void kafka_groups_put(struct kafka *k, const struct groups *groups)
         widths[i % 3] = (int)max_i64(widths[i % 3], (int64_t)cells[i].len);
     }
     for (size_t i = 0; i < n; i++) {
-        buf_printf(&k->ctl.out, "%-*.*s%s", widths[i % 3], TEXT_ARG(cells[i]),
+        buf_printf(&k->shell.out, "%-*.*s%s", widths[i % 3], TEXT_ARG(cells[i]),
                    i % 3 == 2 ? "\n" : " ");
     }
 }
@@ -65,8 +65,8 @@ static void kafka_groups_run(struct kafka *k)
         kafka_wrong(k, "--group-type must be a valid group type.");
         return;
     }
-    if (kafka_connect(k) && topics_read_all(&k->ctl, &topics) &&
-        groups_list(&k->ctl, topics.metadata, &groups)) {
+    if (kafka_connect(k) && topics_read_all(&k->admin, &topics) &&
+        groups_list(&k->admin, topics.metadata, &groups)) {
         kafka_groups_put(k, &groups);
     }
 }

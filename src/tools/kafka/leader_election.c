@@ -55,7 +55,7 @@ static struct leader_election_part *leader_election_read(struct kafka *k, size_t
     const json_t *partitions = json_object_get(file, "partitions");
     size_t n = 0;
     if (kafka_has(k, "topic")) {
-        struct leader_election_part *only = ctl_items(&k->ctl, 1, leader_election_part);
+        struct leader_election_part *only = admin_items(&k->admin, 1, leader_election_part);
         *only = (struct leader_election_part){ text_of(kafka_value(k, "topic")),
                                                (int32_t)kafka_number(k, "partition", 0) };
         *ret_n = 1;
@@ -68,7 +68,7 @@ static struct leader_election_part *leader_election_read(struct kafka *k, size_t
         return NULL;
     }
     n = json_array_size(partitions);
-    struct leader_election_part *parts = ctl_items(&k->ctl, n + 1, leader_election_part);
+    struct leader_election_part *parts = admin_items(&k->admin, n + 1, leader_election_part);
     n = 0;
     for (size_t at = 0; at < json_array_size(partitions); at++) {
         const json_t *p = json_array_get(partitions, at);
@@ -93,8 +93,8 @@ static bool leader_election_fill(struct kafka *k, struct elect_leaders_request *
         return true;
     }
     const struct leader_election_part *parts = leader_election_read(k, &n);
-    int32_t *to = arena_zalloc_array(&k->ctl.arena, n + 1, sizeof *to);
-    request->topics = ctl_items(&k->ctl, n + 1, elect_leaders_request_topic);
+    int32_t *to = arena_zalloc_array(&k->admin.arena, n + 1, sizeof *to);
+    request->topics = admin_items(&k->admin, n + 1, elect_leaders_request_topic);
     for (size_t i = 0; i < n; i++, to++) {
         if (i == 0 || !text_equal(parts[i].topic, parts[i - 1].topic)) {
             request->topics[request->n_topics].name = parts[i].topic;
@@ -109,7 +109,7 @@ static bool leader_election_fill(struct kafka *k, struct elect_leaders_request *
 static void leader_election_put(struct kafka *k, const struct elect_leaders_response *response,
                                 const char *type)
 {
-    struct buf *out = &k->ctl.out, done = { 0 }, needless = { 0 }, failed = { 0 };
+    struct buf *out = &k->shell.out, done = { 0 }, needless = { 0 }, failed = { 0 };
     int n_failed = 0;
     for (int32_t t = 0; t < response->n_replica_election_results; t++) {
         const struct elect_leaders_response_topic *topic = &response->replica_election_results[t];
@@ -163,8 +163,8 @@ static void leader_election_run(struct kafka *k)
         !kafka_connect_to(k, kafka_value(k, "bootstrap-server"), kafka_value(k, "admin.config"))) {
         return;
     }
-    const struct elect_leaders_response *response = ctl_request(
-        &k->ctl, &wire_elect_leaders, request.election_type, CLIENT_CONTROLLER, &request);
+    const struct elect_leaders_response *response = admin_request(
+        &k->admin, &wire_elect_leaders, request.election_type, CLIENT_CONTROLLER, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, TEXT_NULL);
     } else if (response != NULL) {

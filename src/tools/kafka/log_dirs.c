@@ -89,13 +89,13 @@ static void log_dirs_run(struct kafka *k)
 {
     const struct metadata_request no_topics = { .n_topics = 0 };
     const struct describe_log_dirs_request all = { .n_topics = -1 };
-    struct buf *out = &k->ctl.out, json = { 0 };
+    struct buf *out = &k->shell.out, json = { 0 };
     const char *separator = "";
     if (!kafka_needs(k, "bootstrap-server") || !kafka_needs(k, "describe") || !kafka_connect(k)) {
         return;
     }
     const struct metadata_response *cluster =
-        ctl_request(&k->ctl, &wire_metadata, 1, CLIENT_ANY, &no_topics);
+        admin_request(&k->admin, &wire_metadata, 1, CLIENT_ANY, &no_topics);
     if (cluster == NULL || !log_dirs_check_brokers(k, cluster)) {
         return;
     }
@@ -103,11 +103,12 @@ static void log_dirs_run(struct kafka *k)
                     "Received log directory information from brokers ");
     for (int32_t i = 0; i < cluster->n_brokers; i++) {
         int32_t id = cluster->brokers[i].node_id;
-        if (!log_dirs_wants(kafka_value(k, "broker-list"), arena_printf(&k->ctl.arena, "%d", id))) {
+        if (!log_dirs_wants(kafka_value(k, "broker-list"),
+                            arena_printf(&k->admin.arena, "%d", id))) {
             continue;
         }
         const struct describe_log_dirs_response *response =
-            ctl_request(&k->ctl, &wire_describe_log_dirs, 1, id, &all);
+            admin_request(&k->admin, &wire_describe_log_dirs, 1, id, &all);
         if (response == NULL) {
             buf_release(&json);
             return;

@@ -25,7 +25,7 @@ static const struct describe_quorum_response *metadata_quorum_read(struct kafka 
                                                    .n_partitions = 1 };
     const struct describe_quorum_request request = { .topics = &topic, .n_topics = 1 };
     const struct describe_quorum_response *response =
-        ctl_request(&k->ctl, &wire_describe_quorum, 0, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_describe_quorum, 0, CLIENT_ANY, &request);
     if (response == NULL) {
         return NULL;
     }
@@ -82,10 +82,10 @@ static void metadata_quorum_put_replicas(const struct describe_quorum_response *
 
 static void metadata_quorum_put_status(struct kafka *k)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     const struct metadata_request no_topics = { .n_topics = 0 };
     const struct metadata_response *cluster =
-        ctl_request(&k->ctl, &wire_metadata, 2, CLIENT_ANY, &no_topics);
+        admin_request(&k->admin, &wire_metadata, 2, CLIENT_ANY, &no_topics);
     const struct describe_quorum_response *response =
         cluster != NULL ? metadata_quorum_read(k) : NULL;
     if (response == NULL) {
@@ -124,10 +124,10 @@ static void metadata_quorum_put_status(struct kafka *k)
 static struct text metadata_quorum_time(struct kafka *k, int64_t time_ms)
 {
     if (time_ms < 0 || !kafka_has(k, "human-readable")) {
-        return arena_printf(&k->ctl.arena, "%lld", (long long)time_ms);
+        return arena_printf(&k->admin.arena, "%lld", (long long)time_ms);
     }
-    return arena_printf(&k->ctl.arena, "%lld ms ago",
-                        (long long)max_i64(0, loop_wall_ms(k->ctl.loop) - time_ms));
+    return arena_printf(&k->admin.arena, "%lld ms ago",
+                        (long long)max_i64(0, loop_wall_ms(k->admin.loop) - time_ms));
 }
 
 static size_t metadata_quorum_add_row(struct kafka *k, int64_t end,
@@ -136,10 +136,10 @@ static size_t metadata_quorum_add_row(struct kafka *k, int64_t end,
 {
     char id[UUID_TEXT_LEN + 1];
     size_t n = 0;
-    cells[n++] = arena_printf(&k->ctl.arena, "%d", r->replica_id);
-    cells[n++] = arena_printf(&k->ctl.arena, "%s", uuid_format(&r->replica_directory_id, id));
-    cells[n++] = arena_printf(&k->ctl.arena, "%lld", (long long)r->log_end_offset);
-    cells[n++] = arena_printf(&k->ctl.arena, "%lld", (long long)(end - r->log_end_offset));
+    cells[n++] = arena_printf(&k->admin.arena, "%d", r->replica_id);
+    cells[n++] = arena_printf(&k->admin.arena, "%s", uuid_format(&r->replica_directory_id, id));
+    cells[n++] = arena_printf(&k->admin.arena, "%lld", (long long)r->log_end_offset);
+    cells[n++] = arena_printf(&k->admin.arena, "%lld", (long long)(end - r->log_end_offset));
     cells[n++] = metadata_quorum_time(k, r->last_fetch_timestamp);
     cells[n++] = metadata_quorum_time(k, r->last_caught_up_timestamp);
     cells[n++] = text_of(status);
@@ -161,7 +161,7 @@ static void metadata_quorum_put_replication(struct kafka *k)
     const struct describe_quorum_response_replica_state *leader = metadata_quorum_leader(p);
     int64_t end = leader != NULL ? leader->log_end_offset : p->high_watermark;
     size_t n = 0, output = (size_t)p->n_current_voters + (size_t)p->n_observers;
-    struct text *cells = ctl_items(&k->ctl, output * countof(HEADINGS), text);
+    struct text *cells = admin_items(&k->admin, output * countof(HEADINGS), text);
     if (leader != NULL) {
         n += metadata_quorum_add_row(k, end, leader, "Leader", cells + n);
     }
@@ -190,7 +190,7 @@ static void metadata_quorum_remove(struct kafka *k)
     }
     if (!kafka_has(k, "dry-run")) {
         const struct remove_raft_voter_response *response =
-            ctl_request(&k->ctl, &wire_remove_raft_voter, 0, CLIENT_CONTROLLER, &request);
+            admin_request(&k->admin, &wire_remove_raft_voter, 0, CLIENT_CONTROLLER, &request);
         if (response != NULL && response->error != KAFKA_NONE) {
             kafka_threw(k, response->error, response->error_message);
         }
@@ -198,7 +198,7 @@ static void metadata_quorum_remove(struct kafka *k)
             return;
         }
     }
-    buf_printf(&k->ctl.out, "%s KRaft controller %d with directory id %s\n",
+    buf_printf(&k->shell.out, "%s KRaft controller %d with directory id %s\n",
                kafka_has(k, "dry-run") ? "DRY RUN of removing " : "Removed ", request.voter_id,
                directory);
 }

@@ -18,7 +18,7 @@ static struct text quorum_load(struct kafka *k, const char *path)
         kafka_failed(k, "%s: %s", path, strerror(-error));
     } else {
         encoding_to_utf8(&content);
-        text = arena_text(&k->ctl.line, text_part((char *)content.data, content.len));
+        text = arena_text(&k->shell.line, text_part((char *)content.data, content.len));
     }
     buf_release(&content);
     return text;
@@ -29,7 +29,7 @@ static struct text quorum_setting(struct kafka *k, struct text file, const char 
 {
     struct properties properties = { .rest = file };
     struct text key, value, found = TEXT_NULL;
-    while (properties_next(&properties, &k->ctl.line, &key, &value)) {
+    while (properties_next(&properties, &k->shell.line, &key, &value)) {
         found = text_is(key, name) ? text_trim(value) : found;
     }
     return found;
@@ -52,7 +52,7 @@ static bool quorum_read_listeners(struct kafka *k, struct text file,
                                   struct add_raft_voter_request *to)
 {
     struct text names = quorum_setting(k, file, "controller.listener.names");
-    to->listeners = ctl_items(&k->ctl, names.len + 1, add_raft_voter_request_listener);
+    to->listeners = admin_items(&k->admin, names.len + 1, add_raft_voter_request_listener);
     while (names.len > 0) {
         struct text name = text_trim(text_cut(&names, ','));
         struct text at = quorum_address(quorum_setting(k, file, "advertised.listeners"), name);
@@ -92,7 +92,7 @@ static bool quorum_read_directory(struct kafka *k, struct text file, struct uuid
         return false;
     }
     path = text_trim(text_cut(&path, ','));
-    const char *name = arena_printf(&k->ctl.line, "%.*s/meta.properties", TEXT_ARG(path)).data;
+    const char *name = arena_printf(&k->shell.line, "%.*s/meta.properties", TEXT_ARG(path)).data;
     struct text meta = quorum_load(k, name);
     if (meta.data != NULL && !uuid_parse(quorum_setting(k, meta, "directory.id"), ret_id)) {
         kafka_failed(k, "%s: there is no directory.id", name);
@@ -133,7 +133,7 @@ void metadata_quorum_add(struct kafka *k)
     }
     if (!kafka_has(k, "dry-run")) {
         const struct add_raft_voter_response *response =
-            ctl_request(&k->ctl, &wire_add_raft_voter, 0, CLIENT_CONTROLLER, &request);
+            admin_request(&k->admin, &wire_add_raft_voter, 0, CLIENT_CONTROLLER, &request);
         if (response != NULL && response->error != KAFKA_NONE) {
             kafka_threw(k, response->error, response->error_message);
         }
@@ -141,14 +141,14 @@ void metadata_quorum_add(struct kafka *k)
             return;
         }
     }
-    buf_printf(&k->ctl.out, "%s controller %d with directory id %s and endpoints: ",
+    buf_printf(&k->shell.out, "%s controller %d with directory id %s and endpoints: ",
                kafka_has(k, "dry-run") ? "DRY RUN of adding" : "Added", request.voter_id,
                uuid_format(&request.voter_directory_id, directory));
     for (int32_t i = 0; i < request.n_listeners; i++) {
         const struct add_raft_voter_request_listener *l = &request.listeners[i];
         bool is_v6 = memchr(l->host.data, ':', l->host.len) != NULL;
-        buf_printf(&k->ctl.out, "%s%.*s://%s%.*s%s:%u", i > 0 ? ", " : "", TEXT_ARG(l->name),
+        buf_printf(&k->shell.out, "%s%.*s://%s%.*s%s:%u", i > 0 ? ", " : "", TEXT_ARG(l->name),
                    is_v6 ? "[" : "", TEXT_ARG(l->host), is_v6 ? "]" : "", l->port);
     }
-    buf_printf(&k->ctl.out, "\n");
+    buf_printf(&k->shell.out, "\n");
 }

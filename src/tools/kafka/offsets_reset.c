@@ -66,7 +66,7 @@ static bool reset_read_target(struct kafka *k, struct seek_target *to, bool *ret
         { "shift-by", SEEK_SHIFT },   { "from-file", SEEK_OFFSET },
     };
     const char *option = NULL;
-    int64_t now = loop_wall_ms(k->ctl.loop), ago;
+    int64_t now = loop_wall_ms(k->admin.loop), ago;
     for (size_t i = 0; i < countof(KINDS); i++) {
         if (kafka_has(k, KINDS[i].option)) {
             if (option != NULL) {
@@ -154,7 +154,7 @@ static bool reset_add_file(struct kafka *k, const struct topics *topics, const s
     struct text rest = content;
     for (int number = 1; rest.data != NULL; number++) {
         const char *why =
-            seek_read_line(text_cut_line(&rest), topics, group->id, &k->ctl.arena, &line);
+            seek_read_line(text_cut_line(&rest), topics, group->id, &k->admin.arena, &line);
         if (why != NULL) {
             kafka_failed(k, "%s, line %d: %s", kafka_value(k, "from-file"), number, why);
             return false;
@@ -196,7 +196,7 @@ static bool reset_add_targets(struct kafka *k, const struct topics *topics,
 /* The new offsets of all groups: columns as wide as they have to be. */
 static void reset_put_table(struct kafka *k, const struct groups *groups, const struct seek *seeks)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     int group = 15, topic = 15;
     for (size_t g = 0; g < groups->n; g++) {
         group = (int)max_i64(group, (int64_t)groups->items[g].id.len);
@@ -218,7 +218,7 @@ static void reset_put_table(struct kafka *k, const struct groups *groups, const 
 /* Lines for --from-file. */
 static void reset_export(struct kafka *k, const struct groups *groups, const struct seek *seeks)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     for (size_t g = 0; g < groups->n; g++) {
         for (size_t i = 0; i < seeks[g].n; i++) {
             const struct seek_item *item = &seeks[g].items[i];
@@ -236,7 +236,7 @@ static void reset_export(struct kafka *k, const struct groups *groups, const str
 static bool reset_group(struct kafka *k, const struct topics *topics, const struct group *group,
                         struct seek_target to, struct text file, struct seek *seek)
 {
-    seek_init(&k->ctl, seek, topics);
+    seek_init(&k->admin, seek, topics);
     if (group->n_members > 0) {
         consumer_groups_put_error(k,
                                   "Assignments can only be reset if the group '%.*s' is "
@@ -247,7 +247,7 @@ static bool reset_group(struct kafka *k, const struct topics *topics, const stru
     if (!reset_add_targets(k, topics, group, to, file, seek)) {
         return false;
     }
-    seek_resolve(&k->ctl, topics, seek);
+    seek_resolve(&k->admin, topics, seek);
     for (size_t i = 0; i < seek->n; i++) {
         const struct seek_item *item = &seek->items[i];
         if (item->to.kind == SEEK_SHIFT && item->now < 0) {
@@ -263,13 +263,13 @@ static bool reset_group(struct kafka *k, const struct topics *topics, const stru
             return false;
         }
         if (item->to.kind == SEEK_TIME && item->topic->stats[item->partition].since < 0) {
-            buf_printf(&k->ctl.out,
+            buf_printf(&k->shell.out,
                        "\nWarn: Partition %d from topic %s is empty. Falling back to "
                        "latest known offset.\n",
                        item->partition, item->topic->name);
         }
     }
-    return !kafka_has(k, "execute") || seek->n == 0 || seek_commit(&k->ctl, group, seek);
+    return !kafka_has(k, "execute") || seek->n == 0 || seek_commit(&k->admin, group, seek);
 }
 
 void consumer_groups_reset(struct kafka *k)
@@ -294,7 +294,7 @@ void consumer_groups_reset(struct kafka *k)
             kafka_failed(k, "%s: %s", kafka_value(k, "from-file"), strerror(-error));
         } else {
             encoding_to_utf8(&content);
-            file = arena_text(&k->ctl.line, text_part((char *)content.data, content.len));
+            file = arena_text(&k->shell.line, text_part((char *)content.data, content.len));
             file.data = file.data != NULL ? file.data : "";
         }
         buf_release(&content);
@@ -308,7 +308,7 @@ void consumer_groups_reset(struct kafka *k)
     if (!consumer_groups_read(k, &topics, &groups)) {
         return;
     }
-    struct seek *seeks = ctl_items(&k->ctl, groups.n, seek);
+    struct seek *seeks = admin_items(&k->admin, groups.n, seek);
     for (size_t i = 0; i < groups.n; i++) {
         if (!reset_group(k, &topics, &groups.items[i], to, file, &seeks[i])) {
             return;
@@ -348,7 +348,7 @@ void consumer_groups_delete_offsets(struct kafka *k)
         return;
     }
     const struct group *group = groups.items;
-    seek_init(&k->ctl, &seek, &topics);
+    seek_init(&k->admin, &seek, &topics);
     for (size_t at = 0; (topic = kafka_next(k, "topic", &at)) != NULL;) {
         width = (int)max_i64(width, (int64_t)strlen(topic));
         if (topics_find(&topics, text_of(topic)) == NULL && strchr(topic, ':') == NULL) {
@@ -359,7 +359,7 @@ void consumer_groups_delete_offsets(struct kafka *k)
             return;
         }
     }
-    const struct offset_delete_response *response = seek_delete_offsets(&k->ctl, group, &seek);
+    const struct offset_delete_response *response = seek_delete_offsets(&k->admin, group, &seek);
     for (size_t i = 0; response != NULL && i < seek.n; i++) {
         int16_t error = reset_delete_error(response, &seek.items[i]);
         first = first == KAFKA_NONE ? error : first;
@@ -377,11 +377,11 @@ void consumer_groups_delete_offsets(struct kafka *k)
         consumer_groups_put_error(
             k, "Encountered some partition-level error, see the follow-up details.");
     } else if (response != NULL) {
-        buf_printf(&k->ctl.out, "Request succeeded for deleting offsets from group %.*s.\n",
+        buf_printf(&k->shell.out, "Request succeeded for deleting offsets from group %.*s.\n",
                    TEXT_ARG(group->id));
     }
     if (response != NULL) {
-        buf_printf(&k->ctl.out, "\n%-*s PARTITION  STATUS         %.*s\n", width, "TOPIC",
+        buf_printf(&k->shell.out, "\n%-*s PARTITION  STATUS         %.*s\n", width, "TOPIC",
                    (int)output.len, (char *)output.data);
     }
     buf_release(&output);

@@ -2,9 +2,9 @@
 #include "tools/shell/time_arg.h"
 #include "tools/admin/await.h"
 #include "tools/shell/records/consume.h"
-#include "tools/chronikctl/commands/records/flags.h"
 #include "tools/shell/records/load.h"
 #include "records.h"
+#include "tools/shell/records/produce.h"
 
 enum { PERF_WINDOW_MS = 5000, PERF_TIMEOUT_MS = 120000, PERF_IDLE_MS = 10000 };
 
@@ -57,7 +57,7 @@ static double perf_mean_ms(const struct latencies *latencies)
 static void perf_moved(struct load *load)
 {
     struct perf_load *perf = container_of(load, struct perf_load, load);
-    struct ctl *ctl = load->ctl;
+    struct shell *shell = load->shell;
     perf->window_ns = perf->window_ns != 0 ? perf->window_ns : load->begun_ns;
     uint64_t took_ns = load->ended_ns - perf->window_ns;
     if (took_ns < PERF_WINDOW_MS * NS_PER_MS) {
@@ -66,12 +66,12 @@ static void perf_moved(struct load *load)
     uint64_t n = load->n - perf->window_n;
     double rate = (double)n * 1e9 / (double)took_ns;
     buf_printf(
-        &ctl->out,
+        &shell->out,
         "%llu records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max "
         "latency.\n",
         (unsigned long long)n, rate, perf_mib(rate * (double)load->size),
         perf_mean_ms(&load->recent), (double)load->recent.max_us / 1000);
-    ctl_flush(ctl);
+    shell_flush(shell);
     memset(&load->recent, 0, sizeof load->recent);
     perf->window_ns = load->ended_ns;
     perf->window_n = load->n;
@@ -106,13 +106,14 @@ static const char *perf_property(struct kafka *k, const char *name, const char *
             found = value;
         }
     }
-    return found.data != NULL ? arena_printf(&k->ctl.line, "%.*s", TEXT_ARG(found)).data : without;
+    return found.data != NULL ? arena_printf(&k->shell.line, "%.*s", TEXT_ARG(found)).data
+                              : without;
 }
 
 static void producer_perf_run(struct kafka *k)
 {
     struct topics topics;
-    struct perf_load *perf = arena_zalloc(&k->ctl.arena, sizeof *perf);
+    struct perf_load *perf = arena_zalloc(&k->admin.arena, sizeof *perf);
     struct load *load = &perf->load;
     const char *given = kafka_value(k, "bootstrap-server");
     if (!kafka_needs(k, "topic") || !kafka_needs(k, "num-records") ||
@@ -122,7 +123,7 @@ static void producer_perf_run(struct kafka *k)
     const char *acks = perf_property(k, "acks", "all");
     const char *codec = perf_property(k, "compression.type", "none");
     double rate = strtod(kafka_value(k, "throughput"), NULL);
-    load->ctl = &k->ctl;
+    load->shell = &k->shell;
     load->most = (uint64_t)max_i64(kafka_number(k, "num-records", 0), 0);
     load->size = (size_t)min_i64(max_i64(kafka_number(k, "record-size", 0), 0), 100 << 20);
     load->rate = rate > 0 && rate < 1e9 ? (uint64_t)rate : 0;
@@ -134,15 +135,15 @@ static void producer_perf_run(struct kafka *k)
         .timeout_ms = PERF_TIMEOUT_MS,
         .may_create = true,
     };
-    if (!flags_read_codec(codec, &load->options.codec)) {
+    if (!produce_find_codec(codec, &load->options.codec)) {
         kafka_failed(k, "Unknown compression name: %s", codec);
     } else if (kafka_connect_to(k,
                                 given != NULL ? given : perf_property(k, "bootstrap.servers", NULL),
                                 kafka_value(k, "producer.config")) &&
-               await_topic(&k->ctl, kafka_value(k, "topic"), &topics, NULL)) {
+               await_topic(&k->admin, kafka_value(k, "topic"), &topics, NULL)) {
         load->topic = topics.items->name;
         load_run(load);
-        perf_put_total(load, &k->ctl.out);
+        perf_put_total(load, &k->shell.out);
     }
 }
 
@@ -197,7 +198,7 @@ static void consumer_perf_run(struct kafka *k)
     const char *number = kafka_has(k, "num-records") ? "num-records" : "messages";
     struct perf_reading reading = { .bytes = 0 };
     struct consume consume = {
-        .ctl = &k->ctl,
+        .shell = &k->shell,
         .span = { .from = { kafka_has(k, "from-latest") ? SPAN_FROM_END : SPAN_FROM_START, 0 } },
         .partition = -1,
         .put = perf_count,
@@ -212,26 +213,26 @@ static void consumer_perf_run(struct kafka *k)
     if (!kafka_needs(k, "bootstrap-server") || !kafka_needs(k, "topic") ||
         !kafka_needs(k, number) ||
         !kafka_connect_to(k, kafka_value(k, "bootstrap-server"), config) ||
-        !await_topic(&k->ctl, kafka_value(k, "topic"), &consume.topics, NULL)) {
+        !await_topic(&k->admin, kafka_value(k, "topic"), &consume.topics, NULL)) {
         return;
     }
     if (!kafka_has(k, "hide-header")) {
-        buf_printf(&k->ctl.out,
+        buf_printf(&k->shell.out,
                    "start.time, end.time, data.consumed.in.MB, MB.sec, "
                    "data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, "
                    "fetch.MB.sec, fetch.nMsg.sec\n");
     }
-    int64_t begun_ms = loop_wall_ms(k->ctl.loop);
-    reading.loop = k->ctl.loop;
-    reading.begun_ns = reading.ended_ns = loop_clock_ns(k->ctl.loop);
+    int64_t begun_ms = loop_wall_ms(k->admin.loop);
+    reading.loop = k->admin.loop;
+    reading.begun_ns = reading.ended_ns = loop_clock_ns(k->admin.loop);
     consume_run(&consume);
     if (consume.is_idle) {
-        buf_printf(&k->ctl.out,
+        buf_printf(&k->shell.out,
                    "WARNING: Exiting before consuming the expected number of messages: timeout (%u "
                    "ms) exceeded. You can use the --timeout option to increase the timeout.\n",
                    consume.idle_ms);
     }
-    perf_put_reading(&reading, consume.n, begun_ms, &k->ctl.out);
+    perf_put_reading(&reading, consume.n, begun_ms, &k->shell.out);
 }
 
 const struct kafka_tool kafka_consumer_perf_test = {

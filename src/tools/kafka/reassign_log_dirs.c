@@ -54,7 +54,7 @@ bool dir_moves_describe(struct kafka *k, struct dir_moves *moves)
         struct dir_move *move = &moves->items[i];
         bool is_first = dir_moves_is_first_of_node(moves, i);
         if (is_first) {
-            response = ctl_request(&k->ctl, &wire_describe_log_dirs, 1, move->node, &all);
+            response = admin_request(&k->admin, &wire_describe_log_dirs, 1, move->node, &all);
         }
         if (response == NULL) {
             return false;
@@ -88,10 +88,11 @@ bool dir_moves_check(struct kafka *k, const struct dir_moves *moves)
 
 bool dir_moves_verify(struct kafka *k, const struct dir_moves *moves)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     bool is_over = true;
     for (const struct dir_move *m = moves->items; m < moves->items + moves->n; m++) {
-        struct text name = arena_printf(&k->ctl.arena, "%.*s-%d", TEXT_ARG(m->topic), m->partition);
+        struct text name =
+            arena_printf(&k->admin.arena, "%.*s-%d", TEXT_ARG(m->topic), m->partition);
         bool is_moving = m->future.data != NULL;
         is_over &= m->current.data != NULL && !is_moving;
         if (m->current.data == NULL) {
@@ -125,7 +126,7 @@ bool dir_moves_throttle(struct kafka *k, const struct dir_moves *moves, int64_t 
     for (size_t i = 0; i < moves->n; i++) {
         struct throttle_refusal refusal;
         if (dir_moves_is_first_of_node(moves, i) &&
-            !throttle_log_dirs(&k->ctl, moves->items[i].node, rate, &refusal)) {
+            !throttle_log_dirs(&k->admin, moves->items[i].node, rate, &refusal)) {
             if (refusal.error != KAFKA_NONE) {
                 kafka_threw(k, refusal.error, refusal.message);
             }
@@ -149,16 +150,16 @@ static bool dir_move_request(struct kafka *k, const struct dir_move *move, struc
     const struct alter_replica_log_dirs_request request = { .dirs = &dir, .n_dirs = 1 };
     int16_t error = move->n_dirs > 1 ? KAFKA_REPLICA_NOT_AVAILABLE : KAFKA_NONE;
     for (unsigned tries = 0; error == KAFKA_REPLICA_NOT_AVAILABLE; tries++) {
-        if (tries > 0 && loop_clock_ns(k->ctl.loop) >= deadline_ns) {
+        if (tries > 0 && loop_clock_ns(k->admin.loop) >= deadline_ns) {
             kafka_failed(k, "Timed out before log directory move could be started for: %.*s-%d-%d",
                          TEXT_ARG(move->topic), partition, move->node);
             return false;
         }
         if (tries > 0) {
-            ctl_sleep(&k->ctl, DIR_MOVES_RETRY_MS);
+            admin_sleep(&k->admin, DIR_MOVES_RETRY_MS);
         }
         const struct alter_replica_log_dirs_response *response =
-            ctl_request(&k->ctl, &wire_alter_replica_log_dirs, 1, move->node, &request);
+            admin_request(&k->admin, &wire_alter_replica_log_dirs, 1, move->node, &request);
         if (response == NULL) {
             return false;
         }
@@ -171,7 +172,7 @@ static bool dir_move_request(struct kafka *k, const struct dir_move *move, struc
                      partition, move->node, TEXT_ARG(kafka_exception(k, error, TEXT_NULL)));
         return false;
     }
-    buf_printf(&k->ctl.out,
+    buf_printf(&k->shell.out,
                "Successfully started moving log directory to %.*s for replica %.*s-%d with broker "
                "%d \n",
                TEXT_ARG(path), TEXT_ARG(move->topic), partition, move->node);
@@ -180,7 +181,8 @@ static bool dir_move_request(struct kafka *k, const struct dir_move *move, struc
 
 static uint64_t dir_moves_deadline(const struct kafka *k)
 {
-    return loop_clock_ns(k->ctl.loop) + ms_to_ns(kafka_number(k, "timeout", DIR_MOVES_TIMEOUT_MS));
+    return loop_clock_ns(k->admin.loop) +
+           ms_to_ns(kafka_number(k, "timeout", DIR_MOVES_TIMEOUT_MS));
 }
 
 bool dir_moves_start(struct kafka *k, const struct dir_moves *moves)
@@ -206,7 +208,7 @@ bool dir_moves_cancel(struct kafka *k, const struct dir_moves *moves)
         }
         n += is_moving;
     }
-    buf_printf(&k->ctl.out, "%s",
+    buf_printf(&k->shell.out, "%s",
                n == 0 ? "None of the specified partition moves are active." : "");
     return true;
 }

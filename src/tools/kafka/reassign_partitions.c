@@ -48,7 +48,7 @@ struct reassign {
 
 static void reassign_on_failure(struct kafka *k, const char *why)
 {
-    buf_printf(&k->ctl.out, "Error: %s\n", why);
+    buf_printf(&k->shell.out, "Error: %s\n", why);
 }
 
 /* ---- reading ----------------------------------------------------------------------------------*/
@@ -71,7 +71,7 @@ static int reassign_compare(const void *a, const void *b)
 static bool reassign_read_nodes(struct kafka *k, const json_t *list, struct reassign_part *part)
 {
     int32_t n = (int32_t)json_array_size(list);
-    part->nodes = arena_zalloc_array(&k->ctl.arena, (size_t)n, sizeof *part->nodes);
+    part->nodes = arena_zalloc_array(&k->admin.arena, (size_t)n, sizeof *part->nodes);
     for (size_t at = 0; at < json_array_size(list); at++) {
         const json_t *j = json_array_get(list, at);
         int64_t id = kafka_json_number(j, -1);
@@ -119,8 +119,8 @@ static bool reassign_read_file(struct kafka *k, struct reassign *r)
     for (size_t at = 0; at < n; at++) {
         n_dirs += json_array_size(json_object_get(json_array_get(list, at), "log_dirs"));
     }
-    r->parts = ctl_items(&k->ctl, n, reassign_part);
-    r->dirs.items = ctl_items(&k->ctl, n_dirs, dir_move);
+    r->parts = admin_items(&k->admin, n, reassign_part);
+    r->dirs.items = admin_items(&k->admin, n_dirs, dir_move);
     for (size_t at = 0; at < json_array_size(list); at++) {
         const json_t *j = json_array_get(list, at);
         struct reassign_part *part = &r->parts[r->n++];
@@ -148,11 +148,11 @@ static bool reassign_read_file(struct kafka *k, struct reassign *r)
 
 static bool reassign_read_cluster(struct kafka *k, struct reassign *r)
 {
-    if (!topics_read_all(&k->ctl, &r->topics)) {
+    if (!topics_read_all(&k->admin, &r->topics)) {
         return false;
     }
-    r->moves = ctl_request(&k->ctl, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                           &list_partition_reassignments_request_default);
+    r->moves = admin_request(&k->admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
+                             &list_partition_reassignments_request_default);
     if (r->moves != NULL && r->moves->error != KAFKA_NONE) {
         kafka_threw(k, r->moves->error, r->moves->error_message);
         return false;
@@ -183,7 +183,7 @@ static bool reassign_is_moving(const struct reassign *r, const struct reassign_p
 /* Converts the parts to moves, for the throttles. */
 static struct move *reassign_moves(struct kafka *k, const struct reassign *r)
 {
-    struct move *moves = ctl_items(&k->ctl, r->n, move);
+    struct move *moves = admin_items(&k->admin, r->n, move);
     for (size_t i = 0; i < r->n; i++) {
         const struct reassign_part *part = &r->parts[i];
         moves[i] = (struct move){
@@ -206,7 +206,7 @@ static void reassign_report_refused(struct kafka *k, const struct throttle_refus
 
 static void reassign_clear_throttles(struct kafka *k, const struct reassign *r)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     const struct metadata_response *cluster = r->topics.metadata;
     struct throttle_refusal refusal;
     size_t n_topics = 0;
@@ -225,7 +225,7 @@ static void reassign_clear_throttles(struct kafka *k, const struct reassign *r)
         }
     }
     buf_printf(out, "\n");
-    if (!throttles_clear(&k->ctl, cluster, reassign_moves(k, r), r->n, &refusal)) {
+    if (!throttles_clear(&k->admin, cluster, reassign_moves(k, r), r->n, &refusal)) {
         reassign_report_refused(k, &refusal);
     }
     dir_moves_throttle(k, &r->dirs, -1);
@@ -234,11 +234,11 @@ static void reassign_clear_throttles(struct kafka *k, const struct reassign *r)
 static bool reassign_set_throttles(struct kafka *k, const struct reassign *r, int64_t rate)
 {
     struct throttle_refusal refusal;
-    if (!throttles_set(&k->ctl, r->topics.metadata, reassign_moves(k, r), r->n, rate, &refusal)) {
+    if (!throttles_set(&k->admin, r->topics.metadata, reassign_moves(k, r), r->n, rate, &refusal)) {
         reassign_report_refused(k, &refusal);
         return false;
     }
-    buf_printf(&k->ctl.out, "The inter-broker throttle limit was set to %lld B/s\n",
+    buf_printf(&k->shell.out, "The inter-broker throttle limit was set to %lld B/s\n",
                (long long)rate);
     return true;
 }
@@ -270,7 +270,7 @@ static int32_t reassign_order_brokers(struct kafka *k, const struct metadata_res
                                       int32_t *order)
 {
     const struct metadata_response_broker **left =
-        arena_zalloc_array(&k->ctl.arena, (size_t)cluster->n_brokers, sizeof(void *));
+        arena_zalloc_array(&k->admin.arena, (size_t)cluster->n_brokers, sizeof(void *));
     struct text rest = text_of(kafka_value(k, "broker-list")), rack = TEXT_NULL;
     int32_t n = 0, n_ordered = 0;
     while (rest.data != NULL) {
@@ -312,7 +312,7 @@ static void reassign_generate(struct kafka *k, struct reassign *r)
         return;
     }
     int32_t *order =
-        arena_zalloc_array(&k->ctl.arena, (size_t)r->topics.metadata->n_brokers, sizeof *order);
+        arena_zalloc_array(&k->admin.arena, (size_t)r->topics.metadata->n_brokers, sizeof *order);
     int32_t n = reassign_order_brokers(k, r->topics.metadata, order), shift = 0;
     for (size_t at = 0; n > 0 && at < json_array_size(list); at++) {
         const json_t *j = json_array_get(list, at);
@@ -328,7 +328,7 @@ static void reassign_generate(struct kafka *k, struct reassign *r)
         for (int32_t p = 0; p < topic->metadata->n_partitions; p++) {
             const struct metadata_response_partition *m = &topic->metadata->partitions[p];
             int32_t *nodes =
-                arena_zalloc_array(&k->ctl.arena, (size_t)m->n_replica_nodes, sizeof *nodes);
+                arena_zalloc_array(&k->admin.arena, (size_t)m->n_replica_nodes, sizeof *nodes);
             for (int32_t i = 0; i < m->n_replica_nodes; i++) {
                 nodes[i] = order[(shift + i) % n];
             }
@@ -340,7 +340,7 @@ static void reassign_generate(struct kafka *k, struct reassign *r)
         }
     }
     if (n > 0) {
-        buf_printf(&k->ctl.out,
+        buf_printf(&k->shell.out,
                    "Current partition replica assignment\n{\"version\":1,\"partitions\":[%.*s]}\n\n"
                    "Proposed partition reassignment configuration\n"
                    "{\"version\":1,\"partitions\":[%.*s]}\n",
@@ -368,9 +368,9 @@ static bool reassign_send(struct kafka *k, const struct reassign *r, bool cancel
         alter_partition_reassignments_request_default;
     struct buf errors = { 0 };
     request.allow_replication_factor_change = !kafka_has(k, "disallow-replication-factor-change");
-    request.topics = ctl_items(&k->ctl, r->n, alter_partition_reassignments_request_topic);
+    request.topics = admin_items(&k->admin, r->n, alter_partition_reassignments_request_topic);
     struct alter_partition_reassignments_request_partition *to =
-        ctl_items(&k->ctl, r->n, alter_partition_reassignments_request_partition);
+        admin_items(&k->admin, r->n, alter_partition_reassignments_request_partition);
     for (size_t i = 0; i < r->n; i++, to++) {
         if (i == 0 || !text_equal(r->parts[i].name, r->parts[i - 1].name)) {
             request.topics[request.n_topics].name = r->parts[i].name;
@@ -381,8 +381,8 @@ static bool reassign_send(struct kafka *k, const struct reassign *r, bool cancel
         to->replicas = r->parts[i].nodes;
         to->n_replicas = cancels ? -1 : r->parts[i].n_nodes;
     }
-    const struct alter_partition_reassignments_response *response =
-        ctl_request(&k->ctl, &wire_alter_partition_reassignments, 0, CLIENT_CONTROLLER, &request);
+    const struct alter_partition_reassignments_response *response = admin_request(
+        &k->admin, &wire_alter_partition_reassignments, 0, CLIENT_CONTROLLER, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         buf_printf(&errors, "\n%.*s",
                    TEXT_ARG(kafka_exception(k, response->error, response->error_message)));
@@ -403,7 +403,7 @@ static bool reassign_send(struct kafka *k, const struct reassign *r, bool cancel
     bool ok = response != NULL && errors.len == 0;
     if (errors.len > 0) {
         buf_put_u8(&errors, '\0');
-        buf_printf(&k->ctl.out, "Error %s partition(s):%s\n",
+        buf_printf(&k->shell.out, "Error %s partition(s):%s\n",
                    cancels ? "cancelling the reassignment of" : "reassigning", (char *)errors.data);
         k->code = CTL_FAILED;
     }
@@ -438,7 +438,7 @@ static bool reassign_check(struct kafka *k, const struct reassign *r)
 
 static void reassign_execute(struct kafka *k, struct reassign *r)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     int64_t rate = kafka_number(k, "throttle", -1);
     int64_t dirs_rate = kafka_number(k, "replica-alter-log-dirs-throttle", -1);
     if (!reassign_read_file(k, r) || !reassign_read_cluster(k, r)) {
@@ -488,12 +488,12 @@ static void reassign_execute(struct kafka *k, struct reassign *r)
 
 static void reassign_cancel(struct kafka *k, struct reassign *r)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     struct reassign moving = { .n = 0 };
     if (!reassign_read_file(k, r) || !reassign_read_cluster(k, r)) {
         return;
     }
-    moving.parts = ctl_items(&k->ctl, r->n, reassign_part);
+    moving.parts = admin_items(&k->admin, r->n, reassign_part);
     for (size_t i = 0; i < r->n; i++) {
         if (reassign_is_moving(r, &r->parts[i])) {
             moving.parts[moving.n++] = r->parts[i];
@@ -526,7 +526,7 @@ static void reassign_put_ids(const int32_t *ids, int32_t n, struct buf *out)
 
 static void reassign_verify(struct kafka *k, struct reassign *r)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     if (!reassign_read_file(k, r) || !reassign_read_cluster(k, r)) {
         return;
     }
@@ -562,7 +562,7 @@ static void reassign_verify(struct kafka *k, struct reassign *r)
 
 static void reassign_list(struct kafka *k, struct reassign *r)
 {
-    struct buf *out = &k->ctl.out;
+    struct buf *out = &k->shell.out;
     if (!reassign_read_cluster(k, r)) {
         return;
     }

@@ -23,13 +23,13 @@ static void storage_run(struct kafka *k)
     if (command != NULL && strcmp(command, "random-uuid") == 0) {
         uint8_t random[16];
         char text[UUID_TEXT_LEN + 1];
-        check(loop_new(LOOP_THREADS, &k->ctl.loop) == 0);
-        loop_random(k->ctl.loop, random, sizeof random);
+        check(loop_new(LOOP_THREADS, &k->admin.loop) == 0);
+        loop_random(k->admin.loop, random, sizeof random);
         const struct uuid id = uuid_from_random(random);
-        buf_printf(&k->ctl.out, "%s\n", uuid_format(&id, text));
+        buf_printf(&k->shell.out, "%s\n", uuid_format(&id, text));
     } else if (command != NULL && strcmp(command, "format") == 0) {
-        buf_printf(&k->ctl.out, "Nothing to format: chronikd makes its directories when it "
-                                "starts.\n");
+        buf_printf(&k->shell.out, "Nothing to format: chronikd makes its directories when it "
+                                  "starts.\n");
         if (kafka_has(k, "add-scram")) {
             kafka_wrong(k, "--add-scram: users are made in the running cluster: chronikctl user "
                            "add, or kafka-configs --alter --user");

@@ -1,6 +1,5 @@
 /* Finds the tool by the program's name, parses its options as Kafka does, and runs it. A value
  * follows '=' or is the next word, even one with a dash; other words are ignored. */
-#include "tools/shell/units.h"
 #include "tool.h"
 
 #include "json.h"
@@ -11,7 +10,7 @@
 
 #define KAFKA_VERSION "4.4.0" /* the version of the tools that are imitated */
 
-#define KAFKA_TIMEOUT "60s" /* of a request, as their client has it */
+enum { KAFKA_TIMEOUT_MS = 60000 }; /* of a request, as their client has it */
 
 enum { KAFKA_HELP_INDENT = 34 };
 
@@ -54,11 +53,6 @@ static const struct kafka_option KAFKA_COMMON[] = {
 
 /* ---- the tools --------------------------------------------------------------------------------*/
 
-const struct kafka_tool *kafka_tool_at(size_t i)
-{
-    return i < countof(TOOLS) ? TOOLS[i] : NULL;
-}
-
 const char *kafka_script(const char *path)
 {
     const char *slash = strrchr(path, '/'), *name = slash != NULL ? slash + 1 : path;
@@ -80,10 +74,10 @@ static struct text kafka_tool_name(const char *script)
 /* Control characters are hidden on a terminal; other output is exactly Kafka's. */
 static void kafka_flush(struct kafka *k)
 {
-    if (k->ctl.platform->is_screen) {
-        text_hide_controls(k->ctl.out.data, k->ctl.out.len, "\n\t");
+    if (k->shell.platform->is_screen) {
+        text_hide_controls(k->shell.out.data, k->shell.out.len, "\n\t");
     }
-    ctl_flush(&k->ctl);
+    shell_flush(&k->shell);
 }
 
 static void kafka_error_lines(struct kafka *k, const char *text)
@@ -92,7 +86,7 @@ static void kafka_error_lines(struct kafka *k, const char *text)
     kafka_flush(k);
     buf_printf(&line, "%s\n", text);
     text_hide_controls(line.data, line.len, "\n\t");
-    k->ctl.platform->print_error(buf_bytes(&line));
+    k->shell.platform->print_error(buf_bytes(&line));
     buf_release(&line);
 }
 
@@ -144,7 +138,7 @@ void kafka_usage_error(struct kafka *k, const char *fmt, ...)
     for (const struct kafka_option *o = KAFKA_COMMON; o->name != NULL; o++) {
         kafka_put_option(o, &usage);
     }
-    k->ctl.platform->print_error(buf_bytes(&usage));
+    k->shell.platform->print_error(buf_bytes(&usage));
     buf_release(&usage);
     k->code = CTL_FAILED;
 }
@@ -158,9 +152,9 @@ void kafka_wrong(struct kafka *k, const char *fmt, ...)
     k->code = CTL_FAILED;
 }
 
-static void kafka_on_failure(struct ctl *ctl, const char *why)
+static void kafka_on_failure(struct shell *shell, const char *why)
 {
-    struct kafka *k = container_of(ctl, struct kafka, ctl);
+    struct kafka *k = container_of(shell, struct kafka, shell);
     (k->tool->on_failure != NULL ? k->tool->on_failure : kafka_error_lines)(k, why);
     k->code = k->tool->fails_with_0 ? k->code : CTL_FAILED;
 }
@@ -171,7 +165,7 @@ void kafka_failed(struct kafka *k, const char *fmt, ...)
     va_list args;
     va_start(args, fmt);
     if (vasprintf(&text, fmt, args) >= 0) {
-        kafka_on_failure(&k->ctl, text);
+        kafka_on_failure(&k->shell, text);
         free(text);
     }
     va_end(args);
@@ -192,8 +186,8 @@ void kafka_put_table(struct kafka *k, const char *const *headings, size_t n_colu
                      const struct text *cells, size_t n_cells)
 {
     check(n_columns > 0);
-    struct buf *out = &k->ctl.out;
-    int *widths = arena_zalloc_array(&k->ctl.arena, n_columns, sizeof *widths);
+    struct buf *out = &k->shell.out;
+    int *widths = arena_zalloc_array(&k->admin.arena, n_columns, sizeof *widths);
     for (size_t i = 0; i < n_columns + n_cells; i++) {
         size_t len = i < n_columns ? strlen(headings[i]) : cells[i - n_columns].len;
         widths[i % n_columns] = (int)max_u64((size_t)widths[i % n_columns], len);
@@ -252,7 +246,7 @@ struct text kafka_exception(struct kafka *k, int16_t error, struct text message)
         }
     }
     struct text text =
-        arena_printf(&k->ctl.arena, "org.apache.kafka.common.errors.%.*sException: %.*s",
+        arena_printf(&k->admin.arena, "org.apache.kafka.common.errors.%.*sException: %.*s",
                      (int)class.len, (char *)class.data, TEXT_ARG(why));
     buf_release(&class);
     return text;
@@ -326,8 +320,8 @@ static bool kafka_read_option(struct kafka *k, size_t *at)
 static bool kafka_read_line(struct kafka *k)
 {
     bool options_may_come = true;
-    k->given = arena_zalloc_array(&k->ctl.line, k->argc + 1, sizeof *k->given);
-    k->words = arena_zalloc_array(&k->ctl.line, k->argc + 1, sizeof *k->words);
+    k->given = arena_zalloc_array(&k->shell.line, k->argc + 1, sizeof *k->given);
+    k->words = arena_zalloc_array(&k->shell.line, k->argc + 1, sizeof *k->words);
     for (size_t i = 0; i < k->argc; i++) {
         const char *arg = k->argv[i];
         if (options_may_come && strcmp(arg, "--") == 0) {
@@ -439,33 +433,26 @@ const char *kafka_command(struct kafka *k, const char *choices)
 /* ---- running a command ------------------------------------------------------------------------*/
 
 /* The time limit of a request: --timeout, for tools that take it. */
-static const char *kafka_limit(struct kafka *k)
+static int64_t kafka_timeout_ms(struct kafka *k)
 {
     for (size_t i = 0; i < k->n_given; i++) {
         int64_t ms;
         if (strcmp(k->given[i].option->name, "timeout") == 0 &&
             text_to_i64(text_of(k->given[i].value), &ms) && ms > 0) {
-            return arena_printf(&k->ctl.line, "%lldms", (long long)ms).data;
+            return ms;
         }
     }
-    return KAFKA_TIMEOUT;
+    return KAFKA_TIMEOUT_MS;
 }
 
 bool kafka_connect_to(struct kafka *k, const char *brokers, const char *config)
 {
-    const struct args_flag given[] = {
-        { FLAG_TIMEOUT, kafka_limit(k) },
-        { FLAG_BOOTSTRAP_SERVER, brokers },
-        { FLAG_COMMAND_CONFIG, config != NULL ? config : kafka_value(k, "command-config") },
+    const struct cluster_choice cluster = {
+        .brokers = brokers,
+        .file = config != NULL ? config : kafka_value(k, "command-config"),
     };
-    struct args *args = &k->ctl.args;
-    args->flags = arena_zalloc_array(&k->ctl.line, countof(given), sizeof *args->flags);
-    for (size_t i = 0; i < countof(given); i++) {
-        if (given[i].value != NULL) {
-            args->flags[args->n_flags++] = given[i];
-        }
-    }
-    return ctl_open(&k->ctl);
+    k->admin.change_timeout_ms = KAFKA_TIMEOUT_MS;
+    return shell_connect(&k->shell, &cluster, kafka_timeout_ms(k));
 }
 
 bool kafka_connect(struct kafka *k)
@@ -480,7 +467,7 @@ static void kafka_begin(struct kafka *k)
     } else if ((k->argc == 0 && !k->has_profile) || kafka_has(k, "help")) {
         kafka_usage_error(k, "%s", k->tool->text);
     } else if (kafka_has(k, "version")) {
-        buf_printf(&k->ctl.out, "%s (chronikctl %s)\n", KAFKA_VERSION, CHRONIK_VERSION);
+        buf_printf(&k->shell.out, "%s (chronikctl %s)\n", KAFKA_VERSION, CHRONIK_VERSION);
     } else {
         if (k->has_profile && !kafka_has(k, "bootstrap-server")) {
             k->given[k->n_given++] =
@@ -512,8 +499,8 @@ static int kafka_main(const struct platform *platform, const char *script, struc
     for (size_t i = 0; i < countof(TOOLS); i++) {
         k.tool = text_is(kafka_tool_name(script), TOOLS[i]->name) ? TOOLS[i] : k.tool;
     }
-    ctl_init(&k.ctl, platform);
-    k.ctl.on_failure = kafka_on_failure;
+    shell_init(&k.shell, platform, &k.admin);
+    k.shell.on_failure = kafka_on_failure;
     if (k.tool != NULL) {
         kafka_begin(&k);
         kafka_flush(&k);
@@ -522,7 +509,7 @@ static int kafka_main(const struct platform *platform, const char *script, struc
         k.code = CTL_FAILED;
     }
     json_decref(k.json);
-    ctl_release(&k.ctl);
+    shell_release(&k.shell);
     return k.code;
 }
 
@@ -531,8 +518,10 @@ int kafka_run(const struct platform *platform, const char *script, size_t argc, 
     return kafka_main(platform, script, (struct kafka){ .argc = argc, .argv = argv });
 }
 
-int kafka_run_with_profile(const struct platform *platform, const char *script, size_t argc,
-                           char *const *argv)
+/* ---- for the other front ends -----------------------------------------------------------------*/
+
+static int kafka_run_with_profile(const struct platform *platform, const char *script, size_t argc,
+                                  char *const *argv)
 {
     struct kafka k = { .argc = argc, .argv = argv, .has_profile = true };
     for (size_t i = 0; i < argc; i++) { /* older ways to name brokers */
@@ -542,3 +531,37 @@ int kafka_run_with_profile(const struct platform *platform, const char *script, 
     }
     return kafka_main(platform, script, k);
 }
+
+static const char *kafka_script_name(size_t i)
+{
+    return i < countof(TOOLS) ? TOOLS[i]->name : NULL;
+}
+
+static const char *kafka_script_summary(size_t i)
+{
+    return TOOLS[i]->text;
+}
+
+static bool kafka_script_takes(size_t i, const char *arg)
+{
+    if (arg[0] != '-' || isdigit((unsigned char)arg[1])) {
+        return true;
+    }
+    struct text name = text_part(arg + 1, strcspn(arg + 1, "="));
+    bool is_long = text_starts_with(name, "-");
+    name = text_part(name.data + is_long, name.len - is_long);
+    bool fits =
+        text_is(name, "b") || text_is(name, "bootstrap-server") || text_is(name, "command-config");
+    for (const struct kafka_option *o = TOOLS[i]->options; o->name != NULL && !fits; o++) {
+        fits = is_long ? text_is(name, o->name) : name.len == 1 && name.data[0] == o->letter;
+    }
+    return fits;
+}
+
+const struct scripts kafka_scripts = {
+    .name = kafka_script_name,
+    .summary = kafka_script_summary,
+    .takes = kafka_script_takes,
+    .advice = kafka_script_advice,
+    .run = kafka_run_with_profile,
+};

@@ -8,7 +8,7 @@
  *     static void kafka_things_run(struct kafka *k)
  *     {
  *         if (kafka_needs(k, "thing") && kafka_connect(k)) {
- *             … ctl_request(&k->ctl, …) … buf_printf(&k->ctl.out, …)
+ *             … admin_request(&k->admin, …) … buf_printf(&k->shell.out, …)
  *         }
  *     }
  *     const struct kafka_tool kafka_things = { .name = "things", … };
@@ -17,7 +17,7 @@
 #ifndef CHRONIK_TOOLS_KAFKA_TOOL_H
 #define CHRONIK_TOOLS_KAFKA_TOOL_H
 
-#include "tools/chronikctl/ctl.h"
+#include "tools/shell/front_ends.h"
 
 enum kafka_option_kind {
     KAFKA_SWITCH, /* takes no value */
@@ -57,7 +57,8 @@ struct kafka_tool {
 };
 
 struct kafka {
-    struct ctl ctl;
+    struct shell shell;
+    struct admin admin;
     struct json_t *json; /* the file of an option; NULL: none was read */
     const struct kafka_tool *tool;
     struct kafka_given {
@@ -79,12 +80,8 @@ const char *kafka_script(const char *path);
 /* Runs the tool of that name with those arguments; returns the exit code. */
 int kafka_run(const struct platform *platform, const char *script, size_t argc, char *const *argv);
 
-/* The same, but a line that names no brokers goes to the cluster of chronikctl's own commands. */
-int kafka_run_with_profile(const struct platform *platform, const char *script, size_t argc,
-                           char *const *argv);
-
-/* All tools, by name; NULL: no more. */
-const struct kafka_tool *kafka_tool_at(size_t i);
+/* The tools, for the other front ends. */
+extern const struct scripts kafka_scripts;
 
 /* ---- what was typed ---------------------------------------------------------------------------*/
 

@@ -53,7 +53,7 @@ static const struct {
 
 static void kafka_topics_on_failure(struct kafka *k, const char *why)
 {
-    buf_printf(&k->ctl.out, "Error while executing topic command : %s\n", why);
+    buf_printf(&k->shell.out, "Error while executing topic command : %s\n", why);
 }
 
 /* ---- which topics -----------------------------------------------------------------------------*/
@@ -71,7 +71,7 @@ static bool kafka_topics_select(struct kafka *k, struct topics *ret_topics)
     }
     struct topic_filter filter = { .excludes_internal = kafka_has(k, "exclude-internal") };
     bool ok = topic_filter_begin(&filter, k, uuid_is_zero(&by_id) ? wanted : NULL) &&
-              topics_read_all(&k->ctl, ret_topics);
+              topics_read_all(&k->admin, ret_topics);
     for (size_t i = 0; ok && i < ret_topics->n; i++) {
         const struct metadata_response_topic *topic = ret_topics->items[i].metadata;
         if ((uuid_is_zero(&by_id) || uuid_equal(&by_id, &topic->topic_id)) &&
@@ -104,9 +104,9 @@ static void kafka_topics_list(struct kafka *k)
         return;
     }
     for (size_t i = 0; i < topics.n; i++) {
-        buf_printf(&k->ctl.out, "%s%s", i > 0 ? "\n" : "", topics.items[i].name);
+        buf_printf(&k->shell.out, "%s%s", i > 0 ? "\n" : "", topics.items[i].name);
     }
-    buf_printf(&k->ctl.out, "\n"); /* even for an empty list */
+    buf_printf(&k->shell.out, "\n"); /* even for an empty list */
 }
 
 /* ---- describe ---------------------------------------------------------------------------------*/
@@ -124,14 +124,14 @@ static bool kafka_topics_read_settings(struct kafka *k, const struct topics *top
 {
     enum { TOPIC = 2 };
     struct describe_configs_request request = { .n_resources = (int32_t)topics->n };
-    request.resources = ctl_items(&k->ctl, topics->n, describe_configs_request_resource);
+    request.resources = admin_items(&k->admin, topics->n, describe_configs_request_resource);
     for (size_t i = 0; i < topics->n; i++) {
         request.resources[i].resource_type = TOPIC;
         request.resources[i].resource_name = text_of(topics->items[i].name);
         request.resources[i].n_configuration_keys = -1;
     }
     const struct describe_configs_response *response =
-        ctl_request(&k->ctl, &wire_describe_configs, 1, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_describe_configs, 1, CLIENT_ANY, &request);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct describe_configs_response_result *result = &response->results[i];
         const struct topic *topic = topics_find(topics, result->resource_name);
@@ -264,7 +264,7 @@ static void kafka_topics_describe(struct kafka *k)
     if (!kafka_topics_select(k, &topics) || topics.n == 0) {
         return;
     }
-    struct topics_described *all = ctl_items(&k->ctl, topics.n, topics_described);
+    struct topics_described *all = admin_items(&k->admin, topics.n, topics_described);
     for (size_t i = 0; i < topics.n; i++) {
         all[i].topic = &topics.items[i];
     }
@@ -272,11 +272,11 @@ static void kafka_topics_describe(struct kafka *k)
         return;
     }
     struct partition_details **more = topics_read_details(
-        &k->ctl, &topics,
+        &k->admin, &topics,
         (int32_t)kafka_number(k, "partition-size-limit-per-response", TOPICS_PAGE));
     for (size_t i = 0; i < topics.n; i++) {
         all[i].more = more[i];
-        kafka_topics_put(k, &all[i], &k->ctl.out);
+        kafka_topics_put(k, &all[i], &k->shell.out);
     }
 }
 
@@ -293,10 +293,10 @@ static bool kafka_topics_read_assignment(struct kafka *k, struct topics_assignme
     const char *text = kafka_value(k, "replica-assignment");
     struct text rest = text_of(text);
     struct topics_assignment a = { .n = 0 };
-    a.nodes = arena_zalloc_array(&k->ctl.arena, rest.len + 1, sizeof *a.nodes);
+    a.nodes = arena_zalloc_array(&k->admin.arena, rest.len + 1, sizeof *a.nodes);
     while (rest.data != NULL && rest.len > 0) {
         struct text list = text_cut(&rest, ',');
-        int32_t *nodes = arena_zalloc_array(&k->ctl.arena, list.len + 1, sizeof *nodes), n = 0;
+        int32_t *nodes = arena_zalloc_array(&k->admin.arena, list.len + 1, sizeof *nodes), n = 0;
         while (list.data != NULL) {
             int64_t id;
             struct text node = text_trim(text_cut(&list, ':'));
@@ -326,7 +326,7 @@ static bool kafka_topics_read_assignment(struct kafka *k, struct topics_assignme
 static bool kafka_topics_read_configs(struct kafka *k, struct create_topics_request_topic *topic)
 {
     const char *pair;
-    topic->configs = ctl_items(&k->ctl, k->n_given, create_topics_request_config);
+    topic->configs = admin_items(&k->admin, k->n_given, create_topics_request_config);
     for (size_t at = 0; (pair = kafka_next(k, "config", &at)) != NULL;) {
         struct text value = text_of(pair), name = text_trim(text_cut(&value, '='));
         if (name.len == 0 || value.len == 0) {
@@ -351,7 +351,7 @@ static void kafka_topics_create(struct kafka *k)
         return;
     }
     if (strpbrk(kafka_value(k, "topic"), "._") != NULL) {
-        buf_printf(&k->ctl.out,
+        buf_printf(&k->shell.out,
                    "WARNING: Due to limitations in metric names, topics with a period ('.') or "
                    "underscore ('_') could collide. To avoid issues it is best to use either, but "
                    "not both.\n");
@@ -366,7 +366,7 @@ static void kafka_topics_create(struct kafka *k)
     }
     topic.num_partitions = (int32_t)partitions;
     topic.replication_factor = (int16_t)factor;
-    topic.assignments = ctl_items(&k->ctl, assignment.n, create_topics_request_assignment);
+    topic.assignments = admin_items(&k->admin, assignment.n, create_topics_request_assignment);
     topic.n_assignments = assignment.n;
     for (int32_t i = 0; i < assignment.n; i++) {
         topic.assignments[i] = (struct create_topics_request_assignment){
@@ -378,13 +378,13 @@ static void kafka_topics_create(struct kafka *k)
     request.topics = &topic;
     request.n_topics = 1;
     const struct create_topics_response *response =
-        ctl_request(&k->ctl, &wire_create_topics, partitions < 0 || factor < 0 ? 4 : 2,
-                    CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_create_topics, partitions < 0 || factor < 0 ? 4 : 2,
+                      CLIENT_CONTROLLER, &request);
     if (response == NULL || response->n_topics != 1) {
         return;
     }
     if (response->topics->error == KAFKA_NONE) {
-        buf_printf(&k->ctl.out, "Created topic %s.\n", kafka_value(k, "topic"));
+        buf_printf(&k->shell.out, "Created topic %s.\n", kafka_value(k, "topic"));
     } else if (response->topics->error != KAFKA_TOPIC_ALREADY_EXISTS ||
                !kafka_has(k, "if-not-exists")) {
         kafka_refused(k, response->topics->error, response->topics->error_message);
@@ -400,7 +400,7 @@ static void kafka_topics_alter(struct kafka *k)
         topics.n == 0) {
         return;
     }
-    request.topics = ctl_items(&k->ctl, topics.n, create_partitions_request_topic);
+    request.topics = admin_items(&k->admin, topics.n, create_partitions_request_topic);
     request.n_topics = (int32_t)topics.n;
     for (size_t i = 0; i < topics.n; i++) {
         struct create_partitions_request_topic *topic = &request.topics[i];
@@ -408,7 +408,8 @@ static void kafka_topics_alter(struct kafka *k)
         topic->name = text_of(topics.items[i].name);
         topic->count = (int32_t)kafka_number(k, "partitions", 0);
         topic->n_assignments = assignment.n > 0 ? 0 : -1;
-        topic->assignments = ctl_items(&k->ctl, assignment.n, create_partitions_request_assignment);
+        topic->assignments =
+            admin_items(&k->admin, assignment.n, create_partitions_request_assignment);
         for (int32_t p = first; p < assignment.n; p++) {
             topic->assignments[topic->n_assignments++] =
                 (struct create_partitions_request_assignment){ .broker_ids = assignment.nodes[p],
@@ -416,7 +417,7 @@ static void kafka_topics_alter(struct kafka *k)
         }
     }
     const struct create_partitions_response *response =
-        ctl_request(&k->ctl, &wire_create_partitions, 0, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_create_partitions, 0, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
             kafka_refused(k, response->results[i].error, response->results[i].error_message);
@@ -433,14 +434,14 @@ static void kafka_topics_delete(struct kafka *k)
         return;
     }
     /* Up to version 5 names alone, then with what could be an id. */
-    request.topics = ctl_items(&k->ctl, topics.n, delete_topics_request_topic);
-    request.topic_names = ctl_items(&k->ctl, topics.n, text);
+    request.topics = admin_items(&k->admin, topics.n, delete_topics_request_topic);
+    request.topic_names = admin_items(&k->admin, topics.n, text);
     request.n_topics = request.n_topic_names = (int32_t)topics.n;
     for (size_t i = 0; i < topics.n; i++) {
         request.topics[i].name = request.topic_names[i] = text_of(topics.items[i].name);
     }
     const struct delete_topics_response *response =
-        ctl_request(&k->ctl, &wire_delete_topics, 1, CLIENT_CONTROLLER, &request);
+        admin_request(&k->admin, &wire_delete_topics, 1, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         if (response->topics[i].error != KAFKA_NONE) {
             kafka_refused(k, response->topics[i].error, response->topics[i].error_message);

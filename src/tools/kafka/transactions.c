@@ -18,7 +18,7 @@ static const struct kafka_option TRANSACTIONS_OPTIONS[] = {
 
 static struct text transactions_number(struct kafka *k, int64_t n)
 {
-    return arena_printf(&k->ctl.arena, "%lld", (long long)n);
+    return arena_printf(&k->admin.arena, "%lld", (long long)n);
 }
 
 /* ---- list and describe ------------------------------------------------------------------------*/
@@ -27,14 +27,15 @@ static void transactions_list(struct kafka *k)
 {
     static const char *const HEADINGS[] = { "TransactionalId", "Coordinator", "ProducerId",
                                             "TransactionState" };
-    const struct metadata_response *cluster = topics_read_brokers(&k->ctl);
+    const struct metadata_response *cluster = topics_read_brokers(&k->admin);
     int32_t n_brokers = cluster != NULL ? cluster->n_brokers : 0;
     const struct list_transactions_response **response =
-        arena_zalloc_array(&k->ctl.arena, (size_t)n_brokers, sizeof(void *));
+        arena_zalloc_array(&k->admin.arena, (size_t)n_brokers, sizeof(void *));
     size_t most = 0, n = 0;
     for (int32_t i = 0; i < n_brokers; i++) {
-        response[i] = ctl_request(&k->ctl, &wire_list_transactions, 0, cluster->brokers[i].node_id,
-                                  &list_transactions_request_default);
+        response[i] =
+            admin_request(&k->admin, &wire_list_transactions, 0, cluster->brokers[i].node_id,
+                          &list_transactions_request_default);
         if (response[i] == NULL || response[i]->error != KAFKA_NONE) {
             if (response[i] != NULL) {
                 kafka_failed(k, "Failed to list transactions: %s",
@@ -44,7 +45,7 @@ static void transactions_list(struct kafka *k)
         }
         most += (size_t)response[i]->n_transaction_states * countof(HEADINGS);
     }
-    struct text *cells = ctl_items(&k->ctl, most, text);
+    struct text *cells = admin_items(&k->admin, most, text);
     for (int32_t i = 0; i < n_brokers; i++) {
         for (int32_t t = 0; t < response[i]->n_transaction_states; t++) {
             const struct list_transactions_response_transaction_state *s =
@@ -68,7 +69,7 @@ static int32_t transactions_coordinator(struct kafka *k, struct text id)
         .key = id, .key_type = TRANSACTION, .coordinator_keys = &id, .n_coordinator_keys = 1
     };
     const struct find_coordinator_response *response =
-        ctl_request(&k->ctl, &wire_find_coordinator, 1, CLIENT_ANY, &request);
+        admin_request(&k->admin, &wire_find_coordinator, 1, CLIENT_ANY, &request);
     if (response == NULL) {
         return -1;
     }
@@ -99,7 +100,7 @@ static void transactions_describe(struct kafka *k)
                                                            .n_transactional_ids = 1 };
     int32_t node = transactions_coordinator(k, id);
     const struct describe_transactions_response *response =
-        node >= 0 ? ctl_request(&k->ctl, &wire_describe_transactions, 0, node, &request) : NULL;
+        node >= 0 ? admin_request(&k->admin, &wire_describe_transactions, 0, node, &request) : NULL;
     if (response == NULL || response->n_transaction_states != 1) {
         return;
     }
@@ -127,7 +128,7 @@ static void transactions_describe(struct kafka *k)
         s->transaction_state,
         transactions_number(k, s->transaction_timeout_ms),
         is_open ? transactions_number(k, s->transaction_start_time_ms) : text_of("None"),
-        is_open ? transactions_number(k, loop_wall_ms(k->ctl.loop) - s->transaction_start_time_ms)
+        is_open ? transactions_number(k, loop_wall_ms(k->admin.loop) - s->transaction_start_time_ms)
                 : text_of("None"),
         text_part((char *)partitions.data, partitions.len),
     };
@@ -149,7 +150,7 @@ transactions_producers(struct kafka *k, const struct topic *topic, int32_t parti
     int32_t node =
         (int32_t)kafka_number(k, "broker-id", topic->metadata->partitions[partition].leader_id);
     const struct describe_producers_response *response =
-        node >= 0 ? ctl_request(&k->ctl, &wire_describe_producers, 0, node, &request) : NULL;
+        node >= 0 ? admin_request(&k->admin, &wire_describe_producers, 0, node, &request) : NULL;
     int16_t error = KAFKA_LEADER_NOT_AVAILABLE;
     if (response != NULL && response->n_topics == 1 && response->topics->n_partitions == 1) {
         error = response->topics->partitions->error;
@@ -169,7 +170,7 @@ transactions_producers(struct kafka *k, const struct topic *topic, int32_t parti
 static const struct topic *transactions_topic(struct kafka *k, struct topics *topics)
 {
     int64_t partition = kafka_number(k, "partition", 0);
-    if (!topics_read_all(&k->ctl, topics)) {
+    if (!topics_read_all(&k->admin, topics)) {
         return NULL;
     }
     const struct topic *topic = topics_find(topics, text_of(kafka_value(k, "topic")));
@@ -197,7 +198,7 @@ static void transactions_describe_producers(struct kafka *k)
         return;
     }
     struct text *cells =
-        ctl_items(&k->ctl, (size_t)p->n_active_producers * countof(HEADINGS), text);
+        admin_items(&k->admin, (size_t)p->n_active_producers * countof(HEADINGS), text);
     for (int32_t i = 0; i < p->n_active_producers; i++) {
         const struct describe_producers_response_active_producer *a = &p->active_producers[i];
         cells[n++] = transactions_number(k, a->producer_id);
@@ -263,8 +264,8 @@ static void transactions_abort(struct kafka *k)
     marker.topics = &part;
     marker.n_topics = 1;
     const struct write_txn_markers_response *response =
-        ctl_request(&k->ctl, &wire_write_txn_markers, 1,
-                    topic->metadata->partitions[partition].leader_id, &request);
+        admin_request(&k->admin, &wire_write_txn_markers, 1,
+                      topic->metadata->partitions[partition].leader_id, &request);
     if (response != NULL && response->n_markers == 1 && response->markers->n_topics == 1 &&
         response->markers->topics->n_partitions == 1 &&
         response->markers->topics->partitions->error != KAFKA_NONE) {
@@ -286,14 +287,14 @@ static bool transactions_is_known(struct kafka *k, const struct metadata_respons
     for (int32_t i = 0; i < cluster->n_brokers; i++) {
         int32_t node = cluster->brokers[i].node_id;
         const struct list_transactions_response *ids =
-            ctl_request(&k->ctl, &wire_list_transactions, 0, node, &list);
+            admin_request(&k->admin, &wire_list_transactions, 0, node, &list);
         for (int32_t t = 0; ids != NULL && t < ids->n_transaction_states; t++) {
             const struct describe_transactions_request request = {
                 .transactional_ids = &ids->transaction_states[t].transactional_id,
                 .n_transactional_ids = 1
             };
             const struct describe_transactions_response *response =
-                ctl_request(&k->ctl, &wire_describe_transactions, 0, node, &request);
+                admin_request(&k->admin, &wire_describe_transactions, 0, node, &request);
             const struct describe_transactions_response_transaction_state *s =
                 response != NULL && response->n_transaction_states == 1
                     ? response->transaction_states
@@ -325,7 +326,7 @@ static bool transactions_search(struct kafka *k, const struct topics *topics,
         transactions_producers(k, topic, partition);
     for (int32_t i = 0; p != NULL && i < p->n_active_producers; i++) {
         const struct describe_producers_response_active_producer *a = &p->active_producers[i];
-        int64_t open = loop_wall_ms(k->ctl.loop) - a->last_timestamp;
+        int64_t open = loop_wall_ms(k->admin.loop) - a->last_timestamp;
         if (a->current_txn_start_offset < 0 || open <= limit ||
             transactions_is_known(k, topics->metadata, a->producer_id, topic, partition)) {
             continue;
@@ -352,7 +353,7 @@ static void transactions_find_hanging(struct kafka *k)
     struct topics topics;
     struct transactions_row output = { .n = 0 };
     int32_t broker = (int32_t)kafka_number(k, "broker-id", -1);
-    bool ok = topics_read_all(&k->ctl, &topics);
+    bool ok = topics_read_all(&k->admin, &topics);
     for (size_t i = 0; ok && i < topics.n; i++) {
         const struct topic *topic = &topics.items[i];
         if (kafka_has(k, "topic") && strcmp(topic->name, kafka_value(k, "topic")) != 0) {

@@ -36,44 +36,44 @@ static bool profile_is(struct text name, const char *wanted)
 }
 
 /* As it is written; null: it is not there. */
-static struct text profile_written(struct ctl *ctl, struct text content, const char *name)
+static struct text profile_written(struct shell *shell, struct text content, const char *name)
 {
     struct properties properties = { .rest = content };
     struct text key, value, found = TEXT_NULL;
-    while (properties_next(&properties, &ctl->line, &key, &value)) {
+    while (properties_next(&properties, &shell->line, &key, &value)) {
         found = profile_is(text_visible(key), name) ? text_visible(value) : found;
     }
     return found;
 }
 
 struct profile_source {
-    struct ctl *ctl;
+    struct shell *shell;
     struct text content; /* of the file */
 };
 
 static const char *profile_environment(void *arg, const char *name)
 {
     const struct profile_source *source = arg;
-    return source->ctl->platform->variable(name);
+    return source->shell->platform->variable(name);
 }
 
 static const char *profile_provider(void *arg, const char *name)
 {
     struct profile_source *source = arg;
-    struct text value = profile_written(source->ctl, source->content, name);
-    return value.data != NULL ? arena_printf(&source->ctl->line, "%.*s", TEXT_ARG(value)).data
+    struct text value = profile_written(source->shell, source->content, name);
+    return value.data != NULL ? arena_printf(&source->shell->line, "%.*s", TEXT_ARG(value)).data
                               : NULL;
 }
 
 /* Expands the references in the value; on failure `*why` has the reason. */
-static struct text profile_resolve(struct ctl *ctl, struct text content, struct text value,
+static struct text profile_resolve(struct shell *shell, struct text content, struct text value,
                                    struct text *why)
 {
-    struct profile_source source = { ctl, content };
+    struct profile_source source = { shell, content };
     const struct references refs = { profile_environment, profile_provider, &source };
     struct buf resolved = { 0 };
     bool ok = references_resolve(&refs, value, &resolved);
-    struct text result = arena_text(&ctl->line, text_part((char *)resolved.data, resolved.len));
+    struct text result = arena_text(&shell->line, text_part((char *)resolved.data, resolved.len));
     buf_release(&resolved);
     if (!ok) {
         *why = result;
@@ -84,7 +84,7 @@ static struct text profile_resolve(struct ctl *ctl, struct text content, struct 
     return result.data != NULL ? result : text_of("");
 }
 
-static void profile_take(struct ctl *ctl, struct text content, struct profile *to)
+static void profile_take(struct shell *shell, struct text content, struct profile *to)
 {
     const struct {
         const char *name;
@@ -99,29 +99,30 @@ static void profile_take(struct ctl *ctl, struct text content, struct profile *t
     struct properties properties = { .rest = content };
     struct text name, value;
     to->all = content;
-    while (properties_next(&properties, &ctl->line, &name, &value)) {
+    while (properties_next(&properties, &shell->line, &name, &value)) {
         name = text_visible(name);
         for (size_t i = 0; i < countof(fields); i++) {
             if (profile_is(name, fields[i].name)) {
-                *fields[i].to = profile_resolve(ctl, content, text_visible(value), &to->problem);
+                *fields[i].to = profile_resolve(shell, content, text_visible(value), &to->problem);
             }
         }
         for (unsigned i = 0; i < TLS_SETTINGS; i++) {
             if (profile_is(name, tls_setting_name(i)) ||
                 (PROFILE_RDKAFKA[i] != NULL && profile_is(name, PROFILE_RDKAFKA[i]))) {
-                to->tls[i] = profile_resolve(ctl, content, text_visible(value), &to->problem);
+                to->tls[i] = profile_resolve(shell, content, text_visible(value), &to->problem);
             }
         }
     }
 }
 
 /* Fills in the login. Returns null, or the fault of the file. */
-static struct text profile_find_login(struct ctl *ctl, struct profile *p, struct client_login *to)
+static struct text profile_find_login(struct shell *shell, struct profile *p,
+                                      struct client_login *to)
 {
     struct jaas jaas = { .n_options = 0 };
     struct text why;
-    if (p->jaas.len > 0 && !jaas_read(p->jaas, &ctl->line, &jaas, &why)) {
-        return arena_printf(&ctl->line, "sasl.jaas.config: %.*s", TEXT_ARG(why));
+    if (p->jaas.len > 0 && !jaas_read(p->jaas, &shell->line, &jaas, &why)) {
+        return arena_printf(&shell->line, "sasl.jaas.config: %.*s", TEXT_ARG(why));
     }
     to->user = p->user.len > 0 ? p->user : jaas_option(&jaas, "username");
     to->password = p->password.len > 0 ? p->password : jaas_option(&jaas, "password");
@@ -139,86 +140,86 @@ static struct text profile_find_login(struct ctl *ctl, struct profile *p, struct
     return TEXT_NULL;
 }
 
-static struct text profile_check(struct ctl *ctl, struct profile *p, struct client_login *to)
+static struct text profile_check(struct shell *shell, struct profile *p, struct client_login *to)
 {
     static const char *const PROTOCOLS[] = { "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL" };
     struct text why = p->problem;
     bool is_known = p->protocol.data == NULL;
     for (unsigned i = 0; i < countof(PROTOCOLS); i++) {
         if (profile_is(p->protocol, PROTOCOLS[i])) {
-            ctl->protocol = text_of(PROTOCOLS[i]);
+            shell->protocol = text_of(PROTOCOLS[i]);
             is_known = true;
         }
     }
-    bool has_tls = text_is(ctl->protocol, "SSL") || text_is(ctl->protocol, "SASL_SSL");
-    ctl->has_login = text_starts_with(ctl->protocol, "SASL_");
-    memcpy(ctl->trust, p->tls, sizeof ctl->trust);
+    bool has_tls = text_is(shell->protocol, "SSL") || text_is(shell->protocol, "SASL_SSL");
+    shell->has_login = text_starts_with(shell->protocol, "SASL_");
+    memcpy(shell->trust, p->tls, sizeof shell->trust);
     if (!is_known) {
-        return arena_printf(&ctl->line,
+        return arena_printf(&shell->line,
                             "security.protocol=%.*s: it has to be PLAINTEXT, SSL, SASL_PLAINTEXT "
                             "or SASL_SSL",
                             TEXT_ARG(p->protocol));
     }
-    if (why.data == NULL && ctl->has_login) {
-        why = profile_find_login(ctl, p, to);
+    if (why.data == NULL && shell->has_login) {
+        why = profile_find_login(shell, p, to);
     }
     struct tls_problem problem;
-    if (why.data == NULL && has_tls && (ctl->tls = tls_client(p->tls, &problem)) == NULL) {
-        why = arena_printf(&ctl->line, "%s: %s", tls_setting_name(problem.setting), problem.text);
+    if (why.data == NULL && has_tls && (shell->tls = tls_client(p->tls, &problem)) == NULL) {
+        why = arena_printf(&shell->line, "%s: %s", tls_setting_name(problem.setting), problem.text);
     }
     return why;
 }
 
 /* The settings of a file; false: it cannot be read. */
-static int profile_load_file(struct ctl *ctl, const char *path, struct profile *to)
+static int profile_load_file(struct shell *shell, const char *path, struct profile *to)
 {
     struct buf content = { 0 };
     int error = file_load(path, PROFILE_MAX, &content);
     encoding_to_utf8(&content);
-    struct text text = arena_text(&ctl->line, text_part((char *)content.data, content.len));
+    struct text text = arena_text(&shell->line, text_part((char *)content.data, content.len));
     buf_release(&content);
     if (error == 0) {
-        profile_take(ctl, text, to);
+        profile_take(shell, text, to);
     }
     return error;
 }
 
-static bool profile_load(struct ctl *ctl, const char *path, struct client_options *to)
+static bool profile_load(struct shell *shell, const char *path, struct client_options *to)
 {
     struct profile profile = { .bootstrap = text_of("") };
-    int error = profile_load_file(ctl, path, &profile);
+    int error = profile_load_file(shell, path, &profile);
     if (error != 0) {
-        ctl_fail(ctl, CTL_MISCONFIGURED, "%s: %s", path, strerror(-error));
+        shell_fail(shell, CTL_MISCONFIGURED, "%s: %s", path, strerror(-error));
         return false;
     }
-    struct text why = profile_check(ctl, &profile, &to->login);
+    struct text why = profile_check(shell, &profile, &to->login);
     if (why.data != NULL) {
-        ctl_fail(ctl, CTL_MISCONFIGURED, "%s: %.*s", path, TEXT_ARG(why));
+        shell_fail(shell, CTL_MISCONFIGURED, "%s: %.*s", path, TEXT_ARG(why));
     }
     to->bootstrap = profile.bootstrap;
-    ctl->settings = profile.all;
-    ctl->login = to->login;
-    ctl->is_read_only = text_is(profile.read_only, "true");
-    ctl->has_colour = ctl->has_colour && !text_is(profile.colour, "false");
-    ctl->output.has_colour = ctl->has_colour;
+    shell->settings = profile.all;
+    shell->login = to->login;
+    shell->admin->is_read_only = text_is(profile.read_only, "true");
+    shell->has_colour = shell->has_colour && !text_is(profile.colour, "false");
     return why.data == NULL;
 }
 
-struct text profile_setting(struct ctl *ctl, const char *name)
+struct text profile_setting(struct shell *shell, const char *name)
 {
     struct text why;
-    return profile_resolve(ctl, ctl->settings, profile_written(ctl, ctl->settings, name), &why);
+    return profile_resolve(shell, shell->settings, profile_written(shell, shell->settings, name),
+                           &why);
 }
 
-bool profile_summarize(struct ctl *ctl, const char *path, struct profile_summary *ret_summary)
+bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary)
 {
     struct profile profile = { .bootstrap = TEXT_NULL };
     struct client_login login = { .user = TEXT_NULL };
-    if (profile_load_file(ctl, path, &profile) != 0) {
+    if (profile_load_file(shell, path, &profile) != 0) {
         return false;
     }
     if (profile.user.len == 0 && profile.jaas.len > 0) {
-        profile_find_login(ctl, &profile, &login);
+        profile_find_login(shell, &profile, &login);
         profile.user = login.user;
     }
     *ret_summary = (struct profile_summary){ profile.bootstrap, profile.protocol, profile.user };
@@ -237,84 +238,87 @@ bool profile_is_secret(struct text name)
 
 /* ---- which one --------------------------------------------------------------------------------*/
 
-static const char *profile_variable(struct ctl *ctl, const char *name)
+static const char *profile_variable(struct shell *shell, const char *name)
 {
-    const char *value = ctl->platform->variable(name);
+    const char *value = shell->platform->variable(name);
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-const char *profile_folder(struct ctl *ctl)
+const char *profile_folder(struct shell *shell)
 {
-    const char *config = profile_variable(ctl, "XDG_CONFIG_HOME");
-    const char *home = profile_variable(ctl, "HOME");
+    const char *config = profile_variable(shell, "XDG_CONFIG_HOME");
+    const char *home = profile_variable(shell, "HOME");
     if (config == NULL && home == NULL) {
         return NULL;
     }
-    return arena_printf(&ctl->line, config ? "%s/chronikctl" : "%s/.config/chronikctl",
+    return arena_printf(&shell->line, config ? "%s/chronikctl" : "%s/.config/chronikctl",
                         config ? config : home)
         .data;
 }
 
-const char *profile_path(struct ctl *ctl, const char *name)
+const char *profile_path(struct shell *shell, const char *name)
 {
-    const char *folder = profile_folder(ctl);
+    const char *folder = profile_folder(shell);
     if (name[0] == '\0' || name[0] == '.' || strpbrk(name, "/\\ \t\n") != NULL) {
-        ctl_fail(ctl, CTL_USAGE,
-                 "'%s' can be no name of a profile: no slashes, no blanks, and no "
-                 "point in front",
-                 name);
+        shell_fail(shell, CTL_USAGE,
+                   "'%s' can be no name of a profile: no slashes, no blanks, and no "
+                   "point in front",
+                   name);
         return NULL;
     }
     if (folder == NULL) {
-        ctl_fail(ctl, CTL_MISCONFIGURED,
-                 "profiles are kept in ~/.config/chronikctl, but $HOME is "
-                 "not set");
+        shell_fail(shell, CTL_MISCONFIGURED,
+                   "profiles are kept in ~/.config/chronikctl, but $HOME is "
+                   "not set");
         return NULL;
     }
-    return arena_printf(&ctl->line, "%s/%s" PROFILE_SUFFIX, folder, name).data;
+    return arena_printf(&shell->line, "%s/%s" PROFILE_SUFFIX, folder, name).data;
 }
 
-const char *profile_current(struct ctl *ctl)
+const char *profile_current(struct shell *shell)
 {
-    const char *folder = profile_folder(ctl);
+    const char *folder = profile_folder(shell);
     struct buf content = { 0 };
     struct text name = TEXT_NULL;
-    if (folder != NULL && file_load(arena_printf(&ctl->line, "%s/current", folder).data,
+    if (folder != NULL && file_load(arena_printf(&shell->line, "%s/current", folder).data,
                                     PROFILE_MAX, &content) == 0) {
         name = text_trim(text_part((char *)content.data, content.len));
     }
-    const char *copy = name.len > 0 ? arena_printf(&ctl->line, "%.*s", TEXT_ARG(name)).data : NULL;
+    const char *copy =
+        name.len > 0 ? arena_printf(&shell->line, "%.*s", TEXT_ARG(name)).data : NULL;
     buf_release(&content);
     return copy;
 }
 
 /* The file that counts; NULL: none does. Returns false if it cannot be named (reported). */
-static bool profile_find(struct ctl *ctl, bool has_brokers, const char **ret_path)
+static bool profile_find(struct shell *shell, const struct cluster_choice *choice, bool has_brokers,
+                         const char **ret_path)
 {
-    const char *name = args_value(&ctl->args, FLAG_PROFILE);
-    *ret_path = args_value(&ctl->args, FLAG_COMMAND_CONFIG);
+    const char *name = choice->profile;
+    *ret_path = choice->file;
     if (*ret_path != NULL) {
         return true;
     }
-    if (name == NULL && !args_has(&ctl->args, FLAG_BOOTSTRAP_SERVER)) {
-        name = profile_variable(ctl, "CHRONIK_PROFILE");
-        name = name == NULL && !has_brokers ? profile_current(ctl) : name;
+    if (name == NULL && choice->brokers == NULL) {
+        name = profile_variable(shell, "CHRONIK_PROFILE");
+        name = name == NULL && !has_brokers ? profile_current(shell) : name;
     }
     if (name != NULL) {
-        ctl->profile = name;
-        *ret_path = profile_path(ctl, name);
+        shell->profile = name;
+        *ret_path = profile_path(shell, name);
     }
     return name == NULL || *ret_path != NULL;
 }
 
-bool profile_read(struct ctl *ctl, struct client_options *to)
+bool profile_read(struct shell *shell, const struct cluster_choice *choice,
+                  struct client_options *to)
 {
-    const char *given = args_value(&ctl->args, FLAG_BOOTSTRAP_SERVER), *path;
-    const char *variable = profile_variable(ctl, "CHRONIK_BROKERS");
+    const char *given = choice->brokers, *path;
+    const char *variable = profile_variable(shell, "CHRONIK_BROKERS");
     to->bootstrap = text_of(variable != NULL ? variable : "localhost:9092");
-    ctl->protocol = text_of("PLAINTEXT");
-    if (!profile_find(ctl, variable != NULL, &path) ||
-        (path != NULL && !profile_load(ctl, path, to))) {
+    shell->protocol = text_of("PLAINTEXT");
+    if (!profile_find(shell, choice, variable != NULL, &path) ||
+        (path != NULL && !profile_load(shell, path, to))) {
         return false;
     }
     if (given != NULL) {
@@ -322,12 +326,13 @@ bool profile_read(struct ctl *ctl, struct client_options *to)
     } else if (to->bootstrap.len == 0 && variable != NULL) {
         to->bootstrap = text_of(variable);
     } else if (to->bootstrap.len == 0) {
-        ctl_fail(ctl, CTL_MISCONFIGURED,
-                 "%s: there is no bootstrap.servers=HOST:PORT in it: add it, or --bootstrap-server "
-                 "HOST:PORT here",
-                 path);
+        shell_fail(
+            shell, CTL_MISCONFIGURED,
+            "%s: there is no bootstrap.servers=HOST:PORT in it: add it, or --bootstrap-server "
+            "HOST:PORT here",
+            path);
         return false;
     }
-    ctl->bootstrap = to->bootstrap;
+    shell->bootstrap = to->bootstrap;
     return true;
 }

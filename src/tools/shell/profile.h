@@ -4,31 +4,36 @@
 #ifndef CHRONIK_TOOLS_SHELL_PROFILE_H
 #define CHRONIK_TOOLS_SHELL_PROFILE_H
 
-#include "tools/chronikctl/ctl.h"
+#include "shell.h"
 
 enum { PROFILE_MAX = 1 << 20 }; /* bytes */
 
 #define PROFILE_SUFFIX ".properties"
 
+/* Sets the bootstrap brokers, the login and `shell->tls`. Returns false after reporting a
+ * file that cannot be used. */
+bool profile_read(struct shell *shell, const struct cluster_choice *choice,
+                  struct client_options *to);
+
 /* The folder of the profiles; NULL if the home directory is unknown. */
-const char *profile_folder(struct ctl *ctl);
+const char *profile_folder(struct shell *shell);
 
 /* Returns the profile's path, which need not exist, or NULL after reporting an invalid name. */
-const char *profile_path(struct ctl *ctl, const char *name);
+const char *profile_path(struct shell *shell, const char *name);
 
 /* The name of the one in use; NULL: none is. */
-const char *profile_current(struct ctl *ctl);
+const char *profile_current(struct shell *shell);
 
 /* Returns true if the value of the setting must not be shown. */
 bool profile_is_secret(struct text name);
 
 /* The value of any setting in the file that was read; null if it is not there. */
-struct text profile_setting(struct ctl *ctl, const char *name);
+struct text profile_setting(struct shell *shell, const char *name);
 
 /* Reads the brokers, the protocol and the user of a file. Returns false if it is unreadable. */
 struct profile_summary {
     struct text bootstrap, protocol, user; /* null: not set */
 };
-bool profile_summarize(struct ctl *ctl, const char *path, struct profile_summary *ret_summary);
+bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary);
 
 #endif

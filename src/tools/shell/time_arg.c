@@ -2,7 +2,6 @@
 #include "time_arg.h"
 
 #include "units.h"
-#include "tools/chronikctl/cli/words.h"
 
 #include <ctype.h>
 
@@ -112,33 +111,6 @@ bool time_arg_parse(struct text t, int64_t now_ms, int64_t *ret_ms)
         return true;
     }
     return time_arg_parse_date(t, ret_ms);
-}
-
-bool time_arg_looks_like_seconds(struct text t)
-{
-    int64_t n;
-    return t.len == 11 && t.data[0] == '@' && text_to_i64(text_part(t.data + 1, 10), &n) && n > 0;
-}
-
-enum position_kind time_arg_parse_position(struct text t, int64_t now_ms, int64_t *ret_ms)
-{
-    bool has_mark = text_starts_with(t, "@");
-    struct text time = has_mark ? text_part(t.data + 1, t.len - 1) : t;
-    int64_t n;
-    if (word_match(text_of("earliest"), time) <= WORD_SYNONYM) {
-        return POSITION_EARLIEST;
-    }
-    if (word_match(text_of("latest"), time) <= WORD_SYNONYM) {
-        return POSITION_LATEST;
-    }
-    /* Nineteen digits are nanoseconds; as milliseconds they would lie after every record. */
-    if (has_mark && time.len == 19 && text_to_i64(time, &n) && n > 0) {
-        *ret_ms = n / 1000000;
-        return POSITION_TIME;
-    }
-    return (has_mark || !text_to_i64(t, &n)) && time_arg_parse(time, now_ms, ret_ms)
-               ? POSITION_TIME
-               : POSITION_NONE;
 }
 
 /* Counts in years that begin in March, so that the leap day is the last one. */

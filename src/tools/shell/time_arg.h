@@ -1,4 +1,4 @@
-/* Times and positions on the command line. */
+/* Times on the command line. */
 #ifndef CHRONIK_TOOLS_SHELL_TIME_ARG_H
 #define CHRONIK_TOOLS_SHELL_TIME_ARG_H
 
@@ -8,16 +8,6 @@
  * "2026-12-20 10:00:30.5", in UTC unless "+01:00" follows; or from "-1h", relative to `now_ms`.
  * Returns false for other text. */
 bool time_arg_parse(struct text t, int64_t now_ms, int64_t *ret_ms);
-
-enum position_kind { POSITION_NONE, POSITION_EARLIEST, POSITION_LATEST, POSITION_TIME };
-
-/* Parses the positions in a log that are not plain numbers: "earliest", "latest" and their
- * synonyms, and times, with or without an '@' in front. `*ret_ms` is set for a time. */
-enum position_kind time_arg_parse_position(struct text t, int64_t now_ms, int64_t *ret_ms);
-
-/* Returns true for '@' and ten digits, as date(1) prints them. They are parsed as milliseconds like
- * any other number: scripts for earlier releases must not delete or skip more records. */
-bool time_arg_looks_like_seconds(struct text t);
 
 /* Appends "2026-12-20T10:00:00.000Z". */
 void time_arg_put(int64_t ms, struct buf *out);

@@ -20,11 +20,20 @@ static const struct unit SIZES[] = {
     { "T", INT64_C(1) << 40 }, { "P", INT64_C(1) << 50 },
 };
 
+/* Redpanda's names of settings. */
 static const struct {
     const char *typed, *name;
 } SETTING_ALIASES[] = {
-#define SETTING_ALIAS(...) { __VA_ARGS__ },
-#include "tools/chronikctl/cli/commands.def"
+    { "auto_create_topics_enabled", "auto.create.topics.enable" },
+    { "default_topic_partitions", "num.partitions" },
+    { "default_topic_replications", "default.replication.factor" },
+    { "kafka_batch_max_bytes", "message.max.bytes" },
+    { "kafka_connections_max", "max.connections" },
+    { "kafka_connections_max_per_ip", "max.connections.per.ip" },
+    { "log_segment_ms", "log.roll.ms" },
+    { "log_segment_size", "log.segment.bytes" },
+    { "sasl_mechanisms", "sasl.enabled.mechanisms" },
+    { "superusers", "super.users" },
 };
 
 /* Parses the leading number, with up to three decimals, into thousandths. */

@@ -3,6 +3,7 @@
 
 #include "tools/chronikctl/cli/args.h"
 #include "tools/shell/units.h"
+#include "tools/kafka/tool.h"
 
 #include <chronik/meta/features.h>
 
@@ -31,7 +32,8 @@ static struct line *read_line(const char *text)
             *rest++ = '\0';
         }
     }
-    line->ok = args_parse(&line->args, line->n, line->argv, &line->arena, &line->why);
+    line->ok =
+        args_parse(&line->args, &kafka_scripts, line->n, line->argv, &line->arena, &line->why);
     buf_put_u8(&line->why, '\0');
     return line;
 }

@@ -3,6 +3,7 @@
 #include "../client/fake_broker.h"
 
 #include "tools/chronikctl/ctl.h"
+#include "tools/kafka/tool.h"
 
 #include <pthread.h>
 
@@ -42,8 +43,9 @@ static void *run_command(void *arg)
         .print_error = keep_said,
         .variable = the_brokers,
     };
+    static const struct front_ends FRONT_ENDS = { .scripts = &kafka_scripts };
     struct fixture *s = arg;
-    s->code = ctl_run(&OUTSIDE, s->n_args, (char *const *)s->args);
+    s->code = ctl_run(&OUTSIDE, &FRONT_ENDS, s->n_args, (char *const *)s->args);
     return NULL;
 }
 

@@ -1,11 +1,11 @@
 /* Kafka's scripts: what they make of a command line, before any broker is asked. */
 #include "../../support/test.h"
 
-#include "tools/chronikctl/json_scan.h"
 #include "tools/kafka/tool.h"
 #include "tools/kafka/offsets_formatter.h"
 #include "tools/shell/time_arg.h"
 
+#include <chronik/base/json.h>
 #include <unistd.h>
 
 enum { ARGS_MAX = 12 };

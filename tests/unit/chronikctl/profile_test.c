@@ -1,7 +1,7 @@
 /* Where chronikctl begins: flag, file, environment. Nothing is connected to. */
 #include "../../support/test.h"
 
-#include "tools/chronikctl/ctl.h"
+#include "tools/shell/profile.h"
 
 #include <chronik/io/file.h>
 #include <unistd.h>
@@ -32,28 +32,25 @@ static int read_profile(const char *content, size_t len, const char *flag, bool 
         .print_error = say_nothing,
         .variable = has_variable ? a_variable : no_variable,
     };
-    struct args_flag args[2];
-    struct ctl ctl = { .platform = &platform, .args = { .flags = args } };
+    struct cluster_choice choice = { .brokers = flag };
+    struct admin admin;
+    struct shell shell;
     struct client_options options = { .name = "test" };
-    arena_init(&ctl.line, 0);
+    shell_init(&shell, &platform, &admin);
     if (content != NULL) {
         int fd = mkstemp(path);
         assert_int_equal(write(fd, content, len), (int)len);
         close(fd);
-        args[ctl.args.n_flags++] = (struct args_flag){ FLAG_COMMAND_CONFIG, path };
+        choice.file = path;
     }
-    if (flag != NULL) {
-        args[ctl.args.n_flags++] = (struct args_flag){ FLAG_BOOTSTRAP_SERVER, flag };
-    }
-    bool ok = profile_read(&ctl, &options);
-    assert_true(ok == (ctl.code == CTL_OK));
+    bool ok = profile_read(&shell, &choice, &options);
+    assert_true(ok == (shell.code == CTL_OK));
     *ret_text = ok ? text_dup(options.bootstrap) : NULL;
-    arena_release(&ctl.line);
-    tls_unref(ctl.tls);
+    shell_release(&shell);
     if (content != NULL) {
         unlink(path);
     }
-    return ctl.code;
+    return shell.code;
 }
 
 static void expect_profile(const char *content, size_t len, const char *flag, bool has_variable,
@@ -110,15 +107,16 @@ static void references_in_the_file_are_resolved(void **state)
     for (unsigned is_there = 0; is_there < 2; is_there++) {
         char path[] = "/tmp/chronik-profile-XXXXXX";
         const struct platform platform = { .print_error = say_nothing, .variable = a_secret };
-        struct args_flag args = { FLAG_COMMAND_CONFIG, path };
-        struct ctl ctl = { .platform = &platform, .args = { .flags = &args, .n_flags = 1 } };
+        const struct cluster_choice choice = { .file = path };
+        struct admin admin;
+        struct shell shell;
         struct client_options options = { .name = "test" };
-        arena_init(&ctl.line, 0);
+        shell_init(&shell, &platform, &admin);
         dprintf(mkstemp(path), FILE, is_there ? "ADMIN" : "OTHER");
-        assert_int_equal(profile_read(&ctl, &options), is_there);
+        assert_int_equal(profile_read(&shell, &choice, &options), is_there);
         assert_true(!is_there || text_is(options.login.password, "s3cret"));
         unlink(path);
-        arena_release(&ctl.line);
+        shell_release(&shell);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "tools/chronikctl/commands/records/record_json.h"
 #include "tools/shell/records/latencies.h"
 #include "tools/shell/records/span.h"
+#include "tools/chronikctl/cli/position.h"
 
 struct fixture {
     struct arena arena;

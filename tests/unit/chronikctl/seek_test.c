@@ -2,6 +2,7 @@
 #include "../../support/test.h"
 
 #include "tools/admin/seek.h"
+#include "tools/chronikctl/cli/position.h"
 
 static struct metadata_response_topic four = { .n_partitions = 4 };
 static struct topic items[] = {

@@ -3,6 +3,8 @@
 #include "../client/fake_broker.h"
 
 #include "tools/console/console.h"
+#include "tools/kafka/tool.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <pthread.h>
 
@@ -24,12 +26,15 @@ static const char *asked_variable(const char *name)
 static void asked_begin(struct asked *a, bool reads_only)
 {
     static const struct platform OUTSIDE = { .variable = asked_variable };
-    struct ctl ctl = { .code = CTL_OK };
+    static const struct front_ends FRONT_ENDS = { .scripts = &kafka_scripts };
+    const struct console_options options = { .interpreter = &ctl_interpreter,
+                                             .is_read_only = reads_only };
+    struct ctl ctl;
     *a = (struct asked){ .has_answer = false };
     fakes_init(&a->fakes, 1);
     the_brokers = mem_sprintf("127.0.0.1:%u", fake_port(a->fakes.of));
-    ctl_init(&ctl, &OUTSIDE);
-    a->session = session_new(&ctl, reads_only);
+    ctl_init(&ctl, &OUTSIDE, &FRONT_ENDS);
+    a->session = session_new(&ctl.shell, &options);
     assert_non_null(a->session);
     ctl_release(&ctl);
 }
@@ -129,6 +134,8 @@ static void a_reader_sends_no_change(void **state)
     asked_begin(&a, true);
     assert_says(ASK(&a, "topic\0create\0--\0orders"), "\"code\":77,\"reads_only\":true");
     assert_int_equal(a.fakes.of->n_asked[CREATE_TOPICS], 0);
+    assert_says(ASK(&a, "topic\0create\0--plan\0orders"), "\"code\":0");
+    assert_says(ASK(&a, "subscribe\0all"), "\"code\":77"); /* --plan has ended with its command */
     assert_says(ASK(&a, "send\0orders\0value=x"), "\"code\":77");
     asked_end(&a);
 }

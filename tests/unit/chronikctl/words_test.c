@@ -2,6 +2,7 @@
 #include "../../support/test.h"
 
 #include "tools/chronikctl/cli/args.h"
+#include "tools/kafka/tool.h"
 
 #include <chronik/io/file.h>
 
@@ -26,7 +27,7 @@ static char *resolve(struct text line)
         memcpy(argv[argc++], word.data, word.len);
     }
     buf_printf(&out, "! ");
-    if (args_parse(&args, argc, argv, &arena, &out) && args.command != NULL) {
+    if (args_parse(&args, &kafka_scripts, argc, argv, &arena, &out) && args.command != NULL) {
         struct args sorted = args;
         sorted.flags = arena_zalloc_array(&arena, args.n_flags + 1, sizeof *args.flags);
         sorted.n_flags = 0;

@@ -7,6 +7,8 @@
 
 #include <chronik/base/arena.h>
 
+struct scripts;
+
 struct args_flag {
     enum flag_key key;
     const char *value; /* "" for a switch */
@@ -26,8 +28,8 @@ struct args {
 
 /* Parses a line without the program's name (resolve.c). Returns false if it is wrong or ambiguous:
  * `why` gets the message, and `args` has what could be parsed. */
-bool args_parse(struct args *args, size_t argc, char *const *argv, struct arena *arena,
-                struct buf *why);
+bool args_parse(struct args *args, const struct scripts *scripts, size_t argc, char *const *argv,
+                struct arena *arena, struct buf *why);
 
 /* The last value of the flag, or NULL if it was not given. */
 const char *args_value(const struct args *args, enum flag_key key);

@@ -1,6 +1,7 @@
 /* Completion. Each shell's script passes the words so far to `chronikctl complete`, which reads the
  * table, and gets names from the cluster if that responds within LIVE_MS. */
 #include "tools/shell/profile.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <chronik/io/file.h>
 #include <chronik/meta/acl.h>
@@ -46,7 +47,7 @@ void run_completion(struct ctl *ctl)
     const char *name = ctl->args.names[0];
     for (size_t i = 0; i < countof(SHELLS); i++) {
         if (strcmp(SHELLS[i].name, name) == 0) {
-            buf_printf(&ctl->out, "%s", SHELLS[i].script);
+            buf_printf(&ctl->shell.out, "%s", SHELLS[i].script);
             return;
         }
     }
@@ -63,7 +64,7 @@ struct completion {
 static void complete_offer(struct completion *c, const char *word, const char *text)
 {
     if (strncmp(word, c->begun, strlen(c->begun)) == 0) {
-        buf_printf(&c->ctl->out, "%s%s%s\n", word, text[0] ? "\t" : "", text);
+        buf_printf(&c->ctl->shell.out, "%s%s%s\n", word, text[0] ? "\t" : "", text);
     }
 }
 
@@ -80,14 +81,14 @@ static void complete_offer_name(struct completion *c, struct text name)
 static void complete_groups(struct completion *c, const struct metadata_response *response)
 {
     struct client_call **calls =
-        arena_zalloc_array(&c->ctl->arena, (size_t)response->n_brokers, sizeof *calls);
+        arena_zalloc_array(&c->ctl->admin.arena, (size_t)response->n_brokers, sizeof *calls);
     for (int32_t i = 0; i < response->n_brokers; i++) {
-        calls[i] = ctl_begin(c->ctl, &wire_list_groups, 0, response->brokers[i].node_id,
-                             &list_groups_request_default);
+        calls[i] = admin_begin(&c->ctl->admin, &wire_list_groups, 0, response->brokers[i].node_id,
+                               &list_groups_request_default);
     }
-    ctl_wait(c->ctl);
+    admin_wait(&c->ctl->admin);
     for (int32_t i = 0; i < response->n_brokers; i++) {
-        const struct list_groups_response *groups = ctl_response(c->ctl, calls[i]);
+        const struct list_groups_response *groups = admin_response(&c->ctl->admin, calls[i]);
         for (int32_t k = 0; groups != NULL && k < groups->n_groups; k++) {
             complete_offer_name(c, groups->groups[k].group_id);
         }
@@ -98,22 +99,19 @@ static void complete_groups(struct completion *c, const struct metadata_response
 static void complete_live(struct completion *c, enum name_kind kind)
 {
     const struct metadata_request request = { .n_topics = kind == NAME_TOPIC ? -1 : 0 };
-    struct client_options options = { .name = "chronikctl", .timeout_ms = LIVE_MS };
-    c->ctl->is_quiet = true;
-    if (!profile_read(c->ctl, &options) || loop_new(LOOP_THREADS, &c->ctl->loop) != 0) {
-        return;
-    }
-    options.tls = c->ctl->tls;
-    if (client_new(c->ctl->loop, &options, &c->ctl->client) != 0) {
+    const struct cluster_choice cluster = ctl_cluster(c->ctl);
+    c->ctl->shell.is_quiet = true;
+    if (!shell_connect(&c->ctl->shell, &cluster, LIVE_MS)) {
         return;
     }
     const struct metadata_response *response =
-        ctl_request(c->ctl, &wire_metadata, 1, CLIENT_ANY, &request);
+        admin_request(&c->ctl->admin, &wire_metadata, 1, CLIENT_ANY, &request);
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         complete_offer_name(c, response->topics[i].name);
     }
     for (int32_t i = 0; response != NULL && kind == NAME_NODE && i < response->n_brokers; i++) {
-        complete_offer_name(c, arena_printf(&c->ctl->arena, "%d", response->brokers[i].node_id));
+        complete_offer_name(c,
+                            arena_printf(&c->ctl->admin.arena, "%d", response->brokers[i].node_id));
     }
     if (response != NULL && kind == NAME_GROUP) {
         complete_groups(c, response);
@@ -158,7 +156,7 @@ static void complete_commands(struct completion *c, const char *noun)
 static void complete_profiles(struct completion *c)
 {
     struct dir_entry *entries = NULL;
-    const char *folder = profile_folder(c->ctl);
+    const char *folder = profile_folder(&c->ctl->shell);
     size_t n = 0, suffix = strlen(PROFILE_SUFFIX);
     if (folder != NULL && dir_list(folder, &entries, &n) == 0) {
         for (size_t i = 0; i < n; i++) {
@@ -256,8 +254,8 @@ void complete_words(struct ctl *ctl, size_t argc, char *const *argv)
     struct completion c = { .ctl = ctl, .begun = argc > 0 ? argv[argc - 1] : "" };
     struct buf why = { 0 };
     const struct args *args = &ctl->args;
-    args_parse(&ctl->args, argc > 0 ? argc - 1 : 0, argv, &ctl->line,
-               &why); /* the line is incomplete */
+    args_parse(&ctl->args, ctl->front_ends->scripts, argc > 0 ? argc - 1 : 0, argv,
+               &ctl->shell.line, &why); /* the line is incomplete */
     buf_release(&why);
     if (args->pending != NULL) {
         complete_value(&c, args);
@@ -268,5 +266,5 @@ void complete_words(struct ctl *ctl, size_t argc, char *const *argv)
     } else {
         complete_commands(&c, args->noun);
     }
-    ctl->platform->print(buf_bytes(&ctl->out));
+    ctl->shell.platform->print(buf_bytes(&ctl->shell.out));
 }

@@ -123,21 +123,22 @@ void run_help(struct ctl *ctl)
 {
     const char *as = args_value(&ctl->args, FLAG_AS);
     size_t n = ctl->args.n_names;
-    char **words = arena_zalloc_array(&ctl->arena, n + 1, sizeof *words);
+    char **words = arena_zalloc_array(&ctl->admin.arena, n + 1, sizeof *words);
     struct args about;
     struct buf why = { 0 };
     for (size_t i = 0; i <= n; i++) {
         const char *word = i < n ? ctl->args.names[i] : "--help";
-        words[i] = arena_dup(&ctl->arena, word, strlen(word) + 1);
+        words[i] = arena_dup(&ctl->admin.arena, word, strlen(word) + 1);
     }
     if (as != NULL && strcmp(as, "man") == 0) {
-        manual_put_man(&ctl->out);
+        manual_put_man(ctl->front_ends->scripts, &ctl->shell.out);
     } else if (as != NULL && strcmp(as, "markdown") == 0) {
-        manual_put_markdown(&ctl->out);
+        manual_put_markdown(ctl->front_ends->scripts, &ctl->shell.out);
     } else if (as != NULL) {
         ctl_fail(ctl, CTL_USAGE, "--as %s: expected man or markdown", as);
-    } else if (args_parse(&about, n + 1, words, &ctl->arena, &why)) {
-        help_put(&about, ctl->platform->width, &ctl->out);
+    } else if (args_parse(&about, ctl->front_ends->scripts, n + 1, words, &ctl->admin.arena,
+                          &why)) {
+        help_put(&about, ctl->shell.platform->width, &ctl->shell.out);
     } else {
         ctl_fail(ctl, CTL_USAGE, "%.*s", (int)why.len, (char *)why.data);
     }
@@ -147,5 +148,6 @@ void run_help(struct ctl *ctl)
 void run_version(struct ctl *ctl)
 {
     bool is_json = args_has(&ctl->args, FLAG_JSON);
-    buf_printf(&ctl->out, is_json ? "{\"version\":\"%s\"}\n" : "chronikctl %s\n", version_of_build);
+    buf_printf(&ctl->shell.out, is_json ? "{\"version\":\"%s\"}\n" : "chronikctl %s\n",
+               version_of_build);
 }

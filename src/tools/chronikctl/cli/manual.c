@@ -1,6 +1,6 @@
 /* The whole manual: docs/operate/chronikctl.md, and chronikctl(1). Both are made of the table and
  * of the texts here, in which `x` is typed literally. */
-#include "tools/kafka/tool.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <ctype.h>
 
@@ -106,7 +106,7 @@ static void manual_put_flag_row(const struct flag *flag, struct buf *out)
     buf_printf(out, " |\n");
 }
 
-void manual_put_markdown(struct buf *out)
+void manual_put_markdown(const struct scripts *scripts, struct buf *out)
 {
     buf_printf(
         out,
@@ -144,10 +144,9 @@ void manual_put_markdown(struct buf *out)
             manual_put_flag_row(&flags[i], out);
         }
     }
-    const struct kafka_tool *tool;
     buf_printf(out, "\n## Kafka's scripts\n\n%s\n\n| script | |\n|---|---|\n", MANUAL_KAFKA);
-    for (size_t i = 0; (tool = kafka_tool_at(i)) != NULL; i++) {
-        buf_printf(out, "| `kafka-%s.sh` | %s |\n", tool->name, tool->text);
+    for (size_t i = 0; scripts->name(i) != NULL; i++) {
+        buf_printf(out, "| `kafka-%s.sh` | %s |\n", scripts->name(i), scripts->summary(i));
     }
 }
 
@@ -208,9 +207,8 @@ static void manual_put_man_command(const struct command *command, struct buf *ou
     buf_release(&usage);
 }
 
-void manual_put_man(struct buf *out)
+void manual_put_man(const struct scripts *scripts, struct buf *out)
 {
-    const struct kafka_tool *tool;
     buf_printf(out, ".TH CHRONIKCTL 1 \"\" chronikd \"User commands\"\n"
                     ".SH NAME\nchronikctl \\- administers a cluster of chronikd or Apache Kafka\n"
                     ".SH SYNOPSIS\n.B chronikctl\n.I command\n.RI [ flags ]\n"
@@ -237,11 +235,11 @@ void manual_put_man(struct buf *out)
     }
     buf_printf(out, ".SH \"Kafka's scripts\"\n");
     manual_put_text(MANUAL_KAFKA, out);
-    for (size_t i = 0; (tool = kafka_tool_at(i)) != NULL; i++) {
+    for (size_t i = 0; scripts->name(i) != NULL; i++) {
         buf_printf(out, "\n.TP\n.B kafka\\-");
-        manual_put_text(tool->name, out);
+        manual_put_text(scripts->name(i), out);
         buf_put_u8(out, '\n');
-        manual_put_text(tool->text, out);
+        manual_put_text(scripts->summary(i), out);
     }
     buf_printf(out, "\n.SH EXIT STATUS\n");
     for (size_t i = 0; i < n_exit_codes; i++) {

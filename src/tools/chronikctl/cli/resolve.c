@@ -8,9 +8,7 @@
  * Nothing is run on a guess: a tie prints the choices, and a typo "did you mean". */
 #include "parse.h"
 
-#include "tools/kafka/tool.h"
-
-#include <ctype.h>
+#include "tools/shell/front_ends.h"
 
 enum { RESOLVE_CHOICES_MAX = 8 };
 
@@ -38,6 +36,7 @@ struct candidate {
 };
 
 struct resolver {
+    const struct scripts *scripts;
     size_t argc;
     char *const *argv;
     struct arena *arena;
@@ -236,12 +235,12 @@ static const char *resolve_noun(const char *typed)
     return NULL;
 }
 
-static const char *resolve_hint(const struct args *bare)
+static const char *resolve_hint(const struct resolver *r, const struct args *bare)
 {
     const char *hint = NULL;
     for (size_t i = 0, n_words = 0; i < bare->n_names && n_words < 2 && hint == NULL; i++) {
         hint = word_hint(text_of(bare->names[i]));
-        hint = hint != NULL ? hint : kafka_script_advice(text_of(bare->names[i]));
+        hint = hint != NULL ? hint : r->scripts->advice(text_of(bare->names[i]));
         n_words += !word_is_prefix(text_of(bare->names[i]));
     }
     return hint;
@@ -256,7 +255,8 @@ static void resolve_put_words(const struct args *bare, size_t n, struct buf *out
 }
 
 /* No phrase is in the line. Returns true if it asks for help or the version. */
-static bool resolve_without_command(const struct parse *bare, struct args *args, struct buf *why)
+static bool resolve_without_command(const struct resolver *r, const struct parse *bare,
+                                    struct args *args, struct buf *why)
 {
     size_t at = 0;
     while (at + 1 < args->n_names && word_is_prefix(text_of(args->names[at])) &&
@@ -264,7 +264,7 @@ static bool resolve_without_command(const struct parse *bare, struct args *args,
         at++;
     }
     size_t n = args->n_names - at;
-    const char *hint = resolve_hint(args);
+    const char *hint = resolve_hint(r, args);
     args->noun = n > 0 ? resolve_noun(args->names[at]) : NULL;
     if (n == 0 || (args->noun != NULL && (n == 1 || strcmp(args->names[at + 1], "help") == 0))) {
         buf_printf(why, "%s", bare->error != NULL ? bare->error : "");
@@ -327,23 +327,6 @@ static bool resolve_accept(struct resolver *r, const struct candidate *best,
 
 /* ---- Kafka's scripts --------------------------------------------------------------------------*/
 
-/* Returns true if the argument is no option, or one that the script takes. */
-static bool resolve_fits_script(const struct kafka_tool *tool, const char *arg)
-{
-    if (arg[0] != '-' || isdigit((unsigned char)arg[1])) {
-        return true;
-    }
-    struct text name = text_part(arg + 1, strcspn(arg + 1, "="));
-    bool is_long = text_starts_with(name, "-");
-    name = text_part(name.data + is_long, name.len - is_long);
-    bool fits =
-        text_is(name, "b") || text_is(name, "bootstrap-server") || text_is(name, "command-config");
-    for (const struct kafka_option *o = tool->options; o->name != NULL && !fits; o++) {
-        fits = is_long ? text_is(name, o->name) : name.len == 1 && name.data[0] == o->letter;
-    }
-    return fits;
-}
-
 /* Returns true if the line has an action of the script that deletes and replaces nothing. */
 static bool resolve_is_harmless(const struct resolver *r, const char *actions)
 {
@@ -362,24 +345,24 @@ static bool resolve_is_harmless(const struct resolver *r, const char *actions)
  * suggested. Returns the name of the script to run, or NULL. */
 static const char *resolve_script(const struct resolver *r, struct buf *why)
 {
-    const struct kafka_tool *tool;
+    const char *tool;
+    size_t at = 0;
     bool has_option = false, has_brokers = false;
-    for (size_t i = 0; (tool = kafka_tool_at(i)) != NULL && strcmp(tool->name, r->argv[0]) != 0;) {
-        i++;
+    while ((tool = r->scripts->name(at)) != NULL && strcmp(tool, r->argv[0]) != 0) {
+        at++;
     }
     for (size_t i = 1; tool != NULL && i < r->argc; i++) {
         has_option = has_option || text_starts_with(text_of(r->argv[i]), "--");
         has_brokers = has_brokers || text_starts_with(text_of(r->argv[i]), "--bootstrap-");
-        tool = resolve_fits_script(tool, r->argv[i]) ? tool : NULL;
+        tool = r->scripts->takes(at, r->argv[i]) ? tool : NULL;
     }
     for (size_t i = 0; tool != NULL && i < countof(SCRIPTS); i++) {
-        if (strcmp(SCRIPTS[i].name, tool->name) == 0 &&
-            resolve_is_harmless(r, SCRIPTS[i].actions)) {
-            return tool->name;
+        if (strcmp(SCRIPTS[i].name, tool) == 0 && resolve_is_harmless(r, SCRIPTS[i].actions)) {
+            return tool;
         }
     }
     if (tool != NULL && has_option) {
-        buf_printf(why, "\nKafka's script is built in:\n  chronikctl kafka-%s.sh%s", tool->name,
+        buf_printf(why, "\nKafka's script is built in:\n  chronikctl kafka-%s.sh%s", tool,
                    has_brokers ? "" : " --bootstrap-server HOST:PORT");
         for (size_t i = 1; i < r->argc; i++) {
             buf_put_u8(why, ' ');
@@ -391,10 +374,10 @@ static const char *resolve_script(const struct resolver *r, struct buf *why)
     return NULL;
 }
 
-bool args_parse(struct args *args, size_t argc, char *const *argv, struct arena *arena,
-                struct buf *why)
+bool args_parse(struct args *args, const struct scripts *scripts, size_t argc, char *const *argv,
+                struct arena *arena, struct buf *why)
 {
-    struct resolver r = { .argc = argc, .argv = argv, .arena = arena };
+    struct resolver r = { .scripts = scripts, .argc = argc, .argv = argv, .arena = arena };
     bool ok = true;
     arena_init(&r.scratch, 0);
     const struct candidate *best = resolve_literal(&r);
@@ -409,10 +392,10 @@ bool args_parse(struct args *args, size_t argc, char *const *argv, struct arena 
         /* A hint says more than a guess, and a known noun more than a guess from one word. */
         bool is_weak = best != NULL && args->n_names > 0 &&
                        (resolve_is_guess(best) || best->is_verb_only) &&
-                       (resolve_hint(args) != NULL ||
+                       (resolve_hint(&r, args) != NULL ||
                         (best->parse.n_words == 1 && resolve_noun(args->names[0]) != NULL));
         ok = best != NULL && !is_weak ? resolve_accept(&r, best, &bare.args, args, why)
-                                      : resolve_without_command(&bare, args, why);
+                                      : resolve_without_command(&r, &bare, args, why);
     }
     if (!ok && (argc > 1 || best == NULL)) {
         args->script = resolve_script(&r, why);

@@ -6,7 +6,7 @@
 #include <ctype.h>
 
 const struct exit_code exit_codes[] = {
-#define EXIT_CODE(key, code, text) { code, text },
+#define EXIT_CODE(key, text) { CTL_##key, text },
 #include "commands.def"
 };
 const size_t n_exit_codes = countof(exit_codes);

@@ -6,12 +6,6 @@
 
 struct ctl;
 
-/* Exit codes: CTL_OK, … */
-enum ctl_code {
-#define EXIT_CODE(key, code, text) CTL_##key = code,
-#include "commands.def"
-};
-
 enum flag_key {
 #define GLOBAL_FLAG(key, ...) FLAG_##key,
 #define LIST_FLAG(key, ...)   FLAG_##key,

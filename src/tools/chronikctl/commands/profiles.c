@@ -14,9 +14,9 @@
 /* Returns false if there is no such profile. */
 static bool profile_put(struct ctl *ctl, const char *name)
 {
-    const char *path = profile_path(ctl, name), *current = profile_current(ctl);
+    const char *path = profile_path(&ctl->shell, name), *current = profile_current(&ctl->shell);
     struct profile_summary summary;
-    if (path == NULL || !profile_summarize(ctl, path, &summary)) {
+    if (path == NULL || !profile_summarize(&ctl->shell, path, &summary)) {
         return false;
     }
     output_text(&ctl->output, text_of(name));
@@ -31,7 +31,7 @@ static bool profile_put(struct ctl *ctl, const char *name)
 void run_profile_list(struct ctl *ctl)
 {
     struct dir_entry *entries = NULL;
-    const char *folder = profile_folder(ctl);
+    const char *folder = profile_folder(&ctl->shell);
     size_t n = 0, suffix = strlen(PROFILE_SUFFIX);
     if (folder == NULL || dir_list(folder, &entries, &n) != 0) {
         return; /* there are no profiles yet */
@@ -40,7 +40,8 @@ void run_profile_list(struct ctl *ctl)
         size_t len = strlen(entries[i].name);
         if (len > suffix && strcmp(entries[i].name + len - suffix, PROFILE_SUFFIX) == 0) {
             profile_put(
-                ctl, arena_printf(&ctl->arena, "%.*s", (int)(len - suffix), entries[i].name).data);
+                ctl,
+                arena_printf(&ctl->admin.arena, "%.*s", (int)(len - suffix), entries[i].name).data);
         }
     }
     dir_list_free(entries, n);
@@ -54,8 +55,8 @@ static void profile_missing(struct ctl *ctl, const char *name)
 
 void run_profile_describe(struct ctl *ctl)
 {
-    const char *name = ctl->args.n_names > 0 ? ctl->args.names[0] : profile_current(ctl);
-    const char *path = name != NULL ? profile_path(ctl, name) : NULL;
+    const char *name = ctl->args.n_names > 0 ? ctl->args.names[0] : profile_current(&ctl->shell);
+    const char *path = name != NULL ? profile_path(&ctl->shell, name) : NULL;
     struct buf content = { 0 };
     struct text setting, value;
     if (name == NULL) {
@@ -69,7 +70,7 @@ void run_profile_describe(struct ctl *ctl)
     }
     encoding_to_utf8(&content);
     struct properties file = { .rest = text_part((char *)content.data, content.len) };
-    while (properties_next(&file, &ctl->arena, &setting, &value)) {
+    while (properties_next(&file, &ctl->admin.arena, &setting, &value)) {
         output_text(&ctl->output, setting);
         output_text(&ctl->output, profile_is_secret(setting) ? text_of("***") : value);
     }
@@ -82,7 +83,8 @@ void run_profile_describe(struct ctl *ctl)
 /* `name` NULL: none. Returns false if it could not be kept (reported). */
 static bool profile_set_current(struct ctl *ctl, const char *name)
 {
-    const char *path = arena_printf(&ctl->line, "%s/current", profile_folder(ctl)).data;
+    const char *path =
+        arena_printf(&ctl->shell.line, "%s/current", profile_folder(&ctl->shell)).data;
     int error = name != NULL ? file_replace(path, bytes_of(name, strlen(name))) : file_remove(path);
     if (error != 0 && error != -ENOENT) {
         ctl_fail(ctl, CTL_FAILED, "%s: %s", path, strerror(-error));
@@ -93,7 +95,7 @@ static bool profile_set_current(struct ctl *ctl, const char *name)
 void run_profile_use(struct ctl *ctl)
 {
     const char *name = ctl->args.n_names > 0 ? ctl->args.names[0] : NULL;
-    const char *path = name != NULL ? profile_path(ctl, name) : profile_folder(ctl);
+    const char *path = name != NULL ? profile_path(&ctl->shell, name) : profile_folder(&ctl->shell);
     if (path != NULL && name != NULL && !file_exists(path)) {
         profile_missing(ctl, name);
     } else if (path != NULL && profile_set_current(ctl, name)) {
@@ -104,8 +106,8 @@ void run_profile_use(struct ctl *ctl)
 
 void run_profile_delete(struct ctl *ctl)
 {
-    const char *name = ctl->args.names[0], *path = profile_path(ctl, name);
-    const char *current = profile_current(ctl);
+    const char *name = ctl->args.names[0], *path = profile_path(&ctl->shell, name);
+    const char *current = profile_current(&ctl->shell);
     if (path == NULL) {
         return;
     }
@@ -136,14 +138,14 @@ static bool profile_write(struct ctl *ctl, const char *path)
     struct profile_summary summary = { .protocol = TEXT_NULL };
     struct buf content = { 0 };
     int error = from != NULL ? file_load(from, PROFILE_MAX, &content) : 0;
-    if (error != 0 || (from != NULL && !profile_summarize(ctl, from, &summary))) {
+    if (error != 0 || (from != NULL && !profile_summarize(&ctl->shell, from, &summary))) {
         ctl_fail(ctl, CTL_MISCONFIGURED, "%s: %s", from, strerror(-error));
         buf_release(&content);
         return false;
     }
     encoding_to_utf8(&content);
     file.protocol = summary.protocol.len > 0 ? summary.protocol : file.protocol;
-    const char *variable = ctl->platform->variable("CHRONIK_BROKERS");
+    const char *variable = ctl->shell.platform->variable("CHRONIK_BROKERS");
     file.servers = brokers != NULL             ? text_of(brokers)
                    : summary.bootstrap.len > 0 ? summary.bootstrap
                    : variable != NULL          ? text_of(variable)
@@ -158,7 +160,7 @@ static bool profile_write(struct ctl *ctl, const char *path)
         buf_printf(&content, "%s", content.len > 0 ? "\n" : "");
         client_file_put_java(&file, &content);
     }
-    error = ok ? dir_create(profile_folder(ctl)) : 0;
+    error = ok ? dir_create(profile_folder(&ctl->shell)) : 0;
     error = ok && error == 0 ? file_replace_private(path, buf_bytes(&content)) : error;
     if (error != 0) {
         ctl_fail(ctl, CTL_FAILED, "%s: %s", path, strerror(-error));
@@ -176,18 +178,19 @@ static bool profile_try(struct ctl *ctl, const char *path)
     struct args args = ctl->args;
     ctl->args.flags = &flag;
     ctl->args.n_flags = 1;
-    bool ok = ctl_open(ctl) && ctl_request(ctl, &wire_metadata, 1, CLIENT_ANY, &no_topics) != NULL;
+    bool ok = ctl_open(ctl) &&
+              admin_request(&ctl->admin, &wire_metadata, 1, CLIENT_ANY, &no_topics) != NULL;
     ctl->args = args;
     return ok;
 }
 
 void run_profile_create(struct ctl *ctl)
 {
-    const char *name = ctl->args.names[0], *path = profile_path(ctl, name);
+    const char *name = ctl->args.names[0], *path = profile_path(&ctl->shell, name);
     if (path == NULL) {
         return;
     }
-    const char *trial = arena_printf(&ctl->line, "%s.new", path).data;
+    const char *trial = arena_printf(&ctl->shell.line, "%s.new", path).data;
     if (!profile_write(ctl, trial)) {
         return;
     }
@@ -195,7 +198,7 @@ void run_profile_create(struct ctl *ctl)
     if (error != 0) {
         ctl_fail(ctl, CTL_FAILED, "%s: %s", path, strerror(-error));
     }
-    if (ctl->code == CTL_OK && profile_set_current(ctl, name)) {
+    if (ctl->shell.code == CTL_OK && profile_set_current(ctl, name)) {
         profile_put(ctl, name);
     }
 }

@@ -7,6 +7,8 @@
 #include "tools/admin/topics.h"
 #include "tools/shell/units.h"
 #include "warnings.h"
+#include "settings.h"
+#include "tools/chronikctl/commands/topics/reassign.h"
 
 #include <chronik/meta/config.h>
 #include <inttypes.h>
@@ -54,7 +56,7 @@ settings_read(struct ctl *ctl, const struct settings_owners *of, struct text *ke
         };
     }
     const struct describe_configs_response *response =
-        ctl_request(ctl, &wire_describe_configs, 1, of->node, &request);
+        admin_request(&ctl->admin, &wire_describe_configs, 1, of->node, &request);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct describe_configs_response_result *r = &response->results[i];
         if (r->error != KAFKA_NONE) {
@@ -120,10 +122,10 @@ static void settings_sort(const struct describe_configs_response_result *of)
 /* Adds the cells SETTING, VALUE and FROM. A terminal gets values with units. */
 static void settings_put(struct ctl *ctl, const struct describe_configs_response_config *c)
 {
-    bool has_units = ctl->platform->is_screen && !ctl->output.json;
+    bool has_units = ctl->shell.platform->is_screen && !ctl->output.json;
     output_text(&ctl->output, c->name);
     output_text(&ctl->output,
-                has_units ? setting_display(c->name, c->value, &ctl->arena) : c->value);
+                has_units ? setting_display(c->name, c->value, &ctl->admin.arena) : c->value);
     output_text(&ctl->output, text_of(settings_origin(c->config_source)));
 }
 
@@ -143,8 +145,8 @@ static size_t settings_list(struct ctl *ctl, const struct settings_owners *of)
                           ? ctl_is_named(ctl, c->name)
                           : c->config_source != CONFIG_FROM_DEFAULT || args_has(args, FLAG_ALL);
         for (size_t k = 0; k < args->n_names && !wanted; k++) {
-            wanted =
-                text_equal(setting_name(text_of(args->names[k]), TEXT_NULL, &ctl->arena), c->name);
+            wanted = text_equal(setting_name(text_of(args->names[k]), TEXT_NULL, &ctl->admin.arena),
+                                c->name);
         }
         if (wanted) {
             settings_put(ctl, c);
@@ -160,18 +162,18 @@ static void settings_list_elsewhere(struct ctl *ctl, const char *name)
     struct metadata_request_topic topic = { .name = text_of(name) };
     const struct metadata_request request = { .topics = &topic, .n_topics = 1 };
     const struct metadata_response *response =
-        ctl_request(ctl, &wire_metadata, 4, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_metadata, 4, CLIENT_ANY, &request);
     if (response != NULL && response->n_topics == 1 && response->topics->error == KAFKA_NONE) {
         ctl_note(ctl, "%s is a topic: chronikctl config list --topic %s", name, name);
-        ctl->has_printed = true;
+        ctl->shell.has_printed = true;
     } else if (response != NULL && response->n_brokers > 0) {
         int32_t node = response->brokers->node_id;
-        struct text id = arena_printf(&ctl->arena, "%d", node);
+        struct text id = arena_printf(&ctl->admin.arena, "%d", node);
         if (settings_list(ctl, &(struct settings_owners){ SETTINGS_OF_BROKER, &id, 1, node }) > 0) {
             ctl_note(ctl, "Not set for all brokers; in effect on node %d:", node);
-        } else if (ctl->code == CTL_OK) {
+        } else if (ctl->shell.code == CTL_OK) {
             ctl_note(ctl, "There is no such setting; chronikctl config explain WORD searches.");
-            ctl->has_printed = true;
+            ctl->shell.has_printed = true;
         }
     }
 }
@@ -191,7 +193,7 @@ void run_config_list(struct ctl *ctl)
         .node = topic || group ? CLIENT_ANY : args_number(args, FLAG_BROKER, CLIENT_ANY),
     };
     settings_list(ctl, &of);
-    if (output_count(&ctl->output) == 0 && name.len == 0 && ctl->code == CTL_OK &&
+    if (output_count(&ctl->output) == 0 && name.len == 0 && ctl->shell.code == CTL_OK &&
         !ctl->output.json && (args->n_names > 0 || args_has(args, FLAG_ALL))) {
         settings_list_elsewhere(ctl, args->n_names > 0 ? args->names[0] : "");
     }
@@ -206,7 +208,7 @@ void settings_put_of(struct ctl *ctl, bool of_groups, const struct text *names, 
         { "from", "", COLUMN_KIND_TEXT, false },
         { NULL, NULL, 0, false },
     };
-    struct column *columns = arena_dup(&ctl->arena, COLUMNS, sizeof COLUMNS);
+    struct column *columns = arena_dup(&ctl->admin.arena, COLUMNS, sizeof COLUMNS);
     const struct settings_owners of = { of_groups ? SETTINGS_OF_GROUP : SETTINGS_OF_TOPIC, names, n,
                                         CLIENT_ANY };
     const struct describe_configs_response *response = settings_read(ctl, &of, NULL, 0);
@@ -237,12 +239,12 @@ static void settings_add(struct ctl *ctl, struct settings_changes *changes, cons
 {
     struct text value = text_of(pair), name = text_cut(&value, '=');
     value = value.data != NULL ? value : text_of("");
-    name = setting_name(name, value, &ctl->arena);
+    name = setting_name(name, value, &ctl->admin.arena);
     warn_of_missing_unit(ctl, name, value);
     changes->items[changes->n++] = (struct incremental_alter_configs_request_config){
         .name = name,
         .config_operation = SETTINGS_SET,
-        .value = setting_value(name, value, &ctl->arena),
+        .value = setting_value(name, value, &ctl->admin.arena),
     };
 }
 
@@ -258,7 +260,7 @@ static struct settings_changes settings_from_args(struct ctl *ctl)
             settings_add(ctl, &changes, args->flags[i].value);
         } else if (args->flags[i].key == FLAG_UNSET) {
             changes.items[changes.n++] = (struct incremental_alter_configs_request_config){
-                .name = setting_name(text_of(args->flags[i].value), TEXT_NULL, &ctl->arena),
+                .name = setting_name(text_of(args->flags[i].value), TEXT_NULL, &ctl->admin.arena),
                 .config_operation = SETTINGS_DELETE,
             };
         }
@@ -282,8 +284,8 @@ static bool settings_alter(struct ctl *ctl, const struct settings_owners *of,
         };
     }
     const struct incremental_alter_configs_response *response =
-        ctl_request(ctl, &wire_incremental_alter_configs, 0,
-                    of->node == CLIENT_ANY ? CLIENT_CONTROLLER : of->node, &request);
+        admin_request(&ctl->admin, &wire_incremental_alter_configs, 0,
+                      of->node == CLIENT_ANY ? CLIENT_CONTROLLER : of->node, &request);
     bool ok = response != NULL;
     for (int32_t i = 0; response != NULL && i < response->n_responses; i++) {
         if (response->responses[i].error != KAFKA_NONE) {
@@ -311,7 +313,7 @@ static struct text settings_convert(struct ctl *ctl, const struct config_def *de
             n = n < 0 ? -1 : min_i64(n, INT64_MAX / factor) * factor;
         }
     }
-    return arena_printf(&ctl->arena, "%" PRId64, def->clamped ? min_i64(n, n_copies) : n);
+    return arena_printf(&ctl->admin.arena, "%" PRId64, def->clamped ? min_i64(n, n_copies) : n);
 }
 
 /* Returns the topic's replication factor, or INT32_MAX if it is unknown. */
@@ -351,7 +353,7 @@ static struct text settings_inherited(struct ctl *ctl, const struct topics *topi
         }
         return text_equal(from->name, config->name)
                    ? from->value
-                   : arena_printf(&ctl->arena, "%.*s=%.*s", TEXT_ARG(from->name),
+                   : arena_printf(&ctl->admin.arena, "%.*s=%.*s", TEXT_ARG(from->name),
                                   TEXT_ARG(from->value));
     }
     return TEXT_NULL;
@@ -371,9 +373,9 @@ static void settings_put_change(struct ctl *ctl, const struct topics *topics,
     struct text values[] = { now != NULL ? now->value : TEXT_NULL,
                              is_set ? change->value : settings_inherited(ctl, topics, of, now) };
     for (size_t i = 0; i < countof(values); i++) {
-        output_text(&ctl->output, ctl->output.json
-                                      ? values[i]
-                                      : setting_display(change->name, values[i], &ctl->arena));
+        output_text(&ctl->output,
+                    ctl->output.json ? values[i]
+                                     : setting_display(change->name, values[i], &ctl->admin.arena));
     }
 }
 
@@ -431,11 +433,11 @@ static bool settings_end_tiering(const struct settings_changes *changes)
  * answer, and the change is its remedy, so that is no failure. */
 static void settings_count_remote(struct ctl *ctl, const struct topics *topics)
 {
-    bool was_ok = ctl->code == CTL_OK;
-    int64_t **start = offsets_at(ctl, topics, OFFSETS_EARLIEST, false);
-    int64_t **local = offsets_at(ctl, topics, OFFSETS_EARLIEST_LOCAL, false);
+    bool was_ok = ctl->shell.code == CTL_OK;
+    int64_t **start = offsets_at(&ctl->admin, topics, OFFSETS_EARLIEST, false);
+    int64_t **local = offsets_at(&ctl->admin, topics, OFFSETS_EARLIEST_LOCAL, false);
     if (was_ok) {
-        ctl->code = CTL_OK;
+        ctl->shell.code = CTL_OK;
     }
     for (size_t i = 0; i < topics->n; i++) {
         int64_t n = 0;
@@ -473,7 +475,7 @@ void run_topic_alter(struct ctl *ctl)
         ctl_fail(ctl, CTL_USAGE, "--fetch goes with remote.storage.enable=false");
         return;
     }
-    if (!topics_read(ctl, &topics)) {
+    if (!topics_read(&ctl->admin, ctl_names(ctl), &topics)) {
         return;
     }
     if (settings_end_tiering(&changes)) {
@@ -545,10 +547,10 @@ static size_t settings_explain(struct ctl *ctl, const char *wanted)
             config_allowed(def, &allowed);
             output_text(&ctl->output, text_of(def->name));
             output_text(&ctl->output, text_of(SCOPES[scope]));
-            output_text(&ctl->output,
-                        ctl->platform->is_screen && !ctl->output.json
-                            ? setting_display(text_of(def->name), text_of(def->value), &ctl->arena)
-                            : text_of(def->value));
+            output_text(&ctl->output, ctl->shell.platform->is_screen && !ctl->output.json
+                                          ? setting_display(text_of(def->name), text_of(def->value),
+                                                            &ctl->admin.arena)
+                                          : text_of(def->value));
             output_text(&ctl->output, text_part((char *)allowed.data, allowed.len));
             output_text(&ctl->output, text_of(def->unused != NULL ? def->unused : def->doc));
             buf_release(&allowed);
@@ -565,7 +567,7 @@ void run_config_explain(struct ctl *ctl)
         const char *why = config_kafka_only(name), *near = config_suggest(name);
         if (settings_explain(ctl, name.data) == 0 &&
             (why != NULL ||
-             settings_explain(ctl, arena_printf(&ctl->arena, "*%s*", name.data).data) == 0)) {
+             settings_explain(ctl, arena_printf(&ctl->admin.arena, "*%s*", name.data).data) == 0)) {
             ctl_fail(ctl, CTL_FAILED, "%.*s: %s%s%s", TEXT_ARG(name),
                      why ? why : "there is no such setting",
                      !why && near ? "; did you mean chronikctl config explain " : "",

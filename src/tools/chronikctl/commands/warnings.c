@@ -9,8 +9,8 @@
 static const void *warn_request(struct ctl *ctl, const struct wire_api *api, int32_t node,
                                 const void *request)
 {
-    const struct client_call *call = ctl_begin(ctl, api, 0, node, request);
-    ctl_wait(ctl);
+    const struct client_call *call = admin_begin(&ctl->admin, api, 0, node, request);
+    admin_wait(&ctl->admin);
     return call->error == 0 ? call->response : NULL;
 }
 
@@ -31,7 +31,7 @@ static const struct describe_configs_response_result *warn_read_settings(struct 
         }
         node = cluster->brokers->node_id;
         of.resource_type = IMAGE_BROKER;
-        of.resource_name = arena_printf(&ctl->arena, "%d", node);
+        of.resource_name = arena_printf(&ctl->admin.arena, "%d", node);
     }
     const struct describe_configs_response *response =
         warn_request(ctl, &wire_describe_configs, node, &request);
@@ -73,8 +73,8 @@ void warn_of_internal_topics(struct ctl *ctl, const struct topics *topics, const
 
 void warn_of_missing_unit(struct ctl *ctl, struct text name, struct text value)
 {
-    bool is_time = !text_equal(setting_name(name, text_of("1d"), &ctl->arena), name);
-    bool is_size = !text_equal(setting_name(name, text_of("1G"), &ctl->arena), name);
+    bool is_time = !text_equal(setting_name(name, text_of("1d"), &ctl->admin.arena), name);
+    bool is_size = !text_equal(setting_name(name, text_of("1G"), &ctl->admin.arena), name);
     int64_t n;
     if ((!is_time && !is_size) || !text_to_i64(value, &n)) {
         return;
@@ -127,9 +127,9 @@ static bool warn_is_deleted(const struct ctl *ctl, struct text user)
 void warn_of_deleted_users(struct ctl *ctl)
 {
     size_t n_deleted = 0, n_left = 0;
-    if (ctl->has_login && warn_is_deleted(ctl, ctl->login.user)) {
+    if (ctl->shell.has_login && warn_is_deleted(ctl, ctl->shell.login.user)) {
         ctl_note(ctl, "warning: you are logged in as %.*s, and cannot log in afterwards.",
-                 TEXT_ARG(ctl->login.user));
+                 TEXT_ARG(ctl->shell.login.user));
     }
     for (struct text list = warn_setting(warn_read_settings(ctl, TEXT_NULL), "super.users");
          list.len > 0;) {

@@ -4,6 +4,7 @@
 #define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_WARNINGS_H
 
 #include "tools/admin/topics.h"
+#include "tools/chronikctl/ctl.h"
 
 /* For each internal topic among them, says what is lost with its records. `cause` is the subject of
  * that sentence: "deleting it". */

@@ -8,8 +8,6 @@
  * limit. */
 #include "consume.h"
 
-#include "tools/chronikctl/commands/records/flags.h"
-
 #include <errno.h>
 
 enum { CONSUME_PRINT_BYTES = 256 << 10, CONSUME_TIMEOUT_MS = 30000, CONSUME_POLL_MS = 500 };
@@ -18,7 +16,7 @@ enum { CONSUME_PRINT_BYTES = 256 << 10, CONSUME_TIMEOUT_MS = 30000, CONSUME_POLL
  * expire. Records that were not printed are not committed. */
 static void consume_offer(struct consume *c, struct bytes bytes)
 {
-    const struct platform *platform = c->ctl->platform;
+    const struct platform *platform = c->shell->platform;
     if (c->member == NULL || platform->offer == NULL) {
         platform->print(bytes);
     } else if (!platform->offer(bytes)) {
@@ -30,12 +28,12 @@ static void consume_offer(struct consume *c, struct bytes bytes)
 
 static void consume_print(struct consume *c)
 {
-    struct ctl *ctl = c->ctl;
-    if (ctl->out.len > 0 && !c->is_unread) {
-        consume_offer(c, buf_bytes(&ctl->out));
-        ctl->has_printed = true;
+    struct shell *shell = c->shell;
+    if (shell->out.len > 0 && !c->is_unread) {
+        consume_offer(c, buf_bytes(&shell->out));
+        shell->has_printed = true;
     }
-    buf_clear(&ctl->out);
+    buf_clear(&shell->out);
 }
 
 /* `grep -m 1` may have seen enough long before the next record comes. */
@@ -59,14 +57,14 @@ static void consume_end(struct consume *c)
     if (c->member != NULL && !c->is_unread) {
         member_leave(c->member, true);
     } else if (c->member == NULL) {
-        loop_stop(c->ctl->loop);
+        loop_stop(c->shell->admin->loop);
     }
 }
 
 static void consume_left(void *owner)
 {
     struct consume *c = owner;
-    loop_stop(c->ctl->loop);
+    loop_stop(c->shell->admin->loop);
 }
 
 static void consume_interrupted(void *arg)
@@ -103,8 +101,8 @@ static bool consume_record(void *owner, const struct reader_partition *from,
         return true;
     }
     c->put(c->arg, text_of(c->topics.items[from->topic].name), from->partition, batch, record,
-           &c->ctl->out);
-    if (c->ctl->out.len >= CONSUME_PRINT_BYTES) {
+           &c->shell->out);
+    if (c->shell->out.len >= CONSUME_PRINT_BYTES) {
         consume_print(c);
     }
     c->n++;
@@ -125,9 +123,9 @@ static void consume_paused(void *owner)
 static void consume_caught_up(void *owner)
 {
     struct consume *c = owner;
-    if (c->ctl->platform->is_screen && c->ctl->platform->has_terminal && !c->span.has_end &&
+    if (c->shell->platform->is_screen && c->shell->platform->has_terminal && !c->span.has_end &&
         c->idle_ms == 0 && !c->is_terse) {
-        ctl_note(c->ctl, "(no more records yet; Ctrl-C ends)");
+        shell_note(c->shell, "(no more records yet; Ctrl-C ends)");
     }
 }
 
@@ -138,14 +136,15 @@ static void consume_ended(void *owner)
 
 static struct text consume_name(struct consume *c, const struct reader_partition *p)
 {
-    return arena_printf(&c->ctl->arena, "%s-%d", c->topics.items[p->topic].name, p->partition);
+    return arena_printf(&c->shell->admin->arena, "%s-%d", c->topics.items[p->topic].name,
+                        p->partition);
 }
 
 static void consume_skipped(void *owner, const struct reader_partition *at, int64_t from)
 {
     struct consume *c = owner;
-    ctl_note(c->ctl, "%.*s: there is no offset %lld any more: going on at %lld",
-             TEXT_ARG(consume_name(c, at)), (long long)from, (long long)at->next);
+    shell_note(c->shell, "%.*s: there is no offset %lld any more: going on at %lld",
+               TEXT_ARG(consume_name(c, at)), (long long)from, (long long)at->next);
 }
 
 static void consume_failed(void *owner, const struct reader_failure *failure)
@@ -155,22 +154,22 @@ static void consume_failed(void *owner, const struct reader_failure *failure)
     struct text name = p != NULL ? consume_name(c, p) : text_of("the answer of a broker");
     long long next = p != NULL ? p->next : 0;
     if (failure->error != KAFKA_NONE) {
-        ctl_refused(c->ctl, "partition", name, failure->error, TEXT_NULL);
+        shell_refused(c->shell, "partition", name, failure->error, TEXT_NULL);
     } else if (failure->problem == -EBADMSG) {
-        ctl_fail(c->ctl, CTL_FAILED,
-                 "%.*s: the batch at offset %lld is damaged: pass over it with --offset, and see "
-                 "what the broker's log says",
-                 TEXT_ARG(name), next);
+        shell_fail(c->shell, CTL_FAILED,
+                   "%.*s: the batch at offset %lld is damaged: pass over it with --offset, and see "
+                   "what the broker's log says",
+                   TEXT_ARG(name), next);
     } else if (failure->problem == -EFBIG) {
-        ctl_fail(c->ctl, CTL_FAILED, "%.*s needs more than %zu MiB: allow more with --memory",
-                 TEXT_ARG(name), c->memory >> 20);
+        shell_fail(c->shell, CTL_FAILED, "%.*s needs more than %zu MiB: allow more with --memory",
+                   TEXT_ARG(name), c->memory >> 20);
     } else if (failure->problem == -ENOTSUP) {
-        ctl_fail(c->ctl, CTL_FAILED,
-                 "%.*s: the records at offset %lld have a format from before Kafka 0.11",
-                 TEXT_ARG(name), next);
+        shell_fail(c->shell, CTL_FAILED,
+                   "%.*s: the records at offset %lld have a format from before Kafka 0.11",
+                   TEXT_ARG(name), next);
     } else {
         const struct client_call call = { .node = CLIENT_ANY, .error = failure->problem };
-        ctl_response(c->ctl, &call);
+        admin_response(c->shell->admin, &call);
     }
     consume_end(c);
 }
@@ -197,7 +196,7 @@ static bool consume_add(struct consume *c, size_t topic, int32_t partition, int6
         range = c->ranges[topic][partition];
     }
     bool is_wanted = range.from >= 0 && (c->partition < 0 || c->partition == partition ||
-                                         flags_has_partition(c->ctl, partition));
+                                         partition_is_listed(c->partitions, partition));
     if (is_wanted) {
         reader_add(c->reader, topic, partition, next >= 0 ? next : range.from, range.end);
     }
@@ -211,7 +210,7 @@ static void consume_assigned(void *owner, const struct member_partition *partiti
         consume_add(c, partitions[i].topic, partitions[i].partition, partitions[i].next);
     }
     if (n == 0) {
-        ctl_note(c->ctl, "%s: other members read all partitions", c->group);
+        shell_note(c->shell, "%s: other members read all partitions", c->group);
     }
     if (n == 0 && c->span.has_end) {
         consume_end(c);
@@ -237,19 +236,19 @@ static void consume_not_member(void *owner, enum kafka_error error, int problem)
     struct consume *c = owner;
     const struct client_call call = { .node = CLIENT_ANY, .error = problem };
     if (error == KAFKA_INCONSISTENT_GROUP_PROTOCOL) {
-        ctl_refused(
-            c->ctl, "group", text_of(c->group), error,
-            arena_printf(&c->ctl->arena,
+        shell_refused(
+            c->shell, "group", text_of(c->group), error,
+            arena_printf(&c->shell->admin->arena,
                          "the group has another type or assignor, see chronikctl group list; "
                          "a share group is read by: chronikctl queue consume %s -g %s",
                          c->topics.items->name, c->group));
     } else if (error != KAFKA_NONE) {
-        ctl_refused(c->ctl, "group", text_of(c->group), error, TEXT_NULL);
+        shell_refused(c->shell, "group", text_of(c->group), error, TEXT_NULL);
     } else {
-        ctl_response(c->ctl, &call);
+        admin_response(c->shell->admin, &call);
     }
     consume_print(c);
-    loop_stop(c->ctl->loop);
+    loop_stop(c->shell->admin->loop);
 }
 
 static const struct member_handler CONSUME_MEMBER = {
@@ -272,9 +271,10 @@ static bool consume_begin(struct consume *c, const char *const *names)
         .timeout_ms = CONSUME_TIMEOUT_MS,
         .memory = c->memory,
     };
-    c->reader = reader_new(c->ctl->client, names, c->topics.n, &options, &CONSUME_READER, c);
+    c->reader =
+        reader_new(c->shell->admin->client, names, c->topics.n, &options, &CONSUME_READER, c);
     if (c->group != NULL) {
-        c->members_client = client_clone(c->ctl->client, MEMBER_CALL_MS);
+        c->members_client = client_clone(c->shell->admin->client, MEMBER_CALL_MS);
         c->member = member_new(c->members_client,
                                &(struct member_options){ c->group, c->instance, c->session_ms },
                                names, c->topics.n, &CONSUME_MEMBER, c);
@@ -295,8 +295,8 @@ static bool consume_check_partition(struct consume *c)
     for (size_t i = 0; i < c->topics.n; i++) {
         int32_t n = c->topics.items[i].metadata->n_partitions;
         if (c->partition >= n) {
-            ctl_fail(c->ctl, CTL_FAILED, "%s has no partition %d: it has 0 to %d",
-                     c->topics.items[i].name, c->partition, n - 1);
+            shell_fail(c->shell, CTL_FAILED, "%s has no partition %d: it has 0 to %d",
+                       c->topics.items[i].name, c->partition, n - 1);
             return false;
         }
     }
@@ -305,31 +305,31 @@ static bool consume_check_partition(struct consume *c)
 
 void consume_run(struct consume *c)
 {
-    struct ctl *ctl = c->ctl;
-    const char **names = arena_zalloc_array(&ctl->arena, c->topics.n, sizeof *names);
+    struct shell *shell = c->shell;
+    const char **names = arena_zalloc_array(&shell->admin->arena, c->topics.n, sizeof *names);
     for (size_t i = 0; i < c->topics.n; i++) {
         names[i] = c->topics.items[i].name;
     }
     if (c->topics.n == 0 || c->most == 0 || !consume_check_partition(c) ||
-        (c->group != NULL && !ctl_may_change(ctl))) { /* a member commits offsets */
+        (c->group != NULL && !admin_may_change(shell->admin))) { /* a member commits offsets */
         return;
     }
-    c->ranges = span_locate(ctl, &c->topics, &c->span, c->is_committed);
-    timer_init(&c->idle, ctl->loop, consume_is_idle);
-    timer_init(&c->look, ctl->loop, consume_poll_output);
+    c->ranges = span_locate(shell->admin, &c->topics, &c->span, c->is_committed);
+    timer_init(&c->idle, shell->admin->loop, consume_is_idle);
+    timer_init(&c->look, shell->admin->loop, consume_poll_output);
     if (c->idle_ms > 0) {
         timer_set_in(&c->idle, c->idle_ms * NS_PER_MS);
     }
     if (consume_begin(c, names)) {
-        ctl_on_interrupt(ctl, consume_interrupted, c,
-                         "the last offsets may not have been committed");
+        shell_on_interrupt(shell, consume_interrupted, c,
+                           "the last offsets may not have been committed");
         if (c->begun != NULL) {
             c->begun(c->arg);
         }
-        if (!ctl->platform->is_screen) {
+        if (!shell->platform->is_screen) {
             timer_set_in(&c->look, CONSUME_POLL_MS * NS_PER_MS);
         }
-        loop_run(ctl->loop);
+        loop_run(shell->admin->loop);
     }
     reader_stop(c->reader);
     timer_cancel(&c->idle);
@@ -339,8 +339,7 @@ void consume_run(struct consume *c)
         member_free(c->member);
         c->member = NULL;
     }
-    client_free(ctl->client);
-    ctl->client = NULL;
+    admin_disconnect(shell->admin);
     reader_free(c->reader);
     c->reader = NULL;
 }

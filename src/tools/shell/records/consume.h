@@ -4,6 +4,7 @@
 #define CHRONIK_TOOLS_SHELL_RECORDS_CONSUME_H
 
 #include "span.h"
+#include "tools/shell/shell.h"
 
 #include <chronik/client/member.h>
 #include <chronik/client/reader.h>
@@ -13,10 +14,11 @@ typedef void consume_put(void *arg, struct text topic, int32_t partition, const 
                          const struct record *record, struct buf *out);
 
 struct consume {
-    struct ctl *ctl;
+    struct shell *shell;
     struct topics topics;
     struct span span;
-    int32_t partition; /* only this one, and the others of --partition; -1: all */
+    int32_t partition;      /* only this one, and `partitions`; -1: all */
+    struct text partitions; /* lower ones, as in "0,2" */
     consume_put *put;
     void (*begun)(void *arg); /* called when the start offsets are fixed; may be NULL */
     void *arg;

@@ -2,7 +2,7 @@
 #ifndef CHRONIK_TOOLS_SHELL_RECORDS_INPUT_H
 #define CHRONIK_TOOLS_SHELL_RECORDS_INPUT_H
 
-#include "tools/chronikctl/ctl.h"
+#include "tools/shell/shell.h"
 
 #include <chronik/io/job.h>
 

@@ -11,9 +11,9 @@ static void load_add(struct load *load)
 {
     struct producer_record record = {
         .partition = -1,
-        .timestamp = loop_wall_ms(load->ctl->loop),
+        .timestamp = loop_wall_ms(load->shell->admin->loop),
         .value = bytes_of(load->value, load->size),
-        .tag = loop_clock_ns(load->ctl->loop),
+        .tag = loop_clock_ns(load->shell->admin->loop),
     };
     load->begun_ns = load->begun_ns != 0 ? load->begun_ns : record.tag;
     for (size_t i = 0; i < load->size;) {
@@ -32,8 +32,9 @@ static uint64_t load_due(const struct load *load)
     if (load->rate == 0) {
         return load->most;
     }
-    uint64_t since_ns =
-        load->begun_ns != 0 ? loop_clock_ns(load->ctl->loop) - load->begun_ns : LOAD_TICK_NS;
+    uint64_t since_ns = load->begun_ns != 0
+                            ? loop_clock_ns(load->shell->admin->loop) - load->begun_ns
+                            : LOAD_TICK_NS;
     double due = (double)since_ns / 1e9 * (double)load->rate + 1;
     return min_u64((uint64_t)due, load->most);
 }
@@ -65,7 +66,7 @@ static void load_room(void *owner)
 static void load_written(void *owner, const uint64_t *tags, size_t n)
 {
     struct load *load = owner;
-    load->ended_ns = loop_clock_ns(load->ctl->loop);
+    load->ended_ns = loop_clock_ns(load->shell->admin->loop);
     for (size_t i = 0; i < n; i++) {
         uint64_t since_ns;
         memcpy(&since_ns, &tags[i], sizeof since_ns);
@@ -81,7 +82,7 @@ static void load_written(void *owner, const uint64_t *tags, size_t n)
 static void load_end(struct load *load)
 {
     timer_cancel(&load->next);
-    loop_stop(load->ctl->loop);
+    loop_stop(load->shell->admin->loop);
 }
 
 static void load_done(void *owner)
@@ -95,9 +96,9 @@ static void load_failed(void *owner, int32_t partition, enum kafka_error error, 
     const struct client_call call = { .node = CLIENT_ANY, .error = problem };
     (void)partition;
     if (error != KAFKA_NONE) {
-        ctl_refused(load->ctl, "topic", text_of(load->topic), error, TEXT_NULL);
+        shell_refused(load->shell, "topic", text_of(load->topic), error, TEXT_NULL);
     } else {
-        ctl_response(load->ctl, &call);
+        admin_response(load->shell->admin, &call);
     }
     load_end(load);
 }
@@ -106,7 +107,7 @@ static void load_refused(void *owner, uint64_t tag, enum kafka_error error, stru
 {
     struct load *load = owner;
     (void)tag;
-    ctl_refused(load->ctl, "topic", text_of(load->topic), error, message);
+    shell_refused(load->shell, "topic", text_of(load->topic), error, message);
     load_end(load);
 }
 
@@ -127,22 +128,22 @@ void load_run(struct load *load)
         .done = load_done,
         .failed = load_failed,
     };
-    struct ctl *ctl = load->ctl;
+    struct shell *shell = load->shell;
     uint64_t seed;
-    if (!ctl_may_change(ctl)) {
+    if (!admin_may_change(shell->admin)) {
         return;
     }
-    loop_random(ctl->loop, &seed, sizeof seed);
+    loop_random(shell->admin->loop, &seed, sizeof seed);
     prng_init(&load->prng, seed);
     load->value = mem_alloc(load->size);
-    timer_init(&load->next, ctl->loop, load_continues);
-    load->producer = producer_new(ctl->client, load->topic, &load->options, &HANDLER, load);
-    ctl_on_interrupt(ctl, load_interrupted, load, "some records have not been acknowledged");
-    loop_run(ctl->loop);
-    ctl_on_interrupt(ctl, NULL, NULL, "the connections were being closed");
+    timer_init(&load->next, shell->admin->loop, load_continues);
+    load->producer =
+        producer_new(shell->admin->client, load->topic, &load->options, &HANDLER, load);
+    shell_on_interrupt(shell, load_interrupted, load, "some records have not been acknowledged");
+    loop_run(shell->admin->loop);
+    shell_on_interrupt(shell, NULL, NULL, "the connections were being closed");
     timer_cancel(&load->next);
-    client_free(ctl->client);
-    ctl->client = NULL;
+    admin_disconnect(shell->admin);
     producer_free(load->producer);
     free(load->value);
 }

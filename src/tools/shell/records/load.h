@@ -2,14 +2,14 @@
 #ifndef CHRONIK_TOOLS_SHELL_RECORDS_LOAD_H
 #define CHRONIK_TOOLS_SHELL_RECORDS_LOAD_H
 
-#include "tools/chronikctl/ctl.h"
+#include "tools/shell/shell.h"
 #include "latencies.h"
 
 #include <chronik/base/random.h>
 #include <chronik/client/producer.h>
 
 struct load {
-    struct ctl *ctl;
+    struct shell *shell;
     const char *topic;
     struct producer_options options;
     uint64_t most; /* records */

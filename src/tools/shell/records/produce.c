@@ -6,6 +6,7 @@
 #include "produce.h"
 
 #include <chronik/base/encoding.h>
+#include <strings.h>
 #include <errno.h>
 
 /* ---- the end ----------------------------------------------------------------------------------*/
@@ -22,7 +23,7 @@ static void produce_end(struct produce *p)
 static void produce_done(void *owner)
 {
     struct produce *p = owner;
-    loop_stop(p->ctl->loop);
+    loop_stop(p->shell->admin->loop);
 }
 
 /* What was read before Ctrl-C is still written. */
@@ -36,27 +37,30 @@ static void produce_interrupted(void *arg)
 static void produce_failed(void *owner, int32_t partition, enum kafka_error error, int problem)
 {
     struct produce *p = owner;
-    struct ctl *ctl = p->ctl;
+    struct shell *shell = p->shell;
     const struct client_call call = { .node = CLIENT_ANY, .error = problem };
-    struct text name = partition >= 0 ? arena_printf(&ctl->arena, "%s-%d", p->topic, partition)
-                                      : text_of(p->topic);
+    struct text name = partition >= 0
+                           ? arena_printf(&shell->admin->arena, "%s-%d", p->topic, partition)
+                           : text_of(p->topic);
     if (error != KAFKA_NONE) {
-        ctl_refused(ctl, partition >= 0 ? "partition" : "topic", name, error, TEXT_NULL);
+        shell_refused(shell, partition >= 0 ? "partition" : "topic", name, error, TEXT_NULL);
     } else {
-        ctl_response(ctl, &call);
+        admin_response(shell->admin, &call);
     }
-    loop_stop(ctl->loop);
+    loop_stop(shell->admin->loop);
 }
 
 /* ---- records ----------------------------------------------------------------------------------*/
 
 static void produce_refuse(struct produce *p, uint64_t line, const char *name, struct text why)
 {
-    struct text text = arena_printf(&p->ctl->arena, "line %llu", (unsigned long long)line);
-    output_failure(&p->ctl->output, "record", text, name, why);
-    ctl_fail(p->ctl, CTL_FAILED, "%s: %.*s: %.*s", p->topic, TEXT_ARG(text), TEXT_ARG(why));
+    struct text text = arena_printf(&p->shell->admin->arena, "line %llu", (unsigned long long)line);
+    if (p->shell->on_refusal != NULL) {
+        p->shell->on_refusal(p->shell, "record", text, name, why);
+    }
+    shell_fail(p->shell, CTL_FAILED, "%s: %.*s: %.*s", p->topic, TEXT_ARG(text), TEXT_ARG(why));
     if (++p->n_refused == (p->max_refused > 0 ? p->max_refused : PRODUCE_REFUSED)) {
-        ctl_note(p->ctl, "%s: no more is read, as too much is refused", p->topic);
+        shell_note(p->shell, "%s: no more is read, as too much is refused", p->topic);
         produce_end(p);
     }
 }
@@ -77,8 +81,8 @@ static void produce_refused(void *owner, uint64_t tag, enum kafka_error error, s
 static void produce_put_prompt(struct produce *p)
 {
     if (p->prompt != NULL) {
-        buf_printf(&p->ctl->out, "%s", p->prompt);
-        ctl_flush(p->ctl);
+        buf_printf(&p->shell->out, "%s", p->prompt);
+        shell_flush(p->shell);
     }
 }
 
@@ -86,8 +90,8 @@ static void produce_put_prompt(struct produce *p)
 static bool produce_strip_line(struct produce *p, struct text *line)
 {
     if (p->n_lines == 1 && encoding_begins_as_utf16(bytes_of(line->data, line->len))) {
-        ctl_fail(
-            p->ctl, CTL_FAILED,
+        shell_fail(
+            p->shell, CTL_FAILED,
             "the input is UTF-16: save it as UTF-8, or pass it through iconv -f UTF-16 -t UTF-8");
         produce_end(p);
         return false;
@@ -122,8 +126,9 @@ static void produce_line(struct produce *p, struct text line)
     }
     if (fields.partition >= producer_partitions(p->producer)) {
         produce_refuse(p, p->n_lines, "UNKNOWN_TOPIC_OR_PARTITION",
-                       arena_printf(&p->ctl->arena, "there is no partition %d: the topic has %d",
-                                    fields.partition, producer_partitions(p->producer)));
+                       arena_printf(&p->shell->admin->arena,
+                                    "there is no partition %d: the topic has %d", fields.partition,
+                                    producer_partitions(p->producer)));
         return;
     }
     if (p->n_headers > 0) {
@@ -131,7 +136,7 @@ static void produce_line(struct produce *p, struct text line)
     }
     const struct producer_record record = {
         .partition = fields.partition,
-        .timestamp = fields.timestamp >= 0 ? fields.timestamp : loop_wall_ms(p->ctl->loop),
+        .timestamp = fields.timestamp >= 0 ? fields.timestamp : loop_wall_ms(p->shell->admin->loop),
         .key = fields.key.data != NULL ? fields.key : p->key,
         .value = fields.value,
         .headers = buf_bytes(&p->taken_headers),
@@ -154,15 +159,15 @@ static void produce_pump(struct produce *p)
         case INPUT_EMPTY:
             return;
         case INPUT_TOO_LONG:
-            ctl_fail(p->ctl, CTL_FAILED, "%s: line %llu is longer than %zu MiB: %s", p->topic,
-                     (unsigned long long)p->n_lines + 1, p->input.most >> 20,
-                     "if that is right, allow more with --memory");
+            shell_fail(p->shell, CTL_FAILED, "%s: line %llu is longer than %zu MiB: %s", p->topic,
+                       (unsigned long long)p->n_lines + 1, p->input.most >> 20,
+                       "if that is right, allow more with --memory");
             produce_end(p);
             break;
         case INPUT_END:
             if (p->input.error != 0) {
-                ctl_fail(p->ctl, CTL_FAILED, "the input cannot be read: %s",
-                         strerror(-p->input.error));
+                shell_fail(p->shell, CTL_FAILED, "the input cannot be read: %s",
+                           strerror(-p->input.error));
             }
             produce_end(p);
             break;
@@ -192,29 +197,38 @@ static const struct producer_handler PRODUCE_HANDLER = {
 
 void produce_run(struct produce *p)
 {
-    struct ctl *ctl = p->ctl;
-    if (!ctl_may_change(ctl)) {
+    struct shell *shell = p->shell;
+    if (!admin_may_change(shell->admin)) {
         buf_release(&p->headers);
         return;
     }
     p->input = (struct input){
-        .platform = ctl->platform,
-        .loop = ctl->loop,
+        .platform = shell->platform,
+        .loop = shell->admin->loop,
         .delimiter = p->delimiter,
         .most = p->options.memory / 4,
         .arrived = produce_arrived,
     };
-    p->producer = producer_new(ctl->client, p->topic, &p->options, &PRODUCE_HANDLER, p);
-    ctl_on_interrupt(ctl, produce_interrupted, p, "some records may not have been written");
+    p->producer = producer_new(shell->admin->client, p->topic, &p->options, &PRODUCE_HANDLER, p);
+    shell_on_interrupt(shell, produce_interrupted, p, "some records may not have been written");
     input_begin(&p->input);
     produce_put_prompt(p);
-    loop_run(ctl->loop);
+    loop_run(shell->admin->loop);
     p->is_ended = true;
     input_end(&p->input); /* first: the loop runs on */
-    client_free(ctl->client);
-    ctl->client = NULL;
+    admin_disconnect(shell->admin);
     producer_free(p->producer);
     buf_release(&p->headers);
     buf_release(&p->taken_headers);
     buf_release(&p->taken_bytes);
+}
+
+bool produce_find_codec(const char *word, enum codec *ret_codec)
+{
+    enum codec codec = CODEC_NONE;
+    while (codec < CODEC_COUNT && strcasecmp(word, codec_name(codec)) != 0) {
+        codec++;
+    }
+    *ret_codec = codec;
+    return codec < CODEC_COUNT;
 }

@@ -13,7 +13,7 @@ typedef bool produce_take(void *arg, struct text line, struct format_fields *fie
                           const char **ret_why);
 
 struct produce {
-    struct ctl *ctl;
+    struct shell *shell;
     const char *topic;
     struct producer_options options;
     int delimiter;    /* as in struct input */
@@ -44,5 +44,8 @@ enum { PRODUCE_TIMEOUT_MS = 30000, PRODUCE_REFUSED = 100 };
 
 /* Writes all there is, or until a signal. Failures are reported. */
 void produce_run(struct produce *produce);
+
+/* Finds a codec by its name, in any case. */
+bool produce_find_codec(const char *word, enum codec *ret_codec);
 
 #endif

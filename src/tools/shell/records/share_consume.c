@@ -42,7 +42,7 @@ struct share_consumer {
 
 static bool share_is_over(const struct consume *c)
 {
-    return c->has_signal || c->is_unread || c->is_idle || c->ctl->code != CTL_OK ||
+    return c->has_signal || c->is_unread || c->is_idle || c->shell->code != CTL_OK ||
            (c->most >= 0 && c->n >= (uint64_t)c->most);
 }
 
@@ -50,12 +50,12 @@ static bool share_is_over(const struct consume *c)
 static void *share_call(struct share_consumer *s, const struct wire_api *api, int32_t node,
                         const void *request, struct arena *arena)
 {
-    struct ctl *ctl = s->c->ctl;
+    struct shell *shell = s->c->shell;
     struct client_call call = { .api = api, .request = request, .node = node, .arena = arena };
-    client_begin(ctl->client, &call);
-    client_wait(ctl->client);
+    client_begin(shell->admin->client, &call);
+    client_wait(shell->admin->client);
     if (call.error == -EPROTONOSUPPORT || call.error == -EACCES || call.error == -EMSGSIZE) {
-        ctl_response(ctl, &call);
+        admin_response(shell->admin, &call);
     }
     if (call.error != 0) {
         s->heartbeat_ns = 0;
@@ -73,7 +73,7 @@ static bool share_check(struct share_consumer *s, int16_t error, struct text mes
     if (error == KAFKA_UNKNOWN_MEMBER_ID || error == KAFKA_FENCED_MEMBER_EPOCH) {
         s->heartbeat.member_epoch = 0;
     } else if (!kafka_error_retriable(error)) {
-        ctl_refused(s->c->ctl, "group", s->heartbeat.group_id, error, message);
+        shell_refused(s->c->shell, "group", s->heartbeat.group_id, error, message);
     }
     s->heartbeat_ns = 0;
     return false;
@@ -113,8 +113,8 @@ static void share_send_heartbeat(struct share_consumer *s)
         return;
     }
     s->heartbeat.member_epoch = response->member_epoch;
-    s->heartbeat_ns =
-        loop_clock_ns(s->c->ctl->loop) + ms_to_ns(max_i64(response->heartbeat_interval_ms, 0));
+    s->heartbeat_ns = loop_clock_ns(s->c->shell->admin->loop) +
+                      ms_to_ns(max_i64(response->heartbeat_interval_ms, 0));
     if (response->assignment != NULL) {
         s->assignment = response->assignment;
         arena_release(&s->assignment_arena);
@@ -225,7 +225,7 @@ static bool share_visit_record(struct fetch_cursor *cursor, const struct record 
     if (share_is_over(c)) {
         return false;
     }
-    c->put(c->arg, d->topic, d->partition, cursor->batch, record, &c->ctl->out);
+    c->put(c->arg, d->topic, d->partition, cursor->batch, record, &c->shell->out);
     c->n++;
     share_acknowledge_below(d, record->offset, CONSUME_GAP);
     share_acknowledge_below(d, record->offset + 1, d->consumer->ack_type);
@@ -248,7 +248,7 @@ share_deliver(struct share_consumer *s, struct text topic,
         s->c->delivery_count = range->delivery_count;
         enum kafka_error error = fetch_visit(&d.cursor, p->records.view, &s->scratch);
         if (error != KAFKA_NONE) {
-            ctl_refused(s->c->ctl, "topic", topic, error, TEXT_NULL);
+            shell_refused(s->c->shell, "topic", topic, error, TEXT_NULL);
         }
         share_acknowledge_below(&d, d.cursor.next, CONSUME_GAP);
     }
@@ -263,14 +263,14 @@ share_deliver(struct share_consumer *s, struct text topic,
 
 static void share_print(struct consume *c)
 {
-    struct ctl *ctl = c->ctl;
-    if (ctl->platform->offer != NULL) {
-        c->is_unread = !ctl->platform->offer(buf_bytes(&ctl->out));
+    struct shell *shell = c->shell;
+    if (shell->platform->offer != NULL) {
+        c->is_unread = !shell->platform->offer(buf_bytes(&shell->out));
     } else {
-        ctl->platform->print(buf_bytes(&ctl->out));
+        shell->platform->print(buf_bytes(&shell->out));
     }
-    ctl->has_printed = ctl->has_printed || ctl->out.len > 0;
-    buf_clear(&ctl->out);
+    shell->has_printed = shell->has_printed || shell->out.len > 0;
+    buf_clear(&shell->out);
 }
 
 static void share_send_acks(struct share_consumer *s, struct share_leader *leader,
@@ -287,8 +287,9 @@ static void share_send_acks(struct share_consumer *s, struct share_leader *leade
     }
     if (error != KAFKA_NONE) {
         s->heartbeat_ns = 0;
-        ctl_note(s->c->ctl, "an acknowledgement failed, so its records may be delivered again: %s",
-                 kafka_error_text(error));
+        shell_note(s->c->shell,
+                   "an acknowledgement failed, so its records may be delivered again: %s",
+                   kafka_error_text(error));
     }
 }
 
@@ -343,7 +344,7 @@ static void share_interrupted(void *arg)
 static void share_poll(struct share_consumer *s)
 {
     struct consume *c = s->c;
-    struct loop *loop = c->ctl->loop;
+    struct loop *loop = c->shell->admin->loop;
     uint64_t active_ns = loop_clock_ns(loop);
     bool is_busy = false;
     while (!share_is_over(c)) {
@@ -360,7 +361,7 @@ static void share_poll(struct share_consumer *s)
         if (is_busy) {
             active_ns = loop_clock_ns(loop);
         } else if (s->n_leaders == 0 || s->heartbeat_ns == 0) {
-            ctl_sleep(c->ctl, SHARE_WAIT_MS);
+            admin_sleep(c->shell->admin, SHARE_WAIT_MS);
         }
         c->is_idle = c->idle_ms > 0 && loop_clock_ns(loop) - active_ns >= ms_to_ns(c->idle_ms);
     }
@@ -368,13 +369,13 @@ static void share_poll(struct share_consumer *s)
 
 void share_consume_run(struct consume *c, enum consume_ack ack_type)
 {
-    struct ctl *ctl = c->ctl;
+    struct shell *shell = c->shell;
     uint8_t random[16];
     char member_id[UUID_TEXT_LEN + 1];
-    if (c->topics.n == 0 || !ctl_may_change(ctl)) {
+    if (c->topics.n == 0 || !admin_may_change(shell->admin)) {
         return;
     }
-    loop_random(ctl->loop, random, sizeof random);
+    loop_random(shell->admin->loop, random, sizeof random);
     const struct uuid id = uuid_from_random(random);
     struct share_consumer s = {
         .c = c,
@@ -382,19 +383,19 @@ void share_consume_run(struct consume *c, enum consume_ack ack_type)
         .coordinator = -1,
         .heartbeat = { .group_id = text_of(c->group),
                        .member_id = text_of(uuid_format(&id, member_id)),
-                       .subscribed_topic_names = ctl_items(ctl, c->topics.n, text),
+                       .subscribed_topic_names = admin_items(shell->admin, c->topics.n, text),
                        .n_subscribed_topic_names = (int32_t)c->topics.n },
     };
     for (size_t i = 0; i < c->topics.n; i++) {
         s.heartbeat.subscribed_topic_names[i] = text_of(c->topics.items[i].name);
     }
-    ctl_on_interrupt(ctl, share_interrupted, c, "the last records may be delivered again");
+    shell_on_interrupt(shell, share_interrupted, c, "the last records may be delivered again");
     share_poll(&s);
     if (s.coordinator >= 0) {
         s.heartbeat.member_epoch = SHARE_EPOCH_LEAVE;
         share_call(&s, &wire_share_group_heartbeat, s.coordinator, &s.heartbeat, &s.arena);
     }
-    ctl_on_interrupt(ctl, NULL, NULL, "connections were still being closed");
+    shell_on_interrupt(shell, NULL, NULL, "connections were still being closed");
     arena_release(&s.assignment_arena);
     arena_release(&s.leaders_arena);
     arena_release(&s.arena);

@@ -33,15 +33,9 @@ struct span_range {
     int64_t from, end; /* INT64_MAX: no end; -1: unknown, as there is no leader */
 };
 
-/* Returns false if the text is no valid range. */
-bool span_read(struct text t, int64_t now_ms, struct span *ret_span);
-
-/* Replaces the end of the span; "never" removes it. Returns false if the text is no position. */
-bool span_read_end(struct text t, int64_t now_ms, struct span *span);
-
 /* Finds the offsets of all partitions: an array for each topic. Failures are reported. With
  * `is_committed` the end is the last stable offset. */
-struct span_range **span_locate(struct ctl *ctl, const struct topics *topics,
+struct span_range **span_locate(struct admin *admin, const struct topics *topics,
                                 const struct span *span, bool is_committed);
 
 #endif

@@ -2,13 +2,13 @@
 #ifndef CHRONIK_TOOLS_SHELL_RECORDS_WRITE_H
 #define CHRONIK_TOOLS_SHELL_RECORDS_WRITE_H
 
-#include "tools/chronikctl/ctl.h"
+#include "tools/shell/shell.h"
 
 #include <chronik/client/producer.h>
 
 /* Returns true when all in-sync replicas have every record, and false after reporting a failure.
  * The topic has to exist. The records get the current time. */
-bool write_records(struct ctl *ctl, const char *topic, const struct producer_record *records,
+bool write_records(struct shell *shell, const char *topic, const struct producer_record *records,
                    size_t n);
 
 #endif

@@ -4,6 +4,7 @@
 #include "tools/admin/moves.h"
 #include "tools/admin/cluster_view.h"
 #include "tools/shell/units.h"
+#include "tools/chronikctl/commands/topics/reassign.h"
 
 enum { BALANCE_SHOWN = 10 }; /* moves, without --all */
 
@@ -63,7 +64,8 @@ static void balance_take_partitions(struct ctl *ctl, const struct cluster_view *
                         cluster_view_reassignment(view, topic, k) != NULL;
             to->bytes = max_i64(topic->stats[k].size, 0);
             to->n_nodes = p->n_replica_nodes;
-            to->nodes = arena_zalloc_array(&ctl->arena, (size_t)to->n_nodes, sizeof *to->nodes);
+            to->nodes =
+                arena_zalloc_array(&ctl->admin.arena, (size_t)to->n_nodes, sizeof *to->nodes);
             for (int32_t r = 0; r < to->n_nodes; r++) {
                 to->nodes[r] =
                     (int32_t)(cluster_view_node(view, p->replica_nodes[r]) - view->nodes);
@@ -106,7 +108,8 @@ static void balance_put_move(struct ctl *ctl, const struct cluster_view *view,
     struct move *move = &moves->items[moves->n];
     size_t copies = 0;
     bool is_same = true;
-    move->nodes = arena_zalloc_array(&ctl->arena, (size_t)planned->n_nodes, sizeof *move->nodes);
+    move->nodes =
+        arena_zalloc_array(&ctl->admin.arena, (size_t)planned->n_nodes, sizeof *move->nodes);
     for (int32_t i = 0; i < planned->n_nodes; i++) {
         move->nodes[i] = view->nodes[planned->nodes[i]].id;
         is_same = is_same && move->nodes[i] == now->replica_nodes[i];
@@ -116,7 +119,7 @@ static void balance_put_move(struct ctl *ctl, const struct cluster_view *view,
         return;
     }
     /* The names outlive the responses. */
-    move->topic = arena_text(&ctl->arena, text_of(view->topics.items[planned->topic].name));
+    move->topic = arena_text(&ctl->admin.arena, text_of(view->topics.items[planned->topic].name));
     move->partition = now->partition_index;
     move->n_nodes = planned->n_nodes;
     move->now = now;
@@ -145,7 +148,7 @@ static void balance_show(struct ctl *ctl, const struct cluster_view *view, int64
     balance_take_partitions(ctl, view, &b);
     balance_count(&b);
     const struct balance_node *before =
-        arena_dup(&ctl->arena, b.nodes, b.n_nodes * sizeof *b.nodes);
+        arena_dup(&ctl->admin.arena, b.nodes, b.n_nodes * sizeof *b.nodes);
     balance_plan(&b);
     moves->n_missing = b.n_missing;
     balance_put_nodes(ctl, view, &b, before);
@@ -171,10 +174,10 @@ void run_balance(struct ctl *ctl)
         ctl_fail(ctl, CTL_USAGE, "--max-bytes %s: not a size, as in 100G", given);
         return;
     }
-    if (!moves_read_rate(ctl, &pace.rate) || !cluster_view_collect(ctl, &view)) {
+    if (!moves_read_rate(ctl, &pace.rate) || !cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
-    topics_measure(ctl, &view.topics);
+    topics_measure(&ctl->admin, &view.topics);
     balance_show(ctl, &view, max_bytes, &moves);
     if (moves.n == 0) {
         ctl_flush(ctl);
@@ -185,12 +188,13 @@ void run_balance(struct ctl *ctl)
     if (!ctl->output.json) {
         output_flush(&ctl->output);
         if (moves.n > BALANCE_SHOWN && !args_has(&ctl->args, FLAG_ALL)) {
-            buf_printf(&ctl->out, "… and %zu more; --all shows them\n", moves.n - BALANCE_SHOWN);
+            buf_printf(&ctl->shell.out, "… and %zu more; --all shows them\n",
+                       moves.n - BALANCE_SHOWN);
         }
-        buf_printf(&ctl->out, "\n%zu partitions change; %zu replicas are copied (%.*s).\n", moves.n,
-                   moves.copies, (int)size.len, (char *)size.data);
+        buf_printf(&ctl->shell.out, "\n%zu partitions change; %zu replicas are copied (%.*s).\n",
+                   moves.n, moves.copies, (int)size.len, (char *)size.data);
         if (moves.n_missing > 0 && moves.copies > 0) {
-            buf_printf(&ctl->out,
+            buf_printf(&ctl->shell.out,
                        "This is part 1 of about %zu: run the command again afterwards.\n",
                        1 + ((size_t)moves.n_missing + moves.copies - 1) / moves.copies);
         }
@@ -199,8 +203,8 @@ void run_balance(struct ctl *ctl)
                     moves.copies, (int)size.len, (char *)size.data)) {
         ctl_flush(ctl);
         moves_run(ctl, moves.items, moves.n, &pace);
-        if (ctl->code == CTL_OK) {
-            moves_elect(ctl, moves.items, moves.n);
+        if (ctl->shell.code == CTL_OK) {
+            moves_elect(&ctl->admin, moves.items, moves.n);
         }
     }
     buf_release(&size);

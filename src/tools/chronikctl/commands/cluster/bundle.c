@@ -34,7 +34,7 @@ static void bundle_put_header(struct buf *tar, const char *name, size_t len, int
 
 static void bundle_put(struct ctl *ctl, struct buf *tar, const char *name, struct text content)
 {
-    bundle_put_header(tar, name, content.len, loop_wall_ms(ctl->loop));
+    bundle_put_header(tar, name, content.len, loop_wall_ms(ctl->admin.loop));
     buf_put(tar, content.data, content.len);
     buf_put_zeros(tar, (TAR_BLOCK - content.len % TAR_BLOCK) % TAR_BLOCK);
     output_text(&ctl->output, text_of(name));
@@ -47,41 +47,43 @@ static struct text bundle_run(struct ctl *ctl, const char *noun, const char *ver
 {
     struct output output = ctl->output;
     struct args args = ctl->args;
-    struct buf out = ctl->out;
+    struct buf out = ctl->shell.out;
     const struct command *command = command_find(noun, verb);
     check(command != NULL);
-    ctl->out = (struct buf){ 0 };
+    ctl->shell.out = (struct buf){ 0 };
     ctl->args = (struct args){ .command = command, .flags = flag, .n_flags = flag != NULL };
-    output_init(&ctl->output, command->columns, true, &ctl->arena, &ctl->out);
+    output_init(&ctl->output, command->columns, true, &ctl->admin.arena, &ctl->shell.out);
     command->run(ctl);
-    struct text response = arena_text(&ctl->arena, text_part((char *)ctl->out.data, ctl->out.len));
-    buf_release(&ctl->out);
+    struct text response =
+        arena_text(&ctl->admin.arena, text_part((char *)ctl->shell.out.data, ctl->shell.out.len));
+    buf_release(&ctl->shell.out);
     output_release(&ctl->output);
-    ctl->out = out;
+    ctl->shell.out = out;
     ctl->output = output;
     ctl->args = args;
-    ctl->code = CTL_OK;
+    ctl->shell.code = CTL_OK;
     return response;
 }
 
 static void bundle_put_node(struct ctl *ctl, struct buf *tar, const struct node_view *node)
 {
     static const char *const PAGES[] = { "readyz", "metrics" };
-    const char *id = arena_printf(&ctl->arena, "%d", node->id).data;
+    const char *id = arena_printf(&ctl->admin.arena, "%d", node->id).data;
     struct args_flag broker = { FLAG_BROKER, id };
     if (node->is_offline || node->error != 0) {
         ctl_note(ctl, "node %s is %s: nothing of it is there", id, cluster_view_state(node));
         return;
     }
-    const char *name = arena_printf(&ctl->arena, "node-%s/settings.json", id).data;
+    const char *name = arena_printf(&ctl->admin.arena, "node-%s/settings.json", id).data;
     bundle_put(ctl, tar, name, bundle_run(ctl, "config", "list", &broker));
-    const char *host = arena_printf(&ctl->arena, "%.*s", TEXT_ARG(node->host)).data;
+    const char *host = arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(node->host)).data;
     for (size_t i = 0; i < countof(PAGES); i++) {
 
-        const char *path = arena_printf(&ctl->arena, "/%s", PAGES[i]).data;
+        const char *path = arena_printf(&ctl->admin.arena, "/%s", PAGES[i]).data;
         struct page page = page_get(ctl, host, node->admin_port, path);
         if (page.body.data != NULL) {
-            bundle_put(ctl, tar, arena_printf(&ctl->arena, "node-%s/%s.txt", id, PAGES[i]).data,
+            bundle_put(ctl, tar,
+                       arena_printf(&ctl->admin.arena, "node-%s/%s.txt", id, PAGES[i]).data,
                        page.body);
         } else {
             ctl_note(ctl, "node %s: no %s from %s:%d: %s", id, PAGES[i], host, node->admin_port,
@@ -107,10 +109,10 @@ static struct client_call *bundle_request_log(struct ctl *ctl, int32_t node)
     const struct describe_configs_request request = { .resources = resource, .n_resources = 1 };
     *key = text_of(DIAG_LINES_NAME);
     resource->resource_type = 8; /* a broker's loggers */
-    resource->resource_name = arena_printf(&ctl->arena, "%d", node);
+    resource->resource_name = arena_printf(&ctl->admin.arena, "%d", node);
     resource->configuration_keys = key;
     resource->n_configuration_keys = 1;
-    return ctl_begin(ctl, &wire_describe_configs, 1, node, &request);
+    return admin_begin(&ctl->admin, &wire_describe_configs, 1, node, &request);
 }
 
 /* The reason why a node's log is unavailable, or NULL. */
@@ -140,7 +142,7 @@ static void bundle_put_node_log(struct ctl *ctl, struct buf *tar, struct bundle_
     while (lines.len > 0 && text_compare(text_head(lines, logs->since.len), logs->since) < 0) {
         text_cut(&lines, '\n');
     }
-    bundle_put(ctl, tar, arena_printf(&ctl->arena, "node-%d/log.txt", node).data, lines);
+    bundle_put(ctl, tar, arena_printf(&ctl->admin.arena, "node-%d/log.txt", node).data, lines);
     logs->n++;
     buf_release(&log);
 }
@@ -149,8 +151,8 @@ static void bundle_put_node_log(struct ctl *ctl, struct buf *tar, struct bundle_
 static void bundle_put_journal(struct ctl *ctl, struct buf *tar, struct bundle_logs *logs)
 {
     struct buf log = { 0 };
-    if (ctl->platform->read_journal != NULL &&
-        ctl->platform->read_journal(logs->since_ms / 1000, &log) && log.len > 0) {
+    if (ctl->shell.platform->read_journal != NULL &&
+        ctl->shell.platform->read_journal(logs->since_ms / 1000, &log) && log.len > 0) {
         bundle_put(ctl, tar, "log.txt", text_part((char *)log.data, log.len));
         logs->n++;
     }
@@ -159,21 +161,22 @@ static void bundle_put_journal(struct ctl *ctl, struct buf *tar, struct bundle_l
 
 static void bundle_put_logs(struct ctl *ctl, struct buf *tar, const struct cluster_view *view)
 {
-    struct client_call **calls = arena_zalloc_array(&ctl->arena, view->n_nodes, sizeof *calls);
+    struct client_call **calls =
+        arena_zalloc_array(&ctl->admin.arena, view->n_nodes, sizeof *calls);
     const char *last = args_value(&ctl->args, FLAG_LAST);
     int64_t last_ms = BUNDLE_LAST_MS;
     struct buf since = { 0 };
     if (last != NULL) {
         units_parse_time(text_of(last), &last_ms);
     }
-    struct bundle_logs logs = { .since_ms = loop_wall_ms(ctl->loop) - last_ms };
+    struct bundle_logs logs = { .since_ms = loop_wall_ms(ctl->admin.loop) - last_ms };
     time_arg_put(logs.since_ms, &since);
     logs.since = text_part((char *)since.data, since.len);
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct node_view *node = &view->nodes[i];
         calls[i] = node->is_offline || node->error != 0 ? NULL : bundle_request_log(ctl, node->id);
     }
-    ctl_wait(ctl);
+    admin_wait(&ctl->admin);
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct node_view *node = &view->nodes[i];
         const char *lack = calls[i] != NULL ? bundle_log_lacks(node, calls[i]) : NULL;
@@ -215,14 +218,14 @@ void run_bundle(struct ctl *ctl)
     struct buf tar = { 0 };
     struct cluster_view view;
     const char *path = ctl->args.n_names > 0 ? ctl->args.names[0] : "chronikd-bundle.tar";
-    if (!cluster_view_collect(ctl, &view)) {
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
-    ctl->is_quiet = true; /* a part that fails does not fail the bundle */
+    ctl->shell.is_quiet = true; /* a part that fails does not fail the bundle */
     for (size_t i = 0; i < countof(PARTS); i++) {
         bundle_put(ctl, &tar, PARTS[i].file, bundle_run(ctl, PARTS[i].noun, PARTS[i].verb, NULL));
     }
-    ctl->is_quiet = false;
+    ctl->shell.is_quiet = false;
     for (size_t i = 0; i < view.n_nodes; i++) {
         bundle_put_node(ctl, &tar, &view.nodes[i]);
     }

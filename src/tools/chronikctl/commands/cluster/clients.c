@@ -32,10 +32,10 @@ static int64_t clients_read_page(struct ctl *ctl, const struct client_call *call
         clients->unsupported = call->node;
         return 0;
     }
-    const struct describe_connections_response *page = ctl_response(ctl, call);
+    const struct describe_connections_response *page = admin_response(&ctl->admin, call);
     if (page != NULL && page->error != KAFKA_NONE) {
-        ctl_refused(ctl, "node", arena_printf(&ctl->arena, "node %d", call->node), page->error,
-                    TEXT_NULL);
+        ctl_refused(ctl, "node", arena_printf(&ctl->admin.arena, "node %d", call->node),
+                    page->error, TEXT_NULL);
         return 0;
     }
     for (int32_t i = 0; page != NULL && i < page->n_connections; i++) {
@@ -50,28 +50,28 @@ void clients_read(struct ctl *ctl, const struct metadata_response *metadata,
 {
     struct describe_connections_request request = { .cursor = 0 };
     struct client_call **calls =
-        arena_zalloc_array(&ctl->arena, (size_t)metadata->n_brokers, sizeof *calls);
+        arena_zalloc_array(&ctl->admin.arena, (size_t)metadata->n_brokers, sizeof *calls);
     struct buf views = { 0 };
     *ret_clients = (struct clients){ .unsupported = -1 };
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        calls[i] =
-            ctl_begin(ctl, &wire_describe_connections, 0, metadata->brokers[i].node_id, &request);
+        calls[i] = admin_begin(&ctl->admin, &wire_describe_connections, 0,
+                               metadata->brokers[i].node_id, &request);
     }
     for (bool has_more = true; has_more;) {
-        ctl_wait(ctl);
+        admin_wait(&ctl->admin);
         has_more = false;
         for (int32_t i = 0; i < metadata->n_brokers; i++) {
             request.cursor =
                 calls[i] != NULL ? clients_read_page(ctl, calls[i], ret_clients, &views) : 0;
-            calls[i] = request.cursor != 0
-                           ? ctl_begin(ctl, &wire_describe_connections, 0, calls[i]->node, &request)
-                           : NULL;
+            calls[i] = request.cursor != 0 ? admin_begin(&ctl->admin, &wire_describe_connections, 0,
+                                                         calls[i]->node, &request)
+                                           : NULL;
             has_more = has_more || calls[i] != NULL;
         }
     }
     ret_clients->n = views.len / sizeof *ret_clients->items;
     if (views.len > 0) {
-        ret_clients->items = arena_dup(&ctl->arena, views.data, views.len);
+        ret_clients->items = arena_dup(&ctl->admin.arena, views.data, views.len);
         qsort(ret_clients->items, ret_clients->n, sizeof *ret_clients->items, clients_compare);
     }
     buf_release(&views);
@@ -133,7 +133,7 @@ void clients_put(struct ctl *ctl, const struct connection_view *views, size_t n,
                  struct output *output)
 {
     struct describe_connections_response_connection sum = *views->connection;
-    int32_t *nodes = arena_zalloc_array(&ctl->arena, n, sizeof *nodes), n_nodes = 1;
+    int32_t *nodes = arena_zalloc_array(&ctl->admin.arena, n, sizeof *nodes), n_nodes = 1;
     bool has_port = args_has(&ctl->args, FLAG_ALL);
     nodes[0] = views->node;
     for (size_t i = 1; i < n; i++) {
@@ -153,9 +153,9 @@ void clients_put(struct ctl *ctl, const struct connection_view *views, size_t n,
     }
     output_text(output, sum.client_id);
     output_text(output, sum.user);
-    output_text(output, has_port
-                            ? arena_printf(&ctl->arena, "%.*s:%u", TEXT_ARG(sum.host), sum.port)
-                            : sum.host);
+    output_text(output,
+                has_port ? arena_printf(&ctl->admin.arena, "%.*s:%u", TEXT_ARG(sum.host), sum.port)
+                         : sum.host);
     output_number(output, (int64_t)(sum.bytes_in_per_s + 0.5));
     output_number(output, (int64_t)(sum.bytes_out_per_s + 0.5));
     clients_put_names(views, n, CLIENTS_WRITTEN, output);
@@ -179,11 +179,11 @@ static bool clients_use_topic(const struct ctl *ctl, const struct connection_vie
     for (size_t i = 0; i < n && !uses; i++) {
         const struct describe_connections_response_connection *c = views[i].connection;
         for (int32_t k = 0; k < c->n_topics_written + c->n_topics_read && !uses; k++) {
-            uses = topics_is_selected(ctl,
-                                      k < c->n_topics_written
-                                          ? c->topics_written[k]
-                                          : c->topics_read[k - c->n_topics_written],
-                                      -1);
+            uses =
+                ctl_selects_topic(ctl,
+                                  k < c->n_topics_written ? c->topics_written[k]
+                                                          : c->topics_read[k - c->n_topics_written],
+                                  -1);
         }
     }
     return uses;
@@ -191,7 +191,7 @@ static bool clients_use_topic(const struct ctl *ctl, const struct connection_vie
 
 void run_client_list(struct ctl *ctl)
 {
-    const struct metadata_response *metadata = topics_read_brokers(ctl);
+    const struct metadata_response *metadata = topics_read_brokers(&ctl->admin);
     struct clients clients;
     if (metadata == NULL) {
         return;

@@ -1,5 +1,6 @@
 /* chronikctl cluster: nodes, quorum, features, id. */
 #include "tools/admin/cluster_view.h"
+#include "cluster.h"
 
 #include <chronik/meta/features.h>
 
@@ -9,7 +10,7 @@ void cluster_view_put_nodes(struct ctl *ctl, const struct cluster_view *view)
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct node_view *node = &view->nodes[i];
         struct text address =
-            arena_printf(&ctl->arena, "%.*s:%d", TEXT_ARG(node->host), node->port);
+            arena_printf(&ctl->admin.arena, "%.*s:%d", TEXT_ARG(node->host), node->port);
         output_number(output, node->id);
         output_text(output, node->rack);
         output_text(output, node->host.data != NULL ? address : TEXT_NULL);
@@ -26,13 +27,13 @@ void cluster_view_put_nodes(struct ctl *ctl, const struct cluster_view *view)
 void run_node_list(struct ctl *ctl)
 {
     struct cluster_view view;
-    if (!cluster_view_collect(ctl, &view)) {
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     size_t n = 0;
     for (size_t i = 0; i < view.n_nodes; i++) {
         view.nodes[n] = view.nodes[i];
-        n += ctl_is_named(ctl, arena_printf(&ctl->arena, "%d", view.nodes[i].id));
+        n += ctl_is_named(ctl, arena_printf(&ctl->admin.arena, "%d", view.nodes[i].id));
     }
     view.n_nodes = n;
     cluster_view_put_nodes(ctl, &view);
@@ -83,7 +84,7 @@ static void cluster_put_replica(struct output *output, const struct cluster_view
 void run_cluster_quorum(struct ctl *ctl)
 {
     struct cluster_view view;
-    if (!cluster_view_collect(ctl, &view)) {
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     const struct describe_quorum_response_partition *quorum = view.quorum;
@@ -93,7 +94,7 @@ void run_cluster_quorum(struct ctl *ctl)
                  "(describe on the cluster), or the brokers are older than Apache Kafka 3.3");
         return;
     }
-    int64_t end = 0, now_ms = loop_wall_ms(ctl->loop);
+    int64_t end = 0, now_ms = loop_wall_ms(ctl->admin.loop);
     for (int32_t i = 0; i < quorum->n_current_voters; i++) {
         end = max_i64(end, quorum->current_voters[i].log_end_offset);
     }
@@ -111,7 +112,7 @@ void run_cluster_features(struct ctl *ctl)
     hello.client_software_name = text_of("chronikctl");
     hello.client_software_version = text_of(CHRONIK_VERSION);
     const struct api_versions_response *response =
-        ctl_request(ctl, &wire_api_versions, 3, CLIENT_ANY, &hello);
+        admin_request(&ctl->admin, &wire_api_versions, 3, CLIENT_ANY, &hello);
     for (int32_t i = 0; response != NULL && i < response->n_supported_features; i++) {
         const struct api_versions_response_supported_feature *known =
             &response->supported_features[i];
@@ -132,8 +133,13 @@ void run_cluster_id(struct ctl *ctl)
 {
     const struct metadata_request nothing = { .n_topics = 0 };
     const struct metadata_response *response =
-        ctl_request(ctl, &wire_metadata, 2, CLIENT_ANY, &nothing);
+        admin_request(&ctl->admin, &wire_metadata, 2, CLIENT_ANY, &nothing);
     if (response != NULL) {
         output_text(&ctl->output, response->cluster_id);
     }
+}
+
+struct text cluster_view_word(const struct output *output, const char *word)
+{
+    return text_of(!output->json && strcmp(word, "resting") == 0 ? "cordoned" : word);
 }

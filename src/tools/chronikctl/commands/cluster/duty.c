@@ -2,6 +2,7 @@
  * chronik.duty or chronik.voter with IncrementalAlterConfigs. The controller acts on the setting,
  * and refuses a change that could never complete. */
 #include "tools/admin/cluster_view.h"
+#include "cluster.h"
 
 #include <chronik/meta/config.h>
 
@@ -11,7 +12,8 @@ enum { DUTY_POLL_MS = 500, SETTINGS_OF_NODE = 4 /* type of resource */ };
 static const struct node_view **duty_nodes(struct ctl *ctl, const struct cluster_view *view)
 {
     const struct args *args = &ctl->args;
-    const struct node_view **nodes = arena_zalloc_array(&ctl->arena, args->n_names, sizeof *nodes);
+    const struct node_view **nodes =
+        arena_zalloc_array(&ctl->admin.arena, args->n_names, sizeof *nodes);
     for (size_t i = 0; i < args->n_names; i++) {
         int64_t id = -1;
         text_to_i64(text_of(args->names[i]), &id);
@@ -29,7 +31,7 @@ static const struct node_view **duty_nodes(struct ctl *ctl, const struct cluster
 static bool duty_set(struct ctl *ctl, const struct node_view *node, enum broker_setting setting,
                      const char *value)
 {
-    struct text name = arena_printf(&ctl->arena, "%d", node->id);
+    struct text name = arena_printf(&ctl->admin.arena, "%d", node->id);
     struct incremental_alter_configs_request_config config = {
         .name = text_of(config_broker_setting(setting)->name),
         .value = text_of(value),
@@ -53,13 +55,13 @@ static bool duty_set(struct ctl *ctl, const struct node_view *node, enum broker_
         return false;
     }
     const struct incremental_alter_configs_response *response =
-        ctl_request(ctl, &wire_incremental_alter_configs, 0, node->id, &request);
+        admin_request(&ctl->admin, &wire_incremental_alter_configs, 0, node->id, &request);
     if (response != NULL && response->n_responses == 1 &&
         response->responses->error != KAFKA_NONE) {
         ctl_refused(ctl, "node", name, response->responses->error,
                     response->responses->error_message);
     }
-    return response != NULL && ctl->code == CTL_OK;
+    return response != NULL && ctl->shell.code == CTL_OK;
 }
 
 /* ---- what is asked of nodes -------------------------------------------------------------------*/
@@ -83,7 +85,7 @@ static void duty_await(struct ctl *ctl, const struct duty_change *change)
         struct cluster_view view;
         int64_t left = 0;
         ctl_reset(ctl);
-        if (!cluster_view_collect(ctl, &view)) {
+        if (!cluster_view_collect(&ctl->admin, &view)) {
             return;
         }
         for (size_t i = 0; i < ctl->args.n_names; i++) {
@@ -96,7 +98,7 @@ static void duty_await(struct ctl *ctl, const struct duty_change *change)
             said = left;
         }
         if (left > 0) {
-            ctl_sleep(ctl, DUTY_POLL_MS);
+            admin_sleep(&ctl->admin, DUTY_POLL_MS);
         }
     }
 }
@@ -104,7 +106,7 @@ static void duty_await(struct ctl *ctl, const struct duty_change *change)
 static void duty_ask(struct ctl *ctl, const struct duty_change *change)
 {
     struct cluster_view view;
-    if (!cluster_view_collect(ctl, &view)) {
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     if (view.level < 0) {
@@ -118,7 +120,7 @@ static void duty_ask(struct ctl *ctl, const struct duty_change *change)
         }
     }
     bool waits = args_has(&ctl->args, FLAG_WAIT) && !args_has(&ctl->args, FLAG_PLAN);
-    if (waits && nodes != NULL && ctl->code == CTL_OK) {
+    if (waits && nodes != NULL && ctl->shell.code == CTL_OK) {
         duty_await(ctl, change);
     }
 }
@@ -241,7 +243,7 @@ void run_voter_reset(struct ctl *ctl)
 void run_node_delete(struct ctl *ctl)
 {
     struct cluster_view view;
-    if (!cluster_view_collect(ctl, &view)) {
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     const struct node_view **nodes = duty_nodes(ctl, &view);
@@ -254,7 +256,7 @@ void run_node_delete(struct ctl *ctl)
     for (size_t i = 0; i < ctl->args.n_names; i++) {
         const struct unregister_broker_request request = { .broker_id = nodes[i]->id };
         const struct unregister_broker_response *response =
-            ctl_request(ctl, &wire_unregister_broker, 0, CLIENT_CONTROLLER, &request);
+            admin_request(&ctl->admin, &wire_unregister_broker, 0, CLIENT_CONTROLLER, &request);
         if (response != NULL && response->error != KAFKA_NONE) {
             ctl_refused(ctl, "node", text_of(ctl->args.names[i]), response->error,
                         response->error_message);

@@ -30,14 +30,14 @@ static const char *invite_setting(enum broker_setting setting)
 /* Returns true if the directory on this machine belongs to that node. */
 static bool invite_is_here(struct ctl *ctl, struct text dir, struct text cluster_id, int32_t node)
 {
-    struct text path = arena_printf(&ctl->arena, "%.*s/meta.properties", TEXT_ARG(dir));
+    struct text path = arena_printf(&ctl->admin.arena, "%.*s/meta.properties", TEXT_ARG(dir));
     struct text name, value;
     struct buf content = { 0 };
     int64_t id = -1;
     bool is_cluster = false;
     if (file_load(path.data, INVITE_FILE_MAX, &content) == 0) {
         struct properties file = { .rest = text_part((char *)content.data, content.len) };
-        while (properties_next(&file, &ctl->arena, &name, &value)) {
+        while (properties_next(&file, &ctl->admin.arena, &name, &value)) {
             is_cluster =
                 is_cluster || (text_is(name, "cluster.id") && text_equal(value, cluster_id));
             if (text_is(name, "node.id") && !text_to_i64(value, &id)) {
@@ -53,14 +53,16 @@ static bool invite_is_here(struct ctl *ctl, struct text dir, struct text cluster
 static struct text invite_find_node(struct ctl *ctl, const struct cluster_view *view,
                                     int32_t *ret_node)
 {
-    struct client_call **calls = arena_zalloc_array(&ctl->arena, view->n_nodes, sizeof *calls);
+    struct client_call **calls =
+        arena_zalloc_array(&ctl->admin.arena, view->n_nodes, sizeof *calls);
     const struct describe_log_dirs_request nothing = { .n_topics = 0 };
     for (size_t i = 0; i < view->n_nodes; i++) {
         if (!view->nodes[i].is_offline) {
-            calls[i] = ctl_begin(ctl, &wire_describe_log_dirs, 1, view->nodes[i].id, &nothing);
+            calls[i] =
+                admin_begin(&ctl->admin, &wire_describe_log_dirs, 1, view->nodes[i].id, &nothing);
         }
     }
-    ctl_wait(ctl);
+    admin_wait(&ctl->admin);
     for (size_t i = 0; i < view->n_nodes; i++) {
         const struct describe_log_dirs_response *response =
             calls[i] != NULL && calls[i]->error == 0 ? calls[i]->response : NULL;
@@ -84,22 +86,22 @@ static struct text invite_secret_file(struct ctl *ctl, int32_t node, struct text
     const struct describe_configs_request request = { .resources = &resource, .n_resources = 1 };
     keys[0] = text_of(invite_setting(SETTING_CHRONIK_CLUSTER_SECRET));
     keys[1] = text_of(invite_setting(SETTING_CHRONIK_CLUSTER_SECRET_FILE));
-    resource.resource_name = arena_printf(&ctl->arena, "%d", node);
+    resource.resource_name = arena_printf(&ctl->admin.arena, "%d", node);
     const struct describe_configs_response *response =
-        ctl_request(ctl, &wire_describe_configs, 1, node, &request);
+        admin_request(&ctl->admin, &wire_describe_configs, 1, node, &request);
     bool has_itself = false;
     for (int32_t i = 0;
          response != NULL && response->n_results == 1 && i < response->results->n_configs; i++) {
         const struct describe_configs_response_config *c = &response->results->configs[i];
         if (text_equal(c->name, keys[1]) && c->value.len > 0) {
-            return arena_text(&ctl->arena, c->value);
+            return arena_text(&ctl->admin.arena, c->value);
         }
         has_itself =
             has_itself || (text_equal(c->name, keys[0]) && c->config_source != CONFIG_FROM_DEFAULT);
     }
     return response == NULL || has_itself
                ? TEXT_NULL
-               : arena_printf(&ctl->arena, "%.*s/chronik-secret", TEXT_ARG(dir));
+               : arena_printf(&ctl->admin.arena, "%.*s/chronik-secret", TEXT_ARG(dir));
 }
 
 static struct text invite_find_secret(struct ctl *ctl, const struct cluster_view *view)
@@ -139,7 +141,7 @@ static bool invite_find_members(struct ctl *ctl, struct invitation *to)
                                                    .n_partitions = 1 };
     const struct describe_quorum_request request = { .topics = &topic, .n_topics = 1 };
     const struct describe_quorum_response *response =
-        ctl_request(ctl, &wire_describe_quorum, 2, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_describe_quorum, 2, CLIENT_ANY, &request);
     to->is_near = true;
     for (int32_t i = 0; response != NULL && i < response->n_nodes; i++) {
         if (response->nodes[i].n_listeners > 0) {
@@ -185,14 +187,14 @@ static void invite_write(struct ctl *ctl, const struct invitation *from)
             ctl_fail(ctl, CTL_FAILED, "cannot write %s: %s", path, strerror(-error));
         } else {
             ctl_note(ctl, "%s: for chronikd --join @%s", path, path);
-            ctl->has_printed = true;
+            ctl->shell.has_printed = true;
         }
     } else if (ctl->output.json) {
         output_text(&ctl->output, text_part((char *)from->servers.data, from->servers.len));
         output_text(&ctl->output, from->cluster_id);
         output_text(&ctl->output, from->secret);
     } else {
-        invite_print(from, &ctl->out);
+        invite_print(from, &ctl->shell.out);
     }
     buf_release(&content);
 }
@@ -201,7 +203,7 @@ void run_invite(struct ctl *ctl)
 {
     struct cluster_view view;
     struct invitation invitation = { 0 };
-    if (!cluster_view_collect(ctl, &view)) {
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     if (view.level < 0) {
@@ -230,7 +232,7 @@ void run_remote_key(struct ctl *ctl)
 {
     struct cluster_view view = { 0 };
     char key[BACKUP_KEY_LEN + 1];
-    if (!args_has(&ctl->args, FLAG_SECRET_FILE) && !cluster_view_collect(ctl, &view)) {
+    if (!args_has(&ctl->args, FLAG_SECRET_FILE) && !cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     struct text secret = invite_find_secret(ctl, &view);
@@ -239,8 +241,8 @@ void run_remote_key(struct ctl *ctl)
     }
     backup_derive_key(text_trim(secret), key);
     if (ctl->output.json) {
-        output_text(&ctl->output, arena_text(&ctl->arena, text_of(key)));
+        output_text(&ctl->output, arena_text(&ctl->admin.arena, text_of(key)));
     } else {
-        buf_printf(&ctl->out, "%s\n", key);
+        buf_printf(&ctl->shell.out, "%s\n", key);
     }
 }

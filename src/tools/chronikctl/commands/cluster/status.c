@@ -6,6 +6,7 @@
 #include "page.h"
 #include "tools/shell/units.h"
 #include "tools/admin/cluster_view.h"
+#include "cluster.h"
 
 #include <chronik/meta/features.h>
 #include <errno.h>
@@ -325,7 +326,7 @@ static void status_check_min_isr(struct status *s)
             lacking.items[lacking.n++] = *topic;
         }
     }
-    const struct text *settings = topics_setting(s->ctl, &lacking, "min.insync.replicas");
+    const struct text *settings = topics_setting(&s->ctl->admin, &lacking, "min.insync.replicas");
     buf_printf(&s->what, "writes with acks=all are refused");
     for (size_t i = 0; settings != NULL && i < lacking.n; i++) {
         const struct topic *topic = &lacking.items[i];
@@ -469,17 +470,17 @@ static void status_check_lag(struct status *s)
     struct groups groups;
     const struct group *worst = NULL;
     int64_t most = 0;
-    int code = ctl->code;
-    bool is_quiet = ctl->is_quiet;
-    ctl->is_quiet = true;
-    bool is_known =
-        groups_list(ctl, topics->metadata, &groups) && groups_read(ctl, topics, &groups);
-    ctl->is_quiet = is_quiet;
-    ctl->code = code;
+    int code = ctl->shell.code;
+    bool is_quiet = ctl->shell.is_quiet;
+    ctl->shell.is_quiet = true;
+    bool is_known = code == CTL_OK && groups_list(&ctl->admin, topics->metadata, &groups) &&
+                    groups_read(&ctl->admin, topics, &groups);
+    ctl->shell.is_quiet = is_quiet;
+    ctl->shell.code = code;
     if (!is_known || groups.n == 0) {
         return;
     }
-    groups_measure(ctl, topics, &groups);
+    groups_measure(&ctl->admin, topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
         int64_t lag = group_lag(topics, &groups.items[i]);
         worst = lag > most ? &groups.items[i] : worst;
@@ -591,7 +592,7 @@ static int64_t status_add_warnings(struct status *s, struct text check, bool fau
 /* Adds the row of a check that the nodes make, unless it has one. */
 static void status_put_reported(struct status *s, struct text check, struct text fine)
 {
-    struct text key = arena_printf(&s->ctl->arena, "\n%.*s\n", TEXT_ARG(check));
+    struct text key = arena_printf(&s->ctl->admin.arena, "\n%.*s\n", TEXT_ARG(check));
     if (s->reported.len > 0 &&
         memmem(s->reported.data, s->reported.len, key.data, key.len) != NULL) {
         return;
@@ -606,7 +607,7 @@ static void status_put_reported(struct status *s, struct text check, struct text
     if (n == 0 && text_is(check, "log-directories")) {
         status_count_directories(s);
     }
-    status_put(s, arena_printf(&s->ctl->arena, "%.*s", TEXT_ARG(check)).data,
+    status_put(s, arena_printf(&s->ctl->admin.arena, "%.*s", TEXT_ARG(check)).data,
                status_state_of(n_faults > 0, n > 0), n);
 }
 
@@ -621,7 +622,8 @@ static const char *status_report_failure(struct ctl *ctl, const struct client_ca
         return kafka_error_name(report->error);
     }
     if (report->waiting_for.len > 0) {
-        return arena_printf(&ctl->arena, "it waits for %.*s", TEXT_ARG(report->waiting_for)).data;
+        return arena_printf(&ctl->admin.arena, "it waits for %.*s", TEXT_ARG(report->waiting_for))
+            .data;
     }
     return NULL;
 }
@@ -632,13 +634,14 @@ static struct client_call *status_request_report(struct ctl *ctl, const struct c
 {
     const struct describe_health_request request = { .probes = !node->is_offline };
     if (!node->is_offline && node->error == 0 && node->level >= 0) {
-        return ctl_begin(ctl, &wire_describe_health, 0, node->id, &request);
+        return admin_begin(&ctl->admin, &wire_describe_health, 0, node->id, &request);
     }
     if (!node->is_offline || view->level < 0 || node->host.len == 0 ||
-        !client_add_node(ctl->client, node->id, node->host, node->port)) {
+        !client_add_node(ctl->admin.client, node->id, node->host, node->port)) {
         return NULL;
     }
-    struct client_call *call = ctl_begin(ctl, &wire_describe_health, 0, node->id, &request);
+    struct client_call *call =
+        admin_begin(&ctl->admin, &wire_describe_health, 0, node->id, &request);
     client_set_timeout(call, STATUS_FENCED_MS * NS_PER_MS);
     return call;
 }
@@ -647,14 +650,15 @@ static struct client_call *status_request_report(struct ctl *ctl, const struct c
  * have no DescribeHealth: then its checks are left out. */
 static void status_check_reports(struct status *s)
 {
-    struct client_call **calls = arena_zalloc_array(&s->ctl->arena, s->view.n_nodes, sizeof *calls);
+    struct client_call **calls =
+        arena_zalloc_array(&s->ctl->admin.arena, s->view.n_nodes, sizeof *calls);
     int64_t n_missing = 0, n_denied = 0;
     s->reports = ctl_items(s->ctl, s->view.n_nodes, describe_health_response);
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         s->reports[i] = describe_health_response_default;
         calls[i] = status_request_report(s->ctl, &s->view, &s->view.nodes[i]);
     }
-    ctl_wait(s->ctl);
+    admin_wait(&s->ctl->admin);
     for (size_t i = 0; i < s->view.n_nodes; i++) {
         if (calls[i] == NULL || calls[i]->error == -EPROTONOSUPPORT) {
             continue;
@@ -708,12 +712,12 @@ static void status_put_remedies(struct status *s)
 {
     if (!s->ctl->output.json) {
         output_flush(&s->ctl->output);
-        buf_put_u8(&s->ctl->out, '\n');
+        buf_put_u8(&s->ctl->shell.out, '\n');
         output_put_state(&s->ctl->output, text_of(s->is_bad ? "bad" : "ok"),
-                         text_of(s->is_bad ? "Not healthy." : "Healthy."), &s->ctl->out);
-        buf_put_u8(&s->ctl->out, '\n');
+                         text_of(s->is_bad ? "Not healthy." : "Healthy."), &s->ctl->shell.out);
+        buf_put_u8(&s->ctl->shell.out, '\n');
         if (s->remedies.len > 0) {
-            buf_printf(&s->ctl->out, "%s\n%.*s",
+            buf_printf(&s->ctl->shell.out, "%s\n%.*s",
                        s->is_bad ? "What to do:" : "Notes:", (int)s->remedies.len,
                        (char *)s->remedies.data);
         }
@@ -740,7 +744,7 @@ static bool status_put_checks(struct ctl *ctl, const struct cluster_view *view, 
     status_check_warnings(&s);
     status_put_remedies(&s);
     if (s.is_bad) {
-        ctl->code = ctl->code != CTL_OK ? ctl->code : CTL_CHECK_FAILED;
+        ctl->shell.code = ctl->shell.code != CTL_OK ? ctl->shell.code : CTL_CHECK_FAILED;
     }
     buf_release(&s.what);
     buf_release(&s.next);
@@ -759,18 +763,18 @@ bool cluster_view_put_checks(struct ctl *ctl, const struct cluster_view *view)
 static bool status_await_serving(struct ctl *ctl, struct buf *fault)
 {
     for (unsigned waited_ms = 0;; waited_ms += WAIT_MS) {
-        const struct client_call *call =
-            ctl_begin(ctl, &wire_describe_health, 0, CLIENT_ANY, &describe_health_request_default);
-        ctl_wait(ctl);
+        const struct client_call *call = admin_begin(&ctl->admin, &wire_describe_health, 0,
+                                                     CLIENT_ANY, &describe_health_request_default);
+        admin_wait(&ctl->admin);
         if (call->error == -EPROTONOSUPPORT) {
             return true;
         }
-        const struct describe_health_response *health = ctl_response(ctl, call);
+        const struct describe_health_response *health = admin_response(&ctl->admin, call);
         if (health == NULL || !text_starts_with(health->waiting_for, "a majority")) {
             return health != NULL;
         }
         buf_clear(fault);
-        client_node_put_address(client_node_at(ctl->client, call->at), fault);
+        client_node_put_address(client_node_at(ctl->admin.client, call->at), fault);
         buf_printf(fault, " is running, and waits for %.*s", TEXT_ARG(health->waiting_for));
         if (waited_ms >= STATUS_ELECTION_MS) {
             ctl_fail(ctl, CTL_UNREACHABLE, "%.*s", (int)fault->len, (char *)fault->data);
@@ -779,7 +783,7 @@ static bool status_await_serving(struct ctl *ctl, struct buf *fault)
         if (waited_ms / WAIT_MS == STATUS_NOTICE_MS / WAIT_MS) {
             ctl_note(ctl, "waiting for the cluster to elect a controller");
         }
-        ctl_sleep(ctl, WAIT_MS);
+        admin_sleep(&ctl->admin, WAIT_MS);
     }
 }
 
@@ -802,14 +806,14 @@ static bool status_check_local(struct ctl *ctl)
     output_text(&ctl->output, text_trim(page.body));
     output_number(&ctl->output, !is_ready);
     output_text(&ctl->output, TEXT_NULL);
-    ctl->code = is_ready ? ctl->code : CTL_CHECK_FAILED;
+    ctl->shell.code = is_ready ? ctl->shell.code : CTL_CHECK_FAILED;
     return is_ready;
 }
 
 void run_status(struct ctl *ctl)
 {
     bool watches = args_has(&ctl->args, FLAG_WATCH), waits = args_has(&ctl->args, FLAG_WAIT);
-    uint64_t notice_ns = loop_clock_ns(ctl->loop) + STATUS_NOTICE_MS * NS_PER_MS;
+    uint64_t notice_ns = loop_clock_ns(ctl->admin.loop) + STATUS_NOTICE_MS * NS_PER_MS;
     struct buf fault = { 0 };
     while (true) {
         struct cluster_view view;
@@ -818,21 +822,22 @@ void run_status(struct ctl *ctl)
             is_healthy = status_check_local(ctl);
         } else if (status_await_serving(ctl, &fault)) {
             buf_clear(&fault);
-            is_healthy = cluster_view_collect(ctl, &view) && status_put_checks(ctl, &view, &fault);
+            is_healthy =
+                cluster_view_collect(&ctl->admin, &view) && status_put_checks(ctl, &view, &fault);
         }
         if (waits ? is_healthy : !watches) {
             break;
         }
-        ctl->is_quiet = false;
+        ctl->shell.is_quiet = false;
         if (watches) {
             ctl_redraw(ctl);
-        } else if (loop_clock_ns(ctl->loop) >= notice_ns) {
-            notice_ns = loop_clock_ns(ctl->loop) + STATUS_REPEAT_MS * NS_PER_MS;
+        } else if (loop_clock_ns(ctl->admin.loop) >= notice_ns) {
+            notice_ns = loop_clock_ns(ctl->admin.loop) + STATUS_REPEAT_MS * NS_PER_MS;
             ctl_note(ctl, "waiting for a healthy cluster%s%.*s", fault.len > 0 ? "; " : "",
                      (int)fault.len, (char *)fault.data);
         }
-        ctl->is_quiet = !watches; /* the same failure is printed once */
-        ctl_sleep(ctl, watches ? WATCH_MS : WAIT_MS);
+        ctl->shell.is_quiet = !watches; /* the same failure is printed once */
+        admin_sleep(&ctl->admin, watches ? WATCH_MS : WAIT_MS);
         ctl_reset(ctl);
         buf_clear(&fault);
     }

@@ -50,21 +50,22 @@ static void top_put_table(struct top *top, enum top_table which, size_t n_rows)
     query->limit = n_rows;
     table->no_headers = args_has(&top->ctl->args, FLAG_NO_HEADERS);
     if (!top->ctl->output.json && !table->no_headers) {
-        buf_printf(&top->ctl->out, "%s: %zu", TOP_VIEWS[which].title, n);
+        buf_printf(&top->ctl->shell.out, "%s: %zu", TOP_VIEWS[which].title, n);
         if (which == TOP_CLIENTS && top->sample.lacks_clients) {
-            buf_printf(&top->ctl->out, " (a broker cannot list its clients)");
+            buf_printf(&top->ctl->shell.out, " (a broker cannot list its clients)");
         }
         if (n > n_rows) {
-            buf_printf(&top->ctl->out, ", rows %zu to %zu", query->skip + 1, query->skip + n_rows);
+            buf_printf(&top->ctl->shell.out, ", rows %zu to %zu", query->skip + 1,
+                       query->skip + n_rows);
         }
-        buf_printf(&top->ctl->out, ", by ");
-        column_put_heading(query->sort, &top->ctl->out);
-        buf_printf(&top->ctl->out, "%s\n", query->is_reversed ? ", reversed" : "");
+        buf_printf(&top->ctl->shell.out, ", by ");
+        column_put_heading(query->sort, &top->ctl->shell.out);
+        buf_printf(&top->ctl->shell.out, "%s\n", query->is_reversed ? ", reversed" : "");
     }
     table->query = *query;
     table->width = top->width;
     table->may_abridge = table->single_line = true;
-    table->has_colour = top->ctl->has_colour;
+    table->has_colour = top->ctl->shell.has_colour;
     output_render(table);
 }
 
@@ -86,7 +87,7 @@ static void top_put_tables(struct top *top, size_t n_lines)
     }
     for (enum top_table i = 0; i < TOP_TABLES; i++) {
         if (top->view == TOP_ALL || top->view == i) {
-            buf_put(&top->ctl->out, "\n", top->view == TOP_ALL && i > 0);
+            buf_put(&top->ctl->shell.out, "\n", top->view == TOP_ALL && i > 0);
             top_put_table(top, i, n_rows[i]);
         }
     }
@@ -94,7 +95,7 @@ static void top_put_tables(struct top *top, size_t n_lines)
 
 static void top_measure(const struct top *top, size_t *ret_width, size_t *ret_height)
 {
-    top->ctl->platform->measure(ret_width, ret_height);
+    top->ctl->shell.platform->measure(ret_width, ret_height);
     *ret_width = *ret_width > 0 ? *ret_width : TOP_DEFAULT_WIDTH;
     *ret_height = *ret_height > 2 ? *ret_height : TOP_DEFAULT_HEIGHT;
 }
@@ -107,9 +108,9 @@ static void top_draw(struct top *top)
     struct ctl *ctl = top->ctl;
     struct buf screen = { 0 };
     top_measure(top, &top->width, &top->height);
-    buf_printf(&ctl->out, "%.*s\n", TEXT_ARG(top->sample.summary));
+    buf_printf(&ctl->shell.out, "%.*s\n", TEXT_ARG(top->sample.summary));
     top_put_tables(top, top->height - 2);
-    struct text rest = text_part((char *)ctl->out.data, ctl->out.len);
+    struct text rest = text_part((char *)ctl->shell.out.data, ctl->shell.out.len);
     for (size_t row = 1; row < top->height; row++) {
         struct text line = rest.len > 0 ? text_cut(&rest, '\n') : TEXT_NULL;
         buf_printf(&screen, "\033[%zuH\033[K%.*s", row, TEXT_ARG(line));
@@ -121,8 +122,8 @@ static void top_draw(struct top *top)
     buf_printf(&screen, "\033[%zuH\033[K", top->height);
     output_put_state(&ctl->output, text_of(problem.len > 0 ? "bad" : ""),
                      text_head(problem.len > 0 ? problem : text_of(KEYS), top->width), &screen);
-    ctl->platform->print(buf_bytes(&screen));
-    buf_clear(&ctl->out);
+    ctl->shell.platform->print(buf_bytes(&screen));
+    buf_clear(&ctl->shell.out);
     buf_release(&screen);
 }
 
@@ -169,10 +170,10 @@ static bool top_press(struct top *top, struct text key)
 /* Handles keys and changes of the terminal's size until that time. Returns false to quit. */
 static bool top_interact(struct top *top, uint64_t until_ns)
 {
-    while (loop_clock_ns(top->ctl->loop) < until_ns) {
+    while (loop_clock_ns(top->ctl->admin.loop) < until_ns) {
         char keys[64];
         size_t width, height;
-        int64_t n = top->ctl->platform->read(keys, sizeof keys);
+        int64_t n = top->ctl->shell.platform->read(keys, sizeof keys);
         if (n <= 0 && n != -EAGAIN) {
             return false;
         }
@@ -199,27 +200,28 @@ static void top_run_screen(struct top *top)
     uint64_t idle_ns = TOP_FIRST_MS * NS_PER_MS;
     ctl->on_stall = top_stalled;
     ctl->stall_arg = top;
-    ctl->platform->full_screen(true);
+    ctl->shell.platform->full_screen(true);
     top_draw(top);
-    while (top_interact(top, loop_clock_ns(ctl->loop) + idle_ns)) {
-        uint64_t began_ns = loop_clock_ns(ctl->loop);
-        ctl_sleep(ctl, 0); /* the loop notices the time, and connections that were closed */
+    while (top_interact(top, loop_clock_ns(ctl->admin.loop) + idle_ns)) {
+        uint64_t began_ns = loop_clock_ns(ctl->admin.loop);
+        admin_sleep(&ctl->admin,
+                    0); /* the loop notices the time, and connections that were closed */
         ctl_reset(ctl);
         buf_clear(&top->problem);
-        bool is_answered = top_sample_take(ctl, &top->sample) && ctl->code == CTL_OK;
-        uint64_t took_ns = is_answered ? loop_clock_ns(ctl->loop) - began_ns : 0;
+        bool is_answered = top_sample_take(ctl, &top->sample) && ctl->shell.code == CTL_OK;
+        uint64_t took_ns = is_answered ? loop_clock_ns(ctl->admin.loop) - began_ns : 0;
         idle_ns = max_u64(TOP_INTERVAL_MS * NS_PER_MS, TOP_IDLE_FACTOR * took_ns);
         top_draw(top);
     }
-    ctl->platform->full_screen(false);
+    ctl->shell.platform->full_screen(false);
     ctl->on_stall = NULL;
-    ctl->code = CTL_OK;
+    ctl->shell.code = CTL_OK;
 }
 
 static void top_run_once(struct top *top)
 {
     struct ctl *ctl = top->ctl;
-    ctl_sleep(ctl, TOP_FIRST_MS);
+    admin_sleep(&ctl->admin, TOP_FIRST_MS);
     ctl_reset(ctl);
     if (!top_sample_take(ctl, &top->sample)) {
         return;
@@ -227,11 +229,11 @@ static void top_run_once(struct top *top)
     top->width = ctl->output.width;
     bool has_titles = !ctl->output.json && !args_has(&ctl->args, FLAG_NO_HEADERS);
     if (has_titles) {
-        buf_printf(&ctl->out, "%.*s\n", TEXT_ARG(top->sample.summary));
+        buf_printf(&ctl->shell.out, "%.*s\n", TEXT_ARG(top->sample.summary));
     }
     for (enum top_table i = 0; i < TOP_TABLES; i++) {
         if (top->view == TOP_ALL || top->view == i) {
-            buf_put(&ctl->out, "\n", has_titles);
+            buf_put(&ctl->shell.out, "\n", has_titles);
             top_put_table(top, i,
                           top->view == i || i == TOP_NODES ? output_count(&top->sample.tables[i])
                                                            : TOP_ONCE_ROWS);
@@ -269,21 +271,21 @@ static bool top_configure(struct top *top)
         ctl_fail(top->ctl, CTL_USAGE, "there is no column '%s'; chronikctl top --once shows them",
                  sort);
     }
-    return top->ctl->code == CTL_OK;
+    return top->ctl->shell.code == CTL_OK;
 }
 
 void run_top(struct ctl *ctl)
 {
-    const struct platform *platform = ctl->platform;
+    const struct platform *platform = ctl->shell.platform;
     const char *terminal = platform->variable("TERM");
     struct top top = { .ctl = ctl, .view = TOP_ALL };
     bool is_live = platform->full_screen != NULL && platform->is_screen && platform->has_terminal &&
                    terminal != NULL && strcmp(terminal, "dumb") != 0 && !ctl->output.json &&
                    !args_has(&ctl->args, FLAG_ONCE);
     if (top_configure(&top) && top_sample_take(ctl, &top.sample)) {
-        ctl->errors = is_live ? &top.problem : NULL;
+        ctl->shell.errors = is_live ? &top.problem : NULL;
         (is_live ? top_run_screen : top_run_once)(&top);
-        ctl->errors = NULL;
+        ctl->shell.errors = NULL;
     }
     top_sample_release(&top.sample);
     buf_release(&top.problem);

@@ -6,6 +6,7 @@
 #include "tools/admin/cluster_view.h"
 #include "tools/admin/groups.h"
 #include "tools/shell/units.h"
+#include "cluster.h"
 
 static const struct column TOP_NODE_COLUMNS[] = {
     { "node", "", COLUMN_KIND_NUMBER, false },
@@ -98,7 +99,7 @@ static void top_put_nodes(struct ctl *ctl, const struct cluster_view *view,
         output_number(output, node->leads);
         output_number(output, node->free);
         output_number(output, node->holds);
-        output_text(output, node->host.data != NULL ? arena_printf(&ctl->arena, "%.*s:%d",
+        output_text(output, node->host.data != NULL ? arena_printf(&ctl->admin.arena, "%.*s:%d",
                                                                    TEXT_ARG(node->host), node->port)
                                                     : TEXT_NULL);
     }
@@ -192,20 +193,20 @@ bool top_sample_take(struct ctl *ctl, struct top_sample *sample)
     struct cluster_view view;
     struct clients clients;
     struct groups groups;
-    if (!cluster_view_collect(ctl, &view)) {
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return false;
     }
-    groups_list(ctl, view.topics.metadata, &groups);
-    groups_read(ctl, &view.topics, &groups);
-    uint64_t at_ns = loop_clock_ns(ctl->loop);
-    topics_measure(ctl, &view.topics);
+    groups_list(&ctl->admin, view.topics.metadata, &groups);
+    groups_read(&ctl->admin, &view.topics, &groups);
+    uint64_t at_ns = loop_clock_ns(ctl->admin.loop);
+    topics_measure(&ctl->admin, &view.topics);
     clients_read(ctl, view.topics.metadata, &clients);
 
     *sample = (struct top_sample){ .at_ns = at_ns, .lacks_clients = clients.unsupported >= 0 };
     arena_init(&sample->arena, 0);
     for (enum top_table i = 0; i < TOP_TABLES; i++) {
         output_init(&sample->tables[i], top_columns(i), ctl->output.json, &sample->arena,
-                    &ctl->out);
+                    &ctl->shell.out);
         sample->tables[i].query =
             (struct output_query){ .of = top_columns(i), .sort = top_columns(i) };
     }

@@ -1,6 +1,7 @@
 /* chronikctl upgrade: the levels of chronik.version that the cluster could use, and the nodes that
  * prevent it. */
 #include "tools/admin/cluster_view.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <chronik/meta/features.h>
 
@@ -40,7 +41,7 @@ static bool upgrade_raise(struct ctl *ctl, int16_t level)
     request.feature_updates->max_version_level = level;
     request.feature_updates->upgrade_type = 1;
     const struct update_features_response *response =
-        ctl_request(ctl, &wire_update_features, 1, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_update_features, 1, CLIENT_CONTROLLER, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "feature", text_of(LEVEL_FEATURE), response->error,
                     response->error_message);
@@ -51,11 +52,11 @@ static bool upgrade_raise(struct ctl *ctl, int16_t level)
 void run_upgrade(struct ctl *ctl)
 {
     struct cluster_view view;
-    if (!cluster_view_collect(ctl, &view)) {
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     int16_t highest = view.level, ready = view.level;
-    int32_t *ids = arena_zalloc_array(&ctl->arena, view.n_nodes, sizeof *ids);
+    int32_t *ids = arena_zalloc_array(&ctl->admin.arena, view.n_nodes, sizeof *ids);
     if (view.level < 0) {
         ctl_fail(ctl, CTL_FAILED,
                  "the brokers have no %s: upgrade their release first; for Apache Kafka there is "

@@ -27,7 +27,7 @@ static struct text client_config_add(struct ctl *ctl, struct text servers, struc
                                      int32_t port)
 {
     bool is_v6 = memchr(host.data, ':', host.len) != NULL;
-    return arena_printf(&ctl->arena, "%.*s%s%s%.*s%s:%d", TEXT_ARG(servers),
+    return arena_printf(&ctl->admin.arena, "%.*s%s%s%.*s%s:%d", TEXT_ARG(servers),
                         servers.len > 0 ? "," : "", is_v6 ? "[" : "", TEXT_ARG(host),
                         is_v6 ? "]" : "", (int)port);
 }
@@ -40,7 +40,7 @@ static struct text client_config_servers(struct ctl *ctl)
     bool is_near = false;
     request.n_topics = 0;
     const struct metadata_response *response =
-        ctl_request(ctl, &wire_metadata, 1, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_metadata, 1, CLIENT_ANY, &request);
     for (int32_t i = 0; response != NULL && i < response->n_brokers && i < SERVERS_MAX; i++) {
         const struct metadata_response_broker *b = &response->brokers[i];
         servers = client_config_add(ctl, servers, b->host, b->port);
@@ -63,7 +63,7 @@ static bool client_config_is_name(struct text a, struct text b)
 static struct text client_config_key(struct ctl *ctl, struct text listener,
                                      enum broker_setting setting)
 {
-    return arena_printf(&ctl->arena, "listener.name.%.*s.%s", TEXT_ARG(listener),
+    return arena_printf(&ctl->admin.arena, "listener.name.%.*s.%s", TEXT_ARG(listener),
                         config_broker_setting(setting)->name);
 }
 
@@ -160,13 +160,13 @@ static bool client_config_request(struct ctl *ctl, int32_t node, struct text nam
     }
     struct describe_configs_request_resource of = {
         .resource_type = IMAGE_BROKER,
-        .resource_name = arena_printf(&ctl->arena, "%d", (int)node),
+        .resource_name = arena_printf(&ctl->admin.arena, "%d", (int)node),
         .configuration_keys = keys,
         .n_configuration_keys = countof(keys),
     };
     const struct describe_configs_request request = { .resources = &of, .n_resources = 1 };
     const struct describe_configs_response *response =
-        ctl_request(ctl, &wire_describe_configs, 1, node, &request);
+        admin_request(&ctl->admin, &wire_describe_configs, 1, node, &request);
     if (response == NULL || response->n_results != 1) {
         return false;
     }
@@ -197,7 +197,7 @@ static void client_config_find_listener(struct ctl *ctl, const char *name, struc
     struct metadata_request request = metadata_request_default;
     request.n_topics = 0;
     const struct metadata_response *response =
-        ctl_request(ctl, &wire_metadata, 1, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_metadata, 1, CLIENT_ANY, &request);
     for (int32_t i = 0, n = 0; response != NULL && i < response->n_brokers && n < SERVERS_MAX;
          i++) {
         n += client_config_request(ctl, response->brokers[i].node_id, text_of(name), file);
@@ -222,16 +222,16 @@ static void client_config_find_listener(struct ctl *ctl, const char *name, struc
  * not in PEM. */
 static bool client_config_given(struct ctl *ctl, struct text *ret_pem)
 {
-    struct text location = ctl->trust[TLS_TRUSTSTORE_LOCATION];
+    struct text location = ctl->shell.trust[TLS_TRUSTSTORE_LOCATION];
     struct buf content = { 0 };
-    *ret_pem = ctl->trust[TLS_TRUSTSTORE_CERTIFICATES];
+    *ret_pem = ctl->shell.trust[TLS_TRUSTSTORE_CERTIFICATES];
     if (location.len == 0) {
         return true;
     }
     char *path = text_dup(location);
     int error = file_load(path, TRUSTED_MAX, &content);
     encoding_to_utf8(&content);
-    *ret_pem = arena_text(&ctl->arena, text_part((char *)content.data, content.len));
+    *ret_pem = arena_text(&ctl->admin.arena, text_part((char *)content.data, content.len));
     bool is_pem = error == 0 && memmem(content.data, content.len, "-----BEGIN ", 11) != NULL;
     if (!is_pem) {
         ctl_fail(ctl, CTL_FAILED,
@@ -250,7 +250,7 @@ static bool client_config_find_trust(struct ctl *ctl, struct client_file *file)
     if (args_has(&ctl->args, FLAG_LISTENER)) {
         return true; /* the brokers' settings were all that is needed */
     }
-    if (ctl->tls == NULL) {
+    if (ctl->shell.tls == NULL) {
         return true;
     }
     if (!client_config_given(ctl, &given)) {
@@ -270,7 +270,7 @@ static bool client_config_find_user(struct ctl *ctl, struct client_file *file)
     const char *user = args_value(&ctl->args, FLAG_USER);
     const char *path = args_value(&ctl->args, FLAG_PASSWORD_FILE);
     if (args_has(&ctl->args, FLAG_LISTENER) ? !text_starts_with(file->protocol, "SASL_")
-                                            : !ctl->has_login) {
+                                            : !ctl->shell.has_login) {
         if (user != NULL) {
             ctl_fail(ctl, CTL_USAGE,
                      "this listener has no login: leave --user out, or name "
@@ -279,15 +279,15 @@ static bool client_config_find_user(struct ctl *ctl, struct client_file *file)
         return user == NULL;
     }
     if (!args_has(&ctl->args, FLAG_LISTENER)) {
-        file->mechanism = ctl->login.mechanism;
-    } else if (user == NULL && !ctl->has_login) {
+        file->mechanism = ctl->shell.login.mechanism;
+    } else if (user == NULL && !ctl->shell.has_login) {
         ctl_fail(ctl, CTL_USAGE, "clients log in on that listener: name the user with --user");
         return false;
     }
-    file->user = user != NULL ? text_of(user) : ctl->login.user;
+    file->user = user != NULL ? text_of(user) : ctl->shell.login.user;
     file->password = path != NULL   ? password_read(ctl, "password", path)
                      : user != NULL ? password_ask(ctl, user)
-                                    : ctl->login.password;
+                                    : ctl->shell.login.password;
     return file->password.data != NULL;
 }
 
@@ -306,12 +306,12 @@ static bool client_config_write(struct ctl *ctl, const char *path, const struct 
 static bool client_config_part(struct ctl *ctl, const char *path, struct client_file *file)
 {
     struct buf trusted = { 0 };
-    const char *here = ctl->platform->variable("PWD");
+    const char *here = ctl->shell.platform->variable("PWD");
     if (file->trusted.len == 0) {
         return true;
     }
     bool is_relative = path[0] != '/' && here != NULL;
-    file->trusted_file = arena_printf(&ctl->arena, "%s%s%s.pem", is_relative ? here : "",
+    file->trusted_file = arena_printf(&ctl->admin.arena, "%s%s%s.pem", is_relative ? here : "",
                                       is_relative ? "/" : "", path);
     char *to = text_dup(file->trusted_file);
     buf_put(&trusted, file->trusted.data, file->trusted.len);
@@ -351,9 +351,9 @@ static void client_config_print(struct ctl *ctl, const char *path, struct client
         client_file_put_librdkafka(file, &content);
     }
     if (path == NULL) {
-        buf_put(&ctl->out, content.data, content.len);
+        buf_put(&ctl->shell.out, content.data, content.len);
     } else if (client_config_write(ctl, path, &content)) {
-        ctl->has_printed = true;
+        ctl->shell.has_printed = true;
     }
     crypto_wipe(content.data, content.len);
     buf_release(&content);
@@ -362,7 +362,7 @@ static void client_config_print(struct ctl *ctl, const char *path, struct client
 void run_client_config(struct ctl *ctl)
 {
     const char *listener = args_value(&ctl->args, FLAG_LISTENER);
-    struct client_file file = { .protocol = ctl->protocol };
+    struct client_file file = { .protocol = ctl->shell.protocol };
     if (listener != NULL) {
         client_config_find_listener(ctl, listener, &file);
     } else {

@@ -5,7 +5,7 @@
 
 static void deploy_print(struct ctl *ctl, enum deployment which)
 {
-    buf_put(&ctl->out, deployments[which], strlen(deployments[which]));
+    buf_put(&ctl->shell.out, deployments[which], strlen(deployments[which]));
 }
 
 void run_generate_compose(struct ctl *ctl)

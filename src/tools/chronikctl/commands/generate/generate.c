@@ -4,6 +4,7 @@
  * those programs. packaging/grafana and packaging/prometheus hold the result for the job
  * "chronikd". */
 #include "tools/admin/cluster_view.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <chronik/io/file.h>
 
@@ -211,7 +212,7 @@ void run_generate_dashboards(struct ctl *ctl)
         at = board_put(ctl, at, &out);
         error = file_replace(path, buf_bytes(&out));
         if (error == 0) {
-            buf_printf(&ctl->out, "%s\n", path);
+            buf_printf(&ctl->shell.out, "%s\n", path);
         }
         buf_release(&out);
         free(path);
@@ -232,7 +233,7 @@ static const struct {
 
 void run_generate_alerts(struct ctl *ctl)
 {
-    struct buf *out = &ctl->out;
+    struct buf *out = &ctl->shell.out;
     char *labels = mem_sprintf("job=\"%s\"", generate_job(ctl));
     buf_printf(out, "# Rules for Prometheus (rule_files), made by chronikctl generate alerts.\n"
                     "groups:\n- name: chronikd\n  rules:\n");
@@ -260,8 +261,8 @@ static bool generate_is_own_machine(struct text host)
 void run_generate_scrape(struct ctl *ctl)
 {
     struct cluster_view view;
-    struct buf *out = &ctl->out;
-    if (!cluster_view_collect(ctl, &view)) {
+    struct buf *out = &ctl->shell.out;
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     if (view.level < 0) {

@@ -9,6 +9,7 @@
 #include "tools/admin/fetch.h"
 #include "tools/shell/records/write.h"
 #include "tools/admin/seek.h"
+#include "tools/chronikctl/commands/settings.h"
 
 enum {
     DLQ_CHUNK_RECORDS = 1000, /* written between two commits */
@@ -47,14 +48,15 @@ struct dlq {
 /* Finds the queue of the group that was typed. Returns false after reporting a failure. */
 static bool dlq_open(struct dlq *q, struct ctl *ctl, int32_t usual_number)
 {
-    const char *progress = arena_printf(&ctl->arena, "chronikctl.dlq.%s", ctl->args.names[0]).data;
+    const char *progress =
+        arena_printf(&ctl->admin.arena, "chronikctl.dlq.%s", ctl->args.names[0]).data;
     *q = (struct dlq){ .ctl = ctl,
                        .group = text_of(ctl->args.names[0]),
                        .n_left = args_number(&ctl->args, FLAG_NUMBER, usual_number),
                        .letters = ctl_items(ctl, DLQ_CHUNK_RECORDS, dead_letter) };
     arena_init(&q->arena, 0);
     struct text name = settings_group_value(ctl, q->group, "errors.deadletterqueue.topic.name");
-    if (ctl->code != CTL_OK || !topics_read_all(ctl, &q->topics)) {
+    if (ctl->shell.code != CTL_OK || !topics_read_all(&ctl->admin, &q->topics)) {
         return false;
     }
     if (name.len == 0) {
@@ -69,20 +71,20 @@ static bool dlq_open(struct dlq *q, struct ctl *ctl, int32_t usual_number)
     if (q->topic == NULL) {
         ctl_refused(
             ctl, "topic", name, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-            arena_printf(&ctl->arena,
+            arena_printf(&ctl->admin.arena,
                          "the dead-letter queue does not exist; create it: chronikctl topic "
                          "create %.*s errors.deadletterqueue.group.enable=true",
                          TEXT_ARG(name)));
         return false;
     }
-    topics_measure(ctl, &(struct topics){ q->topics.metadata, q->topic, 1 });
+    topics_measure(&ctl->admin, &(struct topics){ q->topics.metadata, q->topic, 1 });
     for (int32_t i = 0; i < q->topic->metadata->n_partitions; i++) {
         if (q->topic->stats[i].start < 0 || q->topic->stats[i].end < 0) {
             ctl_fail(ctl, CTL_FAILED, "%s-%d has no leader", q->topic->name, i);
         }
     }
-    return groups_find(ctl, &progress, 1, &q->progress) &&
-           groups_read(ctl, &q->topics, &q->progress);
+    return groups_find(&ctl->admin, &progress, 1, &q->progress) && ctl->shell.code == CTL_OK &&
+           groups_read(&ctl->admin, &q->topics, &q->progress);
 }
 
 static struct bytes dlq_copy(struct dlq *q, struct bytes bytes)
@@ -180,7 +182,7 @@ static bool dlq_read_original(struct dlq *q, struct dead_letter *letter)
         topic,
     };
     enum kafka_error error =
-        fetch_range(q->ctl, topic, (int32_t)letter->partition, &original.cursor);
+        fetch_range(&q->ctl->admin, topic, (int32_t)letter->partition, &original.cursor);
     if (error != KAFKA_NONE && error != KAFKA_OFFSET_OUT_OF_RANGE) {
         ctl_refused(q->ctl, "topic", topic->metadata->name, error, TEXT_NULL);
     }
@@ -230,10 +232,10 @@ static void dlq_scan(struct dlq *q, void (*take)(struct dlq *q, int32_t partitio
                                    .visit = dlq_visit,
                                    .is_stopped = true };
         while (q->cursor.is_stopped && q->cursor.next < stats->end && q->n_left > 0 &&
-               ctl->code == CTL_OK) {
+               ctl->shell.code == CTL_OK) {
             q->cursor.is_stopped = false;
             q->n_letters = q->n_bytes = 0;
-            enum kafka_error error = fetch_range(ctl, q->topic, i, &q->cursor);
+            enum kafka_error error = fetch_range(&ctl->admin, q->topic, i, &q->cursor);
             if (error != KAFKA_NONE) {
                 ctl_refused(ctl, "topic", q->topic->metadata->name, error, TEXT_NULL);
             } else {
@@ -263,21 +265,22 @@ static void dlq_put_bytes(struct ctl *ctl, struct bytes bytes)
     output_text(&ctl->output,
                 bytes.len == 0 || text_is_utf8(text)
                     ? (bytes.len > DLQ_SHOWN_BYTES ? text_head(text, DLQ_SHOWN_BYTES) : text)
-                    : arena_printf(&ctl->arena, "(%zu bytes)", bytes.len));
+                    : arena_printf(&ctl->admin.arena, "(%zu bytes)", bytes.len));
 }
 
 static void dlq_put_letters(struct dlq *q, int32_t partition, void *arg)
 {
     struct output *output = &q->ctl->output;
     (void)arg;
-    for (size_t i = 0; i < q->n_letters && q->ctl->code == CTL_OK; i++) {
+    for (size_t i = 0; i < q->n_letters && q->ctl->shell.code == CTL_OK; i++) {
         struct dead_letter *letter = &q->letters[i];
         dlq_read_original(q, letter);
         output_text(output, letter->topic);
         output_number(output, letter->partition);
         output_number(output, letter->offset);
         output_number(output, letter->deliveries);
-        output_number(output, max_i64(0, loop_wall_ms(q->ctl->loop) - letter->record.timestamp));
+        output_number(output,
+                      max_i64(0, loop_wall_ms(q->ctl->admin.loop) - letter->record.timestamp));
         dlq_put_bytes(q->ctl, letter->content.key);
         dlq_put_bytes(q->ctl, letter->content.value);
         output_text(output, letter->reason);
@@ -323,7 +326,7 @@ static void dlq_write(struct dlq *q, int32_t partition, void *arg)
     struct dlq_transfer *transfer = arg;
     struct ctl *ctl = q->ctl;
     struct producer_record *records = arena_zalloc_array(&q->arena, q->n_letters, sizeof *records);
-    for (size_t i = 0; i < q->n_letters && ctl->code == CTL_OK; i++) {
+    for (size_t i = 0; i < q->n_letters && ctl->shell.code == CTL_OK; i++) {
         struct dead_letter *letter = &q->letters[i];
         const struct topic *home = topics_find(&q->topics, letter->topic);
         bool goes_home = transfer->target == NULL && home != NULL;
@@ -331,10 +334,10 @@ static void dlq_write(struct dlq *q, int32_t partition, void *arg)
         letter->content.partition = goes_home && letter->partition < home->metadata->n_partitions
                                         ? (int32_t)letter->partition
                                         : -1;
-        transfer->n_lost += letter->is_done && ctl->code == CTL_OK;
+        transfer->n_lost += letter->is_done && ctl->shell.code == CTL_OK;
         dlq_put_back(q, i + 1);
     }
-    for (size_t i = 0; i < q->n_letters && ctl->code == CTL_OK; i++) {
+    for (size_t i = 0; i < q->n_letters && ctl->shell.code == CTL_OK; i++) {
         size_t n = 0; /* the records for one topic are written together */
         for (size_t k = i; k < q->n_letters && (k == i || n > 0); k++) {
             struct dead_letter *letter = &q->letters[k];
@@ -348,11 +351,11 @@ static void dlq_write(struct dlq *q, int32_t partition, void *arg)
                                          ? transfer->target
                                          : topics_find(&q->topics, q->letters[i].topic);
         transfer->n_written +=
-            n > 0 && write_records(ctl, target->name, records, n) ? (int64_t)n : 0;
+            n > 0 && write_records(&ctl->shell, target->name, records, n) ? (int64_t)n : 0;
     }
     struct seek_item item = { .topic = q->topic, .partition = partition, .then = q->cursor.next };
-    if (ctl->code == CTL_OK) {
-        seek_commit(ctl, q->progress.items, &(struct seek){ &item, 1 });
+    if (ctl->shell.code == CTL_OK) {
+        seek_commit(&ctl->admin, q->progress.items, &(struct seek){ &item, 1 });
     }
 }
 
@@ -360,8 +363,8 @@ static void dlq_transfer(struct dlq *q, const struct topic *target)
 {
     struct ctl *ctl = q->ctl;
     struct dlq_transfer transfer = { .target = target,
-                                     .counts = arena_zalloc_array(&ctl->arena, q->topics.n + 1,
-                                                                  sizeof(int64_t)) };
+                                     .counts = arena_zalloc_array(
+                                         &ctl->admin.arena, q->topics.n + 1, sizeof(int64_t)) };
     int64_t n_wanted = q->n_left;
     dlq_scan(q, dlq_count, &transfer);
     int64_t n = n_wanted - q->n_left;
@@ -373,15 +376,15 @@ static void dlq_transfer(struct dlq *q, const struct topic *target)
             output_text(&ctl->output, target != NULL ? target->metadata->name : from);
         }
     }
-    if (ctl->code != CTL_OK || n == 0 ||
-        (!args_has(&ctl->args, FLAG_PLAN) && !ctl_may_change(ctl)) ||
+    if (ctl->shell.code != CTL_OK || n == 0 ||
+        (!args_has(&ctl->args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
         !ctl_confirm(ctl, "write these records%s",
                      target != NULL ? "" : " again, for every reader of their topics")) {
         return;
     }
     q->n_left = n_wanted;
     dlq_scan(q, dlq_write, &transfer);
-    if (transfer.n_lost > 0 || ctl->code != CTL_OK) {
+    if (transfer.n_lost > 0 || ctl->shell.code != CTL_OK) {
         ctl_fail(ctl, CTL_FAILED,
                  "%lld of %lld records were written; %lld were skipped because their originals are "
                  "deleted",

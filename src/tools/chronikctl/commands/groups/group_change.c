@@ -1,6 +1,7 @@
 /* chronikctl group seek, delete and forget: committed offsets are replaced or deleted. Each command
  * shows the change first, and refuses while the group has members, which would overwrite it. */
 #include "tools/admin/seek.h"
+#include "tools/chronikctl/cli/position.h"
 
 #include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
@@ -21,8 +22,8 @@ static bool group_is_idle(struct ctl *ctl, const struct group *group)
     }
     if (group->n_members > 0) {
         ctl_refused(ctl, "group", group->id, KAFKA_NON_EMPTY_GROUP,
-                    arena_printf(&ctl->arena, "stop its members first: %.*s", (int)members.len,
-                                 (char *)members.data));
+                    arena_printf(&ctl->admin.arena, "stop its members first: %.*s",
+                                 (int)members.len, (char *)members.data));
     }
     buf_release(&members);
     return group->n_members <= 0;
@@ -32,12 +33,13 @@ static bool group_is_idle(struct ctl *ctl, const struct group *group)
  * has members. */
 static bool group_read_idle(struct ctl *ctl, struct topics *topics, struct groups *groups)
 {
-    bool ok = topics_read_all(ctl, topics) && groups_find_named(ctl, topics->metadata, groups) &&
-              groups_read(ctl, topics, groups);
+    bool ok = topics_read_all(&ctl->admin, topics) &&
+              groups_find_named(&ctl->admin, topics->metadata, ctl_names(ctl), groups) &&
+              groups_read(&ctl->admin, topics, groups) && ctl->shell.code == CTL_OK;
     for (size_t i = 0; ok && i < groups->n; i++) {
         group_is_idle(ctl, &groups->items[i]);
     }
-    return ok && ctl->code == CTL_OK;
+    return ok && ctl->shell.code == CTL_OK;
 }
 
 /* Like group_read_idle(), for commands that change one group: a pattern has to match only one. */
@@ -46,7 +48,7 @@ static bool group_read_one(struct ctl *ctl, struct topics *topics, struct groups
     if (group_read_idle(ctl, topics, groups) && groups->n != 1) {
         ctl_fail(ctl, CTL_USAGE, "%s matches %zu groups: name one", ctl->args.names[0], groups->n);
     }
-    return ctl->code == CTL_OK;
+    return ctl->shell.code == CTL_OK;
 }
 
 /* ---- seek -------------------------------------------------------------------------------------*/
@@ -61,7 +63,7 @@ static void group_add_targets(const struct ctl *ctl, const struct topics *topics
         for (int32_t p = 0; p < topic->metadata->n_partitions; p++) {
             const struct group_commit *commit = group_committed(group, text_of(topic->name), p);
             if ((commit != NULL || args_has(&ctl->args, FLAG_TOPIC)) &&
-                topics_is_selected(ctl, topic->metadata->name, p)) {
+                ctl_selects_topic(ctl, topic->metadata->name, p)) {
                 seek_add(seek, topic, p, to, commit != NULL ? commit->offset : -1);
             }
         }
@@ -93,12 +95,12 @@ static bool group_add_targets_from_file(struct ctl *ctl, const struct topics *to
         return false;
     }
     encoding_to_utf8(&content);
-    struct text rest = arena_text(&ctl->arena, text_part((char *)content.data, content.len));
+    struct text rest = arena_text(&ctl->admin.arena, text_part((char *)content.data, content.len));
     buf_release(&content);
     for (int number = 1; rest.data != NULL; number++) {
         struct seek_line line;
         const char *why =
-            seek_read_line(text_cut_line(&rest), topics, group->id, &ctl->arena, &line);
+            seek_read_line(text_cut_line(&rest), topics, group->id, &ctl->admin.arena, &line);
         if (why == NULL && line.topic != NULL &&
             group_has_target(seek, line.topic, line.partition)) {
             why = "that partition stands there twice";
@@ -137,9 +139,9 @@ void run_group_seek(struct ctl *ctl)
         return;
     }
     const struct group *group = groups.items;
-    seek_init(ctl, &seek, &topics);
+    seek_init(&ctl->admin, &seek, &topics);
     seek_warn_of_seconds(ctl, text_of(where));
-    if (seek_read_target(text_of(where), loop_wall_ms(ctl->loop), &to)) {
+    if (seek_read_target(text_of(where), loop_wall_ms(ctl->admin.loop), &to)) {
         group_add_targets(ctl, &topics, group, to, &seek);
     } else if (!group_add_targets_from_file(ctl, &topics, group, where, &seek)) {
         return;
@@ -151,7 +153,7 @@ void run_group_seek(struct ctl *ctl)
                      : "the group has no offsets: name its topics with --topic");
         return;
     }
-    seek_resolve(ctl, &topics, &seek);
+    seek_resolve(&ctl->admin, &topics, &seek);
     const struct seek_item *first = seek.items;
     if (first->to.kind == SEEK_OFFSET && first->then < first->to.n && strlen(where) >= 10 &&
         strspn(where, "0123456789") == strlen(where)) {
@@ -168,8 +170,8 @@ void run_group_seek(struct ctl *ctl)
                      seek.items[i].topic->name, seek.items[i].partition);
         }
     }
-    if (ctl->code == CTL_OK && ctl_confirm(ctl, "reset these offsets")) {
-        seek_commit(ctl, group, &seek);
+    if (ctl->shell.code == CTL_OK && ctl_confirm(ctl, "reset these offsets")) {
+        seek_commit(&ctl->admin, group, &seek);
     }
 }
 
@@ -204,7 +206,7 @@ void run_group_delete(struct ctl *ctl)
         const struct delete_groups_request request = { .group_ids = &groups.items[i].id,
                                                        .n_group_ids = 1 };
         const struct delete_groups_response *response =
-            ctl_request(ctl, &wire_delete_groups, 0, groups.items[i].node, &request);
+            admin_request(&ctl->admin, &wire_delete_groups, 0, groups.items[i].node, &request);
         if (response != NULL && response->n_results == 1 &&
             response->results->error != KAFKA_NONE) {
             ctl_refused(ctl, "group", groups.items[i].id, response->results->error,
@@ -218,7 +220,7 @@ void run_group_delete(struct ctl *ctl)
 static void group_delete_offsets(struct ctl *ctl, const struct group *group,
                                  const struct seek *seek)
 {
-    const struct offset_delete_response *response = seek_delete_offsets(ctl, group, seek);
+    const struct offset_delete_response *response = seek_delete_offsets(&ctl->admin, group, seek);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "group", group->id, response->error, TEXT_NULL);
     }
@@ -244,7 +246,7 @@ static void group_delete_start_offsets(struct ctl *ctl, const struct group *grou
         }
     }
     const struct delete_share_group_offsets_response *response =
-        ctl_request(ctl, &wire_delete_share_group_offsets, 0, group->node, &request);
+        admin_request(&ctl->admin, &wire_delete_share_group_offsets, 0, group->node, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "group", group->id, response->error, response->error_message);
     }
@@ -271,17 +273,17 @@ void run_group_forget(struct ctl *ctl)
         return;
     }
     const struct group *group = groups.items;
-    seek_init(ctl, &seek, &topics);
+    seek_init(&ctl->admin, &seek, &topics);
     for (int32_t i = 0; i < group->n_commits; i++) {
         const struct group_commit *commit = &group->commits[i];
         const struct topic *topic = topics_find(&topics, commit->topic);
-        if (topic != NULL && topics_is_selected(ctl, commit->topic, commit->partition)) {
+        if (topic != NULL && ctl_selects_topic(ctl, commit->topic, commit->partition)) {
             seek_add(&seek, topic, commit->partition, nowhere, commit->offset);
             output_text(&ctl->output, commit->topic);
             output_number(&ctl->output, commit->partition);
             output_number(&ctl->output, commit->offset);
         } else if (group_is_share(group) && topic != NULL &&
-                   topics_is_selected(ctl, commit->topic, -1)) {
+                   ctl_selects_topic(ctl, commit->topic, -1)) {
             ctl_fail(ctl, CTL_USAGE,
                      "the offsets of a share group are deleted for whole topics: use --topic %s",
                      topic->name);

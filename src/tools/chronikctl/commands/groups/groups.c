@@ -1,6 +1,7 @@
 /* chronikctl group list and describe. The lag of a partition is the distance from the committed
  * offset to the end. */
 #include "tools/admin/groups.h"
+#include "tools/chronikctl/commands/settings.h"
 
 /* ---- list -------------------------------------------------------------------------------------*/
 
@@ -14,7 +15,7 @@ static bool groups_lag_counts(struct ctl *ctl, int64_t lag)
     if (lag <= args_number(&ctl->args, FLAG_LAG_ABOVE, 0)) {
         return false;
     }
-    ctl->code = ctl->code != CTL_OK ? ctl->code : CTL_CHECK_FAILED;
+    ctl->shell.code = ctl->shell.code != CTL_OK ? ctl->shell.code : CTL_CHECK_FAILED;
     return true;
 }
 
@@ -22,18 +23,18 @@ void run_group_list(struct ctl *ctl)
 {
     struct topics topics;
     struct groups groups;
-    if (!topics_read_all(ctl, &topics)) {
+    if (!topics_read_all(&ctl->admin, &topics)) {
         return;
     }
-    groups_list(ctl, topics.metadata, &groups); /* of the brokers that respond */
+    groups_list(&ctl->admin, topics.metadata, &groups); /* of the brokers that respond */
     size_t n = 0;
     for (size_t i = 0; i < groups.n; i++) {
         groups.items[n] = groups.items[i];
         n += ctl_is_named(ctl, groups.items[i].id);
     }
     groups.n = n;
-    groups_read(ctl, &topics, &groups);
-    groups_measure(ctl, &topics, &groups);
+    groups_read(&ctl->admin, &topics, &groups);
+    groups_measure(&ctl->admin, &topics, &groups);
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
         int64_t lag = group_lag(&topics, group);
@@ -84,12 +85,12 @@ static bool groups_read_named(struct ctl *ctl, struct topics *topics, struct gro
 {
     size_t n = 0;
     *groups = (struct groups){ .n = 0 };
-    if (!topics_read_all(ctl, topics)) {
+    if (!topics_read_all(&ctl->admin, topics)) {
         return false;
     }
-    groups_find_named(ctl, topics->metadata, groups);
-    groups_read(ctl, topics, groups);
-    groups_measure(ctl, topics, groups);
+    groups_find_named(&ctl->admin, topics->metadata, ctl_names(ctl), groups);
+    groups_read(&ctl->admin, topics, groups);
+    groups_measure(&ctl->admin, topics, groups);
     for (size_t i = 0; i < groups->n; i++) {
         if (group_is_missing(&groups->items[i])) {
             ctl_refused(ctl, "group", groups->items[i].id, KAFKA_GROUP_ID_NOT_FOUND, TEXT_NULL);
@@ -109,7 +110,8 @@ void run_group_describe(struct ctl *ctl)
         return;
     }
     struct text *ids = ctl_items(ctl, groups.n, text);
-    groups_measure_time_lag(ctl, &topics, &groups, args_number(&ctl->args, FLAG_LAG_ABOVE, 0));
+    groups_measure_time_lag(&ctl->admin, &topics, &groups,
+                            args_number(&ctl->args, FLAG_LAG_ABOVE, 0));
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
         ids[i] = group->id;
@@ -151,7 +153,7 @@ static struct text groups_format_assignment(struct ctl *ctl,
         return text_of("");
     }
     struct member_assignment_topic *topics =
-        arena_dup(&ctl->arena, assignment->topics, n * sizeof *topics);
+        arena_dup(&ctl->admin.arena, assignment->topics, n * sizeof *topics);
     struct buf out = { 0 };
     qsort(topics, n, sizeof *topics, groups_compare_topics);
     for (size_t t = 0; t < n; t++) {
@@ -167,8 +169,9 @@ static struct text groups_format_assignment(struct ctl *ctl,
             buf_printf(&out, last > i ? "%c%d-%d" : "%c%d", i > 0 ? ',' : ':', p[i], p[last]);
         }
     }
-    struct text text =
-        out.len > 0 ? arena_text(&ctl->arena, text_part((char *)out.data, out.len)) : text_of("");
+    struct text text = out.len > 0
+                           ? arena_text(&ctl->admin.arena, text_part((char *)out.data, out.len))
+                           : text_of("");
     buf_release(&out);
     return text;
 }

@@ -30,7 +30,7 @@ static struct text queue_cut_label(struct ctl *ctl, struct text *labels)
 {
     size_t at = 0, len = 0;
     text_cut(labels, '"');
-    char *value = arena_alloc(&ctl->arena, labels->len + 1);
+    char *value = arena_alloc(&ctl->admin.arena, labels->len + 1);
     for (; at < labels->len && labels->data[at] != '"'; at++) {
         bool is_escaped = labels->data[at] == '\\' && at + 1 < labels->len;
         at += is_escaped;
@@ -61,7 +61,7 @@ static void queue_take_sample(struct ctl *ctl, struct queues *queues, size_t met
 
 static void queue_read_metrics(struct ctl *ctl, struct queues *queues, const struct node_view *node)
 {
-    const char *host = arena_printf(&ctl->arena, "%.*s", TEXT_ARG(node->host)).data;
+    const char *host = arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(node->host)).data;
     struct page page = page_get(ctl, host, node->admin_port, "/metrics");
     if (page.problem != NULL) {
         ctl_note(ctl,
@@ -84,18 +84,19 @@ static bool queue_read(struct ctl *ctl, struct queues *queues)
 {
     struct groups *groups = &queues->groups;
     size_t n = 0;
-    if (!cluster_view_collect(ctl, &queues->view)) {
+    if (!cluster_view_collect(&ctl->admin, &queues->view)) {
         return false;
     }
-    groups_list(ctl, queues->view.topics.metadata, groups); /* of the brokers that respond */
+    groups_list(&ctl->admin, queues->view.topics.metadata,
+                groups); /* of the brokers that respond */
     for (size_t i = 0; i < groups->n; i++) {
         groups->items[n] = groups->items[i];
         n += group_is_share(&groups->items[i]) && ctl_is_named(ctl, groups->items[i].id);
     }
     groups->n = n;
-    groups_read(ctl, &queues->view.topics, groups);
-    groups_measure(ctl, &queues->view.topics, groups);
-    queues->partitions = arena_zalloc_array(&ctl->arena, n, sizeof *queues->partitions);
+    groups_read(&ctl->admin, &queues->view.topics, groups);
+    groups_measure(&ctl->admin, &queues->view.topics, groups);
+    queues->partitions = arena_zalloc_array(&ctl->admin.arena, n, sizeof *queues->partitions);
     for (size_t i = 0; i < n; i++) {
         queues->partitions[i] = ctl_items(ctl, groups->items[i].n_commits, queue_partition);
     }
@@ -159,7 +160,7 @@ void run_queue_describe(struct ctl *ctl)
 {
     struct queues queues;
     if (!queue_read(ctl, &queues)) {
-        if (ctl->code == CTL_OK) {
+        if (ctl->shell.code == CTL_OK) {
             ctl_refused(ctl, "group", text_of(ctl->args.names[0]), KAFKA_GROUP_ID_NOT_FOUND,
                         text_of("there is no such share group"));
         }

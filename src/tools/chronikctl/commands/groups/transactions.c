@@ -27,18 +27,18 @@ static void txns_list(struct ctl *ctl, const struct metadata_response *metadata,
                       struct txns *ret_txns)
 {
     struct client_call **calls =
-        arena_zalloc_array(&ctl->arena, (size_t)metadata->n_brokers, sizeof *calls);
+        arena_zalloc_array(&ctl->admin.arena, (size_t)metadata->n_brokers, sizeof *calls);
     size_t n = 0;
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        calls[i] = ctl_begin(ctl, &wire_list_transactions, 0, metadata->brokers[i].node_id,
-                             &list_transactions_request_default);
+        calls[i] = admin_begin(&ctl->admin, &wire_list_transactions, 0,
+                               metadata->brokers[i].node_id, &list_transactions_request_default);
     }
-    ctl_wait(ctl);
+    admin_wait(&ctl->admin);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        const struct list_transactions_response *response = ctl_response(ctl, calls[i]);
+        const struct list_transactions_response *response = admin_response(&ctl->admin, calls[i]);
         if (response != NULL && response->error != KAFKA_NONE) {
             ctl_refused(ctl, "node",
-                        arena_printf(&ctl->arena, "node %d", metadata->brokers[i].node_id),
+                        arena_printf(&ctl->admin.arena, "node %d", metadata->brokers[i].node_id),
                         response->error, TEXT_NULL);
         }
         n += response != NULL ? (size_t)response->n_transaction_states : 0;
@@ -72,7 +72,7 @@ static void txns_find(struct ctl *ctl, struct txns *ret_txns)
             .n_coordinator_keys = 1,
         };
         const struct find_coordinator_response *response =
-            ctl_request(ctl, &wire_find_coordinator, 1, CLIENT_ANY, &request);
+            admin_request(&ctl->admin, &wire_find_coordinator, 1, CLIENT_ANY, &request);
         if (response == NULL) {
             return;
         }
@@ -93,16 +93,18 @@ static void txns_find(struct ctl *ctl, struct txns *ret_txns)
 
 static void txns_describe(struct ctl *ctl, const struct txns *txns)
 {
-    struct client_call **calls = arena_zalloc_array(&ctl->arena, txns->n + 1, sizeof *calls);
+    struct client_call **calls = arena_zalloc_array(&ctl->admin.arena, txns->n + 1, sizeof *calls);
     for (size_t i = 0; i < txns->n; i++) {
         const struct describe_transactions_request request = { .transactional_ids =
                                                                    &txns->items[i].id,
                                                                .n_transactional_ids = 1 };
-        calls[i] = ctl_begin(ctl, &wire_describe_transactions, 0, txns->items[i].node, &request);
+        calls[i] =
+            admin_begin(&ctl->admin, &wire_describe_transactions, 0, txns->items[i].node, &request);
     }
-    ctl_wait(ctl);
+    admin_wait(&ctl->admin);
     for (size_t i = 0; i < txns->n; i++) {
-        const struct describe_transactions_response *response = ctl_response(ctl, calls[i]);
+        const struct describe_transactions_response *response =
+            admin_response(&ctl->admin, calls[i]);
         if (response == NULL || response->n_transaction_states != 1) {
             continue;
         }
@@ -119,15 +121,16 @@ static void txns_describe(struct ctl *ctl, const struct txns *txns)
 static int64_t txn_open_ms(const struct ctl *ctl, const struct txn *txn)
 {
     bool is_open = txn->state->n_topics > 0 && txn->state->transaction_start_time_ms >= 0;
-    return is_open ? max_i64(0, loop_wall_ms(ctl->loop) - txn->state->transaction_start_time_ms)
-                   : -1;
+    return is_open
+               ? max_i64(0, loop_wall_ms(ctl->admin.loop) - txn->state->transaction_start_time_ms)
+               : -1;
 }
 
 void run_transaction_list(struct ctl *ctl)
 {
     const struct metadata_request request = { .n_topics = 0 };
     const struct metadata_response *metadata =
-        ctl_request(ctl, &wire_metadata, 1, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_metadata, 1, CLIENT_ANY, &request);
     struct txns txns;
     if (metadata == NULL) {
         return;
@@ -195,10 +198,10 @@ static void txn_fence(struct ctl *ctl, const struct txn *txn)
     request.transaction_timeout_ms = TIMEOUT_MS;
     for (int i = 0; i < ATTEMPTS && error == KAFKA_CONCURRENT_TRANSACTIONS; i++) {
         if (i > 0) {
-            ctl_sleep(ctl, PAUSE_MS);
+            admin_sleep(&ctl->admin, PAUSE_MS);
         }
         const struct init_producer_id_response *response =
-            ctl_request(ctl, &wire_init_producer_id, 0, txn->node, &request);
+            admin_request(&ctl->admin, &wire_init_producer_id, 0, txn->node, &request);
         if (response == NULL) {
             return;
         }
@@ -234,10 +237,10 @@ void run_transaction_abort(struct ctl *ctl)
 {
     struct txns txns;
     txns_show(ctl, &txns);
-    if (ctl->code == CTL_OK) {
+    if (ctl->shell.code == CTL_OK) {
         txns_keep_open(ctl, &txns);
     }
-    if (ctl->code == CTL_OK && txns.n > 0 &&
+    if (ctl->shell.code == CTL_OK && txns.n > 0 &&
         ctl_confirm(ctl, "abort these transactions, and fence their "
                          "producers")) {
         for (size_t i = 0; i < txns.n; i++) {

@@ -1,6 +1,5 @@
 /* chronikctl bench: how much a cluster writes and reads, and how long a record takes from a
  * producer to a consumer. */
-#include "tools/admin/await.h"
 #include "tools/shell/records/consume.h"
 #include "flags.h"
 #include "tools/shell/records/load.h"
@@ -40,8 +39,7 @@ static bool bench_options(struct ctl *ctl, struct producer_options *options, siz
         return false;
     }
     return options->memory > 0 && flags_codec(ctl, &options->codec) &&
-           flags_acks(ctl, &options->acks) &&
-           await_topic(ctl, ctl->args.names[0], ret_topics, NULL);
+           flags_acks(ctl, &options->acks) && flags_topic(ctl, ret_topics, NULL);
 }
 
 /* Records a second; 0: as many as there can be. */
@@ -61,8 +59,8 @@ void run_bench_produce(struct ctl *ctl)
 {
     const struct args *args = &ctl->args;
     struct topics topics;
-    struct load *load = arena_zalloc(&ctl->arena, sizeof *load);
-    load->ctl = ctl;
+    struct load *load = arena_zalloc(&ctl->admin.arena, sizeof *load);
+    load->shell = &ctl->shell;
     load->most = (uint64_t)args_number(args, FLAG_NUMBER, BENCH_RECORDS);
     if (bench_read_rate(ctl, &load->rate) &&
         bench_options(ctl, &load->options, &load->size, &topics)) {
@@ -93,9 +91,9 @@ static void bench_count(void *arg, struct text topic, int32_t partition, const s
 
 void run_bench_consume(struct ctl *ctl)
 {
-    struct bench_reading reading = { .loop = ctl->loop };
+    struct bench_reading reading = { .loop = ctl->admin.loop };
     struct consume consume = {
-        .ctl = ctl,
+        .shell = &ctl->shell,
         .span = { .from = { SPAN_FROM_START, 0 }, .end = { SPAN_FROM_END, 0 }, .has_end = true },
         .partition = -1,
         .put = bench_count,
@@ -103,10 +101,10 @@ void run_bench_consume(struct ctl *ctl)
         .most = args_number(&ctl->args, FLAG_NUMBER, -1),
         .memory = flags_memory(ctl),
     };
-    if (consume.memory > 0 && topics_read(ctl, &consume.topics)) {
-        reading.begun_ns = loop_clock_ns(ctl->loop);
+    if (consume.memory > 0 && topics_read(&ctl->admin, ctl_names(ctl), &consume.topics)) {
+        reading.begun_ns = loop_clock_ns(ctl->admin.loop);
         consume_run(&consume);
-        reading.ended_ns = loop_clock_ns(ctl->loop);
+        reading.ended_ns = loop_clock_ns(ctl->admin.loop);
     }
     if (consume.n > 0) {
         bench_put(ctl, consume.n, reading.bytes, reading.ended_ns - reading.begun_ns, NULL);
@@ -129,7 +127,7 @@ struct bench_rounds {
 
 static void bench_add(struct bench_rounds *rounds)
 {
-    struct loop *loop = rounds->consume.ctl->loop;
+    struct loop *loop = rounds->consume.shell->admin->loop;
     rounds->added_ns = loop_clock_ns(loop);
     rounds->begun_ns = rounds->begun_ns != 0 ? rounds->begun_ns : rounds->added_ns;
     memcpy(rounds->value, &rounds->added_ns, sizeof rounds->added_ns);
@@ -145,7 +143,7 @@ static void bench_arrived(void *arg, struct text topic, int32_t partition,
                           const struct batch *batch, const struct record *record, struct buf *out)
 {
     struct bench_rounds *rounds = arg;
-    struct loop *loop = rounds->consume.ctl->loop;
+    struct loop *loop = rounds->consume.shell->admin->loop;
     (void)topic, (void)partition, (void)batch, (void)out;
     if (record->value.len != rounds->size ||
         memcmp(record->value.data, &rounds->added_ns, sizeof rounds->added_ns) != 0) {
@@ -177,15 +175,15 @@ static void bench_written(void *owner, const uint64_t *tags, size_t n)
 static void bench_failed(void *owner, int32_t partition, enum kafka_error error, int problem)
 {
     struct bench_rounds *rounds = owner;
-    struct ctl *ctl = rounds->consume.ctl;
+    struct ctl *ctl = container_of(rounds->consume.shell, struct ctl, shell);
     const struct client_call call = { .node = CLIENT_ANY, .error = problem };
     (void)partition;
     if (error != KAFKA_NONE) {
         ctl_refused(ctl, "topic", text_of(ctl->args.names[0]), error, TEXT_NULL);
     } else {
-        ctl_response(ctl, &call);
+        admin_response(&ctl->admin, &call);
     }
-    loop_stop(ctl->loop);
+    loop_stop(ctl->admin.loop);
 }
 
 static void bench_refused(void *owner, uint64_t tag, enum kafka_error error, struct text message)
@@ -204,17 +202,17 @@ static void bench_begin(void *arg)
         .failed = bench_failed,
     };
     struct bench_rounds *rounds = arg;
-    rounds->client = client_clone(rounds->consume.ctl->client, BENCH_TIMEOUT_MS);
+    rounds->client = client_clone(rounds->consume.shell->admin->client, BENCH_TIMEOUT_MS);
     rounds->producer = producer_new(rounds->client, rounds->consume.topics.items->name,
                                     &rounds->options, &HANDLER, rounds);
 }
 
 void run_bench_latency(struct ctl *ctl)
 {
-    struct bench_rounds *rounds = arena_zalloc(&ctl->arena, sizeof *rounds);
+    struct bench_rounds *rounds = arena_zalloc(&ctl->admin.arena, sizeof *rounds);
     rounds->most = (uint64_t)args_number(&ctl->args, FLAG_NUMBER, BENCH_ROUNDS);
     rounds->consume = (struct consume){
-        .ctl = ctl,
+        .shell = &ctl->shell,
         .span = { .from = { SPAN_FROM_END, 0 } },
         .partition = -1,
         .put = bench_arrived,
@@ -224,11 +222,11 @@ void run_bench_latency(struct ctl *ctl)
         .memory = flags_memory(ctl),
     };
     if (!bench_options(ctl, &rounds->options, &rounds->size, &rounds->consume.topics) ||
-        rounds->most == 0 || !ctl_may_change(ctl)) {
+        rounds->most == 0 || !admin_may_change(&ctl->admin)) {
         return;
     }
     rounds->size = max_u64(rounds->size, sizeof rounds->added_ns);
-    rounds->value = arena_zalloc(&ctl->arena, rounds->size);
+    rounds->value = arena_zalloc(&ctl->admin.arena, rounds->size);
     consume_run(&rounds->consume);
     if (rounds->client != NULL) {
         client_free(rounds->client);
@@ -236,6 +234,6 @@ void run_bench_latency(struct ctl *ctl)
     producer_free(rounds->producer);
     if (rounds->n > 0) {
         bench_put(ctl, rounds->n, rounds->n * rounds->size,
-                  loop_clock_ns(ctl->loop) - rounds->begun_ns, &rounds->latencies);
+                  loop_clock_ns(ctl->admin.loop) - rounds->begun_ns, &rounds->latencies);
     }
 }

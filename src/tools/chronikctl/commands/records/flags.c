@@ -2,8 +2,8 @@
 #include "flags.h"
 
 #include "tools/shell/units.h"
-
-#include <strings.h>
+#include "tools/admin/await.h"
+#include "tools/shell/records/produce.h"
 
 size_t flags_memory(struct ctl *ctl)
 {
@@ -17,20 +17,10 @@ size_t flags_memory(struct ctl *ctl)
     return (size_t)bytes;
 }
 
-bool flags_read_codec(const char *word, enum codec *ret_codec)
-{
-    enum codec codec = CODEC_NONE;
-    while (codec < CODEC_COUNT && strcasecmp(word, codec_name(codec)) != 0) {
-        codec++;
-    }
-    *ret_codec = codec;
-    return codec < CODEC_COUNT;
-}
-
 bool flags_codec(struct ctl *ctl, enum codec *ret_codec)
 {
     const char *given = args_value(&ctl->args, FLAG_COMPRESS);
-    if (!flags_read_codec(given != NULL ? given : "none", ret_codec)) {
+    if (!produce_find_codec(given != NULL ? given : "none", ret_codec)) {
         ctl_fail(ctl, CTL_USAGE, "--compress %s: none, gzip, snappy, lz4 or zstd", given);
         return false;
     }
@@ -51,17 +41,6 @@ bool flags_partitions(struct ctl *ctl, int32_t *ret_highest)
     return true;
 }
 
-bool flags_has_partition(const struct ctl *ctl, int32_t partition)
-{
-    int64_t n;
-    for (struct text rest = text_of(args_value(&ctl->args, FLAG_PARTITION)); rest.len > 0;) {
-        if (text_to_i64(text_cut(&rest, ','), &n) && n == partition) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool flags_partition(struct ctl *ctl, int32_t *ret_partition)
 {
     const char *given = args_value(&ctl->args, FLAG_PARTITION);
@@ -80,6 +59,21 @@ bool flags_acks(struct ctl *ctl, int16_t *ret_acks)
     if (!is_all && strcmp(given, "1") != 0) {
         ctl_fail(ctl, CTL_USAGE, "--acks %s: all (replicas in sync), or 1 (the leader)", given);
         return false;
+    }
+    return true;
+}
+
+bool flags_topic(struct ctl *ctl, struct topics *ret_topics, bool *ret_is_new)
+{
+    enum await_origin origin = AWAIT_EXISTED;
+    if (!await_topic(&ctl->admin, ctl->args.names[0], ret_topics, &origin)) {
+        if (origin != AWAIT_EXISTED) {
+            ctl_note(ctl, "To create it: chronikctl topic create NAME -p PARTITIONS");
+        }
+        return false;
+    }
+    if (ret_is_new != NULL) {
+        *ret_is_new = origin == AWAIT_CREATED;
     }
     return true;
 }

@@ -3,6 +3,7 @@
 #define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_RECORDS_FLAGS_H
 
 #include "tools/chronikctl/ctl.h"
+#include "tools/admin/topics.h"
 
 #include <chronik/wire/compress.h>
 
@@ -11,7 +12,6 @@ size_t flags_memory(struct ctl *ctl);
 
 /* --compress, and any word for it. */
 bool flags_codec(struct ctl *ctl, enum codec *ret_codec);
-bool flags_read_codec(const char *word, enum codec *ret_codec);
 
 /* --partition; -1: none was typed. */
 bool flags_partition(struct ctl *ctl, int32_t *ret_partition);
@@ -19,10 +19,10 @@ bool flags_partition(struct ctl *ctl, int32_t *ret_partition);
 /* --partition as a list, "0,2": its highest number, or -1. */
 bool flags_partitions(struct ctl *ctl, int32_t *ret_highest);
 
-/* Returns true if that list has the partition. */
-bool flags_has_partition(const struct ctl *ctl, int32_t partition);
-
 /* --acks, as Produce has it. */
 bool flags_acks(struct ctl *ctl, int16_t *ret_acks);
+
+/* The topic that is named, as await_topic() reads it. `ret_is_new` may be NULL. */
+bool flags_topic(struct ctl *ctl, struct topics *ret_topics, bool *ret_is_new);
 
 #endif

@@ -2,9 +2,8 @@
 #include "record_json.h"
 
 #include <chronik/base/base64.h>
+#include <chronik/base/json.h>
 #include <strings.h>
-
-#include "tools/chronikctl/json_scan.h"
 
 /* ---- printing ---------------------------------------------------------------------------------*/
 

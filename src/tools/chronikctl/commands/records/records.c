@@ -1,10 +1,10 @@
 /* chronikctl consume and produce: their flags, and the summary at the end. */
-#include "tools/admin/await.h"
 #include "tools/shell/records/consume.h"
 #include "flags.h"
 #include "tools/shell/records/produce.h"
 #include "record_json.h"
 #include "tools/shell/units.h"
+#include "tools/chronikctl/cli/position.h"
 
 /* ---- what both take ---------------------------------------------------------------------------*/
 
@@ -13,7 +13,7 @@ static bool records_format(struct ctl *ctl, const char *without, struct format *
     const char *given = args_value(&ctl->args, FLAG_FORMAT);
     struct buf why = { 0 };
     *ret = (struct format){ .null = text_of(args_value(&ctl->args, FLAG_NULL)) };
-    bool ok = format_read(ret, given != NULL ? given : without, &ctl->line, &why);
+    bool ok = format_read(ret, given != NULL ? given : without, &ctl->shell.line, &why);
     if (!ok) {
         ctl_fail(ctl, CTL_USAGE, "%.*s", (int)why.len, (char *)why.data);
     }
@@ -41,8 +41,8 @@ static void records_report_count(struct ctl *ctl, uint64_t n, uint64_t n_refused
                                  bool was_interrupted)
 {
     struct buf line = { 0 };
-    double seconds = (double)(loop_clock_ns(ctl->loop) - since_ns) / 1e9;
-    buf_put(&line, "\n", was_interrupted && ctl->platform->has_terminal);
+    double seconds = (double)(loop_clock_ns(ctl->admin.loop) - since_ns) / 1e9;
+    buf_put(&line, "\n", was_interrupted && ctl->shell.platform->has_terminal);
     records_put_count(n, &line);
     buf_printf(&line, " record%s", n == 1 ? "" : "s");
     if (n_refused > 0) {
@@ -77,9 +77,10 @@ void run_consume(struct ctl *ctl)
     struct format format;
     bool has_json = args_has(args, FLAG_JSON);
     struct consume consume = {
-        .ctl = ctl,
+        .shell = &ctl->shell,
         .put = has_json ? records_put_json : records_put_formatted,
         .arg = &format,
+        .partitions = text_of(args_value(args, FLAG_PARTITION)),
         .grep = text_of(args_value(args, FLAG_GREP)),
         .most = args_number(args, FLAG_NUMBER, -1),
         .group = args_value(args, FLAG_GROUP),
@@ -90,21 +91,21 @@ void run_consume(struct ctl *ctl)
         !records_format(ctl, "%v", &format)) {
         return;
     }
-    format.is_screen = ctl->platform->is_screen;
-    if (!span_read(text_of(offset != NULL ? offset : "start"), loop_wall_ms(ctl->loop),
+    format.is_screen = ctl->shell.platform->is_screen;
+    if (!span_read(text_of(offset != NULL ? offset : "start"), loop_wall_ms(ctl->admin.loop),
                    &consume.span)) {
         ctl_fail(ctl, CTL_USAGE,
                  "--offset %s: expected earliest, latest, 123, -10 (before the end), -1h, "
                  "2026-12-20T10:00, or FROM:END of these",
                  offset);
     } else if (until != NULL &&
-               !span_read_end(text_of(until), loop_wall_ms(ctl->loop), &consume.span)) {
+               !span_read_end(text_of(until), loop_wall_ms(ctl->admin.loop), &consume.span)) {
         ctl_fail(ctl, CTL_USAGE, "--until %s: expected latest, never, 123, -1h or 2026-12-20T10:00",
                  until);
-    } else if (topics_read(ctl, &consume.topics)) {
-        uint64_t since_ns = loop_clock_ns(ctl->loop);
+    } else if (topics_read(&ctl->admin, ctl_names(ctl), &consume.topics)) {
+        uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
         consume_run(&consume);
-        if (ctl->platform->is_screen && consume.n > 0) {
+        if (ctl->shell.platform->is_screen && consume.n > 0) {
             records_report_count(ctl, consume.n, 0, since_ns, consume.has_signal);
         }
     }
@@ -127,7 +128,7 @@ void run_queue_consume(struct ctl *ctl)
         units_parse_time(text_of(idle), &idle_ms);
     }
     struct consume consume = {
-        .ctl = ctl,
+        .shell = &ctl->shell,
         .put = args_has(args, FLAG_JSON) ? records_put_json : records_put_formatted,
         .arg = &format,
         .most = args_number(args, FLAG_NUMBER, -1),
@@ -138,11 +139,12 @@ void run_queue_consume(struct ctl *ctl)
         ctl_fail(ctl, CTL_USAGE, "--acknowledge takes accept, release or reject");
     } else if (consume.group == NULL) {
         ctl_fail(ctl, CTL_USAGE, "the share group is missing: --group GROUP");
-    } else if (records_format(ctl, "%v", &format) && topics_read(ctl, &consume.topics)) {
-        uint64_t since_ns = loop_clock_ns(ctl->loop);
-        format.is_screen = ctl->platform->is_screen;
+    } else if (records_format(ctl, "%v", &format) &&
+               topics_read(&ctl->admin, ctl_names(ctl), &consume.topics)) {
+        uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
+        format.is_screen = ctl->shell.platform->is_screen;
         share_consume_run(&consume, (enum consume_ack)ack);
-        if (ctl->platform->is_screen && consume.n > 0) {
+        if (ctl->shell.platform->is_screen && consume.n > 0) {
             records_report_count(ctl, consume.n, 0, since_ns, consume.has_signal);
         }
     }
@@ -185,7 +187,7 @@ void run_produce(struct ctl *ctl)
     struct buf why = { 0 };
     bool has_json = args_has(args, FLAG_JSON);
     struct produce produce = {
-        .ctl = ctl,
+        .shell = &ctl->shell,
         .topic = args->names[0],
         .options = { .memory = flags_memory(ctl),
                      .linger_ms = 5,
@@ -205,8 +207,8 @@ void run_produce(struct ctl *ctl)
     produce.keeps_cr = last.len > 0 && last.data[last.len - 1] == '\r';
     if (!format_is_readable(&format, &why)) {
         ctl_fail(ctl, CTL_USAGE, "%.*s", (int)why.len, (char *)why.data);
-    } else if (await_topic(ctl, args->names[0], &topics, &is_made)) {
-        uint64_t since_ns = loop_clock_ns(ctl->loop);
+    } else if (flags_topic(ctl, &topics, &is_made)) {
+        uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
         produce.topic = topics.items->name;
         records_take_headers(args, &produce);
         if (is_made) {
@@ -214,11 +216,11 @@ void run_produce(struct ctl *ctl)
                      topics.items->metadata->n_partitions,
                      topics.items->metadata->n_partitions == 1 ? "" : "s");
         }
-        if (ctl->platform->has_terminal) {
+        if (ctl->shell.platform->has_terminal) {
             ctl_note(ctl, "Each line is a record; Ctrl-D ends.");
         }
         produce_run(&produce);
-        if (produce.n_lines > 0 || ctl->code == CTL_OK) {
+        if (produce.n_lines > 0 || ctl->shell.code == CTL_OK) {
             records_report_count(ctl, produce.n, produce.n_refused, since_ns, produce.has_signal);
         }
     }

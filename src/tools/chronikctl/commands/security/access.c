@@ -9,7 +9,8 @@
 
 static struct text access_principal(struct ctl *ctl, const char *user)
 {
-    return strchr(user, ':') != NULL ? text_of(user) : arena_printf(&ctl->arena, "User:%s", user);
+    return strchr(user, ':') != NULL ? text_of(user)
+                                     : arena_printf(&ctl->admin.arena, "User:%s", user);
 }
 
 static bool access_find_operation(struct ctl *ctl, const char *given, int8_t *ret_operation)
@@ -85,7 +86,7 @@ static void access_read_words(struct ctl *ctl, struct buf *rules)
     } else if (rule.type == ACL_CLUSTER) {
         access_append(args, rule, NULL, rules);
     }
-    for (size_t i = 3; i < args->n_names && ctl->code == CTL_OK; i++) {
+    for (size_t i = 3; i < args->n_names && ctl->shell.code == CTL_OK; i++) {
         access_append(args, rule, args->names[i], rules);
     }
 }
@@ -115,8 +116,8 @@ static void access_read_flags(struct ctl *ctl, int8_t operation, bool is_filter,
             for (struct text names = text_of(args->flags[i].value);
                  rule.type != ACL_ANY_TYPE && names.data != NULL;) {
                 struct text name = text_cut(&names, rule.type == ACL_TOPIC ? ',' : '\0');
-                access_append(args, rule, arena_printf(&ctl->arena, "%.*s", TEXT_ARG(name)).data,
-                              rules);
+                access_append(args, rule,
+                              arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(name)).data, rules);
             }
         }
         if (is_filter && args->flags[u].key == FLAG_USER && rules->len == len) {
@@ -144,7 +145,8 @@ static bool access_read(struct ctl *ctl, bool is_filter, struct acl_rule **ret_r
              args->n_names == 0 && args->flags[i].key == FLAG_OPERATION && list.len > 0;) {
             struct text word = text_cut(&list, ',');
             int8_t operation;
-            if (access_find_operation(ctl, arena_printf(&ctl->arena, "%.*s", TEXT_ARG(word)).data,
+            if (access_find_operation(ctl,
+                                      arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(word)).data,
                                       &operation)) {
                 access_read_flags(ctl, operation, is_filter, &rules);
             }
@@ -156,15 +158,15 @@ static bool access_read(struct ctl *ctl, bool is_filter, struct acl_rule **ret_r
     if (args->n_names >= 3 && !has_flags) {
         access_read_words(ctl, &rules);
     }
-    if (rules.len == 0 && ctl->code == CTL_OK) {
+    if (rules.len == 0 && ctl->shell.code == CTL_OK) {
         ctl_fail(ctl, CTL_USAGE,
                  "a rule is either USER OPERATION TYPE NAME, or --user, --operation and one of "
                  "--topic, --group, --transactional-id and --cluster");
     }
-    *ret_rules = rules.len > 0 ? arena_dup(&ctl->arena, rules.data, rules.len) : NULL;
+    *ret_rules = rules.len > 0 ? arena_dup(&ctl->admin.arena, rules.data, rules.len) : NULL;
     *ret_n = rules.len / sizeof **ret_rules;
     buf_release(&rules);
-    return ctl->code == CTL_OK;
+    return ctl->shell.code == CTL_OK;
 }
 
 static void access_put(struct ctl *ctl, const struct acl_rule *rule)
@@ -174,8 +176,8 @@ static void access_put(struct ctl *ctl, const struct acl_rule *rule)
     output_text(&ctl->output, text_of(rule->permission == ACL_DENY ? "deny" : "allow"));
     output_text(&ctl->output, text_of(acl_operation_word(rule->operation)));
     output_text(&ctl->output, text_of(acl_type_word(rule->type)));
-    output_text(&ctl->output,
-                arena_printf(&ctl->arena, "%.*s%s", TEXT_ARG(rule->name), is_prefix ? "*" : ""));
+    output_text(&ctl->output, arena_printf(&ctl->admin.arena, "%.*s%s", TEXT_ARG(rule->name),
+                                           is_prefix ? "*" : ""));
     output_text(&ctl->output, rule->host);
 }
 
@@ -212,7 +214,7 @@ static void access_add(struct ctl *ctl, enum acl_permission permission)
         return;
     }
     const struct create_acls_response *response =
-        ctl_request(ctl, &wire_create_acls, 1, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_create_acls, 1, CLIENT_ANY, &request);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct create_acls_response_result *r = &response->results[i];
         if (r->error != KAFKA_NONE) {
@@ -250,7 +252,7 @@ static size_t access_list(struct ctl *ctl, const struct acl_rule *filter)
         .permission_type = filter->permission,
     };
     const struct describe_acls_response *response =
-        ctl_request(ctl, &wire_describe_acls, 1, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_describe_acls, 1, CLIENT_ANY, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "cluster", text_of("access rules"), response->error,
                     response->error_message);
@@ -308,7 +310,7 @@ void run_acl_delete(struct ctl *ctl)
                               : strcmp(only, "deny") == 0 ? ACL_DENY
                                                           : ACL_ALLOW;
         size_t found = access_list(ctl, &rules[i]);
-        if (found == 0 && ctl->code == CTL_OK) {
+        if (found == 0 && ctl->shell.code == CTL_OK) {
             ctl_fail(ctl, CTL_FAILED, "%.*s: there is no such rule (chronikctl acl list)",
                      TEXT_ARG(rules[i].type != ACL_ANY_TYPE ? rules[i].name : rules[i].principal));
         }
@@ -327,7 +329,7 @@ void run_acl_delete(struct ctl *ctl)
         return;
     }
     const struct delete_acls_response *response =
-        ctl_request(ctl, &wire_delete_acls, 1, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_delete_acls, 1, CLIENT_ANY, &request);
     for (int32_t i = 0; response != NULL && i < response->n_filter_results; i++) {
         if (response->filter_results[i].error != KAFKA_NONE) {
             ctl_refused(ctl, acl_type_word(rules[i].type), rules[i].name,

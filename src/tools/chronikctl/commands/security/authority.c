@@ -22,7 +22,7 @@ struct text authorities_read(struct ctl *ctl)
                                                      .n_configuration_keys = 1 };
     const struct describe_configs_request request = { .resources = &all, .n_resources = 1 };
     const struct describe_configs_response *response =
-        ctl_request(ctl, &wire_describe_configs, 1, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_describe_configs, 1, CLIENT_ANY, &request);
     bool has_value = response != NULL && response->n_results == 1 &&
                      response->results->n_configs == 1 && response->results->configs->value.len > 0;
     return has_value          ? response->results->configs->value
@@ -50,7 +50,8 @@ static struct text authority_fingerprint(struct ctl *ctl, struct bytes certifica
     struct text shown = text_of("");
     crypto_digest(CRYPTO_HASH_256, certificate, hash);
     for (unsigned i = 0; i < sizeof hash; i++) {
-        shown = arena_printf(&ctl->arena, "%.*s%s%02X", TEXT_ARG(shown), i > 0 ? ":" : "", hash[i]);
+        shown = arena_printf(&ctl->admin.arena, "%.*s%s%02X", TEXT_ARG(shown), i > 0 ? ":" : "",
+                             hash[i]);
     }
     return shown;
 }
@@ -83,7 +84,7 @@ static bool authority_change(struct ctl *ctl, const char *renewal, unsigned n)
     const struct incremental_alter_configs_request request = { .resources = &all,
                                                                .n_resources = 1 };
     const struct incremental_alter_configs_response *response =
-        ctl_request(ctl, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
     if (response == NULL || response->n_responses != 1) {
         return false;
     }
@@ -92,11 +93,11 @@ static bool authority_change(struct ctl *ctl, const char *renewal, unsigned n)
                     response->responses->error_message);
         return false;
     }
-    for (unsigned i = 0; i < LOOKS_MAX && ctl->code == CTL_OK; i++) {
+    for (unsigned i = 0; i < LOOKS_MAX && ctl->shell.code == CTL_OK; i++) {
         if (authority_count(authorities_read(ctl)) == n) {
             return true;
         }
-        ctl_sleep(ctl, LOOK_MS);
+        admin_sleep(&ctl->admin, LOOK_MS);
     }
     ctl_fail(ctl, CTL_FAILED, "the cluster has not done that yet: its controller's log says why");
     return false;

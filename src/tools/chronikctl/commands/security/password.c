@@ -5,7 +5,6 @@
 #include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
 #include <chronik/io/process.h>
-#include <chronik/sasl/scram.h>
 
 enum { PASSWORD_FILE_MAX = 64 << 10 /* bytes */ };
 
@@ -21,7 +20,7 @@ struct text password_read(struct ctl *ctl, const char *what, const char *path)
     } else if (password.len == 0) {
         ctl_fail(ctl, CTL_FAILED, "%s has no %s: it is empty", path, what);
     }
-    password = password.len > 0 ? arena_text(&ctl->arena, password) : TEXT_NULL;
+    password = password.len > 0 ? arena_text(&ctl->admin.arena, password) : TEXT_NULL;
     buf_release(&content);
     buf_release(&access);
     return password;
@@ -30,29 +29,13 @@ struct text password_read(struct ctl *ctl, const char *what, const char *path)
 struct text password_ask(struct ctl *ctl, const char *user)
 {
     char line[1024] = "", *question = mem_sprintf("Password of %s: ", user);
-    ctl->platform->ask_secret(question, line, sizeof line);
+    ctl->shell.platform->ask_secret(question, line, sizeof line);
     struct text password = text_trim(text_of(line));
     if (password.len == 0) {
         ctl_fail(ctl, CTL_FAILED, "there is no password: type it, or use --password-file FILE");
     }
-    password = password.len > 0 ? arena_text(&ctl->arena, password) : TEXT_NULL;
+    password = password.len > 0 ? arena_text(&ctl->admin.arena, password) : TEXT_NULL;
     crypto_wipe(line, sizeof line);
     free(question);
     return password;
-}
-
-void password_salt(struct ctl *ctl, enum sasl_mechanism mechanism, int32_t rounds,
-                   struct text password, struct alter_user_scram_credentials_request_upsertion *to)
-{
-    struct scram_credential *c = arena_zalloc(&ctl->arena, sizeof *c);
-    uint8_t random[SCRAM_SEED], *salted = arena_alloc(&ctl->arena, CRYPTO_HASH_MAX);
-    loop_random(ctl->loop, random, sizeof random);
-    c->mechanism = (uint8_t)mechanism;
-    c->rounds = rounds;
-    scram_set_salt(c, random);
-    scram_salt_slowly(c, password, salted);
-    to->mechanism = (int8_t)mechanism;
-    to->iterations = c->rounds;
-    to->salt = bytes_of(c->salt, c->salt_len);
-    to->salted_password = bytes_of(salted, scram_key_len(mechanism));
 }

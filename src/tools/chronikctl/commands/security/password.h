@@ -13,8 +13,4 @@ struct text password_read(struct ctl *ctl, const char *what, const char *path);
  * is empty (reported). */
 struct text password_ask(struct ctl *ctl, const char *user);
 
-/* Fills in what the cluster keeps of a password, but for the user's name. Takes some 10 ms. */
-void password_salt(struct ctl *ctl, enum sasl_mechanism mechanism, int32_t rounds,
-                   struct text password, struct alter_user_scram_credentials_request_upsertion *to);
-
 #endif

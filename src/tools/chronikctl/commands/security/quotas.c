@@ -91,7 +91,7 @@ static void quota_put_value(struct ctl *ctl, size_t limit, double value)
     } else {
         const char *unit = LIMITS[limit].kind == QUOTA_TIME ? "%" : "";
         output_text(&ctl->output,
-                    value > 0 ? arena_printf(&ctl->arena, "%g%s", value, unit) : TEXT_NULL);
+                    value > 0 ? arena_printf(&ctl->admin.arena, "%g%s", value, unit) : TEXT_NULL);
     }
 }
 
@@ -138,7 +138,7 @@ static const struct describe_client_quotas_response *quota_show(struct ctl *ctl,
         }
     }
     const struct describe_client_quotas_response *response =
-        ctl_request(ctl, &wire_describe_client_quotas, 0, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_describe_client_quotas, 0, CLIENT_ANY, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "quotas", text_of("of clients"), response->error, response->error_message);
         return NULL;
@@ -180,7 +180,7 @@ static bool quota_alter(struct ctl *ctl, struct quota_entity entity,
         }
     }
     const struct alter_client_quotas_response *response =
-        ctl_request(ctl, &wire_alter_client_quotas, 0, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_alter_client_quotas, 0, CLIENT_CONTROLLER, &request);
     if (response != NULL && response->n_entries > 0 && response->entries[0].error != KAFKA_NONE) {
         ctl_refused(ctl, "quota", text_of("of the client"), response->entries[0].error,
                     response->entries[0].error_message);

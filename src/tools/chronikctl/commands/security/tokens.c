@@ -13,7 +13,7 @@ static struct text token_user(struct text given)
 /* How long it has yet, at the cluster's time `at_ms`. */
 static int64_t token_left(const struct ctl *ctl, int64_t at_ms)
 {
-    return max_i64(0, at_ms - loop_wall_ms(ctl->loop));
+    return max_i64(0, at_ms - loop_wall_ms(ctl->admin.loop));
 }
 
 /* ---- create -----------------------------------------------------------------------------------*/
@@ -37,8 +37,9 @@ void run_token_create(struct ctl *ctl)
     if (lifetime != NULL) {
         units_parse_time(text_of(lifetime), &request.max_lifetime_ms);
     }
-    const struct create_delegation_token_response *response = ctl_request(
-        ctl, &wire_create_delegation_token, owner != NULL ? 3 : 1, CLIENT_CONTROLLER, &request);
+    const struct create_delegation_token_response *response =
+        admin_request(&ctl->admin, &wire_create_delegation_token, owner != NULL ? 3 : 1,
+                      CLIENT_CONTROLLER, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "token", text_of(owner != NULL ? owner : "yours"), response->error,
                     TEXT_NULL);
@@ -47,7 +48,7 @@ void run_token_create(struct ctl *ctl)
         base64_encode(&password, response->hmac);
         output_text(&ctl->output, response->token_id);
         output_text(&ctl->output,
-                    arena_text(&ctl->arena, text_part((char *)password.data, password.len)));
+                    arena_text(&ctl->admin.arena, text_part((char *)password.data, password.len)));
         buf_release(&password);
         output_text(&ctl->output, response->principal_name);
         output_number(&ctl->output, token_left(ctl, response->expiry_timestamp_ms));
@@ -62,7 +63,7 @@ static const struct describe_delegation_token_response *token_read(struct ctl *c
 {
     const struct describe_delegation_token_request all = { .n_owners = -1 };
     const struct describe_delegation_token_response *response =
-        ctl_request(ctl, &wire_describe_delegation_token, 1, CLIENT_ANY, &all);
+        admin_request(&ctl->admin, &wire_describe_delegation_token, 1, CLIENT_ANY, &all);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "token", text_of("all"), response->error, TEXT_NULL);
         return NULL;
@@ -127,8 +128,8 @@ void run_token_renew(struct ctl *ctl)
         }
         const struct renew_delegation_token_request request = { .hmac = found->hmac,
                                                                 .renew_period_ms = -1 };
-        const struct renew_delegation_token_response *response =
-            ctl_request(ctl, &wire_renew_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        const struct renew_delegation_token_response *response = admin_request(
+            &ctl->admin, &wire_renew_delegation_token, 1, CLIENT_CONTROLLER, &request);
         if (response != NULL && response->error != KAFKA_NONE) {
             ctl_refused(ctl, "token", found->token_id, response->error, TEXT_NULL);
         } else if (response != NULL) {
@@ -144,22 +145,22 @@ void run_token_delete(struct ctl *ctl)
     const struct describe_delegation_token_response *all = token_read(ctl);
     size_t n = ctl->args.n_names;
     const struct describe_delegation_token_response_token **found =
-        arena_zalloc_array(&ctl->arena, n, sizeof(void *));
+        arena_zalloc_array(&ctl->admin.arena, n, sizeof(void *));
     for (size_t i = 0; all != NULL && i < n; i++) {
         found[i] = token_find(ctl, all, ctl->args.names[i]);
         if (found[i] != NULL) {
             token_put(ctl, found[i]);
         }
     }
-    if (all == NULL || ctl->code != CTL_OK ||
+    if (all == NULL || ctl->shell.code != CTL_OK ||
         !ctl_confirm(ctl, "expire these tokens, and close their connections")) {
         return;
     }
     for (size_t i = 0; i < n; i++) {
         const struct expire_delegation_token_request request = { .hmac = found[i]->hmac,
                                                                  .expiry_time_period_ms = -1 };
-        const struct expire_delegation_token_response *response =
-            ctl_request(ctl, &wire_expire_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        const struct expire_delegation_token_response *response = admin_request(
+            &ctl->admin, &wire_expire_delegation_token, 1, CLIENT_CONTROLLER, &request);
         if (response != NULL && response->error != KAFKA_NONE) {
             ctl_refused(ctl, "token", found[i]->token_id, response->error, TEXT_NULL);
         }

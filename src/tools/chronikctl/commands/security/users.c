@@ -4,6 +4,7 @@
  * salted here, and never typed on the command line, where others could see it. */
 #include "password.h"
 #include "tools/chronikctl/commands/warnings.h"
+#include "tools/admin/credentials.h"
 
 #include <chronik/sasl/scram.h>
 
@@ -20,7 +21,7 @@ static const struct describe_user_scram_credentials_response *user_describe(stru
         request.users[i].name = text_of(args->names[i]);
     }
     const struct describe_user_scram_credentials_response *response =
-        ctl_request(ctl, &wire_describe_user_scram_credentials, 0, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_describe_user_scram_credentials, 0, CLIENT_ANY, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "cluster", text_of("users"), response->error, response->error_message);
         return NULL;
@@ -33,16 +34,16 @@ static const struct describe_user_scram_credentials_response *user_describe(stru
 static struct text user_make_password(struct ctl *ctl)
 {
     uint8_t random[SCRAM_SEED], word[SCRAM_WORD_MAX];
-    loop_random(ctl->loop, random, sizeof random);
+    loop_random(ctl->admin.loop, random, sizeof random);
     unsigned len = scram_write_base36(random, word);
-    return arena_text(&ctl->arena, text_part((char *)word, len));
+    return arena_text(&ctl->admin.arena, text_part((char *)word, len));
 }
 
 /* Reports users that the cluster refuses. */
 static bool user_alter(struct ctl *ctl, const struct alter_user_scram_credentials_request *request)
 {
-    const struct alter_user_scram_credentials_response *response =
-        ctl_request(ctl, &wire_alter_user_scram_credentials, 0, CLIENT_CONTROLLER, request);
+    const struct alter_user_scram_credentials_response *response = admin_request(
+        &ctl->admin, &wire_alter_user_scram_credentials, 0, CLIENT_CONTROLLER, request);
     bool ok = response != NULL;
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
@@ -61,7 +62,7 @@ static bool user_add(struct ctl *ctl, struct text name, struct text password)
         struct alter_user_scram_credentials_request_upsertion user = { .name = name };
         const struct alter_user_scram_credentials_request request = { .upsertions = &user,
                                                                       .n_upsertions = 1 };
-        password_salt(ctl, m, SCRAM_ROUNDS_MIN, password, &user);
+        password_salt(&ctl->admin, m, SCRAM_ROUNDS_MIN, password, &user);
         ok = user_alter(ctl, &request);
     }
     return ok;
@@ -92,7 +93,7 @@ static bool user_may_replace(struct ctl *ctl, struct text names)
     if (names.len == 0 || args_has(&ctl->args, FLAG_YES)) {
         return true;
     }
-    if (ctl->platform->has_terminal || ctl->args.command->run == run_user_alter) {
+    if (ctl->shell.platform->has_terminal || ctl->args.command->run == run_user_alter) {
         return ctl_confirm(ctl, "replace the password of %.*s, which programs may use",
                            TEXT_ARG(names));
     }
@@ -121,11 +122,11 @@ void run_user_create(struct ctl *ctl)
         } else if (plan && !(exists && only_missing)) {
             user_put_added(ctl, name, TEXT_NULL, exists);
         } else if (exists && !only_missing) {
-            existing = arena_printf(&ctl->arena, "%.*s%s%.*s", TEXT_ARG(existing),
+            existing = arena_printf(&ctl->admin.arena, "%.*s%s%.*s", TEXT_ARG(existing),
                                     existing.len > 0 ? ", " : "", TEXT_ARG(name));
         }
     }
-    if (response == NULL || plan || ctl->code != CTL_OK || !user_may_replace(ctl, existing)) {
+    if (response == NULL || plan || ctl->shell.code != CTL_OK || !user_may_replace(ctl, existing)) {
         return;
     }
     for (size_t i = 0; i < args->n_names; i++) {
@@ -152,7 +153,7 @@ user_mechanisms(struct ctl *ctl, const struct describe_user_scram_credentials_re
     for (int32_t i = 0; i < user->n_credential_infos; i++) {
         int8_t m = user->credential_infos[i].mechanism;
         bool is_known = m == SASL_SCRAM_256 || m == SASL_SCRAM_512;
-        names = arena_printf(&ctl->arena, "%.*s%s%s", TEXT_ARG(names), i > 0 ? ", " : "",
+        names = arena_printf(&ctl->admin.arena, "%.*s%s%s", TEXT_ARG(names), i > 0 ? ", " : "",
                              is_known ? sasl_mechanism_name((enum sasl_mechanism)m) : "unknown");
     }
     return names;
@@ -202,7 +203,7 @@ void run_user_delete(struct ctl *ctl)
 {
     const struct describe_user_scram_credentials_response *response = user_describe(ctl);
     user_show(ctl, response);
-    if (response == NULL || ctl->code != CTL_OK) {
+    if (response == NULL || ctl->shell.code != CTL_OK) {
         return;
     }
     warn_of_deleted_users(ctl);

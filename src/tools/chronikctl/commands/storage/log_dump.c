@@ -1,5 +1,6 @@
 /* chronikctl log dump and check: what a data directory holds, whether its broker runs or not. */
 #include "tools/admin/topics.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <chronik/storage/dump_print.h>
 
@@ -21,7 +22,7 @@ static void log_look(struct ctl *ctl, bool only_faults)
                                .json = args_has(args, FLAG_JSON),
                                .only_faults = only_faults,
                                .print = log_write,
-                               .arg = (void *)ctl->platform };
+                               .arg = (void *)ctl->shell.platform };
     struct dump_outcome outcome;
     struct text topic, rest;
     char *message = NULL;
@@ -30,16 +31,16 @@ static void log_look(struct ctl *ctl, bool only_faults)
             ctl_fail(ctl, CTL_USAGE, "--partition %s: it has to be TOPIC-N", name);
             return;
         }
-        dump.topic = arena_printf(&ctl->arena, "%.*s", TEXT_ARG(topic)).data;
+        dump.topic = arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(topic)).data;
     }
     int error = dump_print(&dump, &outcome, &message);
-    ctl->has_printed = true;
+    ctl->shell.has_printed = true;
     if (error != 0) {
         ctl_fail(ctl, CTL_FAILED, "%s", message);
     } else if (outcome.is_missing) {
         ctl_fail(ctl, CTL_FAILED, "there is no partition %s in %s", name, dump.dir);
     } else if (outcome.is_damaged) {
-        ctl->code = CTL_CHECK_FAILED;
+        ctl->shell.code = CTL_CHECK_FAILED;
     } else if (only_faults) {
         ctl_note(ctl, "No damage was found.");
     }

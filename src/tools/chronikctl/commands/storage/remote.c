@@ -22,11 +22,11 @@ struct bucket *ctl_open_bucket(struct ctl *ctl, struct bucket_options *ret_optio
         .credentials_endpoint = args_value(args, FLAG_CREDENTIALS_ENDPOINT),
         .addressing = args_value(args, FLAG_ADDRESSING),
         .headers = args_value(args, FLAG_BUCKET_HEADERS),
-        .variable = ctl->platform->variable,
+        .variable = ctl->shell.platform->variable,
         .timeout_ms = (unsigned)min_i64(max_i64(timeout_ms, 0), INT32_MAX),
     };
-    check(ctl->loop != NULL || loop_new(LOOP_THREADS, &ctl->loop) == 0);
-    int error = bucket_open(ctl->loop, ret_options, &why, &bucket);
+    check(ctl->admin.loop != NULL || loop_new(LOOP_THREADS, &ctl->admin.loop) == 0);
+    int error = bucket_open(ctl->admin.loop, ret_options, &why, &bucket);
     if (error != 0) {
         ctl_fail(ctl, error == -EINVAL ? CTL_USAGE : CTL_FAILED, "%.*s", (int)why.len,
                  (char *)why.data);

@@ -14,7 +14,7 @@ static bool remote_send_order(struct ctl *ctl, const char *order)
     const struct incremental_alter_configs_request request = { .resources = &all,
                                                                .n_resources = 1 };
     const struct incremental_alter_configs_response *response =
-        ctl_request(ctl, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
     if (response == NULL || response->n_responses != 1) {
         return false;
     }

@@ -51,7 +51,7 @@ static void survey_take(struct survey *survey, const struct bucket_object *objec
             survey->prefixes = mem_grow(survey->prefixes, &survey->cap_prefixes,
                                         survey->n_prefixes + 1, sizeof *survey->prefixes);
             survey->prefixes[survey->n_prefixes++] =
-                (char *)arena_printf(&survey->ctl->arena, "%.*s", (int)len, object->key).data;
+                (char *)arena_printf(&survey->ctl->admin.arena, "%.*s", (int)len, object->key).data;
         }
     } else if (!found.name.is_manifest) {
         survey->objects = mem_grow(survey->objects, &survey->cap_objects, survey->n_objects + 1,
@@ -81,13 +81,13 @@ static void survey_done(struct bucket_request *req, const struct bucket_result *
     free(survey->token);
     survey->token =
         result->token != NULL ? mem_dup(result->token, strlen(result->token) + 1) : NULL;
-    loop_stop(survey->ctl->loop);
+    loop_stop(survey->ctl->admin.loop);
 }
 
 static int survey_wait(struct survey *survey)
 {
     while (survey->req.op != NULL) {
-        loop_run(survey->ctl->loop);
+        loop_run(survey->ctl->admin.loop);
     }
     return survey->error;
 }
@@ -161,12 +161,12 @@ static void survey_row(struct survey *survey, const struct remote_name *name, bo
 {
     struct ctl *ctl = survey->ctl;
     char *key = remote_key(survey->prefix, name);
-    output_text(&ctl->output, arena_text(&ctl->arena, text_of(key)));
+    output_text(&ctl->output, arena_text(&ctl->admin.arena, text_of(key)));
     output_text(&ctl->output, text_of(is_sound ? "ok" : "bad"));
     output_text(&ctl->output, what);
     free(key);
-    if (!is_sound && ctl->code == CTL_OK) {
-        ctl->code = CTL_CHECK_FAILED;
+    if (!is_sound && ctl->shell.code == CTL_OK) {
+        ctl->shell.code = CTL_CHECK_FAILED;
     }
 }
 
@@ -179,11 +179,11 @@ static bool survey_is_current(struct survey *survey, const struct remote_name *n
 
 static bool survey_manifest(struct survey *survey, const struct manifest *manifest, bool is_last)
 {
-    struct arena *arena = &survey->ctl->arena;
+    struct arena *arena = &survey->ctl->admin.arena;
     const char **faults = mem_zalloc_array(manifest->n_segments, sizeof *faults);
     bool is_sound = true;
     uint64_t bytes = 0;
-    for (size_t i = 0; i < manifest->n_segments && survey->ctl->code != CTL_FAILED; i++) {
+    for (size_t i = 0; i < manifest->n_segments && survey->ctl->shell.code != CTL_FAILED; i++) {
         faults[i] = survey_segment(survey, &manifest->segments[i]);
         is_sound &= faults[i] == NULL;
         bytes += manifest->segments[i].bytes;
@@ -271,7 +271,7 @@ void run_remote_audit(struct ctl *ctl)
     } else if (survey.error == 0) {
         ctl_note(ctl, "The bucket has no manifest under this prefix.");
     }
-    for (size_t i = 0; i < survey.n_prefixes && ctl->code != CTL_FAILED; i++) {
+    for (size_t i = 0; i < survey.n_prefixes && ctl->shell.code != CTL_FAILED; i++) {
         survey.first = i == survey.end ? i : survey.first;
         while (survey.end < survey.n_prefixes &&
                strcmp(survey_partition_of(survey.prefixes[survey.end]),

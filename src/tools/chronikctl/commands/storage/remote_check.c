@@ -42,14 +42,14 @@ static void trial_row(struct trial *trial, const char *name, const char *state, 
     output_text(&ctl->output, text_of(state));
     output_text(&ctl->output, text_of(what));
     if (strcmp(state, "bad") == 0) {
-        ctl->code = CTL_CHECK_FAILED;
+        ctl->shell.code = CTL_CHECK_FAILED;
     }
 }
 
 static void trial_done(struct bucket_request *req, const struct bucket_result *result)
 {
     struct trial *trial = container_of(req, struct trial, req);
-    struct arena *arena = &trial->ctl->arena;
+    struct arena *arena = &trial->ctl->admin.arena;
     struct bytes data = result->data.bytes;
     trial->result = (struct bucket_result){
         .error = result->error,
@@ -63,14 +63,14 @@ static void trial_done(struct bucket_request *req, const struct bucket_result *r
         trial->is_listed |= strcmp(result->objects[i].key, trial->key) == 0 &&
                             result->objects[i].size == trial->content.len;
     }
-    loop_stop(trial->ctl->loop);
+    loop_stop(trial->ctl->admin.loop);
 }
 
 /* Waits for the request, and returns its error. */
 static int trial_wait(struct trial *trial)
 {
     while (trial->req.op != NULL) {
-        loop_run(trial->ctl->loop);
+        loop_run(trial->ctl->admin.loop);
     }
     return trial->result.error;
 }
@@ -101,7 +101,8 @@ static void trial_read_unsigned(struct trial *trial)
     struct buf why = { 0 };
     options.is_anonymous = true;
     options.region = bucket_status(trial->bucket).region;
-    if (bucket_open(trial->ctl->loop, &options, &why, &bucket) != 0) { /* the profile has changed */
+    if (bucket_open(trial->ctl->admin.loop, &options, &why, &bucket) !=
+        0) { /* the profile has changed */
         trial_row(trial, "privacy", "note", "unknown: %.*s", (int)why.len, (char *)why.data);
         buf_release(&why);
         return;
@@ -128,14 +129,14 @@ static bool trial_write(struct trial *trial, bool is_folder)
     if (!trial_succeeds(trial, "write")) {
         return false;
     }
-    uint64_t began_ns = loop_clock_ns(ctl->loop);
+    uint64_t began_ns = loop_clock_ns(ctl->admin.loop);
     bucket_put(trial->bucket, &trial->req, trial->key, (struct slice){ NULL, trial->content },
                trial_done);
     if (!trial_succeeds(trial, "write")) {
         return false;
     }
     trial_row(trial, "write", "ok", "%zu bytes in %" PRIu64 " ms", trial->content.len,
-              (loop_clock_ns(ctl->loop) - began_ns) / NS_PER_MS);
+              (loop_clock_ns(ctl->admin.loop) - began_ns) / NS_PER_MS);
     enum bucket_checksum checksum = bucket_status(trial->bucket).checksum;
     if (checksum != BUCKET_READ_BACK) {
         trial_row(trial, "checksum", "ok", "a write with a wrong %s is refused",
@@ -258,11 +259,11 @@ void run_remote_check(struct ctl *ctl)
     if (trial.bucket == NULL) {
         return;
     }
-    uint8_t *content = arena_alloc(&ctl->arena, TRIAL_OBJECT_LEN);
-    loop_random(ctl->loop, content, TRIAL_OBJECT_LEN);
-    loop_random(ctl->loop, &id, sizeof id);
+    uint8_t *content = arena_alloc(&ctl->admin.arena, TRIAL_OBJECT_LEN);
+    loop_random(ctl->admin.loop, content, TRIAL_OBJECT_LEN);
+    loop_random(ctl->admin.loop, &id, sizeof id);
     trial.content = bytes_of(content, TRIAL_OBJECT_LEN);
-    trial.key = arena_printf(&ctl->arena, "chronik-check-%016" PRIx64, id).data;
+    trial.key = arena_printf(&ctl->admin.arena, "chronik-check-%016" PRIx64, id).data;
     trial_run(&trial);
     bucket_close(trial.bucket);
 }

@@ -46,7 +46,7 @@ static bool restoration_try_name(struct restoration *r, struct text name)
     if (!r->exists) {
         return true;
     }
-    const struct text *value = topics_setting(r->ctl, &one, RESTORE_GATE);
+    const struct text *value = topics_setting(&r->ctl->admin, &one, RESTORE_GATE);
     int64_t bytes;
     return value != NULL && text_to_i64(*value, &bytes) && bytes == STRAY_RESTORING_BYTES;
 }
@@ -66,11 +66,11 @@ static bool restoration_choose_name(struct restoration *r)
     }
     bool found = !text_starts_with(own, "__") && restoration_try_name(r, own);
     own.len = min_u64(own.len, RESTORE_STEM_MAX);
-    found =
-        found || restoration_try_name(r, arena_printf(&ctl->arena, "%.*s-restored", TEXT_ARG(own)));
+    found = found || restoration_try_name(
+                         r, arena_printf(&ctl->admin.arena, "%.*s-restored", TEXT_ARG(own)));
     for (unsigned i = 2; !found; i++) {
         found = restoration_try_name(
-            r, arena_printf(&ctl->arena, "%.*s-restored-%u", TEXT_ARG(own), i));
+            r, arena_printf(&ctl->admin.arena, "%.*s-restored-%u", TEXT_ARG(own), i));
     }
     return true;
 }
@@ -84,7 +84,7 @@ static int32_t restoration_request_topic(struct ctl *ctl, struct create_topics_r
     request.n_topics = 1;
     request.validate_only = validate_only;
     const struct create_topics_response *response =
-        ctl_request(ctl, &wire_create_topics, 5, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_create_topics, 5, CLIENT_CONTROLLER, &request);
     if (response == NULL || response->n_topics != 1) {
         return 0;
     }
@@ -119,7 +119,7 @@ static struct create_topics_request_assignment *restoration_assign(const struct 
         }
         all[p].partition_index = p;
         all[p].broker_ids = arena_zalloc_array(
-            &ctl->arena, next - first + (size_t)cluster->n_brokers, sizeof(int32_t));
+            &ctl->admin.arena, next - first + (size_t)cluster->n_brokers, sizeof(int32_t));
         for (size_t i = first; i < next; i++) {
             restoration_add_replica(&all[p], r->rows[i].node);
         }
@@ -145,7 +145,7 @@ static bool restoration_create(const struct restoration *r)
         { text_of("cleanup.policy"), text_of("delete") },
         { text_of("retention.bytes"), text_of("-1") },
         { text_of("retention.ms"), text_of("-1") },
-        { text_of(RESTORE_GATE), arena_printf(&ctl->arena, "%d", STRAY_RESTORING_BYTES) },
+        { text_of(RESTORE_GATE), arena_printf(&ctl->admin.arena, "%d", STRAY_RESTORING_BYTES) },
     };
     int64_t n = max_i64(r->rows[r->n_rows - 1].log.partition + INT64_C(1),
                         args_number(&ctl->args, FLAG_PARTITIONS, 0));
@@ -175,7 +175,7 @@ static bool restoration_open(const struct restoration *r)
     const struct incremental_alter_configs_request request = { .resources = &resource,
                                                                .n_resources = 1 };
     const struct incremental_alter_configs_response *response =
-        ctl_request(r->ctl, &wire_incremental_alter_configs, 0, CLIENT_ANY, &request);
+        admin_request(&r->ctl->admin, &wire_incremental_alter_configs, 0, CLIENT_ANY, &request);
     if (response == NULL || response->n_responses != 1) {
         return false;
     }
@@ -197,8 +197,8 @@ static void restoration_elect(const struct restoration *r, int32_t partition)
     struct elect_leaders_request request = elect_leaders_request_default;
     request.topics = &topic;
     request.n_topics = 1;
-    ctl_begin(r->ctl, &wire_elect_leaders, 0, CLIENT_CONTROLLER, &request);
-    ctl_wait(r->ctl);
+    admin_begin(&r->ctl->admin, &wire_elect_leaders, 0, CLIENT_CONTROLLER, &request);
+    admin_wait(&r->ctl->admin);
 }
 
 /* A long log takes millions of steps, so each has an arena of its own. */
@@ -210,9 +210,9 @@ static struct alter_stray_response restoration_step(struct ctl *ctl, int32_t nod
     struct client_call call = {
         .api = &wire_alter_stray, .request = request, .node = node, .arena = &arena
     };
-    client_begin(ctl->client, &call);
-    ctl_wait(ctl);
-    const struct alter_stray_response *response = ctl_response(ctl, &call);
+    client_begin(ctl->admin.client, &call);
+    admin_wait(&ctl->admin);
+    const struct alter_stray_response *response = admin_response(&ctl->admin, &call);
     struct alter_stray_response result = { .error = KAFKA_NETWORK_EXCEPTION };
     if (response != NULL) {
         result = *response;
@@ -229,8 +229,8 @@ static int16_t restoration_walk(const struct restoration *r, const struct stray_
     struct alter_stray_request request = { .path = row->log.path,
                                            .action = (int8_t)action,
                                            .topic = r->name };
-    uint64_t advanced_ns = loop_now_ns(ctl->loop);
-    while (loop_now_ns(ctl->loop) - advanced_ns < RESTORE_STALL_S * NS_PER_S) {
+    uint64_t advanced_ns = loop_now_ns(ctl->admin.loop);
+    while (loop_now_ns(ctl->admin.loop) - advanced_ns < RESTORE_STALL_S * NS_PER_S) {
         struct alter_stray_response step = restoration_step(ctl, row->node, &request);
         if (step.error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
             step.error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
@@ -241,10 +241,10 @@ static int16_t restoration_walk(const struct restoration *r, const struct stray_
         } else if (step.segment != request.segment || step.position != request.position) {
             request.segment = step.segment;
             request.position = step.position;
-            advanced_ns = loop_now_ns(ctl->loop);
+            advanced_ns = loop_now_ns(ctl->admin.loop);
             continue;
         }
-        ctl_sleep(ctl, RESTORE_PAUSE_MS);
+        admin_sleep(&ctl->admin, RESTORE_PAUSE_MS);
     }
     return KAFKA_REQUEST_TIMED_OUT;
 }
@@ -310,7 +310,7 @@ static void restoration_run(struct restoration *r)
 {
     struct ctl *ctl = r->ctl;
     bool is_plan = args_has(&ctl->args, FLAG_PLAN);
-    if (!topics_read_all(ctl, &r->topics) || !restoration_choose_name(r) ||
+    if (!topics_read_all(&ctl->admin, &r->topics) || !restoration_choose_name(r) ||
         (!r->exists && !restoration_create(r))) {
         return;
     }
@@ -338,7 +338,7 @@ static void restoration_run(struct restoration *r)
 void run_stray_restore(struct ctl *ctl)
 {
     struct stray_rows rows;
-    if ((!args_has(&ctl->args, FLAG_PLAN) && !ctl_may_change(ctl)) ||
+    if ((!args_has(&ctl->args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
         !stray_rows_read(ctl, &rows) || !stray_rows_cover_names(ctl, &rows)) {
         return;
     }
@@ -355,7 +355,7 @@ void run_stray_restore(struct ctl *ctl)
             return;
         }
         /* After a failure a namesake would continue with the topic that was left closed. */
-        if (ctl->code == CTL_OK || !text_equal(rows.items[first - 1].log.topic, log->topic)) {
+        if (ctl->shell.code == CTL_OK || !text_equal(rows.items[first - 1].log.topic, log->topic)) {
             restoration_run(&(struct restoration){
                 .ctl = ctl, .rows = &rows.items[first], .n_rows = end - first });
         }

@@ -48,10 +48,11 @@ stray_rows_page(struct ctl *ctl, int32_t node, struct describe_strays_request *r
 {
     for (unsigned tries = 0;; tries++) {
         const struct describe_strays_response *page =
-            ctl_request(ctl, &wire_describe_strays, 0, node, request);
+            admin_request(&ctl->admin, &wire_describe_strays, 0, node, request);
         request->rescans = false;
         if (page != NULL && page->error != KAFKA_NONE) {
-            ctl_refused(ctl, "node", arena_printf(&ctl->arena, "%d", node), page->error, TEXT_NULL);
+            ctl_refused(ctl, "node", arena_printf(&ctl->admin.arena, "%d", node), page->error,
+                        TEXT_NULL);
             return NULL;
         }
         if (page == NULL || page->is_settled) {
@@ -61,7 +62,7 @@ stray_rows_page(struct ctl *ctl, int32_t node, struct describe_strays_request *r
             ctl_note(ctl, "node %d is still scanning a disk: stray logs may be missing", node);
             return page;
         }
-        ctl_sleep(ctl, STRAY_SCAN_PAUSE_MS);
+        admin_sleep(&ctl->admin, STRAY_SCAN_PAUSE_MS);
     }
 }
 
@@ -87,18 +88,18 @@ static void stray_rows_of_node(struct ctl *ctl, int32_t node, struct buf *rows)
 
 bool stray_rows_read(struct ctl *ctl, struct stray_rows *rows)
 {
-    const struct metadata_response *cluster = topics_read_brokers(ctl);
+    const struct metadata_response *cluster = topics_read_brokers(&ctl->admin);
     struct buf found = { 0 };
     for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
         stray_rows_of_node(ctl, cluster->brokers[i].node_id, &found);
     }
     *rows = (struct stray_rows){ .n = found.len / sizeof *rows->items };
     if (rows->n > 0) {
-        rows->items = arena_dup(&ctl->arena, found.data, found.len);
+        rows->items = arena_dup(&ctl->admin.arena, found.data, found.len);
         qsort(rows->items, rows->n, sizeof *rows->items, stray_row_compare);
     }
     buf_release(&found);
-    return ctl->code == CTL_OK;
+    return ctl->shell.code == CTL_OK;
 }
 
 bool stray_rows_cover_names(struct ctl *ctl, const struct stray_rows *rows)
@@ -114,7 +115,7 @@ bool stray_rows_cover_names(struct ctl *ctl, const struct stray_rows *rows)
                      ctl->args.names[k]);
         }
     }
-    return ctl->code == CTL_OK;
+    return ctl->shell.code == CTL_OK;
 }
 
 bool stray_row_drop(struct ctl *ctl, const struct stray_row *row)
@@ -123,7 +124,7 @@ bool stray_row_drop(struct ctl *ctl, const struct stray_row *row)
                                                  .action = STRAY_DROP,
                                                  .topic = text_of("") };
     const struct alter_stray_response *response =
-        ctl_request(ctl, &wire_alter_stray, 0, row->node, &request);
+        admin_request(&ctl->admin, &wire_alter_stray, 0, row->node, &request);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "stray log", row->log.path, response->error, TEXT_NULL);
     }

@@ -3,6 +3,7 @@
  * Each leader first reads its log and names the offsets. The second request carries their digest,
  * so that nothing else is given up. */
 #include "tools/admin/topics.h"
+#include "tools/chronikctl/ctl.h"
 
 #define REPAIR_TIMEOUT_NS (86400 * NS_PER_S) /* a leader reads its whole log */
 
@@ -40,12 +41,13 @@ static bool partition_repair_find(struct ctl *ctl, const struct topics *topics, 
 static const struct repair_partition_response *
 partition_repair_send(struct ctl *ctl, const struct partition_repair *r)
 {
-    struct client_call *call = ctl_begin(ctl, &wire_repair_partition, 0, r->leader, &r->request);
+    struct client_call *call =
+        admin_begin(&ctl->admin, &wire_repair_partition, 0, r->leader, &r->request);
     if (!args_has(&ctl->args, FLAG_TIMEOUT)) {
         client_set_timeout(call, REPAIR_TIMEOUT_NS);
     }
-    ctl_wait(ctl);
-    const struct repair_partition_response *response = ctl_response(ctl, call);
+    admin_wait(&ctl->admin);
+    const struct repair_partition_response *response = admin_response(&ctl->admin, call);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "partition", r->name, response->error, response->error_message);
         return NULL;
@@ -75,8 +77,8 @@ void run_partition_repair(struct ctl *ctl)
     struct topics topics;
     struct partition_repair *damaged = ctl_items(ctl, ctl->args.n_names, partition_repair);
     size_t n = 0;
-    if ((!args_has(&ctl->args, FLAG_PLAN) && !ctl_may_change(ctl)) ||
-        !topics_read_all(ctl, &topics)) {
+    if ((!args_has(&ctl->args, FLAG_PLAN) && !admin_may_change(&ctl->admin)) ||
+        !topics_read_all(&ctl->admin, &topics)) {
         return;
     }
     for (size_t i = 0; i < ctl->args.n_names; i++) {

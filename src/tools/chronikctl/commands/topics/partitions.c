@@ -1,6 +1,7 @@
 /* chronikctl partition: unhealthy partitions, reassignments and leader elections. */
 #include "tools/admin/moves.h"
 #include "tools/admin/cluster_view.h"
+#include "reassign.h"
 
 /* ---- list -------------------------------------------------------------------------------------*/
 
@@ -35,7 +36,8 @@ void run_partition_list(struct ctl *ctl)
     struct cluster_view view;
     struct topics wanted;
     struct output *output = &ctl->output;
-    if (!topics_read(ctl, &wanted) || !cluster_view_collect(ctl, &view)) {
+    if (!topics_read(&ctl->admin, ctl_names(ctl), &wanted) ||
+        !cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
     for (size_t i = 0; i < view.topics.n; i++) {
@@ -60,9 +62,9 @@ void run_partition_list(struct ctl *ctl)
         }
     }
     if (output_count(output) == 0 && !output->json && !args_has(&ctl->args, FLAG_ALL) &&
-        ctl->code == CTL_OK) {
+        ctl->shell.code == CTL_OK) {
         ctl_note(ctl, "(none is offline, under-replicated or moving; --all lists every partition)");
-        ctl->has_printed = true;
+        ctl->shell.has_printed = true;
     }
 }
 
@@ -71,7 +73,7 @@ void run_partition_list(struct ctl *ctl)
 /* "2,3,1" */
 static bool partition_read_nodes(struct ctl *ctl, struct text list, struct move *move)
 {
-    move->nodes = arena_zalloc_array(&ctl->arena, list.len + 1, sizeof *move->nodes);
+    move->nodes = arena_zalloc_array(&ctl->admin.arena, list.len + 1, sizeof *move->nodes);
     while (list.data != NULL) {
         int64_t id;
         if (!text_to_i64(text_cut(&list, ','), &id) || id < 0 || id > INT32_MAX) {
@@ -110,13 +112,14 @@ static bool partition_check_nodes(struct ctl *ctl, const struct move *moves, siz
     const struct describe_cluster_request request = { .endpoint_type = 1,
                                                       .include_fenced_brokers = true };
     const struct client_call *call =
-        ctl_begin(ctl, &wire_describe_cluster, 2, CLIENT_ANY, &request);
-    ctl_wait(ctl);
+        admin_begin(&ctl->admin, &wire_describe_cluster, 2, CLIENT_ANY, &request);
+    admin_wait(&ctl->admin);
     const struct describe_cluster_response *cluster = call->error == 0 ? call->response : NULL;
     if (cluster == NULL || cluster->error != KAFKA_NONE) {
         return true;
     }
-    int32_t *known = arena_zalloc_array(&ctl->arena, (size_t)cluster->n_brokers, sizeof *known);
+    int32_t *known =
+        arena_zalloc_array(&ctl->admin.arena, (size_t)cluster->n_brokers, sizeof *known);
     for (int32_t i = 0; i < cluster->n_brokers; i++) {
         known[i] = cluster->brokers[i].broker_id;
     }
@@ -125,10 +128,10 @@ static bool partition_check_nodes(struct ctl *ctl, const struct move *moves, siz
         for (int32_t k = 0; k < moves[i].n_nodes; k++) {
             if (!ids_have(known, cluster->n_brokers, moves[i].nodes[k])) {
                 ctl_refused(ctl, "partition",
-                            arena_printf(&ctl->arena, "%.*s-%d", TEXT_ARG(moves[i].topic),
+                            arena_printf(&ctl->admin.arena, "%.*s-%d", TEXT_ARG(moves[i].topic),
                                          moves[i].partition),
                             KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                            arena_printf(&ctl->arena,
+                            arena_printf(&ctl->admin.arena,
                                          "there is no node %d; see chronikctl node list",
                                          moves[i].nodes[k]));
                 ok = false;
@@ -142,8 +145,8 @@ static bool partition_check_nodes(struct ctl *ctl, const struct move *moves, siz
 static void partition_name_reassigning(struct ctl *ctl)
 {
     const struct list_partition_reassignments_response *response =
-        ctl_request(ctl, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                    &list_partition_reassignments_request_default);
+        admin_request(&ctl->admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
+                      &list_partition_reassignments_request_default);
     struct buf names = { 0 };
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "cluster", text_of("reassignments"), response->error,
@@ -152,13 +155,13 @@ static void partition_name_reassigning(struct ctl *ctl)
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         for (int32_t k = 0; k < response->topics[i].n_partitions; k++) {
             const char *name =
-                arena_printf(&ctl->line, "%.*s-%d", TEXT_ARG(response->topics[i].name),
+                arena_printf(&ctl->shell.line, "%.*s-%d", TEXT_ARG(response->topics[i].name),
                              response->topics[i].partitions[k].partition_index)
                     .data;
             buf_put(&names, &name, sizeof name);
         }
     }
-    ctl->args.names = names.len > 0 ? arena_dup(&ctl->line, names.data, names.len) : NULL;
+    ctl->args.names = names.len > 0 ? arena_dup(&ctl->shell.line, names.data, names.len) : NULL;
     ctl->args.n_names = names.len / sizeof *ctl->args.names;
     buf_release(&names);
 }
@@ -177,8 +180,9 @@ void run_partition_move(struct ctl *ctl)
     struct move *moves = partition_moves(ctl);
     struct moves_pace pace = { .all_at_once = true };
     struct topics topics;
-    if (moves == NULL || !moves_read_rate(ctl, &pace.rate) || !topics_read_all(ctl, &topics) ||
-        !moves_find(ctl, &topics, moves, n) || !partition_check_nodes(ctl, moves, n)) {
+    if (moves == NULL || !moves_read_rate(ctl, &pace.rate) ||
+        !topics_read_all(&ctl->admin, &topics) || !moves_find(&ctl->admin, &topics, moves, n) ||
+        !partition_check_nodes(ctl, moves, n)) {
         return;
     }
     moves_put(ctl, moves, n);
@@ -190,7 +194,7 @@ void run_partition_move(struct ctl *ctl)
         ctl_flush(ctl);
         moves_run(ctl, moves, n, &pace);
     } else {
-        moves_begin(ctl, moves, n);
+        moves_begin(&ctl->admin, moves, n);
     }
 }
 
@@ -216,7 +220,7 @@ static bool partition_fill_election(struct ctl *ctl, struct elect_leaders_reques
             request->n_topics++;
             topic->name = name;
             topic->partitions =
-                arena_zalloc_array(&ctl->arena, args->n_names, sizeof *topic->partitions);
+                arena_zalloc_array(&ctl->admin.arena, args->n_names, sizeof *topic->partitions);
         }
         topic->partitions[topic->n_partitions++] = partition;
     }
@@ -230,8 +234,8 @@ static void partition_put_elected(struct ctl *ctl, const struct topics *topics, 
     bool is_there = topic != NULL && p->partition_id < topic->metadata->n_partitions;
     if (p->error != KAFKA_NONE && p->error != KAFKA_ELECTION_NOT_NEEDED) {
         ctl_refused(ctl, "partition",
-                    arena_printf(&ctl->arena, "%.*s-%d", TEXT_ARG(name), p->partition_id), p->error,
-                    p->error_message);
+                    arena_printf(&ctl->admin.arena, "%.*s-%d", TEXT_ARG(name), p->partition_id),
+                    p->error, p->error_message);
         return;
     }
     output_text(&ctl->output, name);
@@ -245,7 +249,7 @@ static void partition_put_elected(struct ctl *ctl, const struct topics *topics, 
 static void partition_plan_election(struct ctl *ctl, struct elect_leaders_request *request)
 {
     struct topics topics;
-    if (!partition_fill_election(ctl, request) || !topics_read_all(ctl, &topics)) {
+    if (!partition_fill_election(ctl, request) || !topics_read_all(&ctl->admin, &topics)) {
         return;
     }
     for (const struct topic *topic = topics.items; topic < topics.items + topics.n; topic++) {
@@ -284,9 +288,9 @@ void run_partition_elect(struct ctl *ctl)
         (is_unclean && !ctl_confirm(ctl, "elect leaders that may lack acknowledged records"))) {
         return;
     }
-    const struct elect_leaders_response *response =
-        ctl_request(ctl, &wire_elect_leaders, is_unclean ? 1 : 0, CLIENT_CONTROLLER, &request);
-    if (response == NULL || !topics_read_all(ctl, &topics)) {
+    const struct elect_leaders_response *response = admin_request(
+        &ctl->admin, &wire_elect_leaders, is_unclean ? 1 : 0, CLIENT_CONTROLLER, &request);
+    if (response == NULL || !topics_read_all(&ctl->admin, &topics)) {
         return;
     }
     if (response->error != KAFKA_NONE) {

@@ -24,7 +24,7 @@ static void topic_put_existing(struct ctl *ctl, struct text name)
     struct metadata_request_topic asked = { .name = name };
     const struct metadata_request request = { .topics = &asked, .n_topics = 1 };
     const struct metadata_response *response =
-        ctl_request(ctl, &wire_metadata, 4, CLIENT_ANY, &request);
+        admin_request(&ctl->admin, &wire_metadata, 4, CLIENT_ANY, &request);
     if (response != NULL && response->n_topics == 1 && response->topics->n_partitions > 0) {
         topic_put_created(ctl, name, response->topics->n_partitions,
                           response->topics->partitions->n_replica_nodes);
@@ -39,11 +39,11 @@ static void topic_fill_settings(struct ctl *ctl, struct create_topics_request_to
         if (args->flags[i].key == FLAG_SETTING) {
             struct text value = text_of(args->flags[i].value), name = text_cut(&value, '=');
             value = value.data != NULL ? value : text_of("");
-            name = setting_name(name, value, &ctl->arena);
+            name = setting_name(name, value, &ctl->admin.arena);
             warn_of_missing_unit(ctl, name, value);
             topic->configs[topic->n_configs++] = (struct create_topics_request_config){
                 .name = name,
-                .value = setting_value(name, value, &ctl->arena),
+                .value = setting_value(name, value, &ctl->admin.arena),
             };
         }
     }
@@ -69,7 +69,7 @@ static void topic_create(struct ctl *ctl, bool undeletes)
     }
     /* Versions before 4 cannot request the cluster's defaults. */
     const struct create_topics_response *response =
-        ctl_request(ctl, &wire_create_topics, 4, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_create_topics, 4, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         const struct create_topics_response_topic *made = &response->topics[i];
         if (made->error == KAFKA_NONE) {
@@ -115,7 +115,7 @@ topic_create_partitions(struct ctl *ctl, const struct topics *topics, bool only_
         };
     }
     const struct create_partitions_response *response =
-        ctl_request(ctl, &wire_create_partitions, 0, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_create_partitions, 0, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
             ctl_refused(ctl, "topic", response->results[i].name, response->results[i].error,
@@ -133,8 +133,8 @@ void run_topic_grow(struct ctl *ctl)
                  "give either the new number of partitions (-p N), or the number to add (--add N)");
         return;
     }
-    if (!topics_read(ctl, &topics) || topics.n == 0 ||
-        topic_create_partitions(ctl, &topics, true) == NULL || ctl->code != CTL_OK) {
+    if (!topics_read(&ctl->admin, ctl_names(ctl), &topics) || topics.n == 0 ||
+        topic_create_partitions(ctl, &topics, true) == NULL || ctl->shell.code != CTL_OK) {
         return;
     }
     for (size_t i = 0; i < topics.n; i++) {
@@ -168,7 +168,7 @@ static void topic_delete(struct ctl *ctl, const struct topics *topics)
         request.topics[i].name = request.topic_names[i] = text_of(topics->items[i].name);
     }
     const struct delete_topics_response *response =
-        ctl_request(ctl, &wire_delete_topics, 1, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_delete_topics, 1, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         if (response->topics[i].error != KAFKA_NONE) {
             ctl_refused(ctl, "topic", response->topics[i].name, response->topics[i].error,
@@ -185,10 +185,10 @@ static void topic_delete(struct ctl *ctl, const struct topics *topics)
 void run_topic_delete(struct ctl *ctl)
 {
     struct topics topics;
-    if (!topics_read(ctl, &topics) || topics.n == 0) {
+    if (!topics_read(&ctl->admin, ctl_names(ctl), &topics) || topics.n == 0) {
         return;
     }
-    topics_measure(ctl, &topics);
+    topics_measure(&ctl->admin, &topics);
     for (size_t i = 0; i < topics.n && !ctl_is_confirmed(ctl); i++) {
         topic_put_deleted(ctl, &topics.items[i]);
     }

@@ -20,7 +20,7 @@ static void mount_found(void *arg, const struct backup_result *result)
         ctl_note(source->ctl, "%s", result->message);
     }
     source->image = result->backup.image;
-    loop_stop(source->ctl->loop);
+    loop_stop(source->ctl->admin.loop);
 }
 
 /* Returns the value of MOUNT_CONFIG, or null after reporting why the topic cannot be mounted. */
@@ -49,7 +49,7 @@ static struct text mount_describe(struct ctl *ctl, const struct image *image,
     }
     backup_put_id(image_cluster_id(image), &value);
     buf_printf(&value, ":%d %s", INT32_MAX, ctl->args.names[0]);
-    struct text text = arena_text(&ctl->arena, text_part((char *)value.data, value.len));
+    struct text text = arena_text(&ctl->admin.arena, text_part((char *)value.data, value.len));
     buf_release(&value);
     return text;
 }
@@ -89,7 +89,7 @@ static void mount_create(struct ctl *ctl, const struct image *image)
     request.topics = &asked;
     request.n_topics = 1;
     const struct create_topics_response *response =
-        ctl_request(ctl, &wire_create_topics, 4, CLIENT_CONTROLLER, &request);
+        admin_request(&ctl->admin, &wire_create_topics, 4, CLIENT_CONTROLLER, &request);
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         const struct create_topics_response_topic *made = &response->topics[i];
         if (made->error != KAFKA_NONE) {
@@ -97,7 +97,8 @@ static void mount_create(struct ctl *ctl, const struct image *image)
         } else {
             output_text(&ctl->output, made->name);
             output_number(&ctl->output, topic->n_partitions);
-            output_text(&ctl->output, arena_text(&ctl->arena, text_of(image_cluster_id(image))));
+            output_text(&ctl->output,
+                        arena_text(&ctl->admin.arena, text_of(image_cluster_id(image))));
         }
     }
 }
@@ -108,14 +109,14 @@ void run_topic_mount(struct ctl *ctl)
     struct bucket_options options;
     struct cluster_view view;
     struct bucket *bucket = ctl_open_bucket(ctl, &options);
-    if (bucket != NULL && cluster_view_collect(ctl, &view)) {
+    if (bucket != NULL && cluster_view_collect(&ctl->admin, &view)) {
         const struct backup_query query = {
             .cluster_id = args_value(&ctl->args, FLAG_CLUSTER_ID),
-            .own_id = arena_printf(&ctl->arena, "%.*s", TEXT_ARG(view.cluster_id)).data,
+            .own_id = arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(view.cluster_id)).data,
             .flag = "--cluster-id",
         };
         backup_search_start(bucket, &query, mount_found, &source);
-        loop_run(ctl->loop);
+        loop_run(ctl->admin.loop);
     }
     bucket_close(bucket);
     if (source.image != NULL) {

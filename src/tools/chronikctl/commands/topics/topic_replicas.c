@@ -4,6 +4,8 @@
  * all partitions can be changed. The command can be repeated while its reassignments run. */
 #include "tools/admin/cluster_view.h"
 #include "tools/admin/moves.h"
+#include "tools/chronikctl/commands/settings.h"
+#include "reassign.h"
 
 static const struct column RESIZE_COLUMNS[] = {
     { "topic", "name", COLUMN_KIND_TEXT, false },
@@ -95,7 +97,7 @@ static void resize_remove(struct resize *r, struct move *move)
 /* Plans the partition's move, if it needs one. Returns NULL, or the reason against it. */
 static const char *resize_partition(struct resize *r, const struct topic *topic, int32_t index)
 {
-    struct arena *arena = &r->ctl->arena;
+    struct arena *arena = &r->ctl->admin.arena;
     const struct metadata_response_partition *p = &topic->metadata->partitions[index];
     const struct list_partition_reassignments_response_partition *running =
         cluster_view_reassignment(&r->view, topic, index);
@@ -149,7 +151,7 @@ static void resize_topic(struct resize *r, const struct topic *topic)
         const char *why = resize_partition(r, topic, k);
         if (why != NULL) {
             ctl_refused(r->ctl, "topic", now->name, KAFKA_INVALID_REPLICATION_FACTOR,
-                        arena_printf(&r->ctl->arena,
+                        arena_printf(&r->ctl->admin.arena,
                                      "partition %d cannot get the replication factor %d: %s", k,
                                      r->factor, why));
             return;
@@ -163,7 +165,8 @@ static bool resize_plan(struct resize *r)
     struct ctl *ctl = r->ctl;
     struct topics topics;
     size_t n_partitions = 0;
-    if (!topics_read(ctl, &topics) || !cluster_view_collect(ctl, &r->view)) {
+    if (!topics_read(&ctl->admin, ctl_names(ctl), &topics) ||
+        !cluster_view_collect(&ctl->admin, &r->view)) {
         return false;
     }
     r->nodes = ctl_items(ctl, r->view.n_nodes, resize_node);
@@ -183,19 +186,19 @@ static bool resize_plan(struct resize *r)
         topics.items[i] = *topic;
         n_partitions += (size_t)topic->metadata->n_partitions;
     }
-    topics_measure(ctl, &topics);
+    topics_measure(&ctl->admin, &topics);
     r->moves = ctl_items(ctl, n_partitions, move);
     for (size_t i = 0; i < topics.n; i++) {
         resize_topic(r, &topics.items[i]);
         int64_t min_isr = settings_min_isr(ctl, text_of(topics.items[i].name));
-        if (ctl->code == CTL_OK && r->factor <= min_isr) {
+        if (ctl->shell.code == CTL_OK && r->factor <= min_isr) {
             ctl_note(ctl,
                      "%s will refuse writes with acks=all while any of its replicas is down; "
                      "--replicas %lld avoids that.",
                      topics.items[i].name, (long long)min_isr + 1);
         }
     }
-    return ctl->code == CTL_OK;
+    return ctl->shell.code == CTL_OK;
 }
 
 void topic_alter_replicas(struct ctl *ctl)
@@ -212,7 +215,7 @@ void topic_alter_replicas(struct ctl *ctl)
     }
     if (r.n_moves == 0) {
         ctl_note(ctl, "Nothing to change: the replication factor is %d.", r.factor);
-        ctl->has_printed = true;
+        ctl->shell.has_printed = true;
         return;
     }
     moves_put(ctl, r.moves, r.n_moves);

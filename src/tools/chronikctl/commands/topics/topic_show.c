@@ -1,5 +1,6 @@
 /* chronikctl topic list and describe. */
 #include "tools/admin/topics.h"
+#include "tools/chronikctl/commands/settings.h"
 
 static bool topic_is_healthy(const struct metadata_response_partition *p)
 {
@@ -29,13 +30,13 @@ void run_topic_list(struct ctl *ctl)
 {
     struct topics topics;
     struct output *output = &ctl->output;
-    if (!topics_read(ctl, &topics)) {
+    if (!topics_read(&ctl->admin, ctl_names(ctl), &topics)) {
         return;
     }
     topic_filter(ctl, &topics);
-    topics_measure(ctl, &topics);
-    topics_measure_remote(ctl, &topics);
-    const struct text *cleanup = topics_setting(ctl, &topics, "cleanup.policy");
+    topics_measure(&ctl->admin, &topics);
+    topics_measure_remote(&ctl->admin, &topics);
+    const struct text *cleanup = topics_setting(&ctl->admin, &topics, "cleanup.policy");
     for (size_t i = 0; i < topics.n; i++) {
         const struct topic *topic = &topics.items[i];
         int32_t replicas = 0;
@@ -56,13 +57,13 @@ void run_topic_describe(struct ctl *ctl)
 {
     struct topics topics;
     struct output *output = &ctl->output;
-    if (!topics_read(ctl, &topics)) {
+    if (!topics_read(&ctl->admin, ctl_names(ctl), &topics)) {
         return;
     }
-    topics_measure(ctl, &topics);
+    topics_measure(&ctl->admin, &topics);
     struct partition_details **more =
         output->json || output->is_wide || args_has(&ctl->args, FLAG_COLUMNS)
-            ? topics_read_details(ctl, &topics, TOPICS_PAGE)
+            ? topics_read_details(&ctl->admin, &topics, TOPICS_PAGE)
             : NULL;
     for (size_t i = 0; i < topics.n; i++) {
         const struct topic *topic = &topics.items[i];

@@ -1,5 +1,6 @@
 /* chronikctl topic traffic: the difference between two samples of offsets and sizes. */
 #include "tools/admin/topics.h"
+#include "tools/chronikctl/ctl.h"
 
 #include <stdlib.h>
 
@@ -41,21 +42,21 @@ void run_topic_traffic(struct ctl *ctl)
 {
     struct topics topics;
     bool internal = args_has(&ctl->args, FLAG_INTERNAL) || ctl->args.n_names > 0;
-    if (!topics_read(ctl, &topics)) {
+    if (!topics_read(&ctl->admin, ctl_names(ctl), &topics)) {
         return;
     }
-    topics_measure(ctl, &topics);
-    uint64_t began_ns = loop_clock_ns(ctl->loop);
-    struct partition_stats **then = arena_zalloc_array(&ctl->arena, topics.n, sizeof *then);
+    topics_measure(&ctl->admin, &topics);
+    uint64_t began_ns = loop_clock_ns(ctl->admin.loop);
+    struct partition_stats **then = arena_zalloc_array(&ctl->admin.arena, topics.n, sizeof *then);
     for (size_t i = 0; i < topics.n; i++) {
         size_t partitions = (size_t)topics.items[i].metadata->n_partitions;
-        then[i] = arena_zalloc_array(&ctl->arena, partitions, sizeof **then);
+        then[i] = arena_zalloc_array(&ctl->admin.arena, partitions, sizeof **then);
         memcpy(then[i], topics.items[i].stats, partitions * sizeof **then);
     }
-    ctl_sleep(ctl, BETWEEN_MS);
-    topics_measure(ctl, &topics);
-    int64_t ms = (int64_t)((loop_clock_ns(ctl->loop) - began_ns) / NS_PER_MS);
-    struct traffic *traffic = arena_zalloc_array(&ctl->arena, topics.n, sizeof *traffic);
+    admin_sleep(&ctl->admin, BETWEEN_MS);
+    topics_measure(&ctl->admin, &topics);
+    int64_t ms = (int64_t)((loop_clock_ns(ctl->admin.loop) - began_ns) / NS_PER_MS);
+    struct traffic *traffic = arena_zalloc_array(&ctl->admin.arena, topics.n, sizeof *traffic);
     for (size_t i = 0; i < topics.n; i++) {
         traffic[i] = traffic_of(&topics.items[i], then[i], ms);
     }

@@ -1,6 +1,7 @@
 /* chronikctl topic trim: records go before their time. */
 #include "tools/chronikctl/commands/records/flags.h"
 #include "tools/admin/seek.h"
+#include "tools/chronikctl/cli/position.h"
 
 enum { TRIM_TIMEOUT_MS = 30000 }; /* for all replicas to have done it */
 
@@ -19,7 +20,7 @@ static bool trim_read_target(const struct ctl *ctl, int32_t partition, struct se
             text_to_i64(text_cut(&where, '='), &only);
         }
         is_there = (only == partition && where.data != NULL &&
-                    seek_read_target(where, loop_wall_ms(ctl->loop), ret_to)) ||
+                    seek_read_target(where, loop_wall_ms(ctl->admin.loop), ret_to)) ||
                    is_there;
     }
     return is_there;
@@ -64,10 +65,10 @@ static void trim_read(struct ctl *ctl, const struct topics *topics,
     for (int32_t i = 0; i < response->n_partitions; i++) {
         const struct delete_records_response_partition *p = &response->partitions[i];
         if (p->error != KAFKA_NONE) {
-            ctl_refused(
-                ctl, "partition",
-                arena_printf(&ctl->arena, "%.*s-%d", TEXT_ARG(response->name), p->partition_index),
-                p->error, TEXT_NULL);
+            ctl_refused(ctl, "partition",
+                        arena_printf(&ctl->admin.arena, "%.*s-%d", TEXT_ARG(response->name),
+                                     p->partition_index),
+                        p->error, TEXT_NULL);
         } else if (topic != NULL && p->partition_index >= 0 &&
                    p->partition_index < topic->metadata->n_partitions) {
             topic->stats[p->partition_index].start = p->low_watermark;
@@ -99,7 +100,8 @@ static void trim_send(struct ctl *ctl, const struct topics *topics, const struct
                                                            .offset = item->then };
     }
     const struct delete_records_response *response =
-        request.n_topics > 0 ? ctl_request(ctl, &wire_delete_records, 0, node, &request) : NULL;
+        request.n_topics > 0 ? admin_request(&ctl->admin, &wire_delete_records, 0, node, &request)
+                             : NULL;
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         trim_read(ctl, topics, &response->topics[i]);
     }
@@ -128,18 +130,20 @@ void run_topic_trim(struct ctl *ctl)
     struct seek_target to;
     int32_t highest;
     if (!flags_partitions(ctl, &highest) || !trim_check_targets(ctl) ||
-        !topics_read(ctl, &topics) || ctl->code != CTL_OK) {
+        !topics_read(&ctl->admin, ctl_names(ctl), &topics) || ctl->shell.code != CTL_OK) {
         return;
     }
-    seek_init(ctl, &seek, &topics);
+    seek_init(&ctl->admin, &seek, &topics);
     for (size_t i = 0; i < topics.n; i++) {
         for (int32_t p = 0; p < topics.items[i].metadata->n_partitions; p++) {
-            if ((highest < 0 || flags_has_partition(ctl, p)) && trim_read_target(ctl, p, &to)) {
+            if ((highest < 0 ||
+                 partition_is_listed(text_of(args_value(&ctl->args, FLAG_PARTITION)), p)) &&
+                trim_read_target(ctl, p, &to)) {
                 seek_add(&seek, &topics.items[i], p, to, -1);
             }
         }
     }
-    seek_resolve(ctl, &topics, &seek);
+    seek_resolve(&ctl->admin, &topics, &seek);
     for (size_t i = 0; i < seek.n; i++) {
         seek.items[i].now = seek.items[i].topic->stats[seek.items[i].partition].start;
     }

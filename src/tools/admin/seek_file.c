@@ -2,7 +2,7 @@
  * GROUP,TOPIC,PARTITION,OFFSET. Names may be quoted, as in any CSV file; spreadsheets separate by
  * semicolons or tabs where the comma is taken, and rpk by spaces. A heading, empty rows and empty
  * columns at the end are skipped. */
-#include "tools/admin/seek.h"
+#include "seek.h"
 
 #include <chronik/base/encoding.h>
 

@@ -1,7 +1,7 @@
 /* A pull parser for JSON (RFC 8259). Strings are views of the text; only those with escapes are
  * copied. The caller drives it, token by token. */
-#ifndef CHRONIK_TOOLS_CHRONIKCTL_JSON_SCAN_H
-#define CHRONIK_TOOLS_CHRONIKCTL_JSON_SCAN_H
+#ifndef CHRONIK_BASE_JSON_H
+#define CHRONIK_BASE_JSON_H
 
 #include <chronik/base/text.h>
 

@@ -1,5 +1,5 @@
 /* The reader of JSON. */
-#include "json_scan.h"
+#include <chronik/base/json.h>
 
 #include <chronik/base/encoding.h>
 

@@ -1,0 +1,181 @@
+/* The connection: calls, their errors, and the guard against changes. */
+#include "admin.h"
+
+#include <errno.h>
+
+enum {
+    ADMIN_CHANGE_TIMEOUT_MS = 30000,
+    RESPONSES_MAX = 256 << 20, /* bytes in memory: the metadata of a million partitions */
+};
+
+/* Requests that change something. */
+static const struct wire_api *const CHANGES[] = {
+    &wire_alter_client_quotas,
+    &wire_alter_configs,
+    &wire_alter_partition_reassignments,
+    &wire_alter_replica_log_dirs,
+    &wire_alter_share_group_offsets,
+    &wire_alter_stray,
+    &wire_alter_user_scram_credentials,
+    &wire_create_acls,
+    &wire_create_delegation_token,
+    &wire_create_partitions,
+    &wire_create_topics,
+    &wire_delete_acls,
+    &wire_delete_groups,
+    &wire_delete_records,
+    &wire_delete_share_group_offsets,
+    &wire_delete_topics,
+    &wire_elect_leaders,
+    &wire_expire_delegation_token,
+    &wire_incremental_alter_configs,
+    &wire_init_producer_id,
+    &wire_offset_commit,
+    &wire_offset_delete,
+    &wire_remove_raft_voter,
+    &wire_renew_delegation_token,
+    &wire_unregister_broker,
+    &wire_unregister_controller,
+    &wire_update_features,
+    &wire_write_txn_markers,
+};
+
+void admin_init(struct admin *admin, void (*on_error)(void *owner, const struct admin_error *error),
+                void *owner)
+{
+    *admin = (struct admin){
+        .change_timeout_ms = ADMIN_CHANGE_TIMEOUT_MS,
+        .on_error = on_error,
+        .owner = owner,
+    };
+    arena_init(&admin->arena, 0);
+    arena_init(&admin->responses, RESPONSES_MAX);
+}
+
+int admin_connect(struct admin *admin, const struct client_options *options)
+{
+    check(admin->loop == NULL);
+    check(loop_new(LOOP_THREADS, &admin->loop) == 0);
+    return client_new(admin->loop, options, &admin->client);
+}
+
+void admin_reset(struct admin *admin)
+{
+    arena_reset(&admin->arena);
+    arena_reset(&admin->responses);
+}
+
+void admin_disconnect(struct admin *admin)
+{
+    if (admin->client != NULL) {
+        client_free(admin->client);
+        admin->client = NULL;
+    }
+}
+
+void admin_release(struct admin *admin)
+{
+    admin_disconnect(admin);
+    loop_free(admin->loop);
+    arena_release(&admin->responses);
+    arena_release(&admin->arena);
+}
+
+struct admin_alarm {
+    struct timer timer;
+    bool rang;
+};
+
+static void admin_alarm_rings(struct timer *timer)
+{
+    container_of(timer, struct admin_alarm, timer)->rang = true;
+    loop_stop(timer->loop);
+}
+
+void admin_sleep(struct admin *admin, unsigned ms)
+{
+    struct admin_alarm alarm = { .rang = false };
+    timer_init(&alarm.timer, admin->loop, admin_alarm_rings);
+    timer_set_in(&alarm.timer, ms * NS_PER_MS);
+    while (!alarm.rang) {
+        loop_run(admin->loop);
+    }
+}
+
+static void admin_report(struct admin *admin, const struct admin_error *error)
+{
+    admin->n_errors++;
+    admin->on_error(admin->owner, error);
+}
+
+void admin_refused(struct admin *admin, const char *what, struct text name, int16_t error,
+                   struct text message)
+{
+    const struct admin_error refusal = {
+        .what = what, .name = name, .error = error, .message = message
+    };
+    admin_report(admin, &refusal);
+}
+
+/* ---- requests ---------------------------------------------------------------------------------*/
+
+struct client_call *admin_begin(struct admin *admin, const struct wire_api *api, int16_t oldest,
+                                int32_t node, const void *request)
+{
+    struct client_call *call = arena_zalloc(&admin->arena, sizeof *call);
+    call->api = api;
+    call->request = arena_dup(&admin->arena, request, api->request->size);
+    call->min_version = oldest;
+    call->node = node;
+    call->arena = &admin->responses;
+    call->error = -EROFS;
+    bool is_change = false;
+    for (size_t i = 0; i < countof(CHANGES); i++) {
+        is_change |= CHANGES[i] == api && !admin->is_dry_run;
+    }
+    if (!is_change || !admin->is_read_only) {
+        client_begin(admin->client, call);
+    }
+    return call;
+}
+
+bool admin_may_change(struct admin *admin)
+{
+    const struct client_call refused = { .error = -EROFS };
+    if (admin->is_read_only) {
+        admin_response(admin, &refused);
+    }
+    return !admin->is_read_only;
+}
+
+void admin_wait(struct admin *admin)
+{
+    client_wait(admin->client);
+}
+
+void *admin_response(struct admin *admin, const struct client_call *call)
+{
+    if (call->error != 0) {
+        admin_report(admin, &(struct admin_error){ .call = call });
+        return NULL;
+    }
+    return call->response;
+}
+
+void *admin_finish(struct admin *admin, const struct client_call *call)
+{
+    admin_wait(admin);
+    return admin_response(admin, call);
+}
+
+void *admin_try(struct admin *admin, const struct client_call *call)
+{
+    admin_wait(admin);
+    return call->error == 0 ? call->response : NULL;
+}
+
+void *admin_request(struct admin *admin, const struct wire_api *api, int16_t oldest, int32_t node,
+                    const void *request)
+{
+    return admin_finish(admin, admin_begin(admin, api, oldest, node, request));
+}

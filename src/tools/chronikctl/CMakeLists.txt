@@ -1,0 +1,86 @@
+# chronikctl generate prints these files of packaging.
+function(chronik_text name file)
+  set(path ${CMAKE_SOURCE_DIR}/packaging/${file})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${path})
+  file(READ ${path} text)
+  string(REPLACE "packaging/container/" "" text "${text}")
+  string(REPLACE "packaging/kubernetes/" "" text "${text}")
+  string(REPLACE "\\" "\\\\" text "${text}")
+  string(REPLACE "\"" "\\\"" text "${text}")
+  string(REPLACE "\n" "\\n\"\n      \"" text "${text}")
+  set(deployment_${name} "${text}" PARENT_SCOPE)
+endfunction()
+chronik_text(compose container/compose.yaml)
+chronik_text(kubernetes kubernetes/chronikd.yaml)
+chronik_text(systemd systemd/chronikd.service)
+configure_file(commands/generate/deployment.c.in
+               ${CMAKE_BINARY_DIR}/generated/deployment.c @ONLY)
+
+chronik_layer(ctl
+  SOURCES
+    ctl.c
+    interpreter.c
+    cli/args.c
+    cli/complete.c
+    cli/help.c
+    cli/manual.c
+    cli/parse.c
+    cli/parse_flags.c
+    cli/position.c
+    cli/resolve.c
+    cli/table.c
+    cli/words.c
+    commands/profiles.c
+    commands/settings.c
+    commands/warnings.c
+    commands/cluster/balance.c
+    commands/cluster/bundle.c
+    commands/cluster/clients.c
+    commands/cluster/cluster.c
+    commands/cluster/duty.c
+    commands/cluster/invite.c
+    commands/cluster/page.c
+    commands/cluster/status.c
+    commands/cluster/top.c
+    commands/cluster/top_sample.c
+    commands/cluster/upgrade.c
+    commands/generate/client_config.c
+    commands/generate/deploy.c
+    commands/generate/generate.c
+    commands/groups/dead_letters.c
+    commands/groups/group_change.c
+    commands/groups/groups.c
+    commands/groups/queues.c
+    commands/groups/transactions.c
+    commands/records/bench.c
+    commands/records/flags.c
+    commands/records/record_json.c
+    commands/records/records.c
+    commands/security/access.c
+    commands/security/authority.c
+    commands/security/password.c
+    commands/security/quotas.c
+    commands/security/tokens.c
+    commands/security/users.c
+    commands/storage/log_dump.c
+    commands/storage/remote.c
+    commands/storage/remote_accept.c
+    commands/storage/remote_audit.c
+    commands/storage/remote_check.c
+    commands/storage/remote_list.c
+    commands/storage/stray_restore.c
+    commands/storage/strays.c
+    commands/topics/partition_repair.c
+    commands/topics/partitions.c
+    commands/topics/reassign.c
+    commands/topics/topic_change.c
+    commands/topics/topic_mount.c
+    commands/topics/topic_replicas.c
+    commands/topics/topic_show.c
+    commands/topics/topic_traffic.c
+    commands/topics/topic_trim.c
+    output/output.c
+    output/output_query.c
+    output/output_table.c
+    ${CMAKE_BINARY_DIR}/generated/deployment.c
+  USES chronik_shell chronik_bucket)

@@ -1,0 +1,36 @@
+chronik_layer(kafka
+  SOURCES
+    acls.c
+    advice.c
+    api_versions.c
+    client_metrics.c
+    cluster.c
+    configs.c
+    configs_clients.c
+    console_consumer.c
+    console_producer.c
+    consumer_groups.c
+    delegation_tokens.c
+    delete_records.c
+    dump_log.c
+    features.c
+    get_offsets.c
+    groups.c
+    json.c
+    leader_election.c
+    log_dirs.c
+    metadata_quorum.c
+    metadata_quorum_add.c
+    offsets_formatter.c
+    offsets_reset.c
+    perf_tests.c
+    reassign_log_dirs.c
+    reassign_partitions.c
+    records.c
+    storage.c
+    tool.c
+    topic_filter.c
+    topics.c
+    transactions.c
+  USES chronik_shell
+  LIBRARIES ${JANSSON_LIBRARIES})

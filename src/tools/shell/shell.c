@@ -1,0 +1,251 @@
+/* Prints notes and failures, keeps the exit code, connects, and handles signals. */
+#include "shell.h"
+
+#include "profile.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { SHELL_INTERRUPT_MS = 1500 }; /* to clean up after Ctrl-C */
+
+/* ---- messages ---------------------------------------------------------------------------------*/
+
+static void shell_note_line(struct shell *shell, const char *text)
+{
+    struct buf line = { 0 };
+    buf_printf(&line, "%s\n", text);
+    text_hide_controls(line.data, line.len, "\n");
+    if (shell->errors != NULL) {
+        buf_put(shell->errors, line.data, line.len);
+    } else {
+        shell->platform->print_error(buf_bytes(&line));
+    }
+    buf_release(&line);
+}
+
+/* Formats the message and passes it on, unless the command is quiet. */
+static void shell_report(struct shell *shell, void (*say)(struct shell *shell, const char *text),
+                         const char *fmt, va_list args)
+{
+    char *text;
+    if (!shell->is_quiet && vasprintf(&text, fmt, args) >= 0) {
+        say(shell, text);
+        free(text);
+    }
+}
+
+void shell_note(struct shell *shell, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    shell_report(shell, shell_note_line, fmt, args);
+    va_end(args);
+}
+
+void shell_fail(struct shell *shell, enum ctl_code code, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    shell_report(shell, shell->on_failure != NULL ? shell->on_failure : shell_note_line, fmt, args);
+    va_end(args);
+    shell->code = shell->code != CTL_OK ? shell->code : (int)code;
+}
+
+void shell_refused(struct shell *shell, const char *what, struct text name, int16_t error,
+                   struct text message)
+{
+    struct text why = message.len > 0 ? message : text_of(kafka_error_text(error));
+    if (shell->on_refusal != NULL) {
+        shell->on_refusal(shell, what, name, kafka_error_name(error), why);
+    }
+    bool is_denied = error == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
+                     error == KAFKA_GROUP_AUTHORIZATION_FAILED ||
+                     error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    bool is_first = shell->code == CTL_OK;
+    shell_fail(shell, is_denied ? CTL_DENIED : CTL_FAILED, "%.*s: %.*s", TEXT_ARG(name),
+               TEXT_ARG(why));
+    if (is_denied && is_first && shell->on_denial != NULL) {
+        shell->on_denial(shell, error);
+    }
+}
+
+/* No address could be reached: printed once, with each of them. */
+static void shell_fail_unreachable(struct shell *shell)
+{
+    const struct client_node *node;
+    struct buf text = { 0 };
+    bool answers = false, is_silent = false;
+    for (size_t i = 0; (node = client_node_at(shell->admin->client, i)) != NULL; i++) {
+        if (node->error != 0) {
+            is_silent = is_silent || node->error == -ETIMEDOUT;
+            answers = answers || node->problem != NULL || node->error == -EPROTO ||
+                      node->error == -ECONNRESET;
+            buf_printf(&text, "\n  ");
+            client_node_put_address(node, &text);
+            buf_printf(&text, ": %s",
+                       node->problem != NULL ? node->problem : client_error_text(node->error));
+            if (node->error == -ECONNRESET && !shell->has_login) {
+                buf_printf(&text, "; it may need a login (--command-config FILE), or have reached "
+                                  "its limit of connections");
+            }
+            if (node->error == -ETIMEDOUT && node->id < 0) {
+                buf_printf(&text, "; check that this is a port for clients, not the HTTP port");
+            }
+            if (node->error == -EPROTO && shell->tls == NULL) {
+                buf_printf(&text, ": for that --command-config FILE");
+            }
+        }
+    }
+    if (!answers && is_silent) {
+        buf_printf(&text, "\nThe broker may be starting or overloaded, or a firewall drops the "
+                          "packets; --timeout waits longer");
+    } else if (!answers) {
+        buf_printf(&text, "\nStart one (systemctl start chronikd), or name another: "
+                          "--bootstrap-server HOST:PORT");
+    }
+    if (!shell->reported_unreachable) {
+        shell->reported_unreachable = true;
+        shell_fail(shell, CTL_UNREACHABLE, "no broker can be reached%.*s", (int)text.len,
+                   (char *)text.data);
+    }
+    buf_release(&text);
+}
+
+static void shell_fail_call(struct shell *shell, const struct client_call *call)
+{
+    if (call->error == -EROFS) {
+        shell_fail(shell, CTL_DENIED,
+                   "nothing is changed here: the profile says chronikctl.read.only=true, or the "
+                   "console was started with --read-only");
+    } else if (call->is_in_doubt) {
+        shell_fail(shell, CTL_FAILED,
+                   "%s: the change may have been made: check before you repeat it",
+                   client_error_text(call->error));
+    } else if (call->node >= 0) {
+        shell_fail(shell, CTL_FAILED, "node %d: %s; chronikctl status says more", call->node,
+                   client_error_text(call->error));
+    } else if (call->error == -EACCES || call->error == -EOPNOTSUPP) {
+        shell_fail(shell, CTL_DENIED,
+                   "%s: check user, password and sasl.mechanism in the file of --command-config",
+                   client_error_text(call->error));
+    } else if (call->error == -EPROTONOSUPPORT || call->error == -EMSGSIZE) {
+        shell_fail(shell, CTL_FAILED, "the request failed: %s", client_error_text(call->error));
+    } else {
+        shell_fail_unreachable(shell);
+    }
+}
+
+static void shell_admin_failed(void *owner, const struct admin_error *error)
+{
+    if (error->call != NULL) {
+        shell_fail_call(owner, error->call);
+    } else {
+        shell_refused(owner, error->what, error->name, error->error, error->message);
+    }
+}
+
+/* ---- interrupts -------------------------------------------------------------------------------*/
+
+static void shell_give_up(struct timer *timer)
+{
+    struct shell *shell = container_of(timer, struct shell, interrupt.deadline);
+    shell->is_quiet = false;
+    shell_fail(shell, CTL_FAILED, "interrupted: %s", shell->interrupt.unfinished);
+    if (shell->platform->quit != NULL) {
+        shell->platform->quit(shell->code);
+    }
+    loop_stop(shell->admin->loop);
+}
+
+static void shell_interrupted(void *arg, int signum)
+{
+    struct shell *shell = arg;
+    struct shell_interrupt *interrupt = &shell->interrupt;
+    void (*stop)(void *arg) = interrupt->stop;
+    if (stop == NULL) {
+        shell_give_up(&interrupt->deadline);
+        return;
+    }
+    if (signum == SIGINT) {
+        timer_set_in(&interrupt->deadline, SHELL_INTERRUPT_MS * NS_PER_MS);
+    }
+    interrupt->stop = NULL;
+    stop(interrupt->arg);
+}
+
+void shell_on_interrupt(struct shell *shell, void (*stop)(void *arg), void *arg,
+                        const char *unfinished)
+{
+    if (shell->interrupt.unfinished == NULL) {
+        timer_init(&shell->interrupt.deadline, shell->admin->loop, shell_give_up);
+        loop_on_signal(shell->admin->loop, SIGINT, shell_interrupted, shell);
+        loop_on_signal(shell->admin->loop, SIGTERM, shell_interrupted, shell);
+    }
+    shell->interrupt.stop = stop;
+    shell->interrupt.arg = arg;
+    shell->interrupt.unfinished = unfinished;
+}
+
+/* ---- life -------------------------------------------------------------------------------------*/
+
+void shell_init(struct shell *shell, const struct platform *platform, struct admin *admin)
+{
+    *shell = (struct shell){
+        .platform = platform,
+        .admin = admin,
+        .has_colour = platform->has_colour,
+    };
+    arena_init(&shell->line, 0);
+    admin_init(admin, shell_admin_failed, shell);
+}
+
+bool shell_connect(struct shell *shell, const struct cluster_choice *choice, int64_t timeout_ms)
+{
+    struct client_options options = {
+        .name = ADMIN_CLIENT_NAME,
+        .timeout_ms = (unsigned)min_i64(timeout_ms, UINT32_MAX),
+        .on_stall = shell->on_stall,
+        .stall_arg = shell,
+    };
+    if (!profile_read(shell, choice, &options)) {
+        return false;
+    }
+    options.tls = shell->tls;
+    if (admin_connect(shell->admin, &options) != 0) {
+        shell_fail(shell, CTL_USAGE, "'%.*s' names no broker: it has to be HOST:PORT,...",
+                   TEXT_ARG(options.bootstrap));
+        return false;
+    }
+    return true;
+}
+
+void shell_flush(struct shell *shell)
+{
+    if (shell->out.len > 0 && shell->errors == NULL) {
+        shell->platform->print(buf_bytes(&shell->out));
+        buf_clear(&shell->out);
+        shell->has_printed = true;
+    }
+}
+
+void shell_reset(struct shell *shell)
+{
+    admin_reset(shell->admin);
+    buf_clear(&shell->out);
+    shell->code = CTL_OK;
+    shell->reported_unreachable = false;
+}
+
+void shell_release(struct shell *shell)
+{
+    admin_disconnect(shell->admin); /* runs the loop, so a signal may still set the timer */
+    if (shell->interrupt.unfinished != NULL) {
+        timer_cancel(&shell->interrupt.deadline);
+    }
+    admin_release(shell->admin);
+    tls_unref(shell->tls);
+    buf_release(&shell->out);
+    arena_release(&shell->line);
+}
