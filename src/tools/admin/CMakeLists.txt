@@ -4,7 +4,6 @@ chronik_layer(admin
     await.c
     balance.c
     cluster_view.c
-    credentials.c
     fetch.c
     groups.c
     lag.c
@@ -15,4 +14,10 @@ chronik_layer(admin
     seek_file.c
     throttles.c
     topics.c
+    requests/access.c
+    requests/cluster.c
+    requests/configs.c
+    requests/coordinators.c
+    requests/logins.c
+    requests/topics.c
   USES chronik_client chronik_meta)

@@ -1,6 +1,7 @@
 /* Collects the view in three rounds: metadata, cluster-wide state, then each node's own state. What
  * Apache Kafka's brokers do not report stays unknown. */
 #include "cluster_view.h"
+#include "requests.h"
 
 #include <chronik/meta/config.h>
 #include <chronik/meta/features.h>
@@ -217,17 +218,11 @@ static const enum broker_setting CLUSTER_VIEW_SETTINGS[] = {
 static struct client_call *cluster_view_request_settings(struct admin *admin, int32_t node)
 {
     struct text *keys = admin_items(admin, countof(CLUSTER_VIEW_SETTINGS), text);
-    struct describe_configs_request_resource *resource =
-        admin_items(admin, 1, describe_configs_request_resource);
-    const struct describe_configs_request request = { .resources = resource, .n_resources = 1 };
+    const struct admin_resources of = admin_node_resource(admin, RESOURCE_BROKER, node);
     for (unsigned i = 0; i < countof(CLUSTER_VIEW_SETTINGS); i++) {
         keys[i] = text_of(config_broker_setting(CLUSTER_VIEW_SETTINGS[i])->name);
     }
-    resource->resource_type = 4; /* a broker */
-    resource->resource_name = arena_printf(&admin->arena, "%d", node);
-    resource->configuration_keys = keys;
-    resource->n_configuration_keys = countof(CLUSTER_VIEW_SETTINGS);
-    return admin_begin(admin, &wire_describe_configs, 1, node, &request);
+    return admin_begin_describe_configs(admin, of, keys, countof(CLUSTER_VIEW_SETTINGS), false);
 }
 
 static void cluster_view_read_settings(struct node_view *node,
@@ -303,14 +298,11 @@ static void cluster_view_query_nodes(struct admin *admin, struct cluster_view *v
     struct calls {
         struct client_call *versions, *disk, *duty;
     };
-    struct api_versions_request hello = api_versions_request_default;
-    hello.client_software_name = text_of("chronikctl");
-    hello.client_software_version = text_of(CHRONIK_VERSION);
     struct calls *calls = arena_zalloc_array(&admin->arena, view->n_nodes, sizeof *calls);
     for (size_t i = 0; i < view->n_nodes; i++) {
         if (!view->nodes[i].is_offline) {
             int32_t id = view->nodes[i].id;
-            calls[i].versions = admin_begin(admin, &wire_api_versions, 0, id, &hello);
+            calls[i].versions = admin_begin_api_versions(admin, id, false);
             calls[i].duty = cluster_view_request_settings(admin, id);
             calls[i].disk = topics_request_log_dirs(admin, &view->topics, id,
                                                     cluster_view_is_out_of_sync, view);
@@ -354,23 +346,12 @@ static void cluster_view_find_removed(struct cluster_view *view)
 bool cluster_view_collect(struct admin *admin, struct cluster_view *ret_view)
 {
     struct cluster_view view = { .level = -1 };
-    const struct describe_cluster_request cluster_request = { .endpoint_type = 1,
-                                                              .include_fenced_brokers = true };
-    struct describe_quorum_request quorum_request = { .n_topics = 1 };
-    quorum_request.topics = admin_items(admin, 1, describe_quorum_request_topic);
-    quorum_request.topics->topic_name = text_of("__cluster_metadata");
-    quorum_request.topics->partitions = admin_items(admin, 1, describe_quorum_request_partition);
-    quorum_request.topics->n_partitions = 1;
     if (!topics_read_all(admin, &view.topics)) {
         return false;
     }
-    const struct client_call *cluster =
-        admin_begin(admin, &wire_describe_cluster, 2, CLIENT_ANY, &cluster_request);
-    const struct client_call *moves =
-        admin_begin(admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                    &list_partition_reassignments_request_default);
-    const struct client_call *quorum =
-        admin_begin(admin, &wire_describe_quorum, 0, CLIENT_ANY, &quorum_request);
+    const struct client_call *cluster = admin_begin_describe_cluster(admin, true);
+    const struct client_call *moves = admin_begin_list_reassignments(admin);
+    const struct client_call *quorum = admin_begin_describe_quorum(admin, false);
     admin_wait(admin);
     view.cluster_id = view.topics.metadata->cluster_id;
     const struct list_partition_reassignments_response *listed =

@@ -1,6 +1,7 @@
 /* Reads groups. Each coordinator describes its classic groups in one request; consumer, streams and
  * share groups (KIP-848, KIP-1071, KIP-932) have requests of their own. */
 #include "groups.h"
+#include "requests.h"
 
 #include <chronik/wire/codec.h>
 
@@ -15,14 +16,8 @@ bool groups_list(struct admin *admin, const struct metadata_response *metadata,
                  struct groups *ret_groups)
 {
     uint64_t n_errors = admin->n_errors;
-    struct client_call **calls = arena_zalloc_array(&admin->arena, (size_t)metadata->n_brokers,
-                                                    sizeof(struct client_call *));
+    struct client_call **calls = admin_list_groups(admin, metadata);
     size_t n = 0;
-    for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        calls[i] = admin_begin(admin, &wire_list_groups, 0, metadata->brokers[i].node_id,
-                               &list_groups_request_default);
-    }
-    admin_wait(admin);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         const struct list_groups_response *response = admin_response(admin, calls[i]);
         if (response != NULL && response->error != KAFKA_NONE) {
@@ -61,25 +56,17 @@ bool groups_find(struct admin *admin, const char *const *names, size_t n, struct
     struct groups groups = { .items = admin_items(admin, n, group) };
     for (size_t i = 0; i < n; i++) {
         struct text id = text_of(names[i]);
-        const struct find_coordinator_request request = {
-            .key = id, /* up to version 3 */
-            .coordinator_keys = &id,
-            .n_coordinator_keys = 1,
-        };
-        const struct find_coordinator_response *response =
-            admin_request(admin, &wire_find_coordinator, 0, CLIENT_ANY, &request);
-        if (response == NULL) {
+        struct admin_coordinator found;
+        if (!admin_find_coordinator(admin, ADMIN_KEY_GROUP, id, &found)) {
             return false;
         }
-        bool is_new = response->n_coordinators == 1;
-        int16_t error = is_new ? response->coordinators->error : response->error;
-        if (error != KAFKA_NONE) {
-            admin_refused(admin, "group", id, error, response->error_message);
+        if (found.error != KAFKA_NONE) {
+            admin_refused(admin, "group", id, found.error, found.message);
         } else {
             groups.items[groups.n++] = (struct group){
                 .id = id,
                 .n_members = -1,
-                .node = is_new ? response->coordinators->node_id : response->node_id,
+                .node = found.node,
                 .epoch = -1,
                 .assigned_epoch = -1,
             };

@@ -1,5 +1,6 @@
 /* Starts reassignments, counts those in progress, and elects their leaders. */
 #include "moves.h"
+#include "requests.h"
 
 static int moves_compare(const void *a, const void *b)
 {
@@ -55,11 +56,12 @@ static void moves_report_refused(struct admin *admin,
     }
 }
 
-void moves_begin(struct admin *admin, const struct move *moves, size_t n)
+const struct alter_partition_reassignments_response *
+moves_request(struct admin *admin, const struct move *moves, size_t n, bool may_change_factor)
 {
     struct alter_partition_reassignments_request request = {
         .timeout_ms = admin->change_timeout_ms,
-        .allow_replication_factor_change = true,
+        .allow_replication_factor_change = may_change_factor,
         .topics = admin_items(admin, n, alter_partition_reassignments_request_topic),
     };
     struct alter_partition_reassignments_request_partition *to =
@@ -74,8 +76,14 @@ void moves_begin(struct admin *admin, const struct move *moves, size_t n)
         to->replicas = moves[i].nodes;
         to->n_replicas = moves[i].n_nodes;
     }
+    return admin_request(admin, &wire_alter_partition_reassignments, 0, CLIENT_CONTROLLER,
+                         &request);
+}
+
+void moves_begin(struct admin *admin, const struct move *moves, size_t n)
+{
     const struct alter_partition_reassignments_response *response =
-        admin_request(admin, &wire_alter_partition_reassignments, 0, CLIENT_CONTROLLER, &request);
+        moves_request(admin, moves, n, true);
     if (response != NULL) {
         moves_report_refused(admin, response);
     }
@@ -86,8 +94,7 @@ void moves_begin(struct admin *admin, const struct move *moves, size_t n)
 int64_t moves_count(struct admin *admin, const struct move *moves, size_t n)
 {
     const struct list_partition_reassignments_response *response =
-        admin_request(admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                      &list_partition_reassignments_request_default);
+        admin_finish(admin, admin_begin_list_reassignments(admin));
     int64_t left = 0;
     if (response == NULL || response->error != KAFKA_NONE) {
         return -1;
@@ -105,17 +112,9 @@ int64_t moves_count(struct admin *admin, const struct move *moves, size_t n)
 
 void moves_elect(struct admin *admin, const struct move *moves, size_t n)
 {
-    struct elect_leaders_request request = elect_leaders_request_default;
-    request.topics = admin_items(admin, n, elect_leaders_request_topic);
-    request.n_topics = 0;
-    int32_t *to = arena_zalloc_array(&admin->arena, n, sizeof *to);
-    for (size_t i = 0; i < n; i++, to++) {
-        if (i == 0 || !text_equal(moves[i].topic, moves[i - 1].topic)) {
-            request.topics[request.n_topics++] =
-                (struct elect_leaders_request_topic){ .name = moves[i].topic, .partitions = to };
-        }
-        request.topics[request.n_topics - 1].n_partitions++;
-        *to = moves[i].partition;
+    struct admin_partition *partitions = admin_items(admin, n, admin_partition);
+    for (size_t i = 0; i < n; i++) {
+        partitions[i] = (struct admin_partition){ moves[i].topic, moves[i].partition };
     }
-    admin_request(admin, &wire_elect_leaders, 0, CLIENT_CONTROLLER, &request);
+    admin_finish(admin, admin_begin_elect_leaders(admin, partitions, (int32_t)n, false));
 }

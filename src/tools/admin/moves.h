@@ -18,7 +18,11 @@ void moves_sort(struct move *moves, size_t n);
 /* Fills in `now`; false: there is no such partition (reported). */
 bool moves_find(struct admin *admin, const struct topics *topics, struct move *moves, size_t n);
 
-/* Starts the moves without waiting. */
+/* Starts the moves without waiting. Returns NULL if there is no response (reported). */
+const struct alter_partition_reassignments_response *
+moves_request(struct admin *admin, const struct move *moves, size_t n, bool may_change_factor);
+
+/* Like moves_request(), and reports the moves that are refused. */
 void moves_begin(struct admin *admin, const struct move *moves, size_t n);
 
 /* How many of the moves are in flight; -1: no broker responds. */

@@ -19,35 +19,36 @@ struct offsets_search {
     int16_t **errors; /* KAFKA_NONE: it is found */
 };
 
-static struct client_call *offsets_request(struct admin *admin, const struct offsets_search *s,
-                                           int32_t node)
+struct client_call *offsets_request(struct admin *admin, const struct topics *topics, int32_t node,
+                                    int64_t time, bool is_committed, int16_t *const *errors)
 {
     struct list_offsets_request request = {
         .replica_id = -1,
-        .isolation_level = s->is_committed,
-        .topics = admin_items(admin, s->topics->n, list_offsets_request_topic),
+        .isolation_level = is_committed,
+        .topics = admin_items(admin, topics->n, list_offsets_request_topic),
         .timeout_ms = 10000,
     };
-    for (size_t i = 0; i < s->topics->n; i++) {
-        const struct metadata_response_topic *topic = s->topics->items[i].metadata;
+    for (size_t i = 0; i < topics->n; i++) {
+        const struct metadata_response_topic *topic = topics->items[i].metadata;
         struct list_offsets_request_topic *to = &request.topics[request.n_topics];
         to->name = topic->name;
         to->partitions = admin_items(admin, topic->n_partitions, list_offsets_request_partition);
         for (int32_t p = 0; p < topic->n_partitions; p++) {
-            if (topic->partitions[p].leader_id == node && s->errors[i][p] != KAFKA_NONE) {
+            if (topic->partitions[p].leader_id == node &&
+                (errors == NULL || errors[i][p] != KAFKA_NONE)) {
                 to->partitions[to->n_partitions++] = (struct list_offsets_request_partition){
                     .partition_index = topic->partitions[p].partition_index,
                     .current_leader_epoch = -1,
-                    .timestamp = s->time,
+                    .timestamp = time,
                 };
             }
         }
         request.n_topics += to->n_partitions > 0;
     }
-    int16_t oldest = s->time < OFFSETS_NEWEST_RECORD    ? OFFSETS_TIERED
-                     : s->time == OFFSETS_NEWEST_RECORD ? OFFSETS_NEWEST
-                     : s->is_committed                  ? OFFSETS_COMMITTED
-                                                        : OFFSETS_SIMPLE;
+    int16_t oldest = is_committed ? OFFSETS_COMMITTED : OFFSETS_SIMPLE;
+    if (time <= OFFSETS_NEWEST_RECORD) {
+        oldest = time == OFFSETS_NEWEST_RECORD ? OFFSETS_NEWEST : OFFSETS_TIERED;
+    }
     return request.n_topics > 0 ? admin_begin(admin, &wire_list_offsets, oldest, node, &request)
                                 : NULL;
 }
@@ -76,7 +77,8 @@ static int16_t offsets_try(struct admin *admin, const struct offsets_search *s)
     int16_t error = KAFKA_NONE;
     struct client_call **calls = arena_zalloc_array(&admin->arena, (size_t)n, sizeof *calls);
     for (int32_t i = 0; i < n; i++) {
-        calls[i] = offsets_request(admin, s, s->topics->metadata->brokers[i].node_id);
+        calls[i] = offsets_request(admin, s->topics, s->topics->metadata->brokers[i].node_id,
+                                   s->time, s->is_committed, s->errors);
     }
     admin_wait(admin);
     for (int32_t i = 0; i < n; i++) {

@@ -1,8 +1,7 @@
 /* Kafka's replication throttles: a topic lists the throttled replicas, and each broker has the
  * rate. They stay until the program that set them removes them. */
 #include "moves.h"
-
-enum { THROTTLE_TOPIC = 2, THROTTLE_BROKER = 4 }; /* types of resources */
+#include "requests.h"
 
 static const char *const THROTTLED_REPLICAS[] = { "leader.replication.throttled.replicas",
                                                   "follower.replication.throttled.replicas" };
@@ -18,17 +17,8 @@ static bool throttle_alter(struct admin *admin, int8_t type, struct text name,
                            struct throttle_refusal *ret_refusal)
 {
     struct incremental_alter_configs_request_config changes[2];
-    struct incremental_alter_configs_request_resource resource = { .resource_type = type,
-                                                                   .resource_name = name,
-                                                                   .configs = changes,
-                                                                   .n_configs =
-                                                                       keys[1] != NULL ? 2 : 1 };
-    const struct incremental_alter_configs_request request = { .resources = &resource,
-                                                               .n_resources = 1 };
-    int64_t id;
-    int32_t node =
-        type == THROTTLE_BROKER && text_to_i64(name, &id) ? (int32_t)id : CLIENT_CONTROLLER;
-    for (int32_t i = 0; i < resource.n_configs; i++) {
+    int32_t n = keys[1] != NULL ? 2 : 1;
+    for (int32_t i = 0; i < n; i++) {
         changes[i] = (struct incremental_alter_configs_request_config){
             .name = text_of(keys[i]),
             .config_operation = values == NULL,
@@ -36,7 +26,7 @@ static bool throttle_alter(struct admin *admin, int8_t type, struct text name,
         };
     }
     const struct incremental_alter_configs_response *response =
-        admin_request(admin, &wire_incremental_alter_configs, 0, node, &request);
+        admin_alter_configs(admin, admin_resource(admin, type, name), changes, n, false);
     if (response != NULL &&
         (response->n_responses == 0 || response->responses->error == KAFKA_NONE)) {
         return true;
@@ -76,14 +66,14 @@ bool throttles_set(struct admin *admin, const struct metadata_response *cluster,
         }
         const struct text lists[] = { text_part((char *)from.data, from.len),
                                       text_part(to.data ? (char *)to.data : "", to.len) };
-        ok = throttle_alter(admin, THROTTLE_TOPIC, moves[first].topic, THROTTLED_REPLICAS, lists,
+        ok = throttle_alter(admin, RESOURCE_TOPIC, moves[first].topic, THROTTLED_REPLICAS, lists,
                             ret_refusal);
         buf_release(&from);
         buf_release(&to);
     }
     for (int32_t i = 0; ok && i < cluster->n_brokers; i++) {
         struct text id = arena_printf(&admin->arena, "%d", cluster->brokers[i].node_id);
-        ok = throttle_alter(admin, THROTTLE_BROKER, id, THROTTLED_RATES,
+        ok = throttle_alter(admin, RESOURCE_BROKER, id, THROTTLED_RATES,
                             (const struct text[]){ number, number }, ret_refusal);
     }
     return ok;
@@ -93,7 +83,7 @@ bool throttle_log_dirs(struct admin *admin, int32_t node, int64_t rate,
                        struct throttle_refusal *ret_refusal)
 {
     const struct text number = arena_printf(&admin->arena, "%lld", (long long)rate);
-    return throttle_alter(admin, THROTTLE_BROKER, arena_printf(&admin->arena, "%d", node),
+    return throttle_alter(admin, RESOURCE_BROKER, arena_printf(&admin->arena, "%d", node),
                           THROTTLED_LOG_DIRS, rate >= 0 ? &number : NULL, ret_refusal);
 }
 
@@ -104,11 +94,11 @@ bool throttles_clear(struct admin *admin, const struct metadata_response *cluste
     bool ok = true;
     for (int32_t i = 0; i < cluster->n_brokers; i++) {
         struct text id = arena_printf(&admin->arena, "%d", cluster->brokers[i].node_id);
-        ok = throttle_alter(admin, THROTTLE_BROKER, id, THROTTLED_RATES, NULL, ret_refusal) && ok;
+        ok = throttle_alter(admin, RESOURCE_BROKER, id, THROTTLED_RATES, NULL, ret_refusal) && ok;
     }
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || !text_equal(moves[i].topic, moves[i - 1].topic)) {
-            ok = throttle_alter(admin, THROTTLE_TOPIC, moves[i].topic, THROTTLED_REPLICAS, NULL,
+            ok = throttle_alter(admin, RESOURCE_TOPIC, moves[i].topic, THROTTLED_REPLICAS, NULL,
                                 ret_refusal) &&
                  ok;
         }

@@ -1,10 +1,10 @@
 /* Reads topics: one request for the metadata, then one to each broker for what only leaders
  * know. */
 #include "topics.h"
+#include "requests.h"
+#include "offsets.h"
 
 #include <stddef.h>
-
-enum { LATEST = -1, EARLIEST = -2 }; /* times of ListOffsets */
 
 /* ---- which topics -----------------------------------------------------------------------------*/
 
@@ -92,17 +92,8 @@ static void topics_select(struct admin *admin, struct names names,
 
 bool topics_read(struct admin *admin, struct names names, struct topics *ret_topics)
 {
-    struct metadata_request request = { .n_topics = -1 }; /* all topics */
-    if (names.n > 0 && !names_have_pattern(names)) {
-        request.topics = admin_items(admin, names.n, metadata_request_topic);
-        request.n_topics = (int32_t)names.n;
-    }
-    for (int32_t i = 0; i < request.n_topics; i++) {
-        request.topics[i].name = text_of(names.items[i]);
-    }
-    /* Before version 4, Metadata creates a missing topic. */
-    struct metadata_response *response =
-        admin_request(admin, &wire_metadata, 4, CLIENT_ANY, &request);
+    size_t n_requested = names_have_pattern(names) ? 0 : names.n;
+    struct metadata_response *response = admin_metadata(admin, names.items, n_requested);
     if (response != NULL) {
         topics_select(admin, names, response, ret_topics);
     }
@@ -111,19 +102,12 @@ bool topics_read(struct admin *admin, struct names names, struct topics *ret_top
 
 bool topics_read_all(struct admin *admin, struct topics *ret_topics)
 {
-    const struct metadata_request request = { .n_topics = -1 };
-    struct metadata_response *response =
-        admin_request(admin, &wire_metadata, 1, CLIENT_ANY, &request);
-    if (response != NULL) {
-        topics_select(admin, (struct names){ .n = 0 }, response, ret_topics);
-    }
-    return response != NULL;
+    return topics_read(admin, (struct names){ .n = 0 }, ret_topics);
 }
 
 const struct metadata_response *topics_read_brokers(struct admin *admin)
 {
-    const struct metadata_request no_topics = { .n_topics = 0 };
-    return admin_request(admin, &wire_metadata, 1, CLIENT_ANY, &no_topics);
+    return admin_finish(admin, admin_begin_brokers(admin));
 }
 
 struct topic *topics_find(const struct topics *topics, struct text name)
@@ -162,38 +146,15 @@ bool partition_read(const char *text, struct text *ret_topic, int32_t *ret_parti
 
 /* ---- what the leaders know --------------------------------------------------------------------*/
 
-static struct client_call *topics_request_offsets(struct admin *admin, const struct topics *topics,
-                                                  int32_t node, int64_t time)
-{
-    struct list_offsets_request request = { .replica_id = -1, .timeout_ms = 10000 };
-    request.topics = admin_items(admin, topics->n, list_offsets_request_topic);
-    for (size_t i = 0; i < topics->n; i++) {
-        const struct metadata_response_topic *response = topics->items[i].metadata;
-        struct list_offsets_request_topic *to = &request.topics[request.n_topics];
-        to->name = response->name;
-        to->partitions = admin_items(admin, response->n_partitions, list_offsets_request_partition);
-        for (int32_t k = 0; k < response->n_partitions; k++) {
-            if (response->partitions[k].leader_id == node) {
-                to->partitions[to->n_partitions++] = (struct list_offsets_request_partition){
-                    .partition_index = response->partitions[k].partition_index,
-                    .current_leader_epoch = -1,
-                    .timestamp = time,
-                };
-            }
-        }
-        request.n_topics += to->n_partitions > 0;
-    }
-    return request.n_topics > 0 ? admin_begin(admin, &wire_list_offsets, 1, node, &request) : NULL;
-}
-
 struct client_call *topics_request_log_dirs(struct admin *admin, const struct topics *topics,
                                             int32_t node, topics_pick *pick, const void *arg)
 {
-    struct describe_log_dirs_request request = { .n_topics = 0 };
-    request.topics = admin_items(admin, topics->n, describe_log_dirs_request_topic);
+    int32_t n = 0;
+    struct describe_log_dirs_request_topic *picked =
+        admin_items(admin, topics->n, describe_log_dirs_request_topic);
     for (size_t i = 0; i < topics->n; i++) {
         const struct metadata_response_topic *response = topics->items[i].metadata;
-        struct describe_log_dirs_request_topic *to = &request.topics[request.n_topics];
+        struct describe_log_dirs_request_topic *to = &picked[n];
         to->name = response->name;
         to->partitions =
             arena_zalloc_array(&admin->arena, (size_t)response->n_partitions, sizeof(int32_t));
@@ -202,9 +163,9 @@ struct client_call *topics_request_log_dirs(struct admin *admin, const struct to
                 to->partitions[to->n_partitions++] = response->partitions[k].partition_index;
             }
         }
-        request.n_topics += to->n_partitions > 0;
+        n += to->n_partitions > 0;
     }
-    return admin_begin(admin, &wire_describe_log_dirs, 1, node, &request);
+    return admin_begin_describe_log_dirs(admin, node, picked, n);
 }
 
 static bool topics_is_led(const struct topic *topic, const struct metadata_response_partition *p,
@@ -266,8 +227,8 @@ void topics_measure(struct admin *admin, const struct topics *topics)
     struct calls *calls = arena_zalloc_array(&admin->arena, (size_t)n, sizeof *calls);
     for (int32_t i = 0; i < n; i++) {
         int32_t node = topics->metadata->brokers[i].node_id;
-        calls[i].start = topics_request_offsets(admin, topics, node, EARLIEST);
-        calls[i].end = topics_request_offsets(admin, topics, node, LATEST);
+        calls[i].start = offsets_request(admin, topics, node, OFFSETS_EARLIEST, false, NULL);
+        calls[i].end = offsets_request(admin, topics, node, OFFSETS_LATEST, false, NULL);
         calls[i].disk = topics_request_log_dirs(admin, topics, node, topics_is_led, NULL);
     }
     admin_wait(admin);
@@ -298,8 +259,8 @@ void topics_find_time(struct admin *admin, const struct topics *topics, int64_t 
     int32_t n = topics->metadata->n_brokers;
     struct client_call **calls = arena_zalloc_array(&admin->arena, (size_t)n, sizeof *calls);
     for (int32_t i = 0; i < n; i++) {
-        calls[i] =
-            topics_request_offsets(admin, topics, topics->metadata->brokers[i].node_id, time_ms);
+        calls[i] = offsets_request(admin, topics, topics->metadata->brokers[i].node_id, time_ms,
+                                   false, NULL);
     }
     admin_wait(admin);
     for (int32_t i = 0; i < n; i++) {
@@ -359,12 +320,8 @@ static void topics_read_moves(struct admin *admin, const struct topics *topics,
                               struct partition_details **all)
 {
     static const struct list_partition_reassignments_response_partition NONE = { 0 };
-    const struct client_call *call =
-        admin_begin(admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                    &list_partition_reassignments_request_default);
-    admin_wait(admin);
     const struct list_partition_reassignments_response *response =
-        call->error == 0 ? call->response : NULL;
+        admin_try(admin, admin_begin_list_reassignments(admin));
     bool is_known_to_broker = response != NULL && response->error == KAFKA_NONE;
     for (size_t i = 0; is_known_to_broker && i < topics->n; i++) {
         for (int32_t p = 0; p < topics->items[i].metadata->n_partitions; p++) {
@@ -424,24 +381,13 @@ int64_t topic_size(const struct topic *topic)
 
 struct text *topics_setting(struct admin *admin, const struct topics *topics, const char *name)
 {
-    enum { TOPIC = 2 };
     struct text key = text_of(name);
     struct text *values = admin_items(admin, topics->n, text);
-    struct describe_configs_request request = { .n_resources = (int32_t)topics->n };
-    request.resources = admin_items(admin, topics->n, describe_configs_request_resource);
-    for (size_t i = 0; i < topics->n; i++) {
-        request.resources[i] = (struct describe_configs_request_resource){
-            .resource_type = TOPIC,
-            .resource_name = text_of(topics->items[i].name),
-            .configuration_keys = &key,
-            .n_configuration_keys = 1,
-        };
-    }
     if (topics->n == 0) {
         return values;
     }
     const struct describe_configs_response *response =
-        admin_request(admin, &wire_describe_configs, 1, CLIENT_ANY, &request);
+        admin_describe_configs(admin, admin_topic_resources(admin, topics), &key, 1);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct topic *topic = topics_find(topics, response->results[i].resource_name);
         if (topic != NULL && response->results[i].n_configs == 1) {

@@ -16,6 +16,8 @@
 #include "console.h"
 
 #include "tools/admin/groups.h"
+#include "tools/admin/requests.h"
+#include "tools/admin/offsets.h"
 
 #include <chronik/base/version.h>
 
@@ -55,9 +57,7 @@ static void query_put_name(struct shell *shell, const struct metadata_response_t
 
 static void query_names(struct shell *shell, size_t n_words, char *const *words)
 {
-    const struct metadata_request request = { .n_topics = -1 };
-    const struct metadata_response *response =
-        admin_request(shell->admin, &wire_metadata, 1, CLIENT_ANY, &request);
+    const struct metadata_response *response = admin_metadata(shell->admin, NULL, 0);
     (void)n_words, (void)words;
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         const struct metadata_response_topic *topic = &response->topics[i];
@@ -69,14 +69,10 @@ static void query_names(struct shell *shell, size_t n_words, char *const *words)
 
 const struct metadata_response *query_topic(struct shell *shell, const char *name)
 {
-    struct metadata_request_topic topic = { .name = text_of(name) };
-    const struct metadata_request request = { .topics = &topic, .n_topics = 1 };
-    /* Before version 4 a query for a topic creates it. */
-    const struct metadata_response *response =
-        admin_request(shell->admin, &wire_metadata, 4, CLIENT_ANY, &request);
+    const struct metadata_response *response = admin_metadata(shell->admin, &name, 1);
     if (response != NULL && response->n_topics == 1 && response->topics->error != KAFKA_NONE &&
         response->topics->error != KAFKA_LEADER_NOT_AVAILABLE) {
-        shell_refused(shell, "topic", topic.name, response->topics->error, TEXT_NULL);
+        shell_refused(shell, "topic", text_of(name), response->topics->error, TEXT_NULL);
     }
     bool is_there = response != NULL && response->n_topics == 1 && shell->code == CTL_OK;
     return is_there ? response : NULL;
@@ -102,18 +98,13 @@ static void query_put_groups(struct shell *shell, const struct list_groups_respo
 /* Each broker lists the groups that it coordinates. */
 static void query_groups(struct shell *shell, size_t n_words, char *const *words)
 {
-    const struct metadata_request request = { .n_topics = 0 };
-    const struct metadata_response *metadata =
-        admin_request(shell->admin, &wire_metadata, 1, CLIENT_ANY, &request);
-    int32_t n = metadata != NULL ? metadata->n_brokers : 0;
-    struct client_call **calls = arena_zalloc_array(&shell->admin->arena, (size_t)n, sizeof *calls);
+    const struct metadata_response *metadata = topics_read_brokers(shell->admin);
     (void)n_words, (void)words;
-    for (int32_t i = 0; i < n; i++) {
-        calls[i] = admin_begin(shell->admin, &wire_list_groups, 0, metadata->brokers[i].node_id,
-                               &list_groups_request_default);
+    if (metadata == NULL) {
+        return;
     }
-    admin_wait(shell->admin);
-    for (int32_t i = 0; i < n; i++) {
+    struct client_call **calls = admin_list_groups(shell->admin, metadata);
+    for (int32_t i = 0; i < metadata->n_brokers; i++) {
         const struct list_groups_response *response = admin_response(shell->admin, calls[i]);
         if (response != NULL && response->error != KAFKA_NONE) {
             shell_fail(shell, CTL_FAILED, "node %d: %s", metadata->brokers[i].node_id,
@@ -196,65 +187,24 @@ static void query_readers(struct shell *shell, size_t n_words, char *const *word
 
 /* ---- places in time ---------------------------------------------------------------------------*/
 
-static struct client_call *query_ask_time(struct shell *shell,
-                                          const struct metadata_response_topic *topic, int32_t node,
-                                          int64_t time)
-{
-    struct list_offsets_request_topic *to =
-        admin_items(shell->admin, 1, list_offsets_request_topic);
-    struct list_offsets_request request = {
-        .replica_id = -1, .timeout_ms = 5000, .topics = to, .n_topics = 1
-    };
-    to->name = topic->name;
-    to->partitions = admin_items(shell->admin, topic->n_partitions, list_offsets_request_partition);
-    for (int32_t i = 0; i < topic->n_partitions; i++) {
-        if (topic->partitions[i].leader_id == node) {
-            to->partitions[to->n_partitions++] = (struct list_offsets_request_partition){
-                .partition_index = topic->partitions[i].partition_index,
-                .current_leader_epoch = -1,
-                .timestamp = time,
-            };
-        }
-    }
-    return to->n_partitions > 0 ? admin_begin(shell->admin, &wire_list_offsets, 1, node, &request)
-                                : NULL;
-}
-
 static void query_put_time(struct shell *shell, const struct metadata_response *metadata,
-                           int64_t time)
+                           const char *name, int64_t time)
 {
-    enum { NOT_KNOWN = -2 };
-    const struct metadata_response_topic *topic = metadata->topics;
-    int32_t n = topic->n_partitions;
-    int64_t *offsets = arena_zalloc_array(&shell->admin->arena, (size_t)n, sizeof *offsets);
-    struct client_call **calls =
-        arena_zalloc_array(&shell->admin->arena, (size_t)metadata->n_brokers, sizeof *calls);
+    int32_t n = metadata->topics->n_partitions;
+    struct topic topic = { .name = name,
+                           .metadata = metadata->topics,
+                           .stats = admin_items(shell->admin, n, partition_stats) };
     for (int32_t i = 0; i < n; i++) {
-        offsets[i] = NOT_KNOWN;
+        topic.stats[i].since = OFFSETS_UNKNOWN;
     }
-    for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        calls[i] = query_ask_time(shell, topic, metadata->brokers[i].node_id, time);
-    }
-    admin_wait(shell->admin);
-    for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        const struct list_offsets_response *response =
-            calls[i] != NULL && calls[i]->error == 0 ? calls[i]->response : NULL;
-        for (int32_t k = 0;
-             response != NULL && response->n_topics == 1 && k < response->topics->n_partitions;
-             k++) {
-            const struct list_offsets_response_partition *p = &response->topics->partitions[k];
-            if (p->error == KAFKA_NONE && p->partition_index >= 0 && p->partition_index < n) {
-                offsets[p->partition_index] = p->offset;
-            }
-        }
-    }
+    topics_find_time(shell->admin, &(struct topics){ metadata, &topic, 1 }, time);
     buf_printf(&shell->out, "[%lld,[", (long long)time);
     for (int32_t i = 0; i < n; i++) {
         const char *comma = i > 0 ? "," : "";
-        if (offsets[i] == NOT_KNOWN) {
+        if (topic.stats[i].since == OFFSETS_UNKNOWN) {
             buf_printf(&shell->out, "%snull", comma);
         } else {
-            buf_printf(&shell->out, "%s%lld", comma, (long long)offsets[i]);
+            buf_printf(&shell->out, "%s%lld", comma, (long long)topic.stats[i].since);
         }
     }
     buf_put(&shell->out, "]]\n", 3);
@@ -267,7 +217,7 @@ static void query_times(struct shell *shell, size_t n_words, char *const *words)
     for (size_t i = 1; metadata != NULL && i < n_words && i <= TIMES_MAX; i++) {
         int64_t time;
         if (text_to_i64(text_of(words[i]), &time)) {
-            query_put_time(shell, metadata, time);
+            query_put_time(shell, metadata, words[0], time);
         }
     }
 }

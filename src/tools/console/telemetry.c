@@ -11,10 +11,9 @@
  * DescribeConfigs (api/handlers/32_describe_configs.c), so only the client port is needed, and the
  * user's rights apply. Apache Kafka hands such metrics to a plugin, and reports none. */
 #include "console.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/client_metrics.h>
-
-enum { CLIENT_METRICS = 16 /* a type of resources */ };
 
 static const char *const SUBSCRIPTION[] = { "metrics", "interval.ms", "match" };
 
@@ -30,7 +29,7 @@ static struct client_call *pushed_request(struct shell *shell, int32_t node, siz
         struct text *key = arena_zalloc(&shell->admin->arena, sizeof *key);
         *key = text_of(names[i]);
         request.resources[i] = (struct describe_configs_request_resource){
-            .resource_type = CLIENT_METRICS,
+            .resource_type = RESOURCE_CLIENT_METRICS,
             .resource_name = text_of(""),
             .configuration_keys = key,
             .n_configuration_keys = 1,
@@ -56,9 +55,7 @@ void query_clients(struct shell *shell, size_t n_words, char *const *words)
 {
     static char ALL[] = CLIENT_METRICS_ALL_CLIENTS;
     char *const names[] = { ALL };
-    const struct metadata_request brokers = { .n_topics = 0 };
-    const struct metadata_response *metadata =
-        admin_request(shell->admin, &wire_metadata, 1, CLIENT_ANY, &brokers);
+    const struct metadata_response *metadata = topics_read_brokers(shell->admin);
     int32_t n = metadata != NULL ? metadata->n_brokers : 0, n_answers = 0;
     struct client_call **calls = arena_zalloc_array(&shell->admin->arena, (size_t)n, sizeof *calls);
     enum kafka_error error = KAFKA_NONE;
@@ -128,10 +125,8 @@ static void subscription_put(struct shell *shell, const struct describe_configs_
 
 void query_subscriptions(struct shell *shell, size_t n_words, char *const *words)
 {
-    const struct list_config_resources_request all = { .n_resource_types = 0 };
     const struct list_config_resources_response *found =
-        admin_request(shell->admin, &wire_list_config_resources, 0, CLIENT_ANY, &all);
-    struct describe_configs_request request = { .n_resources = 0 };
+        admin_list_config_resources(shell->admin, RESOURCE_CLIENT_METRICS);
     (void)n_words, (void)words;
     if (found == NULL) {
         return;
@@ -140,21 +135,13 @@ void query_subscriptions(struct shell *shell, size_t n_words, char *const *words
         shell_fail(shell, CTL_FAILED, "%s", kafka_error_text(found->error));
         return;
     }
-    request.resources =
-        admin_items(shell->admin, found->n_config_resources, describe_configs_request_resource);
+    struct text *names = admin_items(shell->admin, found->n_config_resources, text);
+    struct admin_resources of = { RESOURCE_CLIENT_METRICS, names, 0, CLIENT_ANY };
     for (int32_t i = 0; i < found->n_config_resources; i++) {
-        if (found->config_resources[i].resource_type == CLIENT_METRICS) {
-            request.resources[request.n_resources++] = (struct describe_configs_request_resource){
-                .resource_type = CLIENT_METRICS,
-                .resource_name = found->config_resources[i].resource_name,
-                .n_configuration_keys = -1,
-            };
-        }
+        names[of.n++] = found->config_resources[i].resource_name;
     }
     const struct describe_configs_response *response =
-        request.n_resources > 0
-            ? admin_request(shell->admin, &wire_describe_configs, 1, CLIENT_ANY, &request)
-            : NULL;
+        of.n > 0 ? admin_describe_configs(shell->admin, of, NULL, 0) : NULL;
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         subscription_put(shell, &response->results[i]);
     }
@@ -163,14 +150,8 @@ void query_subscriptions(struct shell *shell, size_t n_words, char *const *words
 void query_subscribe(struct shell *shell, size_t n_words, char *const *words)
 {
     struct incremental_alter_configs_request_config configs[countof(SUBSCRIPTION)];
-    struct incremental_alter_configs_request_resource resource = {
-        .resource_type = CLIENT_METRICS,
-        .resource_name = text_of(n_words > 0 ? words[0] : ""),
-        .configs = configs,
-        .n_configs = countof(SUBSCRIPTION),
-    };
-    const struct incremental_alter_configs_request request = { .resources = &resource,
-                                                               .n_resources = 1 };
+    const struct admin_resources of =
+        admin_resource(shell->admin, RESOURCE_CLIENT_METRICS, text_of(n_words > 0 ? words[0] : ""));
     for (size_t i = 0; i < countof(SUBSCRIPTION); i++) {
         configs[i] = (struct incremental_alter_configs_request_config){
             .name = text_of(SUBSCRIPTION[i]), .config_operation = 1 /* delete */
@@ -183,11 +164,11 @@ void query_subscribe(struct shell *shell, size_t n_words, char *const *words)
             }
         }
     }
-    const struct incremental_alter_configs_response *response = admin_request(
-        shell->admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+    const struct incremental_alter_configs_response *response =
+        admin_alter_configs(shell->admin, of, configs, countof(SUBSCRIPTION), false);
     if (response != NULL && response->n_responses == 1 &&
         response->responses->error != KAFKA_NONE) {
-        shell_refused(shell, "subscription", resource.resource_name, response->responses->error,
+        shell_refused(shell, "subscription", of.names[0], response->responses->error,
                       response->responses->error_message);
     }
 }

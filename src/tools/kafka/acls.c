@@ -1,5 +1,6 @@
 /* kafka-acls.sh */
 #include "tool.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/acl.h>
 #include <ctype.h>
@@ -238,19 +239,24 @@ static void acls_make_rules(struct kafka *k, struct acls *acls, const struct acl
 
 /* ---- list -------------------------------------------------------------------------------------*/
 
-/* The rules of a resource; `of` NULL: all. NULL: they is unavailable (reported). */
+/* The filter for all rules of a resource; NULL: of all resources. */
+static struct acl_rule acls_filter(const struct acls_resource *of)
+{
+    return (struct acl_rule){
+        .type = of != NULL ? of->type : ACL_ANY_TYPE,
+        .name = of != NULL ? of->name : TEXT_NULL,
+        .pattern = of != NULL ? of->pattern : ACL_ANY_PATTERN,
+        .operation = ACL_ANY_OPERATION,
+        .permission = ACL_ANY_PERMISSION,
+    };
+}
+
+/* The rules of a resource; `of` NULL: all. Returns NULL after reporting a failure. */
 static const struct describe_acls_response *acls_read(struct kafka *k,
                                                       const struct acls_resource *of)
 {
-    const struct describe_acls_request request = {
-        .resource_type_filter = of != NULL ? of->type : ACL_ANY_TYPE,
-        .resource_name_filter = of != NULL ? of->name : TEXT_NULL,
-        .pattern_type_filter = of != NULL ? of->pattern : ACL_ANY_PATTERN,
-        .operation = ACL_ANY_OPERATION,
-        .permission_type = ACL_ANY_PERMISSION,
-    };
-    const struct describe_acls_response *response =
-        admin_request(&k->admin, &wire_describe_acls, 1, CLIENT_ANY, &request);
+    const struct acl_rule filter = acls_filter(of);
+    const struct describe_acls_response *response = admin_describe_acls(&k->admin, &filter);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, response->error_message);
         return NULL;
@@ -322,12 +328,12 @@ static bool acls_has(const struct describe_acls_response *response, const struct
 static bool acls_add_to(struct kafka *k, struct acls *acls, const struct acls_resource *of)
 {
     struct buf *out = &k->shell.out;
-    struct create_acls_request request = { .n_creations = 0 };
     const struct describe_acls_response *now = acls_read(k, of);
     if (now == NULL) {
         return false;
     }
-    request.creations = admin_items(&k->admin, acls->n_rules, create_acls_request_creation);
+    struct acl_rule *added = admin_items(&k->admin, acls->n_rules, acl_rule);
+    size_t n = 0;
     for (size_t i = 0; i < acls->n_rules; i++) {
         const struct acl_rule *rule = &acls->rules[i];
         if (acls_has(now, rule)) {
@@ -338,26 +344,22 @@ static bool acls_add_to(struct kafka *k, struct acls *acls, const struct acls_re
             buf_printf(out, ") already exists.\n");
             continue;
         }
-        request.creations[request.n_creations++] =
-            (struct create_acls_request_creation){ rule->type,      rule->name, rule->pattern,
-                                                   rule->principal, rule->host, rule->operation,
-                                                   rule->permission };
+        added[n++] = *rule;
     }
-    if (request.n_creations == 0) {
+    if (n == 0) {
         return true;
     }
     buf_printf(out, "Adding ACLs for resource `");
     acls_put_resource(of->type, of->name, of->pattern, out);
     buf_printf(out, "`: \n ");
-    for (int32_t i = 0; i < request.n_creations; i++) {
-        const struct create_acls_request_creation *c = &request.creations[i];
+    for (size_t i = 0; i < n; i++) {
+        const struct acl_rule *c = &added[i];
         buf_printf(out, "\t");
-        acls_put_rule(c->principal, c->host, c->operation, c->permission_type, out);
+        acls_put_rule(c->principal, c->host, c->operation, c->permission, out);
         buf_printf(out, "\n");
     }
     buf_printf(out, "\n");
-    const struct create_acls_response *response =
-        admin_request(&k->admin, &wire_create_acls, 1, CLIENT_CONTROLLER, &request);
+    const struct create_acls_response *response = admin_create_acls(&k->admin, added, n);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
             kafka_threw(k, response->results[i].error, response->results[i].error_message);
@@ -396,25 +398,13 @@ static bool acls_confirm(struct kafka *k, const struct acls *acls, const struct 
 
 static bool acls_remove_from(struct kafka *k, struct acls *acls, const struct acls_resource *of)
 {
-    struct delete_acls_request request = { .n_filters = (int32_t)max_u64(acls->n_rules, 1) };
+    const struct acl_rule all = acls_filter(of);
     if (!acls_confirm(k, acls, of)) {
         return false;
     }
-    request.filters = admin_items(&k->admin, request.n_filters, delete_acls_request_filter);
-    for (int32_t i = 0; i < request.n_filters; i++) {
-        const struct acl_rule *rule = acls->n_rules > 0 ? &acls->rules[i] : NULL;
-        request.filters[i] = (struct delete_acls_request_filter){
-            .resource_type_filter = of->type,
-            .resource_name_filter = of->name,
-            .pattern_type_filter = of->pattern,
-            .principal_filter = rule != NULL ? rule->principal : TEXT_NULL,
-            .host_filter = rule != NULL ? rule->host : TEXT_NULL,
-            .operation = rule != NULL ? rule->operation : ACL_ANY_OPERATION,
-            .permission_type = rule != NULL ? rule->permission : ACL_ANY_PERMISSION,
-        };
-    }
     const struct delete_acls_response *response =
-        admin_request(&k->admin, &wire_delete_acls, 1, CLIENT_CONTROLLER, &request);
+        acls->n_rules > 0 ? admin_delete_acls(&k->admin, acls->rules, acls->n_rules)
+                          : admin_delete_acls(&k->admin, &all, 1);
     for (int32_t i = 0; response != NULL && i < response->n_filter_results; i++) {
         if (response->filter_results[i].error != KAFKA_NONE) {
             kafka_threw(k, response->filter_results[i].error,

@@ -2,6 +2,7 @@
  * would send them. Health checks of many compose files call it. */
 #include "tools/admin/topics.h"
 #include "tool.h"
+#include "tools/admin/requests.h"
 
 #include <ctype.h>
 
@@ -82,20 +83,14 @@ static void api_versions_put_all(const struct api_versions_response *response, s
 
 static void api_versions_run(struct kafka *k)
 {
-    struct api_versions_request hello = api_versions_request_default;
-    const struct metadata_request no_topics = { .n_topics = 0 };
     struct buf *out = &k->shell.out;
     if (!kafka_needs(k, "bootstrap-server") || !kafka_connect(k)) {
         return;
     }
-    hello.client_software_name = text_of("chronikctl");
-    hello.client_software_version = text_of(CHRONIK_VERSION);
-    const struct metadata_response *cluster =
-        admin_request(&k->admin, &wire_metadata, 1, CLIENT_ANY, &no_topics);
+    const struct metadata_response *cluster = topics_read_brokers(&k->admin);
     for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
         const struct metadata_response_broker *b = &cluster->brokers[i];
-        const struct client_call *call =
-            admin_begin(&k->admin, &wire_api_versions, 0, b->node_id, &hello);
+        const struct client_call *call = admin_begin_api_versions(&k->admin, b->node_id, false);
         admin_wait(&k->admin);
         buf_printf(out, "%.*s:%d (id: %d rack: %.*s isFenced: false) -> ", TEXT_ARG(b->host),
                    b->port, b->node_id, TEXT_ARG(b->rack.data ? b->rack : text_of("null")));

@@ -1,10 +1,9 @@
 /* kafka-client-metrics.sh: subscriptions to client metrics. Each is a resource with three settings,
  * and exists while one is set. */
 #include "tool.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/uuid.h>
-
-enum { METRICS_RESOURCE = 16 /* CLIENT_METRICS */ };
 
 static const struct kafka_option METRICS_OPTIONS[] = {
     { "alter", NULL, KAFKA_SWITCH, '\0', "Create a subscription, or change it." },
@@ -40,11 +39,8 @@ static void metrics_on_failure(struct kafka *k, const char *why)
 /* NULL: there is no response (reported). */
 static const struct list_config_resources_response *metrics_read_names(struct kafka *k)
 {
-    int8_t type = METRICS_RESOURCE;
-    const struct list_config_resources_request request = { .resource_types = &type,
-                                                           .n_resource_types = 1 };
     const struct list_config_resources_response *response =
-        admin_request(&k->admin, &wire_list_config_resources, 0, CLIENT_ANY, &request);
+        admin_list_config_resources(&k->admin, RESOURCE_CLIENT_METRICS);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_refused(k, response->error, TEXT_NULL);
         return NULL;
@@ -56,12 +52,9 @@ static const struct list_config_resources_response *metrics_read_names(struct ka
 static const struct describe_configs_response_result *metrics_read(struct kafka *k,
                                                                    struct text name)
 {
-    struct describe_configs_request_resource resource = { .resource_type = METRICS_RESOURCE,
-                                                          .resource_name = name,
-                                                          .n_configuration_keys = -1 };
-    const struct describe_configs_request request = { .resources = &resource, .n_resources = 1 };
+    const struct admin_resources of = admin_resource(&k->admin, RESOURCE_CLIENT_METRICS, name);
     const struct describe_configs_response *response =
-        admin_request(&k->admin, &wire_describe_configs, 1, CLIENT_ANY, &request);
+        admin_describe_configs(&k->admin, of, NULL, 0);
     if (response == NULL || response->n_results != 1) {
         return NULL;
     }
@@ -116,13 +109,9 @@ static void metrics_describe(struct kafka *k)
 static bool metrics_change(struct kafka *k, struct text name,
                            struct incremental_alter_configs_request_config *changes, int32_t n)
 {
-    struct incremental_alter_configs_request_resource resource = {
-        .resource_type = METRICS_RESOURCE, .resource_name = name, .configs = changes, .n_configs = n
-    };
-    const struct incremental_alter_configs_request request = { .resources = &resource,
-                                                               .n_resources = 1 };
+    const struct admin_resources of = admin_resource(&k->admin, RESOURCE_CLIENT_METRICS, name);
     const struct incremental_alter_configs_response *response =
-        admin_request(&k->admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+        admin_alter_configs(&k->admin, of, changes, n, false);
     if (response != NULL && response->n_responses > 0 && response->responses->error != KAFKA_NONE) {
         kafka_refused(k, response->responses->error, response->responses->error_message);
         return false;

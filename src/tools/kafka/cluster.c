@@ -1,6 +1,7 @@
 /* kafka-cluster.sh */
 #include "tools/admin/topics.h"
 #include "tool.h"
+#include "tools/admin/requests.h"
 
 static const struct kafka_option CLUSTER_OPTIONS[] = {
     { "id", "ID", KAFKA_NUMBER, 'i', "The node that is gone for good." },
@@ -17,10 +18,8 @@ static void cluster_put_endpoints(struct kafka *k)
     };
     struct buf *out = &k->shell.out;
     bool all = kafka_has(k, "include-fenced-brokers");
-    const struct describe_cluster_request request = { .endpoint_type = 1,
-                                                      .include_fenced_brokers = all };
     const struct describe_cluster_response *response =
-        admin_request(&k->admin, &wire_describe_cluster, all ? 2 : 0, CLIENT_ANY, &request);
+        admin_finish(&k->admin, admin_begin_describe_cluster(&k->admin, all));
     int host = 4, rack = 10;
     for (int32_t i = 0; response != NULL && i < response->n_brokers; i++) {
         host = (int)max_i64(host, (int64_t)response->brokers[i].host.len);
@@ -54,9 +53,7 @@ static void cluster_unregister(struct kafka *k, bool is_controller)
         error = response->error;
         message = response->error_message;
     } else {
-        const struct unregister_broker_request request = { .broker_id = id };
-        const struct unregister_broker_response *response =
-            admin_request(&k->admin, &wire_unregister_broker, 0, CLIENT_CONTROLLER, &request);
+        const struct unregister_broker_response *response = admin_unregister_broker(&k->admin, id);
         if (response == NULL) {
             return;
         }
@@ -86,9 +83,7 @@ static void cluster_run(struct kafka *k)
     if (unregisters) {
         cluster_unregister(k, command[10] != '\0');
     } else if (strcmp(command, "cluster-id") == 0) {
-        const struct metadata_request no_topics = { .n_topics = 0 };
-        const struct metadata_response *response =
-            admin_request(&k->admin, &wire_metadata, 2, CLIENT_ANY, &no_topics);
+        const struct metadata_response *response = admin_cluster_id(&k->admin);
         if (response != NULL) {
             buf_printf(&k->shell.out, "Cluster ID: %.*s\n", TEXT_ARG(response->cluster_id));
         }

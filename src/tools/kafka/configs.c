@@ -3,6 +3,7 @@
 #include "configs.h"
 
 #include "tools/admin/topics.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/encoding.h>
 #include <chronik/base/properties.h>
@@ -49,8 +50,6 @@ static const struct configs_type CONFIGS_TYPES[] = {
     { "client-metrics", "client-metrics", NULL, 16, 7, NULL },
     { "groups", "group", NULL, 32, 8, NULL },
 };
-
-enum { TOPICS_TYPE = 2, BROKERS_TYPE = 4, LOGGERS_TYPE = 8, GROUPS_TYPE = 32 };
 
 static void configs_on_failure(struct kafka *k, const char *why)
 {
@@ -150,7 +149,7 @@ static bool configs_check_names(struct kafka *k, const struct configs *c)
     bool has_default = type->defaults != NULL;
     for (size_t i = 0; i < c->n_names; i++) {
         int64_t id;
-        if ((type->resource == BROKERS_TYPE || type->resource == LOGGERS_TYPE) &&
+        if ((type->resource == RESOURCE_BROKER || type->resource == RESOURCE_LOGGERS) &&
             c->names[i].len > 0 && !text_to_i64(c->names[i], &id)) {
             kafka_wrong(k,
                         "The entity name for %s must be a valid integer broker id, but it is: "
@@ -172,7 +171,7 @@ static bool configs_check_names(struct kafka *k, const struct configs *c)
                     type->plural);
         return false;
     }
-    if (kafka_has(k, "describe") && type->resource == LOGGERS_TYPE && c->n_names == 0) {
+    if (kafka_has(k, "describe") && type->resource == RESOURCE_LOGGERS && c->n_names == 0) {
         kafka_wrong(k, "An entity name must be specified with --describe of broker-loggers");
         return false;
     }
@@ -297,32 +296,19 @@ static bool configs_read_changes(struct kafka *k, struct configs *c)
 
 /* ---- describe ---------------------------------------------------------------------------------*/
 
-/* A broker's settings are requested from that broker. */
-static int32_t configs_node(const struct configs_type *type, struct text name, int32_t others)
-{
-    int64_t id;
-    bool is_broker = type->resource == BROKERS_TYPE || type->resource == LOGGERS_TYPE;
-    return is_broker && text_to_i64(name, &id) ? (int32_t)id : others;
-}
-
 static int configs_compare(const void *a, const void *b)
 {
     return text_compare(((const struct describe_configs_response_config *)a)->name,
                         ((const struct describe_configs_response_config *)b)->name);
 }
 
-/* Sorted by name. NULL: they is unavailable (reported). */
+/* Sorted by name. Returns NULL after reporting a failure. */
 static const struct describe_configs_response_result *
 configs_read(struct kafka *k, const struct configs_type *type, struct text name)
 {
-    struct describe_configs_request_resource resource = { .resource_type = type->resource,
-                                                          .resource_name = name,
-                                                          .n_configuration_keys = -1 };
-    const struct describe_configs_request request = { .resources = &resource,
-                                                      .n_resources = 1,
-                                                      .include_synonyms = true };
-    const struct describe_configs_response *response = admin_request(
-        &k->admin, &wire_describe_configs, 1, configs_node(type, name, CLIENT_ANY), &request);
+    const struct admin_resources of = admin_resource(&k->admin, type->resource, name);
+    const struct describe_configs_response *response =
+        admin_finish(&k->admin, admin_begin_describe_configs(&k->admin, of, NULL, 0, true));
     if (response == NULL || response->n_results != 1) {
         return NULL;
     }
@@ -342,7 +328,7 @@ static bool configs_is_own(const struct configs_type *type, struct text name,
                            const struct describe_configs_response_config *config)
 {
     int8_t source =
-        type->resource == BROKERS_TYPE && name.len == 0 ? CONFIG_FROM_CLUSTER : type->source;
+        type->resource == RESOURCE_BROKER && name.len == 0 ? CONFIG_FROM_CLUSTER : type->source;
     return source == 0 || config->config_source == source;
 }
 
@@ -400,11 +386,9 @@ static bool configs_list(struct kafka *k, const struct configs_type *type, struc
     struct topics topics;
     int8_t resource = type->resource;
     size_t n = 0;
-    if (resource != TOPICS_TYPE && resource != BROKERS_TYPE) {
-        const struct list_config_resources_request request = { .resource_types = &resource,
-                                                               .n_resource_types = 1 };
-        const struct list_config_resources_response *response = admin_request(
-            &k->admin, &wire_list_config_resources, resource == 16 ? 0 : 1, CLIENT_ANY, &request);
+    if (resource != RESOURCE_TOPIC && resource != RESOURCE_BROKER) {
+        const struct list_config_resources_response *response =
+            admin_list_config_resources(&k->admin, resource);
         struct text *names =
             admin_items(&k->admin, response != NULL ? response->n_config_resources : 0, text);
         for (int32_t i = 0; response != NULL && i < response->n_config_resources; i++) {
@@ -419,13 +403,13 @@ static bool configs_list(struct kafka *k, const struct configs_type *type, struc
     }
     struct text *names =
         admin_items(&k->admin, topics.n + (size_t)topics.metadata->n_brokers + 1, text);
-    for (size_t i = 0; resource == TOPICS_TYPE && i < topics.n; i++) {
+    for (size_t i = 0; resource == RESOURCE_TOPIC && i < topics.n; i++) {
         names[n++] = text_of(topics.items[i].name);
     }
-    for (int32_t i = 0; resource == BROKERS_TYPE && i < topics.metadata->n_brokers; i++) {
+    for (int32_t i = 0; resource == RESOURCE_BROKER && i < topics.metadata->n_brokers; i++) {
         names[n++] = arena_printf(&k->admin.arena, "%d", topics.metadata->brokers[i].node_id);
     }
-    if (resource == BROKERS_TYPE) {
+    if (resource == RESOURCE_BROKER) {
         names[n++] = text_of("");
     }
     *ret_names = names;
@@ -443,7 +427,7 @@ static void configs_describe(struct kafka *k, const struct configs *c)
         return;
     }
     bool is_listed =
-        type->resource != LOGGERS_TYPE && (type->resource != GROUPS_TYPE || c->n_names == 0);
+        type->resource != RESOURCE_LOGGERS && (type->resource != RESOURCE_GROUP || c->n_names == 0);
     if (is_listed && !configs_list(k, type, &names, &n)) {
         return;
     }
@@ -473,24 +457,20 @@ static bool configs_alter_resource(struct kafka *k, const struct configs *c)
     const struct configs_type *type = c->types[0];
     struct incremental_alter_configs_request_config *changes =
         admin_items(&k->admin, c->n_added + c->n_removed, incremental_alter_configs_request_config);
-    struct incremental_alter_configs_request_resource resource = { .resource_type = type->resource,
-                                                                   .resource_name = c->names[0],
-                                                                   .configs = changes };
-    const struct incremental_alter_configs_request request = { .resources = &resource,
-                                                               .n_resources = 1 };
+    const struct admin_resources of = admin_resource(&k->admin, type->resource, c->names[0]);
+    int32_t n = 0;
     for (size_t i = 0; i < c->n_removed; i++) {
-        changes[resource.n_configs++] = (struct incremental_alter_configs_request_config){
-            .name = c->removed[i], .config_operation = 1, .value = text_of("")
-        };
+        changes[n++] = (struct incremental_alter_configs_request_config){ .name = c->removed[i],
+                                                                          .config_operation = 1,
+                                                                          .value = text_of("") };
     }
     for (size_t i = 0; i < c->n_added; i++) {
-        changes[resource.n_configs++] =
+        changes[n++] =
             (struct incremental_alter_configs_request_config){ .name = c->added[i].name,
                                                                .value = c->added[i].value };
     }
     const struct incremental_alter_configs_response *response =
-        admin_request(&k->admin, &wire_incremental_alter_configs, 0,
-                      configs_node(type, c->names[0], CLIENT_CONTROLLER), &request);
+        admin_alter_configs(&k->admin, of, changes, n, false);
     if (response != NULL && response->n_responses > 0 && response->responses->error != KAFKA_NONE) {
         kafka_threw(k, response->responses->error, response->responses->error_message);
         return false;

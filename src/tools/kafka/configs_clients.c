@@ -1,6 +1,6 @@
 /* kafka-configs.sh about users, clients and addresses: quotas, and the passwords of SCRAM. */
 #include "configs.h"
-#include "tools/admin/credentials.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/sasl/scram.h>
 #include <math.h>
@@ -56,24 +56,26 @@ static void clients_put_entity(const struct describe_client_quotas_response_entr
     }
 }
 
-/* NULL: they is unavailable (reported). */
+static struct admin_entity clients_entity(const struct configs *c)
+{
+    struct admin_entity entity = { .n = (int32_t)c->n_types };
+    for (size_t i = 0; i < c->n_types; i++) {
+        entity.parts[i].type = c->types[i]->quota;
+        entity.parts[i].is_any = i >= c->n_names;
+        if (i < c->n_names && c->names[i].len > 0) {
+            entity.parts[i].name = c->names[i];
+        }
+    }
+    return entity;
+}
+
+/* Returns NULL after reporting a failure. */
 static const struct describe_client_quotas_response *clients_read_quotas(struct kafka *k,
                                                                          const struct configs *c)
 {
-    struct describe_client_quotas_request_component components[2];
-    const struct describe_client_quotas_request request = { .components = components,
-                                                            .n_components = (int32_t)c->n_types,
-                                                            .strict = true };
-    for (size_t i = 0; i < c->n_types; i++) {
-        bool is_any = i >= c->n_names, is_default = !is_any && c->names[i].len == 0;
-        components[i] = (struct describe_client_quotas_request_component){
-            .entity_type = text_of(c->types[i]->quota),
-            .match_type = is_any ? 2 : is_default,
-            .match = is_any || is_default ? TEXT_NULL : c->names[i],
-        };
-    }
+    const struct admin_entity of = clients_entity(c);
     const struct describe_client_quotas_response *response =
-        admin_request(&k->admin, &wire_describe_client_quotas, 0, CLIENT_ANY, &request);
+        admin_describe_client_quotas(&k->admin, &of);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, response->error_message);
         return NULL;
@@ -84,12 +86,8 @@ static const struct describe_client_quotas_response *clients_read_quotas(struct 
 static void clients_describe_passwords(struct kafka *k, const struct configs *c)
 {
     struct buf *out = &k->shell.out;
-    struct describe_user_scram_credentials_request_user user = { .name = c->names[0] };
-    const struct describe_user_scram_credentials_request request = { .users = &user,
-                                                                     .n_users =
-                                                                         c->n_names > 0 ? 1 : -1 };
-    const struct describe_user_scram_credentials_response *response =
-        admin_request(&k->admin, &wire_describe_user_scram_credentials, 0, CLIENT_ANY, &request);
+    const struct describe_user_scram_credentials_response *response = admin_finish(
+        &k->admin, admin_begin_describe_users(&k->admin, c->names, min_u64(c->n_names, 1)));
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, response->error_message);
         return;
@@ -168,30 +166,24 @@ static bool clients_read_password(struct kafka *k, const struct configs_pair *pa
 
 static bool clients_alter_passwords(struct kafka *k, const struct configs *c)
 {
-    struct alter_user_scram_credentials_request request = { .n_deletions = 0 };
-    request.deletions =
-        admin_items(&k->admin, c->n_removed, alter_user_scram_credentials_request_deletion);
-    request.upsertions =
-        admin_items(&k->admin, c->n_added, alter_user_scram_credentials_request_upsertion);
+    struct admin_credential *changes =
+        admin_items(&k->admin, c->n_removed + c->n_added, admin_credential);
+    size_t n = 0;
     for (size_t i = 0; i < c->n_removed; i++) {
-        request.deletions[request.n_deletions++] =
-            (struct alter_user_scram_credentials_request_deletion){
-                c->names[0], (int8_t)clients_mechanism(c->removed[i])
-            };
+        changes[n++] = (struct admin_credential){ .user = c->names[0],
+                                                  .mechanism = clients_mechanism(c->removed[i]),
+                                                  .is_deleted = true };
     }
     for (size_t i = 0; i < c->n_added; i++) {
-        int32_t rounds;
-        struct text password;
-        if (!clients_read_password(k, &c->added[i], &rounds, &password)) {
+        struct admin_credential *added = &changes[n++];
+        added->user = c->names[0];
+        added->mechanism = clients_mechanism(c->added[i].name);
+        if (!clients_read_password(k, &c->added[i], &added->rounds, &added->password)) {
             return false;
         }
-        request.upsertions[i].name = c->names[0];
-        password_salt(&k->admin, clients_mechanism(c->added[i].name), rounds, password,
-                      &request.upsertions[i]);
-        request.n_upsertions++;
     }
-    const struct alter_user_scram_credentials_response *response = admin_request(
-        &k->admin, &wire_alter_user_scram_credentials, 0, CLIENT_CONTROLLER, &request);
+    const struct alter_user_scram_credentials_response *response =
+        admin_alter_users(&k->admin, changes, n);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
             kafka_threw(k, response->results[i].error, response->results[i].error_message);
@@ -220,19 +212,13 @@ static bool clients_check_removed(struct kafka *k, const struct configs *c)
 
 static bool clients_alter_quotas(struct kafka *k, const struct configs *c)
 {
-    struct alter_client_quotas_request_entity entities[2];
-    struct alter_client_quotas_request_entry entry = { .entities = entities,
-                                                       .n_entities = (int32_t)c->n_types };
-    const struct alter_client_quotas_request request = { .entries = &entry, .n_entries = 1 };
-    entry.ops = admin_items(&k->admin, c->n_added + c->n_removed, alter_client_quotas_request_op);
-    for (size_t i = 0; i < c->n_types; i++) {
-        entities[i] = (struct alter_client_quotas_request_entity){
-            text_of(c->types[i]->quota), c->names[i].len > 0 ? c->names[i] : TEXT_NULL
-        };
-    }
+    const struct admin_entity of = clients_entity(c);
+    size_t n = 0;
+    struct alter_client_quotas_request_op *ops =
+        admin_items(&k->admin, c->n_added + c->n_removed, alter_client_quotas_request_op);
     for (size_t i = 0; i < c->n_added; i++) {
         char *value = text_dup(c->added[i].value), *end;
-        struct alter_client_quotas_request_op *op = &entry.ops[entry.n_ops++];
+        struct alter_client_quotas_request_op *op = &ops[n++];
         *op = (struct alter_client_quotas_request_op){ .key = c->added[i].name,
                                                        .value = strtod(value, &end) };
         bool is_number = end != value && *end == '\0' && isfinite(op->value);
@@ -244,14 +230,13 @@ static bool clients_alter_quotas(struct kafka *k, const struct configs *c)
         }
     }
     for (size_t i = 0; i < c->n_removed; i++) {
-        entry.ops[entry.n_ops++] =
-            (struct alter_client_quotas_request_op){ .key = c->removed[i], .remove = true };
+        ops[n++] = (struct alter_client_quotas_request_op){ .key = c->removed[i], .remove = true };
     }
     if (!clients_check_removed(k, c)) {
         return false;
     }
     const struct alter_client_quotas_response *response =
-        admin_request(&k->admin, &wire_alter_client_quotas, 0, CLIENT_CONTROLLER, &request);
+        admin_alter_client_quotas(&k->admin, &of, ops, n, false);
     if (response != NULL && response->n_entries > 0 && response->entries->error != KAFKA_NONE) {
         kafka_threw(k, response->entries->error, response->entries->error_message);
         return false;

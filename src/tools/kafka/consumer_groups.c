@@ -1,6 +1,7 @@
 /* kafka-consumer-groups.sh: lists, describes and deletes groups. Lines of its tables begin with
  * their line break, and it ends with 0 when the cluster has refused something, as Kafka's does. */
 #include "consumer_groups.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/pattern.h>
 #include <stdarg.h>
@@ -448,10 +449,8 @@ static void consumer_groups_delete(struct kafka *k)
     }
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
-        const struct delete_groups_request request = { .group_ids = &groups.items[i].id,
-                                                       .n_group_ids = 1 };
         const struct delete_groups_response *response =
-            admin_request(&k->admin, &wire_delete_groups, 0, group->node, &request);
+            admin_delete_group(&k->admin, group->node, group->id);
         if (response == NULL || response->n_results != 1) {
             break;
         }

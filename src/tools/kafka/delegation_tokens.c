@@ -1,6 +1,7 @@
 /* kafka-delegation-tokens.sh: creates, prolongs, ends and lists the tokens that programs log in
  * with. */
 #include "tool.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/base64.h>
 #include <time.h>
@@ -133,31 +134,32 @@ static void tokens_put(struct kafka *k, const struct describe_delegation_token_r
 
 /* ---- the actions ------------------------------------------------------------------------------*/
 
+/* Returns NULL if there are none. */
+static const struct admin_principal *tokens_principals(struct kafka *k,
+                                                       const struct tokens_users *users)
+{
+    struct admin_principal *to = admin_items(&k->admin, users->n, admin_principal);
+    for (int32_t i = 0; i < users->n; i++) {
+        to[i].type = users->items[i].principal_type;
+        to[i].name = users->items[i].principal_name;
+    }
+    return users->n > 0 ? to : NULL;
+}
+
 static void tokens_create(struct kafka *k)
 {
-    struct create_delegation_token_request request = create_delegation_token_request_default;
     struct tokens_users renewers, owners;
     if (!tokens_read_users(k, "renewer-principal", &renewers) ||
         !tokens_read_users(k, "owner-principal", &owners)) {
         return;
     }
-    request.max_lifetime_ms = kafka_number(k, "max-life-time-period", -1);
-    request.renewers = admin_items(&k->admin, renewers.n, create_delegation_token_request_renewer);
-    request.n_renewers = renewers.n;
-    for (int32_t i = 0; i < renewers.n; i++) {
-        request.renewers[i].principal_type = renewers.items[i].principal_type;
-        request.renewers[i].principal_name = renewers.items[i].principal_name;
-    }
-    if (owners.n > 0) {
-        request.owner_principal_type = owners.items[0].principal_type;
-        request.owner_principal_name = owners.items[0].principal_name;
-    }
+    int64_t lifetime_ms = kafka_number(k, "max-life-time-period", -1);
     buf_printf(&k->shell.out,
                "Calling create token operation with renewers :%.*s , max-life-time-period :%lld\n",
-               TEXT_ARG(tokens_list(k, &renewers)), (long long)request.max_lifetime_ms);
+               TEXT_ARG(tokens_list(k, &renewers)), (long long)lifetime_ms);
     const struct create_delegation_token_response *response =
-        admin_request(&k->admin, &wire_create_delegation_token, owners.n > 0 ? 3 : 1,
-                      CLIENT_CONTROLLER, &request);
+        admin_create_token(&k->admin, tokens_principals(k, &owners),
+                           tokens_principals(k, &renewers), renewers.n, lifetime_ms);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, TEXT_NULL);
     } else if (response != NULL) {
@@ -193,16 +195,16 @@ static void tokens_put_expiry(struct kafka *k, const char *what, int16_t error, 
 
 static void tokens_renew(struct kafka *k)
 {
-    struct renew_delegation_token_request request = { .renew_period_ms = kafka_number(
-                                                          k, "renew-time-period", -1) };
-    if (!tokens_read_hmac(k, &request.hmac)) {
+    int64_t period_ms = kafka_number(k, "renew-time-period", -1);
+    struct bytes hmac;
+    if (!tokens_read_hmac(k, &hmac)) {
         return;
     }
     buf_printf(&k->shell.out,
                "Calling renew token operation with hmac :%s , renew-time-period :%lld\n",
-               kafka_value(k, "hmac"), (long long)request.renew_period_ms);
+               kafka_value(k, "hmac"), (long long)period_ms);
     const struct renew_delegation_token_response *response =
-        admin_request(&k->admin, &wire_renew_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        admin_renew_token(&k->admin, hmac, period_ms);
     if (response != NULL) {
         tokens_put_expiry(k, "renew", response->error, response->expiry_timestamp_ms);
     }
@@ -210,16 +212,16 @@ static void tokens_renew(struct kafka *k)
 
 static void tokens_expire(struct kafka *k)
 {
-    struct expire_delegation_token_request request = { .expiry_time_period_ms = kafka_number(
-                                                           k, "expiry-time-period", -1) };
-    if (!tokens_read_hmac(k, &request.hmac)) {
+    int64_t period_ms = kafka_number(k, "expiry-time-period", -1);
+    struct bytes hmac;
+    if (!tokens_read_hmac(k, &hmac)) {
         return;
     }
     buf_printf(&k->shell.out,
                "Calling expire token operation with hmac :%s , expire-time-period :%lld\n",
-               kafka_value(k, "hmac"), (long long)request.expiry_time_period_ms);
+               kafka_value(k, "hmac"), (long long)period_ms);
     const struct expire_delegation_token_response *response =
-        admin_request(&k->admin, &wire_expire_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        admin_expire_token(&k->admin, hmac, period_ms);
     if (response != NULL) {
         tokens_put_expiry(k, "expire", response->error, response->expiry_timestamp_ms);
     }
@@ -227,25 +229,18 @@ static void tokens_expire(struct kafka *k)
 
 static void tokens_describe(struct kafka *k)
 {
-    struct describe_delegation_token_request request = { .n_owners = -1 };
     struct tokens_users owners;
     if (!tokens_read_users(k, "owner-principal", &owners)) {
         return;
     }
     if (owners.n > 0) {
-        request.owners = admin_items(&k->admin, owners.n, describe_delegation_token_request_owner);
-        request.n_owners = owners.n;
         buf_printf(&k->shell.out, "Calling describe token operation for owners: %.*s\n",
                    TEXT_ARG(tokens_list(k, &owners)));
     } else {
         buf_printf(&k->shell.out, "Calling describe token operation for current user.\n");
     }
-    for (int32_t i = 0; i < owners.n; i++) {
-        request.owners[i].principal_type = owners.items[i].principal_type;
-        request.owners[i].principal_name = owners.items[i].principal_name;
-    }
     const struct describe_delegation_token_response *response =
-        admin_request(&k->admin, &wire_describe_delegation_token, 1, CLIENT_ANY, &request);
+        admin_describe_tokens(&k->admin, tokens_principals(k, &owners), owners.n);
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, TEXT_NULL);
     } else if (response != NULL) {

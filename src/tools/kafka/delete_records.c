@@ -1,6 +1,7 @@
 /* kafka-delete-records.sh */
 #include "tools/admin/topics.h"
 #include "json.h"
+#include "tools/admin/requests.h"
 
 static const struct kafka_option DELETE_RECORDS_OPTIONS[] = {
     { "offset-json-file", "FILE", KAFKA_TEXT, '\0',
@@ -15,22 +16,14 @@ static void delete_records_of(struct kafka *k, const struct topics *topics, cons
     struct text name = kafka_json_text(from, "topic");
     int32_t index = (int32_t)kafka_json_number(json_object_get(from, "partition"), -1);
     const struct topic *topic = topics_find(topics, name);
-    struct delete_records_request_partition partition = {
-        .partition_index = index, .offset = kafka_json_number(json_object_get(from, "offset"), -1)
-    };
-    struct delete_records_request_topic part = { .name = name,
-                                                 .partitions = &partition,
-                                                 .n_partitions = 1 };
-    const struct delete_records_request request = { .topics = &part,
-                                                    .n_topics = 1,
-                                                    .timeout_ms = 60000 };
+    const struct admin_offset below = { name, index,
+                                        kafka_json_number(json_object_get(from, "offset"), -1) };
     int16_t error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     buf_printf(out, "partition: %.*s-%d\t", TEXT_ARG(name), index);
     if (topic != NULL && index >= 0 && index < topic->metadata->n_partitions) {
         int32_t leader = topic->metadata->partitions[index].leader_id;
         const struct delete_records_response *response =
-            leader >= 0 ? admin_request(&k->admin, &wire_delete_records, 0, leader, &request)
-                        : NULL;
+            leader >= 0 ? admin_delete_records(&k->admin, leader, &below, 1) : NULL;
         error = KAFKA_LEADER_NOT_AVAILABLE;
         if (response != NULL && response->n_topics == 1 && response->topics->n_partitions == 1) {
             error = response->topics->partitions->error;

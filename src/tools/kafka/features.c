@@ -1,5 +1,6 @@
 /* kafka-features.sh */
 #include "tool.h"
+#include "tools/admin/requests.h"
 
 #define METADATA_FEATURE "metadata.version"
 
@@ -51,12 +52,9 @@ static int features_compare(const void *a, const void *b)
 
 static void features_describe(struct kafka *k)
 {
-    struct api_versions_request hello = api_versions_request_default;
     struct buf *out = &k->shell.out;
-    hello.client_software_name = text_of("chronikctl");
-    hello.client_software_version = text_of(CHRONIK_VERSION);
     const struct api_versions_response *response =
-        admin_request(&k->admin, &wire_api_versions, 3, CLIENT_ANY, &hello);
+        admin_finish(&k->admin, admin_begin_api_versions(&k->admin, CLIENT_ANY, true));
     if (response == NULL) {
         return;
     }
@@ -66,12 +64,7 @@ static void features_describe(struct kafka *k)
     }
     for (int32_t i = 0; i < response->n_supported_features; i++) {
         const struct api_versions_response_supported_feature *f = &response->supported_features[i];
-        int16_t level = 0;
-        for (int32_t l = 0; l < response->n_finalized_features; l++) {
-            if (text_equal(response->finalized_features[l].name, f->name)) {
-                level = response->finalized_features[l].max_version_level;
-            }
-        }
+        int16_t level = admin_feature_level(response, f->name);
         buf_printf(out, "Feature: %-41.*s", TEXT_ARG(f->name));
         features_put_cell("SupportedMinVersion", f->name, f->min_version, out);
         features_put_cell("SupportedMaxVersion", f->name, f->max_version, out);
@@ -81,12 +74,11 @@ static void features_describe(struct kafka *k)
 }
 
 /* Fills in the updates. Returns false, after reporting it, if they are malformed or empty. */
-static bool features_fill(struct kafka *k, const char *command, struct update_features_request *to)
+static bool features_fill(struct kafka *k, const char *command, struct feature_updates *to)
 {
     const char *given, *metadata = kafka_value(k, "metadata");
     int8_t type = strcmp(command, "upgrade") == 0 ? 1 : kafka_has(k, "unsafe") ? 3 : 2;
-    to->feature_updates =
-        admin_items(&k->admin, k->n_given + 1, update_features_request_feature_update);
+    to->items = admin_items(&k->admin, k->n_given + 1, update_features_request_feature_update);
     for (size_t at = 0; (given = kafka_next(k, "feature", &at)) != NULL;) {
         struct text level = text_of(given), name = text_trim(text_cut(&level, '='));
         int64_t n = 0;
@@ -94,19 +86,17 @@ static bool features_fill(struct kafka *k, const char *command, struct update_fe
             kafka_wrong(k, "Can't parse feature=level string %s: equals sign not found.", given);
             return false;
         }
-        to->feature_updates[to->n_feature_updates++] =
-            (struct update_features_request_feature_update){ .feature = name,
-                                                             .max_version_level = (int16_t)n,
-                                                             .upgrade_type = type };
+        to->items[to->n++] = (struct update_features_request_feature_update){
+            .feature = name, .max_version_level = (int16_t)n, .upgrade_type = type
+        };
     }
     for (size_t i = 0; metadata != NULL && i < countof(FEATURES_METADATA); i++) {
         if (strcmp(FEATURES_METADATA[i], metadata) == 0) {
-            to->feature_updates[to->n_feature_updates++] =
-                (struct update_features_request_feature_update){
-                    .feature = text_of(METADATA_FEATURE),
-                    .max_version_level = (int16_t)(i + 1),
-                    .upgrade_type = type,
-                };
+            to->items[to->n++] = (struct update_features_request_feature_update){
+                .feature = text_of(METADATA_FEATURE),
+                .max_version_level = (int16_t)(i + 1),
+                .upgrade_type = type,
+            };
             metadata = NULL;
         }
     }
@@ -114,26 +104,25 @@ static bool features_fill(struct kafka *k, const char *command, struct update_fe
         kafka_wrong(k, "Unsupported metadata version %s. Supported metadata versions are %s to %s",
                     metadata, FEATURES_METADATA[0],
                     FEATURES_METADATA[countof(FEATURES_METADATA) - 1]);
-    } else if (to->n_feature_updates == 0) {
+    } else if (to->n == 0) {
         kafka_wrong(k, "You must specify at least one feature to %s", command);
     }
-    return metadata == NULL && to->n_feature_updates > 0;
+    return metadata == NULL && to->n > 0;
 }
 
 static void features_update(struct kafka *k, const char *command)
 {
-    struct update_features_request request = update_features_request_default;
+    struct feature_updates updates = { .n = 0 };
     struct buf *out = &k->shell.out;
     bool dry = kafka_has(k, "dry-run"), disables = strcmp(command, "disable") == 0;
     int32_t n_failed = 0;
-    request.validate_only = dry;
-    if (!features_fill(k, command, &request) || !kafka_connect(k)) {
+    if (!features_fill(k, command, &updates) || !kafka_connect(k)) {
         return;
     }
     const struct update_features_response *response =
-        admin_request(&k->admin, &wire_update_features, 1, CLIENT_CONTROLLER, &request);
-    for (int32_t i = 0; response != NULL && i < request.n_feature_updates; i++) {
-        const struct update_features_request_feature_update *update = &request.feature_updates[i];
+        admin_update_features(&k->admin, updates, dry);
+    for (int32_t i = 0; response != NULL && i < updates.n; i++) {
+        const struct update_features_request_feature_update *update = &updates.items[i];
         int16_t error = response->error;
         struct text message = response->error_message;
         for (int32_t r = 0; r < response->n_results; r++) {
@@ -159,7 +148,7 @@ static void features_update(struct kafka *k, const char *command)
                                                 : text_of(kafka_error_text(error))));
     }
     if (n_failed > 0) {
-        kafka_wrong(k, "%d out of %d operation(s) failed.", n_failed, request.n_feature_updates);
+        kafka_wrong(k, "%d out of %d operation(s) failed.", n_failed, updates.n);
     }
 }
 

@@ -1,5 +1,6 @@
 /* kafka-leader-election.sh */
 #include "json.h"
+#include "tools/admin/requests.h"
 
 #include <strings.h>
 
@@ -36,28 +37,23 @@ static const char *leader_election_fault(const struct kafka *k)
     return NULL;
 }
 
-struct leader_election_part {
-    struct text topic;
-    int32_t partition;
-};
-
 static int leader_election_compare(const void *a, const void *b)
 {
-    return text_compare(((const struct leader_election_part *)a)->topic,
-                        ((const struct leader_election_part *)b)->topic);
+    return text_compare(((const struct admin_partition *)a)->topic,
+                        ((const struct admin_partition *)b)->topic);
 }
 
 /* The partitions of the options or of the file; NULL after reporting a failure. */
-static struct leader_election_part *leader_election_read(struct kafka *k, size_t *ret_n)
+static struct admin_partition *leader_election_read(struct kafka *k, size_t *ret_n)
 {
     const json_t *file =
         kafka_has(k, "path-to-json-file") ? kafka_json_file(k, "path-to-json-file") : NULL;
     const json_t *partitions = json_object_get(file, "partitions");
     size_t n = 0;
     if (kafka_has(k, "topic")) {
-        struct leader_election_part *only = admin_items(&k->admin, 1, leader_election_part);
-        *only = (struct leader_election_part){ text_of(kafka_value(k, "topic")),
-                                               (int32_t)kafka_number(k, "partition", 0) };
+        struct admin_partition *only = admin_items(&k->admin, 1, admin_partition);
+        *only = (struct admin_partition){ text_of(kafka_value(k, "topic")),
+                                          (int32_t)kafka_number(k, "partition", 0) };
         *ret_n = 1;
         return only;
     }
@@ -68,42 +64,20 @@ static struct leader_election_part *leader_election_read(struct kafka *k, size_t
         return NULL;
     }
     n = json_array_size(partitions);
-    struct leader_election_part *parts = admin_items(&k->admin, n + 1, leader_election_part);
+    struct admin_partition *parts = admin_items(&k->admin, n + 1, admin_partition);
     n = 0;
     for (size_t at = 0; at < json_array_size(partitions); at++) {
         const json_t *p = json_array_get(partitions, at);
         if (!kafka_json_check_partition(k, partitions, at)) {
             return NULL;
         }
-        parts[n++] = (struct leader_election_part){ kafka_json_text(p, "topic"),
-                                                    (int32_t)kafka_json_number(
-                                                        json_object_get(p, "partition"), -1) };
+        parts[n++] = (struct admin_partition){ kafka_json_text(p, "topic"),
+                                               (int32_t)kafka_json_number(
+                                                   json_object_get(p, "partition"), -1) };
     }
     qsort(parts, n, sizeof *parts, leader_election_compare);
     *ret_n = n;
     return parts;
-}
-
-/* Returns false if it cannot be done (reported). */
-static bool leader_election_fill(struct kafka *k, struct elect_leaders_request *request)
-{
-    size_t n = 0;
-    if (kafka_has(k, "all-topic-partitions")) {
-        request->n_topics = -1;
-        return true;
-    }
-    const struct leader_election_part *parts = leader_election_read(k, &n);
-    int32_t *to = arena_zalloc_array(&k->admin.arena, n + 1, sizeof *to);
-    request->topics = admin_items(&k->admin, n + 1, elect_leaders_request_topic);
-    for (size_t i = 0; i < n; i++, to++) {
-        if (i == 0 || !text_equal(parts[i].topic, parts[i - 1].topic)) {
-            request->topics[request->n_topics].name = parts[i].topic;
-            request->topics[request->n_topics++].partitions = to;
-        }
-        request->topics[request->n_topics - 1].n_partitions++;
-        *to = parts[i].partition;
-    }
-    return parts != NULL;
 }
 
 static void leader_election_put(struct kafka *k, const struct elect_leaders_response *response,
@@ -148,27 +122,30 @@ static void leader_election_put(struct kafka *k, const struct elect_leaders_resp
 
 static void leader_election_run(struct kafka *k)
 {
-    struct elect_leaders_request request = elect_leaders_request_default;
     const char *type = kafka_value(k, "election-type"), *fault = leader_election_fault(k);
     if (fault != NULL) {
         kafka_wrong(k, "%s", fault);
         return;
     }
-    request.election_type = strcasecmp(type, "unclean") == 0;
-    if (request.election_type == 0 && strcasecmp(type, "preferred") != 0) {
+    bool is_unclean = strcasecmp(type, "unclean") == 0;
+    if (!is_unclean && strcasecmp(type, "preferred") != 0) {
         kafka_wrong(k, "Cannot parse argument '%s' of option election-type", type);
         return;
     }
-    if (!leader_election_fill(k, &request) ||
+    bool is_all = kafka_has(k, "all-topic-partitions");
+    size_t n = 0;
+    const struct admin_partition *parts = is_all ? NULL : leader_election_read(k, &n);
+    if ((!is_all && parts == NULL) ||
         !kafka_connect_to(k, kafka_value(k, "bootstrap-server"), kafka_value(k, "admin.config"))) {
         return;
     }
-    const struct elect_leaders_response *response = admin_request(
-        &k->admin, &wire_elect_leaders, request.election_type, CLIENT_CONTROLLER, &request);
+    const struct elect_leaders_response *response =
+        admin_finish(&k->admin, admin_begin_elect_leaders(&k->admin, parts,
+                                                          is_all ? -1 : (int32_t)n, is_unclean));
     if (response != NULL && response->error != KAFKA_NONE) {
         kafka_threw(k, response->error, TEXT_NULL);
     } else if (response != NULL) {
-        leader_election_put(k, response, request.election_type ? "UNCLEAN" : "PREFERRED");
+        leader_election_put(k, response, is_unclean ? "UNCLEAN" : "PREFERRED");
     }
 }
 

@@ -1,6 +1,7 @@
 /* kafka-log-dirs.sh: two lines of text, then JSON in one, which scripts take. */
 #include "tools/admin/topics.h"
 #include "tool.h"
+#include "tools/admin/requests.h"
 
 static const struct kafka_option LOG_DIRS_OPTIONS[] = {
     { "describe", NULL, KAFKA_SWITCH, '\0', "Show the log directories." },
@@ -87,15 +88,12 @@ static void log_dirs_put(struct kafka *k, const struct describe_log_dirs_respons
 
 static void log_dirs_run(struct kafka *k)
 {
-    const struct metadata_request no_topics = { .n_topics = 0 };
-    const struct describe_log_dirs_request all = { .n_topics = -1 };
     struct buf *out = &k->shell.out, json = { 0 };
     const char *separator = "";
     if (!kafka_needs(k, "bootstrap-server") || !kafka_needs(k, "describe") || !kafka_connect(k)) {
         return;
     }
-    const struct metadata_response *cluster =
-        admin_request(&k->admin, &wire_metadata, 1, CLIENT_ANY, &no_topics);
+    const struct metadata_response *cluster = topics_read_brokers(&k->admin);
     if (cluster == NULL || !log_dirs_check_brokers(k, cluster)) {
         return;
     }
@@ -108,7 +106,7 @@ static void log_dirs_run(struct kafka *k)
             continue;
         }
         const struct describe_log_dirs_response *response =
-            admin_request(&k->admin, &wire_describe_log_dirs, 1, id, &all);
+            admin_finish(&k->admin, admin_begin_describe_log_dirs(&k->admin, id, NULL, -1));
         if (response == NULL) {
             buf_release(&json);
             return;

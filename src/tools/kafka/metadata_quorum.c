@@ -2,6 +2,7 @@
 #include "metadata_quorum.h"
 
 #include "tools/admin/topics.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/wire/topic_name.h>
 
@@ -19,13 +20,8 @@ static const struct kafka_option METADATA_QUORUM_OPTIONS[] = {
 /* The response of the quorum's leader, which is current; NULL after reporting a failure. */
 static const struct describe_quorum_response *metadata_quorum_read(struct kafka *k)
 {
-    struct describe_quorum_request_partition partition = { .partition_index = 0 };
-    struct describe_quorum_request_topic topic = { .topic_name = text_of(METADATA_TOPIC),
-                                                   .partitions = &partition,
-                                                   .n_partitions = 1 };
-    const struct describe_quorum_request request = { .topics = &topic, .n_topics = 1 };
     const struct describe_quorum_response *response =
-        admin_request(&k->admin, &wire_describe_quorum, 0, CLIENT_ANY, &request);
+        admin_finish(&k->admin, admin_begin_describe_quorum(&k->admin, false));
     if (response == NULL) {
         return NULL;
     }
@@ -83,9 +79,7 @@ static void metadata_quorum_put_replicas(const struct describe_quorum_response *
 static void metadata_quorum_put_status(struct kafka *k)
 {
     struct buf *out = &k->shell.out;
-    const struct metadata_request no_topics = { .n_topics = 0 };
-    const struct metadata_response *cluster =
-        admin_request(&k->admin, &wire_metadata, 2, CLIENT_ANY, &no_topics);
+    const struct metadata_response *cluster = admin_cluster_id(&k->admin);
     const struct describe_quorum_response *response =
         cluster != NULL ? metadata_quorum_read(k) : NULL;
     if (response == NULL) {

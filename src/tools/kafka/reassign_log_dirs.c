@@ -2,6 +2,7 @@
 #include "reassign_log_dirs.h"
 
 #include "tools/admin/moves.h"
+#include "tools/admin/requests.h"
 
 enum { DIR_MOVES_TIMEOUT_MS = 10000, DIR_MOVES_RETRY_MS = 100 };
 
@@ -45,7 +46,6 @@ static void dir_moves_note_logs(struct dir_moves *moves, int32_t node,
 
 bool dir_moves_describe(struct kafka *k, struct dir_moves *moves)
 {
-    const struct describe_log_dirs_request all = { .n_topics = -1 };
     const struct describe_log_dirs_response *response = NULL;
     if (moves->n > 0) {
         qsort(moves->items, moves->n, sizeof *moves->items, dir_moves_compare);
@@ -54,7 +54,8 @@ bool dir_moves_describe(struct kafka *k, struct dir_moves *moves)
         struct dir_move *move = &moves->items[i];
         bool is_first = dir_moves_is_first_of_node(moves, i);
         if (is_first) {
-            response = admin_request(&k->admin, &wire_describe_log_dirs, 1, move->node, &all);
+            response = admin_finish(&k->admin,
+                                    admin_begin_describe_log_dirs(&k->admin, move->node, NULL, -1));
         }
         if (response == NULL) {
             return false;

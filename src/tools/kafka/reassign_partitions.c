@@ -7,6 +7,7 @@
 #include "tools/admin/moves.h"
 #include "json.h"
 #include "reassign_log_dirs.h"
+#include "tools/admin/requests.h"
 
 static const struct kafka_option REASSIGN_OPTIONS[] = {
     { "generate", NULL, KAFKA_SWITCH, '\0', "Propose a file that spreads topics over brokers." },
@@ -151,8 +152,7 @@ static bool reassign_read_cluster(struct kafka *k, struct reassign *r)
     if (!topics_read_all(&k->admin, &r->topics)) {
         return false;
     }
-    r->moves = admin_request(&k->admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                             &list_partition_reassignments_request_default);
+    r->moves = admin_finish(&k->admin, admin_begin_list_reassignments(&k->admin));
     if (r->moves != NULL && r->moves->error != KAFKA_NONE) {
         kafka_threw(k, r->moves->error, r->moves->error_message);
         return false;
@@ -364,25 +364,13 @@ static void reassign_put_parts(const struct reassign *r, struct buf *out)
 /* Starts or cancels the moves. Returns false after reporting a refusal. */
 static bool reassign_send(struct kafka *k, const struct reassign *r, bool cancels)
 {
-    struct alter_partition_reassignments_request request =
-        alter_partition_reassignments_request_default;
     struct buf errors = { 0 };
-    request.allow_replication_factor_change = !kafka_has(k, "disallow-replication-factor-change");
-    request.topics = admin_items(&k->admin, r->n, alter_partition_reassignments_request_topic);
-    struct alter_partition_reassignments_request_partition *to =
-        admin_items(&k->admin, r->n, alter_partition_reassignments_request_partition);
-    for (size_t i = 0; i < r->n; i++, to++) {
-        if (i == 0 || !text_equal(r->parts[i].name, r->parts[i - 1].name)) {
-            request.topics[request.n_topics].name = r->parts[i].name;
-            request.topics[request.n_topics++].partitions = to;
-        }
-        request.topics[request.n_topics - 1].n_partitions++;
-        to->partition_index = r->parts[i].partition;
-        to->replicas = r->parts[i].nodes;
-        to->n_replicas = cancels ? -1 : r->parts[i].n_nodes;
+    struct move *moves = reassign_moves(k, r);
+    for (size_t i = 0; cancels && i < r->n; i++) {
+        moves[i].n_nodes = -1;
     }
-    const struct alter_partition_reassignments_response *response = admin_request(
-        &k->admin, &wire_alter_partition_reassignments, 0, CLIENT_CONTROLLER, &request);
+    const struct alter_partition_reassignments_response *response =
+        moves_request(&k->admin, moves, r->n, !kafka_has(k, "disallow-replication-factor-change"));
     if (response != NULL && response->error != KAFKA_NONE) {
         buf_printf(&errors, "\n%.*s",
                    TEXT_ARG(kafka_exception(k, response->error, response->error_message)));

@@ -1,6 +1,7 @@
 /* kafka-topics.sh */
 #include "tools/admin/topics.h"
 #include "topic_filter.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/config.h>
 
@@ -122,16 +123,8 @@ struct topics_described {
 static bool kafka_topics_read_settings(struct kafka *k, const struct topics *topics,
                                        struct topics_described *all)
 {
-    enum { TOPIC = 2 };
-    struct describe_configs_request request = { .n_resources = (int32_t)topics->n };
-    request.resources = admin_items(&k->admin, topics->n, describe_configs_request_resource);
-    for (size_t i = 0; i < topics->n; i++) {
-        request.resources[i].resource_type = TOPIC;
-        request.resources[i].resource_name = text_of(topics->items[i].name);
-        request.resources[i].n_configuration_keys = -1;
-    }
     const struct describe_configs_response *response =
-        admin_request(&k->admin, &wire_describe_configs, 1, CLIENT_ANY, &request);
+        admin_describe_configs(&k->admin, admin_topic_resources(&k->admin, topics), NULL, 0);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct describe_configs_response_result *result = &response->results[i];
         const struct topic *topic = topics_find(topics, result->resource_name);
@@ -343,7 +336,6 @@ static bool kafka_topics_read_configs(struct kafka *k, struct create_topics_requ
 static void kafka_topics_create(struct kafka *k)
 {
     struct create_topics_request_topic topic = { .name = text_of(kafka_value(k, "topic")) };
-    struct create_topics_request request = create_topics_request_default;
     struct topics_assignment assignment;
     int64_t partitions = kafka_number(k, "partitions", -1);
     int64_t factor = kafka_number(k, "replication-factor", -1);
@@ -375,11 +367,10 @@ static void kafka_topics_create(struct kafka *k)
             .n_broker_ids = assignment.factor,
         };
     }
-    request.topics = &topic;
-    request.n_topics = 1;
+    enum create_topics_version oldest =
+        partitions < 0 || factor < 0 ? CREATE_TOPICS_DEFAULTS : CREATE_TOPICS_PLAIN;
     const struct create_topics_response *response =
-        admin_request(&k->admin, &wire_create_topics, partitions < 0 || factor < 0 ? 4 : 2,
-                      CLIENT_CONTROLLER, &request);
+        admin_create_topics(&k->admin, &topic, 1, oldest, false);
     if (response == NULL || response->n_topics != 1) {
         return;
     }
@@ -395,15 +386,14 @@ static void kafka_topics_alter(struct kafka *k)
 {
     struct topics topics;
     struct topics_assignment assignment;
-    struct create_partitions_request request = { .timeout_ms = 60000 };
     if (!kafka_topics_read_assignment(k, &assignment) || !kafka_topics_select(k, &topics) ||
         topics.n == 0) {
         return;
     }
-    request.topics = admin_items(&k->admin, topics.n, create_partitions_request_topic);
-    request.n_topics = (int32_t)topics.n;
+    struct create_partitions_request_topic *wanted =
+        admin_items(&k->admin, topics.n, create_partitions_request_topic);
     for (size_t i = 0; i < topics.n; i++) {
-        struct create_partitions_request_topic *topic = &request.topics[i];
+        struct create_partitions_request_topic *topic = &wanted[i];
         int32_t first = topics.items[i].metadata->n_partitions;
         topic->name = text_of(topics.items[i].name);
         topic->count = (int32_t)kafka_number(k, "partitions", 0);
@@ -417,7 +407,7 @@ static void kafka_topics_alter(struct kafka *k)
         }
     }
     const struct create_partitions_response *response =
-        admin_request(&k->admin, &wire_create_partitions, 0, CLIENT_CONTROLLER, &request);
+        admin_create_partitions(&k->admin, wanted, topics.n, false);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
             kafka_refused(k, response->results[i].error, response->results[i].error_message);
@@ -429,19 +419,10 @@ static void kafka_topics_alter(struct kafka *k)
 static void kafka_topics_delete(struct kafka *k)
 {
     struct topics topics;
-    struct delete_topics_request request = { .timeout_ms = 60000 };
     if (!kafka_topics_select(k, &topics) || topics.n == 0) {
         return;
     }
-    /* Up to version 5 names alone, then with what could be an id. */
-    request.topics = admin_items(&k->admin, topics.n, delete_topics_request_topic);
-    request.topic_names = admin_items(&k->admin, topics.n, text);
-    request.n_topics = request.n_topic_names = (int32_t)topics.n;
-    for (size_t i = 0; i < topics.n; i++) {
-        request.topics[i].name = request.topic_names[i] = text_of(topics.items[i].name);
-    }
-    const struct delete_topics_response *response =
-        admin_request(&k->admin, &wire_delete_topics, 1, CLIENT_CONTROLLER, &request);
+    const struct delete_topics_response *response = admin_delete_topics(&k->admin, &topics);
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         if (response->topics[i].error != KAFKA_NONE) {
             kafka_refused(k, response->topics[i].error, response->topics[i].error_message);

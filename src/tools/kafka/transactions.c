@@ -1,6 +1,7 @@
 /* kafka-transactions.sh */
 #include "tools/admin/topics.h"
 #include "tool.h"
+#include "tools/admin/requests.h"
 
 static const struct kafka_option TRANSACTIONS_OPTIONS[] = {
     { "transactional-id", "ID", KAFKA_TEXT, '\0', "With describe: the transaction." },
@@ -28,14 +29,16 @@ static void transactions_list(struct kafka *k)
     static const char *const HEADINGS[] = { "TransactionalId", "Coordinator", "ProducerId",
                                             "TransactionState" };
     const struct metadata_response *cluster = topics_read_brokers(&k->admin);
-    int32_t n_brokers = cluster != NULL ? cluster->n_brokers : 0;
+    if (cluster == NULL) {
+        return;
+    }
+    int32_t n_brokers = cluster->n_brokers;
+    struct client_call **calls = admin_list_transactions(&k->admin, cluster, -1);
     const struct list_transactions_response **response =
         arena_zalloc_array(&k->admin.arena, (size_t)n_brokers, sizeof(void *));
     size_t most = 0, n = 0;
     for (int32_t i = 0; i < n_brokers; i++) {
-        response[i] =
-            admin_request(&k->admin, &wire_list_transactions, 0, cluster->brokers[i].node_id,
-                          &list_transactions_request_default);
+        response[i] = admin_response(&k->admin, calls[i]);
         if (response[i] == NULL || response[i]->error != KAFKA_NONE) {
             if (response[i] != NULL) {
                 kafka_failed(k, "Failed to list transactions: %s",
@@ -56,30 +59,21 @@ static void transactions_list(struct kafka *k)
             cells[n++] = s->transaction_state;
         }
     }
-    if (cluster != NULL) {
-        kafka_put_table(k, HEADINGS, countof(HEADINGS), cells, n);
-    }
+    kafka_put_table(k, HEADINGS, countof(HEADINGS), cells, n);
 }
 
 /* Returns the coordinator, or -1 after reporting a failure. */
 static int32_t transactions_coordinator(struct kafka *k, struct text id)
 {
-    enum { TRANSACTION = 1 };
-    const struct find_coordinator_request request = {
-        .key = id, .key_type = TRANSACTION, .coordinator_keys = &id, .n_coordinator_keys = 1
-    };
-    const struct find_coordinator_response *response =
-        admin_request(&k->admin, &wire_find_coordinator, 1, CLIENT_ANY, &request);
-    if (response == NULL) {
+    struct admin_coordinator found;
+    if (!admin_find_coordinator(&k->admin, ADMIN_KEY_TRANSACTION, id, &found)) {
         return -1;
     }
-    bool is_new = response->n_coordinators == 1;
-    int16_t error = is_new ? response->coordinators->error : response->error;
-    if (error != KAFKA_NONE) {
-        kafka_failed(k, "%s", kafka_error_text(error));
+    if (found.error != KAFKA_NONE) {
+        kafka_failed(k, "%s", kafka_error_text(found.error));
         return -1;
     }
-    return is_new ? response->coordinators->node_id : response->node_id;
+    return found.node;
 }
 
 static void transactions_describe(struct kafka *k)
@@ -96,11 +90,10 @@ static void transactions_describe(struct kafka *k)
         "TopicPartitions",
     };
     struct text id = text_of(kafka_value(k, "transactional-id"));
-    const struct describe_transactions_request request = { .transactional_ids = &id,
-                                                           .n_transactional_ids = 1 };
     int32_t node = transactions_coordinator(k, id);
     const struct describe_transactions_response *response =
-        node >= 0 ? admin_request(&k->admin, &wire_describe_transactions, 0, node, &request) : NULL;
+        node >= 0 ? admin_finish(&k->admin, admin_begin_describe_transaction(&k->admin, node, id))
+                  : NULL;
     if (response == NULL || response->n_transaction_states != 1) {
         return;
     }
@@ -281,20 +274,14 @@ static void transactions_abort(struct kafka *k)
 static bool transactions_is_known(struct kafka *k, const struct metadata_response *cluster,
                                   int64_t producer, const struct topic *topic, int32_t partition)
 {
-    struct list_transactions_request list = list_transactions_request_default;
-    list.producer_id_filters = &producer;
-    list.n_producer_id_filters = 1;
+    struct client_call **calls = admin_list_transactions(&k->admin, cluster, producer);
     for (int32_t i = 0; i < cluster->n_brokers; i++) {
         int32_t node = cluster->brokers[i].node_id;
-        const struct list_transactions_response *ids =
-            admin_request(&k->admin, &wire_list_transactions, 0, node, &list);
+        const struct list_transactions_response *ids = admin_response(&k->admin, calls[i]);
         for (int32_t t = 0; ids != NULL && t < ids->n_transaction_states; t++) {
-            const struct describe_transactions_request request = {
-                .transactional_ids = &ids->transaction_states[t].transactional_id,
-                .n_transactional_ids = 1
-            };
+            struct text id = ids->transaction_states[t].transactional_id;
             const struct describe_transactions_response *response =
-                admin_request(&k->admin, &wire_describe_transactions, 0, node, &request);
+                admin_finish(&k->admin, admin_begin_describe_transaction(&k->admin, node, id));
             const struct describe_transactions_response_transaction_state *s =
                 response != NULL && response->n_transaction_states == 1
                     ? response->transaction_states

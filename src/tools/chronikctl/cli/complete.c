@@ -2,6 +2,7 @@
  * table, and gets names from the cluster if that responds within LIVE_MS. */
 #include "tools/shell/profile.h"
 #include "tools/chronikctl/ctl.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/io/file.h>
 #include <chronik/meta/acl.h>
@@ -80,13 +81,7 @@ static void complete_offer_name(struct completion *c, struct text name)
 
 static void complete_groups(struct completion *c, const struct metadata_response *response)
 {
-    struct client_call **calls =
-        arena_zalloc_array(&c->ctl->admin.arena, (size_t)response->n_brokers, sizeof *calls);
-    for (int32_t i = 0; i < response->n_brokers; i++) {
-        calls[i] = admin_begin(&c->ctl->admin, &wire_list_groups, 0, response->brokers[i].node_id,
-                               &list_groups_request_default);
-    }
-    admin_wait(&c->ctl->admin);
+    struct client_call **calls = admin_list_groups(&c->ctl->admin, response);
     for (int32_t i = 0; i < response->n_brokers; i++) {
         const struct list_groups_response *groups = admin_response(&c->ctl->admin, calls[i]);
         for (int32_t k = 0; groups != NULL && k < groups->n_groups; k++) {
@@ -98,14 +93,14 @@ static void complete_groups(struct completion *c, const struct metadata_response
 /* Names of topics, nodes or groups, from the cluster. */
 static void complete_live(struct completion *c, enum name_kind kind)
 {
-    const struct metadata_request request = { .n_topics = kind == NAME_TOPIC ? -1 : 0 };
     const struct cluster_choice cluster = ctl_cluster(c->ctl);
     c->ctl->shell.is_quiet = true;
     if (!shell_connect(&c->ctl->shell, &cluster, LIVE_MS)) {
         return;
     }
-    const struct metadata_response *response =
-        admin_request(&c->ctl->admin, &wire_metadata, 1, CLIENT_ANY, &request);
+    const struct metadata_response *response = kind == NAME_TOPIC
+                                                   ? admin_metadata(&c->ctl->admin, NULL, 0)
+                                                   : topics_read_brokers(&c->ctl->admin);
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         complete_offer_name(c, response->topics[i].name);
     }

@@ -1,6 +1,7 @@
 /* chronikctl profile: how clusters are reached, by name. */
 #include "tools/chronikctl/commands/security/password.h"
 #include "tools/shell/profile.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/encoding.h>
 #include <chronik/base/properties.h>
@@ -173,13 +174,11 @@ static bool profile_write(struct ctl *ctl, const char *path)
 /* Returns true if a broker can be reached with this file; otherwise the reason is reported. */
 static bool profile_try(struct ctl *ctl, const char *path)
 {
-    const struct metadata_request no_topics = { .n_topics = 0 };
     struct args_flag flag = { FLAG_COMMAND_CONFIG, path };
     struct args args = ctl->args;
     ctl->args.flags = &flag;
     ctl->args.n_flags = 1;
-    bool ok = ctl_open(ctl) &&
-              admin_request(&ctl->admin, &wire_metadata, 1, CLIENT_ANY, &no_topics) != NULL;
+    bool ok = ctl_open(ctl) && topics_read_brokers(&ctl->admin) != NULL;
     ctl->args = args;
     return ok;
 }

@@ -9,32 +9,19 @@
 #include "warnings.h"
 #include "settings.h"
 #include "tools/chronikctl/commands/topics/reassign.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/config.h>
 #include <inttypes.h>
-
-enum {
-    SETTINGS_OF_TOPIC = 2,
-    SETTINGS_OF_BROKER = 4,
-    SETTINGS_OF_GROUP = 32
-}; /* types of resources */
-
-/* Whose settings: topics, or one broker, or "" for all brokers. */
-struct settings_owners {
-    int8_t type;
-    const struct text *names;
-    size_t n;
-    int32_t node; /* the target of the request */
-};
 
 /* Reports the cluster's error for one resource. */
 static void settings_refused(struct ctl *ctl, int8_t type, struct text name, int16_t error,
                              struct text message)
 {
     ctl_refused(ctl,
-                type == SETTINGS_OF_TOPIC   ? "topic"
-                : type == SETTINGS_OF_GROUP ? "group"
-                                            : "broker",
+                type == RESOURCE_TOPIC   ? "topic"
+                : type == RESOURCE_GROUP ? "group"
+                                         : "broker",
                 name.len > 0 ? name : text_of("all"), error, message);
 }
 
@@ -42,21 +29,10 @@ static void settings_refused(struct ctl *ctl, int8_t type, struct text name, int
 
 /* `keys` NULL: all. */
 static const struct describe_configs_response *
-settings_read(struct ctl *ctl, const struct settings_owners *of, struct text *keys, int32_t n_keys)
+settings_read(struct ctl *ctl, const struct admin_resources *of, struct text *keys, int32_t n_keys)
 {
-    struct describe_configs_request request = { .n_resources = (int32_t)of->n,
-                                                .include_synonyms = true };
-    request.resources = ctl_items(ctl, of->n, describe_configs_request_resource);
-    for (size_t i = 0; i < of->n; i++) {
-        request.resources[i] = (struct describe_configs_request_resource){
-            .resource_type = of->type,
-            .resource_name = of->names[i],
-            .configuration_keys = keys,
-            .n_configuration_keys = keys != NULL ? n_keys : -1,
-        };
-    }
-    const struct describe_configs_response *response =
-        admin_request(&ctl->admin, &wire_describe_configs, 1, of->node, &request);
+    const struct describe_configs_response *response = admin_finish(
+        &ctl->admin, admin_begin_describe_configs(&ctl->admin, *of, keys, n_keys, true));
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct describe_configs_response_result *r = &response->results[i];
         if (r->error != KAFKA_NONE) {
@@ -71,7 +47,7 @@ static const struct describe_configs_response_config *
 settings_read_one(struct ctl *ctl, int8_t type, struct text owner, const char *name)
 {
     struct text key = text_of(name);
-    const struct settings_owners of = { type, &owner, 1, CLIENT_ANY };
+    const struct admin_resources of = { type, &owner, 1, CLIENT_ANY };
     const struct describe_configs_response *response = settings_read(ctl, &of, &key, 1);
     bool exists = response != NULL && response->n_results == 1 && response->results->n_configs == 1;
     return exists ? response->results->configs : NULL;
@@ -80,14 +56,14 @@ settings_read_one(struct ctl *ctl, int8_t type, struct text owner, const char *n
 struct text settings_group_value(struct ctl *ctl, struct text group, const char *name)
 {
     const struct describe_configs_response_config *config =
-        settings_read_one(ctl, SETTINGS_OF_GROUP, group, name);
+        settings_read_one(ctl, RESOURCE_GROUP, group, name);
     return config != NULL ? config->value : TEXT_NULL;
 }
 
 int64_t settings_min_isr(struct ctl *ctl, struct text topic)
 {
     const struct describe_configs_response_config *config =
-        settings_read_one(ctl, SETTINGS_OF_TOPIC, topic, "min.insync.replicas");
+        settings_read_one(ctl, RESOURCE_TOPIC, topic, "min.insync.replicas");
     int64_t n;
     return config != NULL && config->n_synonyms > 0 && text_to_i64(config->synonyms->value, &n) ? n
                                                                                                 : 0;
@@ -130,7 +106,7 @@ static void settings_put(struct ctl *ctl, const struct describe_configs_response
 }
 
 /* Adds a row for each setting that the command line asks for; returns their number. */
-static size_t settings_list(struct ctl *ctl, const struct settings_owners *of)
+static size_t settings_list(struct ctl *ctl, const struct admin_resources *of)
 {
     const struct args *args = &ctl->args;
     const struct describe_configs_response *response = settings_read(ctl, of, NULL, 0);
@@ -159,17 +135,14 @@ static size_t settings_list(struct ctl *ctl, const struct settings_owners *of)
 /* The name is not set for all brokers. It may be a topic; otherwise one broker's value is shown. */
 static void settings_list_elsewhere(struct ctl *ctl, const char *name)
 {
-    struct metadata_request_topic topic = { .name = text_of(name) };
-    const struct metadata_request request = { .topics = &topic, .n_topics = 1 };
-    const struct metadata_response *response =
-        admin_request(&ctl->admin, &wire_metadata, 4, CLIENT_ANY, &request);
+    const struct metadata_response *response = admin_metadata(&ctl->admin, &name, 1);
     if (response != NULL && response->n_topics == 1 && response->topics->error == KAFKA_NONE) {
         ctl_note(ctl, "%s is a topic: chronikctl config list --topic %s", name, name);
         ctl->shell.has_printed = true;
     } else if (response != NULL && response->n_brokers > 0) {
         int32_t node = response->brokers->node_id;
         struct text id = arena_printf(&ctl->admin.arena, "%d", node);
-        if (settings_list(ctl, &(struct settings_owners){ SETTINGS_OF_BROKER, &id, 1, node }) > 0) {
+        if (settings_list(ctl, &(struct admin_resources){ RESOURCE_BROKER, &id, 1, node }) > 0) {
             ctl_note(ctl, "Not set for all brokers; in effect on node %d:", node);
         } else if (ctl->shell.code == CTL_OK) {
             ctl_note(ctl, "There is no such setting; chronikctl config explain WORD searches.");
@@ -184,10 +157,10 @@ void run_config_list(struct ctl *ctl)
     const char *topic = args_value(args, FLAG_TOPIC), *group = args_value(args, FLAG_GROUP);
     const char *broker = args_value(args, FLAG_BROKER);
     struct text name = text_of(topic ? topic : group ? group : broker ? broker : "");
-    const struct settings_owners of = {
-        .type = topic   ? SETTINGS_OF_TOPIC
-                : group ? SETTINGS_OF_GROUP
-                        : SETTINGS_OF_BROKER,
+    const struct admin_resources of = {
+        .type = topic   ? RESOURCE_TOPIC
+                : group ? RESOURCE_GROUP
+                        : RESOURCE_BROKER,
         .names = &name,
         .n = 1,
         .node = topic || group ? CLIENT_ANY : args_number(args, FLAG_BROKER, CLIENT_ANY),
@@ -209,7 +182,7 @@ void settings_put_of(struct ctl *ctl, bool of_groups, const struct text *names, 
         { NULL, NULL, 0, false },
     };
     struct column *columns = arena_dup(&ctl->admin.arena, COLUMNS, sizeof COLUMNS);
-    const struct settings_owners of = { of_groups ? SETTINGS_OF_GROUP : SETTINGS_OF_TOPIC, names, n,
+    const struct admin_resources of = { of_groups ? RESOURCE_GROUP : RESOURCE_TOPIC, names, n,
                                         CLIENT_ANY };
     const struct describe_configs_response *response = settings_read(ctl, &of, NULL, 0);
     columns->name = of_groups ? "group" : "topic";
@@ -269,23 +242,11 @@ static struct settings_changes settings_from_args(struct ctl *ctl)
 }
 
 /* Returns false if it was refused, or no broker responds. */
-static bool settings_alter(struct ctl *ctl, const struct settings_owners *of,
+static bool settings_alter(struct ctl *ctl, const struct admin_resources *of,
                            const struct settings_changes *changes, bool only_check)
 {
-    struct incremental_alter_configs_request request = { .n_resources = (int32_t)of->n,
-                                                         .validate_only = only_check };
-    request.resources = ctl_items(ctl, of->n, incremental_alter_configs_request_resource);
-    for (size_t i = 0; i < of->n; i++) {
-        request.resources[i] = (struct incremental_alter_configs_request_resource){
-            .resource_type = of->type,
-            .resource_name = of->names[i],
-            .configs = changes->items,
-            .n_configs = changes->n,
-        };
-    }
     const struct incremental_alter_configs_response *response =
-        admin_request(&ctl->admin, &wire_incremental_alter_configs, 0,
-                      of->node == CLIENT_ANY ? CLIENT_CONTROLLER : of->node, &request);
+        admin_alter_configs(&ctl->admin, *of, changes->items, changes->n, only_check);
     bool ok = response != NULL;
     for (int32_t i = 0; response != NULL && i < response->n_responses; i++) {
         if (response->responses[i].error != KAFKA_NONE) {
@@ -336,10 +297,10 @@ static struct text settings_inherited(struct ctl *ctl, const struct topics *topi
     }
     const struct config_def *def = NULL;
     int8_t own = of->resource_name.len > 0 ? CONFIG_FROM_BROKER : CONFIG_FROM_CLUSTER;
-    if (of->resource_type == SETTINGS_OF_TOPIC) {
+    if (of->resource_type == RESOURCE_TOPIC) {
         def = config_find(CONFIG_TOPIC, config->name);
         own = CONFIG_FROM_TOPIC;
-    } else if (of->resource_type == SETTINGS_OF_GROUP) {
+    } else if (of->resource_type == RESOURCE_GROUP) {
         def = config_find(CONFIG_GROUP, config->name);
         own = CONFIG_FROM_GROUP;
     }
@@ -397,7 +358,7 @@ static void settings_warn(struct ctl *ctl, const struct topics *topics,
 
 /* Validates the changes, shows them, asks for confirmation, and applies them. `topics` is NULL
  * unless the owners are topics. */
-static void settings_change(struct ctl *ctl, const struct settings_owners *of,
+static void settings_change(struct ctl *ctl, const struct admin_resources *of,
                             const struct topics *topics, const struct settings_changes *changes)
 {
     struct text *keys = ctl_items(ctl, changes->n, text);
@@ -488,7 +449,7 @@ void run_topic_alter(struct ctl *ctl)
     for (size_t i = 0; i < topics.n; i++) {
         names[i] = text_of(topics.items[i].name);
     }
-    const struct settings_owners of = { SETTINGS_OF_TOPIC, names, topics.n, CLIENT_ANY };
+    const struct admin_resources of = { RESOURCE_TOPIC, names, topics.n, CLIENT_ANY };
     settings_change(ctl, &of, &topics, &changes);
 }
 
@@ -499,7 +460,7 @@ void run_group_alter(struct ctl *ctl)
     for (size_t i = 0; i < ctl->args.n_names; i++) {
         names[i] = text_of(ctl->args.names[i]);
     }
-    const struct settings_owners of = { SETTINGS_OF_GROUP, names, ctl->args.n_names, CLIENT_ANY };
+    const struct admin_resources of = { RESOURCE_GROUP, names, ctl->args.n_names, CLIENT_ANY };
     if (changes.n == 0) {
         ctl_fail(ctl, CTL_USAGE, "no change given: NAME=VALUE or --unset NAME");
     } else {
@@ -520,7 +481,7 @@ void run_config_alter(struct ctl *ctl)
         ctl_fail(ctl, CTL_USAGE, "no change given: NAME=VALUE or --unset NAME");
         return;
     }
-    const struct settings_owners of = { SETTINGS_OF_BROKER, &name, 1,
+    const struct admin_resources of = { RESOURCE_BROKER, &name, 1,
                                         args_number(&ctl->args, FLAG_BROKER, CLIENT_ANY) };
     settings_change(ctl, &of, NULL, &changes);
 }

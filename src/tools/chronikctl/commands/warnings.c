@@ -2,39 +2,25 @@
 #include "warnings.h"
 
 #include "tools/shell/units.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/config.h>
-
-/* Returns the response, or NULL. Nothing is reported. */
-static const void *warn_request(struct ctl *ctl, const struct wire_api *api, int32_t node,
-                                const void *request)
-{
-    const struct client_call *call = admin_begin(&ctl->admin, api, 0, node, request);
-    admin_wait(&ctl->admin);
-    return call->error == 0 ? call->response : NULL;
-}
 
 /* Returns the settings of a topic, or with a null name those of any node; NULL: unknown. */
 static const struct describe_configs_response_result *warn_read_settings(struct ctl *ctl,
                                                                          struct text topic)
 {
-    struct describe_configs_request_resource of = { .resource_type = IMAGE_TOPIC,
-                                                    .resource_name = topic,
-                                                    .n_configuration_keys = -1 };
-    const struct describe_configs_request request = { .resources = &of, .n_resources = 1 };
-    int32_t node = CLIENT_ANY;
+    struct admin_resources of = admin_resource(&ctl->admin, RESOURCE_TOPIC, topic);
     if (topic.data == NULL) {
         const struct metadata_response *cluster =
-            warn_request(ctl, &wire_metadata, node, &(struct metadata_request){ .n_topics = 0 });
+            admin_try(&ctl->admin, admin_begin_brokers(&ctl->admin));
         if (cluster == NULL || cluster->n_brokers == 0) {
             return NULL;
         }
-        node = cluster->brokers->node_id;
-        of.resource_type = IMAGE_BROKER;
-        of.resource_name = arena_printf(&ctl->admin.arena, "%d", node);
+        of = admin_node_resource(&ctl->admin, RESOURCE_BROKER, cluster->brokers->node_id);
     }
     const struct describe_configs_response *response =
-        warn_request(ctl, &wire_describe_configs, node, &request);
+        admin_try(&ctl->admin, admin_begin_describe_configs(&ctl->admin, of, NULL, 0, false));
     return response != NULL && response->n_results == 1 ? response->results : NULL;
 }
 
@@ -155,9 +141,8 @@ void warn_of_unknown_user(struct ctl *ctl, struct text principal)
         text_is(name, "ANONYMOUS") || memchr(name.data, '=', name.len) != NULL) {
         return;
     }
-    const struct describe_user_scram_credentials_request request = { .n_users = -1 };
     const struct describe_user_scram_credentials_response *users =
-        warn_request(ctl, &wire_describe_user_scram_credentials, CLIENT_ANY, &request);
+        admin_try(&ctl->admin, admin_begin_describe_users(&ctl->admin, NULL, 0));
     if (users == NULL || users->n_results == 0) {
         return;
     }

@@ -4,6 +4,7 @@
 #include "page.h"
 #include "tools/admin/cluster_view.h"
 #include "tools/shell/units.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/diag_lines.h>
 #include <chronik/io/file.h>
@@ -104,15 +105,9 @@ struct bundle_logs {
 static struct client_call *bundle_request_log(struct ctl *ctl, int32_t node)
 {
     struct text *key = ctl_items(ctl, 1, text);
-    struct describe_configs_request_resource *resource =
-        ctl_items(ctl, 1, describe_configs_request_resource);
-    const struct describe_configs_request request = { .resources = resource, .n_resources = 1 };
+    const struct admin_resources of = admin_node_resource(&ctl->admin, RESOURCE_LOGGERS, node);
     *key = text_of(DIAG_LINES_NAME);
-    resource->resource_type = 8; /* a broker's loggers */
-    resource->resource_name = arena_printf(&ctl->admin.arena, "%d", node);
-    resource->configuration_keys = key;
-    resource->n_configuration_keys = 1;
-    return admin_begin(&ctl->admin, &wire_describe_configs, 1, node, &request);
+    return admin_begin_describe_configs(&ctl->admin, of, key, 1, false);
 }
 
 /* The reason why a node's log is unavailable, or NULL. */

@@ -1,6 +1,7 @@
 /* chronikctl cluster: nodes, quorum, features, id. */
 #include "tools/admin/cluster_view.h"
 #include "cluster.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/features.h>
 
@@ -108,20 +109,12 @@ void run_cluster_quorum(struct ctl *ctl)
 
 void run_cluster_features(struct ctl *ctl)
 {
-    struct api_versions_request hello = api_versions_request_default;
-    hello.client_software_name = text_of("chronikctl");
-    hello.client_software_version = text_of(CHRONIK_VERSION);
     const struct api_versions_response *response =
-        admin_request(&ctl->admin, &wire_api_versions, 3, CLIENT_ANY, &hello);
+        admin_finish(&ctl->admin, admin_begin_api_versions(&ctl->admin, CLIENT_ANY, true));
     for (int32_t i = 0; response != NULL && i < response->n_supported_features; i++) {
         const struct api_versions_response_supported_feature *known =
             &response->supported_features[i];
-        int16_t level = 0;
-        for (int32_t k = 0; k < response->n_finalized_features; k++) {
-            if (text_equal(response->finalized_features[k].name, known->name)) {
-                level = response->finalized_features[k].max_version_level;
-            }
-        }
+        int16_t level = admin_feature_level(response, known->name);
         output_text(&ctl->output, known->name);
         output_number(&ctl->output, level);
         output_number(&ctl->output, known->min_version);
@@ -131,9 +124,7 @@ void run_cluster_features(struct ctl *ctl)
 
 void run_cluster_id(struct ctl *ctl)
 {
-    const struct metadata_request nothing = { .n_topics = 0 };
-    const struct metadata_response *response =
-        admin_request(&ctl->admin, &wire_metadata, 2, CLIENT_ANY, &nothing);
+    const struct metadata_response *response = admin_cluster_id(&ctl->admin);
     if (response != NULL) {
         output_text(&ctl->output, response->cluster_id);
     }

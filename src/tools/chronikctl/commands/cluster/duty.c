@@ -3,10 +3,11 @@
  * and refuses a change that could never complete. */
 #include "tools/admin/cluster_view.h"
 #include "cluster.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/config.h>
 
-enum { DUTY_POLL_MS = 500, SETTINGS_OF_NODE = 4 /* type of resource */ };
+enum { DUTY_POLL_MS = 500 };
 
 /* Returns the nodes of the command line, or NULL if one does not exist. */
 static const struct node_view **duty_nodes(struct ctl *ctl, const struct cluster_view *view)
@@ -36,17 +37,7 @@ static bool duty_set(struct ctl *ctl, const struct node_view *node, enum broker_
         .name = text_of(config_broker_setting(setting)->name),
         .value = text_of(value),
     };
-    struct incremental_alter_configs_request_resource resource = {
-        .resource_type = SETTINGS_OF_NODE,
-        .resource_name = name,
-        .configs = &config,
-        .n_configs = 1,
-    };
-    const struct incremental_alter_configs_request request = {
-        .resources = &resource,
-        .n_resources = 1,
-        .validate_only = args_has(&ctl->args, FLAG_PLAN),
-    };
+    const struct admin_resources of = admin_resource(&ctl->admin, RESOURCE_BROKER, name);
     if (node->is_offline) {
         ctl_fail(ctl, CTL_FAILED,
                  "node %d is offline: start it, or, if it is lost for good, remove it: "
@@ -55,7 +46,7 @@ static bool duty_set(struct ctl *ctl, const struct node_view *node, enum broker_
         return false;
     }
     const struct incremental_alter_configs_response *response =
-        admin_request(&ctl->admin, &wire_incremental_alter_configs, 0, node->id, &request);
+        admin_alter_configs(&ctl->admin, of, &config, 1, args_has(&ctl->args, FLAG_PLAN));
     if (response != NULL && response->n_responses == 1 &&
         response->responses->error != KAFKA_NONE) {
         ctl_refused(ctl, "node", name, response->responses->error,
@@ -254,9 +245,8 @@ void run_node_delete(struct ctl *ctl)
         return;
     }
     for (size_t i = 0; i < ctl->args.n_names; i++) {
-        const struct unregister_broker_request request = { .broker_id = nodes[i]->id };
         const struct unregister_broker_response *response =
-            admin_request(&ctl->admin, &wire_unregister_broker, 0, CLIENT_CONTROLLER, &request);
+            admin_unregister_broker(&ctl->admin, nodes[i]->id);
         if (response != NULL && response->error != KAFKA_NONE) {
             ctl_refused(ctl, "node", text_of(ctl->args.names[i]), response->error,
                         response->error_message);

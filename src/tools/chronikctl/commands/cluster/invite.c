@@ -6,6 +6,7 @@
  * invite. */
 #include "tools/chronikctl/commands/security/password.h"
 #include "tools/admin/cluster_view.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/properties.h>
 #include <chronik/io/file.h>
@@ -55,11 +56,9 @@ static struct text invite_find_node(struct ctl *ctl, const struct cluster_view *
 {
     struct client_call **calls =
         arena_zalloc_array(&ctl->admin.arena, view->n_nodes, sizeof *calls);
-    const struct describe_log_dirs_request nothing = { .n_topics = 0 };
     for (size_t i = 0; i < view->n_nodes; i++) {
         if (!view->nodes[i].is_offline) {
-            calls[i] =
-                admin_begin(&ctl->admin, &wire_describe_log_dirs, 1, view->nodes[i].id, &nothing);
+            calls[i] = admin_begin_describe_log_dirs(&ctl->admin, view->nodes[i].id, NULL, 0);
         }
     }
     admin_wait(&ctl->admin);
@@ -80,15 +79,11 @@ static struct text invite_find_node(struct ctl *ctl, const struct cluster_view *
 static struct text invite_secret_file(struct ctl *ctl, int32_t node, struct text dir)
 {
     struct text *keys = ctl_items(ctl, 2, text);
-    struct describe_configs_request_resource resource = { .resource_type = 4 /* a broker */,
-                                                          .configuration_keys = keys,
-                                                          .n_configuration_keys = 2 };
-    const struct describe_configs_request request = { .resources = &resource, .n_resources = 1 };
+    const struct admin_resources of = admin_node_resource(&ctl->admin, RESOURCE_BROKER, node);
     keys[0] = text_of(invite_setting(SETTING_CHRONIK_CLUSTER_SECRET));
     keys[1] = text_of(invite_setting(SETTING_CHRONIK_CLUSTER_SECRET_FILE));
-    resource.resource_name = arena_printf(&ctl->admin.arena, "%d", node);
     const struct describe_configs_response *response =
-        admin_request(&ctl->admin, &wire_describe_configs, 1, node, &request);
+        admin_describe_configs(&ctl->admin, of, keys, 2);
     bool has_itself = false;
     for (int32_t i = 0;
          response != NULL && response->n_results == 1 && i < response->results->n_configs; i++) {
@@ -135,13 +130,8 @@ static struct text invite_find_secret(struct ctl *ctl, const struct cluster_view
  * they are unknown. */
 static bool invite_find_members(struct ctl *ctl, struct invitation *to)
 {
-    struct describe_quorum_request_partition partition = { .partition_index = 0 };
-    struct describe_quorum_request_topic topic = { .topic_name = text_of("__cluster_metadata"),
-                                                   .partitions = &partition,
-                                                   .n_partitions = 1 };
-    const struct describe_quorum_request request = { .topics = &topic, .n_topics = 1 };
     const struct describe_quorum_response *response =
-        admin_request(&ctl->admin, &wire_describe_quorum, 2, CLIENT_ANY, &request);
+        admin_finish(&ctl->admin, admin_begin_describe_quorum(&ctl->admin, true));
     to->is_near = true;
     for (int32_t i = 0; response != NULL && i < response->n_nodes; i++) {
         if (response->nodes[i].n_listeners > 0) {

@@ -2,6 +2,7 @@
  * prevent it. */
 #include "tools/admin/cluster_view.h"
 #include "tools/chronikctl/ctl.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/features.h>
 
@@ -34,14 +35,11 @@ static void upgrade_put_level(struct ctl *ctl, int16_t level, const char *state,
 
 static bool upgrade_raise(struct ctl *ctl, int16_t level)
 {
-    struct update_features_request request = update_features_request_default;
-    request.feature_updates = ctl_items(ctl, 1, update_features_request_feature_update);
-    request.n_feature_updates = 1;
-    request.feature_updates->feature = text_of(LEVEL_FEATURE);
-    request.feature_updates->max_version_level = level;
-    request.feature_updates->upgrade_type = 1;
+    struct update_features_request_feature_update update = { .feature = text_of(LEVEL_FEATURE),
+                                                             .max_version_level = level,
+                                                             .upgrade_type = 1 };
     const struct update_features_response *response =
-        admin_request(&ctl->admin, &wire_update_features, 1, CLIENT_CONTROLLER, &request);
+        admin_update_features(&ctl->admin, (struct feature_updates){ &update, 1 }, false);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "feature", text_of(LEVEL_FEATURE), response->error,
                     response->error_message);

@@ -9,6 +9,7 @@
  * certificate, and clients trust what chronikctl was given, or their system's store. */
 #include "tools/chronikctl/commands/security/authorities.h"
 #include "tools/chronikctl/commands/security/password.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/encoding.h>
 #include <chronik/base/pem.h>
@@ -35,12 +36,9 @@ static struct text client_config_add(struct ctl *ctl, struct text servers, struc
 /* "one:9092,two:9092"; null if no broker responds. */
 static struct text client_config_servers(struct ctl *ctl)
 {
-    struct metadata_request request = metadata_request_default;
     struct text servers = TEXT_NULL;
     bool is_near = false;
-    request.n_topics = 0;
-    const struct metadata_response *response =
-        admin_request(&ctl->admin, &wire_metadata, 1, CLIENT_ANY, &request);
+    const struct metadata_response *response = topics_read_brokers(&ctl->admin);
     for (int32_t i = 0; response != NULL && i < response->n_brokers && i < SERVERS_MAX; i++) {
         const struct metadata_response_broker *b = &response->brokers[i];
         servers = client_config_add(ctl, servers, b->host, b->port);
@@ -158,15 +156,9 @@ static bool client_config_request(struct ctl *ctl, int32_t node, struct text nam
         keys[2 * i] = text_of(config_broker_setting(SETTINGS[i])->name);
         keys[2 * i + 1] = client_config_key(ctl, name, SETTINGS[i]);
     }
-    struct describe_configs_request_resource of = {
-        .resource_type = IMAGE_BROKER,
-        .resource_name = arena_printf(&ctl->admin.arena, "%d", (int)node),
-        .configuration_keys = keys,
-        .n_configuration_keys = countof(keys),
-    };
-    const struct describe_configs_request request = { .resources = &of, .n_resources = 1 };
+    const struct admin_resources of = admin_node_resource(&ctl->admin, RESOURCE_BROKER, node);
     const struct describe_configs_response *response =
-        admin_request(&ctl->admin, &wire_describe_configs, 1, node, &request);
+        admin_describe_configs(&ctl->admin, of, keys, countof(keys));
     if (response == NULL || response->n_results != 1) {
         return false;
     }
@@ -194,10 +186,7 @@ static bool client_config_request(struct ctl *ctl, int32_t node, struct text nam
 
 static void client_config_find_listener(struct ctl *ctl, const char *name, struct client_file *file)
 {
-    struct metadata_request request = metadata_request_default;
-    request.n_topics = 0;
-    const struct metadata_response *response =
-        admin_request(&ctl->admin, &wire_metadata, 1, CLIENT_ANY, &request);
+    const struct metadata_response *response = topics_read_brokers(&ctl->admin);
     for (int32_t i = 0, n = 0; response != NULL && i < response->n_brokers && n < SERVERS_MAX;
          i++) {
         n += client_config_request(ctl, response->brokers[i].node_id, text_of(name), file);

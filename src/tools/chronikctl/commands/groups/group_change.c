@@ -2,6 +2,7 @@
  * shows the change first, and refuses while the group has members, which would overwrite it. */
 #include "tools/admin/seek.h"
 #include "tools/chronikctl/cli/position.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
@@ -203,10 +204,8 @@ void run_group_delete(struct ctl *ctl)
         return;
     }
     for (size_t i = 0; i < groups.n; i++) {
-        const struct delete_groups_request request = { .group_ids = &groups.items[i].id,
-                                                       .n_group_ids = 1 };
         const struct delete_groups_response *response =
-            admin_request(&ctl->admin, &wire_delete_groups, 0, groups.items[i].node, &request);
+            admin_delete_group(&ctl->admin, groups.items[i].node, groups.items[i].id);
         if (response != NULL && response->n_results == 1 &&
             response->results->error != KAFKA_NONE) {
             ctl_refused(ctl, "group", groups.items[i].id, response->results->error,

@@ -3,6 +3,7 @@
  * Each transactional id is known to its coordinator. A new producer of that id aborts what an
  * earlier one has left open, and fences it: so does `abort`. */
 #include "tools/chronikctl/ctl.h"
+#include "tools/admin/requests.h"
 
 struct txn {
     struct text id;
@@ -26,14 +27,8 @@ static int txns_compare(const void *a, const void *b)
 static void txns_list(struct ctl *ctl, const struct metadata_response *metadata,
                       struct txns *ret_txns)
 {
-    struct client_call **calls =
-        arena_zalloc_array(&ctl->admin.arena, (size_t)metadata->n_brokers, sizeof *calls);
+    struct client_call **calls = admin_list_transactions(&ctl->admin, metadata, -1);
     size_t n = 0;
-    for (int32_t i = 0; i < metadata->n_brokers; i++) {
-        calls[i] = admin_begin(&ctl->admin, &wire_list_transactions, 0,
-                               metadata->brokers[i].node_id, &list_transactions_request_default);
-    }
-    admin_wait(&ctl->admin);
     for (int32_t i = 0; i < metadata->n_brokers; i++) {
         const struct list_transactions_response *response = admin_response(&ctl->admin, calls[i]);
         if (response != NULL && response->error != KAFKA_NONE) {
@@ -60,30 +55,18 @@ static void txns_list(struct ctl *ctl, const struct metadata_response *metadata,
 /* Finds the transactions of the command line. */
 static void txns_find(struct ctl *ctl, struct txns *ret_txns)
 {
-    enum { TRANSACTION = 1 };
     const struct args *args = &ctl->args;
     struct txns txns = { .items = ctl_items(ctl, args->n_names, txn) };
     for (size_t i = 0; i < args->n_names; i++) {
         struct text id = text_of(args->names[i]);
-        const struct find_coordinator_request request = {
-            .key = id, /* up to version 3 */
-            .key_type = TRANSACTION,
-            .coordinator_keys = &id,
-            .n_coordinator_keys = 1,
-        };
-        const struct find_coordinator_response *response =
-            admin_request(&ctl->admin, &wire_find_coordinator, 1, CLIENT_ANY, &request);
-        if (response == NULL) {
+        struct admin_coordinator found;
+        if (!admin_find_coordinator(&ctl->admin, ADMIN_KEY_TRANSACTION, id, &found)) {
             return;
         }
-        bool is_new = response->n_coordinators == 1;
-        int16_t error = is_new ? response->coordinators->error : response->error;
-        if (error != KAFKA_NONE) {
-            ctl_refused(ctl, "transaction", id, error, response->error_message);
+        if (found.error != KAFKA_NONE) {
+            ctl_refused(ctl, "transaction", id, found.error, found.message);
         } else {
-            txns.items[txns.n++] = (struct txn){ .id = id,
-                                                 .node = is_new ? response->coordinators->node_id
-                                                                : response->node_id };
+            txns.items[txns.n++] = (struct txn){ .id = id, .node = found.node };
         }
     }
     *ret_txns = txns;
@@ -95,11 +78,8 @@ static void txns_describe(struct ctl *ctl, const struct txns *txns)
 {
     struct client_call **calls = arena_zalloc_array(&ctl->admin.arena, txns->n + 1, sizeof *calls);
     for (size_t i = 0; i < txns->n; i++) {
-        const struct describe_transactions_request request = { .transactional_ids =
-                                                                   &txns->items[i].id,
-                                                               .n_transactional_ids = 1 };
         calls[i] =
-            admin_begin(&ctl->admin, &wire_describe_transactions, 0, txns->items[i].node, &request);
+            admin_begin_describe_transaction(&ctl->admin, txns->items[i].node, txns->items[i].id);
     }
     admin_wait(&ctl->admin);
     for (size_t i = 0; i < txns->n; i++) {
@@ -128,9 +108,7 @@ static int64_t txn_open_ms(const struct ctl *ctl, const struct txn *txn)
 
 void run_transaction_list(struct ctl *ctl)
 {
-    const struct metadata_request request = { .n_topics = 0 };
-    const struct metadata_response *metadata =
-        admin_request(&ctl->admin, &wire_metadata, 1, CLIENT_ANY, &request);
+    const struct metadata_response *metadata = topics_read_brokers(&ctl->admin);
     struct txns txns;
     if (metadata == NULL) {
         return;

@@ -3,6 +3,7 @@
  * A rule is given as "USER OPERATION TYPE NAME...", or by flags. A name that ends with a star is a
  * prefix, and a star alone is every name, as in the listing. */
 #include "tools/chronikctl/commands/warnings.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/acl.h>
 #include <ctype.h>
@@ -190,22 +191,11 @@ static void access_add(struct ctl *ctl, enum acl_permission permission)
     if (!access_read(ctl, false, &rules, &n)) {
         return;
     }
-    struct create_acls_request request = { .n_creations = (int32_t)n };
-    request.creations = ctl_items(ctl, n, create_acls_request_creation);
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || !text_equal(rules[i].principal, rules[i - 1].principal)) {
             warn_of_unknown_user(ctl, rules[i].principal);
         }
         rules[i].permission = permission;
-        request.creations[i] = (struct create_acls_request_creation){
-            .resource_type = rules[i].type,
-            .resource_name = rules[i].name,
-            .resource_pattern_type = rules[i].pattern,
-            .principal = rules[i].principal,
-            .host = rules[i].host,
-            .operation = rules[i].operation,
-            .permission_type = rules[i].permission,
-        };
     }
     if (args_has(&ctl->args, FLAG_PLAN)) {
         for (size_t i = 0; i < n; i++) {
@@ -213,8 +203,7 @@ static void access_add(struct ctl *ctl, enum acl_permission permission)
         }
         return;
     }
-    const struct create_acls_response *response =
-        admin_request(&ctl->admin, &wire_create_acls, 1, CLIENT_ANY, &request);
+    const struct create_acls_response *response = admin_create_acls(&ctl->admin, rules, n);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct create_acls_response_result *r = &response->results[i];
         if (r->error != KAFKA_NONE) {
@@ -242,17 +231,7 @@ void run_acl_deny(struct ctl *ctl)
 static size_t access_list(struct ctl *ctl, const struct acl_rule *filter)
 {
     size_t n = 0;
-    const struct describe_acls_request request = {
-        .resource_type_filter = filter->type,
-        .resource_name_filter = filter->name,
-        .pattern_type_filter = filter->pattern,
-        .principal_filter = filter->principal,
-        .host_filter = filter->host,
-        .operation = filter->operation,
-        .permission_type = filter->permission,
-    };
-    const struct describe_acls_response *response =
-        admin_request(&ctl->admin, &wire_describe_acls, 1, CLIENT_ANY, &request);
+    const struct describe_acls_response *response = admin_describe_acls(&ctl->admin, filter);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "cluster", text_of("access rules"), response->error,
                     response->error_message);
@@ -303,33 +282,22 @@ void run_acl_delete(struct ctl *ctl)
     if (!access_read(ctl, true, &rules, &n)) {
         return;
     }
-    struct delete_acls_request request = { .n_filters = (int32_t)n };
-    request.filters = ctl_items(ctl, n, delete_acls_request_filter);
     for (size_t i = 0; i < n; i++) {
-        rules[i].permission = only == NULL                ? ACL_ANY_PERMISSION
-                              : strcmp(only, "deny") == 0 ? ACL_DENY
-                                                          : ACL_ALLOW;
+        rules[i].permission = ACL_ANY_PERMISSION;
+        if (only != NULL) {
+            rules[i].permission = strcmp(only, "deny") == 0 ? ACL_DENY : ACL_ALLOW;
+        }
         size_t found = access_list(ctl, &rules[i]);
         if (found == 0 && ctl->shell.code == CTL_OK) {
             ctl_fail(ctl, CTL_FAILED, "%.*s: there is no such rule (chronikctl acl list)",
                      TEXT_ARG(rules[i].type != ACL_ANY_TYPE ? rules[i].name : rules[i].principal));
         }
         n_found += found;
-        request.filters[i] = (struct delete_acls_request_filter){
-            .resource_type_filter = rules[i].type,
-            .resource_name_filter = rules[i].name,
-            .pattern_type_filter = rules[i].pattern,
-            .principal_filter = rules[i].principal,
-            .host_filter = rules[i].host,
-            .operation = rules[i].operation,
-            .permission_type = rules[i].permission,
-        };
     }
     if (n_found == 0 || !ctl_confirm(ctl, "delete these rules")) {
         return;
     }
-    const struct delete_acls_response *response =
-        admin_request(&ctl->admin, &wire_delete_acls, 1, CLIENT_ANY, &request);
+    const struct delete_acls_response *response = admin_delete_acls(&ctl->admin, rules, n);
     for (int32_t i = 0; response != NULL && i < response->n_filter_results; i++) {
         if (response->filter_results[i].error != KAFKA_NONE) {
             ctl_refused(ctl, acl_type_word(rules[i].type), rules[i].name,

@@ -3,6 +3,7 @@
  * The setting chronik.authority.renewal makes the cluster replace its CA, and chronik.authority has
  * the current certificates. */
 #include "authorities.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/pem.h>
 #include <chronik/io/crypto.h>
@@ -16,18 +17,15 @@ static struct text authority_setting(enum broker_setting setting)
 struct text authorities_read(struct ctl *ctl)
 {
     struct text key = authority_setting(SETTING_CHRONIK_AUTHORITY);
-    struct describe_configs_request_resource all = { .resource_type = IMAGE_BROKER,
-                                                     .resource_name = text_of(""),
-                                                     .configuration_keys = &key,
-                                                     .n_configuration_keys = 1 };
-    const struct describe_configs_request request = { .resources = &all, .n_resources = 1 };
+    const struct admin_resources of = admin_resource(&ctl->admin, RESOURCE_BROKER, text_of(""));
     const struct describe_configs_response *response =
-        admin_request(&ctl->admin, &wire_describe_configs, 1, CLIENT_ANY, &request);
-    bool has_value = response != NULL && response->n_results == 1 &&
-                     response->results->n_configs == 1 && response->results->configs->value.len > 0;
-    return has_value          ? response->results->configs->value
-           : response != NULL ? text_of("")
-                              : TEXT_NULL;
+        admin_describe_configs(&ctl->admin, of, &key, 1);
+    if (response == NULL) {
+        return TEXT_NULL;
+    }
+    bool has_value = response->n_results == 1 && response->results->n_configs == 1 &&
+                     response->results->configs->value.len > 0;
+    return has_value ? response->results->configs->value : text_of("");
 }
 
 static unsigned authority_count(struct text certificates)
@@ -77,14 +75,9 @@ static bool authority_change(struct ctl *ctl, const char *renewal, unsigned n)
         .name = authority_setting(SETTING_CHRONIK_AUTHORITY_RENEWAL),
         .value = text_of(renewal),
     };
-    struct incremental_alter_configs_request_resource all = { .resource_type = IMAGE_BROKER,
-                                                              .resource_name = text_of(""),
-                                                              .configs = &config,
-                                                              .n_configs = 1 };
-    const struct incremental_alter_configs_request request = { .resources = &all,
-                                                               .n_resources = 1 };
+    const struct admin_resources of = admin_resource(&ctl->admin, RESOURCE_BROKER, text_of(""));
     const struct incremental_alter_configs_response *response =
-        admin_request(&ctl->admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+        admin_alter_configs(&ctl->admin, of, &config, 1, false);
     if (response == NULL || response->n_responses != 1) {
         return false;
     }

@@ -4,6 +4,7 @@
  * command line, and Kafka's names in the request. */
 #include "tools/chronikctl/ctl.h"
 #include "tools/shell/units.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/quota.h>
 
@@ -120,25 +121,25 @@ static void quota_put(struct ctl *ctl, const struct describe_client_quotas_respo
     }
 }
 
+static struct admin_entity quota_entity_parts(struct quota_entity entity)
+{
+    struct admin_entity to = { .n = 0 };
+    for (enum quota_part part = 0; part < QUOTA_PARTS; part++) {
+        if ((entity.parts & 1 << part) != 0) {
+            to.parts[to.n].type = quota_part_word(part);
+            to.parts[to.n++].name = *quota_name(&entity, part);
+        }
+    }
+    return to;
+}
+
 /* Shows the quotas of an entity; `parts` 0: of all. Returns NULL after reporting a failure. */
 static const struct describe_client_quotas_response *quota_show(struct ctl *ctl,
                                                                 struct quota_entity entity)
 {
-    struct describe_client_quotas_request_component components[QUOTA_PARTS];
-    struct describe_client_quotas_request request = { .components = components,
-                                                      .strict = entity.parts != 0 };
-    for (unsigned i = 0; i < QUOTA_PARTS; i++) {
-        if ((entity.parts & 1 << i) != 0) {
-            struct text name = *quota_name(&entity, (enum quota_part)i);
-            components[request.n_components++] = (struct describe_client_quotas_request_component){
-                .entity_type = text_of(quota_part_word((enum quota_part)i)),
-                .match_type = name.data == NULL,
-                .match = name,
-            };
-        }
-    }
+    const struct admin_entity of = quota_entity_parts(entity);
     const struct describe_client_quotas_response *response =
-        admin_request(&ctl->admin, &wire_describe_client_quotas, 0, CLIENT_ANY, &request);
+        admin_describe_client_quotas(&ctl->admin, &of);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "quotas", text_of("of clients"), response->error, response->error_message);
         return NULL;
@@ -164,23 +165,9 @@ void run_quota_list(struct ctl *ctl)
 static bool quota_alter(struct ctl *ctl, struct quota_entity entity,
                         struct alter_client_quotas_request_op *ops, size_t n)
 {
-    struct alter_client_quotas_request_entity entities[QUOTA_PARTS];
-    struct alter_client_quotas_request_entry entry = { .entities = entities,
-                                                       .ops = ops,
-                                                       .n_ops = (int32_t)n };
-    const struct alter_client_quotas_request request = {
-        .entries = &entry, .n_entries = 1, .validate_only = args_has(&ctl->args, FLAG_PLAN)
-    };
-    for (unsigned i = 0; i < QUOTA_PARTS; i++) {
-        if ((entity.parts & 1 << i) != 0) {
-            entities[entry.n_entities++] = (struct alter_client_quotas_request_entity){
-                text_of(quota_part_word((enum quota_part)i)),
-                *quota_name(&entity, (enum quota_part)i)
-            };
-        }
-    }
+    const struct admin_entity of = quota_entity_parts(entity);
     const struct alter_client_quotas_response *response =
-        admin_request(&ctl->admin, &wire_alter_client_quotas, 0, CLIENT_CONTROLLER, &request);
+        admin_alter_client_quotas(&ctl->admin, &of, ops, n, args_has(&ctl->args, FLAG_PLAN));
     if (response != NULL && response->n_entries > 0 && response->entries[0].error != KAFKA_NONE) {
         ctl_refused(ctl, "quota", text_of("of the client"), response->entries[0].error,
                     response->entries[0].error_message);

@@ -2,6 +2,7 @@
  * changed by its HMAC, which the cluster reveals to its owner and renewers. */
 #include "tools/chronikctl/ctl.h"
 #include "tools/shell/units.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/base/base64.h>
 
@@ -22,24 +23,18 @@ void run_token_create(struct ctl *ctl)
 {
     const struct args *args = &ctl->args;
     const char *owner = args_value(args, FLAG_USER), *lifetime = args_value(args, FLAG_LIFETIME);
-    struct create_delegation_token_request request = create_delegation_token_request_default;
-    request.renewers = ctl_items(ctl, args->n_names, create_delegation_token_request_renewer);
-    request.n_renewers = (int32_t)args->n_names;
-    request.max_lifetime_ms = -1;
+    struct admin_principal *renewers = ctl_items(ctl, args->n_names, admin_principal);
+    const struct admin_principal of = { text_of("User"), token_user(text_of(owner)) };
+    int64_t lifetime_ms = -1;
     for (size_t i = 0; i < args->n_names; i++) {
-        request.renewers[i].principal_type = text_of("User");
-        request.renewers[i].principal_name = token_user(text_of(args->names[i]));
-    }
-    if (owner != NULL) {
-        request.owner_principal_type = text_of("User");
-        request.owner_principal_name = token_user(text_of(owner));
+        renewers[i].type = text_of("User");
+        renewers[i].name = token_user(text_of(args->names[i]));
     }
     if (lifetime != NULL) {
-        units_parse_time(text_of(lifetime), &request.max_lifetime_ms);
+        units_parse_time(text_of(lifetime), &lifetime_ms);
     }
-    const struct create_delegation_token_response *response =
-        admin_request(&ctl->admin, &wire_create_delegation_token, owner != NULL ? 3 : 1,
-                      CLIENT_CONTROLLER, &request);
+    const struct create_delegation_token_response *response = admin_create_token(
+        &ctl->admin, owner != NULL ? &of : NULL, renewers, (int32_t)args->n_names, lifetime_ms);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "token", text_of(owner != NULL ? owner : "yours"), response->error,
                     TEXT_NULL);
@@ -61,9 +56,8 @@ void run_token_create(struct ctl *ctl)
 /* Returns the tokens visible to this user, or NULL after reporting a failure. */
 static const struct describe_delegation_token_response *token_read(struct ctl *ctl)
 {
-    const struct describe_delegation_token_request all = { .n_owners = -1 };
     const struct describe_delegation_token_response *response =
-        admin_request(&ctl->admin, &wire_describe_delegation_token, 1, CLIENT_ANY, &all);
+        admin_describe_tokens(&ctl->admin, NULL, 0);
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "token", text_of("all"), response->error, TEXT_NULL);
         return NULL;
@@ -126,10 +120,8 @@ void run_token_renew(struct ctl *ctl)
         if (found == NULL) {
             continue;
         }
-        const struct renew_delegation_token_request request = { .hmac = found->hmac,
-                                                                .renew_period_ms = -1 };
-        const struct renew_delegation_token_response *response = admin_request(
-            &ctl->admin, &wire_renew_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        const struct renew_delegation_token_response *response =
+            admin_renew_token(&ctl->admin, found->hmac, -1);
         if (response != NULL && response->error != KAFKA_NONE) {
             ctl_refused(ctl, "token", found->token_id, response->error, TEXT_NULL);
         } else if (response != NULL) {
@@ -157,10 +149,8 @@ void run_token_delete(struct ctl *ctl)
         return;
     }
     for (size_t i = 0; i < n; i++) {
-        const struct expire_delegation_token_request request = { .hmac = found[i]->hmac,
-                                                                 .expiry_time_period_ms = -1 };
-        const struct expire_delegation_token_response *response = admin_request(
-            &ctl->admin, &wire_expire_delegation_token, 1, CLIENT_CONTROLLER, &request);
+        const struct expire_delegation_token_response *response =
+            admin_expire_token(&ctl->admin, found[i]->hmac, -1);
         if (response != NULL && response->error != KAFKA_NONE) {
             ctl_refused(ctl, "token", found[i]->token_id, response->error, TEXT_NULL);
         }

@@ -4,7 +4,7 @@
  * salted here, and never typed on the command line, where others could see it. */
 #include "password.h"
 #include "tools/chronikctl/commands/warnings.h"
-#include "tools/admin/credentials.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/sasl/scram.h>
 
@@ -12,16 +12,12 @@
 static const struct describe_user_scram_credentials_response *user_describe(struct ctl *ctl)
 {
     const struct args *args = &ctl->args;
-    struct describe_user_scram_credentials_request request = { .n_users = -1 };
-    if (args->n_names > 0) {
-        request.n_users = (int32_t)args->n_names;
-        request.users = ctl_items(ctl, args->n_names, describe_user_scram_credentials_request_user);
-    }
+    struct text *names = ctl_items(ctl, args->n_names, text);
     for (size_t i = 0; i < args->n_names; i++) {
-        request.users[i].name = text_of(args->names[i]);
+        names[i] = text_of(args->names[i]);
     }
     const struct describe_user_scram_credentials_response *response =
-        admin_request(&ctl->admin, &wire_describe_user_scram_credentials, 0, CLIENT_ANY, &request);
+        admin_finish(&ctl->admin, admin_begin_describe_users(&ctl->admin, names, args->n_names));
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "cluster", text_of("users"), response->error, response->error_message);
         return NULL;
@@ -40,10 +36,10 @@ static struct text user_make_password(struct ctl *ctl)
 }
 
 /* Reports users that the cluster refuses. */
-static bool user_alter(struct ctl *ctl, const struct alter_user_scram_credentials_request *request)
+static bool user_alter(struct ctl *ctl, const struct admin_credential *changes, size_t n)
 {
-    const struct alter_user_scram_credentials_response *response = admin_request(
-        &ctl->admin, &wire_alter_user_scram_credentials, 0, CLIENT_CONTROLLER, request);
+    const struct alter_user_scram_credentials_response *response =
+        admin_alter_users(&ctl->admin, changes, n);
     bool ok = response != NULL;
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
@@ -59,11 +55,10 @@ static bool user_add(struct ctl *ctl, struct text name, struct text password)
 {
     bool ok = true;
     for (unsigned m = SASL_SCRAM_256; ok && m <= SASL_SCRAM_512; m++) {
-        struct alter_user_scram_credentials_request_upsertion user = { .name = name };
-        const struct alter_user_scram_credentials_request request = { .upsertions = &user,
-                                                                      .n_upsertions = 1 };
-        password_salt(&ctl->admin, m, SCRAM_ROUNDS_MIN, password, &user);
-        ok = user_alter(ctl, &request);
+        const struct admin_credential user = {
+            .user = name, .mechanism = m, .password = password, .rounds = SCRAM_ROUNDS_MIN
+        };
+        ok = user_alter(ctl, &user, 1);
     }
     return ok;
 }
@@ -182,20 +177,22 @@ void run_user_list(struct ctl *ctl)
 static void user_delete_credentials(struct ctl *ctl, int8_t mechanism,
                                     const struct describe_user_scram_credentials_response *response)
 {
-    struct alter_user_scram_credentials_request request = { .n_deletions = 0 };
-    request.deletions =
-        ctl_items(ctl, response->n_results, alter_user_scram_credentials_request_deletion);
+    struct admin_credential *changes = ctl_items(ctl, response->n_results, admin_credential);
+    size_t n = 0;
     for (int32_t i = 0; i < response->n_results; i++) {
         const struct describe_user_scram_credentials_response_result *user = &response->results[i];
         for (int32_t k = 0; k < user->n_credential_infos; k++) {
             if (user->credential_infos[k].mechanism == mechanism) {
-                request.deletions[request.n_deletions++] =
-                    (struct alter_user_scram_credentials_request_deletion){ user->user, mechanism };
+                changes[n++] =
+                    (struct admin_credential){ .user = user->user,
+                                               .mechanism = (enum sasl_mechanism)mechanism,
+                                               .is_deleted = true };
+                break;
             }
         }
     }
-    if (request.n_deletions > 0) {
-        user_alter(ctl, &request);
+    if (n > 0) {
+        user_alter(ctl, changes, n);
     }
 }
 

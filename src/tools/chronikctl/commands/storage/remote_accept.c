@@ -1,5 +1,6 @@
 /* chronikctl remote accept, and remote drop-strays: orders to the controller about its bucket. */
 #include "tools/chronikctl/ctl.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/bucket_record.h>
 
@@ -7,14 +8,9 @@ static bool remote_send_order(struct ctl *ctl, const char *order)
 {
     struct incremental_alter_configs_request_config config = { .name = text_of(BUCKET_ORDER_CONFIG),
                                                                .value = text_of(order) };
-    struct incremental_alter_configs_request_resource all = { .resource_type = IMAGE_BROKER,
-                                                              .resource_name = text_of(""),
-                                                              .configs = &config,
-                                                              .n_configs = 1 };
-    const struct incremental_alter_configs_request request = { .resources = &all,
-                                                               .n_resources = 1 };
+    const struct admin_resources of = admin_resource(&ctl->admin, RESOURCE_BROKER, text_of(""));
     const struct incremental_alter_configs_response *response =
-        admin_request(&ctl->admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &request);
+        admin_alter_configs(&ctl->admin, of, &config, 1, false);
     if (response == NULL || response->n_responses != 1) {
         return false;
     }

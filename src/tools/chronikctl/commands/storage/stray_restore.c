@@ -9,6 +9,7 @@
  * After an interruption the command finds the closed topic, and continues with it. */
 #include "strays.h"
 #include "tools/admin/topics.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/stray_restore.h>
 
@@ -79,12 +80,8 @@ static bool restoration_choose_name(struct restoration *r)
 static int32_t restoration_request_topic(struct ctl *ctl, struct create_topics_request_topic *topic,
                                          bool validate_only)
 {
-    struct create_topics_request request = create_topics_request_default;
-    request.topics = topic;
-    request.n_topics = 1;
-    request.validate_only = validate_only;
     const struct create_topics_response *response =
-        admin_request(&ctl->admin, &wire_create_topics, 5, CLIENT_CONTROLLER, &request);
+        admin_create_topics(&ctl->admin, topic, 1, CREATE_TOPICS_COUNTS, validate_only);
     if (response == NULL || response->n_topics != 1) {
         return 0;
     }
@@ -166,16 +163,12 @@ static bool restoration_create(const struct restoration *r)
 
 static bool restoration_open(const struct restoration *r)
 {
-    enum { OF_TOPIC = 2, UNSET = 1 };
+    enum { UNSET = 1 };
     struct incremental_alter_configs_request_config config = { .name = text_of(RESTORE_GATE),
                                                                .config_operation = UNSET };
-    struct incremental_alter_configs_request_resource resource = {
-        .resource_type = OF_TOPIC, .resource_name = r->name, .configs = &config, .n_configs = 1
-    };
-    const struct incremental_alter_configs_request request = { .resources = &resource,
-                                                               .n_resources = 1 };
+    const struct admin_resources of = admin_resource(&r->ctl->admin, RESOURCE_TOPIC, r->name);
     const struct incremental_alter_configs_response *response =
-        admin_request(&r->ctl->admin, &wire_incremental_alter_configs, 0, CLIENT_ANY, &request);
+        admin_alter_configs(&r->ctl->admin, of, &config, 1, false);
     if (response == NULL || response->n_responses != 1) {
         return false;
     }
@@ -191,13 +184,8 @@ static bool restoration_open(const struct restoration *r)
 /* Gives the lead back to the node with the stray log. The next step shows the result. */
 static void restoration_elect(const struct restoration *r, int32_t partition)
 {
-    struct elect_leaders_request_topic topic = { .name = r->name,
-                                                 .partitions = &partition,
-                                                 .n_partitions = 1 };
-    struct elect_leaders_request request = elect_leaders_request_default;
-    request.topics = &topic;
-    request.n_topics = 1;
-    admin_begin(&r->ctl->admin, &wire_elect_leaders, 0, CLIENT_CONTROLLER, &request);
+    const struct admin_partition elected = { r->name, partition };
+    admin_begin_elect_leaders(&r->ctl->admin, &elected, 1, false);
     admin_wait(&r->ctl->admin);
 }
 

@@ -2,6 +2,7 @@
 #include "tools/admin/moves.h"
 #include "tools/admin/cluster_view.h"
 #include "reassign.h"
+#include "tools/admin/requests.h"
 
 /* ---- list -------------------------------------------------------------------------------------*/
 
@@ -109,12 +110,8 @@ static struct move *partition_moves(struct ctl *ctl)
  * error, too. Older clusters do not list offline nodes: there the controller decides. */
 static bool partition_check_nodes(struct ctl *ctl, const struct move *moves, size_t n)
 {
-    const struct describe_cluster_request request = { .endpoint_type = 1,
-                                                      .include_fenced_brokers = true };
-    const struct client_call *call =
-        admin_begin(&ctl->admin, &wire_describe_cluster, 2, CLIENT_ANY, &request);
-    admin_wait(&ctl->admin);
-    const struct describe_cluster_response *cluster = call->error == 0 ? call->response : NULL;
+    const struct describe_cluster_response *cluster =
+        admin_try(&ctl->admin, admin_begin_describe_cluster(&ctl->admin, true));
     if (cluster == NULL || cluster->error != KAFKA_NONE) {
         return true;
     }
@@ -145,8 +142,7 @@ static bool partition_check_nodes(struct ctl *ctl, const struct move *moves, siz
 static void partition_name_reassigning(struct ctl *ctl)
 {
     const struct list_partition_reassignments_response *response =
-        admin_request(&ctl->admin, &wire_list_partition_reassignments, 0, CLIENT_CONTROLLER,
-                      &list_partition_reassignments_request_default);
+        admin_finish(&ctl->admin, admin_begin_list_reassignments(&ctl->admin));
     struct buf names = { 0 };
     if (response != NULL && response->error != KAFKA_NONE) {
         ctl_refused(ctl, "cluster", text_of("reassignments"), response->error,
@@ -200,29 +196,24 @@ void run_partition_move(struct ctl *ctl)
 
 /* ---- elect ------------------------------------------------------------------------------------*/
 
-static bool partition_fill_election(struct ctl *ctl, struct elect_leaders_request *request)
+/* Parses the names, and keeps the partitions of a topic together. Returns false after reporting a
+ * wrong name. */
+static bool partition_read_elected(struct ctl *ctl, struct admin_partition *named)
 {
-    const struct args *args = &ctl->args;
-    request->n_topics = args->n_names > 0 ? 0 : -1; /* all */
-    request->topics = ctl_items(ctl, args->n_names, elect_leaders_request_topic);
-    for (size_t i = 0; i < args->n_names; i++) {
-        struct text name, rest;
-        int32_t partition, t = 0;
-        if (!partition_read(args->names[i], &name, &partition, &rest) || rest.data != NULL) {
-            ctl_fail(ctl, CTL_USAGE, "'%s' has to be TOPIC-N", args->names[i]);
+    for (size_t i = 0; i < ctl->args.n_names; i++) {
+        struct admin_partition p;
+        struct text rest;
+        if (!partition_read(ctl->args.names[i], &p.topic, &p.partition, &rest) ||
+            rest.data != NULL) {
+            ctl_fail(ctl, CTL_USAGE, "'%s' has to be TOPIC-N", ctl->args.names[i]);
             return false;
         }
-        while (t < request->n_topics && !text_equal(request->topics[t].name, name)) {
-            t++;
+        size_t at = i;
+        for (size_t k = 0; k < i; k++) {
+            at = text_equal(named[k].topic, p.topic) ? k + 1 : at;
         }
-        struct elect_leaders_request_topic *topic = &request->topics[t];
-        if (t == request->n_topics) {
-            request->n_topics++;
-            topic->name = name;
-            topic->partitions =
-                arena_zalloc_array(&ctl->admin.arena, args->n_names, sizeof *topic->partitions);
-        }
-        topic->partitions[topic->n_partitions++] = partition;
+        memmove(named + at + 1, named + at, (i - at) * sizeof p);
+        named[at] = p;
     }
     return true;
 }
@@ -246,29 +237,27 @@ static void partition_put_elected(struct ctl *ctl, const struct topics *topics, 
 
 /* ElectLeaders has no dry run. The plan lists the partitions that an election would concern: with
  * the preferred leader, or for an unclean election with no leader known. */
-static void partition_plan_election(struct ctl *ctl, struct elect_leaders_request *request)
+static void partition_plan_election(struct ctl *ctl, const struct admin_partition *named, int32_t n,
+                                    bool is_unclean)
 {
     struct topics topics;
-    if (!partition_fill_election(ctl, request) || !topics_read_all(&ctl->admin, &topics)) {
+    if (!topics_read_all(&ctl->admin, &topics)) {
         return;
     }
     for (const struct topic *topic = topics.items; topic < topics.items + topics.n; topic++) {
         for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
             const struct metadata_response_partition *p = &topic->metadata->partitions[k];
             int32_t preferred = p->n_replica_nodes > 0 ? p->replica_nodes[0] : -1;
-            bool is_named = request->n_topics < 0;
-            for (int32_t t = 0; t < request->n_topics && !is_named; t++) {
-                is_named =
-                    text_is(request->topics[t].name, topic->name) &&
-                    ids_have(request->topics[t].partitions, request->topics[t].n_partitions, k);
+            bool is_named = n < 0;
+            for (int32_t t = 0; t < n && !is_named; t++) {
+                is_named = text_is(named[t].topic, topic->name) && named[t].partition == k;
             }
-            if (is_named && (request->election_type != 0
-                                 ? p->leader_id < 0
-                                 : p->leader_id != preferred &&
-                                       ids_have(p->isr_nodes, p->n_isr_nodes, preferred))) {
+            if (is_named && (is_unclean ? p->leader_id < 0
+                                        : p->leader_id != preferred &&
+                                              ids_have(p->isr_nodes, p->n_isr_nodes, preferred))) {
                 output_text(&ctl->output, topic->metadata->name);
                 output_number(&ctl->output, k);
-                output_number(&ctl->output, request->election_type != 0 ? -1 : preferred);
+                output_number(&ctl->output, is_unclean ? -1 : preferred);
             }
         }
     }
@@ -277,19 +266,21 @@ static void partition_plan_election(struct ctl *ctl, struct elect_leaders_reques
 void run_partition_elect(struct ctl *ctl)
 {
     struct topics topics;
-    struct elect_leaders_request request = elect_leaders_request_default;
+    struct admin_partition *named = ctl_items(ctl, ctl->args.n_names, admin_partition);
+    int32_t n = ctl->args.n_names > 0 ? (int32_t)ctl->args.n_names : -1; /* all */
     bool is_unclean = args_has(&ctl->args, FLAG_UNCLEAN);
-    request.election_type = is_unclean;
+    if (!partition_read_elected(ctl, named)) {
+        return;
+    }
     if (args_has(&ctl->args, FLAG_PLAN)) {
-        partition_plan_election(ctl, &request);
+        partition_plan_election(ctl, named, n, is_unclean);
         return;
     }
-    if (!partition_fill_election(ctl, &request) ||
-        (is_unclean && !ctl_confirm(ctl, "elect leaders that may lack acknowledged records"))) {
+    if (is_unclean && !ctl_confirm(ctl, "elect leaders that may lack acknowledged records")) {
         return;
     }
-    const struct elect_leaders_response *response = admin_request(
-        &ctl->admin, &wire_elect_leaders, is_unclean ? 1 : 0, CLIENT_CONTROLLER, &request);
+    const struct elect_leaders_response *response =
+        admin_finish(&ctl->admin, admin_begin_elect_leaders(&ctl->admin, named, n, is_unclean));
     if (response == NULL || !topics_read_all(&ctl->admin, &topics)) {
         return;
     }

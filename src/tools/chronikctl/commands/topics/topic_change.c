@@ -3,10 +3,9 @@
 #include "tools/admin/topics.h"
 #include "tools/shell/units.h"
 #include "tools/chronikctl/commands/warnings.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/features.h>
-
-enum { TOPIC_TIMEOUT_MS = 30000 }; /* for the change to reach all nodes */
 
 /* ---- create -----------------------------------------------------------------------------------*/
 
@@ -21,10 +20,8 @@ static void topic_put_created(struct ctl *ctl, struct text name, int32_t partiti
 /* Adds the row of a topic that already exists. */
 static void topic_put_existing(struct ctl *ctl, struct text name)
 {
-    struct metadata_request_topic asked = { .name = name };
-    const struct metadata_request request = { .topics = &asked, .n_topics = 1 };
-    const struct metadata_response *response =
-        admin_request(&ctl->admin, &wire_metadata, 4, CLIENT_ANY, &request);
+    const char *topic = arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(name)).data;
+    const struct metadata_response *response = admin_metadata(&ctl->admin, &topic, 1);
     if (response != NULL && response->n_topics == 1 && response->topics->n_partitions > 0) {
         topic_put_created(ctl, name, response->topics->n_partitions,
                           response->topics->partitions->n_replica_nodes);
@@ -53,23 +50,20 @@ static void topic_create(struct ctl *ctl, bool undeletes)
 {
     struct create_topics_request_config undelete = { text_of(UNDELETE_CONFIG), text_of("true") };
     const struct args *args = &ctl->args;
-    struct create_topics_request request = create_topics_request_default;
-    request.validate_only = args_has(args, FLAG_PLAN);
-    request.topics = ctl_items(ctl, args->n_names, create_topics_request_topic);
-    request.n_topics = (int32_t)args->n_names;
+    struct create_topics_request_topic *wanted =
+        ctl_items(ctl, args->n_names, create_topics_request_topic);
     for (size_t i = 0; i < args->n_names; i++) {
-        request.topics[i].name = text_of(args->names[i]);
-        request.topics[i].num_partitions = args_number(args, FLAG_PARTITIONS, -1);
-        request.topics[i].replication_factor = (int16_t)args_number(args, FLAG_REPLICAS, -1);
-        topic_fill_settings(ctl, &request.topics[i]);
+        wanted[i].name = text_of(args->names[i]);
+        wanted[i].num_partitions = args_number(args, FLAG_PARTITIONS, -1);
+        wanted[i].replication_factor = (int16_t)args_number(args, FLAG_REPLICAS, -1);
+        topic_fill_settings(ctl, &wanted[i]);
         if (undeletes) {
-            request.topics[i].configs = &undelete;
-            request.topics[i].n_configs = 1;
+            wanted[i].configs = &undelete;
+            wanted[i].n_configs = 1;
         }
     }
-    /* Versions before 4 cannot request the cluster's defaults. */
-    const struct create_topics_response *response =
-        admin_request(&ctl->admin, &wire_create_topics, 4, CLIENT_CONTROLLER, &request);
+    const struct create_topics_response *response = admin_create_topics(
+        &ctl->admin, wanted, args->n_names, CREATE_TOPICS_DEFAULTS, args_has(args, FLAG_PLAN));
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         const struct create_topics_response_topic *made = &response->topics[i];
         if (made->error == KAFKA_NONE) {
@@ -103,19 +97,17 @@ static int32_t topic_new_count(const struct args *args, const struct topic *topi
 static const struct create_partitions_response *
 topic_create_partitions(struct ctl *ctl, const struct topics *topics, bool only_check)
 {
-    struct create_partitions_request request = { .timeout_ms = TOPIC_TIMEOUT_MS,
-                                                 .validate_only = only_check };
-    request.topics = ctl_items(ctl, topics->n, create_partitions_request_topic);
-    request.n_topics = (int32_t)topics->n;
+    struct create_partitions_request_topic *wanted =
+        ctl_items(ctl, topics->n, create_partitions_request_topic);
     for (size_t i = 0; i < topics->n; i++) {
-        request.topics[i] = (struct create_partitions_request_topic){
+        wanted[i] = (struct create_partitions_request_topic){
             .name = text_of(topics->items[i].name),
             .count = topic_new_count(&ctl->args, &topics->items[i]),
             .n_assignments = -1, /* the broker chooses */
         };
     }
     const struct create_partitions_response *response =
-        admin_request(&ctl->admin, &wire_create_partitions, 0, CLIENT_CONTROLLER, &request);
+        admin_create_partitions(&ctl->admin, wanted, topics->n, only_check);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         if (response->results[i].error != KAFKA_NONE) {
             ctl_refused(ctl, "topic", response->results[i].name, response->results[i].error,
@@ -159,16 +151,7 @@ static void topic_put_deleted(struct ctl *ctl, const struct topic *topic)
 
 static void topic_delete(struct ctl *ctl, const struct topics *topics)
 {
-    struct delete_topics_request request = { .timeout_ms = TOPIC_TIMEOUT_MS };
-    /* Up to version 5 names alone, then with what could be an id. */
-    request.topics = ctl_items(ctl, topics->n, delete_topics_request_topic);
-    request.topic_names = ctl_items(ctl, topics->n, text);
-    request.n_topics = request.n_topic_names = (int32_t)topics->n;
-    for (size_t i = 0; i < topics->n; i++) {
-        request.topics[i].name = request.topic_names[i] = text_of(topics->items[i].name);
-    }
-    const struct delete_topics_response *response =
-        admin_request(&ctl->admin, &wire_delete_topics, 1, CLIENT_CONTROLLER, &request);
+    const struct delete_topics_response *response = admin_delete_topics(&ctl->admin, topics);
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         if (response->topics[i].error != KAFKA_NONE) {
             ctl_refused(ctl, "topic", response->topics[i].name, response->topics[i].error,

@@ -2,6 +2,7 @@
  * cluster create a read-only view of it. The brokers read the records themselves. */
 #include "tools/admin/cluster_view.h"
 #include "tools/chronikctl/commands/storage/remote.h"
+#include "tools/admin/requests.h"
 
 #include <chronik/meta/backup.h>
 #include <chronik/meta/features.h>
@@ -84,12 +85,8 @@ static void mount_create(struct ctl *ctl, const struct image *image)
         .configs = &config,
         .n_configs = 1,
     };
-    struct create_topics_request request = create_topics_request_default;
-    request.validate_only = args_has(args, FLAG_PLAN);
-    request.topics = &asked;
-    request.n_topics = 1;
-    const struct create_topics_response *response =
-        admin_request(&ctl->admin, &wire_create_topics, 4, CLIENT_CONTROLLER, &request);
+    const struct create_topics_response *response = admin_create_topics(
+        &ctl->admin, &asked, 1, CREATE_TOPICS_DEFAULTS, args_has(args, FLAG_PLAN));
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         const struct create_topics_response_topic *made = &response->topics[i];
         if (made->error != KAFKA_NONE) {

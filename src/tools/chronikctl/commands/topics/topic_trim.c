@@ -2,8 +2,7 @@
 #include "tools/chronikctl/commands/records/flags.h"
 #include "tools/admin/seek.h"
 #include "tools/chronikctl/cli/position.h"
-
-enum { TRIM_TIMEOUT_MS = 30000 }; /* for all replicas to have done it */
+#include "tools/admin/requests.h"
 
 /* Where to, of one partition: the last --before that is about it. "3=123" is about partition 3, and
  * others about all. Returns false if none is. */
@@ -79,29 +78,19 @@ static void trim_read(struct ctl *ctl, const struct topics *topics,
 static void trim_send(struct ctl *ctl, const struct topics *topics, const struct seek *seek,
                       int32_t node)
 {
-    struct delete_records_request request = { .timeout_ms = TRIM_TIMEOUT_MS };
-    const struct topic *last = NULL;
-    struct delete_records_request_partition *to =
-        ctl_items(ctl, seek->n, delete_records_request_partition);
-    request.topics = ctl_items(ctl, seek->n, delete_records_request_topic);
+    struct admin_offset *offsets = ctl_items(ctl, seek->n, admin_offset);
+    size_t n = 0;
     for (size_t i = 0; i < seek->n; i++) {
         const struct seek_item *item = &seek->items[i];
         if (item->topic->metadata->partitions[item->partition].leader_id != node ||
             item->then <= item->now) {
             continue;
         }
-        if (item->topic != last) {
-            last = item->topic;
-            request.topics[request.n_topics].name = text_of(last->name);
-            request.topics[request.n_topics++].partitions = to;
-        }
-        request.topics[request.n_topics - 1].n_partitions++;
-        *to++ = (struct delete_records_request_partition){ .partition_index = item->partition,
-                                                           .offset = item->then };
+        offsets[n++] =
+            (struct admin_offset){ text_of(item->topic->name), item->partition, item->then };
     }
     const struct delete_records_response *response =
-        request.n_topics > 0 ? admin_request(&ctl->admin, &wire_delete_records, 0, node, &request)
-                             : NULL;
+        n > 0 ? admin_delete_records(&ctl->admin, node, offsets, n) : NULL;
     for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
         trim_read(ctl, topics, &response->topics[i]);
     }
