@@ -1,6 +1,7 @@
 /* UTF-16 is recognised by its byte-order mark, or by its zero bytes: in Latin text every other byte
  * is zero, always on the same side. UTF-8 text has none. */
 #include <chronik/base/encoding.h>
+#include <chronik/base/hex.h>
 
 char *utf8_put(char *to, uint32_t code)
 {
@@ -72,11 +73,7 @@ static int32_t utf16_unit(struct text t)
 {
     int32_t code = 0;
     for (size_t i = 0; i < 4; i++) {
-        char c = i < t.len ? t.data[i] : 0;
-        int digit = c >= '0' && c <= '9'   ? c - '0'
-                    : c >= 'a' && c <= 'f' ? c - 'a' + 10
-                    : c >= 'A' && c <= 'F' ? c - 'A' + 10
-                                           : -1;
+        int digit = i < t.len ? hex_digit(t.data[i]) : -1;
         if (digit < 0) {
             return -1;
         }

@@ -1,5 +1,6 @@
 /* A pattern is compiled to a program, whose threads all advance over the text together (Thompson,
  * 1968). Jumps are relative, so a piece of the program can be moved and copied as it is. */
+#include <chronik/base/hex.h>
 #include <chronik/base/pattern.h>
 
 enum {
@@ -62,23 +63,6 @@ struct parser {
 
 static void parse_alternatives(struct parser *p);
 
-/* Takes one character off the text; a byte that begins none stands for U+FFFD. */
-static int32_t rune_take(struct text *text)
-{
-    const uint8_t *at = (const uint8_t *)text->data;
-    size_t n = at[0] < 0x80 ? 1 : at[0] >= 0xf0 ? 4 : at[0] >= 0xe0 ? 3 : 2;
-    int32_t rune = n == 1 ? at[0] : at[0] & (0x7f >> n);
-    if (n > 1 && (n > text->len || !text_is_utf8(text_part(text->data, n)))) {
-        n = 1;
-        rune = 0xfffd;
-    }
-    for (size_t i = 1; i < n; i++) {
-        rune = rune << 6 | (at[i] & 0x3f);
-    }
-    *text = text_part(text->data + n, text->len - n);
-    return rune;
-}
-
 static bool rune_is_letter(int32_t rune)
 {
     return (rune | 0x20) >= 'a' && (rune | 0x20) <= 'z';
@@ -112,7 +96,7 @@ static int32_t parse_rune(struct parser *p)
         parse_fail(p, "it ends too early");
         return 0;
     }
-    return rune_take(&p->rest);
+    return text_take_rune(&p->rest);
 }
 
 /* Takes the text up to `end`, and that. Returns null and takes nothing if there is no `end`. */
@@ -132,15 +116,12 @@ static unsigned parse_digits(struct parser *p, int32_t base, unsigned max, int32
 {
     unsigned n = 0;
     for (; n < max && p->rest.len > 0; n++) {
-        char c = *p->rest.data;
-        int32_t digit = c >= '0' && c <= '9' ? c - '0'
-                        : rune_is_letter(c)  ? (c | 0x20) - 'a' + 10
-                                             : base;
-        if (digit >= base) {
+        int32_t digit = hex_digit(*p->rest.data);
+        if (digit < 0 || digit >= base) {
             break;
         }
         *value = (int32_t)min_i64((int64_t)*value * base + digit, RUNE_MAX + 1);
-        rune_take(&p->rest);
+        text_take_rune(&p->rest);
     }
     return n;
 }
@@ -495,7 +476,7 @@ static void parse_operand(struct parser *p, size_t *at)
         }
         for (*at = before; quoted.len > 0;) {
             *at = p->to->n;
-            parse_emit_rune(p, rune_take(&quoted));
+            parse_emit_rune(p, text_take_rune(&quoted));
         }
     } else if (parse_skip(p, "[")) {
         parse_brackets(p, &class);
@@ -660,7 +641,7 @@ bool pattern_matches(const struct pattern *pattern, struct text text)
     memset(now->seen, 0, seen_len);
     threads_add(now, 0);
     for (int32_t before = RUNE_NONE; now->n > 0;) {
-        int32_t rune = text.len > 0 ? rune_take(&text) : RUNE_NONE;
+        int32_t rune = text.len > 0 ? text_take_rune(&text) : RUNE_NONE;
         next->n = 0;
         memset(next->seen, 0, seen_len);
         bool accepts = pattern_advance(pattern, now, next, before, rune);

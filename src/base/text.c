@@ -185,6 +185,22 @@ static size_t utf8_length(struct text t)
     return overlong || surrogate || too_large ? 0 : len;
 }
 
+int32_t text_take_rune(struct text *rest)
+{
+    const uint8_t *c = (const uint8_t *)rest->data;
+    size_t len = utf8_length(*rest);
+    int32_t rune = len == 1 ? c[0] : c[0] & (0x7f >> len);
+    if (len == 0) {
+        len = 1;
+        rune = 0xfffd;
+    }
+    for (size_t i = 1; i < len; i++) {
+        rune = rune << 6 | (c[i] & 0x3f);
+    }
+    *rest = text_part(rest->data + len, rest->len - len);
+    return rune;
+}
+
 bool text_is_utf8(struct text t)
 {
     while (t.len > 0) {
@@ -271,4 +287,31 @@ void text_put_json(struct text t, struct buf *out)
         t = text_part(t.data + len, t.len - len);
     }
     buf_put_u8(out, '"');
+}
+
+size_t text_distance(struct text a, struct text b, bool ignores_case)
+{
+    size_t width = b.len + 1, *rows = mem_zalloc_array(3 * width, sizeof *rows);
+    size_t *before = rows, *last = rows + width, *now = rows + 2 * width;
+    for (size_t k = 0; k <= b.len; k++) {
+        last[k] = k;
+    }
+    for (size_t i = 1; i <= a.len; i++) {
+        now[0] = i;
+        for (size_t k = 1; k <= b.len; k++) {
+            char x = a.data[i - 1], y = b.data[k - 1];
+            bool differs = ignores_case ? tolower((uint8_t)x) != tolower((uint8_t)y) : x != y;
+            now[k] = min_u64(min_u64(last[k], now[k - 1]) + 1, last[k - 1] + differs);
+            if (i > 1 && k > 1 && x == b.data[k - 2] && y == a.data[i - 2]) {
+                now[k] = min_u64(now[k], before[k - 2] + 1);
+            }
+        }
+        size_t *oldest = before;
+        before = last;
+        last = now;
+        now = oldest;
+    }
+    size_t distance = last[b.len];
+    free(rows);
+    return distance;
 }

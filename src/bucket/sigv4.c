@@ -2,18 +2,11 @@
  * secret, the day, the region and the service. */
 #include "sigv4.h"
 
+#include <chronik/base/hex.h>
 #include <chronik/io/crypto.h>
 #include <time.h>
 
 #define SIGV4_ALGORITHM "AWS4-HMAC-SHA256"
-
-static void sigv4_hex(const uint8_t digest[CRYPTO_SHA256], char to[SIGV4_HASH_LEN + 1])
-{
-    for (size_t i = 0; i < SIGV4_HASH_LEN; i++) {
-        to[i] = "0123456789abcdef"[(digest[i / 2] >> (i % 2 == 0 ? 4 : 0)) & 15];
-    }
-    to[SIGV4_HASH_LEN] = '\0';
-}
 
 void sigv4_format_time(int64_t unix_ms, char to[SIGV4_TIME_LEN + 1])
 {
@@ -33,7 +26,7 @@ void sigv4_hash(struct bytes of, char to[SIGV4_HASH_LEN + 1])
 {
     uint8_t digest[CRYPTO_SHA256];
     crypto_digest(CRYPTO_HASH_256, of, digest);
-    sigv4_hex(digest, to);
+    hex_format(bytes_of(digest, CRYPTO_SHA256), to);
 }
 
 void sigv4_sign(const struct sigv4_request *request, const char *access_key, const char *secret_key,
@@ -62,7 +55,7 @@ void sigv4_sign(const struct sigv4_request *request, const char *access_key, con
     buf_clear(&text);
     buf_printf(&text, SIGV4_ALGORITHM "\n%s\n%s\n%s", request->time, scope, hash);
     crypto_mac(CRYPTO_HASH_256, key, buf_bytes(&text), mac);
-    sigv4_hex(mac, hash);
+    hex_format(bytes_of(mac, CRYPTO_SHA256), hash);
     buf_printf(out, SIGV4_ALGORITHM " Credential=%s/%s, SignedHeaders=%s, Signature=%s", access_key,
                scope, (char *)names.data, hash);
 

@@ -13,38 +13,11 @@ enum { CREATE_TIMEOUT_S = 15 };
 
 /* ---- keys -------------------------------------------------------------------------------------*/
 
-enum { REPLACEMENT = 0xfffd }; /* what Java makes of bytes that are no UTF-8 */
-
-/* The next character of UTF-8; one byte is taken where there is none. */
-static uint32_t next_char(const uint8_t *data, size_t len, size_t *ret_taken)
-{
-    static const uint32_t SMALLEST[] = { 0, 0, 0x80, 0x800, 0x10000 };
-    uint8_t first = data[0];
-    size_t n = first < 0x80 ? 1 : first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-    uint32_t c = n == 1 ? first : first & (0x7fu >> n);
-
-    *ret_taken = 1;
-    if ((first >= 0x80 && first < 0xc0) || first > 0xf4 || n > len) {
-        return REPLACEMENT;
-    }
-    for (size_t i = 1; i < n; i++) {
-        if ((data[i] & 0xc0) != 0x80) {
-            return REPLACEMENT;
-        }
-        c = c << 6 | (data[i] & 0x3f);
-    }
-    if ((n > 1 && c < SMALLEST[n]) || (c >= 0xd800 && c < 0xe000) || c > 0x10ffff) {
-        return REPLACEMENT;
-    }
-    *ret_taken = n;
-    return c;
-}
-
 int32_t coord_partition_of(struct text key, int32_t n)
 {
     uint32_t hash = 0;
-    for (size_t at = 0, taken; at < key.len; at += taken) {
-        uint32_t c = next_char((const uint8_t *)key.data + at, key.len - at, &taken);
+    while (key.len > 0) {
+        uint32_t c = (uint32_t)text_take_rune(&key);
         if (c >= 0x10000) {
             hash = 31 * hash + (0xd800 + ((c - 0x10000) >> 10));
             c = 0xdc00 + ((c - 0x10000) & 0x3ff);

@@ -57,6 +57,14 @@ bool text_to_address(struct text t, uint16_t usual_port, struct text *ret_host, 
 
 bool text_is_utf8(struct text t);
 
+/* Cuts the first character off a text that is not empty, and returns its code point. A byte that
+ * begins no valid UTF-8 is U+FFFD. */
+int32_t text_take_rune(struct text *rest);
+
+/* The number of insertions, deletions, substitutions and swaps of neighbours that turn one text
+ * into the other (optimal string alignment). Takes time in proportion to `a.len * b.len`. */
+size_t text_distance(struct text a, struct text b, bool ignores_case);
+
 /* Appends a JSON string, with its quotes; what is not valid UTF-8 becomes U+FFFD. */
 void text_put_json(struct text t, struct buf *out);
 

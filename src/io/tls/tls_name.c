@@ -6,6 +6,7 @@
  * e-mail address, is written as its OID and the hex of its value. */
 #include "internal.h"
 
+#include <chronik/base/hex.h>
 #include <openssl/x509.h>
 
 static const struct {
@@ -93,9 +94,7 @@ static bool name_put_part(const X509_NAME_ENTRY *part, struct buf *out)
     unsigned char *der = NULL;
     int len = i2d_ASN1_PRINTABLE(value, &der);
     buf_put_u8(out, '#');
-    for (int i = 0; i < len; i++) {
-        buf_printf(out, "%02x", der[i]);
-    }
+    hex_put(bytes_of(der, (size_t)max_i64(len, 0)), out);
     OPENSSL_free(der);
 
     return true;

@@ -12,6 +12,7 @@
  *              the sealed record: an image_state with the secrets, and all `resources`
  *
  * A backup is input from outside the cluster, so whatever a restore relies on is validated. */
+#include <chronik/base/hex.h>
 #include <chronik/meta/backup.h>
 
 #include "meta/image/internal.h"
@@ -28,15 +29,11 @@ static const char BACKUP_MAGIC[] = "CKmb", BACKUP_PURPOSE[] = "backup";
 
 void backup_derive_key(struct text secret, char ret_key[BACKUP_KEY_LEN + 1])
 {
-    static const char LABEL[] = "chronik backup key", DIGITS[] = "0123456789abcdef";
+    static const char LABEL[] = "chronik backup key";
     uint8_t mac[CRYPTO_SHA256];
     crypto_mac(CRYPTO_HASH_256, bytes_of(LABEL, sizeof LABEL - 1),
                bytes_of(secret.len > 0 ? secret.data : "", secret.len), mac);
-    for (size_t i = 0; i < sizeof mac; i++) {
-        ret_key[2 * i] = DIGITS[mac[i] >> 4];
-        ret_key[2 * i + 1] = DIGITS[mac[i] & 15];
-    }
-    ret_key[BACKUP_KEY_LEN] = '\0';
+    hex_format(bytes_of(mac, sizeof mac), ret_key);
     crypto_wipe(mac, sizeof mac);
 }
 

@@ -1,4 +1,5 @@
 /* The keys of backups in the bucket. */
+#include <chronik/base/hex.h>
 #include <chronik/meta/backup.h>
 
 #include <inttypes.h>
@@ -9,19 +10,6 @@ static bool backup_is_plain(char c)
 {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' ||
            c == '_';
-}
-
-static bool backup_parse_hex(const char *digits, size_t n, uint64_t *ret_value)
-{
-    *ret_value = 0;
-    for (size_t i = 0; i < n; i++) {
-        char c = digits[i];
-        if ((c < '0' || c > '9') && (c < 'a' || c > 'f')) {
-            return false;
-        }
-        *ret_value = *ret_value << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
-    }
-    return true;
 }
 
 void backup_put_id(const char *cluster_id, struct buf *to)
@@ -40,7 +28,7 @@ char *backup_parse_id(struct text escaped)
         if (backup_is_plain(escaped.data[i])) {
             id[n++] = escaped.data[i];
         } else if (escaped.data[i] == '.' && i + 2 < escaped.len &&
-                   backup_parse_hex(escaped.data + i + 1, 2, &byte) && byte != 0 &&
+                   hex_to_u64(text_part(escaped.data + i + 1, 2), &byte) && byte != 0 &&
                    !backup_is_plain((char)byte)) {
             id[n++] = (char)byte;
             i += 2;
@@ -95,7 +83,7 @@ char *backup_parse_key(const char *key, uint64_t *ret_number)
     struct text escaped = text_cut(&name, '/');
     bool is_backup =
         name.len == NUMBER_DIGITS + 1 + MARK_DIGITS && name.data[NUMBER_DIGITS] == '-' &&
-        backup_parse_hex(name.data, NUMBER_DIGITS, ret_number) && *ret_number < INT64_MAX &&
-        backup_parse_hex(name.data + NUMBER_DIGITS + 1, MARK_DIGITS, &mark);
+        hex_to_u64(text_part(name.data, NUMBER_DIGITS), ret_number) && *ret_number < INT64_MAX &&
+        hex_to_u64(text_part(name.data + NUMBER_DIGITS + 1, MARK_DIGITS), &mark);
     return is_backup ? backup_parse_id(escaped) : NULL;
 }

@@ -169,40 +169,6 @@ bool config_meant(struct text name, struct buf *out)
 
 enum { NAME_MAX_LEN = 96 };
 
-static unsigned min3(unsigned a, unsigned b, unsigned c)
-{
-    unsigned ab = a < b ? a : b;
-    return ab < c ? ab : c;
-}
-
-/* How many letters must be changed, added, dropped or swapped with their neighbour to turn one name
- * into the other (optimal string alignment). Both are at most NAME_MAX_LEN long. */
-static unsigned config_name_distance(struct text a, struct text b)
-{
-    unsigned rows[3][NAME_MAX_LEN + 1];
-    unsigned *before = rows[0], *last = rows[1], *now = rows[2];
-    for (unsigned j = 0; j <= b.len; j++) {
-        last[j] = j;
-    }
-    for (unsigned i = 1; i <= a.len; i++) {
-        now[0] = i;
-        for (unsigned j = 1; j <= b.len; j++) {
-            bool same = a.data[i - 1] == b.data[j - 1];
-            now[j] = min3(last[j] + 1, now[j - 1] + 1, last[j - 1] + !same);
-            bool swapped =
-                i > 1 && j > 1 && a.data[i - 1] == b.data[j - 2] && a.data[i - 2] == b.data[j - 1];
-            if (swapped && before[j - 2] + 1 < now[j]) {
-                now[j] = before[j - 2] + 1;
-            }
-        }
-        unsigned *oldest = before;
-        before = last;
-        last = now;
-        now = oldest;
-    }
-    return last[b.len];
-}
-
 /* The most letters that a typing error changes: a fifth of the name, and three. */
 static unsigned near_enough(struct text name)
 {
@@ -223,7 +189,7 @@ const char *config_suggest(struct text name)
     for (size_t i = 0; i < n && name.len <= NAME_MAX_LEN; i++) {
         struct text known = text_of(table[i].name);
         size_t apart = name.len > known.len ? name.len - known.len : known.len - name.len;
-        size_t d = apart < least ? config_name_distance(name, known) : least;
+        size_t d = apart < least ? text_distance(name, known, false) : least;
         if (d < least) {
             least = d;
             best = table[i].name;

@@ -3,6 +3,7 @@
  * Everything is parsed strictly enough that what is written back names the same thing: a file or
  * directory whose name would come out differently (a sign, a leading zero, a capital hex digit) is
  * not taken for ours. */
+#include <chronik/base/hex.h>
 #include <chronik/storage/kafka_files.h>
 
 #include <chronik/base/properties.h>
@@ -108,9 +109,7 @@ bool log_dir_format(const struct log_dir_name *name, const struct uuid *unique,
     if (name->state == LOG_DIR_LIVE) {
         snprintf(tail, sizeof tail, "-%" PRId32, name->partition);
     } else {
-        for (size_t i = 0; i < sizeof unique->bytes; i++) {
-            snprintf(hex + 2 * i, 3, "%02x", unique->bytes[i]);
-        }
+        hex_format(bytes_of(unique->bytes, sizeof unique->bytes), hex);
         snprintf(tail, sizeof tail, "-%" PRId32 ".%s%s", name->partition, hex,
                  DIR_SUFFIX[name->state]);
     }

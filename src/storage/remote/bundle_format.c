@@ -7,6 +7,7 @@
  *     16 parts, each: topic id 16 bytes, partition int32, leader epoch int32, version of the range
  *        int64, its start int64, base int64, end int64, position uint32, index length uint32, its
  *        CRC-32C uint32, bytes of batches uint32, largest timestamp int64, created_ms int64 */
+#include <chronik/base/hex.h>
 #include <chronik/storage/bundle_format.h>
 
 #include <chronik/base/crc32c.h>
@@ -40,21 +41,13 @@ char *bundle_key(const char *prefix, const struct bundle_name *name)
 
 bool bundle_name_parse(struct text text, struct bundle_name *ret_name)
 {
-    static const char HEX[16] = "0123456789abcdef";
     static const size_t DIGITS[] = { 8, 16, 16, 8, 8, 8 };
     struct text rest = text_cut(&text, '.');
     uint64_t n[countof(DIGITS)] = { 0 };
     for (size_t i = 0; i < countof(DIGITS); i++) {
         struct text field = text_cut(&rest, '-');
-        if (field.len != DIGITS[i]) {
+        if (field.len != DIGITS[i] || !hex_to_u64(field, &n[i])) {
             return false;
-        }
-        for (size_t j = 0; j < field.len; j++) {
-            const char *digit = memchr(HEX, field.data[j], sizeof HEX);
-            if (digit == NULL) {
-                return false;
-            }
-            n[i] = n[i] << 4 | (uint64_t)(digit - HEX);
         }
     }
     *ret_name = (struct bundle_name){ .node = (int32_t)(uint32_t)n[0],

@@ -1,4 +1,5 @@
 /* The keys of remote segments and manifests. */
+#include <chronik/base/hex.h>
 #include <chronik/storage/remote_format.h>
 
 #include <ctype.h>
@@ -48,18 +49,8 @@ char *remote_key(const char *prefix, const struct remote_name *name)
 /* Takes the next field, of exactly so many digits. */
 static bool remote_name_field(struct text *rest, size_t digits, uint64_t *ret_n)
 {
-    static const char HEX[16] = "0123456789abcdef";
     struct text field = text_cut(rest, '-');
-    uint64_t n = 0;
-    for (size_t i = 0; i < field.len; i++) {
-        const char *digit = memchr(HEX, field.data[i], sizeof HEX);
-        if (digit == NULL) {
-            return false;
-        }
-        n = n << 4 | (uint64_t)(digit - HEX);
-    }
-    *ret_n = n;
-    return field.len == digits && n <= INT64_MAX;
+    return field.len == digits && hex_to_u64(field, ret_n) && *ret_n <= INT64_MAX;
 }
 
 bool remote_name_parse(struct text text, struct remote_name *ret_name)

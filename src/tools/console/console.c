@@ -9,6 +9,7 @@
  * report, and the next query tries again. */
 #include "console.h"
 
+#include <chronik/base/hex.h>
 #include <chronik/http/server.h>
 #include <chronik/io/crypto.h>
 #include <chronik/io/job.h>
@@ -223,10 +224,7 @@ void console_run(struct shell *shell, const struct console_options *options)
     timer_init(&console.idle_timer, console.loop, console_idle_expired);
     uint8_t random[KEY_BYTES];
     loop_random(console.loop, random, sizeof random);
-    for (size_t i = 0; i < sizeof random; i++) {
-        console.key[2 * i] = "0123456789abcdef"[random[i] >> 4];
-        console.key[2 * i + 1] = "0123456789abcdef"[random[i] & 15];
-    }
+    hex_format(bytes_of(random, sizeof random), console.key);
     while (console.n_idle < SESSIONS) {
         struct session *session = session_new(shell, options);
         check(session != NULL); /* the same was possible for `shell` */

@@ -1,7 +1,6 @@
 /* Compares typed words with those of the table: synonyms, plurals and typos. */
 #include "words.h"
 
-#include <ctype.h>
 #include <strings.h>
 
 enum { WORD_MAX = 40 }; /* letters; a longer word is no typo of a command or flag */
@@ -48,30 +47,6 @@ static bool word_is_form(struct text word, struct text typed)
                       text_part(typed.data + stem, typed.len - stem));
 }
 
-/* Insertions, deletions, substitutions and swaps of neighbours (optimal string alignment). */
-static unsigned word_distance(struct text a, struct text b)
-{
-    uint8_t d[WORD_MAX + 1][WORD_MAX + 1];
-    for (size_t i = 0; i <= a.len; i++) {
-        for (size_t k = 0; k <= b.len; k++) {
-            if (i == 0 || k == 0) {
-                d[i][k] = (uint8_t)(i + k);
-                continue;
-            }
-            bool differs =
-                tolower((unsigned char)a.data[i - 1]) != tolower((unsigned char)b.data[k - 1]);
-            int64_t best =
-                min_i64(min_i64(d[i - 1][k], d[i][k - 1]) + 1, d[i - 1][k - 1] + differs);
-            if (i > 1 && k > 1 && a.data[i - 1] == b.data[k - 2] &&
-                a.data[i - 2] == b.data[k - 1]) {
-                best = min_i64(best, d[i - 2][k - 2] + 1);
-            }
-            d[i][k] = (uint8_t)best;
-        }
-    }
-    return d[a.len][b.len];
-}
-
 bool word_is_near(struct text word, struct text typed)
 {
     if (word.len < 3 || typed.len < 3 || word.len > WORD_MAX || typed.len > WORD_MAX) {
@@ -84,8 +59,9 @@ bool word_is_near(struct text word, struct text typed)
     if (is_abbreviation || typed.len > word.len + allowed + 1 || word.len > typed.len + allowed) {
         return is_abbreviation;
     }
-    return word_distance(word, typed) <= allowed ||
-           (is_plural && word_distance(word, text_part(typed.data, typed.len - 1)) <= allowed);
+    return text_distance(word, typed, true) <= allowed ||
+           (is_plural &&
+            text_distance(word, text_part(typed.data, typed.len - 1), true) <= allowed);
 }
 
 /* Returns true if `matches` holds for a word of the space-separated list. */

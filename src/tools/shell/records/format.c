@@ -4,17 +4,11 @@
 #include "tools/shell/time_arg.h"
 
 #include <chronik/base/base64.h>
+#include <chronik/base/hex.h>
 
 #define FORMAT_FIELDS "vkhtpoTdVKs"
-#define FORMAT_DIGITS "0123456789abcdef"
 
 /* ---- the format -------------------------------------------------------------------------------*/
-
-static int format_digit(char c)
-{
-    const char *at = c != '\0' ? strchr(FORMAT_DIGITS, c >= 'A' && c <= 'F' ? c + 32 : c) : NULL;
-    return at != NULL ? (int)(at - FORMAT_DIGITS) : -1;
-}
 
 /* Decodes the escape after a backslash; returns its end, or NULL. */
 static const char *format_read_escape(const char *at, struct buf *text)
@@ -25,10 +19,10 @@ static const char *format_read_escape(const char *at, struct buf *text)
         buf_put_u8(text, (uint8_t)MEANINGS[name - NAMES]);
         return at + 1;
     }
-    if (*at != 'x' || format_digit(at[1]) < 0 || format_digit(at[2]) < 0) {
+    if (*at != 'x' || hex_digit(at[1]) < 0 || hex_digit(at[2]) < 0) {
         return NULL;
     }
-    buf_put_u8(text, (uint8_t)(format_digit(at[1]) << 4 | format_digit(at[2])));
+    buf_put_u8(text, (uint8_t)(hex_digit(at[1]) << 4 | hex_digit(at[2])));
     return at + 3;
 }
 
@@ -128,12 +122,7 @@ static void format_put_bytes(const struct format *format, enum format_form form,
     if (bytes.data == NULL) {
         buf_put(out, format->null.data, format->null.len);
     } else if (form == FORMAT_HEX) {
-        char *to = buf_reserve(out, 2 * bytes.len);
-        for (size_t i = 0; i < bytes.len; i++) {
-            to[2 * i] = FORMAT_DIGITS[bytes.data[i] >> 4];
-            to[2 * i + 1] = FORMAT_DIGITS[bytes.data[i] & 15];
-        }
-        out->len += 2 * bytes.len;
+        hex_put(bytes, out);
     } else if (form == FORMAT_BASE64) {
         base64_encode(out, bytes);
     } else {

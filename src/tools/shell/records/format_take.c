@@ -3,6 +3,7 @@
 #include "tools/shell/time_arg.h"
 
 #include <chronik/base/base64.h>
+#include <chronik/base/hex.h>
 
 bool format_is_readable(const struct format *format, struct buf *why)
 {
@@ -26,19 +27,12 @@ bool format_is_readable(const struct format *format, struct buf *why)
 static bool format_take_hex(struct text text, struct buf *to)
 {
     for (size_t i = 0; i < text.len; i += 2) {
-        unsigned byte = 0;
-        for (size_t k = i; k < i + 2; k++) {
-            char c = k < text.len ? text.data[k] : '\0';
-            unsigned digit = c >= '0' && c <= '9'   ? (unsigned)(c - '0')
-                             : c >= 'a' && c <= 'f' ? (unsigned)(c - 'a' + 10)
-                             : c >= 'A' && c <= 'F' ? (unsigned)(c - 'A' + 10)
-                                                    : 16;
-            if (digit > 15) {
-                return false;
-            }
-            byte = byte << 4 | digit;
+        int high = hex_digit(text.data[i]);
+        int low = i + 1 < text.len ? hex_digit(text.data[i + 1]) : -1;
+        if (high < 0 || low < 0) {
+            return false;
         }
-        buf_put_u8(to, (uint8_t)byte);
+        buf_put_u8(to, (uint8_t)(high << 4 | low));
     }
     return true;
 }
