@@ -74,7 +74,7 @@ bool json_scan_string(struct json_scan *s, struct text *ret)
     }
     *ret = has_escapes ? text_part((char *)s->unescaped->data + copied, s->unescaped->len - copied)
                        : text_part(from, (size_t)(s->at - from));
-    return s->at++ < s->end;
+    return json_scan_takes(s, '"');
 }
 
 /* ---- values -----------------------------------------------------------------------------------*/

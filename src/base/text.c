@@ -203,6 +203,10 @@ int32_t text_take_rune(struct text *rest)
 
 bool text_is_utf8(struct text t)
 {
+    while (t.len >= sizeof(uint64_t) &&
+           (load_be64((const uint8_t *)t.data) & UINT64_C(0x8080808080808080)) == 0) {
+        t = text_part(t.data + sizeof(uint64_t), t.len - sizeof(uint64_t)); /* ASCII */
+    }
     while (t.len > 0) {
         size_t len = utf8_length(t);
         if (len == 0) {
@@ -314,4 +318,18 @@ size_t text_distance(struct text a, struct text b, bool ignores_case)
     size_t distance = last[b.len];
     free(rows);
     return distance;
+}
+
+void text_put_i64(int64_t n, struct buf *out)
+{
+    char digits[24], *at = digits + sizeof digits;
+    uint64_t rest = n < 0 ? -(uint64_t)n : (uint64_t)n;
+    do {
+        *--at = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (n < 0) {
+        *--at = '-';
+    }
+    buf_put(out, at, (size_t)(digits + sizeof digits - at));
 }

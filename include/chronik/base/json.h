@@ -1,10 +1,14 @@
-/* A pull parser for JSON (RFC 8259). Strings are views of the text; only those with escapes are
- * copied. The caller drives it, token by token. */
+/* JSON (RFC 8259): a scanner and a writer. Neither builds a tree or converts a number, so a text
+ * that passes through both keeps its digits, and its members in their order, repeated ones too. */
 #ifndef CHRONIK_BASE_JSON_H
 #define CHRONIK_BASE_JSON_H
 
 #include <chronik/base/text.h>
 
+/* ---- scanning ---------------------------------------------------------------------------------*/
+
+/* A pull parser. Strings are views of the text; only those with escapes are copied. It does not
+ * check the spelling of numbers and literals, nor the commas inside a value that it skips. */
 struct json_scan {
     const char *at, *end;
     struct buf *unescaped; /* strings without their escapes: they stay valid as long as it has room,
@@ -34,5 +38,51 @@ struct text json_scan_find(struct json_scan *s, struct text path);
 
 /* Skips any value, and returns its text; null if the input has no value. */
 struct text json_scan_pass(struct json_scan *s);
+
+/* ---- writing ----------------------------------------------------------------------------------*/
+
+/* Appends JSON without white space, and sets the commas:
+ *
+ *     struct json_writer w = { .out = out };
+ *     json_begin_object(&w, NULL);
+ *     json_put_int(&w, "offset", 17);
+ *     json_end_object(&w);
+ *
+ * `name` is that of the member. It is NULL at the top, in an array, and after json_put_name(). */
+struct json_writer {
+    struct buf *out;
+    bool needs_comma;
+};
+
+/* Each is ended by the caller; there is no limit to the depth. */
+void json_begin_object(struct json_writer *w, const char *name);
+void json_end_object(struct json_writer *w);
+void json_begin_array(struct json_writer *w, const char *name);
+void json_end_array(struct json_writer *w);
+
+/* Names the next value. */
+void json_put_name(struct json_writer *w, struct text name);
+
+/* Strings. A null one is written as empty, and what is not UTF-8 as U+FFFD. */
+void json_put_text(struct json_writer *w, const char *name, struct text value);
+void json_put_string(struct json_writer *w, const char *name, const char *value);
+
+/* Bytes, as strings. */
+void json_put_hex(struct json_writer *w, const char *name, struct bytes value);
+void json_put_base64(struct json_writer *w, const char *name, struct bytes value);
+
+/* Numbers and literals. */
+void json_put_int(struct json_writer *w, const char *name, int64_t value);
+void json_put_bool(struct json_writer *w, const char *name, bool value);
+void json_put_null(struct json_writer *w, const char *name);
+
+/* Copies a value that is JSON already, such as a number from json_scan_word(). */
+void json_put_raw(struct json_writer *w, const char *name, struct text json);
+
+/* Begins a line for the next member or item, indented by that many spaces. */
+void json_break_line(struct json_writer *w, int indent);
+
+/* Ends a line, before the next value at the top or before a closing bracket. */
+void json_end_line(struct json_writer *w);
 
 #endif

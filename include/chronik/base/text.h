@@ -47,6 +47,9 @@ struct text text_head(struct text t, size_t max);
 /* Parses a decimal integer with an optional sign. Returns false on overflow or other characters. */
 bool text_to_i64(struct text t, int64_t *ret_n);
 
+/* Appends a number: quicker than printf. */
+void text_put_i64(int64_t n, struct buf *out);
+
 /* Splits "host:port", "[v6]:port" or "v6:port" at the last colon; returns false for anything else.
  * The host may be empty. */
 bool text_to_host_port(struct text t, struct text *ret_host, uint16_t *ret_port);

@@ -6,6 +6,7 @@
  * A pipe or socket that is not being read would block the loop, so stderr is polled before each
  * line. It is writable when PIPE_BUF bytes fit, hence no line is longer. O_NONBLOCK is not set,
  * since it would affect the parent process too. */
+#include <chronik/base/json.h>
 #include <chronik/io/process.h>
 
 #include <errno.h>
@@ -40,33 +41,31 @@ static void put_time(struct buf *line)
     buf_printf(line, ".%03dZ", (int)(now.tv_nsec / 1000000));
 }
 
-static void put_json_text(struct buf *line, const char *name, struct text value)
-{
-    buf_printf(line, ",\"%s\":", name);
-    text_put_json(value, line);
-}
-
 /* A value in canonical integer form becomes a JSON number. */
-static void process_log_put_field(struct buf *line, struct text key, struct text value)
+static void process_log_put_field(struct json_writer *w, struct text key, struct text value)
 {
-    static const char *const TAKEN[] = { "time", "level", "module", "message" };
+    static const char *const RENAMED[][2] = {
+        { "time", "time_" },
+        { "level", "level_" },
+        { "module", "module_" },
+        { "message", "message_" },
+    };
     char written[24];
     int64_t number;
-    bool taken = false;
-    for (size_t i = 0; i < countof(TAKEN); i++) {
-        taken = taken || text_is(key, TAKEN[i]);
+    for (size_t i = 0; i < countof(RENAMED); i++) {
+        key = text_is(key, RENAMED[i][0]) ? text_of(RENAMED[i][1]) : key;
     }
-    buf_printf(line, ",\"%.*s%s\":", TEXT_ARG(key), taken ? "_" : "");
+    json_put_name(w, key);
     if (text_to_i64(value, &number) &&
         text_is(value, (snprintf(written, sizeof written, "%" PRId64, number), written))) {
-        buf_put(line, value.data, value.len);
+        json_put_raw(w, NULL, value);
     } else {
-        text_put_json(value, line);
+        json_put_text(w, NULL, value);
     }
 }
 
 /* Of duplicate keys, the first one counts. */
-static void put_fields(struct buf *line, struct text message)
+static void put_fields(struct json_writer *w, struct text message)
 {
     enum { FIELDS_MAX = 32 };
     struct text keys[FIELDS_MAX], value;
@@ -77,7 +76,7 @@ static void put_fields(struct buf *line, struct text message)
             same++;
         }
         if (same == n) {
-            process_log_put_field(line, keys[n++], value);
+            process_log_put_field(w, keys[n++], value);
         }
     }
 }
@@ -87,26 +86,28 @@ static void put_json(struct buf *line, const struct process_log *log, enum diag_
 {
     enum { CUT = 600 }; /* bytes; escaping may turn each into six */
     size_t from = line->len;
-    buf_put_u8(line, '{');
+    struct json_writer w = { .out = line };
+    json_begin_object(&w, NULL);
     if (!log->journal) {
-        buf_printf(line, "\"time\":\"");
-        put_time(line);
-        buf_printf(line, "\",");
+        struct buf now = { 0 };
+        put_time(&now);
+        json_put_text(&w, "time", text_part((char *)now.data, now.len));
+        buf_release(&now);
     }
-    buf_printf(line, "\"level\":\"%s\",\"module\":\"%s\"", diag_level_name(level),
-               diag_module_name(module));
+    json_put_string(&w, "level", diag_level_name(level));
+    json_put_string(&w, "module", diag_module_name(module));
     size_t head = line->len;
-    put_json_text(line, "message", text_of(message));
+    json_put_string(&w, "message", message);
     size_t whole = line->len;
-    put_fields(line, text_of(message));
+    put_fields(&w, text_of(message));
     if (line->len - from > LINE_MAX_BYTES) { /* drop the fields; then truncate */
         line->len = whole;
     }
     if (line->len - from > LINE_MAX_BYTES) {
         line->len = head;
-        put_json_text(line, "message", text_head(text_of(message), CUT));
+        json_put_text(&w, "message", text_head(text_of(message), CUT));
     }
-    buf_put_u8(line, '}');
+    json_end_object(&w);
 }
 
 static void process_log_put_text(struct buf *line, bool has_time, enum diag_level level,

@@ -1,6 +1,7 @@
 /* Prints the contents of a directory. Text has a line for each log and, indented below it, one for
  * each batch and record; bytes that are not text are escaped. JSON has one object per line, with a
  * "type"; such bytes are hexadecimal, under another name. */
+#include <chronik/base/json.h>
 #include <chronik/storage/dump_print.h>
 
 #include <chronik/storage/dump.h>
@@ -32,14 +33,6 @@ static void end_line(struct printer *p)
 
 /* ---- logs -------------------------------------------------------------------------------------*/
 
-static void put_epochs(struct buf *out, const struct epochs *epochs, const char *form)
-{
-    for (size_t i = 0; i < epochs->n; i++) {
-        buf_put(out, i > 0 ? "," : "", i > 0);
-        buf_printf(out, form, epochs->entries[i].epoch, epochs->entries[i].start_offset);
-    }
-}
-
 static void print_log(void *arg, const struct dump_log *log)
 {
     struct printer *p = arg;
@@ -51,40 +44,50 @@ static void print_log(void *arg, const struct dump_log *log)
         return;
     }
     if (p->options->json) {
-        buf_printf(out,
-                   "{\"type\":\"log\",\"topic\":\"%s\",\"partition\":%" PRId32
-                   ",\"id\":\"%s\",\"start\":%" PRId64 ",\"high_watermark\":%" PRId64
-                   ",\"end\":%" PRId64 ",\"epochs\":[",
-                   log->topic, log->partition, id, log->start, log->high_watermark, log->end);
-        put_epochs(out, log->epochs, "{\"epoch\":%" PRId32 ",\"start\":%" PRId64 "}");
-        buf_printf(out, "]}");
+        struct json_writer w = { .out = out };
+        json_begin_object(&w, NULL);
+        json_put_string(&w, "type", "log");
+        json_put_string(&w, "topic", log->topic);
+        json_put_int(&w, "partition", log->partition);
+        json_put_string(&w, "id", id);
+        json_put_int(&w, "start", log->start);
+        json_put_int(&w, "high_watermark", log->high_watermark);
+        json_put_int(&w, "end", log->end);
+        json_begin_array(&w, "epochs");
+        for (size_t i = 0; i < log->epochs->n; i++) {
+            json_begin_object(&w, NULL);
+            json_put_int(&w, "epoch", log->epochs->entries[i].epoch);
+            json_put_int(&w, "start", log->epochs->entries[i].start_offset);
+            json_end_object(&w);
+        }
+        json_end_array(&w);
+        json_end_object(&w);
     } else {
         buf_printf(out,
                    "%s-%" PRId32 " id=%s start=%" PRId64 " checkpointed_high_watermark=%" PRId64
                    " end=%" PRId64 " epochs=",
                    log->topic, log->partition, id, log->start, log->high_watermark, log->end);
-        put_epochs(out, log->epochs, "%" PRId32 "@%" PRId64);
+        for (size_t i = 0; i < log->epochs->n; i++) {
+            buf_printf(out, "%s%" PRId32 "@%" PRId64, i > 0 ? "," : "",
+                       log->epochs->entries[i].epoch, log->epochs->entries[i].start_offset);
+        }
     }
     end_line(p);
 }
 
 /* ---- records ----------------------------------------------------------------------------------*/
 
-/* In JSON, `name` for text, `name`_hex for other bytes, null for none. */
-static void put_json_bytes(struct buf *out, const char *name, struct bytes bytes)
+/* In JSON, `name` for text, `hex_name` for other bytes, null for none. */
+static void put_json_bytes(struct json_writer *w, const char *name, const char *hex_name,
+                           struct bytes bytes)
 {
     struct text text = text_part((const char *)bytes.data, bytes.len);
     if (bytes.data == NULL) {
-        buf_printf(out, "\"%s\":null", name);
+        json_put_null(w, name);
     } else if (text_is_utf8(text)) {
-        buf_printf(out, "\"%s\":", name);
-        text_put_json(text, out);
+        json_put_text(w, name, text);
     } else {
-        buf_printf(out, "\"%s_hex\":\"", name);
-        for (size_t i = 0; i < bytes.len; i++) {
-            buf_printf(out, "%02x", bytes.data[i]);
-        }
-        buf_put_u8(out, '"');
+        json_put_hex(w, hex_name, bytes);
     }
 }
 
@@ -106,22 +109,15 @@ static void put_text_bytes(struct buf *out, struct bytes bytes)
     buf_put_u8(out, '"');
 }
 
-static void put_headers(struct buf *out, struct bytes headers, bool json)
+static void put_headers(struct buf *out, struct bytes headers)
 {
     struct bytes key, value;
     for (unsigned i = 0; record_header_next(&headers, &key, &value); i++) {
-        if (json) {
-            buf_printf(out, i > 0 ? ",{" : "{");
-            put_json_bytes(out, "key", key);
-            buf_put_u8(out, ',');
-            put_json_bytes(out, "value", value);
-            buf_put_u8(out, '}');
-        } else {
-            buf_printf(out, i > 0 ? ", " : " headers=");
-            put_text_bytes(out, key);
-            buf_put_u8(out, ':');
-            put_text_bytes(out, value);
-        }
+
+        buf_printf(out, i > 0 ? ", " : " headers=");
+        put_text_bytes(out, key);
+        buf_put_u8(out, ':');
+        put_text_bytes(out, value);
     }
 }
 
@@ -129,21 +125,30 @@ static void print_record(struct printer *p, const struct record *r)
 {
     struct buf *out = &p->out;
     if (p->options->json) {
-        buf_printf(out, "{\"type\":\"record\",\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",",
-                   r->offset, r->timestamp);
-        put_json_bytes(out, "key", r->key);
-        buf_put_u8(out, ',');
-        put_json_bytes(out, "value", r->value);
-        buf_printf(out, ",\"headers\":[");
-        put_headers(out, r->headers, true);
-        buf_printf(out, "]}");
+        struct bytes headers = r->headers, key, value;
+        struct json_writer w = { .out = out };
+        json_begin_object(&w, NULL);
+        json_put_string(&w, "type", "record");
+        json_put_int(&w, "offset", r->offset);
+        json_put_int(&w, "timestamp", r->timestamp);
+        put_json_bytes(&w, "key", "key_hex", r->key);
+        put_json_bytes(&w, "value", "value_hex", r->value);
+        json_begin_array(&w, "headers");
+        while (record_header_next(&headers, &key, &value)) {
+            json_begin_object(&w, NULL);
+            put_json_bytes(&w, "key", "key_hex", key);
+            put_json_bytes(&w, "value", "value_hex", value);
+            json_end_object(&w);
+        }
+        json_end_array(&w);
+        json_end_object(&w);
     } else {
         buf_printf(out, "    offset=%" PRId64 " timestamp=%" PRId64 " key=", r->offset,
                    r->timestamp);
         put_text_bytes(out, r->key);
         buf_printf(out, " value=");
         put_text_bytes(out, r->value);
-        put_headers(out, r->headers, false);
+        put_headers(out, r->headers);
     }
     end_line(p);
 }
@@ -157,11 +162,13 @@ static void print_remark(void *arg, const char *file, uint64_t at, const char *w
     const char *type = damage ? "damage" : "note";
     p->damaged |= damage;
     if (p->options->json) {
-        buf_printf(out, "{\"type\":\"%s\",\"file\":", type);
-        text_put_json(text_of(file), out);
-        buf_printf(out, ",\"at\":%" PRIu64 ",\"what\":", at);
-        text_put_json(text_of(what), out);
-        buf_put_u8(out, '}');
+        struct json_writer w = { .out = out };
+        json_begin_object(&w, NULL);
+        json_put_string(&w, "type", type);
+        json_put_string(&w, "file", file);
+        json_put_int(&w, "at", (int64_t)at);
+        json_put_string(&w, "what", what);
+        json_end_object(&w);
     } else {
         buf_printf(out, "%s: %s at byte %" PRIu64 ": %s", type, file, at, what);
     }
@@ -184,29 +191,32 @@ static void print_records(struct printer *p, const struct dump_batch *found)
     }
 }
 
-static const char *json_bool(bool value)
-{
-    return value ? "true" : "false";
-}
-
 static void put_json_batch(struct buf *out, const struct dump_log *log,
                            const struct dump_batch *found)
 {
     const struct batch *b = &found->batch;
-    buf_printf(out,
-               "{\"type\":\"batch\",\"topic\":\"%s\",\"partition\":%" PRId32 ",\"base\":%" PRId64
-               ",\"last\":%" PRId64 ",\"epoch\":%" PRId32 ",\"producer_id\":%" PRId64
-               ",\"producer_epoch\":%d,\"sequence\":%" PRId32,
-               log->topic, log->partition, b->base_offset, batch_last_offset(b), b->leader_epoch,
-               b->producer_id, b->producer_epoch, b->base_sequence);
-    buf_printf(out,
-               ",\"codec\":\"%s\",\"count\":%" PRId32 ",\"bytes\":%zu,\"timestamp\":%" PRId64
-               ",\"transactional\":%s,\"control\":%s,\"crc_ok\":%s",
-               codec_name(batch_codec(b)), b->count, b->raw.len, b->max_timestamp,
-               json_bool(b->attributes & BATCH_TRANSACTIONAL),
-               json_bool(b->attributes & BATCH_CONTROL), json_bool(found->crc_ok));
-    buf_printf(out, ",\"file\":\"%s\",\"at\":%" PRIu64 ",\"lsn\":%" PRIu64 "}", found->file,
-               found->at, found->lsn);
+    struct json_writer w = { .out = out };
+    json_begin_object(&w, NULL);
+    json_put_string(&w, "type", "batch");
+    json_put_string(&w, "topic", log->topic);
+    json_put_int(&w, "partition", log->partition);
+    json_put_int(&w, "base", b->base_offset);
+    json_put_int(&w, "last", batch_last_offset(b));
+    json_put_int(&w, "epoch", b->leader_epoch);
+    json_put_int(&w, "producer_id", b->producer_id);
+    json_put_int(&w, "producer_epoch", b->producer_epoch);
+    json_put_int(&w, "sequence", b->base_sequence);
+    json_put_string(&w, "codec", codec_name(batch_codec(b)));
+    json_put_int(&w, "count", b->count);
+    json_put_int(&w, "bytes", (int64_t)b->raw.len);
+    json_put_int(&w, "timestamp", b->max_timestamp);
+    json_put_bool(&w, "transactional", b->attributes & BATCH_TRANSACTIONAL);
+    json_put_bool(&w, "control", b->attributes & BATCH_CONTROL);
+    json_put_bool(&w, "crc_ok", found->crc_ok);
+    json_put_string(&w, "file", found->file);
+    json_put_int(&w, "at", (int64_t)found->at);
+    json_put_int(&w, "lsn", (int64_t)found->lsn);
+    json_end_object(&w);
 }
 
 static void put_text_batch(struct buf *out, const struct dump_batch *found)

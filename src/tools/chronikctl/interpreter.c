@@ -8,6 +8,8 @@
 #include "ctl.h"
 #include "tools/chronikctl/commands/cluster/cluster.h"
 
+#include <chronik/base/json.h>
+
 struct interpreter_state {
     struct ctl ctl;
     struct platform platform;
@@ -130,11 +132,12 @@ static void interpreter_preview(struct ctl *ctl, size_t n_words, char *const *wo
         return;
     }
     args_put_line(&args, &line);
-    buf_put_u8(&ctl->shell.out, '[');
-    text_put_json(text_part((char *)line.data, line.len), &ctl->shell.out);
-    buf_put_u8(&ctl->shell.out, ',');
-    text_put_json(text_of(args.command->brief), &ctl->shell.out);
-    buf_put(&ctl->shell.out, "]\n", 2);
+    struct json_writer w = { .out = &ctl->shell.out };
+    json_begin_array(&w, NULL);
+    json_put_text(&w, NULL, text_part((char *)line.data, line.len));
+    json_put_string(&w, NULL, args.command->brief);
+    json_end_array(&w);
+    json_end_line(&w);
     buf_release(&line);
 }
 
@@ -157,7 +160,12 @@ static void interpreter_overview(struct ctl *ctl)
         n_topics += !topic->is_internal;
         n_partitions += topic->is_internal ? 0 : topic->n_partitions;
     }
-    buf_printf(&ctl->shell.out, "[%lld,%lld]\n", (long long)n_topics, (long long)n_partitions);
+    struct json_writer w = { .out = &ctl->shell.out };
+    json_begin_array(&w, NULL);
+    json_put_int(&w, NULL, n_topics);
+    json_put_int(&w, NULL, n_partitions);
+    json_end_array(&w);
+    json_end_line(&w);
 }
 
 static void interpreter_run_command(struct ctl *ctl, size_t n_words, char *const *words)

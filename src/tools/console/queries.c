@@ -19,6 +19,7 @@
 #include "tools/admin/requests.h"
 #include "tools/admin/offsets.h"
 
+#include <chronik/base/json.h>
 #include <chronik/base/version.h>
 
 enum { TIMES_MAX = 100, READERS_MAX = 1000 /* groups that are looked through */ };
@@ -29,13 +30,14 @@ enum { TIMES_MAX = 100, READERS_MAX = 1000 /* groups that are looked through */ 
 static void query_about(struct shell *shell, size_t n_words, char *const *words)
 {
     (void)n_words, (void)words;
-    buf_put_u8(&shell->out, '[');
-    text_put_json(shell->profile != NULL ? text_of(shell->profile) : text_of(""), &shell->out);
-    buf_put_u8(&shell->out, ',');
-    text_put_json(shell->bootstrap, &shell->out);
-    buf_put_u8(&shell->out, ',');
-    text_put_json(shell->has_login ? shell->login.user : text_of(""), &shell->out);
-    buf_printf(&shell->out, ",\"%s\"]\n", version_of_build);
+    struct json_writer w = { .out = &shell->out };
+    json_begin_array(&w, NULL);
+    json_put_string(&w, NULL, shell->profile);
+    json_put_text(&w, NULL, shell->bootstrap);
+    json_put_text(&w, NULL, shell->has_login ? shell->login.user : TEXT_NULL);
+    json_put_string(&w, NULL, version_of_build);
+    json_end_array(&w);
+    json_end_line(&w);
 }
 
 /* ---- topics -----------------------------------------------------------------------------------*/
@@ -49,10 +51,16 @@ static void query_put_name(struct shell *shell, const struct metadata_response_t
         n_offline += p->leader_id < 0;
         n_lacking += p->n_isr_nodes < p->n_replica_nodes;
     }
-    buf_put_u8(&shell->out, '[');
-    text_put_json(topic->name, &shell->out);
-    buf_printf(&shell->out, ",%d,%d,%d,%d,%d]\n", topic->n_partitions, replicas, n_offline,
-               n_lacking, topic->is_internal);
+    struct json_writer w = { .out = &shell->out };
+    json_begin_array(&w, NULL);
+    json_put_text(&w, NULL, topic->name);
+    json_put_int(&w, NULL, topic->n_partitions);
+    json_put_int(&w, NULL, replicas);
+    json_put_int(&w, NULL, n_offline);
+    json_put_int(&w, NULL, n_lacking);
+    json_put_int(&w, NULL, topic->is_internal);
+    json_end_array(&w);
+    json_end_line(&w);
 }
 
 static void query_names(struct shell *shell, size_t n_words, char *const *words)
@@ -84,14 +92,14 @@ static void query_put_groups(struct shell *shell, const struct list_groups_respo
 {
     for (int32_t i = 0; i < response->n_groups; i++) {
         const struct list_groups_response_group *group = &response->groups[i];
-        buf_put_u8(&shell->out, '[');
-        text_put_json(group->group_id, &shell->out);
-        buf_put_u8(&shell->out, ',');
-        text_put_json(group->group_state, &shell->out);
-        buf_put_u8(&shell->out, ',');
-        text_put_json(group->group_type.len > 0 ? group->group_type : group->protocol_type,
-                      &shell->out);
-        buf_put(&shell->out, "]\n", 2);
+        struct json_writer w = { .out = &shell->out };
+        json_begin_array(&w, NULL);
+        json_put_text(&w, NULL, group->group_id);
+        json_put_text(&w, NULL, group->group_state);
+        json_put_text(&w, NULL,
+                      group->group_type.len > 0 ? group->group_type : group->protocol_type);
+        json_end_array(&w);
+        json_end_line(&w);
     }
 }
 
@@ -135,13 +143,17 @@ static void query_lags(struct shell *shell, size_t n_words, char *const *words)
             n_topics += !text_equal(last, commit->topic);
             last = commit->topic;
         }
-        buf_put_u8(&shell->out, '[');
-        text_put_json(group->id, &shell->out);
+        struct json_writer w = { .out = &shell->out };
+        json_begin_array(&w, NULL);
+        json_put_text(&w, NULL, group->id);
         if (lag < 0) {
-            buf_printf(&shell->out, ",null,%lld]\n", (long long)n_topics);
+            json_put_null(&w, NULL);
         } else {
-            buf_printf(&shell->out, ",%lld,%lld]\n", (long long)lag, (long long)n_topics);
+            json_put_int(&w, NULL, lag);
         }
+        json_put_int(&w, NULL, n_topics);
+        json_end_array(&w);
+        json_end_line(&w);
     }
 }
 
@@ -176,11 +188,13 @@ static void query_readers(struct shell *shell, size_t n_words, char *const *word
             }
         }
         if (reads) {
-            buf_put_u8(&shell->out, '[');
-            text_put_json(group->id, &shell->out);
-            buf_put_u8(&shell->out, ',');
-            text_put_json(group->state, &shell->out);
-            buf_printf(&shell->out, ",%lld]\n", (long long)lag);
+            struct json_writer w = { .out = &shell->out };
+            json_begin_array(&w, NULL);
+            json_put_text(&w, NULL, group->id);
+            json_put_text(&w, NULL, group->state);
+            json_put_int(&w, NULL, lag);
+            json_end_array(&w);
+            json_end_line(&w);
         }
     }
 }
@@ -198,16 +212,20 @@ static void query_put_time(struct shell *shell, const struct metadata_response *
         topic.stats[i].since = OFFSETS_UNKNOWN;
     }
     topics_find_time(shell->admin, &(struct topics){ metadata, &topic, 1 }, time);
-    buf_printf(&shell->out, "[%lld,[", (long long)time);
+    struct json_writer w = { .out = &shell->out };
+    json_begin_array(&w, NULL);
+    json_put_int(&w, NULL, time);
+    json_begin_array(&w, NULL);
     for (int32_t i = 0; i < n; i++) {
-        const char *comma = i > 0 ? "," : "";
         if (topic.stats[i].since == OFFSETS_UNKNOWN) {
-            buf_printf(&shell->out, "%snull", comma);
+            json_put_null(&w, NULL);
         } else {
-            buf_printf(&shell->out, "%s%lld", comma, (long long)topic.stats[i].since);
+            json_put_int(&w, NULL, topic.stats[i].since);
         }
     }
-    buf_put(&shell->out, "]]\n", 3);
+    json_end_array(&w);
+    json_end_array(&w);
+    json_end_line(&w);
 }
 
 /* Looks up the offsets of one timestamp at a time: each lookup may make a broker read its disk. */

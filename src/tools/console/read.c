@@ -199,46 +199,44 @@ static bool read_is_wanted(struct reading *r, const struct record *record)
     return is_wanted;
 }
 
-static void read_put_data(const struct reading *r, struct bytes data)
+static void read_put_data(const struct reading *r, struct json_writer *w, const char *name,
+                          struct bytes data)
 {
-    struct buf *out = &r->shell->out;
     struct text text = text_part((const char *)data.data, data.len);
     size_t shown = min_u64(data.len, r->shown);
     if (data.data == NULL) {
-        buf_put(out, "null", 4);
+        json_put_null(w, name);
     } else if (data.len == 0 || (memchr(data.data, '\0', data.len) == NULL && text_is_utf8(text))) {
-        text_put_json(text_head(text, shown), out);
+        json_put_text(w, name, text_head(text, shown));
     } else {
-        buf_put(out, "{\"x\":\"", 6);
-        for (size_t i = 0; i < shown; i++) {
-            buf_put_u8(out, (uint8_t) "0123456789abcdef"[data.data[i] >> 4]);
-            buf_put_u8(out, (uint8_t) "0123456789abcdef"[data.data[i] & 15]);
-        }
-        buf_put(out, "\"}", 2);
+        json_begin_object(w, name);
+        json_put_hex(w, "x", bytes_part(data, 0, shown));
+        json_end_object(w);
     }
 }
 
 static void read_put_record(const struct reading *r, const struct read_part *part,
                             const struct record *record)
 {
-    struct buf *out = &r->shell->out;
     struct bytes headers = record->headers, key, value;
-    const char *comma = "";
-    buf_printf(out, "{\"p\":%d,\"o\":%lld,\"t\":%lld,\"s\":%zu,\"k\":", part->partition,
-               (long long)record->offset, (long long)record->timestamp, record->value.len);
-    read_put_data(r, record->key);
-    buf_put(out, ",\"v\":", 5);
-    read_put_data(r, record->value);
-    buf_put(out, ",\"h\":[", 6);
+    struct json_writer w = { .out = &r->shell->out };
+    json_begin_object(&w, NULL);
+    json_put_int(&w, "p", part->partition);
+    json_put_int(&w, "o", record->offset);
+    json_put_int(&w, "t", record->timestamp);
+    json_put_int(&w, "s", (int64_t)record->value.len);
+    read_put_data(r, &w, "k", record->key);
+    read_put_data(r, &w, "v", record->value);
+    json_begin_array(&w, "h");
     while (record_header_next(&headers, &key, &value)) {
-        buf_printf(out, "%s[", comma);
-        text_put_json(text_part((const char *)key.data, min_u64(key.len, r->shown)), out);
-        buf_put_u8(out, ',');
-        read_put_data(r, value);
-        buf_put_u8(out, ']');
-        comma = ",";
+        json_begin_array(&w, NULL);
+        json_put_text(&w, NULL, text_part((const char *)key.data, min_u64(key.len, r->shown)));
+        read_put_data(r, &w, NULL, value);
+        json_end_array(&w);
     }
-    buf_put(out, "]}\n", 3);
+    json_end_array(&w);
+    json_end_object(&w);
+    json_end_line(&w);
 }
 
 static bool read_visit(struct fetch_cursor *cursor, const struct record *record)
@@ -366,10 +364,18 @@ void query_read(struct shell *shell, size_t n_words, char *const *words)
     }
     for (size_t i = 0; i < r.n_parts; i++) {
         const struct read_part *part = &r.parts[i];
-        const char *quote = part->error != NULL ? "\"" : "";
-        buf_printf(&shell->out, "{\"part\":%d,\"next\":%lld,\"end\":%lld,\"error\":%s%s%s}\n",
-                   part->partition, (long long)part->cursor.next, (long long)part->end, quote,
-                   part->error != NULL ? part->error : "null", quote);
+        struct json_writer w = { .out = &shell->out };
+        json_begin_object(&w, NULL);
+        json_put_int(&w, "part", part->partition);
+        json_put_int(&w, "next", part->cursor.next);
+        json_put_int(&w, "end", part->end);
+        if (part->error != NULL) {
+            json_put_string(&w, "error", part->error);
+        } else {
+            json_put_null(&w, "error");
+        }
+        json_end_object(&w);
+        json_end_line(&w);
     }
     codec_scratch_release(&r.scratch);
     buf_release(&r.unescaped);

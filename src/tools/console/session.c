@@ -2,6 +2,8 @@
  * and commands through the interpreter. */
 #include "console.h"
 
+#include <chronik/base/json.h>
+
 struct session {
     const struct interpreter *interpreter;
     struct shell *shell;
@@ -41,10 +43,14 @@ void session_answer(struct session *session, struct bytes query, struct buf *ret
         session->interpreter->run(shell, n_words, words);
     }
     struct text said = text_part((char *)session->said.data, session->said.len);
-    buf_printf(&shell->out, "{\"end\":true,\"code\":%d,\"reads_only\":%s,\"said\":", shell->code,
-               shell->admin->is_read_only ? "true" : "false");
-    text_put_json(text_trim(said), &shell->out);
-    buf_put(&shell->out, "}\n", 2);
+    struct json_writer w = { .out = &shell->out };
+    json_begin_object(&w, NULL);
+    json_put_bool(&w, "end", true);
+    json_put_int(&w, "code", shell->code);
+    json_put_bool(&w, "reads_only", shell->admin->is_read_only);
+    json_put_text(&w, "said", text_trim(said));
+    json_end_object(&w);
+    json_end_line(&w);
     *ret_answer = shell->out;
     shell->out = (struct buf){ 0 };
     arena_release(&shell->admin->arena);

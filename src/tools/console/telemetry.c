@@ -13,6 +13,7 @@
 #include "console.h"
 #include "tools/admin/requests.h"
 
+#include <chronik/base/json.h>
 #include <chronik/meta/client_metrics.h>
 
 static const char *const SUBSCRIPTION[] = { "metrics", "interval.ms", "match" };
@@ -42,11 +43,13 @@ static void pushed_put_clients(struct shell *shell,
                                const struct describe_configs_response_result *from, int32_t node)
 {
     for (int32_t i = 0; i < from->n_configs; i++) {
-        buf_put_u8(&shell->out, '[');
-        text_put_json(from->configs[i].name, &shell->out);
-        buf_printf(&shell->out, ",%d,", node);
-        text_put_json(from->configs[i].value, &shell->out);
-        buf_put(&shell->out, "]\n", 2);
+        struct json_writer w = { .out = &shell->out };
+        json_begin_array(&w, NULL);
+        json_put_text(&w, NULL, from->configs[i].name);
+        json_put_int(&w, NULL, node);
+        json_put_text(&w, NULL, from->configs[i].value);
+        json_end_array(&w);
+        json_end_line(&w);
     }
 }
 
@@ -93,13 +96,13 @@ void query_pushed(struct shell *shell, size_t n_words, char *const *words)
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct describe_configs_response_result *of = &response->results[i];
         for (int32_t k = 0; k < of->n_configs && (size_t)i + 1 < n_words; k++) {
-            buf_put_u8(&shell->out, '[');
-            text_put_json(text_of(words[i + 1]), &shell->out);
-            buf_put_u8(&shell->out, ',');
-            text_put_json(of->configs[k].name, &shell->out);
-            buf_put_u8(&shell->out, ',');
-            text_put_json(of->configs[k].value, &shell->out);
-            buf_put(&shell->out, "]\n", 2);
+            struct json_writer w = { .out = &shell->out };
+            json_begin_array(&w, NULL);
+            json_put_string(&w, NULL, words[i + 1]);
+            json_put_text(&w, NULL, of->configs[k].name);
+            json_put_text(&w, NULL, of->configs[k].value);
+            json_end_array(&w);
+            json_end_line(&w);
         }
     }
 }
@@ -108,8 +111,9 @@ void query_pushed(struct shell *shell, size_t n_words, char *const *words)
 
 static void subscription_put(struct shell *shell, const struct describe_configs_response_result *of)
 {
-    buf_put_u8(&shell->out, '[');
-    text_put_json(of->resource_name, &shell->out);
+    struct json_writer w = { .out = &shell->out };
+    json_begin_array(&w, NULL);
+    json_put_text(&w, NULL, of->resource_name);
     for (size_t i = 0; i < countof(SUBSCRIPTION); i++) {
         struct text value = text_of("");
         for (int32_t k = 0; k < of->n_configs; k++) {
@@ -117,10 +121,10 @@ static void subscription_put(struct shell *shell, const struct describe_configs_
                 value = of->configs[k].value;
             }
         }
-        buf_put_u8(&shell->out, ',');
-        text_put_json(value, &shell->out);
+        json_put_text(&w, NULL, value);
     }
-    buf_put(&shell->out, "]\n", 2);
+    json_end_array(&w);
+    json_end_line(&w);
 }
 
 void query_subscriptions(struct shell *shell, size_t n_words, char *const *words)

@@ -84,10 +84,10 @@ static void console_put_bytes(const struct console_printer *printer, size_t clas
         memcpy(&number, &bits, sizeof number);
         buf_printf(out, "%.17g", number);
     } else {
-        format_put_number(bytes.len == 8   ? (int64_t)load_be64(at)
-                          : bytes.len == 4 ? (int32_t)load_be32(at)
-                                           : (int16_t)load_be16(at),
-                          out);
+        text_put_i64(bytes.len == 8   ? (int64_t)load_be64(at)
+                     : bytes.len == 4 ? (int32_t)load_be32(at)
+                                      : (int16_t)load_be16(at),
+                     out);
     }
 }
 

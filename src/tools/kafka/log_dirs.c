@@ -3,6 +3,8 @@
 #include "tool.h"
 #include "tools/admin/requests.h"
 
+#include <chronik/base/json.h>
+
 static const struct kafka_option LOG_DIRS_OPTIONS[] = {
     { "describe", NULL, KAFKA_SWITCH, '\0', "Show the log directories." },
     { "topic-list", "TOPIC,...", KAFKA_TEXT, '\0', "Only replicas of these topics." },
@@ -57,33 +59,34 @@ static bool log_dirs_check_brokers(struct kafka *k, const struct metadata_respon
 }
 
 static void log_dirs_put(struct kafka *k, const struct describe_log_dirs_response_result *dir,
-                         struct buf *out)
+                         struct json_writer *w)
 {
-    const char *topics = kafka_value(k, "topic-list"), *separator = "";
-    buf_printf(out, "{\"partitions\":[");
+    const char *topics = kafka_value(k, "topic-list");
+    json_begin_object(w, NULL);
+    json_begin_array(w, "partitions");
     for (int32_t t = 0; t < dir->n_topics; t++) {
         const struct describe_log_dirs_response_topic *topic = &dir->topics[t];
         for (int32_t i = 0; i < topic->n_partitions && log_dirs_wants(topics, topic->name); i++) {
             const struct describe_log_dirs_response_partition *p = &topic->partitions[i];
-            buf_printf(out,
-                       "%s{\"partition\":\"%.*s-%d\",\"size\":%lld,\"offsetLag\":%lld,"
-                       "\"isFuture\":%s}",
-                       separator, TEXT_ARG(topic->name), p->partition_index,
-                       (long long)p->partition_size, (long long)p->offset_lag,
-                       p->is_future_key ? "true" : "false");
-            separator = ",";
+            json_begin_object(w, NULL);
+            json_put_text(w, "partition",
+                          arena_printf(&k->admin.arena, "%.*s-%d", TEXT_ARG(topic->name),
+                                       p->partition_index));
+            json_put_int(w, "size", p->partition_size);
+            json_put_int(w, "offsetLag", p->offset_lag);
+            json_put_bool(w, "isFuture", p->is_future_key);
+            json_end_object(w);
         }
     }
-    buf_printf(out, "],\"error\":");
+    json_end_array(w);
     if (dir->error != KAFKA_NONE) {
         struct text error = kafka_exception(k, dir->error, TEXT_NULL);
-        text_put_json(text_cut(&error, ':'), out);
+        json_put_text(w, "error", text_cut(&error, ':'));
     } else {
-        buf_printf(out, "null");
+        json_put_null(w, "error");
     }
-    buf_printf(out, ",\"logDir\":");
-    text_put_json(dir->log_dir, out);
-    buf_printf(out, "}");
+    json_put_text(w, "logDir", dir->log_dir);
+    json_end_object(w);
 }
 
 static void log_dirs_run(struct kafka *k)
@@ -99,6 +102,9 @@ static void log_dirs_run(struct kafka *k)
     }
     buf_printf(out, "Querying brokers for log directories information\n"
                     "Received log directory information from brokers ");
+    struct json_writer w = { .out = &json };
+    json_begin_object(&w, NULL);
+    json_begin_array(&w, "brokers");
     for (int32_t i = 0; i < cluster->n_brokers; i++) {
         int32_t id = cluster->brokers[i].node_id;
         if (!log_dirs_wants(kafka_value(k, "broker-list"),
@@ -112,15 +118,20 @@ static void log_dirs_run(struct kafka *k)
             return;
         }
         buf_printf(out, "%s%d", separator, id);
-        buf_printf(&json, "%s{\"broker\":%d,\"logDirs\":[", separator, id);
+        json_begin_object(&w, NULL);
+        json_put_int(&w, "broker", id);
+        json_begin_array(&w, "logDirs");
         for (int32_t d = 0; d < response->n_results; d++) {
-            buf_printf(&json, "%s", d > 0 ? "," : "");
-            log_dirs_put(k, &response->results[d], &json);
+            log_dirs_put(k, &response->results[d], &w);
         }
-        buf_printf(&json, "]}");
+        json_end_array(&w);
+        json_end_object(&w);
         separator = ",";
     }
-    buf_printf(out, "\n{\"brokers\":[%.*s],\"version\":1}\n", (int)json.len, (char *)json.data);
+    json_end_array(&w);
+    json_put_int(&w, "version", 1);
+    json_end_object(&w);
+    buf_printf(out, "\n%.*s\n", (int)json.len, (char *)json.data);
     buf_release(&json);
 }
 

@@ -2,6 +2,7 @@
  * prints them; other records are skipped. src/coord/schema has the schemas. */
 #include "offsets_formatter.h"
 
+#include <chronik/base/json.h>
 #include <chronik/base/uuid.h>
 #include <chronik/base/varint.h>
 
@@ -46,15 +47,15 @@ static uint32_t commit_varint(struct commit_bytes *b)
     return n;
 }
 
-static void commit_put_text(struct commit_bytes *b, bool is_compact, struct buf *out)
+static struct text commit_text(struct commit_bytes *b, bool is_compact)
 {
     int64_t len = is_compact ? (int64_t)commit_varint(b) - 1 : commit_i16(b);
     const uint8_t *at = commit_take(b, (size_t)max_i64(len, 0));
-    text_put_json(text_part((const char *)at, b->is_short ? 0 : (size_t)max_i64(len, 0)), out);
+    return text_part((const char *)at, b->is_short ? 0 : (size_t)max_i64(len, 0));
 }
 
 /* The only tag so far is the topic's id. */
-static void commit_put_tags(struct commit_bytes *b, struct buf *out)
+static void commit_put_tags(struct commit_bytes *b, struct json_writer *w)
 {
     for (uint32_t left = commit_varint(b); left > 0 && !b->is_short; left--) {
         uint32_t tag = commit_varint(b), len = commit_varint(b);
@@ -64,28 +65,31 @@ static void commit_put_tags(struct commit_bytes *b, struct buf *out)
             char text[UUID_TEXT_LEN + 1];
             memcpy(&id, value, sizeof id);
             uuid_format(&id, text);
-            buf_printf(out, ",\"topicId\":\"%s\"", text);
+            json_put_string(w, "topicId", text);
         }
     }
 }
 
-static void commit_put_value(struct commit_bytes *b, struct buf *out)
+static void commit_put_value(struct commit_bytes *b, struct json_writer *w)
 {
     int16_t version = commit_i16(b);
-    buf_printf(out, "{\"version\":%d,\"data\":{\"offset\":%lld", version, (long long)commit_i64(b));
+    json_begin_object(w, "value");
+    json_put_int(w, "version", version);
+    json_begin_object(w, "data");
+    json_put_int(w, "offset", commit_i64(b));
     if (version >= 3) {
-        buf_printf(out, ",\"leaderEpoch\":%d", commit_i32(b));
+        json_put_int(w, "leaderEpoch", commit_i32(b));
     }
-    buf_printf(out, ",\"metadata\":");
-    commit_put_text(b, version >= COMMITS_FLEXIBLE, out);
-    buf_printf(out, ",\"commitTimestamp\":%lld", (long long)commit_i64(b));
+    json_put_text(w, "metadata", commit_text(b, version >= COMMITS_FLEXIBLE));
+    json_put_int(w, "commitTimestamp", commit_i64(b));
     if (version == 1) {
-        buf_printf(out, ",\"expireTimestamp\":%lld", (long long)commit_i64(b));
+        json_put_int(w, "expireTimestamp", commit_i64(b));
     }
     if (version >= COMMITS_FLEXIBLE) {
-        commit_put_tags(b, out);
+        commit_put_tags(b, w);
     }
-    buf_printf(out, "}}");
+    json_end_object(w);
+    json_end_object(w);
 }
 
 static struct commit_bytes commit_open(struct bytes part)
@@ -102,17 +106,22 @@ void offsets_formatter_put(const struct record *record, struct buf *out)
     if (kind < 0 || kind > COMMITS_MAX_KEY) {
         return;
     }
-    buf_printf(out, "{\"key\":{\"type\":%d,\"data\":{\"group\":", kind);
-    commit_put_text(&key, false, out);
-    buf_printf(out, ",\"topic\":");
-    commit_put_text(&key, false, out);
-    buf_printf(out, ",\"partition\":%d}},\"value\":", commit_i32(&key));
+    struct json_writer w = { .out = out };
+    json_begin_object(&w, NULL);
+    json_begin_object(&w, "key");
+    json_put_int(&w, "type", kind);
+    json_begin_object(&w, "data");
+    json_put_text(&w, "group", commit_text(&key, false));
+    json_put_text(&w, "topic", commit_text(&key, false));
+    json_put_int(&w, "partition", commit_i32(&key));
+    json_end_object(&w);
+    json_end_object(&w);
     if (record->value.data != NULL) {
-        commit_put_value(&value, out);
+        commit_put_value(&value, &w);
     } else {
-        buf_printf(out, "null"); /* the offset was deleted */
+        json_put_null(&w, "value"); /* the offset was deleted */
     }
-    buf_put_u8(out, '}');
+    json_end_object(&w);
     if (key.is_short || value.is_short) {
         out->len = before; /* no record of a coordinator */
     }

@@ -9,6 +9,8 @@
 #include "reassign_log_dirs.h"
 #include "tools/admin/requests.h"
 
+#include <chronik/base/json.h>
+
 static const struct kafka_option REASSIGN_OPTIONS[] = {
     { "generate", NULL, KAFKA_SWITCH, '\0', "Propose a file that spreads topics over brokers." },
     { "execute", NULL, KAFKA_SWITCH, '\0', "Begin the moves of a file." },
@@ -246,22 +248,39 @@ static bool reassign_set_throttles(struct kafka *k, const struct reassign *r, in
 /* ---- generate ---------------------------------------------------------------------------------*/
 
 /* A replica that is among `dirs` is printed with its current directory. */
-static void reassign_put_json(struct buf *out, const struct dir_moves *dirs, struct text topic,
-                              int32_t partition, const int32_t *nodes, int32_t n, bool is_first)
+static void reassign_put_json(struct json_writer *w, const struct dir_moves *dirs,
+                              struct text topic, int32_t partition, const int32_t *nodes, int32_t n)
 {
-    buf_printf(out, "%s{\"topic\":", is_first ? "" : ",");
-    text_put_json(topic, out);
-    buf_printf(out, ",\"partition\":%d,\"replicas\":[", partition);
+    json_begin_object(w, NULL);
+    json_put_text(w, "topic", topic);
+    json_put_int(w, "partition", partition);
+    json_begin_array(w, "replicas");
     for (int32_t i = 0; i < n; i++) {
-        buf_printf(out, "%s%d", i > 0 ? "," : "", nodes[i]);
+        json_put_int(w, NULL, nodes[i]);
     }
-    buf_printf(out, "],\"log_dirs\":[");
+    json_end_array(w);
+    json_begin_array(w, "log_dirs");
     for (int32_t i = 0; i < n; i++) {
         const struct dir_move *move = dir_moves_find(dirs, nodes[i], topic, partition);
-        buf_printf(out, "%s", i > 0 ? "," : "");
-        text_put_json(move != NULL && move->current.len > 0 ? move->current : text_of("any"), out);
+        json_put_text(w, NULL,
+                      move != NULL && move->current.len > 0 ? move->current : text_of("any"));
     }
-    buf_printf(out, "]}");
+    json_end_array(w);
+    json_end_object(w);
+}
+
+static void reassign_begin_json(struct json_writer *w)
+{
+    json_begin_object(w, NULL);
+    json_put_int(w, "version", 1);
+    json_begin_array(w, "partitions");
+}
+
+static void reassign_end_json(struct json_writer *w)
+{
+    json_end_array(w);
+    json_end_object(w);
+    json_end_line(w);
 }
 
 /* The brokers of --broker-list, neighbours in other racks where that can be. 0: one is not there
@@ -314,6 +333,9 @@ static void reassign_generate(struct kafka *k, struct reassign *r)
     int32_t *order =
         arena_zalloc_array(&k->admin.arena, (size_t)r->topics.metadata->n_brokers, sizeof *order);
     int32_t n = reassign_order_brokers(k, r->topics.metadata, order), shift = 0;
+    struct json_writer current = { .out = &now }, proposed = { .out = &then };
+    reassign_begin_json(&current);
+    reassign_begin_json(&proposed);
     for (size_t at = 0; n > 0 && at < json_array_size(list); at++) {
         const json_t *j = json_array_get(list, at);
         const struct topic *topic = topics_find(&r->topics, kafka_json_text(j, "topic"));
@@ -333,17 +355,18 @@ static void reassign_generate(struct kafka *k, struct reassign *r)
                 nodes[i] = order[(shift + i) % n];
             }
             shift++;
-            reassign_put_json(&now, &r->dirs, text_of(topic->name), p, m->replica_nodes,
-                              m->n_replica_nodes, now.len == 0);
-            reassign_put_json(&then, &r->dirs, text_of(topic->name), p, nodes, m->n_replica_nodes,
-                              then.len == 0);
+            reassign_put_json(&current, &r->dirs, text_of(topic->name), p, m->replica_nodes,
+                              m->n_replica_nodes);
+            reassign_put_json(&proposed, &r->dirs, text_of(topic->name), p, nodes,
+                              m->n_replica_nodes);
         }
     }
+    reassign_end_json(&current);
+    reassign_end_json(&proposed);
     if (n > 0) {
         buf_printf(&k->shell.out,
-                   "Current partition replica assignment\n{\"version\":1,\"partitions\":[%.*s]}\n\n"
-                   "Proposed partition reassignment configuration\n"
-                   "{\"version\":1,\"partitions\":[%.*s]}\n",
+                   "Current partition replica assignment\n%.*s\n"
+                   "Proposed partition reassignment configuration\n%.*s",
                    (int)now.len, (char *)now.data, (int)then.len, (char *)then.data);
     }
     buf_release(&now);
@@ -444,13 +467,16 @@ static void reassign_execute(struct kafka *k, struct reassign *r)
         !dir_moves_check(k, &r->dirs)) {
         return;
     }
-    buf_printf(out, "Current partition replica assignment\n\n{\"version\":1,\"partitions\":[");
+    buf_printf(out, "Current partition replica assignment\n\n");
+    struct json_writer w = { .out = out };
+    reassign_begin_json(&w);
     for (size_t i = 0; i < r->n; i++) {
         const struct metadata_response_partition *p = reassign_metadata(&r->parts[i]);
-        reassign_put_json(out, &r->dirs, r->parts[i].name, r->parts[i].partition, p->replica_nodes,
-                          p->n_replica_nodes, i == 0);
+        reassign_put_json(&w, &r->dirs, r->parts[i].name, r->parts[i].partition, p->replica_nodes,
+                          p->n_replica_nodes);
     }
-    buf_printf(out, "]}\n\nSave this to use as the --reassignment-json-file option during "
+    reassign_end_json(&w);
+    buf_printf(out, "\nSave this to use as the --reassignment-json-file option during "
                     "rollback\n");
     if (rate >= 0 || dirs_rate >= 0) {
         buf_printf(out, "Warning: You must run --verify periodically, until the reassignment "

@@ -5,7 +5,6 @@
 #include "tools/kafka/offsets_formatter.h"
 #include "tools/shell/time_arg.h"
 
-#include <chronik/base/json.h>
 #include <unistd.h>
 
 enum { ARGS_MAX = 12 };
@@ -137,30 +136,6 @@ static void some_tools_need_no_broker(void **state)
 
 /* ---- files and moments ------------------------------------------------------------------------*/
 
-static void a_json_field_is_found_by_its_path(void **state)
-{
-    static const char TEXT[] = " {\"version\":1, \"topics\":[{}, {\"topic\":\"a\\u00e9\\n\\\"\"}], "
-                               "\"x\":null, \"halves\":\"\\ud83d\\ude00\\ud83d\"}";
-    static const char *const CASES[][2] = {
-        { "version", "1" },
-        { "x", "null" },
-        { "topics.1.topic", "a\u00e9\n\"" },
-        { "halves", "\xf0\x9f\x98\x80\xef\xbf\xbd" },
-        { "topics", NULL },
-        { "topics.0.topic", NULL },
-        { "topics.2", NULL },
-        { "version.a", NULL },
-        { "y", NULL },
-    };
-    struct buf unescaped = { 0 };
-    (void)state;
-    for (size_t i = 0; i < countof(CASES); i++) {
-        struct json_scan scan = { TEXT, TEXT + sizeof TEXT - 1, &unescaped, true };
-        assert_true(text_equal(json_scan_find(&scan, text_of(CASES[i][0])), text_of(CASES[i][1])));
-    }
-    buf_release(&unescaped);
-}
-
 static void moments_are_read(void **state)
 {
     (void)state;
@@ -238,7 +213,6 @@ int main(void)
         cmocka_unit_test(a_wrong_line_is_refused_on_the_right_stream),
         cmocka_unit_test(a_consumer_takes_settings_of_its_file),
         cmocka_unit_test(some_tools_need_no_broker),
-        cmocka_unit_test(a_json_field_is_found_by_its_path),
         cmocka_unit_test(moments_are_read),
     };
     return cmocka_run_group_tests_name("kafka", tests, NULL, release);

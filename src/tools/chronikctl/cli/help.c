@@ -3,6 +3,7 @@
 
 #include "tools/shell/units.h"
 
+#include <chronik/base/json.h>
 #include <chronik/base/version.h>
 
 enum {
@@ -147,7 +148,13 @@ void run_help(struct ctl *ctl)
 
 void run_version(struct ctl *ctl)
 {
-    bool is_json = args_has(&ctl->args, FLAG_JSON);
-    buf_printf(&ctl->shell.out, is_json ? "{\"version\":\"%s\"}\n" : "chronikctl %s\n",
-               version_of_build);
+    if (!args_has(&ctl->args, FLAG_JSON)) {
+        buf_printf(&ctl->shell.out, "chronikctl %s\n", version_of_build);
+        return;
+    }
+    struct json_writer w = { .out = &ctl->shell.out };
+    json_begin_object(&w, NULL);
+    json_put_string(&w, "version", version_of_build);
+    json_end_object(&w);
+    json_end_line(&w);
 }

@@ -2,6 +2,8 @@
  * sorted nor limited is written row by row, so that failures keep their place among the rows. */
 #include "output.h"
 
+#include <chronik/base/json.h>
+
 void output_init(struct output *output, const struct column *columns, bool json,
                  struct arena *arena, struct buf *out)
 {
@@ -87,37 +89,65 @@ void output_failure(struct output *output, const char *what, struct text name, c
 {
     if (output->json && !output->yaml) {
         check(output->at == output->columns);
-        buf_printf(output->out, "{\"%s\":", what);
-        text_put_json(name, output->out);
-        buf_printf(output->out, ",\"error\":\"%s\",\"message\":", error);
-        text_put_json(message, output->out);
-        buf_printf(output->out, "}\n");
+        struct json_writer w = { .out = output->out };
+        json_begin_object(&w, NULL);
+        json_put_text(&w, what, name);
+        json_put_string(&w, "error", error);
+        json_put_text(&w, "message", message);
+        json_end_object(&w);
+        json_end_line(&w);
     }
 }
 
 /* ---- writing them -----------------------------------------------------------------------------*/
 
-/* A JSON value is a YAML value, too. */
+static void output_put_value(struct json_writer *w, const struct column *column,
+                             const struct output_cell *cell)
+{
+    if (cell->text.data == NULL && cell->number < 0) {
+        json_put_null(w, NULL);
+    } else if (cell->text.data == NULL) {
+        json_put_int(w, NULL, cell->number);
+    } else if (column->kind == COLUMN_KIND_IDS) {
+        json_begin_array(w, NULL);
+        json_put_raw(w, NULL, cell->text);
+        json_end_array(w);
+    } else {
+        json_put_text(w, NULL, cell->text);
+    }
+}
+
 static void output_put_object(struct output *output, const struct output_view *view,
                               const struct output_cell *row)
 {
-    struct buf *out = output->out;
+    struct buf name = { 0 };
+    struct json_writer w = { .out = output->out };
+    json_begin_object(&w, NULL);
     for (size_t i = 0; i < view->n_columns; i++) {
         const struct column *column = view->columns[i];
-        const struct output_cell *cell = &row[column - output->columns];
-        buf_put(out, output->yaml ? (i == 0 ? "- " : "  ") : (i == 0 ? "{\"" : ",\""), 2);
-        column_put_json_name(column, out);
-        buf_put(out, output->yaml ? ": " : "\":", 2);
-        if (cell->text.data == NULL) {
-            buf_printf(out, cell->number < 0 ? "null" : "%lld", (long long)cell->number);
-        } else if (column->kind == COLUMN_KIND_IDS) {
-            buf_printf(out, "[%.*s]", TEXT_ARG(cell->text));
-        } else {
-            text_put_json(cell->text, out);
-        }
-        buf_put(out, "\n", output->yaml);
+        buf_clear(&name);
+        column_put_json_name(column, &name);
+        json_put_name(&w, text_part((char *)name.data, name.len));
+        output_put_value(&w, column, &row[column - output->columns]);
     }
-    buf_put(out, "}\n", output->yaml ? 0 : 2);
+    json_end_object(&w);
+    json_end_line(&w);
+    buf_release(&name);
+}
+
+/* A JSON value is a YAML value, too. */
+static void output_put_yaml(struct output *output, const struct output_view *view,
+                            const struct output_cell *row)
+{
+    struct json_writer w = { .out = output->out };
+    for (size_t i = 0; i < view->n_columns; i++) {
+        const struct column *column = view->columns[i];
+        buf_put(w.out, i == 0 ? "- " : "  ", 2);
+        column_put_json_name(column, w.out);
+        buf_put(w.out, ": ", 2);
+        output_put_value(&w, column, &row[column - output->columns]);
+        json_end_line(&w);
+    }
 }
 
 void output_render(struct output *output)
@@ -143,7 +173,7 @@ void output_render(struct output *output)
     view.rows += skip;
     view.n_rows = min_u64(view.n_rows - skip, query->has_limit ? query->limit : SIZE_MAX);
     for (size_t i = 0; output->json && i < view.n_rows; i++) {
-        output_put_object(output, &view, view.rows[i]);
+        (output->yaml ? output_put_yaml : output_put_object)(output, &view, view.rows[i]);
     }
     if (!output->json) {
         buf_put(output->out, "\n", output->has_table);

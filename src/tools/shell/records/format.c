@@ -102,20 +102,6 @@ bool format_read(struct format *format, const char *source, struct arena *arena,
 
 /* ---- printing ---------------------------------------------------------------------------------*/
 
-void format_put_number(int64_t n, struct buf *out)
-{
-    char digits[24], *at = digits + sizeof digits;
-    uint64_t rest = n < 0 ? -(uint64_t)n : (uint64_t)n;
-    do {
-        *--at = (char)('0' + rest % 10);
-        rest /= 10;
-    } while (rest > 0);
-    if (n < 0) {
-        *--at = '-';
-    }
-    buf_put(out, at, (size_t)(digits + sizeof digits - at));
-}
-
 static void format_put_bytes(const struct format *format, enum format_form form, struct bytes bytes,
                              struct buf *out)
 {
@@ -173,12 +159,12 @@ void format_put(const struct format *format, struct text topic, int32_t partitio
             break;
         default: {
             struct bytes bytes = part->field == 'K' ? record->key : record->value;
-            format_put_number(part->field == 'p'   ? partition
-                              : part->field == 'o' ? record->offset
-                              : part->field == 'T' ? record->timestamp
-                              : bytes.data == NULL ? -1
-                                                   : (int64_t)bytes.len,
-                              out);
+            text_put_i64(part->field == 'p'   ? partition
+                         : part->field == 'o' ? record->offset
+                         : part->field == 'T' ? record->timestamp
+                         : bytes.data == NULL ? -1
+                                              : (int64_t)bytes.len,
+                         out);
         }
         }
     }

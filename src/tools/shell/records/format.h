@@ -38,9 +38,6 @@ bool format_read(struct format *format, const char *source, struct arena *arena,
 void format_put(const struct format *format, struct text topic, int32_t partition,
                 const struct record *record, struct buf *out);
 
-/* Appends a number: quicker than printf. */
-void format_put_number(int64_t n, struct buf *out);
-
 /* The fields of an input line; those that it lacks are null, or -1. */
 struct format_fields {
     struct bytes key, value;

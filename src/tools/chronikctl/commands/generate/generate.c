@@ -6,6 +6,7 @@
 #include "tools/admin/cluster_view.h"
 #include "tools/chronikctl/ctl.h"
 
+#include <chronik/base/json.h>
 #include <chronik/io/file.h>
 
 static const char *generate_job(const struct ctl *ctl)
@@ -30,13 +31,6 @@ static char *generate_query(const char *query, const char *labels, const char *r
     }
     buf_put_u8(&out, '\0');
     return (char *)out.data;
-}
-
-/* ,"name":"value" */
-static void generate_put(struct buf *out, const char *before, const char *value)
-{
-    buf_printf(out, "%s", before);
-    text_put_json(text_of(value), out);
 }
 
 /* ---- dashboards -------------------------------------------------------------------------------*/
@@ -76,7 +70,7 @@ static const struct {
     [NODE_VARIABLE] = { "node", "Node", "label_values(chronikd_build_info{@}, instance)" },
 };
 
-#define SOURCE "\"datasource\":{\"type\":\"prometheus\",\"uid\":\"${datasource}\"}"
+#define SOURCE "{\"type\":\"prometheus\",\"uid\":\"${datasource}\"}"
 
 #define FROM(value, color) "{\"color\":\"" color "\",\"value\":" #value "}"
 
@@ -88,43 +82,73 @@ static const char *const STATES[] = {
     [BAD_BELOW_3] = (FROM(null, "red") "," FROM(3, "green")),
 };
 
-static void board_put_variable(struct buf *out, const char *name, const char *label,
-                               const char *query, bool is_many)
+/* `chosen` NULL: several values can be chosen, and all are at first. */
+static void board_put_variable(struct json_writer *w, const char *name, const char *label,
+                               const char *query, const char *chosen)
 {
-    generate_put(out, ",\n  {\"type\":\"query\",\"name\":", name);
-    generate_put(out, ",\"label\":", label);
-    generate_put(
-        out,
-        "," SOURCE ",\"refresh\":2,\"sort\":1,\"query\":{\"refId\":\"names\",\"query\":", query);
-    buf_printf(out, "}%s}",
-               is_many ? ",\"multi\":true,\"includeAll\":true,\"allValue\":\".*\","
-                         "\"current\":{\"text\":\"All\",\"value\":\"$__all\"}"
-                       : "");
+    json_break_line(w, 2);
+    json_begin_object(w, NULL);
+    json_put_string(w, "type", "query");
+    json_put_string(w, "name", name);
+    json_put_string(w, "label", label);
+    json_put_raw(w, "datasource", text_of(SOURCE));
+    json_put_int(w, "refresh", 2);
+    json_put_int(w, "sort", 1);
+    json_begin_object(w, "query");
+    json_put_string(w, "refId", "names");
+    json_put_string(w, "query", query);
+    json_end_object(w);
+    if (chosen == NULL) {
+        json_put_bool(w, "multi", true);
+        json_put_bool(w, "includeAll", true);
+        json_put_string(w, "allValue", ".*");
+    }
+    json_begin_object(w, "current");
+    json_put_string(w, "text", chosen != NULL ? chosen : "All");
+    json_put_string(w, "value", chosen != NULL ? chosen : "$__all");
+    json_end_object(w);
+    json_end_object(w);
 }
 
-static void board_put_head(struct ctl *ctl, const struct board_item *board, struct buf *out)
+static void board_put_head(struct ctl *ctl, const struct board_item *board, struct json_writer *w)
 {
-    buf_printf(out, "{\"uid\":\"chronikd-%s\"", board->name);
-    generate_put(out, ",\"title\":", board->title);
-    generate_put(out, ",\"description\":", board->text);
-    buf_printf(out, ",\"tags\":[\"chronikd\"],\"schemaVersion\":36,\"editable\":true,"
-                    "\"refresh\":\"30s\",\"time\":{\"from\":\"now-1h\",\"to\":\"now\"},\n"
-                    "\"links\":[{\"type\":\"dashboards\",\"tags\":[\"chronikd\"],"
-                    "\"title\":\"chronikd\",\"asDropdown\":true,\"includeVars\":true,"
-                    "\"keepTime\":true}],\n\"templating\":{\"list\":[\n  {\"type\":\"datasource\","
-                    "\"name\":\"datasource\",\"label\":\"Prometheus\",\"query\":\"prometheus\"}");
-    board_put_variable(out, "job", "Cluster", "label_values(chronikd_build_info, job)", false);
-    out->len--;
-    generate_put(out, ",\"current\":{\"text\":", generate_job(ctl));
-    generate_put(out, ",\"value\":", generate_job(ctl));
-    buf_printf(out, "}}");
+    static const char LINKS[] =
+        "[{\"type\":\"dashboards\",\"tags\":[\"chronikd\"],\"title\":\"chronikd\","
+        "\"asDropdown\":true,\"includeVars\":true,\"keepTime\":true}]";
+    json_begin_object(w, NULL);
+    json_put_text(w, "uid", arena_printf(&ctl->admin.arena, "chronikd-%s", board->name));
+    json_put_string(w, "title", board->title);
+    json_put_string(w, "description", board->text);
+    json_put_raw(w, "tags", text_of("[\"chronikd\"]"));
+    json_put_int(w, "schemaVersion", 36);
+    json_put_bool(w, "editable", true);
+    json_put_string(w, "refresh", "30s");
+    json_put_raw(w, "time", text_of("{\"from\":\"now-1h\",\"to\":\"now\"}"));
+    json_break_line(w, 0);
+    json_put_raw(w, "links", text_of(LINKS));
+    json_break_line(w, 0);
+    json_begin_object(w, "templating");
+    json_begin_array(w, "list");
+    json_break_line(w, 2);
+    json_begin_object(w, NULL);
+    json_put_string(w, "type", "datasource");
+    json_put_string(w, "name", "datasource");
+    json_put_string(w, "label", "Prometheus");
+    json_put_string(w, "query", "prometheus");
+    json_end_object(w);
+    board_put_variable(w, "job", "Cluster", "label_values(chronikd_build_info, job)",
+                       generate_job(ctl));
     if (board->variable != NO_VARIABLE) {
         char *query = generate_query(VARIABLES[board->variable].query, "job=\"$job\"", "");
-        board_put_variable(out, VARIABLES[board->variable].name, VARIABLES[board->variable].label,
-                           query, true);
+        board_put_variable(w, VARIABLES[board->variable].name, VARIABLES[board->variable].label,
+                           query, NULL);
         free(query);
     }
-    buf_printf(out, "\n]},\n\"panels\":[");
+    json_end_line(w);
+    json_end_array(w);
+    json_end_object(w);
+    json_break_line(w, 0);
+    json_begin_array(w, "panels");
 }
 
 /* Where the next panel is: numbers in one row, then graphs by twos. */
@@ -132,7 +156,7 @@ struct board_place {
     unsigned n, x, y, height;
 };
 
-static void board_put_place(struct board_place *place, bool is_stat, struct buf *out)
+static void board_put_place(struct board_place *place, bool is_stat, struct json_writer *w)
 {
     enum { COLUMNS = 24 };
     unsigned width = is_stat ? 4 : 12, height = is_stat ? 4 : 8;
@@ -140,51 +164,83 @@ static void board_put_place(struct board_place *place, bool is_stat, struct buf 
         place->y += place->height;
         place->x = 0;
     }
-    buf_printf(out, ",\"id\":%u,\"gridPos\":{\"x\":%u,\"y\":%u,\"w\":%u,\"h\":%u}", ++place->n,
-               place->x, place->y, width, height);
+    json_put_int(w, "id", ++place->n);
+    json_begin_object(w, "gridPos");
+    json_put_int(w, "x", place->x);
+    json_put_int(w, "y", place->y);
+    json_put_int(w, "w", width);
+    json_put_int(w, "h", height);
+    json_end_object(w);
     place->x += width;
     place->height = height;
 }
 
 static void board_put_query(const struct board_item *query, unsigned i, enum board_kind kind,
-                            const char *labels, struct buf *out)
+                            const char *labels, struct json_writer *w)
 {
     char *text = generate_query(query->title, labels, "$__rate_interval");
-    buf_printf(out, "%s\n    {\"refId\":\"%c\"," SOURCE "%s", i > 0 ? "," : "", 'A' + (int)i,
-               kind != GRAPH ? ",\"instant\":true" : "");
-    generate_put(out, kind == TABLE ? ",\"format\":\"table\",\"expr\":" : ",\"expr\":", text);
-    generate_put(out, ",\"legendFormat\":", query->text);
-    buf_put_u8(out, '}');
+    char id = (char)('A' + i);
+    json_break_line(w, 4);
+    json_begin_object(w, NULL);
+    json_put_text(w, "refId", text_part(&id, 1));
+    json_put_raw(w, "datasource", text_of(SOURCE));
+    if (kind != GRAPH) {
+        json_put_bool(w, "instant", true);
+    }
+    if (kind == TABLE) {
+        json_put_string(w, "format", "table");
+    }
+    json_put_string(w, "expr", text);
+    json_put_string(w, "legendFormat", query->text);
+    json_end_object(w);
     free(text);
 }
 
 /* Writes a panel and the queries that follow it; returns the next item. */
 static size_t board_put_panel(size_t at, struct board_place *place, const char *labels,
-                              struct buf *out)
+                              struct json_writer *w)
 {
     static const char *const TYPES[] = {
         [STAT] = "stat", [GRAPH] = "timeseries", [TABLE] = "table"
     };
+    static const char *const OPTIONS[] = {
+        [STAT] = "{\"reduceOptions\":{\"calcs\":[\"lastNotNull\"]}}",
+        [GRAPH] = ("{\"legend\":{\"displayMode\":\"list\",\"placement\":\"bottom\"},"
+                   "\"tooltip\":{\"mode\":\"multi\",\"sort\":\"desc\"}}"),
+        [TABLE] = "{\"showHeader\":true}",
+    };
     const struct board_item *panel = &BOARDS[at++];
-    buf_printf(out, "%s\n  {\"type\":\"%s\"", place->n > 0 ? "," : "", TYPES[panel->kind]);
-    board_put_place(place, panel->kind == STAT, out);
-    generate_put(out, ",\"title\":", panel->title);
-    generate_put(out, ",\n   \"description\":", panel->text);
-    generate_put(out, "," SOURCE ",\n   \"fieldConfig\":{\"defaults\":{\"unit\":", panel->unit);
-    buf_printf(out,
-               ",\"min\":0,\"thresholds\":{\"mode\":\"absolute\",\"steps\":[%s]}},"
-               "\"overrides\":[]}",
-               STATES[panel->state]);
-    buf_printf(out, ",\n   \"options\":%s,\n   \"targets\":[",
-               panel->kind == STAT ? "{\"reduceOptions\":{\"calcs\":[\"lastNotNull\"]}}"
-               : panel->kind == GRAPH
-                   ? "{\"legend\":{\"displayMode\":\"list\",\"placement\":\"bottom\"},"
-                     "\"tooltip\":{\"mode\":\"multi\",\"sort\":\"desc\"}}"
-                   : "{\"showHeader\":true}");
+    json_break_line(w, 2);
+    json_begin_object(w, NULL);
+    json_put_string(w, "type", TYPES[panel->kind]);
+    board_put_place(place, panel->kind == STAT, w);
+    json_put_string(w, "title", panel->title);
+    json_break_line(w, 3);
+    json_put_string(w, "description", panel->text);
+    json_put_raw(w, "datasource", text_of(SOURCE));
+    json_break_line(w, 3);
+    json_begin_object(w, "fieldConfig");
+    json_begin_object(w, "defaults");
+    json_put_string(w, "unit", panel->unit);
+    json_put_int(w, "min", 0);
+    json_begin_object(w, "thresholds");
+    json_put_string(w, "mode", "absolute");
+    json_begin_array(w, "steps");
+    json_put_raw(w, NULL, text_of(STATES[panel->state]));
+    json_end_array(w);
+    json_end_object(w);
+    json_end_object(w);
+    json_put_raw(w, "overrides", text_of("[]"));
+    json_end_object(w);
+    json_break_line(w, 3);
+    json_put_raw(w, "options", text_of(OPTIONS[panel->kind]));
+    json_break_line(w, 3);
+    json_begin_array(w, "targets");
     for (unsigned i = 0; at < countof(BOARDS) && BOARDS[at].kind == QUERY; i++, at++) {
-        board_put_query(&BOARDS[at], i, panel->kind, labels, out);
+        board_put_query(&BOARDS[at], i, panel->kind, labels, w);
     }
-    buf_printf(out, "]}");
+    json_end_array(w);
+    json_end_object(w);
     return at;
 }
 
@@ -194,11 +250,15 @@ static size_t board_put(struct ctl *ctl, size_t at, struct buf *out)
     const struct board_item *board = &BOARDS[at++];
     const char *labels =
         board->variable == NODE_VARIABLE ? "job=\"$job\",instance=~\"$node\"" : "job=\"$job\"";
-    board_put_head(ctl, board, out);
+    struct json_writer w = { .out = out };
+    board_put_head(ctl, board, &w);
     while (at < countof(BOARDS) && BOARDS[at].kind != BOARD) {
-        at = board_put_panel(at, &place, labels, out);
+        at = board_put_panel(at, &place, labels, &w);
     }
-    buf_printf(out, "\n]}\n");
+    json_end_line(&w);
+    json_end_array(&w);
+    json_end_object(&w);
+    json_end_line(&w);
     return at;
 }
 
@@ -242,8 +302,10 @@ void run_generate_alerts(struct ctl *ctl)
         buf_printf(out, "  - alert: %s\n    for: %s\n    labels: {severity: %s}\n    expr: ",
                    ALERTS[i].name, ALERTS[i].lasts, ALERTS[i].severity);
         text_put_json(text_of(query), out);
-        generate_put(out, "\n    annotations:\n      summary: ", ALERTS[i].summary);
-        generate_put(out, "\n      description: ", ALERTS[i].advice);
+        buf_printf(out, "\n    annotations:\n      summary: ");
+        text_put_json(text_of(ALERTS[i].summary), out);
+        buf_printf(out, "\n      description: ");
+        text_put_json(text_of(ALERTS[i].advice), out);
         buf_printf(out, "\n      runbook: docs/operate/%s%s\n",
                    strchr(ALERTS[i].section, '#') ? "" : "troubleshooting.md#", ALERTS[i].section);
         free(query);

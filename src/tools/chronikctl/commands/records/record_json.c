@@ -7,64 +7,41 @@
 
 /* ---- printing ---------------------------------------------------------------------------------*/
 
-/* Returns true if the text needs no JSON escapes. */
-static bool record_json_is_plain(struct bytes bytes)
-{
-    bool is_plain = true;
-    for (size_t i = 0; i < bytes.len; i++) {
-        uint8_t c = bytes.data[i];
-        is_plain &= c >= ' ' && c < 0x7f && c != '"' && c != '\\';
-    }
-    return is_plain;
-}
-
-static void record_json_put_bytes(const char *name, struct bytes bytes, struct buf *out)
+static void record_json_put_bytes(struct json_writer *w, const char *name, const char *base64_name,
+                                  struct bytes bytes)
 {
     struct text text = text_part((const char *)bytes.data, bytes.len);
-    buf_put_u8(out, '"');
-    buf_put(out, name, strlen(name));
     if (bytes.data == NULL) {
-        buf_put(out, "\":null", 6);
-    } else if (record_json_is_plain(bytes)) {
-        buf_put(out, "\":\"", 3);
-        buf_put(out, bytes.data, bytes.len);
-        buf_put_u8(out, '"');
+        json_put_null(w, name);
     } else if (text_is_utf8(text)) {
-        buf_put(out, "\":", 2);
-        text_put_json(text, out);
+        json_put_text(w, name, text);
     } else {
-        buf_put(out, "_base64\":\"", 10);
-        base64_encode(out, bytes);
-        buf_put_u8(out, '"');
+        json_put_base64(w, base64_name, bytes);
     }
 }
 
 void record_json_put(struct text topic, int32_t partition, const struct record *record,
                      struct buf *out)
 {
-    struct bytes headers = record->headers, name, value;
-    buf_put(out, "{\"topic\":", 9);
-    text_put_json(topic, out);
-    buf_put(out, ",\"partition\":", 13);
-    format_put_number(partition, out);
-    buf_put(out, ",\"offset\":", 10);
-    format_put_number(record->offset, out);
-    buf_put(out, ",\"timestamp_ms\":", 16);
-    format_put_number(record->timestamp, out);
-    buf_put_u8(out, ',');
-    record_json_put_bytes("key", record->key, out);
-    buf_put_u8(out, ',');
-    record_json_put_bytes("value", record->value, out);
-    buf_put(out, ",\"headers\":[", 12);
-    for (bool first = true; record_header_next(&headers, &name, &value); first = false) {
-        buf_put(out, ",{", first ? 0 : 2);
-        buf_put(out, "{", first);
-        record_json_put_bytes("key", name, out);
-        buf_put_u8(out, ',');
-        record_json_put_bytes("value", value, out);
-        buf_put_u8(out, '}');
+    struct bytes headers = record->headers, key, value;
+    struct json_writer w = { .out = out };
+    json_begin_object(&w, NULL);
+    json_put_text(&w, "topic", topic);
+    json_put_int(&w, "partition", partition);
+    json_put_int(&w, "offset", record->offset);
+    json_put_int(&w, "timestamp_ms", record->timestamp);
+    record_json_put_bytes(&w, "key", "key_base64", record->key);
+    record_json_put_bytes(&w, "value", "value_base64", record->value);
+    json_begin_array(&w, "headers");
+    while (record_header_next(&headers, &key, &value)) {
+        json_begin_object(&w, NULL);
+        record_json_put_bytes(&w, "key", "key_base64", key);
+        record_json_put_bytes(&w, "value", "value_base64", value);
+        json_end_object(&w);
     }
-    buf_put(out, "]}\n", 3);
+    json_end_array(&w);
+    json_end_object(&w);
+    json_end_line(&w);
 }
 
 /* ---- reading ----------------------------------------------------------------------------------*/

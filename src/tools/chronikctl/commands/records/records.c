@@ -26,7 +26,7 @@ static void records_put_count(uint64_t n, struct buf *out)
 {
     char digits[24];
     struct buf plain = { 0 };
-    format_put_number((int64_t)n, &plain);
+    text_put_i64((int64_t)n, &plain);
     size_t len = min_u64(plain.len, sizeof digits);
     memcpy(digits, plain.data, len);
     for (size_t i = 0; i < len; i++) {
