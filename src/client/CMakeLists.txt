@@ -13,6 +13,7 @@ chronik_layer(client
     producer.c
     producer_send.c
     reader.c
+    reader_batches.c
     reader_records.c
     reader_search.c
     stall.c

@@ -360,7 +360,7 @@ static void reader_on_response(struct client_call *call)
 
 /* ---- delivery ---------------------------------------------------------------------------------*/
 
-/* Returns the last result of reader_deliver_records(). */
+/* Returns the last result of reader_deliver_batches(). */
 static int reader_deliver_response(struct reader_fetch *fetch)
 {
     struct reader *reader = fetch->node->reader;
@@ -374,7 +374,7 @@ static int reader_deliver_response(struct reader_fetch *fetch)
             const struct fetch_response_partition *p = &topic->partitions[k];
             if (p->error == KAFKA_NONE && p->records.view.len > 0) {
                 entry = reader_find(fetch, topic->name, p->partition_index);
-                rc = entry != NULL ? reader_deliver_records(reader, entry, p) : 0;
+                rc = entry != NULL ? reader_deliver_batches(reader, entry, p) : 0;
             }
         }
     }
@@ -502,6 +502,7 @@ struct reader *reader_new(struct client *client, const char *const *names, size_
                           const struct reader_options *options,
                           const struct reader_handler *handler, void *owner)
 {
+    check((handler->batch != NULL) != (handler->record != NULL));
     struct reader *reader = mem_zalloc(sizeof *reader);
     reader->client = client;
     reader->options = *options;

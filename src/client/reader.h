@@ -85,15 +85,21 @@ void reader_resume(struct reader *reader, struct reader_entry *entry);
 void reader_fail(struct reader *reader, const struct reader_entry *entry, enum kafka_error error,
                  int problem);
 
-/* ---- reader_records.c -------------------------------------------------------------------------*/
+/* ---- reader_batches.c -------------------------------------------------------------------------*/
 
 /* The offset after the last complete batch; `from` if there is none. */
 int64_t reader_next_offset(struct bytes records, int64_t from);
 
-/* Delivers the records of one partition from `entry->known.next` on. Returns 0, 1 if the handler
+/* Delivers the batches of one partition from `entry->known.next` on. Returns 0, 1 if the handler
  * wants no more, or -errno as in struct reader_failure. */
-int reader_deliver_records(struct reader *reader, struct reader_entry *entry,
+int reader_deliver_batches(struct reader *reader, struct reader_entry *entry,
                            const struct fetch_response_partition *response);
+
+/* ---- reader_records.c -------------------------------------------------------------------------*/
+
+/* Delivers the wanted records of a batch. Returns as reader_deliver_batches() does. */
+int reader_deliver_records(struct reader *reader, struct reader_partition *p,
+                           const struct batch *batch, bool is_aborted);
 
 /* ---- reader_search.c --------------------------------------------------------------------------*/
 

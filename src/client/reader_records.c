@@ -1,88 +1,14 @@
-/* Delivers the records of a response, without markers and, if wanted, without aborted records. */
+/* Takes delivered batches apart, for handlers that want records. */
 #include "reader.h"
 
 #include <errno.h>
 
-enum { MARKER_ABORT = 0, MARKER_KEY = 4 }; /* the type, and the length, of a marker's key */
-
-/* Returns true if `rest` begins with a complete batch. */
-static bool reader_has_batch(struct bytes rest)
+int reader_deliver_records(struct reader *reader, struct reader_partition *p,
+                           const struct batch *batch, bool is_aborted)
 {
-    int64_t len = batch_peek_length(rest);
-    return len >= BATCH_HEADER && (uint64_t)len <= rest.len;
-}
-
-int64_t reader_next_offset(struct bytes records, int64_t from)
-{
-    while (reader_has_batch(records)) {
-        size_t len = (size_t)batch_peek_length(records);
-        uint64_t last = load_be64(records.data) + load_be32(records.data + BATCH_CRC_FROM + 2);
-        from = max_i64(from, (int64_t)(last + 1));
-        records = bytes_part(records, len, records.len - len);
+    if (is_aborted || (batch->attributes & BATCH_CONTROL)) {
+        return 0;
     }
-    return from;
-}
-
-/* ---- transactions -----------------------------------------------------------------------------*/
-
-/* Returns true if the producer's current transaction, at this point of the log, was aborted. */
-static bool reader_is_aborted(const struct reader *reader, int64_t producer_id, size_t *ret_at)
-{
-    for (size_t at = 0; at < reader->aborted.len; at += sizeof producer_id) {
-        if (memcmp(reader->aborted.data + at, &producer_id, sizeof producer_id) == 0) {
-            *ret_at = at;
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Aborted transactions begin at offsets that the response names, and end with their markers. */
-static void reader_begin_aborted(struct reader *reader, const struct batch *batch,
-                                 const struct fetch_response_partition *response, int32_t *next)
-{
-    const struct fetch_response_aborted_transaction *aborted = response->aborted_transactions;
-    size_t at;
-    while (*next < response->n_aborted_transactions &&
-           aborted[*next].first_offset <= batch_last_offset(batch)) {
-        int64_t id = aborted[(*next)++].producer_id;
-        if (!reader_is_aborted(reader, id, &at)) {
-            buf_put(&reader->aborted, &id, sizeof id);
-        }
-    }
-}
-
-static void reader_end_aborted(struct reader *reader, const struct batch *marker)
-{
-    struct record_iter it;
-    struct record record;
-    size_t at;
-    bool is_abort = record_iter_init(&it, marker, reader->options.memory, &reader->scratch) == 0 &&
-                    record_iter_next(&it, &record) && record.key.len >= MARKER_KEY &&
-                    load_be16(record.key.data + 2) == MARKER_ABORT;
-    if (is_abort && reader_is_aborted(reader, marker->producer_id, &at)) {
-        struct buf *aborted = &reader->aborted;
-        aborted->len -= sizeof(int64_t);
-        memmove(aborted->data + at, aborted->data + aborted->len, sizeof(int64_t));
-    }
-}
-
-static bool reader_is_visible(struct reader *reader, const struct batch *batch)
-{
-    size_t at;
-    if (batch->attributes & BATCH_CONTROL) {
-        reader_end_aborted(reader, batch);
-        return false;
-    }
-    return !reader->options.is_committed || !(batch->attributes & BATCH_TRANSACTIONAL) ||
-           !reader_is_aborted(reader, batch->producer_id, &at);
-}
-
-/* ---- records ----------------------------------------------------------------------------------*/
-
-static int reader_deliver_batch(struct reader *reader, struct reader_partition *p,
-                                const struct batch *batch)
-{
     struct record_iter it;
     struct record record;
     int error = record_iter_init(&it, batch, reader->options.memory / 2, &reader->scratch);
@@ -101,30 +27,4 @@ static int reader_deliver_batch(struct reader *reader, struct reader_partition *
         }
     }
     return it.next < it.n ? -EBADMSG : 0;
-}
-
-int reader_deliver_records(struct reader *reader, struct reader_entry *entry,
-                           const struct fetch_response_partition *response)
-{
-    struct bytes rest = response->records.view;
-    struct reader_partition *p = &entry->known;
-    struct batch batch;
-    int32_t next_aborted = 0;
-    buf_clear(&reader->aborted);
-    while (reader_has_batch(rest) && p->next < p->end) {
-        if (batch_parse(rest, &batch) != KAFKA_NONE) {
-            return -ENOTSUP; /* a format of old */
-        }
-        if (!batch_crc_ok(&batch)) {
-            return -EBADMSG;
-        }
-        reader_begin_aborted(reader, &batch, response, &next_aborted);
-        int rc = reader_is_visible(reader, &batch) ? reader_deliver_batch(reader, p, &batch) : 0;
-        if (rc != 0) {
-            return rc;
-        }
-        p->next = min_i64(max_i64(p->next, batch_last_offset(&batch) + 1), p->end);
-        rest = bytes_part(rest, batch.raw.len, rest.len - batch.raw.len);
-    }
-    return 0;
 }

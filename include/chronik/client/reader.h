@@ -1,4 +1,4 @@
-/* Reads records from partitions, each in its order, and fetches ahead.
+/* Reads batches or records from partitions, each in its order, and fetches ahead.
  *
  *     struct reader *reader = reader_new(client, names, n_names, &options, &handler, owner);
  *     reader_add(reader, topic, partition, from, end);       topic: index into the names
@@ -7,9 +7,9 @@
  *     reader_free(reader);
  *
  * One fetch is in flight to each leader, for all of its partitions; those that got records move to
- * the end of the next one. A leader that has moved or is down is looked up again. Batches of every
- * codec are validated. Transaction markers, which take offsets, are never delivered, so the end of
- * a partition is an offset, not a number of records.
+ * the end of the next one. A leader that has moved or is down is looked up again. Checksums are
+ * verified. Transaction markers take offsets, so the end of a partition is an offset, not a number
+ * of records.
  *
  * Handlers run on the loop, and may block: further responses wait in the socket. */
 #ifndef CHRONIK_CLIENT_READER_H
@@ -21,7 +21,7 @@
 struct reader;
 
 struct reader_options {
-    bool is_committed;    /* read committed records only */
+    bool is_committed;    /* reads up to the last stable offset, and learns what is aborted */
     bool is_growing;      /* reads partitions, too, that are added to its topics */
     bool retries_forever; /* retries without a time limit */
     unsigned timeout_ms;  /* the limit otherwise */
@@ -44,8 +44,16 @@ struct reader_failure {
     int problem;
 };
 
+/* Exactly one of `batch` and `record` is set. Each returns false to end the reading, and its
+ * arguments are valid during the call. */
 struct reader_handler {
-    /* Returns false to end the reading. */
+    /* Gets each batch as the log has it: compressed, with its producer, also markers and batches
+     * without records. The first one may begin before the offset of reader_add(), and the last one
+     * may reach beyond `end`. Only with `is_committed` brokers tell which are aborted. */
+    bool (*batch)(void *owner, const struct reader_partition *from, const struct batch *batch,
+                  bool is_aborted);
+
+    /* Gets the wanted records of those batches, without markers and aborted records. */
     bool (*record)(void *owner, const struct reader_partition *from, const struct batch *batch,
                    const struct record *record);
 

@@ -16,6 +16,8 @@ struct fake_log {
     struct buf batches; /* one behind the other */
     int64_t start, end;
     int32_t next_sequence;
+    struct fetch_response_aborted_transaction *aborted; /* in each response */
+    int32_t n_aborted;
 };
 
 struct fake_logs {
@@ -140,6 +142,8 @@ static inline void fake_fetch(const struct fake_logs *logs, int32_t node, struct
                                                  : KAFKA_NONE,
                     .high_watermark = log->end,
                     .last_stable_offset = log->end,
+                    .aborted_transactions = log->aborted,
+                    .n_aborted_transactions = log->n_aborted,
                     .records = { .view = fake_read(log, p->fetch_offset) },
                 };
         }
