@@ -7,7 +7,6 @@ What readers of what is committed must not see begins with "aborted" or "open"."
 
 import os
 import shutil
-import struct
 import sys
 import tempfile
 import time
@@ -26,14 +25,8 @@ KEPT = ("meta.properties", ".kafka_cleanshutdown", "cleaner-offset-checkpoint",
 
 def batch(values, time_ms, producer=(-1, -1, -1)):
     """A batch with or without a producer: its id, epoch and first sequence."""
-    records = b""
-    for i, value in enumerate(values):
-        record = b"\0\0" + wire.varint(i) + b"\1" + wire.varint(len(value)) + value.encode() + b"\0"
-        records += wire.varint(len(record)) + record
-    attributes = 16 if producer[0] >= 0 else 0
-    rest = struct.pack(">hiqqqhii", attributes, len(values) - 1, time_ms, time_ms, *producer,
-                       len(values)) + records
-    return struct.pack(">qiibI", 0, 9 + len(rest), -1, 2, wire.crc32c(rest)) + rest
+    records = [(None, value.encode(), ()) for value in values]
+    return wire.batch_of(records, time_ms, producer, in_txn=producer[0] >= 0)
 
 
 class Cluster:

@@ -17,25 +17,10 @@ import time
 import urllib.parse
 
 from broker import free_ports
+from wire import crc32c
 
 ACCESS_KEY, SECRET_KEY = "AKIDTEST", "the/secret+of=a test"
 BUCKET = "records"
-
-
-def crc32c(data):
-    crc = 0xffffffff
-    for byte in data:
-        crc = CRC_TABLE[(crc ^ byte) & 0xff] ^ (crc >> 8)
-    return crc ^ 0xffffffff
-
-
-def crc_of_byte(crc):
-    for _ in range(8):
-        crc = (crc >> 1) ^ (0x82f63b78 if crc & 1 else 0)
-    return crc
-
-
-CRC_TABLE = [crc_of_byte(byte) for byte in range(256)]
 
 
 class Refusal(Exception):

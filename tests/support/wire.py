@@ -284,16 +284,24 @@ def varint(value):
     return out + bytes([value])
 
 
-def batch(value, n=1, producer=(-1, -1, -1), in_txn=False, key=None, ahead_ms=0):
-    """A batch of `n` records of this value; `producer`: id, epoch, and the first sequence."""
-    records = b""
-    for i in range(n):
-        record = b"\0\0" + varint(i) + (b"\1" if key is None else varint(len(key)) + key)
-        record += varint(len(value)) + value + b"\0"
-        records += varint(len(record)) + record
-    now_ms = int(time.time() * 1000) + ahead_ms
-    rest = struct.pack(">hiqqqhii", 16 * in_txn, n - 1, now_ms, now_ms, *producer, n) + records
+def batch_of(records, time_ms=None, producer=(-1, -1, -1), in_txn=False):
+    """A batch of (key, value, headers); `producer`: id, epoch, and the first sequence."""
+    def sized(data):
+        return b"\1" if data is None else varint(len(data)) + data
+
+    parts = []
+    for i, (key, value, headers) in enumerate(records):
+        record = b"\0\0" + varint(i) + sized(key) + sized(value) + varint(len(headers))
+        parts.append(sized(record + b"".join(sized(name) + sized(text) for name, text in headers)))
+    at_ms = int(time.time() * 1000) if time_ms is None else time_ms
+    rest = struct.pack(">hiqqqhii", 16 * in_txn, len(parts) - 1, at_ms, at_ms, *producer,
+                       len(parts)) + b"".join(parts)
     return struct.pack(">qiibI", 0, 9 + len(rest), -1, 2, crc32c(rest)) + rest
+
+
+def batch(value, n=1, producer=(-1, -1, -1), in_txn=False, key=None, ahead_ms=0):
+    """A batch of `n` equal records."""
+    return batch_of([(key, value, ())] * n, int(time.time() * 1000) + ahead_ms, producer, in_txn)
 
 
 def stamped(records, time_ms):

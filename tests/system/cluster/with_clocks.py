@@ -2,7 +2,6 @@
 replica was away."""
 
 import os
-import struct
 import sys
 import time
 
@@ -20,14 +19,7 @@ OFFSET_OUT_OF_RANGE, INVALID_TIMESTAMP = 1, 32
 
 def batch(value, key=None, days_ago=0):
     """A batch of one record; value None: a tombstone."""
-    record = b"\0\0\0"
-    for part in (key, value):
-        record += b"\1" if part is None else wire.varint(len(part)) + part
-    record += b"\0"
-    record = wire.varint(len(record)) + record
-    at_ms = int((time.time() - days_ago * DAY_S) * 1000)
-    rest = struct.pack(">hiqqqhii", 0, 0, at_ms, at_ms, -1, -1, -1, 1) + record
-    return struct.pack(">qiibI", 0, 9 + len(rest), -1, 2, wire.crc32c(rest)) + rest
+    return wire.batch(value, key=key, ahead_ms=-int(days_ago * DAY_S * 1000))
 
 
 def put(cluster, topic, partition, records):

@@ -6,16 +6,13 @@ import http.client
 import json
 import os
 import pathlib
-import struct
 import subprocess
 import sys
-import time
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests/support"))
 
-import wire  # noqa: E402
 from broker import Chronikd, Failed  # noqa: E402
 
 
@@ -75,22 +72,6 @@ class Page:
             spans = tuple("%d:%d-%d" % (part, row["next"], ends[part])
                           for part, row in reached.items() if row["next"] < ends[part])
         return found + list(reached.values())
-
-
-def batch(records: list[tuple[bytes | None, bytes | None, list[tuple[bytes, bytes]]]]) -> bytes:
-    """A batch of (key, value, headers)."""
-    def data(value: bytes | None) -> bytes:
-        return b"\1" if value is None else wire.varint(len(value)) + value
-
-    body = b""
-    for i, (key, value, headers) in enumerate(records):
-        record = b"\0\0" + wire.varint(i) + data(key) + data(value) + wire.varint(len(headers))
-        record += b"".join(data(name) + data(text) for name, text in headers)
-        body += wire.varint(len(record)) + record
-    now_ms = int(time.time() * 1000)
-    rest = struct.pack(">hiqqqhii", 0, len(records) - 1, now_ms, now_ms, -1, -1, -1,
-                       len(records)) + body
-    return struct.pack(">qiibI", 0, 9 + len(rest), -1, 2, wire.crc32c(rest)) + rest
 
 
 def program(name: str) -> str:

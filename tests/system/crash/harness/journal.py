@@ -4,7 +4,7 @@ import os
 import struct
 
 from broker import Failed
-from .wire import crc32c
+from wire import crc32c
 
 BLOCK = 4096
 GROUP_HEADER = 40
