@@ -83,4 +83,4 @@ chronik_layer(ctl
     output/output_query.c
     output/output_table.c
     ${CMAKE_BINARY_DIR}/generated/deployment.c
-  USES chronik_shell chronik_bucket)
+  USES chronik_shell chronik_bucket chronik_http)

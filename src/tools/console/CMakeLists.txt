@@ -20,4 +20,4 @@ chronik_layer(console
     session.c
     telemetry.c
     ${packed}/page_files.c
-  USES chronik_shell)
+  USES chronik_shell chronik_http)
