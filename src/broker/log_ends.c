@@ -12,49 +12,51 @@
 
 #include <chronik/storage/log.h>
 
-struct ends_gathering {
-    const struct broker *broker;
-    struct meta_broker_state_request *to;
-    size_t cap;
-    bool is_first; /* this is the first report after the start */
-};
-
 /* The controller assumes that an eligible replica without a reported end has been up all the time,
  * so such a replica is not reported again without need. */
 static bool is_wanted(const struct image_partition *p, int32_t id, bool starts)
 {
+    if (!starts && p->leader >= 0 && p->recovery != IMAGE_UNDECIDED) {
+        return false; /* nearly all partitions: their lists are not read */
+    }
     bool eligible = image_has(p->isr, p->n_isr, id) || image_has(p->elr, p->n_elr, id);
     return eligible ? starts || p->recovery == IMAGE_UNDECIDED
                     : p->leader < 0 && image_has(p->replicas, p->n_replicas, id);
 }
 
-static void ends_add(struct log *log, void *arg)
+static void ends_add(const struct broker *broker, const struct uuid *topic_id, int32_t index,
+                     struct meta_broker_state_request *to, size_t *cap)
 {
-    struct ends_gathering *g = arg;
-    struct meta_broker_state_request *to = g->to;
-    const struct image_partition *p =
-        image_partition(meta_image(g->broker->meta), log_topic_id(log), log_partition(log));
-    if (p == NULL || !is_wanted(p, g->broker->node_id, g->is_first) || log_damage(log) != NULL ||
-        !broker_log_counts(g->broker, log)) {
-        return;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        struct store *store = broker->stores.items[i];
+        const struct log *log = store_find(store, topic_id, index);
+        if (log == NULL || store_recovery(store)->damaged || log_damage(log) != NULL ||
+            !broker_log_counts(broker, log)) {
+            continue;
+        }
+        to->ends = mem_grow(to->ends, cap, (size_t)to->n_ends + 1, sizeof *to->ends);
+        to->ends[to->n_ends++] = (struct meta_broker_state_request_end){
+            .topic_id = *topic_id,
+            .partition = index,
+            .last_epoch = log_last_epoch(log),
+            .end_offset = log_durable_end(log),
+        };
     }
-    to->ends = mem_grow(to->ends, &g->cap, (size_t)to->n_ends + 1, sizeof *to->ends);
-    to->ends[to->n_ends++] = (struct meta_broker_state_request_end){
-        .topic_id = *log_topic_id(log),
-        .partition = log_partition(log),
-        .last_epoch = log_last_epoch(log),
-        .end_offset = log_durable_end(log),
-    };
 }
 
+/* All ends are of one moment. So this takes one turn, and searches the image, whose partitions lie
+ * side by side in memory. */
 static void ends_gather(const struct broker *broker, bool starts,
                         struct meta_broker_state_request *to)
 {
-    struct ends_gathering g = { .broker = broker, .to = to, .is_first = starts };
-    for (size_t i = 0; i < broker->stores.n; i++) {
-        struct store *store = broker->stores.items[i];
-        if (!store_recovery(store)->damaged) { /* else none of its logs can be trusted */
-            store_each(store, ends_add, &g);
+    const struct image *image = meta_image(broker->meta);
+    size_t cap = 0;
+    for (size_t t = 0; t < image_topic_count(image); t++) {
+        const struct image_topic *topic = image_topic_at(image, t);
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            if (is_wanted(&topic->partitions[i], broker->node_id, starts)) {
+                ends_add(broker, &topic->id, i, to, &cap);
+            }
         }
     }
 }

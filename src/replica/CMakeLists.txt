@@ -8,6 +8,7 @@ chronik_layer(replica
     partition_produce.c
     refusals.c
     replicas.c
+    scan.c
     stray_copy.c
     strays.c
     consume/fetch.c

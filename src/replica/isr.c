@@ -12,7 +12,11 @@
 
 #include <chronik/meta/meta.h>
 
-enum { PROPOSAL_TIMEOUT_MS = 2000, PROPOSALS_MAX = 1000 };
+enum {
+    PROPOSAL_TIMEOUT_MS = 2000,
+    PROPOSALS_MAX = 1000,       /* partitions in a request */
+    PROPOSALS_IN_FLIGHT = 3000, /* more would only time out in the controller's queue */
+};
 
 void isr_init(struct isr *isr)
 {
@@ -190,8 +194,8 @@ static void queue_proposal(struct partition *p)
 {
     struct replicas *r = p->replicas;
     if ((!p->isr.proposing || p->isr.unknown) && list_empty(&p->isr.link)) {
-        list_push_back(&r->proposals, &p->isr.link);
-        loop_defer(r->loop, LOOP_FLUSH, &r->send_proposals);
+        list_push_back(&r->proposer.queue, &p->isr.link);
+        loop_defer(r->loop, LOOP_FLUSH, &r->proposer.send);
     }
 }
 
@@ -277,6 +281,10 @@ static void isr_answered(void *arg, enum kafka_error error, const void *response
                                        : (enum kafka_error)answer->partitions[i].error);
         }
     }
+    r->proposer.n_in_flight -= proposal->request.n_partitions;
+    if (!list_empty(&r->proposer.queue)) {
+        loop_defer(r->loop, LOOP_FLUSH, &r->proposer.send);
+    }
     arena_release(&proposal->arena);
     free(proposal);
 }
@@ -305,8 +313,12 @@ static void isr_add_partition(struct proposal *proposal, struct partition *p, ui
     p->isr.proposed_epoch = p->partition_epoch;
 }
 
-void isr_send_proposals(struct replicas *r)
+static void isr_send_proposals(struct loop_task *task)
 {
+    struct replicas *r = container_of(task, struct replicas, proposer.send);
+    if (r->proposer.n_in_flight >= PROPOSALS_IN_FLIGHT) {
+        return;
+    }
     const struct image_broker *self = replicas_self(r);
     struct proposal *proposal = mem_zalloc(sizeof *proposal);
     uint64_t now = loop_now_ns(r->loop), limit = lag_limit(r);
@@ -318,17 +330,18 @@ void isr_send_proposals(struct replicas *r)
     proposal->request.partitions =
         arena_zalloc_array(&proposal->arena, PROPOSALS_MAX, sizeof *proposal->request.partitions);
     while (proposal->request.n_partitions < PROPOSALS_MAX &&
-           (it = list_pop_front(&r->proposals)) != NULL) {
+           (it = list_pop_front(&r->proposer.queue)) != NULL) {
         isr_add_partition(proposal, container_of(it, struct partition, isr.link), now, limit);
     }
-    if (!list_empty(&r->proposals)) {
-        loop_defer(r->loop, LOOP_FLUSH, &r->send_proposals);
+    if (!list_empty(&r->proposer.queue)) {
+        loop_defer(r->loop, LOOP_FLUSH, &r->proposer.send);
     }
     if (proposal->request.n_partitions == 0) {
         arena_release(&proposal->arena);
         free(proposal);
         return;
     }
+    r->proposer.n_in_flight += proposal->request.n_partitions;
     meta_change_isr(r->meta, &proposal->request, now + PROPOSAL_TIMEOUT_MS * NS_PER_MS,
                     isr_answered, proposal);
 }
@@ -407,8 +420,12 @@ int32_t isr_preferred(const struct partition *p, struct text rack, int64_t offse
 
 /* ---- lagging followers ------------------------------------------------------------------------*/
 
-static void check_partition(struct partition *p, uint64_t now, uint64_t limit)
+static void isr_find_lagging(struct replica_scan *scan, struct partition *p)
 {
+    if (p->role != PARTITION_LEADER || p->log == NULL) {
+        return;
+    }
+    uint64_t now = loop_now_ns(scan->replicas->loop), limit = scan->replicas->proposer.lag_ns;
     for (unsigned i = 0; i < p->isr.n_followers; i++) {
         if (lags(p, &p->isr.followers[i], now, limit)) {
             queue_proposal(p);
@@ -429,28 +446,44 @@ void isr_consider(struct partition *p)
     }
 }
 
-static void consider_broker(struct partition *p, void *broker)
+static void isr_find_joining(struct replica_scan *scan, struct partition *p)
 {
-    if (p->log != NULL && isr_find(p, *(const int32_t *)broker) != NULL) {
+    (void)scan;
+    if (p->log != NULL) {
         isr_consider(p);
     }
 }
 
-void isr_broker_changed(struct replicas *r, int32_t broker)
+void isr_broker_changed(struct replicas *r)
 {
-    replicas_each(r, consider_broker, &broker);
+    replica_scan_start(&r->proposer.join_scan);
 }
 
 void isr_check_lag(struct replicas *r)
 {
-    uint64_t now = loop_now_ns(r->loop), limit = lag_limit(r);
-    map_each (node, &r->by_id) {
-        struct topic_replicas *topic = container_of(node, struct topic_replicas, by_id);
-        for (int32_t i = 0; i < topic->n_partitions; i++) {
-            struct partition *p = topic->partitions[i];
-            if (p != NULL && p->role == PARTITION_LEADER && p->log != NULL) {
-                check_partition(p, now, limit);
-            }
-        }
-    }
+    r->proposer.lag_ns = lag_limit(r);
+    replica_scan_start(&r->proposer.lag_scan);
+    timer_set_in(&r->proposer.lag_timer, r->proposer.lag_ns / 2);
+}
+
+static void isr_lag_is_due(struct timer *timer)
+{
+    isr_check_lag(container_of(timer, struct replicas, proposer.lag_timer));
+}
+
+void isr_proposer_init(struct replicas *r)
+{
+    list_init(&r->proposer.queue);
+    loop_task_init(&r->proposer.send, isr_send_proposals);
+    replica_scan_init(&r->proposer.join_scan, r, isr_find_joining, NULL);
+    replica_scan_init(&r->proposer.lag_scan, r, isr_find_lagging, NULL);
+    timer_init(&r->proposer.lag_timer, r->loop, isr_lag_is_due);
+}
+
+void isr_proposer_stop(struct replicas *r)
+{
+    loop_task_cancel(&r->proposer.send);
+    replica_scan_stop(&r->proposer.join_scan);
+    replica_scan_stop(&r->proposer.lag_scan);
+    timer_cancel(&r->proposer.lag_timer);
 }

@@ -13,7 +13,10 @@
 #include <errno.h>
 #include <inttypes.h>
 
-enum { REPORT_S = 3600 }; /* the controller may be away for some time */
+enum {
+    REPORT_S = 3600, /* the controller may be away for some time */
+    ROLE_UNITS = 3,  /* of the turn's budget: a change of the metadata, with all that it wakes */
+};
 
 static const struct state PARTITION_STATES[] = {
     [PARTITION_OFFLINE] = {
@@ -24,15 +27,22 @@ static const struct state PARTITION_STATES[] = {
     [PARTITION_BECOMING] = {
         .name = "becoming leader",
         .next = STATE(PARTITION_LEADER) | STATE(PARTITION_BECOMING) | STATE(PARTITION_FOLLOWER) |
-                STATE(PARTITION_OFFLINE),
+                STATE(PARTITION_OFFLINE) | STATE(PARTITION_PENDING),
     },
     [PARTITION_LEADER] = {
         .name = "leader",
-        .next = STATE(PARTITION_BECOMING) | STATE(PARTITION_FOLLOWER) | STATE(PARTITION_OFFLINE),
+        .next = STATE(PARTITION_BECOMING) | STATE(PARTITION_FOLLOWER) | STATE(PARTITION_OFFLINE) |
+                STATE(PARTITION_PENDING),
     },
     [PARTITION_FOLLOWER] = {
         .name = "follower",
-        .next = STATE(PARTITION_BECOMING) | STATE(PARTITION_FOLLOWER) | STATE(PARTITION_OFFLINE),
+        .next = STATE(PARTITION_BECOMING) | STATE(PARTITION_FOLLOWER) | STATE(PARTITION_OFFLINE) |
+                STATE(PARTITION_PENDING),
+    },
+    [PARTITION_PENDING] = {
+        .name = "pending",
+        .next = STATE(PARTITION_BECOMING) | STATE(PARTITION_FOLLOWER) | STATE(PARTITION_OFFLINE) |
+                STATE(PARTITION_PENDING),
     },
 };
 
@@ -270,12 +280,14 @@ struct partition *partition_new(struct replicas *replicas, struct topic_replicas
     p->topic = topic;
     p->index = index;
     p->leader = p->leader_epoch = p->partition_epoch = -1;
+    list_push_back(&replicas->partitions, &p->link);
+    list_init(&p->pending);
     list_init(&p->committed_waits);
     list_init(&p->durable_waits);
     list_init(&p->watches);
     list_init(&p->dir.link);
     isr_init(&p->isr);
-    following_init(&p->following);
+    following_init(&p->following, replicas->loop);
     loop_task_init(&p->advance, partition_advance);
     state_start(PARTITION_STATES, &p->role, PARTITION_OFFLINE);
 
@@ -322,6 +334,9 @@ void partition_free(struct partition *p, enum partition_end end)
     isr_release(&p->isr);
     replica_status_end(p);
     loop_task_cancel(&p->advance);
+    replica_scans_skip(p);
+    list_remove(&p->link);
+    list_remove(&p->pending);
     if (--p->replicas->n_partitions == 0) {
         refusals_release(&p->replicas->refusals);
     }
@@ -430,6 +445,34 @@ static void partition_begin_to_follow(struct partition *p, const struct image_pa
     }
 }
 
+/* Not a replica that is new or has just got its log, since requests for it follow at once; nor one
+ * that producers wait for; nor one under a coordinator or tiering, which follow its role. */
+static bool partition_may_wait(const struct partition *p)
+{
+    return p->role != PARTITION_OFFLINE && list_empty(&p->committed_waits) &&
+           list_empty(&p->durable_waits) && p->topic->kind != TOPIC_KIND_INTERNAL &&
+           p->remote == NULL;
+}
+
+/* Does only what durability needs: a replica neither acknowledges nor fetches in an epoch that has
+ * ended (rules 10 and 13), and a leader counts by the current in-sync set (rules 5 and 6). */
+static void partition_defer_role(struct partition *p, const struct image_partition *state,
+                                 bool new_epoch)
+{
+    struct replicas *r = p->replicas;
+    if (new_epoch) {
+        fetcher_unfollow(p);
+        leave_role(p, PARTITION_PENDING);
+        isr_release(&p->isr);
+    } else if (p->role != PARTITION_FOLLOWER) {
+        isr_follow(p, state, false);
+    }
+    if (list_empty(&p->pending)) {
+        list_push_back(&r->pending, &p->pending);
+    }
+    loop_defer(r->loop, LOOP_NEXT, &r->take_roles);
+}
+
 void partition_apply_metadata(struct partition *p, const struct image_partition *state)
 {
     bool new_epoch = state->leader_epoch != p->leader_epoch;
@@ -447,6 +490,13 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
         !partition_keeps_log(p, state->leader == p->replicas->node_id, new_epoch)) {
         return;
     }
+    new_epoch |= p->role == PARTITION_PENDING;
+    if (loop_is_spent(p->replicas->loop) && partition_may_wait(p)) {
+        partition_defer_role(p, state, new_epoch);
+        return;
+    }
+    loop_spend(p->replicas->loop, ROLE_UNITS);
+    list_remove(&p->pending);
     if (state->leader == p->replicas->node_id) {
         partition_lead(p, state, new_epoch);
     } else {
@@ -475,6 +525,7 @@ void partition_truncated(struct partition *p)
 void partition_fail(struct partition *p)
 {
     leave_role(p, PARTITION_OFFLINE);
+    list_remove(&p->pending);
     replica_status_fail(p);
     fetcher_unfollow(p);
     fail_waits(p, KAFKA_KAFKA_STORAGE_ERROR);

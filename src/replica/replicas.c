@@ -3,6 +3,7 @@
 
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/meta.h>
+#include <chronik/replica/feed.h>
 #include <inttypes.h>
 
 /* ---- finding ----------------------------------------------------------------------------------*/
@@ -106,19 +107,23 @@ static void follow_partition(struct replicas *r, struct topic_replicas *topic, i
             p = topic->partitions[index] = partition_new(r, topic, index);
         }
         partition_apply_metadata(p, state);
-    } else if (p != NULL) {
+        return;
+    }
+    bool may_have_log = p != NULL || r->loading.is_running;
+    if (p != NULL) {
         topic->partitions[index] = NULL;
         partition_free(p, PARTITION_MOVED);
-        for (size_t i = 0; i < r->stores->n; i++) {
-            const struct log *log = store_find(r->stores->items[i], &topic->id, index);
-            if (log != NULL) {
-                stray_add(r, log, DISCARD_MOVED, false);
-            }
+    }
+    for (size_t i = 0; may_have_log && i < r->stores->n; i++) {
+        const struct log *log = store_find(r->stores->items[i], &topic->id, index);
+        if (log != NULL) {
+            stray_add(r, log, DISCARD_MOVED, false);
         }
     }
 }
 
-void replicas_topic_changed(struct replicas *r, const struct image_topic *from)
+/* Returns the topic's table, which is created or extended as needed. */
+static struct topic_replicas *replicas_get_topic(struct replicas *r, const struct image_topic *from)
 {
     struct topic_replicas *topic = replicas_topic_by_id(r, &from->id);
     if (topic == NULL) {
@@ -130,6 +135,12 @@ void replicas_topic_changed(struct replicas *r, const struct image_topic *from)
         memset(topic->partitions + had, 0, (n - had) * sizeof *topic->partitions);
         topic->n_partitions = from->n_partitions;
     }
+    return topic;
+}
+
+void replicas_topic_changed(struct replicas *r, const struct image_topic *from)
+{
+    struct topic_replicas *topic = replicas_get_topic(r, from);
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         follow_partition(r, topic, i, &from->partitions[i]);
     }
@@ -137,11 +148,29 @@ void replicas_topic_changed(struct replicas *r, const struct image_topic *from)
 
 void replicas_partition_changed(struct replicas *r, const struct image_topic *from, int32_t index)
 {
-    struct topic_replicas *topic = replicas_topic_by_id(r, &from->id);
-    if (topic == NULL || index >= topic->n_partitions) {
-        replicas_topic_changed(r, from);
-    } else {
-        follow_partition(r, topic, index, &from->partitions[index]);
+    follow_partition(r, replicas_get_topic(r, from), index, &from->partitions[index]);
+}
+
+static void replicas_take_roles(struct loop_task *task)
+{
+    struct replicas *r = container_of(task, struct replicas, take_roles);
+    struct list *it;
+    while (!loop_is_spent(r->loop) && (it = list_pop_front(&r->pending)) != NULL) {
+        struct partition *p = container_of(it, struct partition, pending);
+        const struct image_partition *state = partition_metadata(p);
+        if (state != NULL) {
+            partition_apply_metadata(p, state);
+        }
+    }
+    if (!list_empty(&r->pending)) {
+        loop_defer(r->loop, LOOP_NEXT, task);
+    }
+}
+
+static void delete_log_of_topic(struct log *log, void *topic_id)
+{
+    if (uuid_equal(log_topic_id(log), topic_id)) {
+        log_delete(log);
     }
 }
 
@@ -152,9 +181,31 @@ void replicas_topic_deleted(struct replicas *r, const struct uuid *id)
         topic_free(r, topic, PARTITION_DELETED);
     }
     strays_delete(r, id);
+    if (r->loading.is_running) { /* some logs have no replica yet */
+        stores_each(r->stores, delete_log_of_topic, (void *)id);
+    }
 }
 
-/* `defaults`, unless NULL, is the configuration of a topic without settings of its own. */
+/* ---- settings ---------------------------------------------------------------------------------*/
+
+static void replica_configure(struct partition *p)
+{
+    const struct image_partition *state = partition_metadata(p);
+    if (p->log != NULL && state != NULL) {
+        remote_follow(p, state);
+        partition_configure_log(p);
+        replica_status_recount(p);
+    }
+}
+
+static void replica_take_defaults(struct replica_scan *scan, struct partition *p)
+{
+    (void)scan;
+    replica_configure(p);
+}
+
+/* `defaults`, unless NULL, is the configuration of a topic without settings of its own. New
+ * defaults reach the logs by a scan, but tiering must never disagree with its topic's settings. */
 static void replicas_configure(struct replicas *r, struct topic_replicas *topic,
                                const struct topic_config *defaults)
 {
@@ -167,12 +218,10 @@ static void replicas_configure(struct replicas *r, struct topic_replicas *topic,
     } else {
         resolve_config(r, from, &topic->config);
     }
-    for (int32_t i = 0; i < topic->n_partitions; i++) {
-        struct partition *p = topic->partitions[i];
-        if (p != NULL && p->log != NULL) {
-            remote_follow(p, &from->partitions[i]);
-            partition_configure_log(p);
-            replica_status_recount(p);
+    bool at_once = defaults == NULL || r->remote != NULL;
+    for (int32_t i = 0; at_once && i < topic->n_partitions; i++) {
+        if (topic->partitions[i] != NULL) {
+            replica_configure(topic->partitions[i]);
         }
     }
 }
@@ -184,6 +233,9 @@ void replicas_config_changed(struct replicas *r)
     topic_config_resolve(&layers, &defaults);
     map_each (node, &r->by_id) {
         replicas_configure(r, container_of(node, struct topic_replicas, by_id), &defaults);
+    }
+    if (r->remote == NULL) {
+        replica_scan_start(&r->configure);
     }
 }
 
@@ -197,19 +249,31 @@ void replicas_topic_config_changed(struct replicas *r, struct text name)
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
-static void send_proposals(struct loop_task *task)
+/* A partition that changes before the cursor reaches it gets its replica then. */
+static void replicas_load(struct loop_task *task)
 {
-    isr_send_proposals(container_of(task, struct replicas, send_proposals));
-}
-
-/* Runs every half of replica.lag.time.max.ms. */
-static void check_lag(struct timer *timer)
-{
-    struct replicas *r = container_of(timer, struct replicas, lag);
-    struct config_layers config = config_layers_of(meta_image(r->meta), r->node_id, r->file);
-    uint64_t limit_ns = ms_to_ns(config_number(&config, SETTING_REPLICA_LAG_TIME_MAX_MS));
-    isr_check_lag(r);
-    timer_set_in(timer, limit_ns / 2);
+    struct replicas *r = container_of(task, struct replicas, loading.task);
+    struct replicas_loading *loading = &r->loading;
+    const struct image_topic *from;
+    while ((from = topic_cursor_get(&loading->cursor, meta_image(r->meta))) != NULL) {
+        struct topic_replicas *topic = replicas_get_topic(r, from);
+        while (loading->cursor.index < from->n_partitions) {
+            int32_t i = loading->cursor.index++;
+            const struct image_partition *state = &from->partitions[i];
+            if (topic->partitions[i] == NULL &&
+                image_has(state->replicas, state->n_replicas, r->node_id)) {
+                follow_partition(r, topic, i, state);
+            }
+            if (!loop_spend(r->loop, 1)) {
+                loop_defer(r->loop, LOOP_NEXT, task);
+                return;
+            }
+        }
+    }
+    loading->is_running = false;
+    if (loading->done != NULL) {
+        loading->done(loading->arg);
+    }
 }
 
 void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int32_t node_id,
@@ -222,9 +286,14 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
     map_init(&r->by_name);
     map_init(&r->by_id);
     list_init(&r->fetchers);
-    list_init(&r->proposals);
-    loop_task_init(&r->send_proposals, send_proposals);
-    timer_init(&r->lag, loop, check_lag);
+    list_init(&r->closed_feeds);
+    list_init(&r->partitions);
+    list_init(&r->scans);
+    list_init(&r->pending);
+    loop_task_init(&r->take_roles, replicas_take_roles);
+    loop_task_init(&r->loading.task, replicas_load);
+    replica_scan_init(&r->configure, r, replica_take_defaults, NULL);
+    isr_proposer_init(r);
     strays_init(r);
     log_dirs_init(r);
     replica_stats_init(r);
@@ -236,6 +305,7 @@ void replicas_release(struct replicas *r)
 {
     log_dirs_stop(r);
     remote_storage_stop(r);
+    feeds_release(r);
     map_each (node, &r->by_id) {
         topic_free(r, container_of(node, struct topic_replicas, by_id), PARTITION_STOPS);
     }
@@ -243,8 +313,11 @@ void replicas_release(struct replicas *r)
     map_release(&r->by_id);
     remote_storage_free(r);
     fetchers_release(r);
-    loop_task_cancel(&r->send_proposals);
-    timer_cancel(&r->lag);
+    loop_task_cancel(&r->take_roles);
+    loop_task_cancel(&r->loading.task);
+    topic_cursor_release(&r->loading.cursor);
+    replica_scan_stop(&r->configure);
+    isr_proposer_stop(r);
     replica_stats_release(r);
     catch_up_stop(r);
     full_disk_stop(r);
@@ -271,10 +344,9 @@ static bool selects_by_rack(const struct replicas *r)
     return class.len >= len && memcmp(class.data + class.len - len, NAME, len) == 0;
 }
 
-void replicas_start(struct replicas *r, const struct stores *stores, struct meta *meta)
+void replicas_start(struct replicas *r, const struct stores *stores, struct meta *meta,
+                    void (*done)(void *arg), void *arg)
 {
-    const struct image *image = meta_image(meta);
-
     r->stores = stores;
     r->meta = meta;
     r->started = true;
@@ -282,12 +354,13 @@ void replicas_start(struct replicas *r, const struct stores *stores, struct meta
     log_dirs_start(r);
     remote_storage_start(r);
     stores_each(stores, discard_if_unassigned, r);
-    for (size_t i = 0; i < image_topic_count(image); i++) {
-        replicas_topic_changed(r, image_topic_at(image, i));
-    }
     if (r->transport != NULL) {
-        check_lag(&r->lag);
+        isr_check_lag(r);
     }
+    r->loading.is_running = true;
+    r->loading.done = done;
+    r->loading.arg = arg;
+    replicas_load(&r->loading.task);
 }
 
 void replicas_each(const struct replicas *r, void (*visit)(struct partition *p, void *arg),

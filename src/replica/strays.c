@@ -10,8 +10,11 @@
  * a while, and for as long as no other replica is in sync. */
 enum { STRAY_S = 30 };
 
+enum { STRAYS_PER_TURN = 200 };
+
 struct stray {
     struct list link;
+    struct map_node node;
     struct replicas *replicas;
     struct store *store;
     struct uuid topic_id;
@@ -24,6 +27,7 @@ static void stray_forget(struct stray *stray)
 {
     log_discard_cancel(&stray->discard);
     list_remove(&stray->link);
+    map_remove(&stray->replicas->strays.by_partition, &stray->node);
     free(stray);
 }
 
@@ -90,31 +94,52 @@ static void stray_try_discard(struct stray *stray)
 static void strays_expire(struct timer *timer)
 {
     struct replicas *r = container_of(timer, struct replicas, strays.timer);
+    unsigned n = 0;
     list_each (it, &r->strays.logs) {
         struct stray *stray = container_of(it, struct stray, link);
         if (stray->at_ns > loop_now_ns(r->loop)) {
             timer_set_at(timer, stray->at_ns);
             return;
         }
+        if (n == STRAYS_PER_TURN) {
+            timer_set_in(timer, NS_PER_MS);
+            return;
+        }
         if (stray->discard.op == NULL) {
             stray_try_discard(stray);
+            n++;
         }
     }
 }
 
 /* ---- adding and removing ----------------------------------------------------------------------*/
 
+struct stray_key {
+    const struct store *store;
+    const struct uuid *topic_id;
+    int32_t index;
+};
+
+static bool stray_is(const struct map_node *node, const void *arg)
+{
+    const struct stray *stray = container_of(node, struct stray, node);
+    const struct stray_key *key = arg;
+    return stray->index == key->index && stray->store == key->store &&
+           uuid_equal(&stray->topic_id, key->topic_id);
+}
+
+static uint64_t stray_hash(const struct uuid *topic_id, int32_t index)
+{
+    return hash_bytes((uint64_t)index, topic_id->bytes, sizeof topic_id->bytes);
+}
+
 static struct stray *stray_find(const struct replicas *r, const struct store *store,
                                 const struct uuid *topic_id, int32_t index)
 {
-    list_each (it, &r->strays.logs) {
-        struct stray *stray = container_of(it, struct stray, link);
-        if (stray->index == index && stray->store == store &&
-            uuid_equal(&stray->topic_id, topic_id)) {
-            return stray;
-        }
-    }
-    return NULL;
+    const struct stray_key key = { store, topic_id, index };
+    struct map_node *node =
+        map_find(&r->strays.by_partition, stray_hash(topic_id, index), stray_is, &key);
+    return node != NULL ? container_of(node, struct stray, node) : NULL;
 }
 
 bool stray_is_pending(const struct replicas *r, const struct store *store,
@@ -133,8 +158,7 @@ enum discard_reason stray_reason(const struct image *image, const struct log *lo
 
 void stray_add(struct replicas *r, const struct log *log, enum discard_reason reason, bool at_once)
 {
-    if (r->log_dirs.several &&
-        stray_is_pending(r, log_store(log), log_topic_id(log), log_partition(log))) {
+    if (stray_is_pending(r, log_store(log), log_topic_id(log), log_partition(log))) {
         return;
     }
     struct stray *stray = mem_zalloc(sizeof *stray);
@@ -144,6 +168,7 @@ void stray_add(struct replicas *r, const struct log *log, enum discard_reason re
     stray->index = log_partition(log);
     stray->discard = (struct discard){ .reason = reason, .done = stray_discarded };
     list_push_front(&r->strays.logs, &stray->link);
+    map_insert(&r->strays.by_partition, &stray->node, stray_hash(&stray->topic_id, stray->index));
     if (at_once) {
         stray_try_discard(stray);
     } else {
@@ -177,6 +202,7 @@ void strays_delete(struct replicas *r, const struct uuid *topic_id)
 void strays_init(struct replicas *r)
 {
     list_init(&r->strays.logs);
+    map_init(&r->strays.by_partition);
     timer_init(&r->strays.timer, r->loop, strays_expire);
 }
 
@@ -186,4 +212,5 @@ void strays_release(struct replicas *r)
     list_each (it, &r->strays.logs) {
         stray_forget(container_of(it, struct stray, link));
     }
+    map_release(&r->strays.by_partition);
 }

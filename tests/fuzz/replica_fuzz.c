@@ -194,7 +194,7 @@ static struct bench *bench_new(void)
     bench->replicas.transport_arg = bench;
     bench->replicas.fetch_max_bytes = 4096;
     bench->stores = (struct stores){ .items = &bench->store, .n = 1 };
-    replicas_start(&bench->replicas, &bench->stores, (struct meta *)bench->image);
+    replicas_start(&bench->replicas, &bench->stores, (struct meta *)bench->image, NULL, NULL);
     return bench;
 }
 

@@ -7,12 +7,21 @@
 #ifndef CHRONIK_REPLICA_CATCH_UP_H
 #define CHRONIK_REPLICA_CATCH_UP_H
 
-#include <chronik/replica/replica_status.h>
+#include <chronik/io/timer.h>
+#include <chronik/replica/scan.h>
+
+struct replicas_behind {
+    uint64_t partitions; /* replicas that are awaited */
+    uint64_t offsets;    /* the sum of their ends, which shows progress */
+};
 
 struct catch_up {
     struct timer timer;
     bool done;
-    struct replicas_behind behind; /* at the last check */
+    struct replica_scan scan;
+    uint64_t scan_ns;              /* no scan begins before */
+    struct replicas_behind found;  /* by the scan so far */
+    struct replicas_behind behind; /* at the last scan */
     uint64_t began_ns, moved_ns;   /* when `behind` changed last */
 };
 

@@ -29,6 +29,9 @@ enum feed_frame { FEED_FETCH = 1, FEED_PROGRESS, FEED_RECORDS };
 
 enum { FEED_VERSION = 18 }; /* of Fetch */
 
+/* Returns how many partitions a stream takes up, announces or drops in one turn. */
+size_t feed_partitions_max(const struct replicas *replicas);
+
 /* How a feed sends. `queued` returns the unsent bytes; a feed stops at its limit and continues when
  * feed_drained() is called. */
 struct feed_transport {
@@ -39,7 +42,11 @@ struct feed_transport {
 /* `catches_up`: the stream is for partitions that are far behind, and throttled. */
 struct feed *feed_new(struct replicas *replicas, int32_t follower, bool catches_up,
                       const struct feed_transport *transport, void *link);
+
+/* The link is not used after this call. A feed of many partitions is freed over several turns, or
+ * by feeds_release(). */
 void feed_free(struct feed *feed);
+void feeds_release(struct replicas *replicas);
 
 /* The link has room again. */
 void feed_drained(struct feed *feed);

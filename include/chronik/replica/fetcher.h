@@ -37,7 +37,7 @@ struct truncation;
 
 /* A partition's state as a follower; embedded in struct partition. */
 struct following {
-    struct list link;        /* in fetcher->partitions */
+    struct list link;        /* in fetcher->partitions, ->stale or ->without_room */
     struct list to_request;  /* in fetcher->to_request: a fetch has to be sent */
     struct list progress;    /* in fetcher->progress: its ends have to be reported */
     struct fetcher *fetcher; /* NULL: follows no leader */
@@ -46,7 +46,7 @@ struct following {
     unsigned full_chunks;    /* in a row, while far behind */
     int64_t seen_end;        /* the leader's end at the previous chunk: struct copy_piece */
     struct truncation *truncation; /* in progress, or NULL */
-    uint64_t retry_ns;             /* when to fetch again; 0: not waiting */
+    struct timer retry;            /* fetches again */
     bool no_room;                  /* waits for room in the store */
     struct buf refused;            /* records of a throttled stream that found no room */
     int64_t leader_high_watermark;
@@ -66,7 +66,7 @@ struct following {
     int64_t purged_when_empty;
 };
 
-void following_init(struct following *following);
+void following_init(struct following *following, struct loop *loop);
 
 /* Call when the partition is freed; detaches a truncation in progress. */
 void following_release(struct following *following);

@@ -15,6 +15,8 @@
 
 #include <chronik/base/list.h>
 #include <chronik/base/text.h>
+#include <chronik/io/timer.h>
+#include <chronik/replica/scan.h>
 
 struct partition;
 struct image_partition;
@@ -44,8 +46,21 @@ struct isr {
     bool proposing;         /* a proposal is pending, or may have been applied */
     bool unknown;           /* a proposal timed out: its members still count */
     int32_t proposed_epoch; /* partition epoch that it was made for */
-    struct list link;       /* in replicas->proposals while it waits to be sent */
+    struct list link;       /* in the proposer's queue while it waits to be sent */
 };
+
+/* A part of struct replicas: finds the sets that should change, and sends the proposals. */
+struct isr_proposer {
+    struct list queue;   /* of struct isr */
+    int32_t n_in_flight; /* partitions, of all requests */
+    struct loop_task send;
+    struct replica_scan join_scan, lag_scan;
+    struct timer lag_timer;
+    uint64_t lag_ns; /* replica.lag.time.max.ms when `lag_scan` began */
+};
+
+void isr_proposer_init(struct replicas *r);
+void isr_proposer_stop(struct replicas *r);
 
 void isr_init(struct isr *isr);
 void isr_release(struct isr *isr);
@@ -95,13 +110,10 @@ void isr_consider(struct partition *p);
 
 /* Call when a broker starts serving, so that its earlier reports may count; or stops, so that a
  * proposal refused because of it can be made without it. */
-void isr_broker_changed(struct replicas *replicas, int32_t broker);
+void isr_broker_changed(struct replicas *replicas);
 
-/* Looks for followers that lag, in all partitions that this node leads. Called every half of
+/* Looks for followers that lag, in all partitions that this node leads: now, and then every half of
  * replica.lag.time.max.ms. */
 void isr_check_lag(struct replicas *replicas);
-
-/* Sends the proposals that wait, in one request. */
-void isr_send_proposals(struct replicas *replicas);
 
 #endif

@@ -14,6 +14,7 @@
 #include <chronik/io/timer.h>
 #include <chronik/meta/config.h>
 #include <chronik/meta/image.h>
+#include <chronik/replica/scan.h>
 #include <chronik/storage/stores.h>
 
 struct replicas;
@@ -21,15 +22,24 @@ struct topic_replicas;
 struct partition;
 struct log_move;
 
+/* The search for replicas to move from the fullest disk to the emptiest. */
+struct disk_balance {
+    struct replica_scan scan;
+    struct store *from, *to;
+    uint64_t all, left; /* bytes to move; of them, those that are not planned yet */
+    uint64_t smallest;  /* the least that is worth a move in this pass */
+};
+
 /* A part of struct replicas. */
 struct log_dirs {
     bool several; /* else nothing here is used */
     bool running;
     struct timer tick;
-    size_t turn;               /* for stores_choose() */
-    uint64_t hanging;          /* a mask of stores */
-    unsigned n_offline;        /* in the metadata, at the last tick */
-    uint64_t offline_since_ns; /* when that number last rose */
+    size_t turn;                 /* for stores_choose() */
+    uint64_t hanging;            /* a mask of stores */
+    unsigned n_offline;          /* in the metadata, at the last tick */
+    uint64_t offline_since_ns;   /* when that number last rose */
+    struct replica_scan replace; /* for the replicas of offline directories */
 
     struct list unassigned; /* of struct replica_dir */
     struct loop_task update;
@@ -37,6 +47,9 @@ struct log_dirs {
 
     struct list moves;             /* of struct log_move; the first one is being copied */
     uint64_t drain_ns, balance_ns; /* no such moves are planned before */
+    struct replica_scan drain;
+    uint64_t drained; /* a mask of stores, for `drain` */
+    struct disk_balance balance;
 };
 
 /* A part of struct topic_replicas: the directories for replicas that are not on this node yet. */

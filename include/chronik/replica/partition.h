@@ -29,9 +29,12 @@ enum partition_role {
     PARTITION_BECOMING, /* leads, but its own tail is not durable yet: no writes (rule 10) */
     PARTITION_LEADER,
     PARTITION_FOLLOWER,
+    PARTITION_PENDING, /* has left its role in the last epoch, and takes the next in a later turn */
 };
 
 struct partition {
+    struct list link;    /* in replicas->partitions */
+    struct list pending; /* in replicas->pending */
     struct replicas *replicas;
     struct topic_replicas *topic;
     int32_t index;
@@ -78,7 +81,11 @@ void partition_free(struct partition *p, enum partition_end end);
 
 /* Applies the partition's current metadata. If another node leads, waiting produces fail with
  * NOT_LEADER_OR_FOLLOWER. While no node leads, or this node leads in a new epoch, they keep
- * waiting, since their records are in the log. */
+ * waiting, since their records are in the log.
+ *
+ * Epochs, the in-sync set and the loss of a role take effect in this call. Once the turn's budget
+ * is spent, as when a node's death changes thousands of partitions, the rest may wait for a later
+ * turn: beginning to lead or follow, and waking requests. */
 void partition_apply_metadata(struct partition *p, const struct image_partition *state);
 
 /* Gives the log its topic's settings. */

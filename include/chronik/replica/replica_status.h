@@ -20,6 +20,8 @@ enum replica_condition {
     REPLICA_AT_MIN_ISR,       /* led here; exactly min.insync.replicas are in sync */
     REPLICA_REASSIGNING,      /* led here; being reassigned */
     REPLICA_OFFLINE,          /* a replica here whose log cannot be used */
+    REPLICA_BEHIND,           /* a replica here that is not in sync, and not being reassigned */
+    REPLICA_NEEDED,           /* see replica_is_needed() */
     REPLICA_CONDITIONS,
 };
 
@@ -67,15 +69,9 @@ void replica_status_recount(struct partition *p);
 void replica_status_fail(struct partition *p);
 void replica_status_end(struct partition *p);
 
-/* What this node has to catch up with. */
-struct replicas_behind {
-    uint64_t partitions; /* replicas that should be in sync and are not */
-    uint64_t offsets;    /* the sum of their ends, which shows progress */
-};
-
-/* Checks all replicas, except those that are being reassigned or are throttled: an operator has
- * decided how long they take. */
-struct replicas_behind replicas_behind(const struct replicas *r);
+/* Returns true if a starting node waits for this replica to get in sync. It does not for one that
+ * is being reassigned or is throttled: an operator has decided how long that takes. */
+bool replica_is_awaited(const struct partition *p);
 
 /* Returns true if the partition would fall below min.insync.replicas without this node. */
 bool replica_is_needed(const struct partition *p);

@@ -14,6 +14,7 @@
 #include <chronik/replica/full_disk.h>
 #include <chronik/replica/partition.h>
 #include <chronik/replica/refusals.h>
+#include <chronik/replica/scan.h>
 #include <chronik/replica/strays.h>
 #include <chronik/replica/topic_metrics.h>
 #include <chronik/storage/stores.h>
@@ -34,6 +35,15 @@ struct topic_replicas {
     struct preferred_dirs preferred;
 };
 
+/* The creation of the replicas at a start. */
+struct replicas_loading {
+    bool is_running;
+    struct topic_cursor cursor;
+    struct loop_task task;
+    void (*done)(void *arg);
+    void *arg;
+};
+
 struct replicas {
     struct loop *loop;
     const struct stores *stores; /* NULL until they are open */
@@ -52,6 +62,12 @@ struct replicas {
     const struct image_configs *file;    /* settings of file, environment and command line */
     uint64_t seed;
     struct map by_name, by_id;
+    struct list partitions; /* all replicas, oldest first */
+    struct list scans;      /* of struct replica_scan: those under way */
+    struct list pending;    /* replicas that wait for `take_roles`: partition_apply_metadata() */
+    struct loop_task take_roles;
+    struct replicas_loading loading;
+    struct replica_scan configure; /* gives the logs new defaults */
     uint64_t n_partitions, n_leaders;
     struct topic_traffic gone;              /* of topics that were deleted */
     uint64_t replicated_in, replicated_out; /* bytes from leaders, and to followers */
@@ -70,9 +86,8 @@ struct replicas {
     int32_t fetch_max_bytes;          /* replica.fetch.max.bytes */
     int32_t fetch_response_max_bytes; /* replica.fetch.response.max.bytes */
     int32_t fetch_wait_max_ms;        /* replica.fetch.wait.max.ms */
-    struct list proposals;            /* of struct isr, with a proposal to send */
-    struct loop_task send_proposals;
-    struct timer lag; /* looks for followers that lag */
+    struct list closed_feeds;         /* whose entries are still being freed */
+    struct isr_proposer proposer;
     struct strays strays;
 };
 
@@ -80,9 +95,11 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
                    const struct image_configs *file);
 void replicas_release(struct replicas *r);
 
-/* Call when the stores are open and the metadata is loaded. Creates the replicas, and removes logs
- * that are not assigned to this node. Changes are followed from then on. */
-void replicas_start(struct replicas *r, const struct stores *stores, struct meta *meta);
+/* Call when the stores are open and the metadata is loaded. Removes logs that are not assigned to
+ * this node, and follows changes from then on. `done`, unless NULL, is called when all replicas
+ * exist: from within this call, or turns later if there are many. */
+void replicas_start(struct replicas *r, const struct stores *stores, struct meta *meta,
+                    void (*done)(void *arg), void *arg);
 
 /* Applied changes of the metadata; `topic` as it is after the change. */
 void replicas_topic_changed(struct replicas *r, const struct image_topic *topic);
@@ -128,7 +145,7 @@ struct partition *replicas_partition(const struct replicas *r, const struct uuid
                                      int32_t index);
 struct partition *replicas_partition_of(const struct replicas *r, const struct log *log);
 
-/* Visits every replica of this node. */
+/* Visits every replica of this node in this turn; scan.h does it in several. */
 void replicas_each(const struct replicas *r, void (*visit)(struct partition *p, void *arg),
                    void *arg);
 

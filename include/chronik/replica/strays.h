@@ -8,6 +8,7 @@
 #ifndef CHRONIK_REPLICA_STRAYS_H
 #define CHRONIK_REPLICA_STRAYS_H
 
+#include <chronik/base/map.h>
 #include <chronik/io/timer.h>
 #include <chronik/storage/discard.h>
 
@@ -16,6 +17,7 @@ struct replicas;
 
 struct strays {
     struct list logs; /* of struct stray, oldest first */
+    struct map by_partition;
     struct timer timer;
 };
 

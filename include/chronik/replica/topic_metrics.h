@@ -1,4 +1,4 @@
-/* The metrics of topics and of their partitions, written some topics at a time.
+/* The metrics of topics and of their partitions, written some partitions at a time.
  *
  * Twenty series for each of thousands of partitions would be megabytes with each scrape. So where a
  * node has more than a thousand, the healthy ones are summed into one series per topic, without the
@@ -8,8 +8,10 @@
 #define CHRONIK_REPLICA_TOPIC_METRICS_H
 
 #include <chronik/base/bytes.h>
+#include <chronik/replica/scan.h>
 
 struct replicas;
+struct topic_sums;
 
 /* Client traffic of a topic on this node. */
 struct topic_traffic {
@@ -19,9 +21,10 @@ struct topic_traffic {
 
 struct topic_metrics {
     const struct replicas *replicas;
-    bool each;                    /* every partition has series of its own */
-    unsigned singles;             /* unhealthy partitions with series of their own so far */
-    char *last;                   /* the topic that was written last; NULL: none was */
+    bool each;        /* every partition has series of its own */
+    unsigned singles; /* unhealthy partitions with series of their own so far */
+    struct topic_cursor cursor;
+    struct topic_sums *sums;      /* of the cursor's topic so far */
     bool is_complete;             /* all topics are written */
     struct buf *families;         /* the lines of each metric family */
     struct topic_traffic traffic; /* of all topics, including deleted ones */

@@ -152,6 +152,7 @@ static void health_find_idle_leader(struct partition *p, void *arg)
 {
     struct health_leaders *l = arg;
     if (p->leader == p->replicas->node_id && p->role != PARTITION_LEADER &&
+        p->role != PARTITION_PENDING &&
         (p->role != PARTITION_BECOMING || p->epoch_start == INT64_MAX)) {
         health_names_add(l->report, &l->idle, p->topic->name, p->index);
     }

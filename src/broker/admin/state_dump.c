@@ -14,10 +14,9 @@ static const char *const STATE_NAMES[] = {
 };
 
 static const char *const ROLES[] = {
-    [PARTITION_OFFLINE] = "offline",
-    [PARTITION_BECOMING] = "becoming leader",
-    [PARTITION_LEADER] = "leader",
-    [PARTITION_FOLLOWER] = "follower",
+    [PARTITION_OFFLINE] = "offline", [PARTITION_BECOMING] = "becoming leader",
+    [PARTITION_LEADER] = "leader",   [PARTITION_FOLLOWER] = "follower",
+    [PARTITION_PENDING] = "pending",
 };
 
 static void state_dump_line(struct broker *broker, const char *fmt, ...)

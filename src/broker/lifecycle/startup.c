@@ -94,22 +94,31 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
     log_ends_report_soon(broker); /* partitions may have become undecided meanwhile */
 }
 
-void broker_serve(struct broker *broker)
+static void broker_replicas_started(void *arg)
 {
+    struct broker *broker = arg;
+    if (broker->state != BROKER_REPORTING) {
+        return;
+    }
     struct meta_broker_state_request request = {
         .epoch = meta_broker_epoch(broker->meta),
         .fenced = false,
         .stamped = stamps_index(broker),
     };
-    if (restore_start(broker)) {
-        return;
-    }
-    broker->replicas.returned |= broker->membership.rejoins;
-    replicas_start(&broker->replicas, &broker->stores, broker->meta);
     coord_start(&broker->coord, broker->meta);
     log_ends_report_all(broker, &request);
     meta_broker_state(broker->meta, &request, far_deadline(broker), unfenced, broker);
     free(request.ends);
+}
+
+void broker_serve(struct broker *broker)
+{
+    if (restore_start(broker)) {
+        return;
+    }
+    broker->replicas.returned |= broker->membership.rejoins;
+    replicas_start(&broker->replicas, &broker->stores, broker->meta, broker_replicas_started,
+                   broker);
 }
 
 /* ---- the directory's topics -------------------------------------------------------------------*/
@@ -428,7 +437,7 @@ static void broker_changed(void *arg, const struct image_broker *changed)
     fencing_broker_changed(broker, changed);
     api_broker_changed(&broker->api, changed);
     if (broker->replicas.started) {
-        isr_broker_changed(&broker->replicas, changed->id);
+        isr_broker_changed(&broker->replicas);
     }
     if (broker->replicas.log_dirs.running && changed->id == broker->node_id) {
         log_dirs_changed(&broker->replicas);

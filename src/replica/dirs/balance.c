@@ -27,11 +27,15 @@ void log_dirs_moved(struct replicas *r, bool failed)
     }
 }
 
-static void drain_replica(struct partition *p, void *from)
+static void drain_replica(struct replica_scan *scan, struct partition *p)
 {
-    struct store *target = p->dir.store == from ? log_dirs_choose(p->replicas) : NULL;
-    if (target != NULL) {
-        log_move_to(p, target);
+    struct replicas *r = scan->replicas;
+    for (size_t i = 0; i < r->stores->n && p->dir.move == NULL; i++) {
+        bool leaves = p->dir.store == r->stores->items[i] && (r->log_dirs.drained >> i & 1) != 0;
+        struct store *target = leaves ? log_dirs_choose(r) : NULL;
+        if (target != NULL) {
+            log_move_to(p, target);
+        }
     }
 }
 
@@ -42,25 +46,34 @@ struct disk_usage {
     double total, used; /* bytes; the used fraction of them */
 };
 
-struct balance_plan {
-    struct disk_usage from, to;
-    uint64_t left, smallest; /* bytes that are yet to move; the least that is worth a move */
-};
-
-static void balance_replica(struct partition *p, void *arg)
+static void balance_replica(struct replica_scan *scan, struct partition *p)
 {
-    struct balance_plan *plan = arg;
-    uint64_t bytes = p->dir.store == plan->from.store && p->log != NULL ? log_size(p->log) : 0;
+    struct disk_balance *plan = container_of(scan, struct disk_balance, scan);
+    uint64_t bytes = p->dir.store == plan->from && p->log != NULL ? log_size(p->log) : 0;
     if (bytes > plan->smallest && bytes <= plan->left && p->dir.move == NULL &&
-        log_move_to(p, plan->to.store) == KAFKA_NONE) {
+        log_move_to(p, plan->to) == KAFKA_NONE) {
         plan->left -= bytes;
+    }
+}
+
+/* Large replicas go first: each pass takes smaller ones. */
+static void balance_pass_done(struct replica_scan *scan)
+{
+    struct disk_balance *plan = container_of(scan, struct disk_balance, scan);
+    plan->smallest /= 8;
+    if (plan->smallest > plan->all / 10000) {
+        replica_scan_start(scan);
+    } else if (plan->left < plan->all) {
+        diag_info(scan->replicas->diag, DIAG_REPLICA,
+                  "moving replicas to a disk with more room bytes=%" PRIu64 " data=%s to=%s",
+                  plan->all - plan->left, store_path(plan->from), store_path(plan->to));
     }
 }
 
 /* Moves at most what would make the two disks equally full, so that no move is undone. */
 static void balance_disks(struct replicas *r, int64_t percent)
 {
-    struct balance_plan plan = { .to.used = 1 };
+    struct disk_usage from = { .used = 0 }, to = { .used = 1 };
     for (size_t i = 0; i < r->stores->n; i++) {
         struct store *store = r->stores->items[i];
         struct store_space space;
@@ -70,23 +83,25 @@ static void balance_disks(struct replicas *r, int64_t percent)
         }
         const struct disk_usage usage = { store, (double)space.total,
                                           1 - (double)space.available / (double)space.total };
-        plan.from = usage.used > plan.from.used ? usage : plan.from;
-        plan.to = usage.used < plan.to.used && !log_dirs_is_cordoned(r, store) ? usage : plan.to;
+        from = usage.used > from.used ? usage : from;
+        to = usage.used < to.used && !log_dirs_is_cordoned(r, store) ? usage : to;
     }
-    double difference = plan.from.used - plan.to.used;
-    if (difference * 100 <= (double)percent || stores_share_disk(plan.from.store, plan.to.store)) {
+    double difference = from.used - to.used;
+    if (difference * 100 <= (double)percent || stores_share_disk(from.store, to.store)) {
         return;
     }
-    plan.left = (uint64_t)(difference / (1 / plan.from.total + 1 / plan.to.total));
-    uint64_t all = plan.left;
-    for (plan.smallest = all / 2; plan.smallest > all / 10000; plan.smallest /= 8) {
-        replicas_each(r, balance_replica, &plan); /* large replicas first */
-    }
-    if (plan.left < all) {
-        diag_info(r->diag, DIAG_REPLICA,
-                  "moving replicas to a disk with more room bytes=%" PRIu64 " data=%s to=%s",
-                  all - plan.left, store_path(plan.from.store), store_path(plan.to.store));
-    }
+    struct disk_balance *plan = &r->log_dirs.balance;
+    plan->from = from.store;
+    plan->to = to.store;
+    plan->all = plan->left = (uint64_t)(difference / (1 / from.total + 1 / to.total));
+    plan->smallest = plan->all / 2;
+    replica_scan_start(&plan->scan);
+}
+
+void log_dirs_init_balance(struct replicas *r)
+{
+    replica_scan_init(&r->log_dirs.drain, r, drain_replica, NULL);
+    replica_scan_init(&r->log_dirs.balance.scan, r, balance_replica, balance_pass_done);
 }
 
 void log_dirs_balance(struct replicas *r)
@@ -95,12 +110,14 @@ void log_dirs_balance(struct replicas *r)
     struct config_layers config = log_dirs_config(r);
     int64_t percent = config_number(&config, SETTING_CHRONIK_LOG_DIRS_IMBALANCE_PERCENT);
     uint64_t now_ns = loop_now_ns(r->loop);
-    for (size_t i = 0; i < r->stores->n && now_ns >= dirs->drain_ns; i++) {
-        struct store *store = r->stores->items[i];
-        if (list_empty(&dirs->moves) &&
-            log_dirs_is_listed(r, SETTING_CHRONIK_DRAINED_LOG_DIRS, store)) {
-            replicas_each(r, drain_replica, store);
+    dirs->drained = 0;
+    for (size_t i = 0; i < r->stores->n; i++) {
+        if (log_dirs_is_listed(r, SETTING_CHRONIK_DRAINED_LOG_DIRS, r->stores->items[i])) {
+            dirs->drained |= UINT64_C(1) << i;
         }
+    }
+    if (list_empty(&dirs->moves) && dirs->drained != 0 && now_ns >= dirs->drain_ns) {
+        replica_scan_start(&dirs->drain);
     }
     if (list_empty(&dirs->moves) && percent > 0 && now_ns >= dirs->balance_ns) {
         log_dirs_moved(r, false);

@@ -60,6 +60,7 @@ void log_moves_stop(struct replicas *r);
 
 /* ---- balance.c --------------------------------------------------------------------------------*/
 
+void log_dirs_init_balance(struct replicas *r);
 void log_dirs_start_balance(struct replicas *r);
 
 /* Plans moves off drained directories, or else off the fullest disk, unless moves are under way. */

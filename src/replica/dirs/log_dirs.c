@@ -295,12 +295,15 @@ void log_dirs_set_hanging(struct replicas *r, size_t i, bool hangs)
 
 /* The log is made before the assignment, so that a replica only ever changes to a log that
  * exists. */
-static void replace_replica(struct partition *p, void *arg)
+static void replace_replica(struct replica_scan *scan, struct partition *p)
 {
-    struct replicas *r = p->replicas;
-    const struct image_broker *self = arg;
+    struct replicas *r = scan->replicas;
+    const struct image_broker *self = replicas_self(r);
     const struct image_partition *state = partition_metadata(p);
-    const struct image_directory *assigned = state ? image_replica_directory(self, state) : NULL;
+    if (self == NULL || state == NULL) {
+        return;
+    }
+    const struct image_directory *assigned = image_replica_directory(self, state);
     if (assigned == NULL || !assigned->offline || state->leader < 0 || state->leader == self->id ||
         !list_empty(&p->dir.link) || !log_move_cancel(p)) {
         return;
@@ -331,7 +334,7 @@ static void replace_overdue(struct replicas *r, const struct image_broker *self)
     dirs->offline_since_ns = n_offline > dirs->n_offline ? now_ns : dirs->offline_since_ns;
     dirs->n_offline = n_offline;
     if (n_offline > 0 && limit_ns > 0 && now_ns - dirs->offline_since_ns >= limit_ns) {
-        replicas_each(r, replace_replica, (void *)self);
+        replica_scan_start(&dirs->replace);
     }
 }
 
@@ -355,6 +358,8 @@ void log_dirs_init(struct replicas *r)
     list_init(&r->log_dirs.moves);
     loop_task_init(&r->log_dirs.update, log_dirs_update);
     timer_init(&r->log_dirs.tick, r->loop, log_dirs_tick);
+    replica_scan_init(&r->log_dirs.replace, r, replace_replica, NULL);
+    log_dirs_init_balance(r);
 }
 
 void log_dirs_start(struct replicas *r)
@@ -370,6 +375,9 @@ void log_dirs_stop(struct replicas *r)
 {
     r->log_dirs.running = false;
     log_moves_stop(r);
+    replica_scan_stop(&r->log_dirs.replace);
+    replica_scan_stop(&r->log_dirs.drain);
+    replica_scan_stop(&r->log_dirs.balance.scan);
     timer_cancel(&r->log_dirs.tick);
     loop_task_cancel(&r->log_dirs.update);
 }

@@ -15,6 +15,9 @@
 
 bool feeds_may_delete(const struct replicas *r, const struct log *log)
 {
+    if (replica_scan_is_running(&r->configure)) {
+        return false; /* the log may still have a shorter retention */
+    }
     const struct partition *p = replicas_partition_of(r, log);
     return p != NULL && p->role == PARTITION_LEADER && !r->suspended;
 }
@@ -28,6 +31,34 @@ void feeds_deleted(struct replicas *r, const struct log *log)
 }
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
+
+size_t feed_partitions_max(const struct replicas *r)
+{
+    enum { PARTITION_UNITS = 3 };
+    return max_u64(loop_budget(r->loop) / PARTITION_UNITS, 1);
+}
+
+/* Frees up to `n` entries of a closed feed, and with the last one the feed. */
+static void feed_free_entries(struct feed *feed, size_t n)
+{
+    for (; n > 0 && feed->entries.n > 0; n--) {
+        feed_remove(container_of(map_first(&feed->entries), struct feed_entry, node));
+    }
+    if (feed->entries.n > 0) {
+        loop_defer(feed->replicas->loop, LOOP_NEXT, &feed->dismantle);
+        return;
+    }
+    loop_task_cancel(&feed->dismantle);
+    list_remove(&feed->closed);
+    map_release(&feed->entries);
+    free(feed);
+}
+
+static void feed_dismantle(struct loop_task *task)
+{
+    struct feed *feed = container_of(task, struct feed, dismantle);
+    feed_free_entries(feed, feed_partitions_max(feed->replicas));
+}
 
 struct feed *feed_new(struct replicas *replicas, int32_t follower, bool catches_up,
                       const struct feed_transport *transport, void *link)
@@ -46,6 +77,7 @@ struct feed *feed_new(struct replicas *replicas, int32_t follower, bool catches_
     list_init(&feed->moved);
     list_init(&feed->held);
     loop_task_init(&feed->run, feed_run);
+    loop_task_init(&feed->dismantle, feed_dismantle);
     timer_init(&feed->announce, replicas->loop, feed_announce);
     timer_init(&feed->throttle_timer, replicas->loop, feed_throttle_expired);
     return feed;
@@ -61,12 +93,17 @@ void feed_free(struct feed *feed)
     if (feed == NULL) {
         return;
     }
-    map_each (node, &feed->entries) {
-        feed_remove(container_of(node, struct feed_entry, node));
-    }
-    map_release(&feed->entries);
+    feed->link = NULL;
     loop_task_cancel(&feed->run);
     timer_cancel(&feed->announce);
     timer_cancel(&feed->throttle_timer);
-    free(feed);
+    list_push_back(&feed->replicas->closed_feeds, &feed->closed);
+    feed_dismantle(&feed->dismantle);
+}
+
+void feeds_release(struct replicas *r)
+{
+    list_each (it, &r->closed_feeds) {
+        feed_free_entries(container_of(it, struct feed, closed), SIZE_MAX);
+    }
 }

@@ -27,7 +27,9 @@ struct feed_entry *feed_find(const struct feed *feed, const struct uuid *topic_i
 
 void feed_run_soon(struct feed *feed)
 {
-    loop_defer(feed->replicas->loop, LOOP_ADVANCE, &feed->run);
+    if (feed->link != NULL) {
+        loop_defer(feed->replicas->loop, LOOP_ADVANCE, &feed->run);
+    }
 }
 
 void feed_mark_dirty(struct feed_entry *entry)
@@ -46,8 +48,11 @@ static void feed_partition_changed(struct partition_watch *watch)
 struct feed_entry *feed_entry_of(struct list *link)
 {
     struct partition_watch *watch = container_of(link, struct partition_watch, link);
-    return watch->changed == feed_partition_changed ? container_of(watch, struct feed_entry, watch)
-                                                    : NULL;
+    if (watch->changed != feed_partition_changed) {
+        return NULL;
+    }
+    struct feed_entry *entry = container_of(watch, struct feed_entry, watch);
+    return entry->feed->link != NULL ? entry : NULL;
 }
 
 void feed_forget_read(struct feed_entry *entry)
@@ -84,20 +89,23 @@ void feed_release_held(struct feed *feed)
 
 void feed_note_sent(struct feed_entry *entry, int64_t next, uint64_t bytes)
 {
-    entry->chunks[(entry->first_chunk + entry->n_chunks++) % CHUNKS] =
-        (struct chunk){ next, bytes };
+    entry->chunks =
+        mem_grow(entry->chunks, &entry->cap_chunks, entry->n_chunks + 1, sizeof *entry->chunks);
+    entry->chunks[entry->n_chunks++] = (struct chunk){ next, bytes };
     entry->in_flight += bytes;
     entry->feed->in_flight += bytes;
 }
 
 void feed_note_written(struct feed_entry *entry, int64_t end)
 {
-    while (entry->n_chunks > 0 && entry->chunks[entry->first_chunk].next <= end) {
-        uint64_t bytes = entry->chunks[entry->first_chunk].bytes;
-        entry->in_flight -= bytes;
-        entry->feed->in_flight -= bytes;
-        entry->first_chunk = (entry->first_chunk + 1) % CHUNKS;
-        entry->n_chunks--;
+    size_t n = 0;
+    for (; n < entry->n_chunks && entry->chunks[n].next <= end; n++) {
+        entry->in_flight -= entry->chunks[n].bytes;
+        entry->feed->in_flight -= entry->chunks[n].bytes;
+    }
+    if (n > 0) {
+        entry->n_chunks -= n;
+        memmove(entry->chunks, entry->chunks + n, entry->n_chunks * sizeof *entry->chunks);
     }
 }
 
@@ -150,6 +158,10 @@ struct partition *feed_find_partition(struct feed_entry *entry, enum kafka_error
                                                            : KAFKA_UNKNOWN_LEADER_EPOCH;
         return NULL;
     }
+    if (p->role == PARTITION_PENDING) { /* the watch reports the new role */
+        *ret_error = KAFKA_UNKNOWN_LEADER_EPOCH;
+        return NULL;
+    }
     /* A leader cannot compare logs before its epoch has begun in its own. */
     if (p->log == NULL || (p->role != PARTITION_LEADER && p->role != PARTITION_BECOMING) ||
         log_last_epoch(p->log) < p->leader_epoch) {
@@ -187,6 +199,7 @@ void feed_remove(struct feed_entry *entry)
     list_remove(&entry->dirty);
     list_remove(&entry->moved);
     map_remove(&feed->entries, &entry->node);
+    free(entry->chunks);
     free(entry);
     feed_release_held(feed);
     if (p != NULL) {

@@ -40,8 +40,8 @@ struct feed_entry {
     int64_t recalled;         /* of the follower: see remote_recalled_version() */
     struct isr_ends reported; /* the follower's last report in this epoch; end -1: none */
 
-    struct chunk chunks[CHUNKS]; /* in flight; a ring */
-    unsigned first_chunk, n_chunks;
+    struct chunk *chunks; /* in flight, oldest first; NULL until records are sent */
+    size_t n_chunks, cap_chunks;
     uint64_t in_flight; /* bytes of them */
     int64_t seen_end;   /* the log end at the previous chunk: see struct copy_piece */
 
@@ -60,7 +60,8 @@ struct feed {
     uint64_t frame_bytes; /* the follower's limit for one frame */
     uint64_t announce_ns;
     const struct feed_transport *transport;
-    void *link;
+    void *link;         /* NULL: closed */
+    struct list closed; /* in replicas->closed_feeds */
     struct map entries;
     struct list dirty, moved;
     struct list held; /* entries that wait for a read, a throttle, or other entries' progress */
@@ -68,7 +69,7 @@ struct feed {
     uint64_t in_flight; /* bytes, of all partitions */
     struct throttle throttle;
     struct throttle moves; /* applies only to partitions that the controller moves */
-    struct loop_task run;
+    struct loop_task run, dismantle;
     struct timer announce, throttle_timer;
 };
 
@@ -77,7 +78,7 @@ struct feed {
 /* NULL: there is none. */
 struct feed_entry *feed_find(const struct feed *feed, const struct uuid *topic_id, int32_t index);
 
-/* Returns the entry of a link in partition->watches; NULL if the watch is not a feed's. */
+/* Returns the entry of a link in partition->watches; NULL if the watch is not an open feed's. */
 struct feed_entry *feed_entry_of(struct list *link);
 
 struct feed_entry *feed_add(struct feed *feed, const struct uuid *topic_id, int32_t index);

@@ -280,7 +280,8 @@ void feed_announce(struct timer *timer)
     struct feed_writer w;
     struct list *it;
     writer_init(&w, feed);
-    while ((it = list_pop_front(&feed->moved)) != NULL) {
+    for (size_t n = feed_partitions_max(feed->replicas);
+         n > 0 && (it = list_pop_front(&feed->moved)) != NULL; n--) {
         struct feed_entry *entry = container_of(it, struct feed_entry, moved);
         enum kafka_error error;
         const struct partition *p = feed_find_partition(entry, &error);
@@ -289,6 +290,9 @@ void feed_announce(struct timer *timer)
         }
     }
     feed_flush(&w);
+    if (!list_empty(&feed->moved)) {
+        timer_set_in(timer, NS_PER_MS);
+    }
 }
 
 void feed_throttle_expired(struct timer *timer)

@@ -13,13 +13,25 @@
 
 enum { FULL_CHUNKS = 2 }; /* so many in a row: the partition is far behind */
 
-void following_init(struct following *following)
+static void following_retry(struct timer *timer)
+{
+    fetcher_retry(container_of(timer, struct partition, following.retry));
+}
+
+void following_init(struct following *following, struct loop *loop)
 {
     *following =
         (struct following){ .leader_high_watermark = -1, .reported_durable = -1, .same_end = -1 };
     list_init(&following->link);
     list_init(&following->to_request);
     list_init(&following->progress);
+    timer_init(&following->retry, loop, following_retry);
+}
+
+static void following_move(struct following *following, struct list *to)
+{
+    list_remove(&following->link);
+    list_push_back(to, &following->link);
 }
 
 /* ---- sending ----------------------------------------------------------------------------------*/
@@ -29,27 +41,31 @@ static void fetcher_defer(struct fetcher *fetcher)
     loop_defer(fetcher->replicas->loop, LOOP_FLUSH, &fetcher->task);
 }
 
-static void fetcher_wake_at(struct fetcher *fetcher, uint64_t at_ns)
+static void fetcher_wake(struct timer *timer)
 {
-    if (!timer_is_set(&fetcher->wake) || at_ns < fetcher->wake_ns) {
-        fetcher->wake_ns = at_ns;
-        timer_set_at(&fetcher->wake, at_ns);
-    }
+    fetcher_defer(container_of(timer, struct fetcher, wake));
+}
+
+static void fetcher_resume(struct loop_task *task)
+{
+    fetcher_defer(container_of(task, struct fetcher, resume));
 }
 
 void fetcher_request_later(struct partition *p, unsigned ms)
 {
     struct fetcher *fetcher = p->following.fetcher;
     p->following.streaming = false;
-    p->following.retry_ns = loop_now_ns(fetcher->replicas->loop) + ms * NS_PER_MS;
-    fetcher_wake_at(fetcher, p->following.retry_ns);
+    timer_set_in(&p->following.retry, ms * NS_PER_MS);
+    if (p->following.no_room) {
+        following_move(&p->following, &fetcher->without_room);
+    }
 }
 
 void fetcher_request(struct partition *p)
 {
     struct fetcher *fetcher = p->following.fetcher;
     p->following.streaming = false;
-    p->following.retry_ns = 0;
+    timer_cancel(&p->following.retry);
     p->following.no_room = false;
     buf_release(&p->following.refused);
     list_remove(&p->following.progress);
@@ -63,24 +79,6 @@ void fetcher_request(struct partition *p)
         list_push_back(&fetcher->to_request, &p->following.to_request);
         fetcher_defer(fetcher);
     }
-}
-
-static void wake(struct timer *timer)
-{
-    struct fetcher *fetcher = container_of(timer, struct fetcher, wake);
-    uint64_t now = loop_now_ns(fetcher->replicas->loop), next = UINT64_MAX;
-    list_each (it, &fetcher->partitions) {
-        struct partition *p = container_of(it, struct partition, following.link);
-        if (p->following.retry_ns != 0 && p->following.retry_ns <= now) {
-            fetcher_retry(p);
-        } else if (p->following.retry_ns != 0) {
-            next = min_u64(next, p->following.retry_ns);
-        }
-    }
-    if (next != UINT64_MAX) {
-        fetcher_wake_at(fetcher, next);
-    }
-    fetcher_defer(fetcher); /* the throttle may have expired */
 }
 
 static void fetcher_send(struct fetcher *fetcher, enum feed_frame kind, const struct wire_struct *s,
@@ -100,10 +98,10 @@ static int64_t broker_epoch(const struct replicas *r)
     return self ? self->epoch : -1;
 }
 
-static size_t fetcher_count(const struct list *list)
+static size_t fetcher_count(const struct list *list, size_t max)
 {
     size_t n = 0;
-    list_each (it, (struct list *)list) {
+    for (const struct list *it = list->next; it != list && n < max; it = it->next) {
         n++;
     }
     return n;
@@ -114,20 +112,32 @@ uint64_t fetcher_max_bytes(const struct partition *p)
     return min_u64((uint64_t)p->replicas->fetch_max_bytes, store_append_max(log_store(p->log)));
 }
 
-static void fetcher_send_fetch(struct fetcher *fetcher)
+/* Names at most `max` partitions. Those that have left come first, since they may have joined
+ * again. */
+static void fetcher_send_fetch(struct fetcher *fetcher, size_t max)
 {
     const struct replicas *r = fetcher->replicas;
     struct fetch_request request = fetch_request_default;
-    size_t n = fetcher_count(&fetcher->to_request);
-    struct list *it;
+    size_t n_forgotten = min_u64(fetcher->n_forgotten, max);
+    size_t n = fetcher_count(&fetcher->to_request, max - n_forgotten);
 
-    if (n == 0 && fetcher->n_forgotten == 0) {
+    if (n == 0 && n_forgotten == 0) {
         return;
+    }
+    struct fetch_request_forgotten_topic *forgotten =
+        mem_zalloc_array(n_forgotten, sizeof *forgotten);
+    for (size_t i = 0; i < n_forgotten; i++) {
+        struct forgotten_partition *from = &fetcher->forgotten[--fetcher->n_forgotten];
+        forgotten[i] = fetch_request_forgotten_topic_default;
+        forgotten[i].topic_id = from->topic_id;
+        forgotten[i].partitions = &from->index;
+        forgotten[i].n_partitions = 1;
     }
     struct fetch_request_topic *topics = mem_zalloc_array(n, sizeof *topics);
     struct fetch_request_partition *partitions = mem_zalloc_array(n, sizeof *partitions);
     fetcher->n_fetches = fetcher->n_fetches == INT32_MAX ? 1 : fetcher->n_fetches + 1;
-    for (size_t i = 0; (it = list_pop_front(&fetcher->to_request)) != NULL; i++) {
+    for (size_t i = 0; i < n; i++) {
+        struct list *it = list_pop_front(&fetcher->to_request);
         struct partition *p = container_of(it, struct partition, following.to_request);
         const struct following *f = &p->following;
         bool is_same = f->same_end == log_end(p->log) && f->same_for == p->leader_epoch;
@@ -141,6 +151,7 @@ static void fetcher_send_fetch(struct fetcher *fetcher)
         /* Every fetch is followed at once by a report of the durable end. */
         p->following.streaming = true;
         p->following.requested_in = fetcher->n_fetches;
+        following_move(&p->following, &fetcher->partitions);
         list_push_back(&fetcher->progress, &p->following.progress);
         topics[i] = fetch_request_topic_default;
         topics[i].topic_id = p->topic->id;
@@ -154,11 +165,10 @@ static void fetcher_send_fetch(struct fetcher *fetcher)
     request.max_bytes = r->fetch_response_max_bytes;
     request.topics = topics;
     request.n_topics = (int32_t)n;
-    request.forgotten_topics = fetcher->forgotten_topics;
-    request.n_forgotten_topics = (int32_t)fetcher->n_forgotten;
+    request.forgotten_topics = forgotten;
+    request.n_forgotten_topics = (int32_t)n_forgotten;
     fetcher_send(fetcher, FEED_FETCH, wire_fetch.request, FEED_VERSION, &request);
-    fetcher->n_forgotten = 0;
-    arena_reset(&fetcher->forgotten);
+    free(forgotten);
     free(topics);
     free(partitions);
 }
@@ -172,7 +182,7 @@ static int64_t durable_start(const struct partition *p)
 static void fetcher_send_progress(struct fetcher *fetcher)
 {
     struct replica_progress_request request = replica_progress_request_default;
-    size_t n = fetcher_count(&fetcher->progress);
+    size_t n = fetcher_count(&fetcher->progress, SIZE_MAX);
     struct list *it;
 
     if (n == 0) {
@@ -207,6 +217,27 @@ static void fetcher_send_progress(struct fetcher *fetcher)
     free(partitions);
 }
 
+static bool fetcher_has_to_fetch(const struct fetcher *fetcher)
+{
+    return fetcher->n_forgotten > 0 || !list_empty(&fetcher->to_request) ||
+           !list_empty(&fetcher->stale);
+}
+
+static void fetcher_fetch_some(struct fetcher *fetcher)
+{
+    size_t max = feed_partitions_max(fetcher->replicas);
+    for (size_t i = 0; i < max && !list_empty(&fetcher->stale); i++) {
+        struct partition *p =
+            container_of(list_first(&fetcher->stale), struct partition, following.link);
+        following_move(&p->following, &fetcher->partitions);
+        fetcher_request(p);
+    }
+    fetcher_send_fetch(fetcher, max);
+    if (fetcher_has_to_fetch(fetcher)) {
+        loop_defer(fetcher->replicas->loop, LOOP_NEXT, &fetcher->resume);
+    }
+}
+
 /* The leader sends only a limited amount before progress is reported: a late report slows
  * it down. */
 static void fetcher_flush(struct loop_task *task)
@@ -215,11 +246,13 @@ static void fetcher_flush(struct loop_task *task)
     if (!fetcher->open) {
         return;
     }
-    fetcher_send_fetch(fetcher);
+    if (fetcher_has_to_fetch(fetcher) && list_empty(&fetcher->resume.link)) {
+        fetcher_fetch_some(fetcher);
+    }
     if (!throttle_is_active(&fetcher->throttle, loop_now_ns(fetcher->replicas->loop))) {
         fetcher_send_progress(fetcher);
     } else if (!list_empty(&fetcher->progress)) {
-        fetcher_wake_at(fetcher, fetcher->throttle.until_ns);
+        timer_set_at(&fetcher->wake, fetcher->throttle.until_ns);
     }
 }
 
@@ -247,12 +280,14 @@ static struct fetcher *fetcher_get(struct replicas *r, int32_t leader, enum fetc
     fetcher->replicas = r;
     fetcher->leader = leader;
     fetcher->kind = kind;
+    list_init(&fetcher->stale);
+    list_init(&fetcher->without_room);
     list_init(&fetcher->partitions);
     list_init(&fetcher->to_request);
     list_init(&fetcher->progress);
     loop_task_init(&fetcher->task, fetcher_flush);
-    timer_init(&fetcher->wake, r->loop, wake);
-    arena_init(&fetcher->forgotten, 0);
+    loop_task_init(&fetcher->resume, fetcher_resume);
+    timer_init(&fetcher->wake, r->loop, fetcher_wake);
     list_push_back(&r->fetchers, &fetcher->link);
     r->transport->want(r->transport_arg, leader, kind, true);
     return fetcher;
@@ -275,20 +310,16 @@ static void fetcher_leave(struct partition *p)
     list_remove(&p->following.link);
     list_remove(&p->following.to_request);
     list_remove(&p->following.progress);
+    timer_cancel(&p->following.retry);
     p->following.fetcher = NULL;
     p->following.streaming = false;
     log_read_backup_cancel(&p->following.backup);
     buf_release(&p->following.refused);
     if (fetcher->open) {
-        fetcher->forgotten_topics =
-            mem_grow(fetcher->forgotten_topics, &fetcher->cap_forgotten, fetcher->n_forgotten + 1,
-                     sizeof *fetcher->forgotten_topics);
-        struct fetch_request_forgotten_topic *topic =
-            &fetcher->forgotten_topics[fetcher->n_forgotten++];
-        *topic = fetch_request_forgotten_topic_default;
-        topic->topic_id = p->topic->id;
-        topic->partitions = arena_dup(&fetcher->forgotten, &p->index, sizeof p->index);
-        topic->n_partitions = 1;
+        fetcher->forgotten = mem_grow(fetcher->forgotten, &fetcher->cap_forgotten,
+                                      fetcher->n_forgotten + 1, sizeof *fetcher->forgotten);
+        fetcher->forgotten[fetcher->n_forgotten++] =
+            (struct forgotten_partition){ p->topic->id, p->index };
         fetcher_defer(fetcher);
     }
 }
@@ -328,8 +359,14 @@ void fetchers_resume(struct replicas *r)
 {
     list_each (it, &r->fetchers) {
         struct fetcher *fetcher = container_of(it, struct fetcher, link);
-        list_each (each, &fetcher->partitions) {
-            struct partition *p = container_of(each, struct partition, following.link);
+        struct list waiting;
+        list_init(&waiting);
+        list_splice_back(&waiting, &fetcher->without_room);
+        while (!list_empty(&waiting)) {
+            struct partition *p =
+                container_of(list_first(&waiting), struct partition, following.link);
+            following_move(&p->following,
+                           p->following.no_room ? &fetcher->without_room : &fetcher->partitions);
             if (p->following.no_room && store_writable(log_store(p->log)) != -ENOSPC) {
                 fetcher_retry(p);
             }
@@ -342,17 +379,17 @@ void fetchers_release(struct replicas *r)
     struct list *it;
     while ((it = list_pop_front(&r->fetchers)) != NULL) {
         struct fetcher *fetcher = container_of(it, struct fetcher, link);
-        check(list_empty(&fetcher->partitions));
+        check(list_empty(&fetcher->partitions) && list_empty(&fetcher->stale) &&
+              list_empty(&fetcher->without_room));
+        loop_task_cancel(&fetcher->resume);
         loop_task_cancel(&fetcher->task);
         timer_cancel(&fetcher->wake);
-        arena_release(&fetcher->forgotten);
-        free(fetcher->forgotten_topics);
+        free(fetcher->forgotten);
         free(fetcher);
     }
 }
 
-/* An
- * in-sync replica has all committed records, so it never moves. */
+/* An in-sync replica has all committed records, so it never moves. */
 void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records)
 {
     struct replicas *r = p->replicas;
@@ -413,11 +450,9 @@ void fetcher_opened(struct replicas *r, int32_t leader, enum fetcher_kind kind)
     }
     fetcher->open = true;
     fetcher->n_forgotten = 0;
-    arena_reset(&fetcher->forgotten);
-    list_each (it, &fetcher->partitions) {
-        fetcher_request(container_of(it, struct partition, following.link));
-    }
-    fetcher_defer(fetcher); /* fetches queued earlier have waited for the stream */
+    list_splice_back(&fetcher->stale, &fetcher->without_room);
+    list_splice_back(&fetcher->stale, &fetcher->partitions);
+    fetcher_defer(fetcher);
 }
 
 void fetcher_closed(struct replicas *r, int32_t leader, enum fetcher_kind kind)

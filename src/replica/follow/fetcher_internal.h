@@ -13,6 +13,11 @@ enum {
     BROKEN_MS = 2000, /* the leader cannot read */
 };
 
+struct forgotten_partition {
+    struct uuid topic_id;
+    int32_t index;
+};
+
 struct fetcher {
     struct list link; /* in replicas->fetchers */
     struct replicas *replicas;
@@ -20,13 +25,16 @@ struct fetcher {
     enum fetcher_kind kind;
     bool open;
     int32_t n_fetches; /* the number of the last fetch */
-    struct list partitions, to_request, progress;
-    struct loop_task task; /* sends the queued fetches and progress reports */
-    struct timer wake;     /* for the earliest retry_ns, and for the throttle */
-    uint64_t wake_ns;      /* the deadline of `wake` */
+    /* Each partition is in one of these three. */
+    struct list stale;        /* has not fetched since the stream was opened */
+    struct list without_room; /* has found no room in its store */
+    struct list partitions;
+    struct list to_request, progress;
+    struct loop_task task;   /* sends the queued fetches and progress reports */
+    struct loop_task resume; /* queued after a full fetch: the next one waits for a later turn */
+    struct timer wake;       /* for the throttle */
     struct throttle throttle;
-    struct arena forgotten; /* of the next fetch */
-    struct fetch_request_forgotten_topic *forgotten_topics;
+    struct forgotten_partition *forgotten; /* the leader has yet to learn that they have left */
     size_t n_forgotten, cap_forgotten;
 };
 

@@ -1,5 +1,8 @@
 /* Checks whether this node has caught up.
  *
+ * The happy path: the count of replicas that are behind reaches zero. Until then, occasional scans
+ * show whether the replicas make progress, and whether only throttled ones are left.
+ *
  * What can go wrong: a replica that cannot get in sync, because the partition has no leader, its
  * leader cannot read, or the disk here is full. When nothing has moved for STUCK_S the node becomes
  * ready all the same, with a warning. */
@@ -8,12 +11,17 @@
 #include <chronik/replica/replicas.h>
 #include <inttypes.h>
 
-enum { CHECK_MS = 20, STUCK_S = 10 };
+enum {
+    CHECK_MS = 20,
+    STUCK_S = 10,
+    SCAN_PAUSE_NS = 10000, /* for each replica: scans take a few percent of the time */
+};
 
 static void catch_up_end(struct replicas *r)
 {
     struct catch_up *c = &r->catch_up;
     c->done = true;
+    catch_up_stop(r);
     if (c->behind.partitions > 0) {
         diag_warn(r->diag, DIAG_REPLICA,
                   "ready, though replicas are not catching up: they have no leader, or cannot "
@@ -25,27 +33,50 @@ static void catch_up_end(struct replicas *r)
     }
 }
 
+static void catch_up_count(struct replica_scan *scan, struct partition *p)
+{
+    struct catch_up *c = container_of(scan, struct catch_up, scan);
+    if (replica_is_awaited(p)) {
+        c->found.partitions++;
+        c->found.offsets += (uint64_t)log_end(p->log);
+    }
+}
+
+static void catch_up_counted(struct replica_scan *scan)
+{
+    struct replicas *r = scan->replicas;
+    struct catch_up *c = &r->catch_up;
+    uint64_t now = loop_now_ns(r->loop);
+    if (c->found.partitions != c->behind.partitions || c->found.offsets != c->behind.offsets) {
+        c->moved_ns = now;
+    }
+    c->behind = c->found;
+    c->scan_ns = now + r->n_partitions * SCAN_PAUSE_NS;
+    if (c->behind.partitions == 0 || now >= c->moved_ns + STUCK_S * NS_PER_S) {
+        catch_up_end(r);
+    }
+}
+
 static void catch_up_check(struct timer *timer)
 {
     struct replicas *r = container_of(timer, struct replicas, catch_up.timer);
     struct catch_up *c = &r->catch_up;
-    struct replicas_behind behind = replicas_behind(r);
-    uint64_t now = loop_now_ns(r->loop);
-    if (behind.partitions != c->behind.partitions || behind.offsets != c->behind.offsets) {
-        c->moved_ns = now;
-    }
-    c->behind = behind;
-    if (behind.partitions == 0 || now >= c->moved_ns + STUCK_S * NS_PER_S) {
+    if (r->stats.n[REPLICA_BEHIND] == 0) {
+        c->behind.partitions = 0;
         catch_up_end(r);
-    } else {
-        /* a check costs time */
-        timer_set_in(timer, (CHECK_MS + behind.partitions / 10) * NS_PER_MS);
+        return;
+    }
+    timer_set_in(timer, CHECK_MS * NS_PER_MS);
+    if (!replica_scan_is_running(&c->scan) && loop_now_ns(r->loop) >= c->scan_ns) {
+        c->found = (struct replicas_behind){ 0 };
+        replica_scan_start(&c->scan);
     }
 }
 
 void catch_up_init(struct replicas *r)
 {
     timer_init(&r->catch_up.timer, r->loop, catch_up_check);
+    replica_scan_init(&r->catch_up.scan, r, catch_up_count, catch_up_counted);
 }
 
 void catch_up_start(struct replicas *r)
@@ -55,47 +86,41 @@ void catch_up_start(struct replicas *r)
         return;
     }
     r->catch_up.began_ns = r->catch_up.moved_ns = loop_now_ns(r->loop);
+    r->catch_up.behind.partitions = r->stats.n[REPLICA_BEHIND];
     catch_up_check(&r->catch_up.timer);
 }
 
 void catch_up_stop(struct replicas *r)
 {
     timer_cancel(&r->catch_up.timer);
+    replica_scan_stop(&r->catch_up.scan);
 }
 
 /* ---- at a stop --------------------------------------------------------------------------------*/
 
-struct under_min_isr {
-    struct buf names;
-    unsigned n, named;
-};
-
-static void add_under_min_isr(struct partition *p, void *arg)
-{
-    enum { NAMES_BYTES = 500 };
-    struct under_min_isr *under_min_isr = arg;
-    if (!replica_is_needed(p)) {
-        return;
-    }
-    if (under_min_isr->names.len < NAMES_BYTES) {
-        buf_printf(&under_min_isr->names, "%s%s-%" PRId32, under_min_isr->n > 0 ? "," : "",
-                   p->topic->name, p->index);
-        under_min_isr->named++;
-    }
-    under_min_isr->n++;
-}
-
 void catch_up_warn_under_min_isr(const struct replicas *r)
 {
-    struct under_min_isr under_min_isr = { 0 };
-    replicas_each(r, add_under_min_isr, &under_min_isr);
-    if (under_min_isr.n > 0) {
-        diag_warn(r->diag, DIAG_REPLICA,
-                  "without this node partitions are below min.insync.replicas, and refuse writes "
-                  "with acks=all until replicas are back partitions=%u which=%.*s%s",
-                  under_min_isr.n, (int)under_min_isr.names.len,
-                  (const char *)under_min_isr.names.data,
-                  under_min_isr.named < under_min_isr.n ? ",..." : "");
+    enum { NAMES_BYTES = 500, SEARCHED_MAX = 50000 };
+    uint64_t n = r->stats.n[REPLICA_NEEDED], n_named = 0, n_searched = 0;
+    struct buf names = { 0 };
+    if (n == 0) {
+        return;
     }
-    buf_release(&under_min_isr.names);
+    list_each (it, &r->partitions) {
+        const struct partition *p = container_of(it, struct partition, link);
+        if (names.len >= NAMES_BYTES || n_searched++ == SEARCHED_MAX) {
+            break;
+        }
+        if (replica_is_needed(p)) {
+            buf_printf(&names, "%s%s-%" PRId32, n_named++ > 0 ? "," : "", p->topic->name, p->index);
+        }
+    }
+    if (n_named < n) {
+        buf_printf(&names, "%s...", n_named > 0 ? "," : "");
+    }
+    diag_warn(r->diag, DIAG_REPLICA,
+              "without this node partitions are below min.insync.replicas, and refuse writes "
+              "with acks=all until replicas are back partitions=%" PRIu64 " which=%.*s",
+              n, (int)names.len, (const char *)names.data);
+    buf_release(&names);
 }

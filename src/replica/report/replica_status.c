@@ -111,6 +111,12 @@ void replica_status_recount(struct partition *p)
                      (unsigned)(s->n_isr == need) << REPLICA_AT_MIN_ISR |
                      (unsigned)s->moves << REPLICA_REASSIGNING;
     }
+    if (p->log != NULL && !s->in_sync && !s->adding && !s->removing) {
+        conditions |= 1u << REPLICA_BEHIND;
+    }
+    if (replica_is_needed(p)) {
+        conditions |= 1u << REPLICA_NEEDED;
+    }
     set_conditions(p, (uint8_t)conditions);
 }
 
@@ -150,22 +156,10 @@ void replica_status_end(struct partition *p)
 
 /* ---- catching up ------------------------------------------------------------------------------*/
 
-static void add_if_behind(struct partition *p, void *arg)
+bool replica_is_awaited(const struct partition *p)
 {
-    struct replicas_behind *behind = arg;
-    const struct replica_status *s = &p->status;
-    if (p->log != NULL && !s->in_sync && !s->adding && !s->removing &&
-        throttle_rate(p, THROTTLE_FOLLOWER) == UINT64_MAX) {
-        behind->partitions++;
-        behind->offsets += (uint64_t)log_end(p->log);
-    }
-}
-
-struct replicas_behind replicas_behind(const struct replicas *r)
-{
-    struct replicas_behind behind = { 0 };
-    replicas_each(r, add_if_behind, &behind);
-    return behind;
+    return (p->status.conditions >> REPLICA_BEHIND & 1) != 0 &&
+           throttle_rate(p, THROTTLE_FOLLOWER) == UINT64_MAX;
 }
 
 bool replica_is_needed(const struct partition *p)

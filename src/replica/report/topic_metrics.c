@@ -1,14 +1,13 @@
 /* Topic metrics: one pass over the partitions writes all metric families side by side.
  *
- * The pass pauses between two topics and resumes by name, since topics may be created and deleted
- * meanwhile. */
+ * The pass may pause after each topic, and after each METRICS_SLICE partitions of a large one. */
 #include <chronik/replica/topic_metrics.h>
 
 #include <chronik/meta/meta.h>
 #include <chronik/replica/replicas.h>
 #include <chronik/storage/stats.h>
 
-enum { EACH_MAX = 1000, LATE_MS = 300000 };
+enum { EACH_MAX = 1000, LATE_MS = 300000, METRICS_SLICE = 1000 };
 
 /* ---- topics -----------------------------------------------------------------------------------*/
 
@@ -145,16 +144,26 @@ static void topic_metrics_line(struct buf *to, const char *name, const char *top
     buf_put_u8(to, '\n');
 }
 
+struct topic_sums {
+    uint64_t values[N_PARTITIONS];
+    bool is_summed[N_PARTITIONS];
+    bool has_replicas;
+};
+
+/* Adds the next slice of the topic's partitions. */
 static void topic_metrics_add(struct topic_metrics *page, const struct topic_replicas *topic)
 {
-    uint64_t sums[N_PARTITIONS] = { 0 };
-    bool summed[N_PARTITIONS] = { false }, is_here = false;
-    for (int32_t i = 0; i < topic->n_partitions; i++) {
+    struct topic_sums *sums = page->sums;
+    if (page->cursor.index == 0) {
+        *sums = (struct topic_sums){ .has_replicas = false };
+    }
+    for (int n = 0; n < METRICS_SLICE && page->cursor.index < topic->n_partitions; n++) {
+        int32_t i = page->cursor.index++;
         const struct partition *p = topic->partitions[i];
         if (p == NULL || p->log == NULL) {
             continue;
         }
-        is_here = true;
+        sums->has_replicas = true;
         int64_t lag = p->role == PARTITION_FOLLOWER
                           ? p->following.leader_high_watermark - log_end(p->log)
                           : 0;
@@ -172,18 +181,23 @@ static void topic_metrics_add(struct topic_metrics *page, const struct topic_rep
             if (single) {
                 topic_metrics_line(&page->families[N_TRAFFIC + s], f->name, topic->name, i, value);
             } else if (f->owner != OF_LEADER_SINGLY) {
-                sums[s] += value;
-                summed[s] = true;
+                sums->values[s] += value;
+                sums->is_summed[s] = true;
             }
         }
     }
+}
+
+static void topic_metrics_put_sums(struct topic_metrics *page, const struct topic_replicas *topic)
+{
+    const struct topic_sums *sums = page->sums;
     for (unsigned s = 0; s < N_PARTITIONS; s++) {
-        if (summed[s]) {
+        if (sums->is_summed[s]) {
             topic_metrics_line(&page->families[N_TRAFFIC + s], PARTITIONS[s].name, topic->name, -1,
-                               sums[s]);
+                               sums->values[s]);
         }
     }
-    for (unsigned s = 0; s < N_TRAFFIC && is_here; s++) {
+    for (unsigned s = 0; s < N_TRAFFIC && sums->has_replicas; s++) {
         topic_metrics_line(&page->families[s], TRAFFIC[s].name, topic->name, -1,
                            traffic_read(&topic->traffic, &TRAFFIC[s]));
     }
@@ -197,15 +211,19 @@ bool topic_metrics_write(struct topic_metrics *page, uint64_t limit_ns)
         return true;
     }
     const struct image *image = meta_image(r->meta);
-    const struct image_topic *from = image_topic_after(image, text_of(page->last));
-    for (; from != NULL; from = image_topic_after(image, text_of(from->name))) {
+    const struct image_topic *from;
+    while ((from = topic_cursor_get(&page->cursor, image)) != NULL) {
         const struct topic_replicas *topic = replicas_topic_by_id(r, &from->id);
-        if (topic != NULL) {
-            topic_metrics_add(page, topic);
+        if (topic == NULL) {
+            page->cursor.index = INT32_MAX;
+            continue;
+        }
+        topic_metrics_add(page, topic);
+        if (page->cursor.index >= topic->n_partitions) {
+            topic_metrics_put_sums(page, topic);
+            page->cursor.index = INT32_MAX; /* even if the topic grows */
         }
         if (loop_clock_ns(r->loop) - begun_ns >= limit_ns) {
-            free(page->last);
-            page->last = mem_strdup(from->name);
             return false;
         }
     }
@@ -250,6 +268,7 @@ void topic_metrics_init(struct topic_metrics *page, const struct replicas *r, bo
     *page = (struct topic_metrics){ .replicas = r,
                                     .each = each || r->n_partitions <= EACH_MAX,
                                     .families = mem_zalloc_array(N_FAMILIES, sizeof(struct buf)),
+                                    .sums = mem_zalloc(sizeof(struct topic_sums)),
                                     .traffic = r->gone };
     map_each (node, &r->by_id) { /* in one go: a total must not fall as topics change */
         traffic_add(&page->traffic, &container_of(node, struct topic_replicas, by_id)->traffic);
@@ -268,7 +287,8 @@ void topic_metrics_release(struct topic_metrics *page)
         buf_release(&page->families[s]);
     }
     free(page->families);
-    free(page->last);
+    free(page->sums);
+    topic_cursor_release(&page->cursor);
     *page = (struct topic_metrics){ .replicas = NULL };
 }
 

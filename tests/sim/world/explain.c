@@ -8,10 +8,9 @@
 #include "storage/internal.h"
 
 static const char *const ROLES[] = {
-    [PARTITION_OFFLINE] = "offline",
-    [PARTITION_BECOMING] = "becoming leader",
-    [PARTITION_LEADER] = "leader",
-    [PARTITION_FOLLOWER] = "follower",
+    [PARTITION_OFFLINE] = "offline", [PARTITION_BECOMING] = "becoming leader",
+    [PARTITION_LEADER] = "leader",   [PARTITION_FOLLOWER] = "follower",
+    [PARTITION_PENDING] = "pending",
 };
 
 static void explain_partition(const struct node *node, const struct partition *p)

@@ -257,7 +257,7 @@ static void a_dead_follower_that_may_have_joined_is_asked_about(void **state)
     answer(0, KAFKA_INELIGIBLE_REPLICA); /* the controller has fenced it */
     assert_int_equal(fx.nodes[1].meta.n_asked, 0);
     ((struct image_broker *)image_broker(fx.image, 2))->fenced = true;
-    isr_broker_changed(&fx.nodes[1].replicas, 2);
+    isr_broker_changed(&fx.nodes[1].replicas);
     run_ms(&fx, 1);
     assert_int_equal(proposal(0)->partition.n_isr, 1); /* as it is: so that the epoch moves on */
     assert_int_equal(p->high_watermark, 10);
@@ -355,11 +355,11 @@ static void a_fenced_broker_is_not_proposed(void **state)
     assert_int_equal(fx.nodes[1].meta.n_asked, 0);
     ((struct image_broker *)broker)->fenced = false;
     ((struct image_broker *)broker)->stopping = true;
-    isr_broker_changed(&fx.nodes[1].replicas, 2);
+    isr_broker_changed(&fx.nodes[1].replicas);
     run_ms(&fx, 1);
     assert_int_equal(fx.nodes[1].meta.n_asked, 0);
     ((struct image_broker *)broker)->stopping = false;
-    isr_broker_changed(&fx.nodes[1].replicas, 2);
+    isr_broker_changed(&fx.nodes[1].replicas);
     run_ms(&fx, 1);
     assert_int_equal(fx.nodes[1].meta.n_asked, 1);
     end();

@@ -428,7 +428,7 @@ static void start_node(struct replica_fixture *fx, int32_t id)
         loop_run(fx->loop);
     }
     node->stores = (struct stores){ .items = &node->store, .n = 1 };
-    replicas_start(&node->replicas, &node->stores, &node->meta);
+    replicas_start(&node->replicas, &node->stores, &node->meta, NULL, NULL);
 }
 
 static void stop_node(struct replica_fixture *fx, int32_t id)

@@ -140,12 +140,12 @@ static void a_node_is_behind_until_its_replicas_are_in_sync(void **state)
     (void)state;
     begin();
     becomes(1, "13");
-    assert_int_equal(replicas_behind(&fx.nodes[2].replicas).partitions, 1);
-    assert_int_equal(replicas_behind(&fx.nodes[3].replicas).partitions, 0);
+    assert_true(replica_is_awaited(partition_at(&fx, 2)));
+    assert_false(replica_is_awaited(partition_at(&fx, 3)));
     assert_false(replica_is_needed(partition_at(&fx, 2)));
     assert_true(replica_is_needed(partition_at(&fx, 3)));
     becomes(1, "123");
-    assert_int_equal(replicas_behind(&fx.nodes[2].replicas).partitions, 0);
+    assert_false(replica_is_awaited(partition_at(&fx, 2)));
     assert_false(replica_is_needed(partition_at(&fx, 3)));
     end();
 }
@@ -158,10 +158,10 @@ static void a_throttled_copy_is_not_waited_for(void **state)
     becomes(1, "13");
     struct image_topic *topic = (struct image_topic *)image_topic(fx.image, text_of("t"));
     config_set_put(&fx.file, text_of("follower.replication.throttled.rate"), text_of("1000"));
-    assert_int_equal(replicas_behind(&fx.nodes[2].replicas).partitions, 1);
+    assert_true(replica_is_awaited(partition_at(&fx, 2)));
     config_set_put(&topic->configs, text_of("follower.replication.throttled.replicas"),
                    text_of("0:2"));
-    assert_int_equal(replicas_behind(&fx.nodes[2].replicas).partitions, 0);
+    assert_false(replica_is_awaited(partition_at(&fx, 2)));
     end();
 }
 
