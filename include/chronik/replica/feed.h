@@ -16,7 +16,8 @@
  * After a fetch the leader sends every batch in the turn in which it was appended and before its
  * own write is durable, so that all replicas write at the same time. It does not wait for the
  * follower, as long as less than two chunks of the partition (of replica.fetch.max.bytes) are in
- * flight. An error ends this until the follower fetches again. */
+ * flight, or less on the whole stream than twice its rate times its round trip. An error ends this
+ * until the follower fetches again. */
 #ifndef CHRONIK_REPLICA_FEED_H
 #define CHRONIK_REPLICA_FEED_H
 

@@ -91,7 +91,12 @@ void feed_note_sent(struct feed_entry *entry, int64_t next, uint64_t bytes)
 {
     entry->chunks =
         mem_grow(entry->chunks, &entry->cap_chunks, entry->n_chunks + 1, sizeof *entry->chunks);
-    entry->chunks[entry->n_chunks++] = (struct chunk){ next, bytes };
+    entry->chunks[entry->n_chunks++] = (struct chunk){
+        .next = next,
+        .bytes = bytes,
+        .sent_ns = loop_now_ns(entry->feed->replicas->loop),
+        .in_flight = entry->feed->in_flight + bytes,
+    };
     entry->in_flight += bytes;
     entry->feed->in_flight += bytes;
 }
@@ -104,6 +109,9 @@ void feed_note_written(struct feed_entry *entry, int64_t end)
         entry->feed->in_flight -= entry->chunks[n].bytes;
     }
     if (n > 0) {
+        const struct chunk *last = &entry->chunks[n - 1];
+        feed_window_sample(&entry->feed->window, last->in_flight, last->sent_ns,
+                           loop_now_ns(entry->feed->replicas->loop));
         entry->n_chunks -= n;
         memmove(entry->chunks, entry->chunks + n, entry->n_chunks * sizeof *entry->chunks);
     }
@@ -111,8 +119,10 @@ void feed_note_written(struct feed_entry *entry, int64_t end)
 
 bool feed_may_send(const struct feed_entry *entry)
 {
-    return entry->n_chunks == 0 ||
-           (entry->n_chunks < CHUNKS && entry->in_flight < 2 * (uint64_t)entry->max_bytes);
+    const struct feed *feed = entry->feed;
+    uint64_t window = feed_window_bytes(&feed->window, loop_now_ns(feed->replicas->loop));
+    return entry->n_chunks < CHUNKS + window / WINDOW_PER_CHUNK &&
+           (entry->in_flight < 2 * (uint64_t)entry->max_bytes || feed->in_flight < window);
 }
 
 void feed_forget_chunks(struct feed_entry *entry)

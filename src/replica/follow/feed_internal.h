@@ -2,21 +2,25 @@
 #ifndef CHRONIK_SRC_REPLICA_FOLLOW_FEED_INTERNAL_H
 #define CHRONIK_SRC_REPLICA_FOLLOW_FEED_INTERNAL_H
 
+#include "feed_window.h"
+
 #include <chronik/io/timer.h>
 #include <chronik/replica/feed.h>
 #include <chronik/replica/throttle.h>
 #include <chronik/wire/api.h>
 
 enum {
-    CHUNKS = 16,                /* in flight, per partition */
-    FEED_FRAME_BYTES = 4 << 20, /* approximate limit of a frame; a follower may ask for less */
-    FEED_ANNOUNCE_MS = 20,      /* a moved high watermark without records is sent this much later */
+    CHUNKS = 16,                  /* in flight, per partition */
+    WINDOW_PER_CHUNK = 128 << 10, /* bytes of the window that allow one more */
+    FEED_FRAME_BYTES = 4 << 20,   /* approximate limit of a frame; a follower may ask for less */
+    FEED_ANNOUNCE_MS = 20, /* a moved high watermark without records is sent this much later */
 };
 
 /* Records that were sent and that the follower has not reported yet. */
 struct chunk {
     int64_t next; /* offset after them */
     uint64_t bytes;
+    uint64_t sent_ns, in_flight; /* see feed_window_sample() */
 };
 
 struct feed_entry {
@@ -67,6 +71,7 @@ struct feed {
     struct list held; /* entries that wait for a read, a throttle, or other entries' progress */
     unsigned n_reads;
     uint64_t in_flight; /* bytes, of all partitions */
+    struct feed_window window;
     struct throttle throttle;
     struct throttle moves; /* applies only to partitions that the controller moves */
     struct loop_task run, dismantle;

@@ -8,7 +8,7 @@
 enum {
     QUEUED_BYTES = 8 << 20,         /* unsent bytes at which the feed waits */
     READS = 4,                      /* from disk at a time, of all partitions */
-    CATCH_UP_IN_FLIGHT = 512 << 10, /* bytes, of partitions that are far behind */
+    CATCH_UP_IN_FLIGHT = 512 << 10, /* the smallest window of a feed that catches up */
 };
 
 /* ---- frames -----------------------------------------------------------------------------------*/
@@ -181,7 +181,8 @@ static bool is_held(struct feed_entry *entry, const struct partition *p)
         }
         return true;
     }
-    bool enough = feed->catches_up && feed->in_flight >= CATCH_UP_IN_FLIGHT;
+    uint64_t window = feed_window_bytes(&feed->window, loop_now_ns(feed->replicas->loop));
+    bool enough = feed->catches_up && feed->in_flight >= max_u64(window, CATCH_UP_IN_FLIGHT);
     if (enough || (feed->n_reads >= READS && entry->offset < log_memory_start(p->log))) {
         feed_hold(entry);
         return true;
