@@ -20,6 +20,7 @@ set_source_files_properties(${raft_core} PROPERTIES EXTERNAL_OBJECT ON GENERATED
 chronik_layer(raft
   SOURCES
     cache.c
+    election.c
     format.c
     frame.c
     reconfig.c

@@ -3,6 +3,7 @@
  *   node.c         the public calls: each becomes an input, and inputs are processed in order
  *   step.c         one step of the core and its consequences, in order
  *   receive.c      preprocessing of messages from peers, before the core sees them
+ *   election.c     the timing of elections
  *   reject_hint.c  hints in rejected AppendEntries, for fast log backtracking
  *   frame.c        the encoding of messages
  *   members.c      the encoding of the set of servers, and the allowed changes
@@ -136,6 +137,9 @@ struct raft_node {
     bool tick_postponed;    /* the last tick was late, and was postponed */
     uint64_t hint_until_ms; /* the short election timeout applies until then; 0: it does not */
     uint64_t hint_term;     /* term of the leader whose connection broke */
+    uint64_t pre_vote_ms;   /* when the pre-vote began; 0 once a server has answered */
+    uint64_t yielded_term;  /* the last one that was left to a better candidate */
+    uint64_t yielded_ms;
 
     struct raft_peer *peers;
     size_t n_peers, peers_cap;
@@ -159,8 +163,17 @@ int raft_node_append(struct raft_node *node, enum raft_entry_kind kind, struct b
 /* Sends the frames that waited for the vote. */
 void raft_node_send_outgoing(struct raft_node *node);
 
-/* Restores the normal election timeout. */
+/* ---- elections --------------------------------------------------------------------------------*/
+
+/* Shorten the election timeout for a moment, and restore the normal one. */
+void raft_node_begin_hint(struct raft_node *node);
 void raft_node_end_hint(struct raft_node *node);
+
+/* Call after the core has handled a timeout. `followed`: it was a follower before. */
+void raft_election_timed_out(struct raft_node *node, bool followed);
+
+/* Call for each message before the core gets it. Returns false if it is to be dropped. */
+bool raft_election_admits(struct raft_node *node, const struct raft_message *message);
 
 /* ---- messages ---------------------------------------------------------------------------------*/
 

@@ -9,7 +9,7 @@
 
 #include <errno.h>
 
-enum { INSTALL_TIMEOUT_MS = 1000, HINT_ROUNDS = 12, LATE_MS = 20 };
+enum { INSTALL_TIMEOUT_MS = 1000, LATE_MS = 20 };
 
 /* ---- opening and closing ----------------------------------------------------------------------*/
 
@@ -269,14 +269,6 @@ uint64_t raft_node_deadline(const struct raft_node *node)
     return node->hint_until_ms ? min_u64(at, node->hint_until_ms) : at;
 }
 
-void raft_node_end_hint(struct raft_node *node)
-{
-    if (node->hint_until_ms != 0) {
-        node->hint_until_ms = 0;
-        raft_set_election_timeout(&node->raft, node->config.election_ms);
-    }
-}
-
 /* A late tick means that this process was paused, and that messages may be waiting in its sockets.
  * The tick is postponed so that they are read before a peer is considered silent; but only once,
  * since a node that is always late has to make progress too. */
@@ -299,6 +291,7 @@ static int raft_node_time_out(struct raft_node *node)
     if (followed && raft_state(&node->raft) == RAFT_FOLLOWER) {
         node->raft.follower_state.current_leader.id = 0;
     }
+    raft_election_timed_out(node, followed);
     return error;
 }
 
@@ -326,10 +319,7 @@ int raft_node_peer_closed(struct raft_node *node, uint64_t now_ms, uint64_t peer
     }
     raft_peer(node, peer)->snapshot_index = 0;
     if (!node->role.leads && node->role.leader == peer) {
-        raft_set_election_timeout(&node->raft, node->config.hint_ms);
-        node->tick_from_ms = node->now_ms + prng_below(&node->prng, node->config.hint_ms);
-        node->hint_until_ms = node->now_ms + (uint64_t)HINT_ROUNDS * node->config.hint_ms;
-        node->hint_term = node->role.term;
+        raft_node_begin_hint(node);
     }
     return 0;
 }

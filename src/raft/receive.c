@@ -187,7 +187,7 @@ int raft_deliver(struct raft_node *node, struct raft_message *message)
                                                              : 0;
     bool superfluous = message->type == RAFT_INSTALL_SNAPSHOT && node->installing;
     if (superfluous || claims_our_term(node, term) || is_late_vote(node, message) ||
-        is_old_snapshot(node, message)) {
+        is_old_snapshot(node, message) || !raft_election_admits(node, message)) {
         raft_message_release(message);
         return 0;
     }
