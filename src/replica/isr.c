@@ -175,6 +175,16 @@ int64_t isr_committed_end(const struct partition *p)
     return max_i64(end, p->high_watermark);
 }
 
+void isr_check_committed(const struct partition *p, int64_t end)
+{
+    check(p->role == PARTITION_LEADER && isr_is_large_enough(p));
+    check(end <= log_durable_end(p->log));
+    for (unsigned i = 0; i < p->isr.n_followers; i++) {
+        const struct follower *f = &p->isr.followers[i];
+        check(end <= f->durable_end || !(f->in_isr || (f->proposed && p->isr.proposing)));
+    }
+}
+
 int64_t isr_log_start(const struct partition *p)
 {
     int64_t start = log_start_is_durable(p->log) ? log_local_start(p->log) : p->low_watermark;
@@ -309,6 +319,7 @@ static void isr_add_partition(struct proposal *proposal, struct partition *p, ui
         .n_isr = n,
     };
     proposal->request.n_partitions++;
+    check(!p->isr.proposing || p->isr.unknown); /* rule 9: one change at a time */
     p->isr.proposing = true;
     p->isr.proposed_epoch = p->partition_epoch;
 }

@@ -137,6 +137,9 @@ static void move_high_watermark(struct partition *p)
     int64_t end = max_i64(committed_end(p), log_local_start(p->log));
     bool moved = end > p->high_watermark;
     if (moved) {
+        if (p->isr.n_followers > 0 && end > log_local_start(p->log)) {
+            isr_check_committed(p, end);
+        }
         p->high_watermark = end;
         log_set_high_watermark(p->log, end);
     }
@@ -175,6 +178,7 @@ static void partition_advance(struct loop_task *task)
         begin_epoch(p);
     }
     if (p->role == PARTITION_BECOMING && log_durable_end(p->log) >= p->epoch_start) {
+        check(p->following.fetcher == NULL); /* rule 10: the tail is final */
         state_move(PARTITION_STATES, &p->role, PARTITION_LEADER);
         p->leads_since_ns = loop_now_ns(p->replicas->loop);
         p->replicas->n_leaders++;
@@ -248,6 +252,7 @@ static void open_log(struct partition *p)
             store_create(store, &topic->id, text_of(topic->name), p->index, &topic->config.log);
     }
     if (p->log != NULL) {
+        check(log_store(p->log) == p->dir.store); /* rule 26 */
         partition_configure_log(p);
         log_listen(p->log, log_moved, p);
         p->high_watermark = log_high_watermark(p->log);
@@ -445,6 +450,18 @@ static void partition_begin_to_follow(struct partition *p, const struct image_pa
     }
 }
 
+/* Rules 1, 8 and 13: the role is the metadata's, and only it acknowledges or fetches. */
+static void partition_check_role(const struct partition *p, const struct image_partition *state)
+{
+    if (p->role == PARTITION_LEADER || p->role == PARTITION_BECOMING) {
+        check(state->leader == p->replicas->node_id);
+        check(p->isr.n_committed == state->n_isr);
+    } else if (state->leader >= 0) {
+        check(list_empty(&p->committed_waits) && list_empty(&p->durable_waits));
+    }
+    check(p->role == PARTITION_FOLLOWER || p->following.fetcher == NULL);
+}
+
 /* Not a replica that is new or has just got its log, since requests for it follow at once; nor one
  * that producers wait for; nor one under a coordinator or tiering, which follow its role. */
 static bool partition_may_wait(const struct partition *p)
@@ -471,6 +488,7 @@ static void partition_defer_role(struct partition *p, const struct image_partiti
         list_push_back(&r->pending, &p->pending);
     }
     loop_defer(r->loop, LOOP_NEXT, &r->take_roles);
+    partition_check_role(p, state);
 }
 
 void partition_apply_metadata(struct partition *p, const struct image_partition *state)
@@ -505,6 +523,7 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
     if (state->leader >= 0 && state->leader != p->replicas->node_id) {
         fail_waits(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
     }
+    partition_check_role(p, state);
     if (new_epoch) {
         notify_watches(p);
     } else {
@@ -517,6 +536,8 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
 
 void partition_truncated(struct partition *p)
 {
+    /* Rule 6: a leader's high watermark never goes back. */
+    check(p->role != PARTITION_LEADER || p->high_watermark <= log_end(p->log));
     log_move_truncated(p);
     p->high_watermark = min_i64(p->high_watermark, log_end(p->log));
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);

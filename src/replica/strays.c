@@ -71,6 +71,7 @@ static bool stray_discard(struct stray *stray, struct log *log)
     bool known = p != NULL && p->leader >= 0 && p->recovery == IMAGE_RECOVERED;
     discard->n_in_sync = known ? p->n_isr : 0;
 
+    check(replicas_partition_of(stray->replicas, log) == NULL); /* rule 25 */
     int error = log_discard(log, discard);
     if (error == 0 || error == -EINPROGRESS) {
         diag_info(stray->replicas->diag, DIAG_REPLICA, "removing a log from this node: %s%s%s %s",

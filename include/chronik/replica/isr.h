@@ -79,6 +79,9 @@ bool isr_relies_on(const struct partition *p, int32_t broker);
 /* The committed end as defined above; at most the leader's durable end. */
 int64_t isr_committed_end(const struct partition *p);
 
+/* Asserts that the high watermark may rise to `end` (rules 6 and 9). */
+void isr_check_committed(const struct partition *p, int64_t end);
+
 /* Returns the lowest durable log start over the set. It does not move while the set is too small,
  * since deleted records would reappear if an eligible replica became leader. */
 int64_t isr_log_start(const struct partition *p);

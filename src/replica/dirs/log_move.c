@@ -189,6 +189,7 @@ static void move_caught_up(struct log_move *move)
     } else if (durable_end < end || !log_start_is_durable(move->copy)) {
         timer_set_in(&move->step, FROZEN_WAIT_MS * NS_PER_MS);
     } else {
+        check(log_durable_end(move->copy) >= log_end(p->log)); /* rule 27 */
         state_move(MOVE_STATES, &move->state, MOVE_ASSIGNING);
         move->partition_epoch = p->partition_epoch;
         replica_request_assignment(p, true);

@@ -195,6 +195,7 @@ static void fetcher_send_progress(struct fetcher *fetcher)
         p->following.reported_durable = log_durable_end(p->log);
         p->following.reported_start = durable_start(p);
         p->following.reported_recalled = remote_recalled_version(p->remote);
+        check(p->role == PARTITION_FOLLOWER); /* rule 7 */
         partitions[i] = (struct replica_progress_request_partition){
             .partition = p->index,
             .leader_epoch = p->leader_epoch,

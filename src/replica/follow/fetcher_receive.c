@@ -60,6 +60,7 @@ static bool missed_deletions(struct partition *p, int64_t purged)
 
 static bool append_fetched(struct partition *p, struct bytes records)
 {
+    check(p->role == PARTITION_FOLLOWER); /* rule 10 */
     struct log_append append = { .batches = records, .log_append_ms = -1 };
     int error = log_append(p->log, &append);
     if (error == 0) {

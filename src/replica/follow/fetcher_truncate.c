@@ -54,6 +54,7 @@ static int64_t divergence_offset(const struct partition *p, int32_t epoch, int64
 /* No message is logged if the logs differ only in epochs without records. */
 void fetcher_truncate(struct partition *p, int64_t offset)
 {
+    check(p->role == PARTITION_FOLLOWER); /* rule 13 */
     if (offset < log_end(p->log)) {
         diag_info(p->replicas->diag, DIAG_REPLICA,
                   "truncating records that the leader does not have topic=%s partition=%" PRId32

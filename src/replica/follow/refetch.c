@@ -32,6 +32,7 @@ bool partition_refetch(struct partition *p, enum discard_reason reason, const ch
         image_has(state->elr, state->n_elr, self) || !log_move_cancel(p)) {
         return false;
     }
+    check(p->role == PARTITION_FOLLOWER); /* rules 18 and 25: a leader has another copy */
     *discard = (struct discard){ .reason = reason, .done = log_discarded };
     int error = log_discard(p->log, discard);
     if (error != 0 && error != -EINPROGRESS) {
