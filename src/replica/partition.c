@@ -463,12 +463,13 @@ static void partition_check_role(const struct partition *p, const struct image_p
 }
 
 /* Not a replica that is new or has just got its log, since requests for it follow at once; nor one
- * that producers wait for; nor one under a coordinator or tiering, which follow its role. */
+ * that producers wait for; nor one under a coordinator or tiering, which follow its role; nor one
+ * that may have to keep records after an unclean election. */
 static bool partition_may_wait(const struct partition *p)
 {
     return p->role != PARTITION_OFFLINE && list_empty(&p->committed_waits) &&
            list_empty(&p->durable_waits) && p->topic->kind != TOPIC_KIND_INTERNAL &&
-           p->remote == NULL;
+           p->remote == NULL && !p->recovering;
 }
 
 /* Does only what durability needs: a replica neither acknowledges nor fetches in an epoch that has
