@@ -85,6 +85,16 @@ static void notify_watches(struct partition *p)
     }
 }
 
+static void notify_clients(struct partition *p)
+{
+    list_each (it, &p->watches) {
+        struct partition_watch *watch = container_of(it, struct partition_watch, link);
+        if (!watch->of_follower) {
+            watch->changed(watch);
+        }
+    }
+}
+
 static void notify_followers(struct partition *p)
 {
     list_each (it, &p->watches) {
@@ -482,6 +492,7 @@ static void partition_defer_role(struct partition *p, const struct image_partiti
         fetcher_unfollow(p);
         leave_role(p, PARTITION_PENDING);
         isr_release(&p->isr);
+        notify_clients(p);
     } else if (p->role != PARTITION_FOLLOWER) {
         isr_follow(p, state, false);
     }

@@ -85,7 +85,7 @@ void partition_free(struct partition *p, enum partition_end end);
  *
  * Epochs, the in-sync set and the loss of a role take effect in this call. Once the turn's budget
  * is spent, as when a node's death changes thousands of partitions, the rest may wait for a later
- * turn: beginning to lead or follow, and waking requests. */
+ * turn: beginning to lead or follow, and waking feeds. */
 void partition_apply_metadata(struct partition *p, const struct image_partition *state);
 
 /* Gives the log its topic's settings. */

@@ -66,6 +66,10 @@ static void a_new_in_sync_set_counts_at_once(void **state)
     tell(&fx, 1);
     assert_false(list_empty(&partition_at(&fx, 1)->pending));
     assert_int_equal(refusal_of(1), KAFKA_NOT_ENOUGH_REPLICAS);
+    assert_false(isr_relies_on(partition_at(&fx, 1), 3));
+    change(&fx, 1, "13");
+    tell(&fx, 1);
+    assert_true(isr_relies_on(partition_at(&fx, 1), 3));
 }
 
 static void waiting_producers_learn_of_a_new_leader_at_once(void **state)
