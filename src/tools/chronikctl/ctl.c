@@ -1,6 +1,7 @@
 /* Runs a command: reads the line, finds the cluster, lets the command work, prints. */
 #include "ctl.h"
 
+#include "tools/admin/requests.h"
 #include "tools/shell/units.h"
 
 #include <stdarg.h>
@@ -301,4 +302,23 @@ int ctl_run(const struct platform *platform, const struct front_ends *front_ends
     }
     ctl_release(&ctl);
     return ctl.shell.code;
+}
+
+bool ctl_set_for_cluster(struct ctl *ctl, struct text name, const char *value, const char *what,
+                         struct text subject)
+{
+    struct incremental_alter_configs_request_config config = { .name = name,
+                                                               .value = text_of(value) };
+    const struct admin_resources of = admin_resource(&ctl->admin, RESOURCE_BROKER, text_of(""));
+    const struct incremental_alter_configs_response *response =
+        admin_alter_configs(&ctl->admin, of, &config, 1, false);
+    if (response == NULL || response->n_responses != 1) {
+        return false;
+    }
+    if (response->responses->error != KAFKA_NONE) {
+        ctl_refused(ctl, what, subject, response->responses->error,
+                    response->responses->error_message);
+        return false;
+    }
+    return true;
 }

@@ -41,6 +41,11 @@ struct cluster_choice ctl_cluster(const struct ctl *ctl);
 /* Connects to that cluster. Returns false after reporting a failure. */
 bool ctl_open(struct ctl *ctl);
 
+/* Changes one setting of all brokers. A refusal is reported for `what` and `subject`, as by
+ * ctl_refused(). Returns true on success. */
+bool ctl_set_for_cluster(struct ctl *ctl, struct text name, const char *value, const char *what,
+                         struct text subject);
+
 /* Shows the rows, and asks for confirmation unless --yes or --plan is given. Returns true if the
  * change may be made. `fmt` completes "Do you want to". */
 bool ctl_confirm(struct ctl *ctl, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

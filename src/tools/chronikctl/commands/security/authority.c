@@ -3,7 +3,6 @@
  * The setting chronik.authority.renewal makes the cluster replace its CA, and chronik.authority has
  * the current certificates. */
 #include "authorities.h"
-#include "tools/admin/requests.h"
 
 #include <chronik/base/pem.h>
 #include <chronik/io/crypto.h>
@@ -71,19 +70,8 @@ void run_authority_list(struct ctl *ctl)
 static bool authority_change(struct ctl *ctl, const char *renewal, unsigned n)
 {
     enum { LOOK_MS = 100, LOOKS_MAX = 100 };
-    struct incremental_alter_configs_request_config config = {
-        .name = authority_setting(SETTING_CHRONIK_AUTHORITY_RENEWAL),
-        .value = text_of(renewal),
-    };
-    const struct admin_resources of = admin_resource(&ctl->admin, RESOURCE_BROKER, text_of(""));
-    const struct incremental_alter_configs_response *response =
-        admin_alter_configs(&ctl->admin, of, &config, 1, false);
-    if (response == NULL || response->n_responses != 1) {
-        return false;
-    }
-    if (response->responses->error != KAFKA_NONE) {
-        ctl_refused(ctl, "setting", config.name, response->responses->error,
-                    response->responses->error_message);
+    struct text name = authority_setting(SETTING_CHRONIK_AUTHORITY_RENEWAL);
+    if (!ctl_set_for_cluster(ctl, name, renewal, "setting", name)) {
         return false;
     }
     for (unsigned i = 0; i < LOOKS_MAX && ctl->shell.code == CTL_OK; i++) {
