@@ -16,6 +16,7 @@ target_link_libraries(nullsink PRIVATE bench_client)
 add_executable(diskloop diskloop.c)
 target_link_libraries(diskloop PRIVATE bench_client pthread)
 add_library(turn_clock MODULE turn_clock.c)
+add_library(heap_gauge MODULE heap_gauge.c)
 
 chronik_test(bench/histogram_test USES bench_client)
 chronik_run(bench/smoke ${CMAKE_CURRENT_SOURCE_DIR}/smoke ${CMAKE_CURRENT_BINARY_DIR})

@@ -208,11 +208,11 @@ def call(connection, message, version, body):
     return receive(connection, message, version)
 
 
-def send(connection, message, version, body):
+def send(connection, message, version, body, client_id="test"):
     request = message[0]
     flexible = version in request.flexible
-    frame = struct.pack(">hhih4s", request.key, version, 7, 4, b"test") + b"\0" * flexible
-    frame += put_fields(request.fields, version, flexible, body)
+    frame = struct.pack(">hhi", request.key, version, 7) + wire.string(client_id)
+    frame += b"\0" * flexible + put_fields(request.fields, version, flexible, body)
     connection.sendall(struct.pack(">i", len(frame)) + frame)
 
 
