@@ -72,6 +72,24 @@ def bound_memory():
     resource.setrlimit(resource.RLIMIT_AS, (4 << 30, resource.RLIM_INFINITY))
 
 
+def build_missing(build, program, *tools):
+    """Builds those of the tools that the build folder lacks, and `program` if it is the folder's
+    own chronikd. A name that begins with "lib" is a library for LD_PRELOAD."""
+    missing = [tool.removeprefix("lib").removesuffix(".so") for tool in tools
+               if not (build / "tests" / "bench" / tool).exists()]
+    if program == build / "src" / "chronikd" / "chronikd" and not program.exists():
+        missing.append("chronikd")
+    elif program and not program.exists():
+        sys.exit(f"there is no {program}")
+    if not missing:
+        return
+    if not (build / "CMakeCache.txt").exists():
+        sys.exit(f"{build} is no build folder: run scripts/run --check first, or pass --build")
+    print(f"building {', '.join(missing)} in {build}", file=sys.stderr)
+    if subprocess.call(["cmake", "--build", build, "--target", *missing], stdout=sys.stderr) != 0:
+        sys.exit("the build failed")
+
+
 class Tools:
     """The C programs, and how they are started."""
 
@@ -120,6 +138,7 @@ class Broker:
     tls = 0
     with_turn_clock = False
     patience_s = 60
+    only_rows = None  # of tests/bench/run; None: all
     partitions_max = sys.maxsize  # of a new topic
 
     def __init__(self, tools, folder):

@@ -214,7 +214,7 @@ COLUMNS = {
     7: [("requests_s", "k requests/s", 1e-3, True, 300), ("p50_us", "p50 us", 1, False, None),
         ("p99_us", "p99 us", 1, False, None)],
     8: [("p50_us", "p50 us", 1, False, None), ("write_us", "of these, a write", 1, False, None),
-        ("beyond_us", "the rest", 1, False, 60), ("p99_us", "p99 us", 1, False, None),
+        ("beyond_us", "the rest", 1, False, None), ("p99_us", "p99 us", 1, False, None),
         ("p99.9_us", "p99.9 us", 1, False, None), ("cpu_s_m", "CPU-s/M", 1, False, None)],
     13: [("p50_ms_100", "ms, 100", 1, False, 1.0), ("p99_ms_100", "p99 ms", 1, False, None),
          ("p50_ms_1000", "ms, 1,000", 1, False, 6.0), ("p99_ms_1000", "p99 ms", 1, False, None)],

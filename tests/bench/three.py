@@ -18,7 +18,7 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "support")]
 import brokers  # noqa: E402
 import wire  # noqa: E402
 from cluster import Cluster, KafkaCluster  # noqa: E402
-from figures import ratio, show_mark, spread  # noqa: E402
+from figures import ratio, show_mark, show_ratio, spread  # noqa: E402
 
 FAILOVER_ROUNDS = 10
 CREATE_ROUNDS = 5
@@ -162,7 +162,7 @@ def print_row(row, title, columns, lines, others):
             f"  first mark {show_mark(mark, statistics.median(values), more)}"
         for name, their_lines in others.items():
             theirs = [line[key] for line in their_lines]
-            said = f"  {name} {spread(theirs)}  vs {name} {ratio(values, theirs, more):.2f}{said}"
+            said = f"  {name} {spread(theirs)}  vs {name} {show_ratio(values, theirs, more)}{said}"
         print(f"     {unit:<14} {spread(values)}{noisy}{said}")
 
 
