@@ -11,6 +11,7 @@
 #include "internal.h"
 
 #include <chronik/io/dial.h>
+#include <chronik/wire/counter.h>
 #include <chronik/wire/error.h>
 #include <chronik/wire/frame.h>
 #include <errno.h>
@@ -46,10 +47,11 @@ static const struct api_versions_request OLDEST_HELLO; /* without fields */
 
 static void connection_send(struct connection *c, struct client_call *call, int16_t version)
 {
+    c->correlation_id = wire_counter_next(c->correlation_id);
     const struct request_header header = {
         .api_key = call->api->key,
         .api_version = version,
-        .correlation_id = ++c->correlation_id,
+        .correlation_id = c->correlation_id,
         .client_id = text_of(c->node->client->name),
     };
     struct chain out = { 0 };

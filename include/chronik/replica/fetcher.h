@@ -42,7 +42,7 @@ struct following {
     struct list progress;    /* in fetcher->progress: its ends have to be reported */
     struct fetcher *fetcher; /* NULL: follows no leader */
     bool streaming;          /* a fetch was sent, and no response has ended it */
-    int32_t requested_in;    /* number of its last fetch; responses to earlier ones are ignored */
+    int64_t requested_in;    /* number of its last fetch; responses to earlier ones are ignored */
     unsigned full_chunks;    /* in a row, while far behind */
     int64_t seen_end;        /* the leader's end at the previous chunk: struct copy_piece */
     struct truncation *truncation; /* in progress, or NULL */

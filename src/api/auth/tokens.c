@@ -79,14 +79,20 @@ static void tokens_sweep(struct timer *timer)
 
 /* ---- setup and teardown -----------------------------------------------------------------------*/
 
+/* Capped like every duration, so that adding the time cannot overflow. */
+static int64_t tokens_duration_ms(const struct config_layers *config, enum broker_setting setting)
+{
+    return (int64_t)(ms_to_ns(config_number(config, setting)) / NS_PER_MS);
+}
+
 void tokens_init(struct tokens *tokens, struct loop *loop, const struct image_configs *file)
 {
     const struct config_layers own = { .file = file };
     *tokens = (struct tokens){
         .loop = loop,
         .key = config_text(&own, SETTING_DELEGATION_TOKEN_SECRET_KEY),
-        .expiry_ms = config_number(&own, SETTING_DELEGATION_TOKEN_EXPIRY_TIME_MS),
-        .max_ms = config_number(&own, SETTING_DELEGATION_TOKEN_MAX_LIFETIME_MS),
+        .expiry_ms = tokens_duration_ms(&own, SETTING_DELEGATION_TOKEN_EXPIRY_TIME_MS),
+        .max_ms = tokens_duration_ms(&own, SETTING_DELEGATION_TOKEN_MAX_LIFETIME_MS),
         .sweep_ns =
             ms_to_ns(config_number(&own, SETTING_DELEGATION_TOKEN_EXPIRY_CHECK_INTERVAL_MS)),
     };

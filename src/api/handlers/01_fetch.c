@@ -15,6 +15,7 @@
 #include "handlers.h"
 
 #include <chronik/wire/api.h>
+#include <chronik/wire/counter.h>
 
 enum {
     EPOCH_INITIAL = 0, /* a full fetch that asks for a new session */
@@ -128,7 +129,7 @@ static struct fetch_session *continued_session(struct request *request, enum kaf
         *ret_error = KAFKA_FETCH_SESSION_TOPIC_ID_ERROR;
         return NULL;
     }
-    session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
+    session->epoch = wire_counter_next(session->epoch);
     list_remove(&session->lru);
     list_push_back(&request->api->sessions.lru, &session->lru);
     return session;

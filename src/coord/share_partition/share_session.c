@@ -4,6 +4,8 @@
  * of the old connection takes nothing from it (KAFKA-19950). */
 #include "manager.h"
 
+#include <chronik/wire/counter.h>
+
 enum {
     SHARE_ENTRIES_MAX = 50000, /* of a session: each of its fetches walks them in one turn */
     SHARE_RUNS_PER_UNIT = 64,  /* for loop_spend() */
@@ -184,7 +186,7 @@ struct share_session *share_session_get(struct share_manager *manager,
         request->error = KAFKA_INVALID_SHARE_SESSION_EPOCH;
         return NULL;
     }
-    session->epoch = request->epoch == INT32_MAX ? 1 : request->epoch + 1;
+    session->epoch = wire_counter_next(request->epoch);
     return session;
 }
 

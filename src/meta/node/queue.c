@@ -63,7 +63,7 @@ static void schedule_balance(struct meta *meta)
 {
     struct config_layers layers = controller_layers(&meta->controller);
     int64_t every_s = config_number(&layers, SETTING_LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS);
-    timer_set_in(&meta->queue.balance_regularly, (uint64_t)every_s * NS_PER_S);
+    timer_set_in(&meta->queue.balance_regularly, min_u64((uint64_t)every_s, UINT32_MAX) * NS_PER_S);
 }
 
 /* Runs at a fixed interval: a replica that keeps rejoining the in-sync set postpones only

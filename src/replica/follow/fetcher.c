@@ -135,7 +135,7 @@ static void fetcher_send_fetch(struct fetcher *fetcher, size_t max)
     }
     struct fetch_request_topic *topics = mem_zalloc_array(n, sizeof *topics);
     struct fetch_request_partition *partitions = mem_zalloc_array(n, sizeof *partitions);
-    fetcher->n_fetches = fetcher->n_fetches == INT32_MAX ? 1 : fetcher->n_fetches + 1;
+    fetcher->n_fetches++;
     for (size_t i = 0; i < n; i++) {
         struct list *it = list_pop_front(&fetcher->to_request);
         struct partition *p = container_of(it, struct partition, following.to_request);
@@ -160,7 +160,7 @@ static void fetcher_send_fetch(struct fetcher *fetcher, size_t max)
     }
     request.replica_state.replica_id = r->node_id;
     request.replica_state.replica_epoch = broker_epoch(r);
-    request.session_epoch = fetcher->n_fetches;
+    request.session_epoch = (int32_t)fetcher->n_fetches;
     request.max_wait_ms = r->fetch_wait_max_ms;
     request.max_bytes = r->fetch_response_max_bytes;
     request.topics = topics;
@@ -434,7 +434,7 @@ int fetcher_receive(struct replicas *r, int32_t leader, enum fetcher_kind kind, 
                 replicas_partition(r, &in.topics[t].topic_id, from->partition_index);
             /* `session_id` is the number of the newest fetch that the leader had received. */
             if (p != NULL && p->following.fetcher == fetcher && p->following.streaming &&
-                (int32_t)((uint32_t)in.session_id - (uint32_t)p->following.requested_in) >= 0) {
+                fetcher_full_number(fetcher, in.session_id) >= p->following.requested_in) {
                 fetcher_take_response(p, from);
             }
         }

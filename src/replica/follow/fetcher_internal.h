@@ -24,7 +24,7 @@ struct fetcher {
     int32_t leader;
     enum fetcher_kind kind;
     bool open;
-    int32_t n_fetches; /* the number of the last fetch */
+    int64_t n_fetches; /* the number of the last fetch */
     /* Each partition is in one of these three. */
     struct list stale;        /* has not fetched since the stream was opened */
     struct list without_room; /* has found no room in its store */
@@ -39,6 +39,12 @@ struct fetcher {
 };
 
 /* ---- streams (fetcher.c) ----------------------------------------------------------------------*/
+
+/* Returns the number of a recent fetch. Frames carry only its low 32 bits. */
+static inline int64_t fetcher_full_number(const struct fetcher *fetcher, int32_t low)
+{
+    return fetcher->n_fetches + (int32_t)((uint32_t)low - (uint32_t)fetcher->n_fetches);
+}
 
 /* Queues a new fetch, now or in `ms`; responses are ignored until it is sent. */
 void fetcher_request(struct partition *p);

@@ -176,6 +176,31 @@ static void without_a_key_there_are_none(void **state)
     daemon_release(&daemon);
 }
 
+static void a_token_with_the_largest_lifetime_is_valid(void **state)
+{
+    const char *const settings[] = { SETTINGS[0],
+                                     SETTINGS[1],
+                                     SETTINGS[2],
+                                     SETTINGS[3],
+                                     "delegation.token.max.lifetime.ms=9223372036854775807",
+                                     "delegation.token.expiry.time.ms=9223372036854775807",
+                                     NULL };
+    struct daemon daemon;
+    struct client user, program;
+    (void)state;
+    daemon_init(&daemon);
+    daemon_start(&daemon, settings);
+    open_as(&user, &daemon, "a");
+    const struct create_delegation_token_response *token = make_token(&user, -1);
+    assert_error(renew(&user, token->hmac, INT64_MAX), KAFKA_NONE);
+    assert_error(expire(&user, token->hmac, INT64_MAX), KAFKA_NONE);
+    assert_error(log_in_with(&program, &daemon, SASL_SCRAM_256, token), KAFKA_NONE);
+    client_close(&program);
+    client_close(&user);
+    daemon_stop(&daemon);
+    daemon_release(&daemon);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,6 +209,7 @@ int main(void)
         cmocka_unit_test(expired_tokens_are_removed),
         cmocka_unit_test(secrets_are_nowhere_in_the_log),
         cmocka_unit_test(without_a_key_there_are_none),
+        cmocka_unit_test(a_token_with_the_largest_lifetime_is_valid),
     };
     return cmocka_run_group_tests(tests, start, stop);
 }

@@ -155,7 +155,7 @@ static struct share_result *begin(int64_t max_records, int64_t wait_ms)
     fixture.request = (struct share_request){ .arena = &fixture.arena,
                                               .group_id = fixture.group_id,
                                               .member_id = text_of("a"),
-                                              .epoch = fixture.epoch++,
+                                              .epoch = fixture.epoch,
                                               .sessions = &fixture.sessions,
                                               .max_records = max_records,
                                               .exact = true,
@@ -163,6 +163,7 @@ static struct share_result *begin(int64_t max_records, int64_t wait_ms)
                                               .wait_ns = ms_to_ns(wait_ms),
                                               .admits = admits,
                                               .done = note_done };
+    fixture.epoch = fixture.epoch % INT32_MAX + 1;
     share_request_begin(&fixture.coord, &fixture.request);
     return share_request_add(&fixture.request, &fixture.topic_id, 0, true);
 }
@@ -210,6 +211,21 @@ static void a_renewed_lock_outlasts_the_others(void **state)
     assert_int_equal(fetch(10, 2000), 7);
     assert_int_equal(fetch(10, 19000), 0);
     assert_int_equal(fetch(10, 2000), 3);
+}
+
+static void a_session_keeps_its_locks_when_its_counters_wrap(void **state)
+{
+    (void)state;
+    put(1, 10, 32);
+    fixture.coord.shares->last_owner = UINT32_MAX;
+    assert_int_equal(fetch(10, 1000), 10);
+    struct share_session *session =
+        container_of(list_first(&fixture.sessions), struct share_session, link);
+    assert_int_equal(session->owner, 1);
+    session->epoch = fixture.epoch = INT32_MAX;
+    assert_int_equal(acknowledge(0, 4, SHARE_ACK_ACCEPT), KAFKA_NONE);
+    assert_int_equal(session->epoch, 1);
+    assert_int_equal(acknowledge(5, 9, SHARE_ACK_ACCEPT), KAFKA_NONE);
 }
 
 /* ---- writes that fail -------------------------------------------------------------------------*/
@@ -396,6 +412,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         FIXTURE_TEST(a_renewed_lock_outlasts_the_others),
+        FIXTURE_TEST(a_session_keeps_its_locks_when_its_counters_wrap),
         FIXTURE_TEST(a_fenced_write_confirms_nothing_and_drops_the_state),
         FIXTURE_TEST(a_write_without_a_response_confirms_nothing_and_is_repeated),
         FIXTURE_TEST(records_are_withheld_if_the_lease_ends_while_they_wait),

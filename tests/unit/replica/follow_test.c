@@ -2,6 +2,7 @@
  * committed is not (docs/develop/durability.md, rules 7, 13 and 14). */
 #include "replica_fixture.h"
 
+#include "replica/follow/fetcher_internal.h"
 #include "storage/internal.h"
 
 static struct replica_fixture fx;
@@ -40,6 +41,32 @@ static void followers_get_everything_and_hear_what_is_committed(void **state)
     /* The stream was asked for once, and ends came back. */
     assert_int_equal(line_of(&fx, 2, 1, FETCHER_HOT)->n_fetches, 1);
     assert_true(line_of(&fx, 2, 1, FETCHER_HOT)->n_progress > 1);
+    end();
+}
+
+/* The fetches of other partitions raise the number while this partition stays on the stream. */
+static void a_stream_outlasts_the_32_bit_numbers_of_fetches(void **state)
+{
+    static const int64_t LIMITS[] = { INT32_MAX, UINT32_MAX };
+    (void)state;
+    begin(true);
+    connect_nodes(&fx);
+    put_records(&fx, 1, 1);
+    run_until(&fx, all_committed);
+    struct partition *p = partition_at(&fx, 2);
+    for (size_t i = 0; i < countof(LIMITS); i++) {
+        p->following.fetcher->n_fetches = LIMITS[i];
+        fetcher_request(p);
+        put_records(&fx, 1, 1);
+        run_until(&fx, all_committed);
+
+        unsigned n_fetches = line_of(&fx, 2, 1, FETCHER_HOT)->n_fetches;
+        p->following.requested_in = 2;
+        put_records(&fx, 1, 1);
+        run_until(&fx, all_committed);
+        assert_int_equal(line_of(&fx, 2, 1, FETCHER_HOT)->n_fetches, n_fetches);
+    }
+    assert_same_logs(&fx, 1, 2);
     end();
 }
 
@@ -638,6 +665,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(followers_get_everything_and_hear_what_is_committed),
+        cmocka_unit_test(a_stream_outlasts_the_32_bit_numbers_of_fetches),
         cmocka_unit_test(a_broken_link_loses_nothing),
         cmocka_unit_test(a_follower_that_lags_takes_the_stream_for_that_and_comes_back),
         cmocka_unit_test(a_piece_of_a_copy_that_has_no_room_is_not_sent_again),

@@ -11,6 +11,7 @@
 
 #include "tools/admin/fetch.h"
 
+#include <chronik/wire/counter.h>
 #include <errno.h>
 
 enum {
@@ -276,7 +277,8 @@ static void share_print(struct consume *c)
 static void share_send_acks(struct share_consumer *s, struct share_leader *leader,
                             struct share_acknowledge_request *request)
 {
-    request->share_session_epoch = leader->request.share_session_epoch++;
+    request->share_session_epoch = leader->request.share_session_epoch;
+    leader->request.share_session_epoch = wire_counter_next(request->share_session_epoch);
     const struct share_acknowledge_response *response =
         share_call(s, &wire_share_acknowledge, leader->node, request, &s->arena);
     int16_t error = response != NULL ? response->error : (int16_t)KAFKA_NETWORK_EXCEPTION;
@@ -307,7 +309,7 @@ static void share_visit_leader(struct share_consumer *s, struct share_leader *le
     if (response == NULL || !share_check(s, response->error, response->error_message)) {
         return;
     }
-    request->share_session_epoch++;
+    request->share_session_epoch = wire_counter_next(request->share_session_epoch);
 
     struct share_acknowledge_request acks = { .group_id = request->group_id,
                                               .member_id = request->member_id };
