@@ -83,6 +83,7 @@ static int serve_once(struct options *options, const struct options_source *sour
 
     bool has_bucket = config_set_get(&options->settings, text_of("chronik.remote")) != NULL;
     process_keep_memory(has_bucket ? 64 : 32); /* the window of a reader of the bucket */
+    process_share_memory(); /* else each thread keeps the memory of its largest job */
     process_ignore_sigpipe();
     process_raise_file_limit();
     int code = preflight(options, log);

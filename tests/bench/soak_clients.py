@@ -2,6 +2,7 @@
 has a name that is never used again. A third of the clients vanish without ending what they began.
 """
 import contextlib
+import itertools
 import random
 import time
 
@@ -87,6 +88,20 @@ class Client(contextlib.ExitStack):
     def offsets(self, topic, offset):
         return [{"Name": topic,
                  "Partitions": [{"PartitionIndex": self.partition, "CommittedOffset": offset}]}]
+
+
+def set_quotas(c):
+    """Gives each client two token buckets. A node keeps those of the last 5,000 clients, which
+    would take hours to come: so they come at once."""
+    c.call(c.home, "AlterClientQuotas", 1, Entries=[{
+        "Entity": [{"EntityType": "client-id", "EntityName": None}],
+        "Ops": [{"Key": f"{role}_byte_rate", "Value": 1e9} for role in ("producer", "consumer")]}])
+    for node, burst in itertools.product(c.cluster.nodes, range(55)):
+        for i in range(100):
+            c.name = f"early_client-{burst}-{i}"
+            c.send(node, "Fetch", 4, ReplicaId=-1)
+        for _ in range(100):
+            kafka_messages.receive(c.connection(node), c.messages["Fetch"], 4)
 
 
 def plain_producer(c):
