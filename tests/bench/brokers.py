@@ -6,12 +6,10 @@ behind: stop() waits for the process and removes the directory.
 """
 import os
 import pathlib
-import random
 import re
 import resource
 import shutil
 import signal
-import socket
 import struct
 import subprocess
 import sys
@@ -21,22 +19,10 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "support"))
 
 import wire  # noqa: E402
+from broker import free_ports  # noqa: E402
 
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"  # for Kafka, which has to be formatted
 API_VERSIONS = 18
-
-
-def free_port():
-    """Below the ports that the kernel gives to clients: a client that tries such a port again and
-    again until somebody listens may in the end be connected to itself."""
-    while True:
-        port = random.randrange(12000, 32000)
-        with socket.socket() as s:
-            try:
-                s.bind(("127.0.0.1", port))
-                return port
-            except OSError:
-                continue
 
 
 def parse(line):
@@ -152,7 +138,7 @@ class Broker:
         """An empty data directory and a free port."""
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir(parents=True)
-        self.port = free_port()
+        self.port = free_ports(1)[0]
 
     @property
     def address(self):
@@ -349,7 +335,7 @@ class Kafka(Broker):
 
     def command(self):
         config, data = self.folder / "server.properties", self.folder / "data"
-        controller = f"127.0.0.1:{free_port()}"
+        controller = f"127.0.0.1:{free_ports(1)[0]}"
         config.write_text(
             "process.roles=broker,controller\nnode.id=1\n"
             f"controller.quorum.voters=1@{controller}\n"
