@@ -6,6 +6,7 @@
  *                                   └───────────────────────────────┘
  *
  * Lines of the head may end in a bare LF, as when they are typed; those of chunks may not. */
+#include <chronik/base/hex.h>
 #include <chronik/http/parser.h>
 
 #include <chronik/base/states.h>
@@ -71,14 +72,13 @@ static bool parser_is_token(struct text word)
 /* Returns the value of nothing but digits in base 10 or 16; -1 for other text, and on overflow. */
 static int64_t parser_number(struct text digits, int base)
 {
-    static const char DIGITS[] = "0123456789abcdef";
     int64_t n = 0;
     for (size_t i = 0; i < digits.len; i++) {
-        const char *digit = memchr(DIGITS, tolower((uint8_t)digits.data[i]), (size_t)base);
-        if (digit == NULL || n >= INT64_MAX / base) {
+        int digit = hex_digit(digits.data[i]);
+        if (digit < 0 || digit >= base || n >= INT64_MAX / base) {
             return -1;
         }
-        n = n * base + (digit - DIGITS);
+        n = n * base + digit;
     }
     return digits.len > 0 ? n : -1;
 }
