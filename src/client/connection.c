@@ -216,6 +216,12 @@ static void connection_frame_arrived(struct connection *c)
     }
 }
 
+static void connection_set_problem(struct connection *c, const char *problem)
+{
+    free(c->node->known.problem);
+    c->node->known.problem = mem_strdup(problem);
+}
+
 /* Allocates the frame once its length has arrived. */
 static void connection_begin_frame(struct connection *c)
 {
@@ -223,6 +229,11 @@ static void connection_begin_frame(struct connection *c)
     struct client_call *call = first ? container_of(first, struct client_call, link) : NULL;
     c->len = load_be32(c->prefix);
     if (call == NULL || !call->is_sent || c->len < sizeof(int32_t)) {
+        connection_drop(c, -EPROTO);
+        return;
+    }
+    if (call == &c->hello && memcmp(c->prefix, "HTTP", 4) == 0) {
+        connection_set_problem(c, "it speaks HTTP; use a port for clients, not the HTTP port");
         connection_drop(c, -EPROTO);
         return;
     }
@@ -292,8 +303,7 @@ static void connection_closed(struct stream *stream, int error)
     struct connection *c = stream_owner(stream);
     struct client *client = c->node->client;
     if (stream_tls_problem(stream) != NULL) {
-        free(c->node->known.problem);
-        c->node->known.problem = mem_strdup(stream_tls_problem(stream));
+        connection_set_problem(c, stream_tls_problem(stream));
     }
     /* A peer that closes the connection at the first request speaks another protocol. */
     connection_drop(c, error != 0 ? error : c->is_open ? -ECONNRESET : -EPROTO);

@@ -64,7 +64,7 @@ struct client_node {
     char *host;
     uint16_t port;
     int error;     /* how the last connection to it ended, -errno; 0: none has failed */
-    char *problem; /* a sentence about a TLS failure; NULL: none */
+    char *problem; /* a sentence about a TLS failure or a wrong port; NULL: none */
 };
 
 /* Appends "host:port". */

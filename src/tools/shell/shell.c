@@ -93,7 +93,7 @@ static void shell_fail_unreachable(struct shell *shell)
             if (node->error == -ETIMEDOUT && node->id < 0) {
                 buf_printf(&text, "; check that this is a port for clients, not the HTTP port");
             }
-            if (node->error == -EPROTO && shell->tls == NULL) {
+            if (node->error == -EPROTO && shell->tls == NULL && node->problem == NULL) {
                 buf_printf(&text, ": for that --command-config FILE");
             }
         }
