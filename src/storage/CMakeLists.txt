@@ -18,6 +18,7 @@ chronik_layer(storage
     store_metrics.c
     stores.c
     watermarks.c
+    checkpoint/base.c
     checkpoint/checkpoint.c
     checkpoint/checkpoint_files.c
     checkpoint/checkpoint_format.c

@@ -257,7 +257,7 @@ int log_append(struct log *log, struct log_append *append)
     append->last_offset = log->end - 1;
     store->stats.appends++;
     store->stats.append_bytes += append->batches.len;
-    store_changed(store);
+    log_changed(log);
     room_appended(store);
     writer_notify(log);
     return 0;

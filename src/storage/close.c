@@ -23,7 +23,7 @@ static bool store_is_idle(const struct store *store)
 
 static void close_finish(struct store *store, int error)
 {
-    store->state = STORE_CLOSED;
+    store_move(store, STORE_CLOSED);
     void (*closed)(void *arg, int error) = store->closing.closed;
     store->closing.closed = NULL;
     closed(store->closing.arg, error);
@@ -139,7 +139,7 @@ void store_close(struct store *store, int64_t broker_epoch, void (*closed)(void 
     begin_stop(store, closed, arg);
     store->broker_epoch = broker_epoch;
     if (store->state == STORE_OPEN) {
-        store->state = STORE_CLOSING;
+        store_move(store, STORE_CLOSING);
         store->space.full = false; /* the last checkpoint may use the reserve */
         files_force(&store->files, true);
         writer_flush_all(store);

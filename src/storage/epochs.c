@@ -22,6 +22,10 @@ bool epochs_assign(struct epochs *epochs, int32_t epoch, int64_t start_offset)
                              epochs->entries[epochs->n - 1].start_offset >= start_offset)) {
         epochs->n--;
     }
+    if (epochs->cap == 0) { /* a log without records never has a second entry */
+        epochs->entries = mem_alloc(sizeof *epochs->entries);
+        epochs->cap = 1;
+    }
     epochs->entries =
         mem_grow(epochs->entries, &epochs->cap, epochs->n + 1, sizeof *epochs->entries);
     epochs->entries[epochs->n++] = (struct epoch_entry){ epoch, start_offset };

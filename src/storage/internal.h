@@ -92,8 +92,8 @@ struct log {
     struct store *store;
     struct uuid topic_id;
     int32_t partition;
-    unsigned refs; /* the map, and every operation in progress */
-    char *topic;
+    unsigned refs;         /* the map, and every operation in progress */
+    struct list base_link; /* in a list of checkpoints.base */
 
     int64_t start, high_watermark, durable_end, end;
     struct epochs epochs;
@@ -105,6 +105,8 @@ struct log {
      * none */
     int64_t snapshot, snapshot_before;
     int64_t compacted; /* below this offset each key has at most one record */
+    bool touched;      /* it may have changed since its row was last encoded */
+    bool idle;         /* the base of the checkpoints has its row */
     bool has_dir;
     bool
         damage_persists; /* records may be missing; other damage makes the log suspect at a start */
@@ -112,7 +114,7 @@ struct log {
     char *damage;        /* NULL: none */
     struct tail tail;
 
-    /* The members above are all that a checkpoint reads of an idle log: it prefetches them. */
+    /* The members above are all that a checkpoint reads of a quiet log: it prefetches them. */
     struct log_config config;
     int64_t first;             /* the log start offset; `start` is the local start */
     struct log_remote *remote; /* NULL: the log has no remote tier */
@@ -120,25 +122,25 @@ struct log {
     void (*moved)(void *arg);
     void *moved_arg;
 
+    struct list used_link;      /* in store->used_logs */
     struct list watermark_link; /* in store->watermarks */
     struct list write_link;     /* in a list of the writer */
-    enum write_state write_state;
-    uint64_t write_at_ns; /* WRITE_AGING: when the unwritten entries are due */
+    uint64_t write_at_ns;       /* WRITE_AGING: when the unwritten entries are due */
     struct writing *writing;
     uint64_t in_flight; /* recent peak of bytes that were not durable (direct_write.c) */
 
     struct list ops;           /* of struct log_op, in order */
     struct log_op *truncation; /* the truncation among `ops`: blocks appends and segment writes */
     struct list op_waits;      /* of struct log_op_wait */
-    uint32_t n_truncations;    /* lets a read detect a truncation that happened meanwhile */
-    uint64_t since_snapshot;   /* bytes appended since the last snapshot */
-    int64_t purged;            /* see log_purged_offset() */
-    int64_t purge_limit;       /* see log_set_purge_limit() */
-    uint64_t clean_round;      /* the last cleaner round that took this log */
-    bool uncleanable;          /* the last compaction made no progress, and that was reported */
-    struct list reads;         /* reads and searches in progress */
-    struct read_hint *hints;   /* READ_HINTS, the latest first; NULL until a file is read */
-    struct list dir_link;      /* in checkpoints.new_names: its directory has unsynced entries */
+    enum write_state write_state;
+    uint32_t n_truncations;  /* lets a read detect a truncation that happened meanwhile */
+    uint64_t since_snapshot; /* bytes appended since the last snapshot */
+    int64_t purged;          /* see log_purged_offset() */
+    int64_t purge_limit;     /* see log_set_purge_limit() */
+    uint64_t clean_round;    /* the last cleaner round that took this log */
+    struct list reads;       /* reads and searches in progress */
+    struct read_hint *hints; /* READ_HINTS, the latest first; NULL until a file is read */
+    struct list dir_link;    /* in checkpoints.new_names: its directory has unsynced entries */
 
     struct prepending *prepending; /* NULL: no log_prepend() is in progress */
     uint64_t start_lsn;            /* at least that of the last JOURNAL_LOG_START */
@@ -146,6 +148,7 @@ struct log {
 
     bool deleted;           /* not in the map any more */
     bool frozen;            /* see log_freeze() */
+    bool uncleanable;       /* the last compaction made no progress, and that was reported */
     bool repairing;         /* compaction waits */
     bool vanished;          /* its directory was missing at the start, and `end` is exact */
     bool appeared;          /* its directory was added by hand, and no replica has used it */
@@ -153,6 +156,7 @@ struct log {
     bool epochs_new;        /* the epochs changed since their file was written */
     bool producers_new;     /* the producers changed since their last snapshot */
     bool producers_in_file; /* in recovery: the producers have yet to be loaded from a snapshot */
+    char topic[];
 };
 
 /* ---- a store ----------------------------------------------------------------------------------*/
@@ -185,7 +189,8 @@ struct store {
     uint64_t seed; /* of hashes */
 
     struct map logs;
-    uint64_t n_damaged; /* logs, with the suspect ones */
+    struct list used_logs; /* those that have had segments or damage: the others need no upkeep */
+    uint64_t n_damaged;    /* logs, with the suspect ones */
     struct recycler *recycler;
     struct slabs slabs;
     struct journal *journal;
@@ -220,7 +225,7 @@ struct store {
 
     struct {
         uint64_t appends, append_bytes;
-        uint64_t segment_writes, segment_bytes, direct_bytes;
+        uint64_t segment_writes, segment_bytes, direct_bytes, volume_syncs;
         uint64_t tail_reads, tail_read_bytes, segment_reads, segment_read_bytes;
         uint64_t checkpoints, checkpoint_bytes, rolls, truncations, deleted_segments, refused;
         uint64_t compactions, cleaner_bytes, cleaned_bytes, kept_bytes;
@@ -229,6 +234,9 @@ struct store {
 };
 
 /* ---- the store --------------------------------------------------------------------------------*/
+
+/* Moves the store along the table of its life cycle. */
+void store_move(struct store *store, enum store_state state);
 
 /* Takes the directory offline. `what`: a static text that names the failed action. */
 void store_fail(struct store *store, int error, const char *what);
@@ -250,6 +258,21 @@ static inline void store_changed(struct store *store)
         store->checkpoints.first_change_ns = store->checkpoints.last_change_ns;
         store_defer_work(store);
     }
+}
+
+/* Call with every change of what image_add() encodes: checkpoints skip logs without one. */
+static inline void log_touch(struct log *log)
+{
+    if (!log->touched) {
+        base_activate(log);
+    }
+}
+
+/* Like log_touch(), for a change that is worth a checkpoint. */
+static inline void log_changed(struct log *log)
+{
+    log_touch(log);
+    store_changed(log->store);
 }
 
 /* Starts a job that the store waits for before it closes. `done` must call store_job_end(). */
@@ -375,6 +398,9 @@ static inline void log_forget_hints(struct log *log)
     free(log->hints);
     log->hints = NULL;
 }
+
+/* Adds the log to `used_logs` if it belongs there, once the store is open. */
+void log_note_use(struct log *log);
 
 /* Appends a new segment, and closes the previous one. */
 struct segment *log_add_segment(struct log *log, int64_t base);

@@ -2,6 +2,8 @@
 #include "storage/segment/scan.h"
 #include "storage/transactions/log_txns.h"
 
+#include <chronik/base/states.h>
+
 #include <errno.h>
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
@@ -14,11 +16,13 @@ uint64_t log_hash(const struct store *store, const struct uuid *topic_id, int32_
 struct log *log_new(struct store *store, const struct uuid *topic_id, struct text topic,
                     int32_t partition, const struct log_config *config)
 {
-    struct log *log = mem_zalloc(sizeof *log);
+    struct log *log = mem_zalloc(sizeof *log + topic.len + 1);
     log->store = store;
     log->topic_id = *topic_id;
     log->partition = partition;
-    log->topic = text_dup(topic);
+    if (topic.len > 0) {
+        memcpy(log->topic, topic.data, topic.len);
+    }
     log->config = *config;
     log->snapshot = log->snapshot_before = -1;
     log->purge_limit = INT64_MAX;
@@ -29,6 +33,8 @@ struct log *log_new(struct store *store, const struct uuid *topic_id, struct tex
     list_init(&log->ops);
     list_init(&log->op_waits);
     list_init(&log->dir_link);
+    list_init(&log->base_link);
+    list_init(&log->used_link);
     return log;
 }
 
@@ -53,7 +59,8 @@ void log_unref(struct log *log)
     list_remove(&log->write_link);
     list_remove(&log->watermark_link);
     list_remove(&log->dir_link);
-    free(log->topic);
+    list_remove(&log->base_link);
+    list_remove(&log->used_link);
     free(log->damage);
     free(log->hints);
     free(log);
@@ -82,6 +89,14 @@ struct segment *log_segment_of(const struct log *log, int64_t offset, uint32_t *
     return log->segments[i];
 }
 
+void log_note_use(struct log *log)
+{
+    if (log->store->state != STORE_OPENING && !log->deleted && list_empty(&log->used_link) &&
+        (log->n_segments > 0 || log->damage != NULL)) {
+        list_push_back(&log->store->used_logs, &log->used_link);
+    }
+}
+
 void log_put_segment(struct log *log, uint32_t at, struct segment *segment)
 {
     size_t cap = log->cap_segments;
@@ -92,6 +107,7 @@ void log_put_segment(struct log *log, uint32_t at, struct segment *segment)
     log->segments[at] = segment;
     log->n_segments++;
     log->purged = max_i64(log->purged, segment->purged);
+    log_note_use(log);
 }
 
 struct segment *log_add_segment(struct log *log, int64_t base)
@@ -145,6 +161,8 @@ void log_set_damage(struct log *log, char *damage)
     log->damage = damage;
     store->n_damaged += !log->suspect && !log->deleted;
     log->suspect = false;
+    log_note_use(log);
+    log_touch(log);
     checkpoint_request(store);
     if (!log->deleted && store->events->damaged != NULL) {
         store->events->damaged(store->arg, log);
@@ -163,12 +181,13 @@ void log_clear_damage(struct log *log)
     free(log->damage);
     log->damage = NULL;
     log->damage_persists = log->suspect = false;
-    store_changed(log->store);
+    log_changed(log);
 }
 
 void log_set_durable(struct log *log, int64_t end)
 {
     if (end != log->durable_end) {
+        check(end > log->durable_end && end <= log->end); /* rule 13 */
         log->durable_end = end;
         if (log->moved != NULL) {
             log->moved(log->moved_arg);
@@ -182,11 +201,12 @@ static uint64_t journal(struct log *log, struct journal_record *record)
     if (record->epoch != JOURNAL_NO_EPOCH || record->kind != JOURNAL_EPOCH) {
         /* earlier batches go first (P2); committed ones have their records already */
         direct_fall_back(log);
+        check(tail_is_recorded(&log->tail)); /* P2 */
     }
     record->partition = log->partition;
     record->topic_id = log->topic_id;
     journal_add(log->store->journal, record, &position);
-    store_changed(log->store);
+    log_changed(log);
     return position.lsn;
 }
 
@@ -295,6 +315,7 @@ void log_configure(struct log *log, const struct log_config *config)
     log->appeared = false;
     if (log->aborted_from == ABORTED_UNLESS_COMPACTED) {
         log->aborted_from = config->compact ? log->end : 0;
+        log_touch(log);
     }
 }
 
@@ -309,7 +330,10 @@ void log_set_high_watermark(struct log *log, int64_t offset)
     int64_t before = log->high_watermark;
     log->high_watermark = max_i64(log->start, min_i64(offset, log->durable_end));
     if (log->high_watermark > before) {
+        log_touch(log);
         watermark_moved(log);
+    } else if (log->high_watermark < before) {
+        log_touch(log);
     }
 }
 
@@ -410,6 +434,20 @@ struct log *store_find(const struct store *store, const struct uuid *topic_id, i
     return node != NULL ? container_of(node, struct log, node) : NULL;
 }
 
+static const struct state STORE_STATES[] = {
+    [STORE_OPENING] = { "opening", .next = STATE(STORE_OPEN) | STATE(STORE_CLOSED),
+                        .initial = true },
+    [STORE_OPEN] = { "open", .next = STATE(STORE_CLOSING) | STATE(STORE_FAILED) },
+    [STORE_CLOSING] = { "closing", .next = STATE(STORE_CLOSED) | STATE(STORE_FAILED) },
+    [STORE_FAILED] = { "failed", .next = STATE(STORE_CLOSED) }, /* rule 19 */
+    [STORE_CLOSED] = { "closed", .next = 0 },
+};
+
+void store_move(struct store *store, enum store_state state)
+{
+    state_move(STORE_STATES, &store->state, state);
+}
+
 void store_fail(struct store *store, int error, const char *what)
 {
     if (store->state == STORE_FAILED || store->state == STORE_CLOSED) {
@@ -419,7 +457,7 @@ void store_fail(struct store *store, int error, const char *what)
     char *message = mem_sprintf("%s: cannot %s: %s; the directory is offline until the broker is "
                                 "started again",
                                 store->path, what, strerror(-error));
-    store->state = STORE_FAILED;
+    store_move(store, STORE_FAILED);
     store->error = error;
     store->files.stopped = true;
     store->writer.held = true;

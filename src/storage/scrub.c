@@ -32,12 +32,12 @@ static void scrub_pause(struct scrub *scrub, uint64_t bytes)
     timer_set_in(&scrub->timer, bytes * (NS_PER_S / 1000) / rate * 1000);
 }
 
-static struct log *scrub_seek(struct scrub *scrub, struct map_node *node, uint32_t segment)
+static struct log *scrub_seek(struct scrub *scrub, struct list *link, uint32_t segment)
 {
-    if (node == NULL) {
+    if (link == &store_of(scrub)->used_logs) {
         return NULL;
     }
-    struct log *log = container_of(node, struct log, node);
+    struct log *log = container_of(link, struct log, used_link);
     scrub->topic_id = log->topic_id;
     scrub->partition = log->partition;
     scrub->offset = log->n_segments > 0 ? log->segments[segment % log->n_segments]->base : 0;
@@ -47,13 +47,16 @@ static struct log *scrub_seek(struct scrub *scrub, struct map_node *node, uint32
 static struct log *scrub_seek_random(struct scrub *scrub)
 {
     struct store *store = store_of(scrub);
-    struct map_node *node = map_first(&store->logs);
-    uint32_t random[2];
+    struct list *chosen = store->used_logs.next;
+    uint32_t random[2], n_logs = 0;
     loop_random(store->loop, random, sizeof random);
-    for (size_t n = node != NULL ? random[0] % store->logs.n : 0; n > 0; n--) {
-        node = map_next(&store->logs, node);
+    list_each (link, &store->used_logs) {
+        n_logs++;
     }
-    return scrub_seek(scrub, node, random[1]);
+    for (uint32_t n = n_logs > 0 ? random[0] % n_logs : 0; n > 0; n--) {
+        chosen = chosen->next;
+    }
+    return scrub_seek(scrub, chosen, random[1]);
 }
 
 /* Returns the log to continue with; a random one if the current log was deleted. */
@@ -62,17 +65,17 @@ static struct log *scrub_current_log(struct scrub *scrub)
     struct store *store = store_of(scrub);
     if (scrub->round_due) {
         scrub->round_due = false;
-        return scrub_seek(scrub, map_first(&store->logs), 0);
+        return scrub_seek(scrub, store->used_logs.next, 0);
     }
     struct log *log = store_find(store, &scrub->topic_id, scrub->partition);
-    return log != NULL ? log : scrub_seek_random(scrub);
+    return log != NULL && !list_empty(&log->used_link) ? log : scrub_seek_random(scrub);
 }
 
 static void end_round(struct scrub *scrub)
 {
     if (!scrub->whole) {
         scrub->whole = true;
-        scrub_seek(scrub, map_first(&store_of(scrub)->logs), 0);
+        scrub_seek(scrub, store_of(scrub)->used_logs.next, 0);
         scrub_pause(scrub, LOG_COST);
         return;
     }
@@ -120,7 +123,7 @@ static void scrub_step(struct timer *timer)
         if (read_piece(scrub, log)) {
             return;
         }
-        log = scrub_seek(scrub, map_next(&store_of(scrub)->logs, &log->node), 0);
+        log = scrub_seek(scrub, log->used_link.next, 0);
     }
     if (log == NULL) {
         end_round(scrub);

@@ -230,7 +230,6 @@ void space_work(struct store *store)
 
 void room_init(struct store *store)
 {
-    store->config.open_files_max = store->files.n_max; /* recovery has the same limit */
     timer_init(&store->space.timer, store->loop, time_to_measure);
     store->space.full_at = UINT64_MAX; /* the first append triggers a measurement */
 }

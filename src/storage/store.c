@@ -118,6 +118,8 @@ static void set_defaults(struct store_config *config)
     store_default_to(&config->direct_bytes, KIB(12));
     store_default_to(&config->sync_batch_bytes, KIB(256));
     config->open_files_max = config->open_files_max != 0 ? config->open_files_max : 1000;
+    config->volume_files = config->volume_files != 0 ? config->volume_files : 256;
+    config->base_logs = config->base_logs != 0 ? config->base_logs : 1024;
 }
 
 static void install_recovered_state(struct store *store, struct recovery *r)
@@ -154,7 +156,11 @@ static void install_recovered_state(struct store *store, struct recovery *r)
         store->n_damaged += log->damage != NULL || log->suspect;
         store->recovery.damaged_logs += log->damage != NULL;
         log_count_producers(log);
+        log_note_use(log);
+        log_touch(log);
     }
+    store->checkpoints.base.name.slot = r->head.base.slot;
+    store->checkpoints.base.allowed |= !uuid_is_zero(&r->head.base.id);
     if (store->config.producers != NULL) {
         account_loaded(store->config.producers);
     }
@@ -171,7 +177,7 @@ static void recovered(struct job *job)
     struct store *store = r->store;
     int error = r->error;
     if (error == 0) {
-        store->state = STORE_OPEN;
+        store_move(store, STORE_OPEN);
         install_recovered_state(store, r);
         room_start(store);
         store_defer_work(store);
@@ -179,7 +185,7 @@ static void recovered(struct job *job)
         store->events->opened(store->arg, 0, "");
     } else {
         char *message = mem_sprintf("%s: %s", r->message, strerror(-error));
-        store->state = STORE_CLOSED;
+        store_move(store, STORE_CLOSED);
         store->error = error;
         store->events->opened(store->arg, error, message);
         free(message);
@@ -201,6 +207,7 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     store->recovery.broker_epoch = -1;
     loop_random(loop, &store->seed, sizeof store->seed);
     map_init(&store->logs);
+    list_init(&store->used_logs);
     list_init(&store->cache.segments);
     list_init(&store->loads);
     store->cache.bytes_max = CACHE_BYTES;

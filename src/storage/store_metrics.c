@@ -58,8 +58,8 @@ void store_space(struct store *store, struct store_space *ret_space)
 uint64_t store_log_bytes(const struct store *store)
 {
     uint64_t bytes = 0;
-    map_each (node, &store->logs) {
-        bytes += log_size(container_of(node, struct log, node));
+    list_each (link, &store->used_logs) {
+        bytes += log_size(container_of(link, struct log, used_link));
     }
     return bytes;
 }
@@ -230,6 +230,7 @@ static void store_metrics(struct store *store, const char *labels, struct metric
         { "chronikd_placed_bytes_total", "Bytes of batches that bypassed the journal",
           &store->stats.direct_bytes },
         { "chronikd_segment_syncs_total", "Syncs of segments", &store->files.syncs },
+        { "chronikd_volume_syncs_total", "Syncs of all segments", &store->stats.volume_syncs },
         { "chronikd_segment_rolls_total", "Segments rolled", &store->stats.rolls },
         { "chronikd_segments_deleted_total", "Segments deleted from the front of partitions",
           &store->stats.deleted_segments },

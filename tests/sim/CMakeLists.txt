@@ -3,6 +3,7 @@
 add_library(sim_world OBJECT
   checkers/history.c
   checkers/watch.c
+  checkers/watch_base.c
   checkers/watch_end.c
   checkers/watch_groups.c
   checkers/watch_image.c
@@ -21,6 +22,7 @@ add_library(sim_world OBJECT
   io/io_net.c
   io/io_process.c
   io/io_tls.c
+  io/io_volume.c
   workload/client.c
   world/bucket.c
   world/drive.c
@@ -81,13 +83,15 @@ target_compile_options(sim PRIVATE ${chronik_quickly})
 
 add_executable(power power.c)
 target_link_libraries(power PRIVATE sim_world)
+add_executable(many_logs many_logs.c)
+target_link_libraries(many_logs PRIVATE sim_world)
 add_executable(work work.c)
 target_link_libraries(work PRIVATE sim_world)
 
 # Nothing of the world outside may be linked; a few seeds must come out the same twice; and all of a
 # fixed set must hold; sanitizers make them ten times slower. More: tests/sim/run --minutes M. Some
 # of the planted bugs (docs/develop/simulator.md) need more than 800 lives to be noticed.
-set(outside "uv_|io_uring|fsync|fdatasync|recv|sendmsg|epoll|getrandom|SSL_|RAND_")
+set(outside "uv_|io_uring|fsync|fdatasync|syncfs|recv|sendmsg|epoll|getrandom|SSL_|RAND_")
 chronik_run(sim/linked sh -c "! nm -D $<TARGET_FILE:sim> | grep -E ' U (${outside})'")
 chronik_run(sim/exemptions ${CMAKE_CURRENT_SOURCE_DIR}/exemptions_test)
 set(replayed 20)
@@ -105,6 +109,7 @@ if(CHRONIK_SANITIZE)
   set(cuts 1)
 endif()
 chronik_run(sim/power power --seeds ${cuts})
+chronik_run(sim/many_logs many_logs)
 chronik_run(sim/work work)
 chronik_run(sim/replay sim --seed 1 --seeds ${replayed} --twice)
 chronik_run(sim/rules sim --seed 1000000 --seeds ${ruled})
@@ -113,7 +118,7 @@ chronik_run(sim/queue sim --seed 2000000 --seeds ${queued})
 chronik_run(sim/tiered sim --seed 3000000 --seeds ${tiered})
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
-set_tests_properties(sim/power sim/work sim/exemptions PROPERTIES LABELS release)
+set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)
 set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/drives sim/queue sim/tiered
   PROPERTIES LABELS "release;sanitized")
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first

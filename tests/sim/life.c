@@ -308,6 +308,9 @@ static void heal(struct life *life)
         node->machine.drive.capacity = life->plan.drive_bytes;
         node->machine.out_of_files = false;
         node->machine.drive.faults.read_error = node->machine.drive.faults.hang = 0;
+        for (unsigned k = 0; k < DRIVE_MOUNTS; k++) {
+            node->machine.drive.mounts[k].lost_writes = false;
+        }
         machine_power_on(&node->machine);
         node->unborn = false;
         node_start(node);

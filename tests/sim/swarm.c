@@ -378,6 +378,8 @@ static void apply_sizes(const struct life_plan *plan, struct node *node)
         node->machine.drive.capacity = (uint64_t)chunk_bytes * chunks + 2 * LIFE_RESERVE_BYTES +
                                        between(KIB(200), maybe(50) ? KIB(600) : MIB(8));
     }
+    node->many = maybe(40) ? (unsigned)between(1, 6) : 0;
+    node->machine.drive.faults.no_volume = maybe(20);
     node_set(node, "chronik.journal.chunk.bytes=%u", chunk_bytes);
     node_set(node, "chronik.journal.bytes=%u", chunk_bytes * chunks);
 }

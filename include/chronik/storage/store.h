@@ -38,7 +38,9 @@ struct store_config {
     uint64_t journal_chunk_bytes; /* 0: 16 MiB, smaller on small file systems */
     uint64_t group_bytes_max;     /* one journal write; 0: 2 MiB, or an eighth of a chunk */
     unsigned open_files_max;      /* segment files kept open; 0: 1,000 */
-    uint64_t reserve_bytes;       /* space kept free (rule 23); UINT64_MAX: 5 GiB or 5 % */
+    unsigned volume_files;  /* from this many files on, a checkpoint syncs the volume; 0: 256 */
+    unsigned base_logs;     /* from this many logs on, checkpoints have a base; 0: 1,024 */
+    uint64_t reserve_bytes; /* space kept free (rule 23); UINT64_MAX: 5 GiB or 5 % */
     uint64_t checkpoint_max_ns, checkpoint_idle_ns; /* 0: 60 s after the first, 1 s after the last
                                                        change */
     uint64_t write_age_ns;     /* 0: 500 ms; an append reaches its segment about this late */
@@ -120,6 +122,13 @@ void store_allow_direct_appends(struct store *store);
  * releases can read the directory after a crash. */
 void store_allow_concurrent_writes(struct store *store);
 
+/* Allows checkpoints that leave unchanged logs to a second file. Only newer releases can read
+ * these; a clean stop writes one file. */
+void store_allow_checkpoint_base(struct store *store);
+
+/* Returns how many segment files all stores may keep open, by the limit of the process. */
+uint64_t store_open_files_limit(void);
+
 /* Stops cleanly: finishes the journal's writes, writes all segments, indexes and producer
  * snapshots, checkpoints, and marks the directory clean with the broker epoch (KIP-966). From now
  * on every change of a log is refused with -EIO. `closed` gets 0 or -errno; then call
@@ -170,7 +179,7 @@ struct log *store_find(const struct store *store, const struct uuid *topic_id, i
 struct log *store_create(struct store *store, const struct uuid *topic_id, struct text topic,
                          int32_t partition, const struct log_config *config);
 
-/* Every log, in order of creation; the callback may delete the log it is given. */
+/* Every log, in a deterministic order; the callback may delete the log it is given. */
 void store_each(struct store *store, void (*visit)(struct log *log, void *arg), void *arg);
 
 /* Returns 0 if appends are possible now. -EAGAIN: the tail or the journal is full. -ENOSPC: the

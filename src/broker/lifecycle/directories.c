@@ -403,7 +403,8 @@ void directories_open(struct broker *broker, const struct store_config *config)
     unsigned n = broker->directories.n_opening = broker->options->n_data_dirs;
     struct store_config share = *config;
     share.tail_bytes = max_u64(config->tail_bytes / n, 1);
-    share.open_files_max = (unsigned)max_u64(config->open_files_max / n, OPEN_FILES_MIN);
+    uint64_t files = min_u64(config->open_files_max, store_open_files_limit());
+    share.open_files_max = (unsigned)max_u64(files / n, OPEN_FILES_MIN);
     share.has_siblings = n > 1;
     for (unsigned i = 0; i < n; i++) {
         struct broker_directory *directory = &broker->directories.items[i];

@@ -1,11 +1,12 @@
 /* Checkpoints record what is durable in the files, so that the journal may reuse its chunks.
  *
  * A checkpoint is a consistent cut through the store at one LSN. The journal's open group is closed
- * and the whole image is encoded at that moment. The checkpoint then waits until all that the image
- * claims is true:
+ * and the image is encoded at that moment, without the logs that the base has (base.h). The
+ * checkpoint then waits until all that the image claims is true:
  *
  *     WRITING   tail entries up to the LSN are written to their segments
- *     SYNCING   the segments are synced, one at a time, and so are directories with new entries
+ *     SYNCING   the segments are synced, one at a time, and so are directories with new entries;
+ *               or, if they are many, the whole file system
  *     LOG_OPS   truncations and deletions up to the LSN are carried out in the files
  *     SEALING   later truncations, which explain files shorter than the image says, become durable
  *               in the journal; new producer snapshots are completed
@@ -81,6 +82,7 @@ void checkpoint_init(struct store *store)
     list_init(&store->checkpoints.new_names);
     timer_init(&store->checkpoints.timer, store->loop, timer_fired);
     snapshots_init(store);
+    base_init(store);
 }
 
 bool checkpoint_writing(const struct store *store)
@@ -111,7 +113,6 @@ static void free_checkpoint(struct checkpoint *c)
     free(c->dirs);
     free(c->files);
     free(c->saves);
-    free(c->path);
     c->store->checkpoints.spare = c->image;
     free(c);
 }
@@ -124,6 +125,7 @@ void checkpoint_drop(struct store *store)
     }
     buf_release(&store->checkpoints.spare);
     snapshots_release(store);
+    base_release(store);
 }
 
 /* Records which index entries are in the files now. */
@@ -148,8 +150,9 @@ static void note_saved_indexes(struct checkpoint *c)
 static void checkpoint_abort(struct checkpoint *c)
 {
     struct store *store = c->store;
-    map_each (node, &store->logs) {
-        struct log *log = container_of(node, struct log, node);
+    list_each (link, &store->checkpoints.base.active) {
+        struct log *log = container_of(link, struct log, base_link);
+        log_touch(log);
         log->producers_new |= log->producers != NULL;
         log->epochs_new = true;
         log_unsave_txns(log);
@@ -185,13 +188,15 @@ static void checkpoint_end(struct checkpoint *c)
     store->checkpoints.running = NULL;
     timer_cancel(&store->direct.timeout);
     if (error == 0) {
+        uint64_t file_bytes = bytes_of_files(c) + base_saved(store);
+        check(lsn >= store->checkpoints.saved_lsn);
         note_saved_indexes(c);
         store->checkpoints.saved_lsn = lsn;
         metric_observe(&store->stats.checkpoint_ns, now - c->began_ns);
         store->stats.checkpoints++;
-        store->stats.checkpoint_bytes += c->image.len + bytes_of_files(c);
+        store->stats.checkpoint_bytes += c->image.len + file_bytes;
         store->checkpoints.next_ns = now + c->image.len * NS_PER_S / IMAGE_BYTES_A_SECOND +
-                                     bytes_of_files(c) * NS_PER_S / FILE_BYTES_A_SECOND;
+                                     file_bytes * NS_PER_S / FILE_BYTES_A_SECOND;
         store->closing.clean = c->clean;
     } else if (file_error_is_full(error)) {
         checkpoint_abort(c);
@@ -223,7 +228,7 @@ static void save_files(struct job *job)
     struct checkpoint_worker *worker = container_of(job, struct checkpoint_worker, job);
     struct checkpoint *c = worker->checkpoint;
     for (size_t i = worker->first; i < c->n_files && worker->error == 0; i += WORKERS) {
-        worker->error = checkpoint_save_file(&c->files[i]);
+        worker->error = checkpoint_save_file(&c->files[i], c->volume);
     }
 }
 
@@ -231,7 +236,10 @@ static void checkpoint_save_image(struct job *job)
 {
     struct checkpoint_worker *worker = container_of(job, struct checkpoint_worker, job);
     struct checkpoint *c = worker->checkpoint;
-    worker->error = file_replace(c->path, buf_bytes(&c->image));
+    worker->error = c->volume != NULL ? volume_sync(c->volume) : 0;
+    if (worker->error == 0) {
+        worker->error = base_save_with(c->store, buf_bytes(&c->image), c->clean);
+    }
 }
 
 /* Returns true if the log was truncated or deleted since the file was encoded. A snapshot or index
@@ -252,7 +260,13 @@ static void checkpoint_save(struct checkpoint *c)
         .broker_epoch = c->clean ? store->broker_epoch : -1,
         .lsn = c->lsn,
         .durable_lsn = journal_durable_lsn(store->journal),
+        .base = store->checkpoints.base.name,
     };
+    size_t n_syncs = 0;
+
+    /* rule 21 */
+    check(head.durable_lsn >= c->lsn && log_ops_done(store, c->lsn));
+    check(store->writer.n_flushing == 0 && store->files.n_pending == 0 && c->error == 0);
     if (c->clean) {
         uint8_t random[16];
         loop_random(store->loop, random, sizeof random);
@@ -264,9 +278,10 @@ static void checkpoint_save(struct checkpoint *c)
         struct small_file *file = &c->files[i];
         file->skip = (file->segment != NULL && file->segment->removed) ||
                      (file->log != NULL && checkpoint_file_is_stale(file));
+        n_syncs += file->sync;
     }
+    c->volume = n_syncs >= store->config.volume_files ? store->files.volume : NULL;
     state_move(CHECKPOINT_STATES, &c->state, CHECKPOINT_SAVING);
-    c->path = store_file_path(store, CHECKPOINT_FILE);
     start_workers(c, c->n_files, save_files);
 }
 
@@ -282,6 +297,21 @@ static void sync_names(struct job *job)
     if (worker->first == 0 && worker->error == 0 && c->sync_parent) {
         worker->error = dir_sync(c->store->path);
     }
+    if (worker->first == 0 && worker->error == 0 && c->sync_volume) {
+        worker->error = volume_sync(c->store->files.volume);
+    }
+}
+
+/* A sync of the volume also waits for the data of other programs, so a few files are better synced
+ * one by one. */
+static bool checkpoint_needs_volume(struct store *store)
+{
+    size_t n = store->files.n_dirty;
+    list_each (link, &store->checkpoints.new_names) {
+        n++;
+    }
+    return store->files.closed_unsynced ||
+           (files_on_volume(&store->files) && n >= store->config.volume_files);
 }
 
 /* Directory entries created from here on belong to the next checkpoint. */
@@ -291,13 +321,21 @@ static void checkpoint_sync(struct checkpoint *c)
     struct list *link;
     size_t cap = 0;
     state_move(CHECKPOINT_STATES, &c->state, CHECKPOINT_SYNCING);
+    c->sync_volume = checkpoint_needs_volume(store);
+    if (c->sync_volume) {
+        files_leave_to_volume(&store->files);
+        store->stats.volume_syncs++;
+    }
     while ((link = list_pop_front(&store->checkpoints.new_names)) != NULL) {
+        if (c->sync_volume && files_on_volume(&store->files)) {
+            continue;
+        }
         c->dirs = mem_grow(c->dirs, &cap, c->n_dirs + 1, sizeof *c->dirs);
         c->dirs[c->n_dirs++] = log_dir_path(container_of(link, struct log, dir_link));
     }
     c->sync_parent = store->checkpoints.new_dirs;
     store->checkpoints.new_dirs = false;
-    if (c->n_dirs > 0 || c->sync_parent) {
+    if (c->n_dirs > 0 || c->sync_parent || c->sync_volume) {
         start_workers(c, c->n_dirs, sync_names);
     }
     files_sync_all(&store->files);
@@ -329,7 +367,7 @@ static void checkpoint_advance(struct checkpoint *c)
 static bool checkpoint_postpone(struct store *store)
 {
     struct checkpoints *c = &store->checkpoints;
-    if (c->running != NULL || store->logs.n <= loop_budget(store->loop) ||
+    if (c->running != NULL || c->n_logs <= loop_budget(store->loop) ||
         loop_spend(store->loop, loop_budget(store->loop) * 3 / 4) ||
         c->n_postponed == POSTPONE_MAX) {
         return false;
@@ -365,7 +403,7 @@ static void worker_done(struct job *job)
         return;
     }
     if (c->state == CHECKPOINT_SYNCING && c->error != 0) {
-        store_fail(store, c->error, "sync a directory");
+        store_fail(store, c->error, c->sync_volume ? "sync the file system" : "sync a directory");
     } else if (c->state == CHECKPOINT_SAVING && !c->files_saved && c->error == 0) {
         c->files_saved = true;
         start_workers(c, 1, checkpoint_save_image);
@@ -522,6 +560,9 @@ static void save_epochs(struct checkpoint *c, struct log *log)
 
 static void save_log(struct checkpoint *c, struct log *log)
 {
+    check(tail_is_recorded(&log->tail)); /* P6 */
+    check(log->truncation == NULL);
+    c->store->checkpoints.base.n_repeated += !log->touched;
     log_settle_txns(log);
     for (uint32_t i = 0; i < log->n_segments; i++) {
         save_segment(c, log, log->segments[i]);
@@ -531,6 +572,7 @@ static void save_log(struct checkpoint *c, struct log *log)
     }
     save_epochs(c, log);
     image_add(&c->image, log);
+    log->touched = false;
     c->n_logs++;
     if (log->tail.written < log->tail.end) {
         log->flush_pending = true;
@@ -538,23 +580,24 @@ static void save_log(struct checkpoint *c, struct log *log)
     }
 }
 
-/* Cache misses dominate with thousands of idle logs, so the following logs are prefetched. */
+/* Cache misses dominate with thousands of logs, so the following logs are prefetched. */
 static void save_logs(struct checkpoint *c)
 {
     enum { CACHE_LINE = 64 };
-    const struct map *logs = &c->store->logs;
-    map_each (node, logs) {
-        const struct map_node *ahead = node_next != NULL ? map_next(logs, node_next) : NULL;
-        if (ahead != NULL) {
-            const struct log *next = container_of(node_next, struct log, node);
+    struct list *logs = &c->store->checkpoints.base.active;
+    list_each (link, logs) {
+        if (link->next != logs && link->next->next != logs) {
+            const struct log *next = container_of(link->next, struct log, base_link);
+            const struct log *ahead = container_of(link->next->next, struct log, base_link);
             __builtin_prefetch(next->topic);
             __builtin_prefetch(next->epochs.entries);
             for (size_t at = 0; at < offsetof(struct log, config); at += CACHE_LINE) {
                 __builtin_prefetch((const char *)ahead + at);
             }
         }
-        save_log(c, container_of(node, struct log, node));
+        save_log(c, container_of(link, struct log, base_link));
     }
+    c->store->checkpoints.n_logs = c->n_logs;
 }
 
 void checkpoint_start(struct store *store)
@@ -563,8 +606,13 @@ void checkpoint_start(struct store *store)
     if (store->checkpoints.running != NULL || store_offline(store) || log_ops_truncating(store)) {
         return; /* checkpoint_work() tries again */
     }
-    if (!direct_drain(store)) {
-        return; /* likewise, when more direct appends are written */
+    if (store->state == STORE_CLOSING) {
+        base_drop(store);
+    } else {
+        base_renew(store);
+    }
+    if (store->checkpoints.base.state == BASE_ENCODING || !direct_drain(store)) {
+        return; /* likewise, when the base is encoded or more direct appends are written */
     }
     struct checkpoint *c = mem_zalloc(sizeof *c);
     c->store = store;
@@ -584,6 +632,9 @@ void checkpoint_start(struct store *store)
     store->checkpoints.spare = (struct buf){ 0 };
     buf_clear(&c->image);
     image_begin(&c->image);
+    if (store->checkpoints.base.state != BASE_NONE) {
+        image_add_base(&c->image, &store->checkpoints.base);
+    }
     save_logs(c);
     image_add_removals(&c->image, store);
     if (c->clean) {

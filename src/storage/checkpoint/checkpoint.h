@@ -55,22 +55,22 @@ struct checkpoint {
     struct buf image;
     char **dirs; /* directories to be synced */
     size_t n_dirs;
-    bool sync_parent;
+    bool sync_parent, sync_volume;
     struct small_file *files;
     size_t n_files, cap_files;
     struct saved_segment *saves;
     size_t n_saves, cap_saves;
     struct checkpoint_worker workers[WORKERS];
-    unsigned n_workers; /* running */
-    bool files_saved;   /* the image comes next */
-    char *path;         /* of the image */
+    unsigned n_workers;    /* running */
+    bool files_saved;      /* the image comes next */
+    struct volume *volume; /* synced after the small files, instead of each; or NULL */
     int error;
 };
 
 /* Adds the offset checkpoint files that Apache Kafka expects after a clean stop. */
 void checkpoint_kafka_files(struct checkpoint *checkpoint);
 
-/* For jobs: writes a file, or removes it. */
-int checkpoint_save_file(struct small_file *file);
+/* For jobs: writes a file, or removes it. A file that `volume` holds is not synced. */
+int checkpoint_save_file(struct small_file *file, const struct volume *volume);
 
 #endif

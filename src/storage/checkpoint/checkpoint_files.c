@@ -54,7 +54,7 @@ static int write_small_file(struct small_file *small, struct file *file)
     return error;
 }
 
-int checkpoint_save_file(struct small_file *small)
+int checkpoint_save_file(struct small_file *small, const struct volume *volume)
 {
     struct file *file = NULL;
     unsigned flags = FILE_WRITE | FILE_CREATE | (small->at == 0 ? FILE_TRUNCATE : 0);
@@ -67,6 +67,9 @@ int checkpoint_save_file(struct small_file *small)
         return error == -ENOENT ? 0 : error;
     }
     error = file_open(small->path, flags, &file);
+    if (error == 0 && volume != NULL && volume_holds(volume, file)) {
+        small->sync = small->sync_dir = false;
+    }
     if (error == 0) {
         error = write_small_file(small, file);
     }

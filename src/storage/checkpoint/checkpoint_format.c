@@ -2,7 +2,7 @@
  *
  *     0 magic         8 bytes "CHRONCKP"
  *     8 crc           uint32   CRC-32C of all that follows
- *    12 version       uint16   2; 1 had no first offset that was not compacted
+ *    12 version       uint16   2, or 3 with a base; 1 had no first offset that was not compacted
  *    14 (zero)        uint16
  *    16 length        uint64   of the file
  *    24 directory id  16 bytes
@@ -12,7 +12,11 @@
  *    72 durable LSN   uint64   of the journal when this was written
  *    80 logs          uint32   how many
  *    84 time          uint32   seconds since 1970; 0: not known
- *    88 the logs, the number of removals (uint32), the removals
+ *    88 in version 3 the base; the logs, the number of removals (uint32), the removals
+ *
+ * base: its id 16 bytes, its slot uint8, the length of the keys of its stale rows uint32, then
+ *    topic id 16 bytes and partition int32 each. The base itself is a file of version 2 with its id
+ *    as the stop id, of which only the logs count.
  *
  * log:
  *    topic id 16 bytes, partition int32, flags uint32 (1: its directory exists, 2 and 32: see
@@ -47,7 +51,10 @@
 
 enum {
     IMAGE_VERSION = 2, /* 1 did not say how far logs are compacted */
+    IMAGE_VERSION_WITH_BASE = 3,
     IMAGE_HEAD = 88,
+    BASE_NAME = 17,
+    KEY_ROW = 20,
     CRC_AT = 8,
     CRC_FROM = 12, /* in any version */
     TIME_AT = 84,
@@ -71,6 +78,20 @@ static const char MAGIC[8] = "CHRONCKP";
 void image_begin(struct buf *out)
 {
     buf_put_zeros(out, IMAGE_HEAD);
+}
+
+void image_put_key(struct buf *out, const struct log *log)
+{
+    buf_put(out, log->topic_id.bytes, sizeof log->topic_id.bytes);
+    buf_put_be32(out, (uint32_t)log->partition);
+}
+
+void image_add_base(struct buf *out, const struct checkpoint_base *base)
+{
+    buf_put(out, base->name.id.bytes, sizeof base->name.id.bytes);
+    buf_put_u8(out, base->name.slot);
+    buf_put_be32(out, (uint32_t)base->stale.len);
+    buf_put(out, base->stale.data, base->stale.len);
 }
 
 static void checkpoint_format_put_text(struct buf *out, const char *text)
@@ -159,8 +180,7 @@ void image_add(struct buf *out, const struct log *log)
     bool has_pending = log_txns(log) != NULL && log_txns(log)->n_pending > 0;
     producers.flags |= has_pending ? LOG_PENDING_TXNS : 0;
     producers.flags |= log->suspect || log->damage != NULL ? LOG_SUSPECT : 0;
-    buf_put(out, log->topic_id.bytes, sizeof log->topic_id.bytes);
-    buf_put_be32(out, (uint32_t)log->partition);
+    image_put_key(out, log);
     /* the directory exists by the time the image is written */
     bool dir = log->has_dir || log->n_segments > 0;
     buf_put_be32(out, (dir ? LOG_HAS_DIR : 0) | producers.flags | log_txns_flags(log));
@@ -195,8 +215,7 @@ struct removal_writer {
 static void put_removal(void *arg, const struct log *log, int64_t base)
 {
     struct removal_writer *writer = arg;
-    buf_put(writer->out, log->topic_id.bytes, sizeof log->topic_id.bytes);
-    buf_put_be32(writer->out, (uint32_t)log->partition);
+    image_put_key(writer->out, log);
     buf_put_be64(writer->out, (uint64_t)base);
     writer->n++;
 }
@@ -215,7 +234,7 @@ void image_seal(struct buf *out, const struct image_head *head, uint32_t n_logs)
 {
     uint8_t *to = out->data;
     memcpy(to, MAGIC, sizeof MAGIC);
-    store_be16(to + 12, IMAGE_VERSION);
+    store_be16(to + 12, uuid_is_zero(&head->base.id) ? IMAGE_VERSION : IMAGE_VERSION_WITH_BASE);
     store_be64(to + 16, out->len);
     memcpy(to + 24, head->directory_id.bytes, sizeof head->directory_id.bytes);
     memcpy(to + 40, head->stop_id.bytes, sizeof head->stop_id.bytes);
@@ -249,11 +268,17 @@ int image_open(struct buf *file, struct image_head *ret_head)
         !repair_bit(from + CRC_FROM, file->len - CRC_FROM, load_be32(from + CRC_AT))) {
         return -EBADMSG;
     }
-    if (load_be16(from + 12) > IMAGE_VERSION) {
+    if (load_be16(from + 12) > IMAGE_VERSION_WITH_BASE) {
         return -ENOTSUP;
     }
-    if (load_be64(from + 16) != file->len) {
+    bool has_base = load_be16(from + 12) == IMAGE_VERSION_WITH_BASE;
+    if (load_be64(from + 16) != file->len || (has_base && file->len < IMAGE_HEAD + BASE_NAME)) {
         return -EBADMSG;
+    }
+    ret_head->base = (struct base_name){ .slot = false };
+    if (has_base) {
+        memcpy(ret_head->base.id.bytes, from + IMAGE_HEAD, sizeof ret_head->base.id.bytes);
+        ret_head->base.slot = from[IMAGE_HEAD + BASE_NAME - 1] != 0;
     }
     memcpy(ret_head->directory_id.bytes, from + 24, sizeof ret_head->directory_id.bytes);
     memcpy(ret_head->stop_id.bytes, from + 40, sizeof ret_head->stop_id.bytes);
@@ -470,6 +495,25 @@ static bool read_removals(struct bytes *rest,
     return rest->len == 0;
 }
 
+/* A log that changed while the base was encoded may have a key and no row. */
+static bool image_drop_stale(struct bytes *rest, struct store *store)
+{
+    struct bytes keys;
+    if (checkpoint_format_take(rest, BASE_NAME) == NULL || !take_block(rest, 4, &keys)) {
+        return false;
+    }
+    for (const uint8_t *at; (at = checkpoint_format_take(&keys, KEY_ROW)) != NULL;) {
+        struct uuid topic_id;
+        memcpy(topic_id.bytes, at, sizeof topic_id.bytes);
+        struct log *log = store_find(store, &topic_id, (int32_t)load_be32(at + 16));
+        if (log != NULL) {
+            map_remove(&store->logs, &log->node);
+            log_unref(log);
+        }
+    }
+    return keys.len == 0;
+}
+
 int image_read(struct bytes file, struct store *store, void (*add)(void *arg, struct log *log),
                void (*removal)(void *arg, const struct image_removal *removal), void *arg)
 {
@@ -478,6 +522,9 @@ int image_read(struct bytes file, struct store *store, void (*add)(void *arg, st
     store->retention.set_ms = store->recovery.time_ms =
         (int64_t)load_be32(file.data + TIME_AT) * 1000;
     store->retention.set_at_ns = loop_clock_ns(store->loop);
+    if (load_be16(file.data + 12) == IMAGE_VERSION_WITH_BASE && !image_drop_stale(&rest, store)) {
+        return -EBADMSG;
+    }
     for (uint32_t i = 0; i < n; i++) {
         struct log *log = NULL;
         if (!read_log(&rest, load_be16(file.data + 12), store, &log)) {

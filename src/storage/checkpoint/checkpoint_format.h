@@ -16,10 +16,15 @@ struct image_head {
     int64_t broker_epoch; /* of the process that stopped cleanly; -1: none */
     uint64_t lsn;         /* the last journal group covered */
     uint64_t durable_lsn; /* of the journal when the image was written: at least `lsn` */
+    struct base_name base;
 };
 
 /* Begins an image: room for the head, which image_seal() fills in. */
 void image_begin(struct buf *out);
+
+/* Adds the name of the base and the keys of its stale rows; before the first log. */
+void image_add_base(struct buf *out, const struct checkpoint_base *base);
+void image_put_key(struct buf *out, const struct log *log);
 
 /* A log's producers are stored in the image up to IMAGE_PRODUCERS_MAX. Beyond that the image holds
  * only those changed since the log's last snapshot, up to IMAGE_CHANGED_MAX. */
@@ -52,7 +57,8 @@ struct image_removal {
 int image_open(struct buf *file, struct image_head *ret_head);
 
 /* Reads the logs of an image that image_open() has accepted, and calls `add` for each, which takes
- * over the log; then `removal` for each removal. -EBADMSG when the image contradicts itself. */
+ * over the log; then `removal` for each removal. -EBADMSG when the image contradicts itself.
+ * If the image has a base, the store holds the logs of that, and loses the stale ones first. */
 int image_read(struct bytes file, struct store *store, void (*add)(void *arg, struct log *log),
                void (*removal)(void *arg, const struct image_removal *removal), void *arg);
 

@@ -2,6 +2,7 @@
 #ifndef CHRONIK_SRC_STORAGE_CHECKPOINT_CHECKPOINTS_H
 #define CHRONIK_SRC_STORAGE_CHECKPOINT_CHECKPOINTS_H
 
+#include "base.h"
 #include "snapshots.h"
 
 struct store;
@@ -18,6 +19,7 @@ struct checkpoints {
     uint64_t saved_lsn; /* covered by the last complete checkpoint */
     uint64_t next_ns;   /* earliest start of the next one, unless the journal fills up */
     bool wanted;
+    uint32_t n_logs;       /* that the last one has encoded */
     unsigned n_postponed;  /* busy turns in which it was not started */
     bool requested_soon;   /* direct appends wait for a checkpoint that covers their segment */
     uint64_t began_ns;     /* of the last checkpoint */
@@ -25,6 +27,7 @@ struct checkpoints {
     bool new_dirs;         /* the store's own directory is to be synced */
     struct buf spare;      /* the memory of the last image: fresh pages cost more than encoding */
     struct snapshots snapshots;
+    struct checkpoint_base base;
 };
 
 void checkpoint_init(struct store *store);

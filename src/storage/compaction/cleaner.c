@@ -93,8 +93,8 @@ static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
                                   struct cleanable *ret_cleanable)
 {
     struct log *chosen = NULL;
-    map_each (node, &cleaner->store->logs) {
-        struct log *log = container_of(node, struct log, node);
+    list_each (link, &cleaner->store->used_logs) {
+        struct log *log = container_of(link, struct log, used_link);
         if (!log->config.compact || log->clean_round == cleaner->round || log->damage != NULL ||
             log->repairing || !list_empty(&log->ops) || !cleaner_has_all(log)) {
             continue;
@@ -217,7 +217,7 @@ static void cleaner_finish(struct cleaner *cleaner)
     }
     if (log->compacted != cleaner->run->compaction.known) {
         log->compacted = cleaner->run->compaction.known;
-        store_changed(cleaner->store);
+        log_changed(log);
     }
     if (cleaner->run->at_undecided_txn) {
         txn_search_start(log);
@@ -427,8 +427,8 @@ static double dirty_percent(const void *arg)
     const struct store *store = arg;
     int64_t now_ms = loop_wall_ms(store->loop);
     double most = 0;
-    map_each (node, &store->logs) {
-        struct log *log = container_of(node, struct log, node);
+    list_each (link, &store->used_logs) {
+        struct log *log = container_of(link, struct log, used_link);
         if (log->config.compact) {
             struct cleanable cleanable = cleaner_check(log, now_ms);
             most = fmax(most, ratio(&cleanable));
@@ -441,8 +441,8 @@ static double count_uncleanable(const void *arg)
 {
     const struct store *store = arg;
     double n = 0;
-    map_each (node, &store->logs) {
-        const struct log *log = container_of(node, struct log, node);
+    list_each (link, &store->used_logs) {
+        const struct log *log = container_of(link, struct log, used_link);
         n += log->config.compact && (log->uncleanable || log->damage != NULL);
     }
     return n;

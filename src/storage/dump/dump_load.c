@@ -419,7 +419,7 @@ static bool same_checkpoint(const struct dump_state *s)
     bool there = file_load(path, SIZE_MAX / 2, &content) == 0 && image_open(&content, &head) == 0;
     free(path);
     buf_release(&content);
-    return there == r->has_checkpoint &&
+    return there == (r->has_checkpoint || !uuid_is_zero(&r->head.base.id)) &&
            (!there || (head.lsn == r->head.lsn && head.durable_lsn == r->head.durable_lsn &&
                        uuid_equal(&head.stop_id, &r->head.stop_id)));
 }

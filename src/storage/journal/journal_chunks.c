@@ -146,6 +146,7 @@ void journal_next_chunk(struct journal *j)
         return;
     }
     struct group *first = container_of(list_first(&j->queue), struct group, link);
+    check(first->lsn == j->durable_lsn + 1); /* rule 22: a chunk proves all groups before it */
     chunk->number = j->next_number++;
     chunk->first_lsn = first->lsn;
     chunk->version = j->version;
@@ -294,6 +295,7 @@ static void retire(struct journal *j, struct journal_chunk *chunk)
 void journal_release(struct journal *j, uint64_t lsn)
 {
     bool some = false;
+    check(lsn <= j->durable_lsn); /* rule 21 */
     for (;;) {
         struct list *first = list_first(&j->used), *last = list_last(&j->used);
         if (first == last) {

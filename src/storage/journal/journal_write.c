@@ -98,6 +98,7 @@ static void journal_report(struct journal *j, const struct group *group)
         uint64_t wait_ns = group->n_appends * loop_now_ns(j->loop) - group->arrivals_ns;
         depth_tuner_observe(&j->tuner, group->n_appends, wait_ns);
     }
+    check(!j->failed && group->lsn == j->durable_lsn + 1); /* rules 19 and 20 */
     j->durable_lsn = group->lsn;
     j->events->durable(j->arg, group->lsn, group->marks, group->n_marks);
     if (!list_empty(&j->queue) || j->open != NULL) {

@@ -217,6 +217,7 @@ static int prepare(struct recovery *r)
         store->mount = mem_strdup(location.mount);
         dir_location_release(&location);
     }
+    store->files.volume = volume_open(store->path);
     journal_sizes(&r->journal_config, space.total);
     store->space.total = space.total;
     store->space.available = space.available;

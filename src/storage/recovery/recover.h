@@ -84,9 +84,16 @@ int recovery_clear_dir(struct recovery *r, const struct log *log, bool keeps);
 int recovery_is_foreign(struct recovery *r, const char *topic, int32_t partition,
                         const struct uuid *topic_id, bool *ret_foreign);
 
-/* Keeps an open file until the store takes it over; a second one of the same segment is closed. */
-void recovery_keep(struct recovery *r, struct segment *segment, struct file *file,
-                   uint64_t unsynced);
+/* Returns how many files recovery keeps open for the store, and how many for replay. */
+static inline unsigned recovery_files_max(const struct recovery *r)
+{
+    return (unsigned)min_u64(r->store->files.n_max / 2, 512);
+}
+
+/* Takes over a written segment file, which is durable by the next checkpoint: it is kept open for
+ * the store, left to a sync of the volume, or synced now. 0 or -errno. */
+int recovery_keep(struct recovery *r, struct segment *segment, struct file *file,
+                  uint64_t unsynced);
 
 /* Marks a log as damaged, persistently, with a formatted description. */
 void log_damaged(struct log *log, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -142,7 +149,7 @@ void recovery_release_replay_logs(struct recovery *r);
 /* What to do with bytes after the known end of a segment; 0: truncate them. */
 enum recover_rest {
     REST_COUNTS = 1, /* adopt the valid batches among them, in the last segment */
-    REST_STAYS = 2,  /* they may be direct appends: keep them until recover_trim(), after replay */
+    REST_STAYS = 2,  /* replay reads or overwrites them: keep them until recover_trim() */
 };
 
 /* Compares a log's files with the image. Segments below `gone_below` may be missing. `rest`: flags

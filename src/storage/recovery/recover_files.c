@@ -35,12 +35,11 @@ static int truncate_file(struct recovery *r, struct segment *segment, const char
     if (error == 0) {
         error = file_truncate(file, segment->bytes);
     }
-    if (error == 0 && r->n_kept < r->store->config.open_files_max / 2) {
-        recovery_keep(r, segment, file, 1);
-        return 0;
+    if (error == 0) {
+        error = recovery_keep(r, segment, file, 1);
+    } else {
+        file_close(file);
     }
-    error = error == 0 ? file_sync(file) : error;
-    file_close(file);
     return error == 0 ? 0 : recovery_fail(r, error, "%s cannot be truncated", path);
 }
 
@@ -155,7 +154,7 @@ static int recover_trailing_batches(struct recovery *r, struct log *log, bool st
         error = file_truncate(file, segment->bytes);
     }
     if (error == 0 && segment->bytes > before) {
-        recovery_keep(r, segment, file, segment->bytes - before);
+        error = recovery_keep(r, segment, file, segment->bytes - before);
     } else {
         file_close(file);
     }

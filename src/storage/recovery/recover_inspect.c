@@ -61,6 +61,28 @@ void recovery_drop_all(struct recovery *r)
     r->n_removals = 0;
 }
 
+/* -EBADMSG if the base is missing, damaged or not the one that the checkpoint names. */
+static int recovery_load_base(struct recovery *r)
+{
+    char *path = base_path(r->store, r->head.base.slot);
+    struct buf content = { 0 };
+    struct image_head head;
+    int error = file_load(path, IMAGE_BYTES_MAX, &content);
+    if (error == 0) {
+        error = image_open(&content, &head);
+    }
+    if (error == -ENOENT || (error == 0 && !uuid_equal(&head.stop_id, &r->head.base.id))) {
+        error = -EBADMSG;
+    }
+    if (error == 0) {
+        error = image_read(buf_bytes(&content), r->store, add_checkpointed_log,
+                           add_checkpointed_removal, r);
+    }
+    buf_release(&content);
+    free(path);
+    return error;
+}
+
 /* Loads the checkpoint. A damaged one is treated as missing, and sets `r->damage`. */
 static int load_checkpoint(struct recovery *r)
 {
@@ -70,6 +92,9 @@ static int load_checkpoint(struct recovery *r)
     if (error == 0) {
         error = image_open(&content, &r->head);
         r->has_checkpoint = error == 0;
+    }
+    if (error == 0 && !uuid_is_zero(&r->head.base.id)) {
+        error = recovery_load_base(r);
     }
     if (error == 0) {
         error = image_read(buf_bytes(&content), r->store, add_checkpointed_log,

@@ -4,10 +4,10 @@
  * The journal is read twice. The first pass notes for each log what may have changed its files:
  * deletions, truncations, new log starts and compacted segments. Only these explain files that
  * differ from the checkpoint. Then the chunks are synced, since what follows relies on them;
- * deletions are carried out; and every log is truncated to the checkpoint, or to the lowest
- * truncation below it. The second pass appends the records. Direct appends are in their segment
- * already: they are read from there and then treated like the others, so such a log's file is
- * truncated only at the very end.
+ * deletions are carried out; and every log is reset to the checkpoint, or to the lowest truncation
+ * below it. The second pass appends the records. Direct appends are in their segment already: they
+ * are read from there and then treated like the others. Files are overwritten in place, and
+ * truncated only at the very end: freeing their blocks may take milliseconds for each.
  *
  * Replay may be interrupted and repeated: it changes files only as the records say, and leaves the
  * checkpoint as it is. */
@@ -40,6 +40,7 @@ struct replay_log {
     uint64_t unsynced;
     uint64_t journalled; /* bytes in the records after the last deletion */
     struct list open;
+    bool trims; /* its files may be too long until the end of replay */
 };
 
 /* ---- replay state -----------------------------------------------------------------------------*/
@@ -193,8 +194,8 @@ static int restore(struct recovery *r, struct log *log, struct replay_log *rl)
         error = recover_truncate(r, log, max_i64(rl->summary.truncated_to, log->start));
     }
     if (error == 0) {
-        error = recover_files(r, log, rl->summary.start,
-                              rl->summary.last_direct > rl->skip ? REST_STAYS : 0);
+        rl->trims = rl->summary.last_direct > rl->skip || rl->summary.truncation_number == 0;
+        error = recover_files(r, log, rl->summary.start, rl->trims ? REST_STAYS : 0);
     }
     return error == 0 && log->has_dir ? recover_remove_leftovers(log) : error;
 }
@@ -243,39 +244,24 @@ static int prepare_logs(struct recovery *r)
 
 /* ---- writing ----------------------------------------------------------------------------------*/
 
-/* Finishes the current segment. Its file stays open for a later sync, or is synced and closed if
- * too many are open. */
+static int replay_close_file(struct recovery *r, struct replay_log *rl)
+{
+    int error = recovery_keep(r, rl->writing, rl->file, rl->unsynced);
+    rl->file = NULL;
+    rl->unsynced = 0;
+    list_remove(&rl->open);
+    r->n_open--;
+    return error;
+}
+
 static void replay_close_segment(struct recovery *r, struct replay_log *rl)
 {
-    if (rl->file != NULL && r->n_kept >= r->store->config.open_files_max / 2) {
-        int error = file_sync(rl->file);
-        file_close(rl->file);
-        if (error != 0) {
-            recovery_fail(r, error, "a segment of %s cannot be synced", rl->topic);
-        }
-    } else if (rl->file != NULL) {
-        recovery_keep(r, rl->writing, rl->file, rl->unsynced);
-    }
-    if (rl->file != NULL) {
-        rl->file = NULL;
-        list_remove(&rl->open);
-        r->n_open--;
+    int error = rl->file != NULL ? replay_close_file(r, rl) : 0;
+    if (error != 0) {
+        recovery_fail(r, error, "a segment of %s cannot be synced", rl->topic);
     }
     segment_unref(rl->writing);
     rl->writing = NULL;
-    rl->unsynced = 0;
-}
-
-/* Syncs and closes the least recently used file. */
-static int close_oldest(struct recovery *r)
-{
-    struct replay_log *oldest = container_of(list_pop_front(&r->open), struct replay_log, open);
-    int error = file_sync(oldest->file);
-    file_close(oldest->file);
-    oldest->file = NULL;
-    oldest->unsynced = 0;
-    r->n_open--;
-    return error;
 }
 
 static int open_file(struct recovery *r, struct replay_log *rl)
@@ -283,8 +269,10 @@ static int open_file(struct recovery *r, struct replay_log *rl)
     struct segment *segment = rl->writing;
     char *path = log_file_path(rl->log, LOG_FILE_SEGMENT, segment->base);
     unsigned flags = FILE_READ | FILE_WRITE;
-    bool too_many = r->n_open > 0 && r->n_open >= r->store->config.open_files_max / 2;
-    int error = too_many ? close_oldest(r) : 0;
+    int error = 0;
+    if (r->n_open > 0 && r->n_open >= recovery_files_max(r)) {
+        error = replay_close_file(r, container_of(list_first(&r->open), struct replay_log, open));
+    }
     if (!segment->has_file) {
         flags |= FILE_CREATE | FILE_TRUNCATE;
     }
@@ -599,7 +587,7 @@ static int replay_finish(struct recovery *r)
         if (rl->log != NULL && error == 0) {
             error = replay_flush(r, rl);
             replay_close_segment(r, rl);
-            if (error == 0 && rl->summary.last_direct > 0) {
+            if (error == 0 && (rl->trims || rl->summary.last_direct > 0)) {
                 error = recover_trim(r, rl->log);
             }
             rl->log->start_lsn = r->reader.next_lsn - 1;

@@ -10,7 +10,9 @@ enum { FIRST_CHUNK_BYTES_MIN = 4 * JOURNAL_BLOCK };
 
 static int sync_kept(struct recovery *r)
 {
-    int error = 0;
+    struct files *files = &r->store->files;
+    int error = files->closed_unsynced ? volume_sync(files->volume) : 0;
+    files->closed_unsynced = false;
     for (size_t i = 0; i < r->n_kept && error == 0; i++) {
         error = file_sync(r->kept[i].file);
         r->kept[i].unsynced = 0;

@@ -102,19 +102,27 @@ void recovery_drop_log(struct recovery *r, struct log *log)
     log_unref(log);
 }
 
-void recovery_keep(struct recovery *r, struct segment *segment, struct file *file,
-                   uint64_t unsynced)
+int recovery_keep(struct recovery *r, struct segment *segment, struct file *file, uint64_t unsynced)
 {
+    struct files *files = &r->store->files;
     r->replayed = true;
+    files_locate(files, file);
+    if (r->n_kept >= recovery_files_max(r)) {
+        int error = files_on_volume(files) ? 0 : file_sync(file);
+        files->closed_unsynced |= files_on_volume(files);
+        file_close(file);
+        return error;
+    }
     for (size_t i = 0; i < r->n_kept; i++) {
         if (r->kept[i].segment == segment) {
             r->kept[i].unsynced += unsynced; /* a sync of either descriptor covers both */
             file_close(file);
-            return;
+            return 0;
         }
     }
     r->kept = mem_grow(r->kept, &r->cap_kept, r->n_kept + 1, sizeof *r->kept);
     r->kept[r->n_kept++] = (struct open_segment){ segment_ref(segment), file, unsynced };
+    return 0;
 }
 
 int recovery_is_foreign(struct recovery *r, const char *topic, int32_t partition,

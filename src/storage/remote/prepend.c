@@ -192,6 +192,7 @@ static void prepend_written(struct job *job)
     }
     if (op->job.made_dir) {
         log->has_dir = store->checkpoints.new_dirs = true;
+        log_touch(log);
     }
     if (op->job.made_dir && !log->deleted && list_empty(&log->dir_link)) {
         list_push_back(&store->checkpoints.new_names, &log->dir_link);

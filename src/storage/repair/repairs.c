@@ -119,6 +119,7 @@ static void repair_begin(struct repair_op *op)
     if (op->gives_up && last != NULL && last->bytes > 0) {
         direct_fall_back(log);
         segment_close(last); /* the next append begins another one */
+        log_touch(log);
     }
     op->n_truncations = log->n_truncations;
     op->prepend_lsn = log->prepend_lsn;

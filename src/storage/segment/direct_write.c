@@ -286,8 +286,8 @@ bool direct_drain(struct store *store)
         now < direct->draining_since_ns + (store_is_alone(store) ? DRAIN_NS : DRAIN_MAX_NS)) {
         return false;
     }
-    map_each (node, &store->logs) {
-        direct_fall_back(container_of(node, struct log, node));
+    list_each (link, &store->checkpoints.base.active) {
+        direct_fall_back(container_of(link, struct log, base_link));
     }
     direct->bytes = direct->draining_since_ns = 0;
     store_defer_work(store);

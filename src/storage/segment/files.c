@@ -2,13 +2,13 @@
 #include "files.h"
 
 #include <chronik/io/process.h>
+#include <chronik/storage/store.h>
 #include <errno.h>
 
 enum {
     SYNC_BYTES = 4 * 1024 * 1024, /* a file with this many unsynced bytes is due */
     OPEN_MORE = 64,               /* files above the budget, while others are synced */
-    SYNCS_FORCED = 16,            /* in flight at a time, after files_force() */
-    SHARE = 8,                    /* segments get an eighth of the process's limit on open files */
+    SYNCS_FORCED = 16,            /* in flight at a time, after files_force() or above the budget */
 };
 
 struct open_file {
@@ -28,12 +28,19 @@ struct open_file {
     struct files *files;
 };
 
+/* Clients may have half of the descriptors. */
+uint64_t store_open_files_limit(void)
+{
+    enum { OTHER_FILES = 2048 }; /* journals, jobs, links between nodes */
+    int64_t limit = (int64_t)min_u64(process_raise_file_limit(), INT32_MAX);
+    return (uint64_t)max_i64(max_i64(limit / 8, limit / 2 - OTHER_FILES), 1);
+}
+
 void files_init(struct files *files, struct loop *loop, unsigned n_max,
                 const struct files_events *events, void *arg)
 {
-    uint64_t share = max_u64(process_raise_file_limit() / SHARE, 1);
     *files = (struct files){ .loop = loop, .events = events, .arg = arg };
-    files->n_max = (unsigned)min_u64(n_max, share);
+    files->n_max = (unsigned)min_u64(n_max, store_open_files_limit());
     list_init(&files->idle);
     list_init(&files->dirty);
     list_init(&files->due);
@@ -56,6 +63,7 @@ static void close_file(struct files *files, struct open_file *of)
 {
     struct segment *segment = of->segment;
     check(of->users == 0 && !of->opening && !is_syncing(of));
+    check(list_empty(&of->dirty) || files->ending); /* rule 19 */
     list_remove(&of->idle);
     list_remove(&of->dirty);
     files->n--;
@@ -81,7 +89,17 @@ static void make_due(struct files *files, struct open_file *of)
     }
 }
 
-/* Closes idle files while there are too many; dirty ones are synced first. */
+static void open_files_mark_clean(struct files *files, struct open_file *of)
+{
+    if (!list_empty(&of->dirty)) {
+        files->n_dirty -= !is_syncing(of);
+        list_remove(&of->dirty);
+    }
+    of->due = false;
+    of->unsynced = 0;
+}
+
+/* Closes idle files while there are too many. */
 static void open_files_trim(struct files *files)
 {
     list_each (link, &files->idle) {
@@ -89,9 +107,16 @@ static void open_files_trim(struct files *files)
         if (files->n <= files->n_max) {
             return;
         }
-        if (list_empty(&of->dirty) && !is_syncing(of)) {
+        if (is_syncing(of)) {
+            continue;
+        }
+        if (list_empty(&of->dirty)) {
             close_file(files, of);
-        } else if (!is_syncing(of)) {
+        } else if (files_on_volume(files) && !of->pending) {
+            files->closed_unsynced = true;
+            open_files_mark_clean(files, of);
+            close_file(files, of);
+        } else {
             make_due(files, of);
             break;
         }
@@ -249,7 +274,7 @@ static void open_files_synced(struct disk_request *req, int64_t result)
 /* Starts the syncs that are due, skipping files whose previous sync is in flight. */
 static void start_sync(struct files *files)
 {
-    unsigned most = files->forced ? SYNCS_FORCED : 1;
+    unsigned most = files->forced || files->n > files->n_max ? SYNCS_FORCED : 1;
     list_each (link, &files->due) {
         struct open_file *of = container_of(link, struct open_file, dirty);
         if (files->n_syncing >= most || files->stopped) {
@@ -275,6 +300,13 @@ void files_force(struct files *files, bool forced)
     start_sync(files);
 }
 
+void files_locate(struct files *files, const struct file *file)
+{
+    if (files_on_volume(files) && !volume_holds(files->volume, file)) {
+        files->off_volume = true;
+    }
+}
+
 void files_wrote(struct files *files, struct segment *segment, uint64_t bytes)
 {
     struct open_file *of = segment->open;
@@ -283,6 +315,7 @@ void files_wrote(struct files *files, struct segment *segment, uint64_t bytes)
     }
     of->unsynced += bytes;
     if (list_empty(&of->dirty)) {
+        files_locate(files, of->file);
         files->n_dirty += !is_syncing(of);
         list_push_back(&files->dirty, &of->dirty);
     }
@@ -299,10 +332,7 @@ void files_forget(struct files *files, struct segment *segment)
         return;
     }
     of->forgotten = true;
-    if (!list_empty(&of->dirty)) {
-        files->n_dirty -= !is_syncing(of);
-        list_remove(&of->dirty);
-    }
+    open_files_mark_clean(files, of);
     segment_ref(segment);
     if (!is_syncing(of)) {
         open_files_sync_finished(files, of);
@@ -311,6 +341,17 @@ void files_forget(struct files *files, struct segment *segment)
         open_files_check_idle(files, of);
     }
     segment_unref(segment);
+}
+
+void files_leave_to_volume(struct files *files)
+{
+    check(files->volume != NULL && files->n_pending == 0);
+    files->closed_unsynced = false;
+    if (files_on_volume(files)) {
+        list_each (link, &files->dirty) {
+            open_files_mark_clean(files, container_of(link, struct open_file, dirty));
+        }
+    }
 }
 
 void files_sync_all(struct files *files)
@@ -345,4 +386,5 @@ void files_release(struct files *files)
         close_file(files, container_of(link, struct open_file, idle));
     }
     check(files->n == 0);
+    volume_close(files->volume);
 }

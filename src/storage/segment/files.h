@@ -1,13 +1,17 @@
 /* Open segment files, within a budget.
  *
  * A file is opened on demand and stays open while it is in use; when there are too many, the one
- * idle longest is closed. A file with unsynced bytes is never closed before it is synced: the
- * kernel reports a lost write only to descriptors that were open when it happened (rule 19). Syncs
- * go one at a time, of a few MiB each, so that they do not delay the journal. */
+ * idle longest is closed. Syncs go one at a time, of a few MiB each, so that they do not delay
+ * the journal.
+ *
+ * The kernel reports a lost write only to descriptors that were open when it happened (rule 19). So
+ * a file with unsynced bytes is closed only if the store's volume holds it, and the next checkpoint
+ * then syncs the volume. Otherwise the file is synced first. */
 #ifndef CHRONIK_SRC_STORAGE_SEGMENT_FILES_H
 #define CHRONIK_SRC_STORAGE_SEGMENT_FILES_H
 
 #include <chronik/io/disk.h>
+#include <chronik/io/volume.h>
 
 #include "segment.h"
 
@@ -34,9 +38,12 @@ struct files {
     unsigned n_pending;  /* files that files_sync_all() waits for */
     unsigned n_dirty;    /* files in `dirty`, `due` and `in_sync` */
     unsigned n_syncing;
-    bool stopped; /* start no further sync */
-    bool ending;  /* see files_end() */
-    bool refused; /* files_room() returned false */
+    struct volume *volume; /* opened by recovery before it writes; NULL: there is none */
+    bool off_volume;       /* a segment on another file system was written */
+    bool closed_unsynced;  /* only a sync of the volume covers some writes */
+    bool stopped;          /* start no further sync */
+    bool ending;           /* see files_end() */
+    bool refused;          /* files_room() returned false */
     bool forced;
     uint64_t syncs;
 };
@@ -80,6 +87,18 @@ void files_wrote(struct files *files, struct segment *segment, uint64_t bytes);
 
 /* The file is about to be removed: it need not be synced, and is closed when it is not in use. */
 void files_forget(struct files *files, struct segment *segment);
+
+/* Returns true if a sync of the volume covers every segment that was written, and its name. */
+static inline bool files_on_volume(const struct files *files)
+{
+    return files->volume != NULL && !files->off_volume;
+}
+
+/* Notes on which file system a written segment lies. */
+void files_locate(struct files *files, const struct file *file);
+
+/* The caller is about to sync the volume: the files that this covers count as synced. */
+void files_leave_to_volume(struct files *files);
 
 /* Syncs all files that are dirty now. That is complete when `n_pending` is 0. */
 void files_sync_all(struct files *files);

@@ -11,6 +11,9 @@
 
 enum { WRITES_MAX = 128 }; /* in flight at a time */
 
+/* Age alone makes at most 2,000 logs a second ready: with more, their writes grow longer. */
+enum { AGED_LOGS = 64, AGED_PAUSE_MS = 32 };
+
 void writer_move(struct log *log, enum write_state state)
 {
     struct store *store = log->store;
@@ -158,10 +161,15 @@ static void aging_expired(struct timer *timer)
 {
     struct store *store = container_of(timer, struct store, writer.timer);
     uint64_t now = loop_now_ns(store->loop);
+    unsigned n = 0;
     list_each (link, &store->writer.aging) {
         struct log *log = container_of(link, struct log, write_link);
         if (log->write_at_ns > now) {
             timer_set_at(timer, log->write_at_ns);
+            return;
+        }
+        if (n++ == AGED_LOGS) {
+            timer_set_in(timer, AGED_PAUSE_MS * NS_PER_MS);
             return;
         }
         writer_move(log, WRITE_READY);
@@ -267,6 +275,8 @@ void writer_init(struct store *store)
     list_init(&store->writer.ready);
     list_init(&store->writer.stuck);
     list_init(&store->writer.writing);
+    list_init(&store->writer.dirs_waiting);
+    list_init(&store->writer.dirs_in_job);
     loop_task_init(&store->writer.submit, writer_submit);
     timer_init(&store->writer.timer, store->loop, aging_expired);
 }

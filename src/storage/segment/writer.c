@@ -42,7 +42,7 @@ struct writing {
     struct disk_request req;
     struct sync_batch_write part; /* for a short direct write */
     struct file_wait wait;
-    struct job job; /* creates the directory */
+    struct list dir_link; /* while the directory is created */
     char *path, *stray_path;
     bool made_stray;
     int error;
@@ -232,17 +232,18 @@ static void open_segment(struct writing *w)
     }
 }
 
-/* Creates the log's directory with its partition.metadata; both are synced with the next
+/* Creates the logs' directories, each with its partition.metadata; both are synced with the next
  * checkpoint. */
-static void make_dir(struct job *job)
+static void writer_make_dirs(struct job *job)
 {
-    struct writing *w = container_of(job, struct writing, job);
-    w->error = log_dir_make_new(w->path, &w->log->topic_id, w->stray_path, &w->made_stray);
+    list_each (link, &container_of(job, struct writer, dirs_job)->dirs_in_job) {
+        struct writing *w = container_of(link, struct writing, dir_link);
+        w->error = log_dir_make_new(w->path, &w->log->topic_id, w->stray_path, &w->made_stray);
+    }
 }
 
-static void made_dir(struct job *job)
+static void made_dir(struct writing *w)
 {
-    struct writing *w = container_of(job, struct writing, job);
     struct log *log = w->log;
     struct store *store = log->store;
 
@@ -251,6 +252,7 @@ static void made_dir(struct job *job)
     }
     if (w->error == 0) {
         log->has_dir = true;
+        log_touch(log);
         store->checkpoints.new_dirs = true;
         name_added(log);
     }
@@ -263,6 +265,27 @@ static void made_dir(struct job *job)
     }
 }
 
+static void writer_made_dirs(struct job *job);
+
+static void writer_start_dirs(struct store *store)
+{
+    struct writer *writer = &store->writer;
+    if (list_empty(&writer->dirs_in_job) && !list_empty(&writer->dirs_waiting)) {
+        list_splice_back(&writer->dirs_in_job, &writer->dirs_waiting);
+        job_start_on_disk(store->loop, store->path, &writer->dirs_job, writer_make_dirs,
+                          writer_made_dirs);
+    }
+}
+
+static void writer_made_dirs(struct job *job)
+{
+    struct store *store = container_of(job, struct store, writer.dirs_job);
+    for (struct list *link; (link = list_pop_front(&store->writer.dirs_in_job)) != NULL;) {
+        made_dir(container_of(link, struct writing, dir_link));
+    }
+    writer_start_dirs(store);
+}
+
 /* ---- what to write ----------------------------------------------------------------------------*/
 
 /* The last `direct` bytes of the write have no record yet. Only whole blocks are written, and at
@@ -273,6 +296,7 @@ static void plan_run(struct writing *w, uint64_t direct)
     uint64_t end = w->at + w->data.iov_len, position = end - direct;
     uint64_t rest = end % FILE_BLOCK;
     check(direct >= FILE_BLOCK);
+    check(w->segment->begun_lsn <= w->log->store->checkpoints.saved_lsn); /* P4 */
     w->direct_until = w->until;
     w->run = (struct journal_run){
         .segment = w->segment->base,
@@ -402,6 +426,7 @@ static void gather(struct writing *w)
         w->run.crc = journal_run_crc(bytes_of(end - w->run.len, w->run.len));
         w->rest = bytes_of(end - rest, rest);
         w->data.iov_len -= rest;
+        check((w->at + w->data.iov_len) % FILE_BLOCK == 0); /* P3 */
     } else if (first->len > COPY_BYTES) {
         w->blob = blob_ref(first->slab->blob);
         w->data.iov_base = entry_data(first) + tail->partial_len;
@@ -435,7 +460,8 @@ void writer_start(struct log *log, bool alone)
     } else {
         w->path = log_dir_path(log);
         w->stray_path = log_renamed_path(log, LOG_DIR_STRAY);
-        job_start_on_disk(store->loop, store->path, &w->job, make_dir, made_dir);
+        list_push_back(&store->writer.dirs_waiting, &w->dir_link);
+        writer_start_dirs(store);
     }
 }
 

@@ -3,6 +3,7 @@
 #define CHRONIK_SRC_STORAGE_SEGMENT_WRITER_H
 
 #include <chronik/base/list.h>
+#include <chronik/io/job.h>
 #include <chronik/io/loop.h>
 #include <chronik/io/timer.h>
 
@@ -28,11 +29,13 @@ struct writer {
     struct list aging, ready, gathering, stuck; /* of struct log */
     struct list writing;                        /* of struct writing, the oldest first */
     unsigned n_writing;
-    unsigned n_flushing;     /* logs with `flush_pending` */
-    struct sync_batch batch; /* of short direct writes */
-    struct timer linger;     /* set while the next sync batch waits for more appends */
-    struct timer due;        /* set while direct writes wait for the bulk rate */
-    bool held;               /* start no write: the store has failed */
+    struct job dirs_job; /* one job creates all directories, so that others find a thread */
+    struct list dirs_waiting, dirs_in_job; /* of struct writing */
+    unsigned n_flushing;                   /* logs with `flush_pending` */
+    struct sync_batch batch;               /* of short direct writes */
+    struct timer linger; /* set while the next sync batch waits for more appends */
+    struct timer due;    /* set while direct writes wait for the bulk rate */
+    bool held;           /* start no write: the store has failed */
     struct loop_task submit;
     struct timer timer;
     uint64_t second_ns, second_bytes; /* start of the current second, and bytes written in it */

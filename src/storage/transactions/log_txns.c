@@ -52,6 +52,7 @@ void log_set_producers(struct log *log, struct producers *producers)
     producers_free(log->producers);
     log->producers = producers;
     log_count_producers(log);
+    log_touch(log);
     if (t != NULL) {
         log_producers(log)->txns = t;
     }
@@ -210,7 +211,7 @@ static void track_plain_batch(struct log *log, int64_t from, int64_t to)
     t->plain_to = max_i64(t->plain_to, to);
     if (t->plain_to >= log->aborted_from) {
         log->aborted_from = 0;
-        store_changed(log->store);
+        log_changed(log);
     }
 }
 

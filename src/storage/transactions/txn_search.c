@@ -71,7 +71,7 @@ static void txns_install(struct txn_search *search)
     log_txns(log)->n_in_crc = 0;
     log_txns(log)->first_unknown = INT64_MAX;
     log->aborted_from = 0;
-    store_changed(log->store);
+    log_changed(log);
     if (log->moved != NULL) {
         log->moved(log->moved_arg);
     }

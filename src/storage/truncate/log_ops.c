@@ -161,6 +161,7 @@ static void log_op_job_done(struct job *job)
 
     op->running = false;
     store_job_end(store);
+    log_touch(log);
     if (op->job.damaged) {
         log_set_damage(log,
                        mem_strdup("a segment does not verify where the log was to be truncated"));
@@ -194,6 +195,7 @@ static void log_op_job_done(struct job *job)
 
 static void log_op_start_job(struct log_op *op)
 {
+    check(op->lsn <= journal_durable_lsn(op->log->store->journal)); /* rule 13 */
     op->running = true;
     store_job_start(op->log->store, &op->job.job, log_op_job_run, log_op_job_done);
 }
@@ -608,6 +610,8 @@ void log_op_delete(struct log *log, const char *to_dir, void (*done)(void *arg, 
     tail_truncate(&log->tail, &store->slabs, log->tail.first);
     take_segments(op, 0, log->n_segments);
     list_remove(&log->dir_link);
+    list_remove(&log->base_link);
+    list_remove(&log->used_link);
     writer_requeue(log);
     writer_flushed(log);
     log_unref(log);

@@ -99,7 +99,10 @@ static void retain_check(struct log *log, const struct retention_run *retention)
     if (log->producers != NULL) {
         size_t n = producers_count(log->producers);
         producers_expire(log->producers, now_ms, retention->producer_ms);
-        log->producers_new |= n != producers_count(log->producers);
+        if (n != producers_count(log->producers)) {
+            log->producers_new = true;
+            log_touch(log);
+        }
     }
 }
 

@@ -2,6 +2,8 @@
  * its log, its role and its state in the image. That over Raft is in watch_raft.c. */
 #include "watch_internal.h"
 
+#include "watch_base.h"
+
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
@@ -125,6 +127,7 @@ static void check_directories(const struct node *node)
     for (size_t i = 0; node_serves(node) && i < stores->n; i++) {
         const struct store *store = stores->items[i];
         unsigned mount = drive_mount_of(store->path);
+        watch_base(drive, store);
         if (is_overdue && mount == drive->sync_failed_mount &&
             (mount == 0 || !store_offline(store))) {
             world_fail("failed sync: n%" PRId32 " goes on as if it had not been", node->id);

@@ -83,6 +83,9 @@ int file_open_now(struct machine *machine, const char *path, unsigned flags, str
         .inode = inode,
         .mount = drive_mount_of(path),
         .durable = flags & FILE_DURABLE,
+        .is_segment = strstr(path, ".log") != NULL,
+        .is_linked =
+            machine->drive.linked_dir != NULL && strstr(path, machine->drive.linked_dir) == path,
         .direct = (flags & FILE_DURABLE) && !machine->drive.faults.no_direct,
     };
     inode->opens++;
@@ -114,6 +117,10 @@ void file_abandon(struct file *file)
 void file_close(struct file *file)
 {
     if (file != NULL) {
+        if (file->is_segment && file->inode->opens == 1 && !list_empty(&file->inode->changes) &&
+            once_in(file->machine->drive.faults.write_back_error)) {
+            file_sync_now(file, UINT64_MAX, -EIO);
+        }
         file_abandon(file);
         free(file);
     }
@@ -204,6 +211,7 @@ int file_sync_now(struct file *file, uint64_t seq, int error)
     struct memory *was = memory_enter(NULL);
     if (error != 0) {
         drive_lose(&file->machine->drive, file->inode, seq);
+        file->machine->drive.mounts[file->mount].lost_writes |= !file->is_linked;
     } else {
         drive_sync(file->inode, seq);
     }

@@ -45,7 +45,7 @@ struct file {
     struct machine *machine;
     struct inode *inode;
     unsigned mount;
-    bool durable, direct, lock;
+    bool durable, direct, lock, is_segment, is_linked;
 };
 
 /* What a call asks of the drive, decided when it begins. */

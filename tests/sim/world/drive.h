@@ -47,9 +47,11 @@ struct inode {
 struct drive_faults {
     uint64_t write_ns, sync_ns, read_ns; /* typical times */
     uint64_t write_error, sync_error, read_error;
-    uint64_t slow, hang; /* requests that take a hundred times as long, and seconds */
-    bool no_direct;      /* O_DIRECT is refused here */
-    bool dead;           /* every request fails */
+    uint64_t slow, hang;       /* requests that take a hundred times as long, and seconds */
+    uint64_t write_back_error; /* a segment that is closed loses what was not synced */
+    bool no_volume;            /* the file system cannot be synced as a whole */
+    bool no_direct;            /* O_DIRECT is refused here */
+    bool dead;                 /* every request fails */
 };
 
 /* A machine's further disks are the directories /disk1 and /disk2 of its drive. They share its
@@ -57,8 +59,9 @@ struct drive_faults {
 enum { DRIVE_MOUNTS = 3, ALL_MOUNTS = (1 << DRIVE_MOUNTS) - 1 };
 
 struct drive_mount {
-    bool dead;      /* every request fails */
-    bool unmounted; /* what is seen is a directory of another disk */
+    bool dead;        /* every request fails */
+    bool unmounted;   /* what is seen is a directory of another disk */
+    bool lost_writes; /* and no sync of the volume has reported it, in whichever process */
     uint64_t hangs_until_ns;
     uint64_t foreign; /* bytes of other programs: they only make the disk look fuller */
 };
@@ -81,6 +84,7 @@ struct drive {
     uint64_t seq;            /* of the last change of data or names */
     uint64_t used, capacity; /* bytes */
     uint64_t taken;          /* of the capacity, by something else */
+    const char *linked_dir;  /* lies on another file system than its parent; or NULL */
     struct drive_faults faults;
     struct drive_mount mounts[DRIVE_MOUNTS];
     uint64_t written;  /* bytes, ever */

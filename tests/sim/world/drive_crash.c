@@ -155,6 +155,9 @@ void drive_crash(struct drive *drive)
         }
     }
     drive->used = 0;
+    for (unsigned i = 0; i < DRIVE_MOUNTS; i++) {
+        drive->mounts[i].lost_writes = false;
+    }
     see_what_is_durable(drive, drive->root);
     drive_collect(drive);
 }

@@ -20,13 +20,18 @@ static void add_argument(struct node *node, char *argument)
 static void ended(struct machine *machine);
 
 /* Lives are too short for snapshots as rare as the broker's and for the tuning of the journal's
- * depth, and batches too small for direct writes. */
+ * depth, batches too small for direct writes, and logs too few for a base or a sync of the
+ * volume. */
 static void make_more_happen(const struct node *node)
 {
     struct meta *meta = node->broker->meta;
     for (unsigned i = 0; i < node->options->n_data_dirs; i++) {
         struct store *store = node->broker->directories.items[i].store;
         store->config.journal_depth = node->journal_depth;
+        if (node->many > 0) {
+            store->config.base_logs = store->config.volume_files = store->files.n_max = node->many;
+            store->config.checkpoint_max_ns = NS_PER_S;
+        }
         if (node->direct_bytes > 0) {
             store->config.direct_bytes = node->direct_bytes;
         }

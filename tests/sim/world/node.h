@@ -34,6 +34,7 @@ struct node {
     uint64_t direct_bytes; /* appends from this size on are placed */
     unsigned n_drives, n_drives_max; /* in log.dirs; and with those that may be added */
     uint64_t tail_bytes;             /* chronik.tail.bytes */
+    unsigned many;                   /* so many logs or files count as many; 0: as in the broker */
     unsigned journal_depth;          /* 0: tuned */
     struct watch *watch;             /* NULL: none */
 };

@@ -22,6 +22,7 @@ static int set_up(void **state)
         memcpy(node->mounts[i], (char[]){ '/', (char)('a' + i), '\0' }, sizeof node->mounts[i]);
         store->loop = node->broker.loop;
         store->state = STORE_OPEN;
+        list_init(&store->used_logs);
         store->space.checked_ns = store->space.full_at = INT64_MAX; /* no measurement is due */
         store->mount = node->mounts[i];
         store->space.total = store->space.available = 1000;
