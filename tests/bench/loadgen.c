@@ -45,6 +45,7 @@ static void set(struct options *o, const char *name, const char *value)
         { .name = "acks", .number = &o->acks },
         { .name = "rate", .number = &o->rate },
         { .name = "requests", .number = &o->requests },
+        { .name = "sweep", .number = &o->sweep },
         { .name = "max-bytes", .number = &o->max_bytes },
         { .name = "count", .number = &o->count },
         { .name = "pid", .number = &o->pid },

@@ -19,6 +19,7 @@ struct options {
     int64_t acks;
     int64_t rate;      /* requests a second in all, open loop; 0: closed loop */
     int64_t requests;  /* round: how many requests a round is split into */
+    int64_t sweep;     /* produce: each request goes to the next so many partitions of one broker */
     int64_t max_bytes; /* fetch */
     int64_t count;     /* storm, idle: connections in all */
     int64_t pid;       /* of the broker, for its CPU time and memory; 0: not ours */

@@ -17,6 +17,7 @@ struct load {
     uint64_t requests; /* acknowledged in the window */
     uint64_t in_flight;
     uint64_t acknowledged; /* in all */
+    uint64_t swept;        /* batches */
     bool stopping;
 };
 
@@ -36,6 +37,11 @@ static size_t in_flight(const struct producer *p)
 
 static void send_one(struct producer *p, uint64_t due)
 {
+    const struct options *o = p->load->options;
+    for (int64_t i = 0; i < o->sweep; i++) { /* a batch follows its partition and its length */
+        store_be32(p->template.frame.data + p->template.batches[i] - 8,
+                   (uint32_t)(p->load->swept++ % (uint64_t)o->partitions));
+    }
     template_put(&p->template, p->conn.correlation++, &p->next_id, &p->conn.out);
     p->due[p->head++ & (p->room - 1)] = due;
     p->load->in_flight++;
@@ -110,7 +116,8 @@ static void open_producers(struct load *load, struct producer *producers)
         struct producer *p = &producers[i];
         p->load = load;
         p->next_id = (uint64_t)i << 40;
-        template_init(&p->template, o, o->topic, (int32_t)(i % o->partitions), 1);
+        template_init(&p->template, o, o->topic, (int32_t)(i % o->partitions),
+                      (int32_t)max_i64(o->sweep, 1));
         p->room = room_of(o, p->template.frame.len);
         p->due = mem_alloc(p->room * sizeof *p->due);
         conn_open(&p->conn, &leaders[i % o->partitions]);
@@ -175,14 +182,16 @@ static void print_result(const struct load *load)
 {
     const struct options *o = load->options;
     double seconds = window_seconds(&load->window), requests = (double)load->requests;
-    double records = requests * (double)o->records, bytes = records * (double)o->size;
+    double records = requests * (double)(o->records * max_i64(o->sweep, 1)),
+           bytes = records * (double)o->size;
     double cpu = (double)load->window.broker_ns / 1e9;
     printf("mode=produce requests_s=%.0f records_s=%.0f mb_s=%.2f cpu_s_gb=%.3f cpu_s_m=%.3f",
            requests / seconds, records / seconds, bytes / seconds / 1e6,
            bytes > 0 ? cpu / (bytes / 1e9) : 0, requests > 0 ? cpu / (requests / 1e6) : 0);
     histogram_print(&load->latency, "");
     window_print(&load->window);
-    printf(" acked_records=%lu\n", (unsigned long)load->acknowledged * (unsigned long)o->records);
+    printf(" acked_records=%lu\n",
+           (unsigned long)load->acknowledged * (unsigned long)(o->records * max_i64(o->sweep, 1)));
 }
 
 void run_produce(const struct options *o)
