@@ -13,7 +13,7 @@
 
 /* A client is a process of the history, 0 to 127; one that takes the place of another has its
  * number and PROCESSES_MAX more. */
-enum { PROCESSES_MAX = 128, PARTITIONS_MAX = 1024, SETTINGS_MAX = 32 };
+enum { PROCESSES_MAX = 128, PARTITIONS_MAX = 8192, SETTINGS_MAX = 32 };
 
 struct options {
     const char *bootstrap; /* -b HOST:PORT,… */

@@ -27,10 +27,11 @@ OFFLINE = "kafka_log_logmanager_offlinelogdirectorycount"
 class Disks(contextlib.ExitStack):
     """Ext4 images, by node. Use as a context."""
 
-    def __init__(self, work: str, nodes: Iterable[int], per_node: int) -> None:
+    def __init__(self, work: str, nodes: Iterable[int], per_node: int, partitions: int) -> None:
         super().__init__()
         self.work = work
         self.per_node = per_node
+        self.mebibytes = MEBIBYTES + partitions // 4  # for their inodes
         self.of: dict[int, list[Disk]] = {node: [] for node in nodes}
 
     def __enter__(self) -> Disks:
@@ -38,7 +39,7 @@ class Disks(contextlib.ExitStack):
             for i in range(self.per_node):
                 work = os.path.join(self.work, "disk.%d" % node + (".%d" % (i + 1) if i else ""))
                 os.makedirs(work)
-                disks.append(self.enter_context(Disk(work, MEBIBYTES)))
+                disks.append(self.enter_context(Disk(work, self.mebibytes)))
         return self
 
     def all(self) -> list[Disk]:

@@ -27,6 +27,7 @@ from workload import BULK, QUICK, Load, now_ns
 LOAD: dict[str, Any] = {"idempotent": 3, "plain": 2, "consumers": 2, "rate": 60}
 NEAR_LOAD: dict[str, Any] = {"idempotent": 1, "plain": 1, "consumers": 1, "rate": 60}
 RECORDS_S = 60  # in so much time without faults --records are sent
+LAP_S = 10  # each producer writes to every partition in so much time
 ROUNDS = 5  # of a scenario
 SETTLE_S = 60
 MOVE_S = 0.2
@@ -125,7 +126,7 @@ def start_load(stage: Stage, load: Load) -> None:
     if not stage.options.kafka:
         load.transact(2)
     rate = stage.options.records // RECORDS_S // (LOAD["idempotent"] + LOAD["plain"])
-    load.start(**{**LOAD, "rate": max(rate, LOAD["rate"])})
+    load.start(**{**LOAD, "rate": max(rate, LOAD["rate"], load.partitions // LAP_S)})
     if stage.has("network"):
         load.start(**NEAR_LOAD, inside=stage.network.inside(NEAR))
     for group, strategy in zip(stage.groups, ("range", "cooperative-sticky")):
@@ -179,14 +180,16 @@ def run(options: Namespace, rounds: list[Round]) -> str:
     with Stage(options, *parts(options)) as stage:
         for part, why in stage.missing.items():
             print("without %s: %s" % (part, why), flush=True)
-        load = Load(options.load, stage.bootstrap, options.work, stage.topic, 2 * options.nodes,
-                    BULK if options.records else QUICK, bool(options.records or options.remote))
+        load = Load(options.load, stage.bootstrap, options.work, stage.topic,
+                    options.partitions or 2 * options.nodes,
+                    BULK if options.records or options.partitions else QUICK,
+                    bool(options.records or options.remote))
         stage.callback(load.abandon)
         stage.cluster.start()
         start_load(stage, load)
         failure, tiers = None, []
         try:
-            with moving_replicas(stage, 2 * options.nodes):
+            with moving_replicas(stage, load.partitions):
                 for number, drawn in enumerate(draw_rounds(stage, load), 1):
                     rounds.append(Round(stage, number, *drawn))
                     rounds[-1].run(stage, load)

@@ -66,10 +66,13 @@ class Stage(contextlib.ExitStack):
         work, program = self.options.work, "true" if self.options.kafka else self.options.binary
         # Disks first: mounts of a namespace of our own, in which the network's are made then.
         self._add("disks", lambda: self.enter_context(
-            Disks(work, self.nodes, self.options.directories)))
+            Disks(work, self.nodes, self.options.directories, self.options.partitions)))
         self._add("network", lambda: self.enter_context(Network(self.nodes)))
         self._add("clocks", lambda: Clocks(work, self.nodes, program))
         self._add("strace", find_strace)
+        if self.options.partitions:
+            files = max(self.options.partitions // 5, 16)
+            self.settings = {**self.settings, "chronik.open.files.max": files}
         if self.options.remote:
             self._add_store()
         if self.options.kafka:

@@ -12,7 +12,7 @@
 uint64_t record_id_pack(struct record_id id)
 {
     return (uint64_t)id.run << 52 | (uint64_t)id.idempotent << 51 | (uint64_t)id.producer << 44 |
-           (uint64_t)id.partition << 32 | id.n;
+           (uint64_t)id.partition << RECORD_N_BITS | id.n;
 }
 
 struct record_id record_id_unpack(uint64_t id)
@@ -21,8 +21,8 @@ struct record_id record_id_unpack(uint64_t id)
         .run = (unsigned)(id >> 52),
         .idempotent = (id >> 51 & 1) != 0,
         .producer = (unsigned)(id >> 44 & 0x7f),
-        .partition = (unsigned)(id >> 32 & 0xfff),
-        .n = (uint32_t)id,
+        .partition = (unsigned)(id >> RECORD_N_BITS & 0x1fff),
+        .n = (uint32_t)id & INT32_MAX,
     };
 }
 

@@ -8,9 +8,11 @@
 
 #include <chronik/base/bytes.h>
 
+enum { RECORD_N_BITS = 31 }; /* the lowest of a packed id */
+
 struct record_id {
-    unsigned run, producer, partition; /* below 4096, 128 and 4096 */
-    uint32_t n;
+    unsigned run, producer, partition; /* below 4096, 128 and 8192 */
+    uint32_t n;                        /* below 2^31 */
     bool idempotent;
 };
 

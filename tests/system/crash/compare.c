@@ -218,7 +218,7 @@ void comparison_skip(struct comparison *c, unsigned partition, int64_t offset)
 
 static struct progress *find_progress(struct comparison *c, uint64_t id)
 {
-    uint64_t stream = id >> 32;
+    uint64_t stream = id >> RECORD_N_BITS;
     struct map_node *node = map_find(&c->progress, hash_u64(0, stream), is_stream, &stream);
     if (node != NULL) {
         return container_of(node, struct progress, node);
@@ -250,7 +250,7 @@ void comparison_take(struct comparison *c, unsigned partition, int64_t offset, c
     uint64_t id = 0;
     c->n_read++;
     if (offset != p->next) {
-        found(c, GAP, (uint64_t)partition << 32, p->next);
+        found(c, GAP, (uint64_t)partition << RECORD_N_BITS, p->next);
     }
     p->next = offset + 1;
     if (!record_value_check(value, len, (size_t)c->options->record_bytes, &id) ||
@@ -282,7 +282,7 @@ bool comparison_close(struct comparison *c)
     }
     for (size_t i = 0; i < LOAD_PARTITIONS_MAX; i++) {
         if (c->partitions[i].next != c->partitions[i].end) {
-            found(c, GAP, (uint64_t)i << 32, c->partitions[i].next);
+            found(c, GAP, (uint64_t)i << RECORD_N_BITS, c->partitions[i].next);
         }
     }
     printf("acknowledged %" PRId64 " read %" PRId64, c->n_acked, c->n_read);
