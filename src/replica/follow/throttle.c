@@ -36,10 +36,12 @@ uint64_t throttle_rate(const struct partition *p, enum throttle_side side)
     const struct replicas *r = p->replicas;
     const struct image *image = meta_image(r->meta);
     const struct image_topic *topic = image_topic_by_id(image, &p->topic->id);
+    if (topic == NULL || topic->configs.n == 0) {
+        return UINT64_MAX;
+    }
     struct config_layers config = config_layers_of(image, r->node_id, r->file);
     int64_t rate = config_number(&config, NAMES[side].rate);
-
-    if (topic == NULL || rate == INT64_MAX) {
+    if (rate == INT64_MAX) {
         return UINT64_MAX;
     }
     struct text list =

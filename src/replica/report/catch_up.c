@@ -87,6 +87,7 @@ void catch_up_start(struct replicas *r)
     }
     r->catch_up.began_ns = r->catch_up.moved_ns = loop_now_ns(r->loop);
     r->catch_up.behind.partitions = r->stats.n[REPLICA_BEHIND];
+    r->catch_up.scan_ns = r->catch_up.began_ns + r->n_partitions * SCAN_PAUSE_NS;
     catch_up_check(&r->catch_up.timer);
 }
 
