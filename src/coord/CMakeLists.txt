@@ -18,12 +18,12 @@ chronik_layer(coord
     groups/assign/assign_range.c
     groups/assign/assign_run.c
     groups/assign/assign_uniform.c
+    groups/assign/assignment.c
     groups/classic/classic.c
     groups/classic/join.c
     groups/classic/member.c
     groups/classic/rebalance.c
     groups/classic/sync_group.c
-    groups/consumer/assignment.c
     groups/consumer/consumer.c
     groups/consumer/consumer_describe.c
     groups/consumer/consumer_heartbeat.c
@@ -35,6 +35,8 @@ chronik_layer(coord
     groups/consumer/regex.c
     groups/consumer/target.c
     groups/describe.c
+    groups/epoch/epoch_group.c
+    groups/epoch/epoch_records.c
     groups/expire.c
     groups/group_page.c
     groups/groups.c

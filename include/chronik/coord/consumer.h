@@ -8,10 +8,6 @@
 #include <chronik/coord/groups.h>
 #include <chronik/coord/heartbeat.h>
 
-/* The topics that a member may name: one turn of the loop takes them. */
-enum { CONSUMER_TOPICS_MAX = 4000, SHARE_TOPICS_MAX = 2000 };
-enum { NAMES_BYTES_MAX = 800 << 10 }; /* of those names: they have to fit into one record */
-
 /* A ConsumerGroupHeartbeat under way. Embedded by the handler. */
 struct consumer_heartbeat {
     struct group_heartbeat base;

@@ -11,6 +11,10 @@
 
 struct parking;
 
+/* The topics that a member may name: one turn of the loop takes them. */
+enum { CONSUMER_TOPICS_MAX = 4000, SHARE_TOPICS_MAX = 2000 };
+enum { NAMES_BYTES_MAX = 800 << 10 }; /* of those names: they have to fit into one record */
+
 /* Embedded by the handler, which zeroes it and sets the first group of fields. */
 struct group_heartbeat {
     int16_t version;

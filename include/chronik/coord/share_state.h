@@ -45,6 +45,9 @@ struct state_batch {
  * INITIALIZE with it leaves any state alone. */
 enum { SHARE_EPOCH_OF_REPAIR = 0 };
 
+/* A group epoch, and so a state epoch, continues here when it nears INT32_MAX. */
+enum { GROUP_EPOCH_RESTART = 1 << 30 };
+
 struct share_state {
     int32_t state_epoch, leader_epoch;
     int64_t start_offset; /* -1: by share.auto.offset.reset; in a WRITE: as before */

@@ -190,32 +190,11 @@ void groups_apply(void *state, const struct coord_record *record)
     case 2:
         classic_apply(groups, record);
         break;
-    case 3:
-    case 4:
-    case 5:
-    case 6:
-    case 7:
-    case 8:
-    case 16:
-        consumer_apply(groups, record);
-        break;
-    case 10:
-    case 11:
-    case 12:
-    case 13:
-    case 14:
-    case 15:
-        share_apply(groups, record);
-        break;
-    case 17:
-    case 19:
-    case 20:
-    case 21:
-    case 22:
-    case 23:
-        streams_apply(groups, record);
-        break;
-    default: /* of a newer kind of group: not ours */
+    default: /* records of unknown kinds are skipped */
+        if (!epoch_apply(groups, &CONSUMER_GROUP, record) &&
+            !epoch_apply(groups, &SHARE_GROUP, record)) {
+            epoch_apply(groups, &STREAMS_GROUP, record);
+        }
         break;
     }
 }

@@ -1,11 +1,10 @@
-/* Settings, parked heartbeats and the assignment timer of consumer, share and streams groups.
+/* Settings and parked heartbeats of consumer, share and streams groups.
  *
  * A parked heartbeat resumes through LOOP_NEXT, so a target that concerns a thousand members is
  * delivered over several turns of the loop. */
 #include "heartbeat.h"
 
 #include <chronik/meta/image.h>
-#include <inttypes.h>
 
 enum {
     HEARTBEATS_PER_S = 5000, /* of a node, at the default interval */
@@ -13,8 +12,6 @@ enum {
     PARK_MARGIN_MS = 200,    /* Java's consumer spins while a heartbeat is overdue */
     CANCELLED_MAX = 2,
     RESUME_UNITS = 30,
-    QUIET_MS = 20,
-    BURST_MAX_MS = 100,
 };
 
 /* ---- settings ---------------------------------------------------------------------------------*/
@@ -26,12 +23,12 @@ struct config_layers group_config(struct groups *groups, struct text group_id)
     return layers;
 }
 
-bool group_settings_refresh(struct group_settings *settings, const struct group *group,
+void group_settings_refresh(struct group_settings *settings, const struct group *group,
                             const struct group_setting_keys *keys)
 {
     uint64_t version = image_index(coord_image(group->groups->log)) + 1;
     if (settings->version == version) {
-        return false;
+        return;
     }
     struct config_layers layers = group_config(group->groups, group->id);
     *settings = (struct group_settings){
@@ -42,7 +39,6 @@ bool group_settings_refresh(struct group_settings *settings, const struct group 
         .size_max = (int32_t)config_number(&layers, keys->size_max),
         .heartbeat_is_set = config_group_is_set(&layers, keys->heartbeat),
     };
-    return true;
 }
 
 int32_t group_heartbeat_interval_ms(const struct groups *groups,
@@ -74,6 +70,7 @@ static void heartbeat_committed(struct coord_wait *wait, enum kafka_error error)
 void heartbeat_finish(struct group_heartbeat *heartbeat, struct groups *groups,
                       enum kafka_error error)
 {
+    check(heartbeat->parking == NULL);
     heartbeat->error = error;
     heartbeat->wait.done = heartbeat_committed;
     list_init(&heartbeat->wait.link);
@@ -89,6 +86,7 @@ void heartbeat_finish(struct group_heartbeat *heartbeat, struct groups *groups,
 static struct parking *heartbeat_unpark(struct group_heartbeat *heartbeat)
 {
     struct parking *parking = heartbeat->parking;
+    check(parking->heartbeat == heartbeat && parking->groups->log->work->parked > 0);
     parking->heartbeat = NULL;
     parking->groups->log->work->parked--;
     heartbeat->parking = NULL;
@@ -120,6 +118,7 @@ bool heartbeat_park(struct group_heartbeat *heartbeat, struct parking *parking, 
         log->work->parked >= PARKED_MAX) {
         return false;
     }
+    check(heartbeat->parking == NULL && parking->heartbeat == NULL && parking->resume != NULL);
     parking->heartbeat = heartbeat;
     heartbeat->parking = parking;
     log->work->parked++;
@@ -156,10 +155,9 @@ void parking_evict(struct parking *parking, enum kafka_error error)
     }
 }
 
-void parking_init(struct parking *parking, struct groups *groups,
-                  void (*resume)(struct parking *parking, struct group_heartbeat *heartbeat))
+void parking_init(struct parking *parking, struct groups *groups)
 {
-    *parking = (struct parking){ .groups = groups, .resume = resume };
+    *parking = (struct parking){ .groups = groups };
     groups->log->work->members++;
 }
 
@@ -184,42 +182,4 @@ void group_heartbeat_cancel(struct group_heartbeat *heartbeat)
         parking->n_cancelled += parking->n_cancelled < CANCELLED_MAX;
         parking_evict(parking, KAFKA_NOT_COORDINATOR);
     }
-}
-
-/* ---- sessions ---------------------------------------------------------------------------------*/
-
-/* Thousands of sessions may end at once, some time after a coordinator has moved. */
-bool group_member_expires(const struct group *group, struct text member_id, struct timer *timer,
-                          const char *why)
-{
-    enum { EXPIRY_UNITS = 40, EXPIRY_RETRY_MS = 1000 };
-    struct groups *groups = group->groups;
-    uint32_t suppressed;
-    if (loop_is_spent(groups->log->loop)) {
-        timer_set_in(timer, NS_PER_MS);
-        return false;
-    }
-    loop_spend(groups->log->loop, EXPIRY_UNITS);
-    if (diag_allow(&groups->silent, loop_now_ns(groups->log->loop), NS_PER_S, &suppressed)) {
-        diag_info(groups->log->diag, DIAG_COORD,
-                  "removing a member from its group: %s group=%.*s member=%.*s others=%" PRIu32,
-                  why, TEXT_ARG(group->id), TEXT_ARG(member_id), suppressed);
-    }
-    timer_set_in(timer, ms_to_ns(EXPIRY_RETRY_MS));
-    return true;
-}
-
-/* ---- when to assign ---------------------------------------------------------------------------*/
-
-void assign_timer_touch(struct assign_timer *timer, int32_t interval_ms)
-{
-    uint64_t now_ns = loop_now_ns(timer->timer.loop);
-    if (!timer_is_set(&timer->timer)) {
-        timer->first_ns = now_ns;
-    }
-    uint64_t at_ns = min_u64(now_ns + ms_to_ns(QUIET_MS), timer->first_ns + ms_to_ns(BURST_MAX_MS));
-    if (timer->last_ns != 0) {
-        at_ns = max_u64(at_ns, timer->last_ns + ms_to_ns(interval_ms));
-    }
-    timer_set_at(&timer->timer, at_ns);
 }

@@ -1,5 +1,4 @@
-/* What consumer, share and streams groups have in common: their settings, parked heartbeats, and
- * the timer that turns a burst of changes into one target assignment. */
+/* The settings and the parked heartbeats of consumer, share and streams groups. */
 #ifndef CHRONIK_SRC_COORD_GROUPS_HEARTBEAT_H
 #define CHRONIK_SRC_COORD_GROUPS_HEARTBEAT_H
 
@@ -25,8 +24,8 @@ struct group_settings {
 /* The broker's layers with the group's own on top; valid until the metadata changes. */
 struct config_layers group_config(struct groups *groups, struct text group_id);
 
-/* Reads the settings again if the metadata has changed, and returns true if it has. */
-bool group_settings_refresh(struct group_settings *settings, const struct group *group,
+/* Reads the settings again if the metadata has changed. */
+void group_settings_refresh(struct group_settings *settings, const struct group *group,
                             const struct group_setting_keys *keys);
 
 /* The interval to tell members. Unless it is configured it grows with the members of the node, up
@@ -41,15 +40,14 @@ int32_t group_heartbeat_interval_ms(const struct groups *groups,
 struct parking {
     struct groups *groups;
     struct group_heartbeat *heartbeat; /* NULL: none is parked */
-    /* Decides the heartbeat again, which is no longer parked, and parks or finishes it. */
+    /* Set by the owner: decides the unparked heartbeat again, and parks or finishes it. */
     void (*resume)(struct parking *parking, struct group_heartbeat *heartbeat);
     int32_t interval_ms; /* set by the owner: the interval in the last reply; 0: unknown */
     uint8_t n_cancelled; /* connections that closed on a parked heartbeat */
 };
 
 /* Also counts the member for group_heartbeat_interval_ms(). */
-void parking_init(struct parking *parking, struct groups *groups,
-                  void (*resume)(struct parking *parking, struct group_heartbeat *heartbeat));
+void parking_init(struct parking *parking, struct groups *groups);
 
 /* The member is gone: a parked heartbeat gets UNKNOWN_MEMBER_ID, or NOT_COORDINATOR. */
 void parking_release(struct parking *parking);
@@ -72,24 +70,5 @@ bool heartbeat_park(struct group_heartbeat *heartbeat, struct parking *parking, 
 /* Calls `done` when all records appended so far are committed. */
 void heartbeat_finish(struct group_heartbeat *heartbeat, struct groups *groups,
                       enum kafka_error error);
-
-/* ---- sessions ---------------------------------------------------------------------------------*/
-
-/* For a member's timer that has fired. Returns true if the member is to be removed now, and logs
- * `why`. The timer is set again, since the turn may be spent, or the removal may fail. */
-bool group_member_expires(const struct group *group, struct text member_id, struct timer *timer,
-                          const char *why);
-
-/* ---- when to assign ---------------------------------------------------------------------------*/
-
-struct assign_timer {
-    struct timer timer;
-    uint64_t first_ns; /* the first change since the timer last fired */
-    uint64_t last_ns;  /* set by the owner: when the last target was written; 0: never */
-};
-
-/* Notes a change. The timer fires 20 ms after the last one and at most 100 ms after the first, but
- * no sooner than `interval_ms` after the last target. */
-void assign_timer_touch(struct assign_timer *timer, int32_t interval_ms);
 
 #endif

@@ -62,6 +62,7 @@ struct group {
     const struct group_kind *kind; /* a group with nothing but offsets is a classic one */
     union {
         struct classic_group *classic;
+        struct epoch_group *core; /* the first field of the next three */
         struct consumer_group *consumer;
         struct streams_group *streams;
         struct share_group *share;
@@ -78,6 +79,8 @@ struct group {
 /* What a kind of group does in its own way. */
 struct group_kind {
     enum group_type type;
+    const struct epoch_kind *core; /* NULL: classic groups */
+
     void (*init)(struct group *group);   /* gives the group a state without members */
     void (*free)(struct group *group);   /* frees that state; waiting requests get an error */
     void (*loaded)(struct group *group); /* all of the log is applied: timers start here */
@@ -127,6 +130,12 @@ struct text groups_new_member_id(struct groups *groups, struct text prefix, stru
 /* Like coord_append(), but cuts the records into batches that the log takes. After an error a part
  * of them may have been appended. Applying them may free any part of a group. */
 enum kafka_error groups_append(struct groups *groups, const struct coord_batch *batch);
+
+/* For numbers that are compared only for equality. Clients take those below 1 for "none". */
+static inline int32_t generation_next(int32_t generation)
+{
+    return generation > 0 && generation < INT32_MAX ? generation + 1 : 1;
+}
 
 static inline size_t group_cost(struct text id)
 {

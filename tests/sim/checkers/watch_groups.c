@@ -12,22 +12,23 @@ static size_t watch_member(const struct consumer_member *member)
 {
     const struct consumer_group *group = member->group;
     const struct assignment *sets[] = { &member->position.assigned, &member->position.revoking };
-    if (member->position.epoch > group->target_epoch) {
+    if (member->position.epoch > group->core.target_epoch) {
         world_fail("group %.*s: a member has epoch %" PRId32 ", its target %" PRId32,
-                   TEXT_ARG(group->base->id), member->position.epoch, group->target_epoch);
+                   TEXT_ARG(group->core.base->id), member->position.epoch,
+                   group->core.target_epoch);
     }
     for (size_t s = 0; s < countof(sets); s++) {
-        if (member->position.epoch == group->epoch &&
+        if (member->position.epoch == group->core.epoch &&
             !assignment_includes(&member->target, sets[s])) {
             world_fail("group %.*s: a member has epoch %" PRId32 ", and more than its target",
-                       TEXT_ARG(group->base->id), group->epoch);
+                       TEXT_ARG(group->core.base->id), group->core.epoch);
         }
         for (const struct assigned *p = sets[s]->at; p != NULL && p < sets[s]->at + sets[s]->n;
              p++) {
             uint32_t n_holders = 0;
-            map_each (node, &group->members) {
+            map_each (node, &group->core.members) {
                 const struct member_position *other =
-                    &container_of(node, struct consumer_member, node)->position;
+                    &container_of(node, struct consumer_member, core.node)->position;
                 n_holders +=
                     assignment_has(&other->assigned, p) + assignment_has(&other->revoking, p);
             }
@@ -36,7 +37,7 @@ static size_t watch_member(const struct consumer_member *member)
                 holding->partitions[p->partition].n_holders != 1) {
                 world_fail("group %.*s: %" PRIu32 " members hold a partition %" PRId32
                            ", or the map of holders does not say so",
-                           TEXT_ARG(group->base->id), n_holders, p->partition);
+                           TEXT_ARG(group->core.base->id), n_holders, p->partition);
             }
         }
     }
@@ -47,12 +48,12 @@ static size_t watch_member(const struct consumer_member *member)
 static void watch_target(const struct consumer_member *member)
 {
     const struct consumer_group *group = member->group;
-    map_each (node, &group->members) {
-        const struct consumer_member *other = container_of(node, struct consumer_member, node);
-        if (group->target_epoch == group->epoch && other != member &&
+    map_each (node, &group->core.members) {
+        const struct consumer_member *other = container_of(node, struct consumer_member, core.node);
+        if (group->core.target_epoch == group->core.epoch && other != member &&
             assignment_overlaps(&member->target, &other->target)) {
             world_fail("group %.*s: the target of epoch %" PRId32 " has a partition twice",
-                       TEXT_ARG(group->base->id), group->epoch);
+                       TEXT_ARG(group->core.base->id), group->core.epoch);
         }
     }
 }
@@ -60,12 +61,13 @@ static void watch_target(const struct consumer_member *member)
 static void watch_consumer_group(const struct consumer_group *group)
 {
     size_t n_held = 0, n_mapped = 0;
-    if (group->target_epoch > group->epoch) {
+    if (group->core.target_epoch > group->core.epoch) {
         world_fail("group %.*s has epoch %" PRId32 ", its target %" PRId32,
-                   TEXT_ARG(group->base->id), group->epoch, group->target_epoch);
+                   TEXT_ARG(group->core.base->id), group->core.epoch, group->core.target_epoch);
     }
-    map_each (node, &group->members) {
-        const struct consumer_member *member = container_of(node, struct consumer_member, node);
+    map_each (node, &group->core.members) {
+        const struct consumer_member *member =
+            container_of(node, struct consumer_member, core.node);
         n_held += watch_member(member);
         watch_target(member);
     }
@@ -77,7 +79,7 @@ static void watch_consumer_group(const struct consumer_group *group)
     }
     if (n_mapped != n_held) {
         world_fail("group %.*s: members hold %zu partitions, the map of holders has %zu",
-                   TEXT_ARG(group->base->id), n_held, n_mapped);
+                   TEXT_ARG(group->core.base->id), n_held, n_mapped);
     }
 }
 
@@ -97,17 +99,18 @@ static size_t watch_streams_member(const struct streams_member *member)
 {
     const struct streams_group *group = member->group;
     const struct tasks *sets[] = { &member->position.assigned, &member->position.revoking };
-    if (member->position.epoch > group->target_epoch) {
+    if (member->position.epoch > group->core.target_epoch) {
         world_fail("group %.*s: a member has epoch %" PRId32 ", its target %" PRId32,
-                   TEXT_ARG(group->base->id), member->position.epoch, group->target_epoch);
+                   TEXT_ARG(group->core.base->id), member->position.epoch,
+                   group->core.target_epoch);
     }
-    map_each (node, &group->members) {
-        const struct streams_member *other = container_of(node, struct streams_member, node);
+    map_each (node, &group->core.members) {
+        const struct streams_member *other = container_of(node, struct streams_member, core.node);
         for (size_t s = 0; other != member && s < countof(sets); s++) {
             for (size_t i = 0; i < sets[s]->n; i++) {
                 if (watch_task_conflicts(member, &sets[s]->at[i], other)) {
                     world_fail("group %.*s: two members hold task %u_%" PRId32,
-                               TEXT_ARG(group->base->id), sets[s]->at[i].subtopology,
+                               TEXT_ARG(group->core.base->id), sets[s]->at[i].subtopology,
                                sets[s]->at[i].partition);
                 }
             }
@@ -119,12 +122,12 @@ static size_t watch_streams_member(const struct streams_member *member)
 static void watch_streams_group(const struct streams_group *group)
 {
     size_t n_held = 0;
-    map_each (node, &group->members) {
-        n_held += watch_streams_member(container_of(node, struct streams_member, node));
+    map_each (node, &group->core.members) {
+        n_held += watch_streams_member(container_of(node, struct streams_member, core.node));
     }
     if (group->holders.n != n_held) {
         world_fail("group %.*s: members hold %zu tasks, the map of holders has %zu",
-                   TEXT_ARG(group->base->id), n_held, group->holders.n);
+                   TEXT_ARG(group->core.base->id), n_held, group->holders.n);
     }
 }
 

@@ -55,8 +55,9 @@ static const char *group_state(void)
 static bool is_assigned(void *arg)
 {
     (void)arg;
-    return !timer_is_set(&group()->assign.timer) && group()->target == NULL &&
-           group()->epoch == group()->target_epoch && list_empty(&group()->assign_step.link);
+    return !timer_is_set(&group()->core.assign.timer) && group()->core.assign.run == NULL &&
+           group()->core.epoch == group()->core.target_epoch &&
+           list_empty(&group()->core.assign.step.link);
 }
 
 struct beat {
@@ -229,7 +230,7 @@ static void a_lone_member_gets_everything(void **state)
     assert_string_equal(group_state(), "Stable");
     assert_reply(beat("a", -1, UNSAID), -1, UNSAID);
     assert_string_equal(group_state(), "Empty");
-    assert_int_equal(group()->epoch, group()->target_epoch);
+    assert_int_equal(group()->core.epoch, group()->core.target_epoch);
     close_fixture();
 }
 
@@ -287,7 +288,7 @@ static void a_member_that_joins_again_keeps_its_place(void **state)
     open_with(4, NULL);
     make_pair(NULL);
     assert_reply(beat("b", 0, 0), 3, 0xc);
-    assert_int_equal(group()->epoch, 3);
+    assert_int_equal(group()->core.epoch, 3);
     close_fixture();
 }
 
@@ -321,7 +322,7 @@ static void a_silent_member_is_removed_also_if_the_log_refuses_at_first(void **s
     fixture_reload(&fx);
     fx.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
     fixture_run_ms(&fx, 5);
-    assert_int_equal(group()->members.n, 1);
+    assert_int_equal(group()->core.members.n, 1);
     fx.refuse = KAFKA_NONE;
     fixture_run_until(&fx, is_gone, (char[]){ "a" });
     close_fixture();
@@ -338,14 +339,14 @@ static void a_static_member_comes_back_to_its_partitions(void **state)
     assert_reply(ask(away), -2, UNSAID);
     assert_reply(beat("a", 3, 0x3), 3, UNSAID);
     assert_reply(join_as("c", "i"), 3, 0xc);
-    assert_int_equal(group()->epoch, 3);
+    assert_int_equal(group()->core.epoch, 3);
     assert_error(ask(old)->out.error, KAFKA_FENCED_INSTANCE_ID);
 
     const struct leave_group_request_member leaver = { text_of(""), text_of("i"), TEXT_NULL };
     struct leave_group_response_member result = { 0 };
     assert_error(groups_leave(fx.groups, text_of("g"), &leaver, 1, &result), KAFKA_NONE);
     assert_error(result.error, KAFKA_NONE);
-    assert_int_equal(group()->members.n, 1);
+    assert_int_equal(group()->core.members.n, 1);
     close_fixture();
 }
 
@@ -359,7 +360,7 @@ static void the_assignor_with_most_votes_is_used(void **state)
     other->in.server_assignor = text_of("other");
     assert_error(ask(other)->out.error, KAFKA_UNSUPPORTED_ASSIGNOR);
     assert_reply(ask(range), 3, UNSAID);
-    assert_int_equal(group()->epoch, 4);
+    assert_int_equal(group()->core.epoch, 4);
     assert_string_equal(consumer_assignor(fx.groups, group()->n_votes)->name, "range");
     close_fixture();
 }
@@ -517,7 +518,7 @@ static void an_empty_group_without_offsets_expires(void **state)
 
 static bool has_target_beyond(void *epoch)
 {
-    return group()->target_epoch > *(int32_t *)epoch && is_assigned(NULL);
+    return group()->core.target_epoch > *(int32_t *)epoch && is_assigned(NULL);
 }
 
 static void patterns_follow_the_topics(void **state)
@@ -556,7 +557,7 @@ static void a_topic_that_grows_moves_no_other_partition(void **state)
     add_partitions("unrelated", 1, 1);
     fixture_run_ms(&fx, 2);
     fixture_run_until(&fx, is_assigned, NULL);
-    assert_int_equal(group()->epoch, 3);
+    assert_int_equal(group()->core.epoch, 3);
     add_partitions("t", 0, 1);
     fixture_reload(&fx); /* a new coordinator notices it, too */
     fixture_run_until(&fx, has_target_beyond, &(int32_t){ 3 });
@@ -640,7 +641,7 @@ static void a_configured_assignment_interval_is_kept(void **state)
     (void)state;
     open_with(N, "group.consumer.assignment.interval.ms=150");
     assert_error(beat("first", 0, 0)->out.error, KAFKA_NONE);
-    uint64_t first_ns = group()->assign.last_ns;
+    uint64_t first_ns = group()->core.assign.last_ns;
     for (int i = 0; i < N; i++) {
         joins[i] = post(prepare(arena_printf(&fx.arena, "m%d", i).data, 0, 0));
     }
@@ -649,7 +650,7 @@ static void a_configured_assignment_interval_is_kept(void **state)
         const struct beat *b = joins[i]->is_done ? joins[i] : answered(joins[i]);
         assert_int_equal(b->out.assignment->topic_partitions[0].n_partitions, 1);
     }
-    assert_true(group()->assign.last_ns - first_ns >= ms_to_ns(150));
+    assert_true(group()->core.assign.last_ns - first_ns >= ms_to_ns(150));
     assert_int_equal(fx.work.rebalances, 2);
     close_fixture();
 }
@@ -663,13 +664,13 @@ static void a_target_that_may_be_written_in_part_is_not_used(void **state)
     post(prepare("c", 0, 0));
     fixture_reload(&fx);
     fx.refuse = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    timer_set_in(&group()->assign.timer, 0);
+    timer_set_in(&group()->core.assign.timer, 0);
     fixture_run_ms(&fx, 10);
-    assert_true(group()->target_is_partial);
+    assert_true(group()->core.target_is_partial);
     fx.refuse = KAFKA_NONE;
-    consumer_target_schedule(group());
+    assign_schedule(&group()->core);
     fixture_run_until(&fx, is_assigned, NULL);
-    assert_false(group()->target_is_partial);
+    assert_false(group()->core.target_is_partial);
     close_fixture();
 }
 

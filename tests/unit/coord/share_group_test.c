@@ -101,7 +101,7 @@ static bool is_settled(void *arg)
 {
     (void)arg;
     return list_empty(&fx.groups->notify.link) && !group()->sync.is_due &&
-           group()->sync.phase == SYNC_IDLE && group()->epoch == group()->target_epoch;
+           group()->sync.phase == SYNC_IDLE && group()->core.epoch == group()->core.target_epoch;
 }
 
 static bool is_set(void *flag)
@@ -297,7 +297,7 @@ static void a_join_is_answered_with_initialised_partitions(void **state)
     fixture_reload(&fx);
     fixture_run_until(&fx, is_settled, NULL);
     assert_int_equal(told(beat("a", 0)), ALL);
-    assert_int_equal(group()->epoch, 3);
+    assert_int_equal(group()->core.epoch, 3);
     close_fixture();
 }
 
@@ -325,7 +325,7 @@ static void a_parked_heartbeat_brings_the_new_target(void **state)
 static bool is_empty(void *arg)
 {
     (void)arg;
-    return group()->members.n == 0;
+    return group()->core.members.n == 0;
 }
 
 static void a_silent_member_is_removed_and_the_group_stays(void **state)
@@ -334,8 +334,8 @@ static void a_silent_member_is_removed_and_the_group_stays(void **state)
     open_with("group.share.session.timeout.ms=50");
     send_beat("a", 0, false);
     fixture_run_until(&fx, is_empty, NULL);
-    assert_int_equal(group()->epoch, group()->target_epoch);
-    assert_false(SHARE_GROUP.is_unused(group()->base));
+    assert_int_equal(group()->core.epoch, group()->core.target_epoch);
+    assert_false(SHARE_GROUP.is_unused(group()->core.base));
     close_fixture();
 }
 

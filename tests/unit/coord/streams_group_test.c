@@ -33,7 +33,7 @@ static struct streams_group *group_of(struct group_fixture *fx)
 
 static bool group_is_stable(struct group_fixture *fx)
 {
-    return STREAMS_GROUP.state(group_of(fx)->base) == GROUP_STABLE;
+    return STREAMS_GROUP.state(group_of(fx)->core.base) == GROUP_STABLE;
 }
 
 /* ---- a member ---------------------------------------------------------------------------------*/
@@ -127,7 +127,7 @@ static int32_t n_active(const struct member *m)
 static bool has_target(void *fx)
 {
     const struct streams_group *group = group_of(fx);
-    return group->epoch == group->target_epoch;
+    return group->core.epoch == group->core.target_epoch;
 }
 
 /* Heartbeats until the group is stable. Then all of its tasks run. */
@@ -224,7 +224,7 @@ static void a_member_that_lists_its_tasks_is_told_those_that_are_assigned(void *
 
 static bool has_one_member(void *fx)
 {
-    return group_of(fx)->members.n == 1;
+    return group_of(fx)->core.members.n == 1;
 }
 
 static void a_member_that_keeps_its_tasks_too_long_is_fenced(void **state)

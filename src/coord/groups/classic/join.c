@@ -288,7 +288,7 @@ void groups_join(struct groups *groups, struct group_join *join)
     enum kafka_error error = join_check_request(groups, in);
     struct consumer_group *mixed;
     while (error == KAFKA_NONE && (mixed = consumer_find(groups, in->group_id)) != NULL &&
-           mixed->members.n > 0) {
+           mixed->core.members.n > 0) {
         if (consumer_join(mixed, join)) {
             return;
         }

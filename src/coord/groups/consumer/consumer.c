@@ -14,47 +14,7 @@ struct consumer_group *consumer_find(const struct groups *groups, struct text id
     return base != NULL ? base->consumer : NULL;
 }
 
-static bool consumer_member_is(const struct map_node *node, const void *id)
-{
-    return text_equal(container_of(node, struct consumer_member, node)->id,
-                      *(const struct text *)id);
-}
-
-struct consumer_member *consumer_member(const struct consumer_group *group, struct text id)
-{
-    struct map_node *node =
-        map_find(&group->members, groups_hash_text(group->groups, id), consumer_member_is, &id);
-    return node ? container_of(node, struct consumer_member, node) : NULL;
-}
-
-static bool consumer_instance_is(const struct map_node *node, const void *id)
-{
-    return text_equal(container_of(node, struct consumer_member, by_instance)->metadata.instance_id,
-                      *(const struct text *)id);
-}
-
-struct consumer_member *consumer_instance(const struct consumer_group *group, struct text id)
-{
-    struct map_node *node = id.data != NULL
-                                ? map_find(&group->instances, groups_hash_text(group->groups, id),
-                                           consumer_instance_is, &id)
-                                : NULL;
-    return node ? container_of(node, struct consumer_member, by_instance) : NULL;
-}
-
-/* ---- settings ---------------------------------------------------------------------------------*/
-
-const struct group_settings *consumer_settings(struct consumer_group *group)
-{
-    static const struct group_setting_keys KEYS = {
-        .session = GROUP_SETTING_CONSUMER_SESSION_TIMEOUT_MS,
-        .heartbeat = GROUP_SETTING_CONSUMER_HEARTBEAT_INTERVAL_MS,
-        .assignment_interval = GROUP_SETTING_CONSUMER_ASSIGNMENT_INTERVAL_MS,
-        .size_max = SETTING_GROUP_CONSUMER_MAX_SIZE,
-    };
-    group_settings_refresh(&group->settings, group->base, &KEYS);
-    return &group->settings;
-}
+/* ---- assignors --------------------------------------------------------------------------------*/
 
 int consumer_assignor_index(struct text name)
 {
@@ -113,13 +73,13 @@ const struct assignor *consumer_assignor(struct groups *groups, const size_t n_v
 
 void consumer_charge(struct consumer_group *group, size_t bytes)
 {
-    account_charge(&group->base->joined, bytes);
+    account_charge(&group->core.base->joined, bytes);
     group->metadata_bytes += bytes;
 }
 
 void consumer_refund(struct consumer_group *group, size_t bytes)
 {
-    account_refund(&group->base->joined, bytes);
+    account_refund(&group->core.base->joined, bytes);
     group->metadata_bytes -= bytes;
 }
 
@@ -145,7 +105,7 @@ static bool holding_is(const struct map_node *node, const void *id)
 
 static uint64_t holding_hash(const struct consumer_group *group, const struct uuid *topic_id)
 {
-    return hash_bytes(group->groups->seed, topic_id->bytes, sizeof topic_id->bytes);
+    return hash_bytes(group->core.groups->seed, topic_id->bytes, sizeof topic_id->bytes);
 }
 
 const struct topic_holding *consumer_holding(const struct consumer_group *group,
@@ -169,14 +129,14 @@ static struct topic_holding *holding_make(struct consumer_group *group, struct t
         topic = mem_zalloc(sizeof *topic);
         topic->id = partition->topic_id;
         map_insert(&group->holdings, &topic->node, holding_hash(group, &topic->id));
-        account_charge(&group->base->joined, mem_cost(sizeof *topic));
+        account_charge(&group->core.base->joined, mem_cost(sizeof *topic));
     }
     size_t had = topic->n, size = sizeof *topic->partitions;
     if ((size_t)partition->partition >= had) {
         topic->n = max_u64((size_t)partition->partition + 1, had + had / 2);
         topic->partitions = mem_realloc_array(topic->partitions, topic->n, size);
         memset(topic->partitions + had, 0, (topic->n - had) * size);
-        account_charge(&group->base->joined, (topic->n - had) * size);
+        account_charge(&group->core.base->joined, (topic->n - had) * size);
     }
     return topic;
 }
@@ -196,7 +156,7 @@ static struct assignment holding_add(struct consumer_member *member, const struc
         }
     }
     size_t bytes = set->n * sizeof *set->at;
-    account_charge(&member->group->base->joined, bytes);
+    account_charge(&member->group->core.base->joined, bytes);
     return (struct assignment){ .at = set->n > 0 ? mem_dup(set->at, bytes) : NULL, .n = set->n };
 }
 
@@ -211,10 +171,10 @@ static void holding_remove(struct consumer_member *member, struct assignment *se
         if (is_target) {
             partition->target = partition->target != member ? partition->target : NULL;
         } else if (--partition->n_holders == 0 && partition->target != NULL) {
-            parking_wake(&partition->target->parking);
+            parking_wake(&partition->target->core.parking);
         }
         if (--topic->n_uses == 0) {
-            account_refund(&group->base->joined,
+            account_refund(&group->core.base->joined,
                            mem_cost(sizeof *topic) + topic->n * sizeof *topic->partitions);
             map_remove(&group->holdings, &topic->node);
             free(topic->partitions);
@@ -222,54 +182,25 @@ static void holding_remove(struct consumer_member *member, struct assignment *se
             topic = NULL;
         }
     }
-    account_refund(&group->base->joined, set->n * sizeof *set->at);
+    account_refund(&group->core.base->joined, set->n * sizeof *set->at);
     free(set->at);
     *set = (struct assignment){ 0 };
 }
 
-/* ---- timers -----------------------------------------------------------------------------------*/
-
-static void consumer_member_expire(struct consumer_member *member, struct timer *timer,
-                                   const char *what)
-{
-    if (group_member_expires(member->group->base, member->id, timer, what)) {
-        consumer_remove(member);
-    }
-}
-
-static void consumer_session_expired(struct timer *timer)
-{
-    consumer_member_expire(container_of(timer, struct consumer_member, session), timer,
-                           "its session has timed out");
-}
-
-static void consumer_rebalance_expired(struct timer *timer)
-{
-    consumer_member_expire(container_of(timer, struct consumer_member, rebalance), timer,
-                           "it has not rebalanced within its max.poll.interval.ms");
-}
-
-void consumer_member_touch(struct consumer_member *member)
-{
-    int32_t ms = member_is_classic(member) ? member->metadata.classic->session_timeout_ms
-                                           : consumer_settings(member->group)->session_ms;
-    timer_set_in(&member->session, ms_to_ns(ms));
-}
+/* ---- members ----------------------------------------------------------------------------------*/
 
 /* The requests of a classic member drive its timer (mixed.c). */
 static void consumer_member_time_revocation(struct consumer_member *member)
 {
-    if (member_is_classic(member) || !member->group->groups->is_serving) {
+    if (member_is_classic(member) || !member->group->core.groups->is_serving) {
         return;
     }
     if (member->position.state != MEMBER_UNREVOKED) {
-        timer_cancel(&member->rebalance);
-    } else if (!timer_is_set(&member->rebalance)) {
-        timer_set_in(&member->rebalance, ms_to_ns(member->metadata.rebalance_timeout_ms));
+        timer_cancel(&member->core.rebalance);
+    } else if (!timer_is_set(&member->core.rebalance)) {
+        timer_set_in(&member->core.rebalance, ms_to_ns(member->metadata.rebalance_timeout_ms));
     }
 }
-
-/* ---- members ----------------------------------------------------------------------------------*/
 
 static void consumer_member_clear_metadata(struct consumer_member *member)
 {
@@ -279,9 +210,7 @@ static void consumer_member_clear_metadata(struct consumer_member *member)
     if (vote >= 0) {
         group->n_votes[vote]--;
     }
-    if (consumer_instance(group, metadata->instance_id) == member) {
-        map_remove(&group->instances, &member->by_instance);
-    }
+    epoch_member_set_instance(&member->core, TEXT_NULL);
     if (metadata->classic != NULL) {
         for (int32_t i = 0; i < metadata->classic->n_protocols; i++) {
             text_drop(&metadata->classic->protocols[i].name);
@@ -329,7 +258,7 @@ void consumer_member_set_metadata(struct consumer_member *member,
         regex->n_members++;
     }
     if (member_is_classic(member) != (value->classic != NULL)) {
-        timer_cancel(&member->rebalance);
+        timer_cancel(&member->core.rebalance);
     }
     consumer_member_clear_metadata(member);
     member->names = names;
@@ -346,7 +275,7 @@ void consumer_member_set_metadata(struct consumer_member *member,
         .server_assignor = text_keep(value->server_assignor),
         .classic = value->classic != NULL ? consumer_copy_classic(value->classic) : NULL,
     };
-    member->metadata_bytes = consumer_member_cost(member->id, value);
+    member->metadata_bytes = consumer_member_cost(member->core.id, value);
     consumer_charge(group, member->metadata_bytes);
     group->n_classic += member_is_classic(member);
 
@@ -354,16 +283,10 @@ void consumer_member_set_metadata(struct consumer_member *member,
     if (vote >= 0) {
         group->n_votes[vote]++;
     }
-    struct consumer_member *twin = consumer_instance(group, value->instance_id);
-    if (twin != NULL) { /* only in a damaged log */
-        map_remove(&group->instances, &twin->by_instance);
-    }
-    if (value->instance_id.data != NULL) {
-        map_insert(&group->instances, &member->by_instance,
-                   groups_hash_text(group->groups, value->instance_id));
-    }
-    if (group->groups->is_serving) {
-        consumer_member_touch(member);
+    epoch_member_set_instance(&member->core, member->metadata.instance_id);
+    member->core.session_ms = value->classic != NULL ? value->classic->session_timeout_ms : 0;
+    if (group->core.groups->is_serving) {
+        epoch_member_touch(&member->core);
         consumer_member_time_revocation(member);
     }
 }
@@ -383,136 +306,80 @@ void consumer_member_set_position(struct consumer_member *member,
     member->position.assigned = holding_add(member, &position->assigned, false);
     member->position.revoking = holding_add(member, &position->revoking, false);
     if (!member_is_classic(member) && !assignment_overlaps(&before.revoking, &position->revoking)) {
-        timer_cancel(&member->rebalance); /* each revocation has the whole timeout */
+        timer_cancel(&member->core.rebalance); /* each revocation has the whole timeout */
     }
     holding_remove(member, &before.assigned, false);
     holding_remove(member, &before.revoking, false);
     consumer_member_time_revocation(member);
 }
 
-struct consumer_member *consumer_member_new(struct consumer_group *group, struct text id)
+static void consumer_member_init(struct epoch_member *core)
 {
-    struct groups *groups = group->groups;
-    struct consumer_member *member = mem_zalloc(sizeof *member);
-    member->group = group;
-    member->id = text_keep(id);
+    struct consumer_member *member = container_of(core, struct consumer_member, core);
+    member->group = core->group->base->consumer;
     member->index = NO_MEMBER;
-    timer_init(&member->session, groups->log->loop, consumer_session_expired);
-    timer_init(&member->rebalance, groups->log->loop, consumer_rebalance_expired);
-    parking_init(&member->parking, groups, NULL);
-    map_insert(&group->members, &member->node, groups_hash_text(groups, member->id));
     consumer_member_set_metadata(member, &NO_METADATA);
-    return member;
 }
 
-void consumer_member_free(struct consumer_member *member)
+static void consumer_member_release(struct epoch_member *core)
 {
-    parking_release(&member->parking);
+    struct consumer_member *member = container_of(core, struct consumer_member, core);
     holding_remove(member, &member->target, true);
     holding_remove(member, &member->position.assigned, false);
     holding_remove(member, &member->position.revoking, false);
     consumer_member_clear_metadata(member);
-    timer_cancel(&member->session);
-    timer_cancel(&member->rebalance);
-    map_remove(&member->group->members, &member->node);
-    text_drop(&member->id);
-    free(member);
+}
+
+static bool consumer_member_is_reconciled(const struct epoch_member *core)
+{
+    const struct member_position *at = &container_of(core, struct consumer_member, core)->position;
+    return at->state == MEMBER_STABLE && at->epoch == core->group->target_epoch;
+}
+
+/* An empty group subscribes to no topics. */
+static void consumer_put_removal_epoch(struct coord_batch *batch, struct epoch_group *core,
+                                       int32_t epoch)
+{
+    consumer_put_epoch(batch, core->base->id, epoch, core->members.n > 1 ? core->metadata_hash : 0);
 }
 
 /* ---- the row of the kind ----------------------------------------------------------------------*/
 
 static void consumer_init(struct group *base)
 {
-    struct consumer_group *group = base->consumer = mem_zalloc(sizeof *group);
-    group->base = base;
-    group->groups = base->groups;
-    group->epoch = group->target_epoch = 1;
-    map_init(&group->members);
-    map_init(&group->instances);
+    epoch_group_new(base);
+    struct consumer_group *group = base->consumer;
     map_init(&group->regexes);
     name_sets_init(&group->subscriptions, base);
     group->subscriptions.may_lag = true;
     map_init(&group->holdings);
-    consumer_target_init(group);
     consumer_regex_init(group);
-    account_charge(&base->kept, mem_cost(sizeof *group));
 }
 
 static void consumer_free(struct group *base)
 {
     struct consumer_group *group = base->consumer;
-    consumer_target_cancel(group);
-    map_each (node, &group->members) {
-        consumer_member_free(container_of(node, struct consumer_member, node));
-    }
+    epoch_group_close(&group->core);
     consumer_regex_release(group);
-    check(group->holdings.n + group->metadata_bytes == 0);
-    map_release(&group->members);
-    map_release(&group->instances);
+    check(group->holdings.n + group->metadata_bytes + group->n_classic == 0);
     map_release(&group->regexes);
     name_sets_release(&group->subscriptions);
     map_release(&group->holdings);
-    account_refund(&base->kept, mem_cost(sizeof *group));
-    free(group);
+    epoch_group_free(&group->core);
 }
 
 static void consumer_loaded(struct group *base)
 {
-    struct consumer_group *group = base->consumer;
-    map_each (node, &group->members) {
-        struct consumer_member *member = container_of(node, struct consumer_member, node);
-        consumer_member_touch(member);
-        consumer_member_time_revocation(member);
+    map_each (node, &base->core->members) {
+        consumer_member_time_revocation(container_of(node, struct consumer_member, core.node));
     }
-    group->target_is_partial = group->members.n > 0 && group->epoch > group->target_epoch;
-    consumer_target_schedule(group); /* topics may have changed, too */
+    epoch_group_loaded(base);
 }
 
 static void consumer_topics_changed(struct group *base)
 {
     consumer_regex_refresh(base->consumer);
-    consumer_target_schedule(base->consumer);
-}
-
-static enum group_state consumer_state(const struct group *base)
-{
-    const struct consumer_group *group = base->consumer;
-    if (group->members.n == 0) {
-        return GROUP_EMPTY;
-    }
-    if (group->epoch > group->target_epoch) {
-        return GROUP_ASSIGNING;
-    }
-    map_each (node, &group->members) {
-        const struct member_position *at =
-            &container_of(node, struct consumer_member, node)->position;
-        if (at->state != MEMBER_STABLE || at->epoch != group->target_epoch) {
-            return GROUP_RECONCILING;
-        }
-    }
-    return GROUP_STABLE;
-}
-
-static size_t consumer_n_members(const struct group *base)
-{
-    return base->consumer->members.n;
-}
-
-static bool consumer_has_records(const struct group *base)
-{
-    const struct consumer_group *group = base->consumer;
-    return (group->epoch_record | group->target_epoch_record | group->topics_record) != 0 ||
-           group->members.n + group->regexes.n > 0;
-}
-
-static bool consumer_is_unused(const struct group *base)
-{
-    return base->consumer->members.n == 0;
-}
-
-static const char *consumer_protocol_type(const struct group *base)
-{
-    return GROUP_TYPE_NAMES[base->kind->type];
+    assign_schedule(&base->consumer->core);
 }
 
 static bool consumer_subscribes(const struct group *base, struct text topic)
@@ -524,10 +391,10 @@ static bool consumer_subscribes(const struct group *base, struct text topic)
 static int64_t consumer_idle_since_ms(const struct group *base, const struct committed *committed)
 {
     const struct consumer_group *group = base->consumer;
-    if (group->members.n == 0) {
-        return max_i64(group->target_ms, committed->committed_ms);
+    if (group->core.members.n == 0) {
+        return max_i64(group->core.target_ms, committed->committed_ms);
     }
-    return group->epoch == group->target_epoch ? committed->committed_ms : -1;
+    return group->core.epoch == group->core.target_epoch ? committed->committed_ms : -1;
 }
 
 /* An older epoch is good for partitions that the member had then, and still has (KIP-1251). */
@@ -556,7 +423,8 @@ static enum kafka_error consumer_check_commit(struct group *base, const struct g
 {
     const struct consumer_group *group = base->consumer;
     bool is_anonymous = commit->member_id.len == 0 && commit->instance_id.data == NULL;
-    if (commit->generation < 0 && (group->members.n == 0 || (commit->in_txn && is_anonymous))) {
+    if (commit->generation < 0 &&
+        (group->core.members.n == 0 || (commit->in_txn && is_anonymous))) {
         return KAFKA_NONE;
     }
     const struct consumer_member *member = consumer_member(group, commit->member_id);
@@ -567,9 +435,10 @@ static enum kafka_error consumer_check_commit(struct group *base, const struct g
     if (!knows_epochs && !member_is_classic(member) && !commit->in_txn) {
         return KAFKA_UNSUPPORTED_VERSION;
     }
-    return consumer_may_commit(member, commit) ? KAFKA_NONE
-           : knows_epochs                      ? KAFKA_STALE_MEMBER_EPOCH
-                                               : KAFKA_ILLEGAL_GENERATION;
+    if (consumer_may_commit(member, commit)) {
+        return KAFKA_NONE;
+    }
+    return knows_epochs ? KAFKA_STALE_MEMBER_EPOCH : KAFKA_ILLEGAL_GENERATION;
 }
 
 static enum kafka_error consumer_check_fetch(const struct group *base, struct text member_id,
@@ -587,35 +456,41 @@ static enum kafka_error consumer_check_fetch(const struct group *base, struct te
     return member_is_classic(member) ? KAFKA_ILLEGAL_GENERATION : KAFKA_STALE_MEMBER_EPOCH;
 }
 
-static uint64_t consumer_hash(const struct group *base)
-{
-    const struct consumer_group *group = base->consumer;
-    uint64_t sum = group->epoch_record + group->target_epoch_record + group->topics_record;
-    map_each (node, &group->members) {
-        const struct consumer_member *member = container_of(node, struct consumer_member, node);
-        sum += member->metadata_record + member->target_record + member->current_record;
-    }
-    map_each (node, &group->regexes) {
-        sum += container_of(node, struct consumer_regex, node)->record;
-    }
-    return sum;
-}
+static const struct epoch_kind CONSUMER_CORE = {
+    .group_size = sizeof(struct consumer_group),
+    .member_size = sizeof(struct consumer_member),
+    .settings = {
+        .session = GROUP_SETTING_CONSUMER_SESSION_TIMEOUT_MS,
+        .heartbeat = GROUP_SETTING_CONSUMER_HEARTBEAT_INTERVAL_MS,
+        .assignment_interval = GROUP_SETTING_CONSUMER_ASSIGNMENT_INTERVAL_MS,
+        .size_max = SETTING_GROUP_CONSUMER_MAX_SIZE,
+    },
+    .records = CONSUMER_RECORDS,
+    .assign = &CONSUMER_ASSIGN,
+    .member_init = consumer_member_init,
+    .member_release = consumer_member_release,
+    .remove = consumer_remove,
+    .put_epoch = consumer_put_removal_epoch,
+    .put_unused = consumer_put_unused_regex,
+    .is_reconciled = consumer_member_is_reconciled,
+};
 
 const struct group_kind CONSUMER_GROUP = {
     .type = GROUP_CONSUMER,
+    .core = &CONSUMER_CORE,
     .init = consumer_init,
     .free = consumer_free,
     .loaded = consumer_loaded,
     .topics_changed = consumer_topics_changed,
-    .state = consumer_state,
-    .n_members = consumer_n_members,
-    .has_records = consumer_has_records,
-    .is_unused = consumer_is_unused,
-    .protocol_type = consumer_protocol_type,
+    .state = epoch_group_state,
+    .n_members = epoch_group_n_members,
+    .has_records = epoch_group_has_records,
+    .is_unused = epoch_group_is_unused,
+    .protocol_type = epoch_group_protocol_type,
     .subscribes = consumer_subscribes,
     .idle_since_ms = consumer_idle_since_ms,
     .check_commit = consumer_check_commit,
     .check_fetch = consumer_check_fetch,
     .put_tombstones = consumer_put_tombstones,
-    .hash = consumer_hash,
+    .hash = epoch_group_hash,
 };

@@ -1,20 +1,12 @@
-/* Consumer groups: all of their state is in the log, and only consumer_apply() changes it.
+/* Consumer groups (KIP-848), around the core of coord/groups/epoch/epoch_group.h.
  *
- *   a member joins, leaves or subscribes anew; a topic changes
- *        │  membership.c, regex.c
- *        ▼
- *   the group epoch rises ── target.c ──> a target for each member, and the target epoch rises
- *                                              │  parked heartbeats wake
- *                                              ▼
- *                                 each member moves to its target (reconcile.h)
- *
- * An append may free any member, and the group: pointers are looked up again afterwards, unless the
- * records delete nothing. */
+ * Members and patterns raise the group epoch (membership.c, regex.c), target.c feeds the assignor,
+ * and each member moves to its target by the steps of reconcile.h. */
 #ifndef CHRONIK_SRC_COORD_GROUPS_CONSUMER_CONSUMER_H
 #define CHRONIK_SRC_COORD_GROUPS_CONSUMER_CONSUMER_H
 
 #include "coord/groups/assign/assignor.h"
-#include "coord/groups/heartbeat.h"
+#include "coord/groups/epoch/epoch_group.h"
 #include "coord/groups/name_set.h"
 #include "reconcile.h"
 
@@ -23,43 +15,16 @@
 #include <chronik/io/net.h>
 #include <chronik/meta/image.h>
 
-enum {
-    EPOCH_JOIN = 0,
-    EPOCH_LEAVE = -1,
-    EPOCH_AWAY = -2,          /* a static member has left, and keeps its partitions */
-    CONSUMER_NAME_MAX = 2000, /* bytes of a member id, an instance id or a rack */
-    CONSUMER_RETRY_MS = 1000, /* after an append has failed, or memory was short */
-    TOPIC_PARTITIONS_MAX = 100000,
-};
-
-/* The hash of the last record with some key; 0: there is none. */
-typedef uint64_t record_hash;
-
 struct consumer_group {
-    struct group *base;
-    struct groups *groups;
-
-    int32_t epoch, target_epoch;
-    int64_t metadata_hash; /* of the subscribed topics, when the last target was computed */
-    int64_t target_ms;     /* wall-clock time of that */
-    record_hash epoch_record, target_epoch_record, topics_record;
-
-    struct map members;   /* struct consumer_member, by id */
-    struct map instances; /* the static ones, by instance id */
-    struct map regexes;   /* struct consumer_regex, by source */
-    struct map holdings;  /* struct topic_holding, by topic id */
+    struct epoch_group core;
+    struct map regexes;  /* struct consumer_regex, by source */
+    struct map holdings; /* struct topic_holding, by topic id */
     struct name_sets subscriptions;
     size_t n_classic; /* members that speak the classic protocol */
     size_t n_votes[N_ASSIGNORS];
     size_t metadata_bytes; /* of members and patterns, without assignments */
 
     /* Not in the log. */
-    struct group_settings settings;
-    struct assign_timer assign;
-    struct loop_task assign_step;
-    struct target *target;  /* being computed; NULL: none is */
-    bool assign_again;      /* when that one is done */
-    bool target_is_partial; /* some members have a target of an epoch that is not written yet */
     struct timer resolve;
     struct loop_task resolve_step;
     struct resolution *resolution; /* of one pattern; NULL: none is under way */
@@ -92,10 +57,8 @@ struct member_call {
 };
 
 struct consumer_member {
-    struct map_node node, by_instance;
+    struct epoch_member core;
     struct consumer_group *group;
-    struct text id;
-    record_hash metadata_record, target_record, current_record;
 
     struct consumer_member_value metadata; /* owned; its names are those of `names` */
     size_t metadata_bytes;
@@ -105,9 +68,6 @@ struct consumer_member {
     struct member_position position;
 
     /* Not in the log. */
-    struct timer session;
-    struct timer rebalance; /* to give partitions up; of a classic member: to join, or to sync */
-    struct parking parking;
     struct member_call call;
     bool is_acknowledged;  /* the client has said that it owns exactly what is assigned */
     int32_t lagging_epoch; /* that the client may still use, as its reply was parked; 0: none */
@@ -133,17 +93,22 @@ extern const struct consumer_member_value NO_METADATA; /* of a member without th
 
 /* Each returns NULL if there is none. */
 struct consumer_group *consumer_find(const struct groups *groups, struct text id);
-struct consumer_member *consumer_member(const struct consumer_group *group, struct text id);
-struct consumer_member *consumer_instance(const struct consumer_group *group,
-                                          struct text instance_id);
 const struct topic_holding *consumer_holding(const struct consumer_group *group,
                                              const struct uuid *topic_id);
 
-const struct group_settings *consumer_settings(struct consumer_group *group);
+static inline struct consumer_member *consumer_member(const struct consumer_group *group,
+                                                      struct text id)
+{
+    return (struct consumer_member *)epoch_member_find(&group->core, id);
+}
 
-/* For consumer_apply(). */
-struct consumer_member *consumer_member_new(struct consumer_group *group, struct text id);
-void consumer_member_free(struct consumer_member *member);
+static inline struct consumer_member *consumer_instance(const struct consumer_group *group,
+                                                        struct text id)
+{
+    return (struct consumer_member *)epoch_instance_find(&group->core, id);
+}
+
+/* For the records that are applied. */
 void consumer_member_set_metadata(struct consumer_member *member,
                                   const struct consumer_member_value *value);
 void consumer_member_set_target(struct consumer_member *member, const struct assignment *target);
@@ -162,9 +127,6 @@ static inline bool member_is_classic(const struct consumer_member *member)
     return member->metadata.classic != NULL;
 }
 
-/* Starts the member's session anew. */
-void consumer_member_touch(struct consumer_member *member);
-
 /* The index in ASSIGNORS, or -1. */
 int consumer_assignor_index(struct text name);
 
@@ -176,35 +138,11 @@ const struct assignor *consumer_assignor(struct groups *groups, const size_t n_v
 
 /* ---- consumer_records.c -----------------------------------------------------------------------*/
 
-void consumer_apply(struct groups *groups, const struct coord_record *record);
-
-/* The layout of a record of a consumer or share group. */
-struct group_record_type {
-    bool has_name;                /* its key has a member id or a pattern behind the group id */
-    const struct wire_api *value; /* NULL: the value is not read */
-};
-
-struct group_record {
-    struct group *group;
-    struct text name;
-    record_hash hash; /* 0: a tombstone */
-};
-
-/* Decodes the record, and finds or creates its group; `value` has `size` bytes, which are zeroed
- * for a tombstone. Returns false if there is nothing to apply. */
-bool group_record_decode(struct groups *groups, const struct group_kind *kind,
-                         const struct coord_record *record, const struct group_record_type *type,
-                         void *value, size_t size, struct group_record *ret_record);
-
-/* Convert between a set of partitions and the value of a target's record. */
-struct consumer_target_value target_to_value(const struct assignment *target, struct arena *arena);
-struct assignment target_from_value(const struct consumer_target_value *value, struct arena *arena);
+extern const struct epoch_record_row CONSUMER_RECORDS[RECORD_TYPES];
 
 /* Each adds a record to the batch. */
 void consumer_put_epoch(struct coord_batch *batch, struct text group_id, int32_t epoch,
                         int64_t metadata_hash);
-void consumer_put_target_epoch(struct coord_batch *batch, struct text group_id, int32_t epoch,
-                               int64_t now_ms);
 void consumer_put_metadata(struct coord_batch *batch, struct text group_id, struct text member_id,
                            const struct consumer_member_value *value);
 void consumer_put_target(struct coord_batch *batch, struct text group_id, struct text member_id,
@@ -214,9 +152,10 @@ void consumer_put_position(struct coord_batch *batch, struct text group_id, stru
 void consumer_put_regex(struct coord_batch *batch, struct text group_id, struct text regex,
                         const struct consumer_regex_value *value); /* NULL: a tombstone */
 
-/* The tombstones of a member, and of a group, in the order that Apache Kafka's loader needs. */
-void consumer_put_member_tombstones(struct coord_batch *batch,
-                                    const struct consumer_member *member);
+/* The record of a pattern goes with the pattern's last member. */
+void consumer_put_unused_regex(struct coord_batch *batch, const struct epoch_member *core);
+
+/* In the order that Apache Kafka's loader needs. */
 void consumer_put_tombstones(const struct group *base, struct coord_batch *batch);
 
 /* ---- regex.c ----------------------------------------------------------------------------------*/
@@ -238,11 +177,7 @@ void consumer_regex_release(struct consumer_group *group); /* after the members 
 
 /* ---- target.c ---------------------------------------------------------------------------------*/
 
-void consumer_target_init(struct consumer_group *group);
-
-/* Computes a target soon, if the group epoch or the subscribed topics have changed by then. */
-void consumer_target_schedule(struct consumer_group *group);
-void consumer_target_cancel(struct consumer_group *group);
+extern const struct assign_ops CONSUMER_ASSIGN;
 
 /* ---- membership.c -----------------------------------------------------------------------------*/
 
@@ -261,7 +196,7 @@ enum kafka_error consumer_update(struct groups *groups, const struct member_chan
                                  struct consumer_member **ret_member);
 
 /* Removes a member. The group may become a classic one. */
-enum kafka_error consumer_remove(struct consumer_member *member);
+enum kafka_error consumer_remove(struct epoch_member *core);
 
 /* The member that a request names: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID. */
 enum kafka_error consumer_identify(const struct consumer_group *group, struct text member_id,

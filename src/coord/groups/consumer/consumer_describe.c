@@ -32,11 +32,11 @@ static void consumer_describe_member(const struct consumer_member *member, struc
                                      struct consumer_group_describe_response_member *to)
 {
     const struct consumer_member_value *metadata = &member->metadata;
-    const struct image *image = coord_image(member->group->groups->log);
+    const struct image *image = coord_image(member->group->core.groups->log);
     const struct assignment held =
         assignment_union(&member->position.assigned, &member->position.revoking, arena);
     *to = (struct consumer_group_describe_response_member){
-        .member_id = arena_text(arena, member->id),
+        .member_id = arena_text(arena, member->core.id),
         .instance_id = consumer_describe_text(arena, metadata->instance_id),
         .rack_id = consumer_describe_text(arena, metadata->rack_id),
         .member_epoch = member->position.epoch,
@@ -64,13 +64,14 @@ enum kafka_error consumer_describe(struct groups *groups, struct text group_id, 
                                          TEXT_ARG(text_head(group_id, GROUP_ID_MAX)));
         return KAFKA_GROUP_ID_NOT_FOUND;
     }
-    to->group_state = text_of(GROUP_STATES[group->base->kind->state(group->base)].name);
-    to->group_epoch = group->epoch;
-    to->assignment_epoch = group->target_epoch;
+    to->group_state = text_of(GROUP_STATES[group->core.base->kind->state(group->core.base)].name);
+    to->group_epoch = group->core.epoch;
+    to->assignment_epoch = group->core.target_epoch;
     to->assignor_name = text_of(consumer_assignor(groups, group->n_votes)->name);
-    to->members = arena_alloc_array(arena, group->members.n, sizeof *to->members);
-    map_each (node, &group->members) {
-        const struct consumer_member *member = container_of(node, struct consumer_member, node);
+    to->members = arena_alloc_array(arena, group->core.members.n, sizeof *to->members);
+    map_each (node, &group->core.members) {
+        const struct consumer_member *member =
+            container_of(node, struct consumer_member, core.node);
         if (member->names != set) {
             set = member->names;
             names = arena_alloc_array(arena, set->n, sizeof *names);

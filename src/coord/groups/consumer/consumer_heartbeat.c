@@ -25,12 +25,17 @@ static bool consumer_is_blank(struct text text)
 
 static const char *consumer_join_fault(const struct consumer_group_heartbeat_request *in)
 {
-    return in->rebalance_timeout_ms == -1 ? "RebalanceTimeoutMs must be provided in first request."
-           : in->n_topic_partitions != 0  ? "TopicPartitions must be empty when (re-)joining."
-           : in->n_subscribed_topic_names < 0 && in->subscribed_topic_regex.data == NULL
-               ? "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when "
-                 "(re-)joining."
-               : NULL;
+    if (in->rebalance_timeout_ms == -1) {
+        return "RebalanceTimeoutMs must be provided in first request.";
+    }
+    if (in->n_topic_partitions != 0) {
+        return "TopicPartitions must be empty when (re-)joining.";
+    }
+    if (in->n_subscribed_topic_names < 0 && in->subscribed_topic_regex.data == NULL) {
+        return "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when "
+               "(re-)joining.";
+    }
+    return NULL;
 }
 
 static const char *consumer_size_fault(const struct consumer_group_heartbeat_request *in)
@@ -39,13 +44,15 @@ static const char *consumer_size_fault(const struct consumer_group_heartbeat_req
     for (int32_t i = 0; i < in->n_subscribed_topic_names && i < CONSUMER_TOPICS_MAX; i++) {
         bytes += in->subscribed_topic_names[i].len;
     }
-    return in->n_subscribed_topic_names > CONSUMER_TOPICS_MAX || bytes > NAMES_BYTES_MAX
-               ? "A member may name at most 4000 topics, of 800 KiB in all. Subscribe by a pattern "
-                 "that the broker resolves: in Java a SubscriptionPattern, not a Pattern."
-           : in->member_id.len > CONSUMER_NAME_MAX || in->instance_id.len > CONSUMER_NAME_MAX ||
-                   in->rack_id.len > CONSUMER_NAME_MAX
-               ? "MemberId, InstanceId and RackId may have at most 2000 bytes."
-               : NULL;
+    if (in->n_subscribed_topic_names > CONSUMER_TOPICS_MAX || bytes > NAMES_BYTES_MAX) {
+        return "A member may name at most 4000 topics, of 800 KiB in all. Subscribe by a pattern "
+               "that the broker resolves: in Java a SubscriptionPattern, not a Pattern.";
+    }
+    if (in->member_id.len > MEMBER_NAME_MAX || in->instance_id.len > MEMBER_NAME_MAX ||
+        in->rack_id.len > MEMBER_NAME_MAX) {
+        return "MemberId, InstanceId and RackId may have at most 2000 bytes.";
+    }
+    return NULL;
 }
 
 enum kafka_error consumer_heartbeat_check(struct consumer_heartbeat *heartbeat)
@@ -53,21 +60,28 @@ enum kafka_error consumer_heartbeat_check(struct consumer_heartbeat *heartbeat)
     const struct consumer_group_heartbeat_request *in = heartbeat->request;
     int32_t epoch = in->member_epoch;
     bool needs_id = heartbeat->base.version >= 1 || epoch > 0 || epoch == EPOCH_LEAVE;
-    const char *fault = needs_id && consumer_is_blank(in->member_id) ? "MemberId can't be empty."
-                        : consumer_is_blank(in->group_id)            ? "GroupId can't be empty."
-                        : consumer_is_blank(in->instance_id)         ? "InstanceId can't be empty."
-                        : consumer_is_blank(in->rack_id)             ? "RackId can't be empty."
-                        : epoch == EPOCH_AWAY && in->instance_id.data == NULL
-                            ? "InstanceId can't be null."
-                        : epoch < EPOCH_AWAY  ? "MemberEpoch is invalid."
-                        : epoch == EPOCH_JOIN ? consumer_join_fault(in)
-                                              : NULL;
+    const char *fault = NULL;
+    if (needs_id && consumer_is_blank(in->member_id)) {
+        fault = "MemberId can't be empty.";
+    } else if (consumer_is_blank(in->group_id)) {
+        fault = "GroupId can't be empty.";
+    } else if (consumer_is_blank(in->instance_id)) {
+        fault = "InstanceId can't be empty.";
+    } else if (consumer_is_blank(in->rack_id)) {
+        fault = "RackId can't be empty.";
+    } else if (epoch == EPOCH_LEAVE_STATIC && in->instance_id.data == NULL) {
+        fault = "InstanceId can't be null.";
+    } else if (epoch < EPOCH_LEAVE_STATIC) {
+        fault = "MemberEpoch is invalid.";
+    } else if (epoch == EPOCH_JOIN) {
+        fault = consumer_join_fault(in);
+    }
     heartbeat->base.message = text_of(fault != NULL ? fault : consumer_size_fault(in));
     return heartbeat->base.message.data != NULL ? KAFKA_INVALID_REQUEST : KAFKA_NONE;
 }
 
-static enum kafka_error consumer_check_wishes(struct groups *groups,
-                                              struct consumer_heartbeat *heartbeat)
+static enum kafka_error consumer_check_subscription(struct groups *groups,
+                                                    struct consumer_heartbeat *heartbeat)
 {
     enum { SHOWN_MAX = 200 };
     const struct consumer_group_heartbeat_request *in = heartbeat->request;
@@ -86,11 +100,12 @@ static enum kafka_error consumer_check_wishes(struct groups *groups,
         return KAFKA_NONE;
     }
     const char *fault = pattern_fault(source);
-    return fault == NULL ? KAFKA_NONE
-                         : HEARTBEAT_REFUSE(
-                               heartbeat, KAFKA_INVALID_REGULAR_EXPRESSION,
-                               "SubscribedTopicRegex `%.*s` is not a valid regular expression: %s.",
-                               TEXT_ARG(text_head(source, SHOWN_MAX)), fault);
+    if (fault == NULL) {
+        return KAFKA_NONE;
+    }
+    return HEARTBEAT_REFUSE(heartbeat, KAFKA_INVALID_REGULAR_EXPRESSION,
+                            "SubscribedTopicRegex `%.*s` is not a valid regular expression: %s.",
+                            TEXT_ARG(text_head(source, SHOWN_MAX)), fault);
 }
 
 /* Returns true if the request lists far more partitions than the member holds. */
@@ -151,15 +166,15 @@ static void consumer_reply(struct consumer_member *member, struct consumer_heart
     /* A client sends everything after an error or a timeout: it may have missed a reply. */
     bool is_full = in->rebalance_timeout_ms != -1 && in->n_topic_partitions >= 0 &&
                    (in->n_subscribed_topic_names >= 0 || in->subscribed_topic_regex.data != NULL);
-    const struct group_settings *settings = consumer_settings(member->group);
-    int32_t interval_ms = group_heartbeat_interval_ms(member->group->groups, settings);
+    const struct group_settings *settings = epoch_group_settings(&member->group->core);
+    int32_t interval_ms = group_heartbeat_interval_ms(member->group->core.groups, settings);
 
     if (heartbeat->base.pauses_after_reply && !settings->heartbeat_is_set) {
         interval_ms -= interval_ms / 2; /* its heartbeat is parked for about the rest */
     }
-    out->member_id = arena_text(arena, member->id);
+    out->member_id = arena_text(arena, member->core.id);
     out->member_epoch = member->position.epoch;
-    out->heartbeat_interval_ms = member->parking.interval_ms = interval_ms;
+    out->heartbeat_interval_ms = member->core.parking.interval_ms = interval_ms;
     if (is_full || member->call.assignment_changed) {
         struct consumer_group_heartbeat_response_assignment *to = out->assignment =
             arena_zalloc(arena, sizeof *to);
@@ -175,8 +190,8 @@ static void consumer_reply(struct consumer_member *member, struct consumer_heart
     /* An OffsetFetch that waits behind this heartbeat has the epoch from before it. */
     member->lagging_epoch = heartbeat->base.is_hurried ? member->lagging_epoch : 0;
     member->call.owned = NULL;
-    consumer_member_touch(member);
-    heartbeat_finish(&heartbeat->base, member->group->groups, KAFKA_NONE);
+    epoch_member_touch(&member->core);
+    heartbeat_finish(&heartbeat->base, member->group->core.groups, KAFKA_NONE);
 }
 
 /* How long the reply may wait for news. */
@@ -190,19 +205,19 @@ static int32_t consumer_park_ms(const struct consumer_member *member,
         return at->state == MEMBER_UNRELEASED ? RELEASE_WAIT_MS : 0;
     }
     return member->is_acknowledged && !member->call.assignment_changed && at->revoking.n == 0
-               ? parking_limit_ms(&member->parking, &heartbeat->base)
+               ? parking_limit_ms(&member->core.parking, &heartbeat->base)
                : 0;
 }
 
 static void consumer_respond(struct parking *parking, struct group_heartbeat *base)
 {
-    struct consumer_member *member = container_of(parking, struct consumer_member, parking);
+    struct consumer_member *member = container_of(parking, struct consumer_member, core.parking);
     struct consumer_heartbeat *heartbeat = container_of(base, struct consumer_heartbeat, base);
     struct member_call *call = &member->call;
     bool joins = call->known_epoch == EPOCH_JOIN;
     /* The session of a member whose join is parked must not end. */
     int32_t join_ms =
-        (int32_t)min_i64(PARK_MAX_MS, consumer_settings(member->group)->session_ms / 2);
+        (int32_t)min_i64(PARK_MAX_MS, epoch_group_settings(&member->group->core)->session_ms / 2);
 
     parking->resume = consumer_respond;
     if (joins && consumer_awaits_target(member) && heartbeat_park(base, parking, join_ms)) {
@@ -210,10 +225,10 @@ static void consumer_respond(struct parking *parking, struct group_heartbeat *ba
     }
     /* Steps wait for the whole target, except for those that the client reports only once. */
     bool may_release = call->owned != NULL && member->position.state == MEMBER_UNREVOKED;
-    if (joins || call->resubscribed || may_release || !member->group->target_is_partial) {
+    if (joins || call->resubscribed || may_release || !member->group->core.target_is_partial) {
         enum kafka_error error = consumer_advance(member);
         if (error != KAFKA_NONE) {
-            heartbeat_finish(base, member->group->groups, error);
+            heartbeat_finish(base, member->group->core.groups, error);
             return;
         }
     }
@@ -279,12 +294,13 @@ static enum kafka_error consumer_find_joiner(struct groups *groups,
     struct consumer_member *self = consumer_member(group, change->member_id);
     struct consumer_member *holder = consumer_instance(group, in->instance_id);
     if (holder != NULL && holder != self &&
-        (self != NULL || (holder->position.epoch != EPOCH_AWAY && !member_is_classic(holder)))) {
+        (self != NULL ||
+         (holder->position.epoch != EPOCH_LEAVE_STATIC && !member_is_classic(holder)))) {
         return HEARTBEAT_REFUSE(heartbeat, KAFKA_UNRELEASED_INSTANCE_ID,
                                 "Static member %.*s with instance id %.*s cannot join the group "
                                 "because the instance id is owned by member %.*s.",
                                 TEXT_ARG(change->member_id), TEXT_ARG(in->instance_id),
-                                TEXT_ARG(text_head(holder->id, CONSUMER_NAME_MAX)));
+                                TEXT_ARG(text_head(holder->core.id, MEMBER_NAME_MAX)));
     }
     change->before = holder != NULL ? holder : self;
     return KAFKA_NONE;
@@ -328,9 +344,11 @@ static void consumer_merge_metadata(const struct consumer_heartbeat *heartbeat,
     to->instance_id = in->instance_id.data != NULL ? in->instance_id : to->instance_id;
     to->rack_id = in->rack_id.data != NULL ? in->rack_id : to->rack_id;
     to->server_assignor = in->server_assignor.data ? in->server_assignor : to->server_assignor;
-    to->topic_regex = in->subscribed_topic_regex.data != NULL ? in->subscribed_topic_regex
-                      : to->topic_regex.data != NULL          ? to->topic_regex
-                                                              : text_of("");
+    if (in->subscribed_topic_regex.data != NULL) {
+        to->topic_regex = in->subscribed_topic_regex;
+    } else if (to->topic_regex.data == NULL) {
+        to->topic_regex = text_of("");
+    }
     if (in->rebalance_timeout_ms != -1) {
         to->rebalance_timeout_ms = in->rebalance_timeout_ms;
     }
@@ -346,23 +364,22 @@ static void consumer_merge_metadata(const struct consumer_heartbeat *heartbeat,
 
 /* A static member that is away keeps its partitions until its session ends. They count as its own
  * since epoch 0, whatever epoch its successor begins with. */
-static enum kafka_error consumer_go_away(struct consumer_member *member)
+static enum kafka_error consumer_leave_static(struct consumer_member *member)
 {
     struct coord_batch batch = { 0 };
     const struct assignment none = { 0 };
     struct member_position to = {
-        .epoch = EPOCH_AWAY,
+        .epoch = EPOCH_LEAVE_STATIC,
         .previous_epoch = member->position.previous_epoch,
         .assigned = assignment_union(&member->position.assigned, &none, &batch.arena),
     };
     for (size_t i = 0; i < to.assigned.n; i++) {
         to.assigned.at[i].epoch = 0;
     }
-    parking_evict(&member->parking, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    parking_evict(&member->core.parking, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     member->lagging_epoch = 0;
-    consumer_put_position(&batch, member->group->base->id, member->id, &to);
-    enum kafka_error error = groups_append(member->group->groups, &batch);
-    coord_batch_release(&batch);
+    consumer_put_position(&batch, member->group->core.base->id, member->core.id, &to);
+    enum kafka_error error = epoch_append(member->group->core.groups, &batch);
     return error;
 }
 
@@ -377,7 +394,8 @@ static enum kafka_error consumer_decide_leave(struct groups *groups,
     }
     heartbeat->reply->member_id = in->member_id;
     heartbeat->reply->member_epoch = in->member_epoch;
-    return in->member_epoch == EPOCH_AWAY ? consumer_go_away(member) : consumer_remove(member);
+    return in->member_epoch == EPOCH_LEAVE_STATIC ? consumer_leave_static(member)
+                                                  : consumer_remove(&member->core);
 }
 
 static enum kafka_error consumer_decide_stay(struct groups *groups,
@@ -430,14 +448,14 @@ static enum kafka_error consumer_decide_stay(struct groups *groups,
 void consumer_heartbeat(struct groups *groups, struct consumer_heartbeat *heartbeat)
 {
     struct consumer_member *member = NULL;
-    enum kafka_error error = consumer_check_wishes(groups, heartbeat);
+    enum kafka_error error = consumer_check_subscription(groups, heartbeat);
     if (error == KAFKA_NONE) {
         error = heartbeat->request->member_epoch < 0
                     ? consumer_decide_leave(groups, heartbeat)
                     : consumer_decide_stay(groups, heartbeat, &member);
     }
     if (member != NULL) {
-        consumer_respond(&member->parking, &heartbeat->base);
+        consumer_respond(&member->core.parking, &heartbeat->base);
     } else {
         heartbeat_finish(&heartbeat->base, groups, error);
     }

@@ -87,7 +87,7 @@ struct assignment classic_subscription_owned(const struct classic_subscription *
 struct bytes classic_assignment_encode(const struct consumer_member *member, struct bytes metadata,
                                        struct arena *arena)
 {
-    const struct image *image = coord_image(member->group->groups->log);
+    const struct image *image = coord_image(member->group->core.groups->log);
     const struct assignment *set = &member->position.assigned;
     struct classic_assignment out = classic_assignment_default;
     out.topics = arena_alloc_array(arena, assignment_count_topics(set), sizeof *out.topics);
@@ -117,8 +117,9 @@ convert_find_protocol(const struct consumer_member *member, struct text name)
 
 bool consumer_all_support(const struct consumer_group *group, struct text protocol)
 {
-    map_each (node, &group->members) {
-        const struct consumer_member *member = container_of(node, struct consumer_member, node);
+    map_each (node, &group->core.members) {
+        const struct consumer_member *member =
+            container_of(node, struct consumer_member, core.node);
         if (member_is_classic(member) && convert_find_protocol(member, protocol) == NULL) {
             return false;
         }
@@ -252,11 +253,12 @@ static void upgrade_put(const struct classic_group *group, struct upgraded_membe
     for (size_t i = 0; i < group->members.n; i++) {
         consumer_put_metadata(batch, base->id, members[i].from->id, &members[i].metadata);
     }
-    consumer_put_epoch(batch, base->id, epoch + (group->state != GROUP_STABLE), 0);
+    consumer_put_epoch(batch, base->id, group->state == GROUP_STABLE ? epoch : epoch_next(epoch),
+                       0);
     for (size_t i = 0; i < group->members.n; i++) {
         consumer_put_target(batch, base->id, members[i].from->id, &members[i].assigned);
     }
-    consumer_put_target_epoch(batch, base->id, epoch, 0);
+    epoch_put_target_epoch(batch, CONSUMER_GROUP.core, base->id, epoch, 0);
     for (size_t i = 0; i < group->members.n; i++) {
         const struct member_position position = {
             epoch, epoch, MEMBER_STABLE, members[i].assigned, { 0 }
@@ -278,12 +280,15 @@ enum kafka_error consumer_upgrade(struct group *base, struct text *ret_reason)
     struct upgraded_member *members =
         arena_zalloc_array(&batch.arena, group->members.n, sizeof *members);
     size_t n = 0;
-    const char *reason =
-        (consumer_migration_policy(groups) & MIGRATE_UP) == 0 ? "online upgrade is disabled"
-        : !group_is_of_consumers(base) ? "the group does not use the consumer embedded protocol"
-        : (int64_t)group->members.n > config_number(&config, SETTING_GROUP_CONSUMER_MAX_SIZE)
-            ? "the group size exceeds the consumer group maximum size"
-            : NULL;
+    const char *reason = NULL;
+    if ((consumer_migration_policy(groups) & MIGRATE_UP) == 0) {
+        reason = "online upgrade is disabled";
+    } else if (!group_is_of_consumers(base)) {
+        reason = "the group does not use the consumer embedded protocol";
+    } else if ((int64_t)group->members.n >
+               config_number(&config, SETTING_GROUP_CONSUMER_MAX_SIZE)) {
+        reason = "the group size exceeds the consumer group maximum size";
+    }
     for (const struct map_node *node = map_first(&group->members); node != NULL && reason == NULL;
          node = map_next(&group->members, node)) {
         reason = upgrade_read_member(container_of(node, struct classic_member, node), &batch.arena,
@@ -297,7 +302,7 @@ enum kafka_error consumer_upgrade(struct group *base, struct text *ret_reason)
         loop_spend(groups->log->loop, 10 * batch.n);
     }
     if (consumer_find(groups, id) != NULL) {
-        consumer_target_schedule(consumer_find(groups, id));
+        assign_schedule(&consumer_find(groups, id)->core);
     }
     coord_batch_release(&batch);
     *ret_reason = text_of(reason);
@@ -309,10 +314,10 @@ enum kafka_error consumer_upgrade(struct group *base, struct text *ret_reason)
 bool consumer_may_downgrade(const struct consumer_member *leaver)
 {
     const struct consumer_group *group = leaver->group;
-    size_t n_left = group->members.n - 1;
+    size_t n_left = group->core.members.n - 1;
     return n_left > 0 && group->n_classic - member_is_classic(leaver) == n_left &&
-           n_left <= (size_t)group->groups->size_max &&
-           (consumer_migration_policy(group->groups) & MIGRATE_DOWN) != 0;
+           n_left <= (size_t)group->core.groups->size_max &&
+           (consumer_migration_policy(group->core.groups) & MIGRATE_DOWN) != 0;
 }
 
 /* Fills in the group's record, and the epoch of each member in it. Returns false if the members
@@ -321,8 +326,9 @@ static bool downgrade_describe(const struct consumer_member *leaver, struct aren
                                struct group_metadata_value *value, int32_t *epochs)
 {
     const struct consumer_group *group = leaver->group;
-    map_each (node, &group->members) {
-        const struct consumer_member *member = container_of(node, struct consumer_member, node);
+    map_each (node, &group->core.members) {
+        const struct consumer_member *member =
+            container_of(node, struct consumer_member, core.node);
         const struct consumer_member_value_classic *classic = member->metadata.classic;
         if (member == leaver) {
             continue;
@@ -330,7 +336,7 @@ static bool downgrade_describe(const struct consumer_member *leaver, struct aren
         for (int32_t i = 0; value->protocol.data == NULL && i < classic->n_protocols; i++) {
             if (consumer_all_support(group, classic->protocols[i].name)) {
                 value->protocol = classic->protocols[i].name;
-                value->leader = member->id;
+                value->leader = member->core.id;
             }
         }
         if (value->protocol.data == NULL) {
@@ -339,7 +345,7 @@ static bool downgrade_describe(const struct consumer_member *leaver, struct aren
         struct bytes metadata = convert_find_protocol(member, value->protocol)->metadata;
         epochs[value->n_members] = member->position.epoch;
         value->members[value->n_members++] = (struct group_metadata_value_member){
-            .member_id = arena_text(arena, member->id),
+            .member_id = arena_text(arena, member->core.id),
             .group_instance_id = member->metadata.instance_id,
             .client_id = member->metadata.client_id,
             .client_host = member->metadata.client_host,
@@ -355,26 +361,26 @@ static bool downgrade_describe(const struct consumer_member *leaver, struct aren
 enum kafka_error consumer_downgrade(struct consumer_member *leaver)
 {
     struct consumer_group *group = leaver->group;
-    struct groups *groups = group->groups;
+    struct groups *groups = group->core.groups;
     struct coord_batch batch = { 0 };
-    const struct group_metadata_key key = { arena_text(&batch.arena, group->base->id) };
-    int32_t *epochs = arena_alloc_array(&batch.arena, group->members.n, sizeof *epochs);
+    const struct group_metadata_key key = { arena_text(&batch.arena, group->core.base->id) };
+    int32_t *epochs = arena_alloc_array(&batch.arena, group->core.members.n, sizeof *epochs);
     struct group_metadata_value value = {
         .protocol_type = text_of("consumer"),
-        .generation = group->target_epoch + 1,
+        .generation = generation_next(group->core.target_epoch),
         .current_state_timestamp = loop_wall_ms(groups->log->loop),
-        .members = arena_alloc_array(&batch.arena, group->members.n, sizeof *value.members),
+        .members = arena_alloc_array(&batch.arena, group->core.members.n, sizeof *value.members),
     };
     enum kafka_error error = KAFKA_MESSAGE_TOO_LARGE;
     if (downgrade_describe(leaver, &batch.arena, &value, epochs)) {
-        consumer_put_tombstones(group->base, &batch);
+        consumer_put_tombstones(group->core.base, &batch);
         coord_batch_add(&batch, &coord_group_metadata_key, &key, &coord_group_metadata_value,
                         CLASSIC_VALUE_VERSION, &value);
     }
     if (batch.n > 0 && batch.records[batch.n - 1].value.len <= CLASSIC_RECORD_MAX) {
-        map_each (node, &group->members) { /* they stay members, and join again */
-            struct consumer_member *member = container_of(node, struct consumer_member, node);
-            parking_evict(&member->parking,
+        map_each (node, &group->core.members) { /* they stay members, and join again */
+            struct consumer_member *member = container_of(node, struct consumer_member, core.node);
+            parking_evict(&member->core.parking,
                           member == leaver ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_REBALANCE_IN_PROGRESS);
         }
         error = groups_append(groups, &batch);

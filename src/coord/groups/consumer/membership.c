@@ -16,7 +16,7 @@ enum kafka_error consumer_identify(const struct consumer_group *group, struct te
     if (member == NULL) {
         return KAFKA_UNKNOWN_MEMBER_ID;
     }
-    if (!text_equal(member->id, member_id)) {
+    if (!text_equal(member->core.id, member_id)) {
         return KAFKA_FENCED_INSTANCE_ID;
     }
     *ret_member = member;
@@ -51,19 +51,20 @@ static struct member_diff membership_diff(const struct consumer_group *group,
     const struct consumer_member *before = change->before;
     const struct consumer_member_value *old = before ? &before->metadata : NULL;
     const struct consumer_member_value *new = &change->metadata;
-    const struct name_set *names =
-        old != NULL && old->topic_names == new->topic_names ? before->names
-        : group != NULL
-            ? name_set_find(&group->subscriptions, new->topic_names, (size_t) new->n_topic_names)
-            : NULL;
+    const struct name_set *names = NULL;
+    if (old != NULL && old->topic_names == new->topic_names) {
+        names = before->names;
+    } else if (group != NULL) {
+        names = name_set_find(&group->subscriptions, new->topic_names, (size_t) new->n_topic_names);
+    }
     struct member_diff diff = {
-        .is_known = before != NULL && text_equal(before->id, change->member_id),
+        .is_known = before != NULL && text_equal(before->core.id, change->member_id),
         .names_are_new = names == NULL,
         .names = before != NULL ? names != before->names : new->n_topic_names > 0,
         .regex = !text_equal(old != NULL ? old->topic_regex : text_of(""), new->topic_regex),
     };
-    diff.anything = !diff.is_known || before->metadata_record == 0 || diff.names || diff.regex ||
-                    !text_equal(old->instance_id, new->instance_id) ||
+    diff.anything = !diff.is_known || before->core.metadata_record == 0 || diff.names ||
+                    diff.regex || !text_equal(old->instance_id, new->instance_id) ||
                     !text_equal(old->rack_id, new->rack_id) ||
                     !text_equal(old->client_id, new->client_id) ||
                     !text_equal(old->client_host, new->client_host) ||
@@ -86,8 +87,8 @@ static bool membership_changes_assignor(const struct consumer_group *group,
     for (int i = 0; i < N_ASSIGNORS; i++) {
         n_votes[i] = group->n_votes[i] - (i == old) + (i == new);
     }
-    return consumer_assignor(group->groups, n_votes) !=
-           consumer_assignor(group->groups, group->n_votes);
+    return consumer_assignor(group->core.groups, n_votes) !=
+           consumer_assignor(group->core.groups, group->n_votes);
 }
 
 /* A pattern that is new to the group raises the epoch when it has been resolved. */
@@ -122,7 +123,7 @@ static enum kafka_error membership_admit(struct groups *groups, struct consumer_
         return error;
     }
     if (group != NULL && change->before == NULL &&
-        group->members.n >= (size_t)consumer_settings(group)->size_max) {
+        group->core.members.n >= (size_t)epoch_group_settings(&group->core)->size_max) {
         return KAFKA_GROUP_MAX_SIZE_REACHED;
     }
     if (wanted > held &&
@@ -135,22 +136,13 @@ static enum kafka_error membership_admit(struct groups *groups, struct consumer_
     return KAFKA_NONE;
 }
 
-/* The record of a pattern goes with the pattern's last member. */
-static void membership_put_unused_regex(struct coord_batch *batch,
-                                        const struct consumer_member *member)
-{
-    if (member->regex != NULL && member->regex->n_members == 1 && member->regex->record != 0) {
-        consumer_put_regex(batch, member->group->base->id, member->regex->source, NULL);
-    }
-}
-
 /* A static member under a new id takes over the target and the partitions of the old one. */
 static void membership_put_replacement(struct coord_batch *batch,
                                        const struct member_change *change)
 {
     struct member_position position = change->before->position;
     position.epoch = position.previous_epoch = EPOCH_JOIN;
-    consumer_put_member_tombstones(batch, change->before);
+    epoch_put_member_tombstones(batch, &change->before->core);
     consumer_put_metadata(batch, change->group_id, change->member_id, &change->metadata);
     consumer_put_target(batch, change->group_id, change->member_id, &change->before->target);
     consumer_put_position(batch, change->group_id, change->member_id, &position);
@@ -166,23 +158,23 @@ static enum kafka_error membership_write(struct groups *groups, struct consumer_
         base->kind->put_tombstones(base, &batch);
     }
     if (raises_epoch) {
-        consumer_put_epoch(&batch, change->group_id, (group != NULL ? group->epoch : 1) + 1,
-                           group != NULL ? group->metadata_hash : 0);
+        consumer_put_epoch(&batch, change->group_id,
+                           epoch_next(group != NULL ? group->core.epoch : 1),
+                           group != NULL ? group->core.metadata_hash : 0);
     }
     if (change->before != NULL && !diff->is_known) {
-        parking_evict(&change->before->parking, KAFKA_FENCED_INSTANCE_ID);
+        parking_evict(&change->before->core.parking, KAFKA_FENCED_INSTANCE_ID);
         membership_put_replacement(&batch, change);
     } else {
         consumer_put_metadata(&batch, change->group_id, change->member_id, &change->metadata);
     }
     if (change->before != NULL && diff->regex) {
-        membership_put_unused_regex(&batch, change->before);
+        consumer_put_unused_regex(&batch, &change->before->core);
     }
-    enum kafka_error error = groups_append(groups, &batch);
-    coord_batch_release(&batch);
+    enum kafka_error error = epoch_append(groups, &batch);
     group = consumer_find(groups, change->group_id);
-    if (group != NULL && group->epoch > group->target_epoch) {
-        consumer_target_schedule(group);
+    if (group != NULL && epoch_group_is_due(&group->core)) {
+        assign_schedule(&group->core);
     }
     return error;
 }
@@ -196,7 +188,7 @@ enum kafka_error consumer_update(struct groups *groups, const struct member_chan
     bool raises_epoch = diff.anything && membership_needs_target(group, change, &diff);
 
     if (diff.is_known) { /* the client has given up on its earlier request */
-        parking_evict(&member->parking, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+        parking_evict(&member->core.parking, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     }
     if (diff.anything) {
         enum kafka_error error = membership_admit(groups, group, change, &diff);
@@ -211,42 +203,25 @@ enum kafka_error consumer_update(struct groups *groups, const struct member_chan
     }
     member->call = (struct member_call){
         .resubscribed = diff.names || diff.regex,
-        .awaited_epoch = raises_epoch || member->target_record == 0 ? group->epoch : 0,
+        .awaited_epoch = raises_epoch || member->core.target_record == 0 ? group->core.epoch : 0,
     };
-    consumer_member_touch(member);
+    epoch_member_touch(&member->core);
     *ret_member = member;
     return KAFKA_NONE;
 }
 
 /* ---- leaving ----------------------------------------------------------------------------------*/
 
-enum kafka_error consumer_remove(struct consumer_member *member)
+enum kafka_error consumer_remove(struct epoch_member *core)
 {
-    struct consumer_group *group = member->group;
-    struct groups *groups = group->groups;
-    struct coord_batch batch = { 0 };
-    bool is_last = group->members.n == 1;
-    enum kafka_error error =
-        consumer_may_downgrade(member) ? consumer_downgrade(member) : KAFKA_MESSAGE_TOO_LARGE;
-    if (error != KAFKA_MESSAGE_TOO_LARGE) {
-        return error;
+    struct consumer_member *member = container_of(core, struct consumer_member, core);
+    if (consumer_may_downgrade(member)) {
+        enum kafka_error error = consumer_downgrade(member);
+        if (error != KAFKA_MESSAGE_TOO_LARGE) {
+            return error;
+        }
     }
-    consumer_put_epoch(&batch, group->base->id, group->epoch + 1,
-                       is_last ? 0 : group->metadata_hash);
-    consumer_put_member_tombstones(&batch, member);
-    membership_put_unused_regex(&batch, member);
-    if (is_last) {
-        consumer_put_target_epoch(&batch, group->base->id, group->epoch + 1,
-                                  loop_wall_ms(groups->log->loop));
-    }
-    error = groups_append(groups, &batch); /* the group stays, as it has an epoch */
-    coord_batch_release(&batch);
-    if (group->members.n == 0) {
-        consumer_target_cancel(group);
-    } else {
-        consumer_target_schedule(group);
-    }
-    return error;
+    return epoch_member_remove(core);
 }
 
 /* ---- moving to the target ---------------------------------------------------------------------*/
@@ -254,10 +229,10 @@ enum kafka_error consumer_remove(struct consumer_member *member)
 bool consumer_awaits_target(struct consumer_member *member)
 {
     if (member->regex != NULL && member->regex->topics == NULL) {
-        member->call.awaited_epoch = member->group->epoch + 1;
+        member->call.awaited_epoch = epoch_next(member->group->core.epoch);
     }
-    return member->group->target_epoch < member->call.awaited_epoch ||
-           member->group->target_is_partial;
+    return member->group->core.target_epoch < member->call.awaited_epoch ||
+           member->group->core.target_is_partial;
 }
 
 /* The callbacks of reconcile(), which asks about one topic many times in a row. */
@@ -275,7 +250,7 @@ static bool membership_subscribes(void *arg, const struct uuid *topic_id)
     const struct consumer_member *member = view->member;
     if (!uuid_equal(&view->subscribed_id, topic_id)) {
         const struct image_topic *topic =
-            image_topic_by_id(coord_image(member->group->groups->log), topic_id);
+            image_topic_by_id(coord_image(member->group->core.groups->log), topic_id);
         view->subscribed_id = *topic_id;
         view->is_subscribed =
             topic == NULL || name_set_has(member->names, text_of(topic->name)) ||
@@ -319,7 +294,7 @@ enum kafka_error consumer_advance(struct consumer_member *member)
     enum kafka_error error = KAFKA_NONE;
     const struct reconcile step = {
         .from = &member->position,
-        .target_epoch = group->target_epoch,
+        .target_epoch = group->core.target_epoch,
         .target = &member->target,
         .owned = call->owned,
         .resubscribed = call->resubscribed,
@@ -332,9 +307,9 @@ enum kafka_error consumer_advance(struct consumer_member *member)
         /* A parked heartbeat may see several steps, and its one reply may get lost. */
         to.previous_epoch = call->known_epoch > 0 ? call->known_epoch : to.previous_epoch;
         call->assignment_changed |= !assignment_equal(&to.assigned, &member->position.assigned);
-        loop_spend(group->groups->log->loop, 20 + (to.assigned.n + to.revoking.n) / 2);
-        consumer_put_position(&batch, group->base->id, member->id, &to);
-        error = groups_append(group->groups, &batch);
+        loop_spend(group->core.groups->log->loop, 20 + (to.assigned.n + to.revoking.n) / 2);
+        consumer_put_position(&batch, group->core.base->id, member->core.id, &to);
+        error = groups_append(group->core.groups, &batch);
     }
     call->resubscribed = false;
     coord_batch_release(&batch);

@@ -27,7 +27,7 @@ static void mixed_join_done(struct group_heartbeat *base, enum kafka_error error
 
 static void mixed_join_respond(struct parking *parking, struct group_heartbeat *base)
 {
-    struct consumer_member *member = container_of(parking, struct consumer_member, parking);
+    struct consumer_member *member = container_of(parking, struct consumer_member, core.parking);
     struct group_join *join = container_of(base, struct mixed_join, base)->join;
     int32_t limit_ms =
         (int32_t)min_i64(PARK_MAX_MS, member->metadata.classic->session_timeout_ms / 2);
@@ -41,9 +41,9 @@ static void mixed_join_respond(struct parking *parking, struct group_heartbeat *
     join->reply->protocol_type = join->request->protocol_type;
     join->reply->protocol_name = join->request->protocols[0].name;
     member->call.owned = NULL;
-    consumer_member_touch(member);
-    timer_set_in(&member->rebalance, ms_to_ns(member->metadata.rebalance_timeout_ms));
-    heartbeat_finish(base, member->group->groups, error);
+    epoch_member_touch(&member->core);
+    timer_set_in(&member->core.rebalance, ms_to_ns(member->metadata.rebalance_timeout_ms));
+    heartbeat_finish(base, member->group->core.groups, error);
 }
 
 static bool mixed_supports(const struct consumer_group *group, const struct join_group_request *in)
@@ -63,12 +63,12 @@ static enum kafka_error mixed_find_joiner(struct consumer_group *group, struct g
     const struct join_group_request *in = join->request;
     bool is_static = in->group_instance_id.data != NULL;
     enum kafka_error error = KAFKA_NONE;
-    if (in->member_id.len > CONSUMER_NAME_MAX || in->group_instance_id.len > CONSUMER_NAME_MAX) {
+    if (in->member_id.len > MEMBER_NAME_MAX || in->group_instance_id.len > MEMBER_NAME_MAX) {
         return KAFKA_INVALID_REQUEST;
     }
     if (in->member_id.len == 0) {
         change->member_id = groups_new_member_id(
-            group->groups, is_static ? in->group_instance_id : join->client_id, join->arena);
+            group->core.groups, is_static ? in->group_instance_id : join->client_id, join->arena);
         change->before = consumer_instance(group, in->group_instance_id);
     } else if (is_static) {
         error = consumer_identify(group, in->member_id, in->group_instance_id, &change->before);
@@ -80,10 +80,11 @@ static enum kafka_error mixed_find_joiner(struct consumer_group *group, struct g
     }
     bool was_classic = change->before != NULL && member_is_classic(change->before);
     if (!mixed_supports(group, in) ||
-        (!was_classic && consumer_migration_policy(group->groups) == 0)) {
+        (!was_classic && consumer_migration_policy(group->core.groups) == 0)) {
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     }
-    if (change->before == NULL && group->members.n >= (size_t)consumer_settings(group)->size_max) {
+    if (change->before == NULL &&
+        group->core.members.n >= (size_t)epoch_group_settings(&group->core)->size_max) {
         return KAFKA_GROUP_MAX_SIZE_REACHED;
     }
     if (in->member_id.len == 0 && !is_static && join->version >= 4) {
@@ -128,7 +129,7 @@ static void mixed_read_metadata(const struct group_join *join,
 bool consumer_join(struct consumer_group *group, struct group_join *join)
 {
     const struct join_group_request *in = join->request;
-    struct groups *groups = group->groups;
+    struct groups *groups = group->core.groups;
     struct mixed_join *mixed = arena_zalloc(join->arena, sizeof *mixed);
     struct member_change change = { .group_id = in->group_id,
                                     .member_id = in->member_id,
@@ -147,9 +148,9 @@ bool consumer_join(struct consumer_group *group, struct group_join *join)
     }
     /* A static member may replace the last member of the consumer protocol. */
     if (error == KAFKA_NONE && in->member_id.len == 0 && change.before != NULL &&
-        !member_is_classic(change.before) && group->n_classic + 1 == group->members.n &&
+        !member_is_classic(change.before) && group->n_classic + 1 == group->core.members.n &&
         (consumer_migration_policy(groups) & MIGRATE_DOWN) != 0) {
-        error = consumer_remove(change.before);
+        error = consumer_remove(&change.before->core);
         if (error == KAFKA_NONE) {
             return false;
         }
@@ -166,8 +167,8 @@ bool consumer_join(struct consumer_group *group, struct group_join *join)
         classic_subscription_owned(&subscription, coord_image(groups->log), join->arena);
     member->call.owned = arena_dup(join->arena, &owned, sizeof owned);
     join->reply->member_id = change.member_id;
-    timer_cancel(&member->rebalance);
-    mixed_join_respond(&member->parking, &mixed->base);
+    timer_cancel(&member->core.rebalance);
+    mixed_join_respond(&member->core.parking, &mixed->base);
     return true;
 }
 
@@ -178,16 +179,19 @@ static enum kafka_error mixed_identify(const struct consumer_group *group, struc
                                        struct consumer_member **ret_member)
 {
     enum kafka_error error = consumer_identify(group, member_id, instance_id, ret_member);
-    return error != KAFKA_NONE                           ? error
-           : !member_is_classic(*ret_member)             ? KAFKA_UNKNOWN_MEMBER_ID
-           : (*ret_member)->position.epoch != generation ? KAFKA_ILLEGAL_GENERATION
-                                                         : KAFKA_NONE;
+    if (error != KAFKA_NONE) {
+        return error;
+    }
+    if (!member_is_classic(*ret_member)) {
+        return KAFKA_UNKNOWN_MEMBER_ID;
+    }
+    return (*ret_member)->position.epoch == generation ? KAFKA_NONE : KAFKA_ILLEGAL_GENERATION;
 }
 
 static enum kafka_error mixed_demand_join(struct consumer_member *member)
 {
-    if (!timer_is_set(&member->rebalance)) {
-        timer_set_in(&member->rebalance, ms_to_ns(member->metadata.rebalance_timeout_ms));
+    if (!timer_is_set(&member->core.rebalance)) {
+        timer_set_in(&member->core.rebalance, ms_to_ns(member->metadata.rebalance_timeout_ms));
     }
     return KAFKA_REBALANCE_IN_PROGRESS;
 }
@@ -224,15 +228,15 @@ static enum kafka_error mixed_sync_member(struct consumer_member *member, struct
         (in->protocol_type.data != NULL && !text_is(in->protocol_type, "consumer"))) {
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     }
-    if (member->group->target_epoch > member->position.epoch &&
+    if (member->group->core.target_epoch > member->position.epoch &&
         member->position.state != MEMBER_UNREVOKED) {
         return mixed_demand_join(member);
     }
     sync->reply->protocol_type = in->protocol_type;
     sync->reply->protocol_name = in->protocol_name;
     sync->reply->assignment = classic_assignment_encode(member, protocol->metadata, sync->arena);
-    timer_cancel(&member->rebalance);
-    consumer_member_touch(member);
+    timer_cancel(&member->core.rebalance);
+    epoch_member_touch(&member->core);
     return KAFKA_NONE;
 }
 
@@ -245,7 +249,7 @@ void consumer_sync(struct consumer_group *group, struct group_sync *sync)
         mixed_identify(group, in->member_id, in->group_instance_id, in->generation, &member);
     mixed->sync = sync;
     mixed->base.done = mixed_sync_done;
-    heartbeat_finish(&mixed->base, group->groups,
+    heartbeat_finish(&mixed->base, group->core.groups,
                      error == KAFKA_NONE ? mixed_sync_member(member, sync) : error);
 }
 
@@ -258,8 +262,8 @@ enum kafka_error consumer_classic_heartbeat(struct consumer_group *group,
     if (error != KAFKA_NONE) {
         return error;
     }
-    consumer_member_touch(member);
-    return member->position.epoch < group->target_epoch ||
+    epoch_member_touch(&member->core);
+    return member->position.epoch < group->core.target_epoch ||
                    member->position.state == MEMBER_UNREVOKED || consumer_can_acquire(member)
                ? mixed_demand_join(member)
                : KAFKA_NONE;
@@ -274,5 +278,5 @@ enum kafka_error consumer_leave(struct consumer_group *group,
         member != NULL && leaver->member_id.len == 0
             ? KAFKA_NONE
             : consumer_identify(group, leaver->member_id, leaver->group_instance_id, &member);
-    return error == KAFKA_NONE ? consumer_remove(member) : error;
+    return error == KAFKA_NONE ? consumer_remove(&member->core) : error;
 }

@@ -14,7 +14,7 @@
 #ifndef CHRONIK_SRC_COORD_GROUPS_CONSUMER_RECONCILE_H
 #define CHRONIK_SRC_COORD_GROUPS_CONSUMER_RECONCILE_H
 
-#include "assignment.h"
+#include "coord/groups/assign/assignment.h"
 
 #include <chronik/wire/error.h>
 

@@ -34,7 +34,7 @@ static bool regex_is(const struct map_node *node, const void *source)
 struct consumer_regex *consumer_regex(const struct consumer_group *group, struct text source)
 {
     struct map_node *node =
-        map_find(&group->regexes, groups_hash_text(group->groups, source), regex_is, &source);
+        map_find(&group->regexes, groups_hash_text(group->core.groups, source), regex_is, &source);
     return node ? container_of(node, struct consumer_regex, node) : NULL;
 }
 
@@ -49,7 +49,7 @@ struct consumer_regex *consumer_regex_make(struct consumer_group *group, struct 
     if (regex == NULL) {
         regex = mem_zalloc(sizeof *regex);
         regex->source = text_keep(source);
-        map_insert(&group->regexes, &regex->node, groups_hash_text(group->groups, source));
+        map_insert(&group->regexes, &regex->node, groups_hash_text(group->core.groups, source));
         consumer_charge(group, regex_cost(source));
     }
     return regex;
@@ -58,7 +58,7 @@ struct consumer_regex *consumer_regex_make(struct consumer_group *group, struct 
 static void resolution_end(struct consumer_group *group)
 {
     struct resolution *r = group->resolution;
-    account_refund(&group->base->joined, r->bytes);
+    account_refund(&group->core.base->joined, r->bytes);
     pattern_free(r->pattern);
     arena_release(&r->arena);
     free(r->names);
@@ -117,11 +117,12 @@ static enum kafka_error resolution_add(struct consumer_group *group, struct text
 {
     struct resolution *r = group->resolution;
     size_t bytes = topic_name_cost(name);
-    if (!account_admits(group->base->joined.account, bytes, true)) {
-        const struct account_refusal refusal = { .name = group->base->id, .user = r->regex->user };
-        return coord_refuse(group->groups->log, ACCOUNT_MEMBERS, &refusal);
+    if (!account_admits(group->core.base->joined.account, bytes, true)) {
+        const struct account_refusal refusal = { .name = group->core.base->id,
+                                                 .user = r->regex->user };
+        return coord_refuse(group->core.groups->log, ACCOUNT_MEMBERS, &refusal);
     }
-    account_charge(&group->base->joined, bytes);
+    account_charge(&group->core.base->joined, bytes);
     r->bytes += bytes;
     r->names = mem_grow(r->names, &r->cap, r->n + 1, sizeof *r->names);
     r->names[r->n++] = arena_text(&r->arena, name);
@@ -131,7 +132,7 @@ static enum kafka_error resolution_add(struct consumer_group *group, struct text
 static enum kafka_error resolution_write(struct consumer_group *group)
 {
     struct resolution *r = group->resolution;
-    struct coord_log *log = group->groups->log;
+    struct coord_log *log = group->core.groups->log;
     struct coord_batch batch = { 0 };
     const struct consumer_regex_value value = {
         .topics = r->names,
@@ -144,17 +145,18 @@ static enum kafka_error resolution_write(struct consumer_group *group)
         r->regex->topics == name_set_find(&group->subscriptions, r->names, r->n)) {
         return KAFKA_NONE;
     }
-    consumer_put_epoch(&batch, group->base->id, group->epoch + 1, group->metadata_hash);
-    consumer_put_regex(&batch, group->base->id, r->regex->source, &value);
+    consumer_put_epoch(&batch, group->core.base->id, epoch_next(group->core.epoch),
+                       group->core.metadata_hash);
+    consumer_put_regex(&batch, group->core.base->id, r->regex->source, &value);
     enum kafka_error error = coord_append(log, &batch);
     coord_batch_release(&batch);
     if (error == KAFKA_UNKNOWN_SERVER_ERROR) {
         diag_warn(log->diag, DIAG_COORD,
                   "a subscription pattern matches more topics than one record holds: narrow it, or "
                   "raise max.message.bytes of __consumer_offsets group=%.*s topics=%zu",
-                  TEXT_ARG(group->base->id), r->n);
+                  TEXT_ARG(group->core.base->id), r->n);
     }
-    consumer_target_schedule(group);
+    assign_schedule(&group->core);
     return error;
 }
 
@@ -174,18 +176,18 @@ static bool resolution_begin(struct consumer_group *group)
     struct resolution *r = group->resolution = mem_zalloc(sizeof *r);
     r->regex = regex;
     r->pattern = pattern_new(regex->source);
-    r->index = image_index(coord_image(group->groups->log)) + 1;
+    r->index = image_index(coord_image(group->core.groups->log)) + 1;
     r->known_index = regex->topics != NULL ? regex->matched_index : 0;
     regex->is_due = false;
     map_move_to_back(&group->regexes, &regex->node);
-    loop_spend(group->groups->log->loop, 10 + regex->source.len / 4);
+    loop_spend(group->core.groups->log->loop, 10 + regex->source.len / 4);
     return true;
 }
 
 static void resolution_step(struct loop_task *task)
 {
     struct consumer_group *group = container_of(task, struct consumer_group, resolve_step);
-    struct coord_log *log = group->groups->log;
+    struct coord_log *log = group->core.groups->log;
     if (group->resolution == NULL && !resolution_begin(group)) {
         return;
     }
@@ -197,7 +199,7 @@ static void resolution_step(struct loop_task *task)
     at += at < n && strcmp(image_topic_at(image, at)->name, r->last) == 0;
     for (; at < n && error == KAFKA_NONE; at++) {
         const struct image_topic *topic = image_topic_at(image, at);
-        if (resolution_matches(r, group->groups, topic)) {
+        if (resolution_matches(r, group->core.groups, topic)) {
             error = resolution_add(group, text_of(topic->name));
         }
         if (!loop_spend(log->loop, 1) && error == KAFKA_NONE) {
@@ -226,7 +228,7 @@ static void resolution_timer_fired(struct timer *timer)
 void consumer_regex_touch(struct consumer_member *member, const struct group_heartbeat *heartbeat)
 {
     struct consumer_regex *regex = member->regex;
-    uint64_t now_ns = loop_now_ns(member->group->groups->log->loop);
+    uint64_t now_ns = loop_now_ns(member->group->core.groups->log->loop);
     if (regex == NULL ||
         (regex->user.data != NULL &&
          (regex->policy == NULL || now_ns - regex->checked_ns < ms_to_ns(RECHECK_MS)))) {
@@ -255,7 +257,7 @@ void consumer_regex_refresh(struct consumer_group *group)
 
 void consumer_regex_init(struct consumer_group *group)
 {
-    timer_init(&group->resolve, group->groups->log->loop, resolution_timer_fired);
+    timer_init(&group->resolve, group->core.groups->log->loop, resolution_timer_fired);
     loop_task_init(&group->resolve_step, resolution_step);
 }
 

@@ -1,15 +1,8 @@
-/* Computing the target assignment, without holding up the loop.
+/* The input and the result of a consumer group's assignor (coord/groups/assign/assign_run.h).
  *
- *   begin    notes the members and their subscriptions, as of one group epoch
- *   look up  finds the subscribed topics and their present owners, in slices; if neither the epoch
- *            nor the topics have changed, that is all
- *   assign   runs the assignor, in a job unless the group is small
- *   write    appends the targets that differ, in slices, and last the target epoch
- *
- * The group goes on changing meanwhile; each such change raises its epoch, and the next computation
- * follows this one. After a failed append, or without memory, it is tried again. */
+ * A run notes the members and their subscriptions, then looks up the subscribed topics and their
+ * present owners. If neither the epoch nor the topics have changed, that is all. */
 #include "consumer.h"
-#include "coord/groups/assign/assign_run.h"
 
 enum {
     TARGET_JOB_WORK = 2000,      /* partitions and subscriptions from which a job pays */
@@ -42,58 +35,18 @@ struct target_member {
 struct target {
     struct assign_run run;
     struct consumer_group *group;
-    struct arena arena;
-    int32_t epoch;
-    bool is_due; /* the group epoch was ahead at the start */
     const struct assignor *assignor;
 
     struct target_member *members;
-    size_t n_members;
     struct map subscriptions, topics;
     size_t n_partitions;
     uint64_t hash; /* of the topics */
 
     struct map_node *subscription; /* being looked up */
-    size_t next;                   /* its next name; or the next member to write */
+    size_t next;                   /* its next name */
 };
 
 /* ---- life -------------------------------------------------------------------------------------*/
-
-static void target_free(struct assign_run *run)
-{
-    struct target *target = container_of(run, struct target, run);
-    map_release(&target->subscriptions);
-    map_release(&target->topics);
-    arena_release(&target->arena);
-    free(target);
-}
-
-static void target_end(struct consumer_group *group)
-{
-    struct target *target = group->target;
-    for (; target->subscription != NULL;
-         target->subscription = map_next(&target->subscriptions, target->subscription)) {
-        struct target_subscription *s =
-            container_of(target->subscription, struct target_subscription, node);
-        name_set_unref(s->sets[0]);
-        name_set_unref(s->sets[1]);
-    }
-    group->target = NULL;
-    assign_run_end(&target->run);
-}
-
-static void target_finish(struct consumer_group *group, enum kafka_error error)
-{
-    target_end(group);
-    if (error != KAFKA_NONE) {
-        timer_set_in(&group->assign.timer, ms_to_ns(CONSUMER_RETRY_MS));
-    } else if (group->assign_again) {
-        consumer_target_schedule(group);
-    }
-    group->assign_again = false;
-}
-
-/* ---- begin ------------------------------------------------------------------------------------*/
 
 static bool target_subscription_is(const struct map_node *node, const void *key)
 {
@@ -111,42 +64,48 @@ static const struct target_subscription *target_subscribe(struct target *target,
     if (node != NULL) {
         return container_of(node, struct target_subscription, node);
     }
-    struct target_subscription *s = arena_zalloc(&target->arena, sizeof *s);
+    struct target_subscription *s = arena_zalloc(&target->run.arena, sizeof *s);
     s->sets[0] = name_set_ref(sets[0]);
     s->sets[1] = name_set_ref(sets[1]);
     map_insert(&target->subscriptions, &s->node, hash);
     return s;
 }
 
-static void target_assign(struct assign_run *run);
-
-static void target_begin(struct consumer_group *group)
+static void target_init(struct assign_run *run)
 {
-    struct target *target = group->target = mem_zalloc(sizeof *target);
-    struct arena *arena = &target->arena;
-    target->run = (struct assign_run){ .group = group->base,
-                                       .assign = target_assign,
-                                       .free = target_free,
-                                       .write = &group->assign_step };
-    target->group = group;
-    target->epoch = group->epoch;
-    target->is_due = group->epoch > group->target_epoch;
-    target->assignor = consumer_assignor(group->groups, group->n_votes);
+    struct target *target = container_of(run, struct target, run);
+    struct consumer_group *group = target->group = run->group->base->consumer;
+    struct arena *arena = &run->arena;
+    uint32_t n = 0;
+    target->assignor = consumer_assignor(group->core.groups, group->n_votes);
     map_init(&target->subscriptions);
     map_init(&target->topics);
-    target->members = arena_alloc_array(arena, group->members.n, sizeof *target->members);
-    map_each (node, &group->members) {
-        struct consumer_member *member = container_of(node, struct consumer_member, node);
+    target->members = arena_alloc_array(arena, group->core.members.n, sizeof *target->members);
+    map_each (node, &group->core.members) {
+        struct consumer_member *member = container_of(node, struct consumer_member, core.node);
         struct text instance_id = member->metadata.instance_id;
-        member->index = (uint32_t)target->n_members;
-        target->members[target->n_members++] = (struct target_member){
-            .id = arena_text(arena, member->id),
+        member->index = n;
+        target->members[n++] = (struct target_member){
+            .id = arena_text(arena, member->core.id),
             .instance_id = instance_id.data != NULL ? arena_text(arena, instance_id) : TEXT_NULL,
             .subscription = target_subscribe(target, member),
         };
     }
     target->subscription = map_first(&target->subscriptions);
-    loop_spend(group->groups->log->loop, 10 + target->n_members / 3);
+    loop_spend(group->core.groups->log->loop, 10 + n / 3);
+}
+
+static void target_release(struct assign_run *run)
+{
+    struct target *target = container_of(run, struct target, run);
+    for (struct map_node *node = target->subscription; node != NULL;
+         node = map_next(&target->subscriptions, node)) {
+        struct target_subscription *s = container_of(node, struct target_subscription, node);
+        name_set_unref(s->sets[0]);
+        name_set_unref(s->sets[1]);
+    }
+    map_release(&target->subscriptions);
+    map_release(&target->topics);
 }
 
 /* ---- look up ----------------------------------------------------------------------------------*/
@@ -167,11 +126,11 @@ static enum kafka_error target_add_topic(struct target *target, const struct ima
     if (error != KAFKA_NONE) {
         return error;
     }
-    struct target_topic *topic = arena_zalloc(&target->arena, sizeof *topic);
+    struct target_topic *topic = arena_zalloc(&target->run.arena, sizeof *topic);
     topic->id = from->id;
     topic->index = (uint32_t)target->topics.n;
     topic->n_partitions = (uint32_t)n;
-    topic->owners = arena_alloc_array(&target->arena, n, sizeof *topic->owners);
+    topic->owners = arena_alloc_array(&target->run.arena, n, sizeof *topic->owners);
     for (size_t i = 0; i < n; i++) {
         const struct consumer_member *owner = i < n_held ? holding->partitions[i].target : NULL;
         topic->owners[i] = owner != NULL ? owner->index : NO_MEMBER;
@@ -179,7 +138,7 @@ static enum kafka_error target_add_topic(struct target *target, const struct ima
     map_insert(&target->topics, &topic->node, hash);
     target->n_partitions += n;
     target->hash += hash_bytes(n, from->id.bytes, sizeof from->id.bytes);
-    loop_spend(target->group->groups->log->loop, n / 64);
+    loop_spend(target->group->core.groups->log->loop, n / 64);
     *ret_topic = topic;
     return KAFKA_NONE;
 }
@@ -187,7 +146,7 @@ static enum kafka_error target_add_topic(struct target *target, const struct ima
 static enum kafka_error target_look_up_name(struct target *target, struct target_subscription *s,
                                             struct text name)
 {
-    const struct groups *groups = target->group->groups;
+    const struct groups *groups = target->group->core.groups;
     const struct image_topic *found = image_topic(coord_image(groups->log), name);
     if (found == NULL) {
         return KAFKA_NONE;
@@ -217,7 +176,7 @@ static enum kafka_error target_look_up(struct target *target)
             bool is_first = target->subscription == map_first(&target->subscriptions);
             error = assign_run_reserve(&target->run, is_first ? 0 : n * sizeof *s->topics);
             s->topics = error == KAFKA_NONE
-                            ? arena_alloc_array(&target->arena, n + 1, sizeof *s->topics)
+                            ? arena_alloc_array(&target->run.arena, n + 1, sizeof *s->topics)
                             : NULL;
         } else if (target->next < n) {
             size_t i = target->next++;
@@ -230,8 +189,35 @@ static enum kafka_error target_look_up(struct target *target)
             target->next = 0;
         }
     } while (error == KAFKA_NONE && target->subscription != NULL &&
-             loop_spend(target->group->groups->log->loop, 1));
+             loop_spend(target->group->core.groups->log->loop, 1));
     return error;
+}
+
+/* Changed topics raise the group epoch, unless it is ahead of the target anyway. */
+static enum kafka_error target_collect(struct assign_run *run)
+{
+    struct target *target = container_of(run, struct target, run);
+    struct epoch_group *group = run->group;
+    enum kafka_error error = target_look_up(target);
+    if (error != KAFKA_NONE || target->subscription != NULL) {
+        return error;
+    }
+    run->is_collected = true;
+    run->work = target->n_partitions;
+    for (size_t i = 0; i < run->n_members; i++) {
+        run->work += 1 + target->members[i].subscription->n_topics;
+    }
+    if ((int64_t)target->hash == group->metadata_hash) {
+        return KAFKA_NONE;
+    }
+    struct coord_batch batch = { 0 };
+    int32_t epoch = group->epoch;
+    if (run->epoch == group->target_epoch) {
+        run->epoch++;
+        epoch = epoch_next(epoch);
+    }
+    consumer_put_epoch(&batch, group->base->id, epoch, (int64_t)target->hash);
+    return epoch_append(group->groups, &batch);
 }
 
 /* ---- assign: touches nothing but the target itself --------------------------------------------*/
@@ -259,8 +245,8 @@ static struct target_topic **target_sort_topics(struct target *target)
 {
     size_t n = 0;
     struct target_topic **topics =
-        arena_alloc_array(&target->arena, target->topics.n, sizeof(struct target_topic *));
-    uint32_t *ranks = arena_alloc_array(&target->arena, target->topics.n, sizeof *ranks);
+        arena_alloc_array(&target->run.arena, target->topics.n, sizeof(struct target_topic *));
+    uint32_t *ranks = arena_alloc_array(&target->run.arena, target->topics.n, sizeof *ranks);
     map_each (node, &target->topics) {
         topics[n++] = container_of(node, struct target_topic, node);
     }
@@ -279,8 +265,8 @@ static struct target_topic **target_sort_topics(struct target *target)
 }
 
 /* Turns the owner of each partition into the partitions of each member, which come out sorted. */
-static void target_collect(const struct assign *assign, struct target_topic *const *topics,
-                           struct target_member *const *members)
+static void target_distribute(const struct assign *assign, struct target_topic *const *topics,
+                              struct target_member *const *members)
 {
     for (size_t p = 0; p < assign->n_partitions; p++) {
         members[assign->owners[p]]->result.n++;
@@ -302,8 +288,8 @@ static void target_collect(const struct assign *assign, struct target_topic *con
 static void target_assign(struct assign_run *run)
 {
     struct target *target = container_of(run, struct target, run);
-    struct arena *arena = &target->arena;
-    size_t n = target->n_members;
+    struct arena *arena = &target->run.arena;
+    size_t n = target->run.n_members;
     if (target->topics.n == 0) {
         return;
     }
@@ -339,43 +325,16 @@ static void target_assign(struct assign_run *run)
         }
     }
     target->assignor->assign(&assign);
-    target_collect(&assign, topics, members);
-}
-
-/* Changed topics raise the group epoch, unless it is ahead of the target anyway. */
-static void target_start_assigning(struct target *target)
-{
-    struct consumer_group *group = target->group;
-    struct loop *loop = group->groups->log->loop;
-    size_t work = target->n_partitions;
-    if ((int64_t)target->hash != group->metadata_hash) {
-        struct coord_batch batch = { 0 };
-        target->epoch += !target->is_due;
-        consumer_put_epoch(&batch, group->base->id, group->epoch + !target->is_due,
-                           (int64_t)target->hash);
-        enum kafka_error error = groups_append(group->groups, &batch);
-        coord_batch_release(&batch);
-        if (error != KAFKA_NONE) {
-            target_finish(group, error);
-            return;
-        }
-    } else if (!target->is_due) {
-        target_finish(group, KAFKA_NONE);
-        return;
-    }
-    for (size_t i = 0; i < target->n_members; i++) {
-        work += 1 + target->members[i].subscription->n_topics;
-    }
-    loop_spend(loop, work < TARGET_JOB_WORK ? work : 0);
-    assign_run_start(&target->run, work >= TARGET_JOB_WORK);
+    target_distribute(&assign, topics, members);
 }
 
 /* ---- write ------------------------------------------------------------------------------------*/
 
 /* A static member may have come back under another id. */
-static void target_put_member(struct target *target, const struct target_member *from,
-                              struct coord_batch *batch)
+static void target_put_member(struct assign_run *run, size_t i, struct coord_batch *batch)
 {
+    const struct target *target = container_of(run, struct target, run);
+    const struct target_member *from = &target->members[i];
     const struct consumer_group *group = target->group;
     const struct consumer_member *member = consumer_member(group, from->id);
     if (member == NULL) {
@@ -383,98 +342,18 @@ static void target_put_member(struct target *target, const struct target_member 
         member = member != NULL && member->index == NO_MEMBER ? member : NULL;
     }
     if (member != NULL &&
-        (member->target_record == 0 || !assignment_equal(&member->target, &from->result))) {
-        consumer_put_target(batch, group->base->id, member->id, &from->result);
-        loop_spend(group->groups->log->loop, 5 + (member->target.n + from->result.n) / 4);
+        (member->core.target_record == 0 || !assignment_equal(&member->target, &from->result))) {
+        consumer_put_target(batch, group->core.base->id, member->core.id, &from->result);
+        loop_spend(group->core.groups->log->loop, 5 + (member->target.n + from->result.n) / 4);
     }
 }
 
-static void target_write(struct target *target)
-{
-    struct consumer_group *group = target->group;
-    struct coord_log *log = group->groups->log;
-    struct coord_batch batch = { 0 };
-    do {
-        target_put_member(target, &target->members[target->next++], &batch);
-    } while (target->next < target->n_members && loop_spend(log->loop, 1));
-
-    bool is_done = target->next == target->n_members;
-    if (is_done) {
-        consumer_put_target_epoch(&batch, group->base->id, target->epoch, loop_wall_ms(log->loop));
-    }
-    enum kafka_error error = groups_append(group->groups, &batch);
-    coord_batch_release(&batch);
-    if (error == KAFKA_NONE && !is_done) {
-        group->target_is_partial = true;
-        loop_defer(log->loop, LOOP_NEXT, &group->assign_step);
-        return;
-    }
-    if (error == KAFKA_NONE) {
-        group->target_is_partial = false;
-        group->assign.last_ns = loop_now_ns(log->loop);
-        log->work->rebalances++;
-    }
-    target_finish(group, error);
-    map_each (node, &group->members) {
-        parking_wake(&container_of(node, struct consumer_member, node)->parking);
-    }
-}
-
-/* ---- steps ------------------------------------------------------------------------------------*/
-
-static void target_step(struct loop_task *task)
-{
-    struct consumer_group *group = container_of(task, struct consumer_group, assign_step);
-    if (group->target == NULL) {
-        if (group->members.n == 0) {
-            return;
-        }
-        target_begin(group);
-    }
-    if (group->target->run.is_assigned) {
-        target_write(group->target);
-        return;
-    }
-    enum kafka_error error = target_look_up(group->target);
-    if (error != KAFKA_NONE) {
-        target_finish(group, error);
-    } else if (group->target->subscription != NULL) {
-        loop_defer(group->groups->log->loop, LOOP_NEXT, task);
-    } else {
-        target_start_assigning(group->target);
-    }
-}
-
-static void target_timer_fired(struct timer *timer)
-{
-    struct consumer_group *group = container_of(timer, struct consumer_group, assign.timer);
-    if (group->target != NULL) {
-        group->assign_again = true;
-    } else {
-        loop_defer(timer->loop, LOOP_NEXT, &group->assign_step);
-    }
-}
-
-void consumer_target_init(struct consumer_group *group)
-{
-    timer_init(&group->assign.timer, group->groups->log->loop, target_timer_fired);
-    loop_task_init(&group->assign_step, target_step);
-}
-
-void consumer_target_schedule(struct consumer_group *group)
-{
-    if (group->members.n > 0) {
-        assign_timer_touch(&group->assign, consumer_settings(group)->assignment_interval_ms);
-    }
-}
-
-void consumer_target_cancel(struct consumer_group *group)
-{
-    timer_cancel(&group->assign.timer);
-    loop_task_cancel(&group->assign_step);
-    if (group->target != NULL) {
-        target_end(group);
-    }
-    group->assign.last_ns = 0;
-    group->assign_again = group->target_is_partial = false;
-}
+const struct assign_ops CONSUMER_ASSIGN = {
+    .run_size = sizeof(struct target),
+    .job_work = TARGET_JOB_WORK,
+    .init = target_init,
+    .release = target_release,
+    .collect = target_collect,
+    .compute = target_assign,
+    .put_target = target_put_member,
+};

@@ -2,7 +2,7 @@
 #ifndef CHRONIK_SRC_COORD_GROUPS_SHARE_ASSIGN_SIMPLE_H
 #define CHRONIK_SRC_COORD_GROUPS_SHARE_ASSIGN_SIMPLE_H
 
-#include "coord/groups/consumer/assignment.h"
+#include "coord/groups/assign/assignment.h"
 
 struct simple_member {
     struct assignment before;

@@ -1,4 +1,4 @@
-/* The state of a share group: its members, their sessions, and the row of the kind. */
+/* The state of a share group: its members, their description, and the row of the kind. */
 #include "share_group.h"
 
 struct share_group *share_group_find(const struct groups *groups, struct text id)
@@ -21,50 +21,18 @@ struct text share_group_why_not_found(const struct groups *groups, struct text i
                         TEXT_ARG(text_head(id, GROUP_ID_MAX)));
 }
 
-const struct group_settings *share_group_settings(struct share_group *group)
-{
-    static const struct group_setting_keys KEYS = {
-        .session = GROUP_SETTING_SHARE_SESSION_TIMEOUT_MS,
-        .heartbeat = GROUP_SETTING_SHARE_HEARTBEAT_INTERVAL_MS,
-        .assignment_interval = GROUP_SETTING_SHARE_ASSIGNMENT_INTERVAL_MS,
-        .size_max = SETTING_GROUP_SHARE_MAX_SIZE,
-    };
-    group_settings_refresh(&group->settings, group->base, &KEYS);
-    return &group->settings;
-}
-
 enum kafka_error share_group_append(struct groups *groups, struct text id,
                                     struct coord_batch *batch)
 {
-    enum kafka_error error = groups_append(groups, batch);
+    enum kafka_error error = epoch_append(groups, batch);
     struct share_group *group = share_group_find(groups, id);
-    coord_batch_release(batch);
-    if (group != NULL) {
-        share_target_schedule(group);
+    if (group != NULL && epoch_group_is_due(&group->core)) {
+        assign_schedule(&group->core);
     }
     return error;
 }
 
-void share_group_wake(struct share_group *group)
-{
-    map_each (node, &group->members) {
-        parking_wake(&container_of(node, struct share_member, node)->parking);
-    }
-}
-
 /* ---- members ----------------------------------------------------------------------------------*/
-
-static bool share_member_is(const struct map_node *node, const void *id)
-{
-    return text_equal(container_of(node, struct share_member, node)->id, *(const struct text *)id);
-}
-
-struct share_member *share_member_find(const struct share_group *group, struct text id)
-{
-    struct map_node *node =
-        map_find(&group->members, groups_hash_text(group->groups, id), share_member_is, &id);
-    return node != NULL ? container_of(node, struct share_member, node) : NULL;
-}
 
 size_t share_member_cost(struct text id, const struct share_member_value *value)
 {
@@ -77,72 +45,36 @@ void share_member_recharge(struct share_member *member)
     const struct share_member_value metadata = { .rack_id = member->rack_id,
                                                  .client_id = member->client_id,
                                                  .client_host = member->client_host };
-    account_refund(&member->group->base->joined, member->bytes);
-    member->bytes = share_member_cost(member->id, &metadata) +
+    account_refund(&member->group->core.base->joined, member->bytes);
+    member->bytes = share_member_cost(member->core.id, &metadata) +
                     (member->target.n + member->assigned.n) * sizeof(struct assigned);
-    account_charge(&member->group->base->joined, member->bytes);
+    account_charge(&member->group->core.base->joined, member->bytes);
 }
 
-void share_member_touch(struct share_member *member)
+static void share_member_init(struct epoch_member *core)
 {
-    timer_set_in(&member->session, ms_to_ns(share_group_settings(member->group)->session_ms));
+    struct share_member *member = container_of(core, struct share_member, core);
+    member->group = core->group->base->share;
+    member->names = name_set_get(&member->group->subscriptions, NULL, 0);
 }
 
-/* The epoch comes first: it keeps the group alive, whatever records the log had of it. */
-enum kafka_error share_member_remove(struct share_member *member)
+static void share_member_release(struct epoch_member *core)
 {
-    struct share_group *group = member->group;
-    struct coord_batch batch = { 0 };
-    share_put_next_epoch(&batch, group->groups, group->base->id, group->members.n == 1);
-    share_put_member_tombstones(&batch, member);
-    return share_group_append(group->groups, group->base->id, &batch);
-}
-
-static void share_member_expire(struct timer *timer)
-{
-    struct share_member *member = container_of(timer, struct share_member, session);
-    if (group_member_expires(member->group->base, member->id, timer, "its session has timed out")) {
-        share_member_remove(member);
-    }
-}
-
-struct share_member *share_member_new(struct share_group *group, struct text id)
-{
-    struct groups *groups = group->groups;
-    struct share_member *member = mem_zalloc(sizeof *member);
-    member->group = group;
-    member->id = text_keep(id);
-    member->names = name_set_get(&group->subscriptions, NULL, 0);
-    timer_init(&member->session, groups->log->loop, share_member_expire);
-    parking_init(&member->parking, groups, NULL);
-    map_insert(&group->members, &member->node, groups_hash_text(groups, member->id));
-    if (groups->is_serving) {
-        share_member_touch(member);
-    }
-    return member;
-}
-
-void share_member_free(struct share_member *member)
-{
-    parking_release(&member->parking);
-    timer_cancel(&member->session);
-    account_refund(&member->group->base->joined, member->bytes);
-    map_remove(&member->group->members, &member->node);
+    struct share_member *member = container_of(core, struct share_member, core);
+    account_refund(&member->group->core.base->joined, member->bytes);
     name_set_unref(member->names);
     free(member->target.at);
     free(member->assigned.at);
     text_drop(&member->rack_id);
     text_drop(&member->client_id);
     text_drop(&member->client_host);
-    text_drop(&member->id);
-    free(member);
 }
 
 /* ---- describing -------------------------------------------------------------------------------*/
 
 static enum group_state share_group_state(const struct group *base)
 {
-    return base->share->members.n > 0 ? GROUP_STABLE : GROUP_EMPTY;
+    return base->share->core.members.n > 0 ? GROUP_STABLE : GROUP_EMPTY;
 }
 
 static struct text share_describe_text(struct arena *arena, struct text text)
@@ -153,10 +85,10 @@ static struct text share_describe_text(struct arena *arena, struct text text)
 static void share_member_describe(const struct share_member *member, struct arena *arena,
                                   struct share_group_describe_response_member *to)
 {
-    const struct image *image = coord_image(member->group->groups->log);
+    const struct image *image = coord_image(member->group->core.groups->log);
     struct share_group_describe_response_assignment *set = &to->assignment;
     *to = share_group_describe_response_member_default;
-    to->member_id = share_describe_text(arena, member->id);
+    to->member_id = share_describe_text(arena, member->core.id);
     to->rack_id = member->rack_id.data != NULL ? arena_text(arena, member->rack_id) : TEXT_NULL;
     to->member_epoch = member->epoch;
     to->client_id = share_describe_text(arena, member->client_id);
@@ -193,21 +125,21 @@ enum kafka_error share_group_describe(struct groups *groups, struct text group_i
     }
     enum { DESCRIBED_NAMES_MAX = 100000 }; /* members share their names; the reply repeats them */
     size_t n_names = 0;
-    map_each (node, &group->members) {
-        n_names += container_of(node, struct share_member, node)->names->n;
+    map_each (node, &group->core.members) {
+        n_names += container_of(node, struct share_member, core.node)->names->n;
     }
     if (n_names > DESCRIBED_NAMES_MAX) {
         to->error_message = text_of("The members name more than 100,000 topics in all, which is "
                                     "too many for one response.");
         return KAFKA_POLICY_VIOLATION;
     }
-    to->group_state = text_of(GROUP_STATES[share_group_state(group->base)].name);
-    to->group_epoch = group->epoch;
-    to->assignment_epoch = group->target_epoch;
+    to->group_state = text_of(GROUP_STATES[share_group_state(group->core.base)].name);
+    to->group_epoch = group->core.epoch;
+    to->assignment_epoch = group->core.target_epoch;
     to->assignor_name = text_of("simple");
-    to->members = arena_alloc_array(arena, group->members.n, sizeof *to->members);
-    map_each (node, &group->members) {
-        share_member_describe(container_of(node, struct share_member, node), arena,
+    to->members = arena_alloc_array(arena, group->core.members.n, sizeof *to->members);
+    map_each (node, &group->core.members) {
+        share_member_describe(container_of(node, struct share_member, core.node), arena,
                               &to->members[to->n_members++]);
     }
     return KAFKA_NONE;
@@ -242,31 +174,22 @@ struct share_offset *share_group_offsets(const struct groups *groups, struct tex
 
 static void share_group_init(struct group *base)
 {
-    struct share_group *group = base->share = mem_zalloc(sizeof *group);
-    group->base = base;
-    group->groups = base->groups;
-    group->epoch = group->target_epoch = 1;
-    map_init(&group->members);
+    epoch_group_new(base);
+    struct share_group *group = base->share;
     name_sets_init(&group->subscriptions, base);
     share_topics_init(&group->topics);
     share_sync_init(group);
-    share_target_init(group);
-    account_charge(&base->kept, mem_cost(sizeof *group));
 }
 
 static void share_group_free(struct group *base)
 {
     struct share_group *group = base->share;
     share_sync_release(group);
-    share_target_release(group);
-    map_each (node, &group->members) {
-        share_member_free(container_of(node, struct share_member, node));
-    }
-    map_release(&group->members);
+    epoch_group_close(&group->core);
     name_sets_release(&group->subscriptions);
     share_topics_release(&group->topics);
-    account_refund(&base->kept, mem_cost(sizeof *group) + group->topics_bytes);
-    free(group);
+    account_refund(&base->kept, group->topics_bytes);
+    epoch_group_free(&group->core);
 }
 
 static void share_group_topics_changed(struct group *base)
@@ -276,34 +199,14 @@ static void share_group_topics_changed(struct group *base)
 
 static void share_group_loaded(struct group *base)
 {
-    map_each (node, &base->share->members) {
-        share_member_touch(container_of(node, struct share_member, node));
-    }
     share_sync_schedule(base->share);
-    share_target_schedule(base->share);
-}
-
-static size_t share_group_n_members(const struct group *base)
-{
-    return base->share->members.n;
-}
-
-static bool share_group_has_records(const struct group *base)
-{
-    const struct share_group *group = base->share;
-    return (group->epoch_record | group->target_epoch_record | group->topics_record) != 0 ||
-           group->members.n > 0;
+    epoch_group_loaded(base);
 }
 
 /* A share group never expires: its states would be lost with it. */
 static bool share_group_is_unused(const struct group *base)
 {
-    return !share_group_has_records(base);
-}
-
-static const char *share_group_protocol_type(const struct group *base)
-{
-    return GROUP_TYPE_NAMES[base->kind->type];
+    return !epoch_group_has_records(base);
 }
 
 /* A share group commits no offsets. Those of an earlier group of its name expire. */
@@ -327,31 +230,38 @@ static enum kafka_error share_group_check_commit(struct group *base,
     return KAFKA_GROUP_ID_NOT_FOUND;
 }
 
-static uint64_t share_group_hash(const struct group *base)
-{
-    const struct share_group *group = base->share;
-    uint64_t sum = group->epoch_record + group->target_epoch_record + group->topics_record;
-    map_each (node, &group->members) {
-        const struct share_member *member = container_of(node, struct share_member, node);
-        sum += member->metadata_record + member->target_record + member->current_record;
-    }
-    return sum;
-}
+static const struct epoch_kind SHARE_CORE = {
+    .group_size = sizeof(struct share_group),
+    .member_size = sizeof(struct share_member),
+    .settings = {
+        .session = GROUP_SETTING_SHARE_SESSION_TIMEOUT_MS,
+        .heartbeat = GROUP_SETTING_SHARE_HEARTBEAT_INTERVAL_MS,
+        .assignment_interval = GROUP_SETTING_SHARE_ASSIGNMENT_INTERVAL_MS,
+        .size_max = SETTING_GROUP_SHARE_MAX_SIZE,
+    },
+    .records = SHARE_RECORDS,
+    .assign = &SHARE_ASSIGN,
+    .member_init = share_member_init,
+    .member_release = share_member_release,
+    .remove = epoch_member_remove,
+    .put_epoch = share_put_epoch,
+};
 
 const struct group_kind SHARE_GROUP = {
     .type = GROUP_SHARE,
+    .core = &SHARE_CORE,
     .init = share_group_init,
     .free = share_group_free,
     .loaded = share_group_loaded,
     .topics_changed = share_group_topics_changed,
     .state = share_group_state,
-    .n_members = share_group_n_members,
-    .has_records = share_group_has_records,
+    .n_members = epoch_group_n_members,
+    .has_records = epoch_group_has_records,
     .is_unused = share_group_is_unused,
-    .protocol_type = share_group_protocol_type,
+    .protocol_type = epoch_group_protocol_type,
     .subscribes = share_group_subscribes,
     .idle_since_ms = share_group_idle_since_ms,
     .check_commit = share_group_check_commit,
     .put_tombstones = share_put_tombstones,
-    .hash = share_group_hash,
+    .hash = epoch_group_hash,
 };

@@ -1,4 +1,4 @@
-/* Share groups: all of their state is in the log, and only share_apply() changes it.
+/* Share groups (KIP-932), around the core of coord/groups/epoch/epoch_group.h.
  *
  *   a member subscribes; a topic is made, grows or goes; an administrator asks
  *        │  share_sync.c
@@ -11,14 +11,17 @@
  *        ▼
  *   a target for each member; parked heartbeats wake, and each member takes its target at once
  *
- * Members share partitions, so nothing is revoked. An append may free any member, and the group. */
+ * Members share partitions, so nothing is revoked. */
 #ifndef CHRONIK_SRC_COORD_GROUPS_SHARE_SHARE_GROUP_H
 #define CHRONIK_SRC_COORD_GROUPS_SHARE_SHARE_GROUP_H
 
-#include "coord/groups/consumer/consumer.h"
+#include "coord/groups/assign/assignment.h"
+#include "coord/groups/epoch/epoch_group.h"
+#include "coord/groups/name_set.h"
 
 #include <chronik/coord/share_group.h>
 #include <chronik/coord/share_record.h> /* generated from src/coord/schema/share.rec */
+#include <chronik/meta/image.h>
 
 /* ---- the partitions that have a state (record 15) ---------------------------------------------*/
 
@@ -69,42 +72,22 @@ struct share_sync {
 };
 
 struct share_group {
-    struct group *base;
-    struct groups *groups;
-
-    int32_t epoch, target_epoch;
-    int64_t metadata_hash; /* `topics_hash` when the epoch last rose */
+    struct epoch_group core; /* its metadata hash is `topics_hash` when the epoch last rose */
     struct share_topics topics;
     int64_t topics_hash; /* of the initialised partitions */
     size_t topics_bytes;
-    record_hash epoch_record, target_epoch_record, topics_record;
-
-    struct map members; /* struct share_member, by id */
     struct name_sets subscriptions;
-
-    /* Not in the log. */
-    struct group_settings settings;
-    struct share_sync sync;
-    struct assign_timer assign;
-    struct loop_task assign_step;
-    struct share_target *target; /* being computed; NULL: none is */
+    struct share_sync sync; /* not in the log */
 };
 
 struct share_member {
-    struct map_node node;
+    struct epoch_member core;
     struct share_group *group;
-    struct text id;
-    record_hash metadata_record, target_record, current_record;
-
     struct text rack_id, client_id, client_host;
     struct name_set *names;
     struct assignment target, assigned;
     int32_t epoch, previous_epoch;
-
-    /* Not in the log. */
     size_t bytes; /* that are charged for it */
-    struct timer session;
-    struct parking parking;
 };
 
 /* ---- share_group.c ----------------------------------------------------------------------------*/
@@ -113,34 +96,26 @@ extern const struct group_kind SHARE_GROUP;
 
 /* Each returns NULL if there is none. */
 struct share_group *share_group_find(const struct groups *groups, struct text id);
-struct share_member *share_member_find(const struct share_group *group, struct text id);
+
+static inline struct share_member *share_member_find(const struct share_group *group,
+                                                     struct text id)
+{
+    return (struct share_member *)epoch_member_find(&group->core, id);
+}
 
 /* The message of GROUP_ID_NOT_FOUND. */
 struct text share_group_why_not_found(const struct groups *groups, struct text id,
                                       struct arena *arena);
 
-const struct group_settings *share_group_settings(struct share_group *group);
-
-/* For share_apply(). share_member_recharge() follows every change of a member. */
-struct share_member *share_member_new(struct share_group *group, struct text id);
-void share_member_free(struct share_member *member);
+/* Follows every change of a member. */
 void share_member_recharge(struct share_member *member);
 
 /* The memory of a member, without its topic names and partitions. */
 size_t share_member_cost(struct text id, const struct share_member_value *value);
 
-/* Starts the member's session anew. */
-void share_member_touch(struct share_member *member);
-
-/* Removes the member, and raises the group epoch. */
-enum kafka_error share_member_remove(struct share_member *member);
-
 /* Appends and releases the batch, which deletes no group; a target follows if one is due. */
 enum kafka_error share_group_append(struct groups *groups, struct text id,
                                     struct coord_batch *batch);
-
-/* Resumes the parked heartbeats of all members. */
-void share_group_wake(struct share_group *group);
 
 /* ---- share_topics.c ---------------------------------------------------------------------------*/
 
@@ -164,11 +139,11 @@ void share_put_topics(struct coord_batch *batch, struct text group_id,
                       const struct share_topics *topics);
 
 /* Replaces the group's topics by those of a record. */
-void share_apply_topics(struct share_group *group, const struct share_topics_value *value);
+void share_apply_topics(const struct epoch_record *record);
 
 /* ---- share_records.c --------------------------------------------------------------------------*/
 
-void share_apply(struct groups *groups, const struct coord_record *record);
+extern const struct epoch_record_row SHARE_RECORDS[RECORD_TYPES];
 
 /* Raises the epoch of the group (NULL: a new one). `is_empty`: it has no members afterwards, and so
  * the target epoch rises with it. */
@@ -176,8 +151,7 @@ void share_put_next_epoch(struct coord_batch *batch, struct groups *groups, stru
                           bool is_empty);
 
 /* Each adds a record to the batch. */
-void share_put_target_epoch(struct coord_batch *batch, struct groups *groups, struct text group_id,
-                            int32_t epoch);
+void share_put_epoch(struct coord_batch *batch, struct epoch_group *core, int32_t epoch);
 void share_put_metadata(struct coord_batch *batch, struct text group_id, struct text member_id,
                         const struct share_member_value *value);
 void share_put_target(struct coord_batch *batch, const struct share_member *member,
@@ -186,8 +160,7 @@ void share_put_target(struct coord_batch *batch, const struct share_member *memb
 /* Moves the member to its target and the target epoch. */
 void share_put_current(struct coord_batch *batch, const struct share_member *member);
 
-/* The tombstones of a member, and of a group, in the order that Apache Kafka's loader needs. */
-void share_put_member_tombstones(struct coord_batch *batch, const struct share_member *member);
+/* In the order that Apache Kafka's loader needs. */
 void share_put_tombstones(const struct group *base, struct coord_batch *batch);
 
 /* ---- share_sync.c -----------------------------------------------------------------------------*/
@@ -206,10 +179,6 @@ static inline bool share_sync_has_admin(const struct share_sync *sync)
 
 /* ---- share_target.c ---------------------------------------------------------------------------*/
 
-void share_target_init(struct share_group *group);
-void share_target_release(struct share_group *group);
-
-/* Computes a target soon, if the group has members and its epoch is ahead. */
-void share_target_schedule(struct share_group *group);
+extern const struct assign_ops SHARE_ASSIGN;
 
 #endif

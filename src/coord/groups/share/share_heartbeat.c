@@ -28,7 +28,7 @@ enum kafka_error share_heartbeat_check(struct share_heartbeat *heartbeat)
         fault = "MemberEpoch is invalid.";
     } else if (in->n_subscribed_topic_names > SHARE_TOPICS_MAX || bytes > NAMES_BYTES_MAX) {
         fault = "A member may name at most 2000 topics, of 800 KiB in all.";
-    } else if (in->member_id.len > CONSUMER_NAME_MAX || in->rack_id.len > CONSUMER_NAME_MAX) {
+    } else if (in->member_id.len > MEMBER_NAME_MAX || in->rack_id.len > MEMBER_NAME_MAX) {
         fault = "MemberId and RackId may have at most 2000 bytes.";
     }
     heartbeat->base.message = text_of(fault);
@@ -42,9 +42,9 @@ static bool share_member_awaits_target(const struct share_member *member,
                                        const struct share_heartbeat *heartbeat)
 {
     const struct share_group *group = member->group;
-    return group->target_epoch < heartbeat->awaited_epoch ||
-           (member->target.n == 0 && (group->epoch > group->target_epoch || group->sync.is_due ||
-                                      group->sync.phase != SYNC_IDLE));
+    return group->core.target_epoch < heartbeat->awaited_epoch ||
+           (member->target.n == 0 && (group->core.epoch > group->core.target_epoch ||
+                                      group->sync.is_due || group->sync.phase != SYNC_IDLE));
 }
 
 static void share_reply(struct share_member *member, struct share_heartbeat *heartbeat,
@@ -55,8 +55,8 @@ static void share_reply(struct share_member *member, struct share_heartbeat *hea
     struct arena *arena = heartbeat->base.arena;
     out->member_id = heartbeat->request->member_id;
     out->member_epoch = member->epoch;
-    out->heartbeat_interval_ms = member->parking.interval_ms =
-        group_heartbeat_interval_ms(group->groups, share_group_settings(group));
+    out->heartbeat_interval_ms = member->core.parking.interval_ms =
+        group_heartbeat_interval_ms(group->core.groups, epoch_group_settings(&group->core));
     if (with_assignment) {
         const struct assignment *assigned = &member->assigned;
         struct share_group_heartbeat_response_assignment *to = out->assignment =
@@ -70,24 +70,25 @@ static void share_reply(struct share_member *member, struct share_heartbeat *hea
                                                                .n_partitions = t.n };
         }
     }
-    share_member_touch(member);
-    heartbeat_finish(&heartbeat->base, group->groups, KAFKA_NONE);
+    epoch_member_touch(&member->core);
+    heartbeat_finish(&heartbeat->base, group->core.groups, KAFKA_NONE);
 }
 
 static void share_respond(struct parking *parking, struct group_heartbeat *base)
 {
-    struct share_member *member = container_of(parking, struct share_member, parking);
+    struct share_member *member = container_of(parking, struct share_member, core.parking);
     struct share_heartbeat *heartbeat = container_of(base, struct share_heartbeat, base);
     const struct share_group_heartbeat_request *in = heartbeat->request;
     struct share_group *group = member->group;
     /* The session of a member whose heartbeat is parked must not end. */
-    int32_t max_ms = (int32_t)min_i64(PARK_MAX_MS, share_group_settings(group)->session_ms / 2);
+    int32_t max_ms =
+        (int32_t)min_i64(PARK_MAX_MS, epoch_group_settings(&group->core)->session_ms / 2);
     int32_t limit_ms = in->member_epoch == EPOCH_JOIN
                            ? max_ms
                            : (int32_t)min_i64(parking_limit_ms(parking, base), max_ms);
     /* A client sends its topics after an error or a timeout: it may have missed a reply. */
     bool has_news = in->n_subscribed_topic_names >= 0 || in->member_epoch != member->epoch;
-    bool is_behind = member->epoch != group->target_epoch || member->current_record == 0;
+    bool is_behind = member->epoch != group->core.target_epoch || member->core.current_record == 0;
 
     parking->resume = share_respond;
     if ((has_news ? share_member_awaits_target(member, heartbeat) : !is_behind) &&
@@ -98,10 +99,9 @@ static void share_respond(struct parking *parking, struct group_heartbeat *base)
         struct coord_batch batch = { 0 };
         has_news = has_news || !assignment_equal(&member->assigned, &member->target);
         share_put_current(&batch, member);
-        enum kafka_error error = groups_append(group->groups, &batch);
-        coord_batch_release(&batch);
+        enum kafka_error error = epoch_append(group->core.groups, &batch);
         if (error != KAFKA_NONE) {
-            heartbeat_finish(base, group->groups, error);
+            heartbeat_finish(base, group->core.groups, error);
             return;
         }
     }
@@ -129,10 +129,10 @@ static enum kafka_error share_admit(struct groups *groups, struct share_heartbea
         return error;
     }
     if (group != NULL && is_new &&
-        group->members.n >= (size_t)share_group_settings(group)->size_max) {
+        group->core.members.n >= (size_t)epoch_group_settings(&group->core)->size_max) {
         return SHARE_REFUSE(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED,
                             "The share group has reached its maximum capacity of %d members.",
-                            (int)group->settings.size_max);
+                            (int)group->core.settings.size_max);
     }
     if (bytes > 0 &&
         ((group != NULL ? group->subscriptions.bytes : 0) + bytes > GROUP_BYTES_MAX ||
@@ -156,11 +156,13 @@ static enum kafka_error share_update(struct groups *groups, struct share_heartbe
         .topic_names = has_names ? in->subscribed_topic_names : member->names->names,
         .n_topic_names = has_names ? in->n_subscribed_topic_names : (int32_t)member->names->n,
     };
-    const struct name_set *names =
-        !has_names ? member->names
-        : group != NULL
-            ? name_set_find(&group->subscriptions, value.topic_names, (size_t)value.n_topic_names)
-            : NULL;
+    const struct name_set *names = NULL;
+    if (!has_names) {
+        names = member->names;
+    } else if (group != NULL) {
+        names =
+            name_set_find(&group->subscriptions, value.topic_names, (size_t)value.n_topic_names);
+    }
     bool resubscribes = member == NULL || member->names != names;
     if (!resubscribes && text_equal(member->rack_id, value.rack_id) &&
         text_equal(member->client_id, value.client_id) &&
@@ -179,7 +181,7 @@ static enum kafka_error share_update(struct groups *groups, struct share_heartbe
     error = share_group_append(groups, in->group_id, &batch);
     if (error == KAFKA_NONE && resubscribes) {
         group = share_group_find(groups, in->group_id);
-        heartbeat->awaited_epoch = group->epoch;
+        heartbeat->awaited_epoch = group->core.epoch;
         if (names == NULL) {
             share_sync_schedule(group);
         }
@@ -206,7 +208,7 @@ static enum kafka_error share_decide(struct groups *groups, struct share_heartbe
     if (epoch == EPOCH_LEAVE) {
         heartbeat->reply->member_id = in->member_id;
         heartbeat->reply->member_epoch = EPOCH_LEAVE;
-        return share_member_remove(member);
+        return epoch_member_remove(&member->core);
     }
     if (epoch != EPOCH_JOIN && epoch != member->epoch && epoch != member->previous_epoch) {
         return SHARE_REFUSE(heartbeat, KAFKA_FENCED_MEMBER_EPOCH,
@@ -221,8 +223,8 @@ static enum kafka_error share_decide(struct groups *groups, struct share_heartbe
                             "The offsets of the group are being changed.");
     }
     if (member != NULL) { /* the client has given up on its earlier request */
-        parking_evict(&member->parking, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
-        share_member_touch(member);
+        parking_evict(&member->core.parking, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+        epoch_member_touch(&member->core);
     }
     return share_update(groups, heartbeat, group, member);
 }
@@ -235,6 +237,6 @@ void share_heartbeat(struct groups *groups, struct share_heartbeat *heartbeat)
         heartbeat_finish(&heartbeat->base, groups, error);
     } else {
         struct share_group *group = share_group_find(groups, in->group_id);
-        share_respond(&share_member_find(group, in->member_id)->parking, &heartbeat->base);
+        share_respond(&share_member_find(group, in->member_id)->core.parking, &heartbeat->base);
     }
 }

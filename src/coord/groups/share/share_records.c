@@ -1,56 +1,50 @@
-/* The records of share groups (src/coord/schema/share.rec): writing and applying them, by the
- * rules of consumer_records.c. */
+/* The records of share groups (src/coord/schema/share.rec): writing and applying them. */
 #include "share_group.h"
 
 /* ---- writing ----------------------------------------------------------------------------------*/
 
-void share_put_target_epoch(struct coord_batch *batch, struct groups *groups, struct text group_id,
-                            int32_t epoch)
+void share_put_epoch(struct coord_batch *batch, struct epoch_group *core, int32_t epoch)
 {
-    const struct share_target_epoch_key key = { group_id };
-    const struct consumer_target_epoch_value value = { .epoch = epoch,
-                                                       .timestamp =
-                                                           loop_wall_ms(groups->log->loop) };
-    coord_batch_add(batch, &coord_share_target_epoch_key, &key, &coord_consumer_target_epoch_value,
-                    0, &value);
+    const struct share_epoch_value value = { .epoch = epoch,
+                                             .metadata_hash = core->base->share->topics_hash };
+    epoch_put(batch, &SHARE_RECORDS[RECORD_EPOCH], core->base->id, TEXT_NULL, &value);
 }
 
 void share_put_next_epoch(struct coord_batch *batch, struct groups *groups, struct text group_id,
                           bool is_empty)
 {
     const struct share_group *group = share_group_find(groups, group_id);
-    const struct share_epoch_key key = { group_id };
     const struct share_epoch_value value = {
-        .epoch = (group != NULL ? group->epoch : 1) + 1,
+        .epoch = epoch_next(group != NULL ? group->core.epoch : 1),
         .metadata_hash = group != NULL ? group->topics_hash : 0,
     };
-    coord_batch_add(batch, &coord_share_epoch_key, &key, &coord_share_epoch_value, 0, &value);
+    epoch_put(batch, &SHARE_RECORDS[RECORD_EPOCH], group_id, TEXT_NULL, &value);
     if (is_empty) {
-        share_put_target_epoch(batch, groups, group_id, value.epoch);
+        check(group == NULL || group->core.members.n == 0);
+        epoch_put_target_epoch(batch, SHARE_GROUP.core, group_id, value.epoch,
+                               loop_wall_ms(groups->log->loop));
     }
 }
 
 void share_put_metadata(struct coord_batch *batch, struct text group_id, struct text member_id,
                         const struct share_member_value *value)
 {
-    const struct share_member_key key = { group_id, member_id };
-    coord_batch_add(batch, &coord_share_member_key, &key, &coord_share_member_value, 0, value);
+    epoch_put(batch, &SHARE_RECORDS[RECORD_MEMBER], group_id, member_id, value);
 }
 
 void share_put_target(struct coord_batch *batch, const struct share_member *member,
                       const struct assignment *target)
 {
-    const struct share_target_key key = { member->group->base->id, member->id };
-    const struct consumer_target_value value = target_to_value(target, &batch->arena);
-    coord_batch_add(batch, &coord_share_target_key, &key, &coord_consumer_target_value, 0, &value);
+    const struct consumer_target_value value = assignment_to_value(target, &batch->arena);
+    epoch_put(batch, &SHARE_RECORDS[RECORD_TARGET], member->group->core.base->id, member->core.id,
+              &value);
 }
 
 void share_put_current(struct coord_batch *batch, const struct share_member *member)
 {
-    const struct share_current_key key = { member->group->base->id, member->id };
     const struct assignment *target = &member->target;
     struct share_current_value value = {
-        .epoch = member->group->target_epoch,
+        .epoch = member->group->core.target_epoch,
         .previous_epoch = member->epoch,
         .assigned = arena_alloc_array(&batch->arena, assignment_count_topics(target),
                                       sizeof *value.assigned),
@@ -60,145 +54,90 @@ void share_put_current(struct coord_batch *batch, const struct share_member *mem
             .topic_id = t.id, .partitions = t.partitions, .n_partitions = t.n
         };
     }
-    coord_batch_add(batch, &coord_share_current_key, &key, &coord_share_current_value, 0, &value);
+    epoch_put(batch, &SHARE_RECORDS[RECORD_CURRENT], member->group->core.base->id, member->core.id,
+              &value);
 }
 
-void share_put_member_tombstones(struct coord_batch *batch, const struct share_member *member)
-{
-    struct text group_id = member->group->base->id;
-    const struct share_current_key current = { group_id, member->id };
-    const struct share_target_key target = { group_id, member->id };
-    coord_batch_add(batch, &coord_share_current_key, &current, NULL, 0, NULL);
-    coord_batch_add(batch, &coord_share_target_key, &target, NULL, 0, NULL);
-    share_put_metadata(batch, group_id, member->id, NULL);
-}
-
-/* Only a group without members is deleted. */
 void share_put_tombstones(const struct group *base, struct coord_batch *batch)
 {
-    const struct share_target_epoch_key target_epoch = { base->id };
-    const struct share_topics_key topics = { base->id };
-    const struct share_epoch_key epoch = { base->id };
-    coord_batch_add(batch, &coord_share_target_epoch_key, &target_epoch, NULL, 0, NULL);
-    coord_batch_add(batch, &coord_share_topics_key, &topics, NULL, 0, NULL);
-    coord_batch_add(batch, &coord_share_epoch_key, &epoch, NULL, 0, NULL);
+    check(base->core->members.n == 0);
+    epoch_put_tombstone(batch, base->core, RECORD_TARGET_EPOCH);
+    epoch_put_tombstone(batch, base->core, RECORD_TOPICS);
+    epoch_put_tombstone(batch, base->core, RECORD_EPOCH);
 }
 
 /* ---- applying ---------------------------------------------------------------------------------*/
 
-enum share_record_kind {
-    SHARE_RECORD_MEMBER = 10,
-    SHARE_RECORD_EPOCH,
-    SHARE_RECORD_TARGET_EPOCH,
-    SHARE_RECORD_TARGET,
-    SHARE_RECORD_CURRENT,
-    SHARE_RECORD_TOPICS,
-};
-
-/* Zeroed for a tombstone. */
-union share_value {
-    struct share_member_value metadata;
-    struct share_epoch_value epoch;
-    struct consumer_target_epoch_value target_epoch;
-    struct consumer_target_value target;
-    struct share_current_value current;
-    struct share_topics_value topics;
-};
+static void share_apply_epoch(const struct epoch_record *r)
+{
+    const struct share_epoch_value *value = r->value;
+    epoch_apply_epoch(r->group, value->epoch, value->metadata_hash);
+}
 
 /* Replaces the set by the partitions of a record. */
 static void share_set_partitions(struct assignment *set, const struct consumer_target_value *value,
                                  struct arena *scratch)
 {
-    const struct assignment read = target_from_value(value, scratch);
+    const struct assignment read = assignment_from_value(value, scratch);
     free(set->at);
     set->at = read.n > 0 ? mem_dup(read.at, read.n * sizeof *read.at) : NULL;
     set->n = read.n;
 }
 
-static void share_apply_to_member(struct share_member *member, enum share_record_kind kind,
-                                  const union share_value *value, record_hash hash)
+static void share_apply_metadata(const struct epoch_record *r)
 {
-    struct arena *scratch = &member->group->groups->scratch;
-    if (kind == SHARE_RECORD_MEMBER) {
-        struct name_set *before = member->names;
-        member->metadata_record = hash;
-        member->names = name_set_get(&member->group->subscriptions, value->metadata.topic_names,
-                                     (size_t)value->metadata.n_topic_names);
-        name_set_unref(before);
-        text_drop(&member->rack_id);
-        text_drop(&member->client_id);
-        text_drop(&member->client_host);
-        member->rack_id = text_keep(value->metadata.rack_id);
-        member->client_id = text_keep(value->metadata.client_id);
-        member->client_host = text_keep(value->metadata.client_host);
-    } else if (kind == SHARE_RECORD_TARGET) {
-        member->target_record = hash;
-        share_set_partitions(&member->target, &value->target, scratch);
-    } else {
-        struct consumer_target_value assigned = {
-            .topics = arena_alloc_array(scratch, (size_t)value->current.n_assigned,
-                                        sizeof *assigned.topics),
-        };
-        for (int32_t i = 0; i < value->current.n_assigned; i++) {
-            const struct share_current_value_topic *t = &value->current.assigned[i];
-            assigned.topics[assigned.n_topics++] =
-                (struct consumer_target_value_topic){ t->topic_id, t->partitions, t->n_partitions };
-        }
-        member->current_record = hash;
-        member->epoch = value->current.epoch;
-        member->previous_epoch = value->current.previous_epoch;
-        share_set_partitions(&member->assigned, &assigned, scratch);
-    }
+    struct share_member *member = container_of(r->member, struct share_member, core);
+    const struct share_member_value *value = r->value;
+    struct name_set *before = member->names;
+    member->names = name_set_get(&member->group->subscriptions, value->topic_names,
+                                 (size_t)value->n_topic_names);
+    name_set_unref(before);
+    text_drop(&member->rack_id);
+    text_drop(&member->client_id);
+    text_drop(&member->client_host);
+    member->rack_id = text_keep(value->rack_id);
+    member->client_id = text_keep(value->client_id);
+    member->client_host = text_keep(value->client_host);
     share_member_recharge(member);
-    if ((member->metadata_record | member->target_record | member->current_record) == 0) {
-        share_member_free(member);
-    }
 }
 
-static void share_apply_to_group(struct share_group *group, enum share_record_kind kind,
-                                 const union share_value *value, record_hash hash)
+static void share_apply_target(const struct epoch_record *r)
 {
-    if (kind == SHARE_RECORD_EPOCH) {
-        group->epoch_record = hash;
-        group->epoch = hash != 0 ? value->epoch.epoch : 1;
-        group->metadata_hash = value->epoch.metadata_hash;
-    } else if (kind == SHARE_RECORD_TARGET_EPOCH) {
-        group->target_epoch_record = hash;
-        group->target_epoch = hash != 0 ? value->target_epoch.epoch : 1;
-    } else {
-        group->topics_record = hash;
-        share_apply_topics(group, &value->topics);
-    }
+    struct share_member *member = container_of(r->member, struct share_member, core);
+    share_set_partitions(&member->target, r->value, &r->group->groups->scratch);
+    share_member_recharge(member);
 }
 
-void share_apply(struct groups *groups, const struct coord_record *record)
+static void share_apply_current(const struct epoch_record *r)
 {
-    static const struct group_record_type TYPES[] = {
-        [SHARE_RECORD_MEMBER] = { true, &coord_share_member_value },
-        [SHARE_RECORD_EPOCH] = { false, &coord_share_epoch_value },
-        [SHARE_RECORD_TARGET_EPOCH] = { false, &coord_consumer_target_epoch_value },
-        [SHARE_RECORD_TARGET] = { true, &coord_consumer_target_value },
-        [SHARE_RECORD_CURRENT] = { true, &coord_share_current_value },
-        [SHARE_RECORD_TOPICS] = { false, &coord_share_topics_value },
+    struct share_member *member = container_of(r->member, struct share_member, core);
+    const struct share_current_value *value = r->value;
+    struct arena *scratch = &r->group->groups->scratch;
+    struct consumer_target_value assigned = {
+        .topics = arena_alloc_array(scratch, (size_t)value->n_assigned, sizeof *assigned.topics),
     };
-    enum share_record_kind kind = (enum share_record_kind)coord_record_kind(record->key);
-    struct group_record r;
-    union share_value value;
-
-    check(kind >= SHARE_RECORD_MEMBER && kind <= SHARE_RECORD_TOPICS);
-    if (!group_record_decode(groups, &SHARE_GROUP, record, &TYPES[kind], &value, sizeof value,
-                             &r)) {
-        return;
+    for (int32_t i = 0; i < value->n_assigned; i++) {
+        const struct share_current_value_topic *t = &value->assigned[i];
+        assigned.topics[assigned.n_topics++] =
+            (struct consumer_target_value_topic){ t->topic_id, t->partitions, t->n_partitions };
     }
-    struct share_group *group = r.group->share;
-    if (TYPES[kind].has_name) {
-        struct share_member *member = share_member_find(group, r.name);
-        share_apply_to_member(member != NULL ? member : share_member_new(group, r.name), kind,
-                              &value, r.hash);
-    } else {
-        share_apply_to_group(group, kind, &value, r.hash);
-    }
-    if (!SHARE_GROUP.has_records(r.group)) {
-        group_revert(r.group);
-    }
+    member->epoch = value->epoch;
+    member->previous_epoch = value->previous_epoch;
+    share_set_partitions(&member->assigned, &assigned, scratch);
+    share_member_recharge(member);
 }
+
+const struct epoch_record_row SHARE_RECORDS[RECORD_TYPES] = {
+    [RECORD_EPOCH] = { &coord_share_epoch_key, &coord_share_epoch_value,
+                       .apply = share_apply_epoch },
+    [RECORD_TARGET_EPOCH] = { &coord_share_target_epoch_key, &coord_consumer_target_epoch_value,
+                              .apply = epoch_apply_target_epoch },
+    [RECORD_TOPICS] = { &coord_share_topics_key, &coord_share_topics_value,
+                        .apply = share_apply_topics },
+    [RECORD_MEMBER] = { &coord_share_member_key, &coord_share_member_value,
+                        .apply = share_apply_metadata },
+    [RECORD_TARGET] = { &coord_share_target_key, &coord_consumer_target_value,
+                        .apply = share_apply_target },
+    [RECORD_CURRENT] = { &coord_share_current_key, &coord_share_current_value,
+                         .apply = share_apply_current },
+};

@@ -35,13 +35,14 @@ static enum kafka_error share_sync_write(struct share_group *group)
     enum kafka_error error = KAFKA_NONE;
     if (sync->is_edited) {
         sync->is_edited = false;
-        loop_spend(group->groups->log->loop, sync->edit.record_bytes / 32);
-        share_put_topics(&batch, group->base->id, &sync->edit);
-        error = share_group_append(group->groups, group->base->id, &batch);
+        loop_spend(group->core.groups->log->loop, sync->edit.record_bytes / 32);
+        share_put_topics(&batch, group->core.base->id, &sync->edit);
+        error = share_group_append(group->core.groups, group->core.base->id, &batch);
     }
-    if (error == KAFKA_NONE && group->members.n > 0 && group->topics_hash != group->metadata_hash) {
-        share_put_next_epoch(&batch, group->groups, group->base->id, false);
-        error = share_group_append(group->groups, group->base->id, &batch);
+    if (error == KAFKA_NONE && group->core.members.n > 0 &&
+        group->topics_hash != group->core.metadata_hash) {
+        share_put_next_epoch(&batch, group->core.groups, group->core.base->id, false);
+        error = share_group_append(group->core.groups, group->core.base->id, &batch);
     }
     return error;
 }
@@ -50,18 +51,18 @@ static enum kafka_error share_sync_write(struct share_group *group)
 static void share_sync_end(struct share_group *group, enum kafka_error error, bool is_complete)
 {
     struct share_sync *sync = &group->sync;
-    struct groups *groups = group->groups;
+    struct groups *groups = group->core.groups;
     struct share_admin *admin = sync->admin;
     share_topics_release(&sync->edit);
     sync->admin = NULL;
     sync->phase = SYNC_IDLE;
     if (error != KAFKA_NONE || !is_complete) {
-        timer_set_in(&sync->retry, ms_to_ns(CONSUMER_RETRY_MS));
+        timer_set_in(&sync->retry, ms_to_ns(GROUP_RETRY_MS));
     }
     if (sync->is_due || !list_empty(&sync->admins)) {
         loop_defer(groups->log->loop, LOOP_NEXT, &sync->step);
     }
-    share_group_wake(group);
+    epoch_group_wake(&group->core);
     if (admin != NULL && admin->op == SHARE_DELETE_GROUP && error == KAFKA_NONE) {
         error = is_complete ? groups_delete(groups, admin->group_id) /* frees the group */
                             : KAFKA_COORDINATOR_NOT_AVAILABLE;
@@ -103,10 +104,10 @@ static void share_sync_settle(struct share_fanout *fanout)
     }
     if (failure != KAFKA_NONE &&
         diag_allow(&sync->log_limit, loop_now_ns(fanout->loop), 60 * NS_PER_S, &suppressed)) {
-        diag_warn(group->groups->log->diag, DIAG_COORD,
+        diag_warn(group->core.groups->log->diag, DIAG_COORD,
                   "cannot %s partitions of a share group: %s; it is tried again group=%.*s",
                   fanout->op == SHARE_DELETE ? "delete" : "initialise", kafka_error_name(failure),
-                  TEXT_ARG(group->base->id));
+                  TEXT_ARG(group->core.base->id));
     }
     /* Initialisations have waited for the deletion. */
     sync->is_due = sync->is_due || (fanout->op == SHARE_DELETE && failure == KAFKA_NONE);
@@ -118,7 +119,7 @@ static void share_sync_settle(struct share_fanout *fanout)
 static void share_sync_call(struct coord_wait *wait, enum kafka_error error)
 {
     struct share_group *group = container_of(wait, struct share_group, sync.wait);
-    struct coord_log *log = group->groups->log;
+    struct coord_log *log = group->core.groups->log;
     if (error == KAFKA_NONE) {
         share_fanout_start(&group->sync.fanout, log->persister, log->loop);
     } else {
@@ -152,9 +153,9 @@ static void share_sync_list(struct share_group *group)
         }
     }
     *fanout = (struct share_fanout){
-        .group_id = group->base->id,
+        .group_id = group->core.base->id,
         .op = deletes ? SHARE_DELETE : SHARE_INITIALIZE,
-        .state_epoch = group->epoch,
+        .state_epoch = group->core.epoch,
         .offsets = arena_alloc_array(&sync->edit.arena, room, sizeof *fanout->offsets),
         .done = share_sync_settle,
     };
@@ -191,7 +192,7 @@ static void share_sync_intend(struct share_group *group)
         return;
     }
     sync->phase = SYNC_CALLING;
-    if (coord_wait(group->groups->log, &sync->wait)) {
+    if (coord_wait(group->core.groups->log, &sync->wait)) {
         share_sync_call(&sync->wait, KAFKA_NONE);
     }
 }
@@ -202,7 +203,7 @@ static void share_sync_intend(struct share_group *group)
 static void share_sync_copy(struct share_group *group)
 {
     struct share_sync *sync = &group->sync;
-    const struct image *image = coord_image(group->groups->log);
+    const struct image *image = coord_image(group->core.groups->log);
     sync->is_edited = false;
     map_each (node, &group->topics.map) {
         const struct share_topic *from = container_of(node, struct share_topic, node);
@@ -220,7 +221,7 @@ static void share_sync_copy(struct share_group *group)
             memcpy(to->status, from->status, (size_t)min_i64(from->n_partitions, to->n_partitions));
         }
     }
-    loop_spend(group->groups->log->loop, 1 + sync->edit.record_bytes / 256);
+    loop_spend(group->core.groups->log->loop, 1 + sync->edit.record_bytes / 256);
 }
 
 /* Marks all partitions of the topic that have no state as initializing. NULL: there is no room. */
@@ -228,11 +229,11 @@ static struct share_topic *share_sync_want(struct share_group *group,
                                            const struct image_topic *wanted)
 {
     struct share_sync *sync = &group->sync;
-    struct coord_log *log = group->groups->log;
+    struct coord_log *log = group->core.groups->log;
     const struct share_topic *had = share_topics_find(&sync->edit, &wanted->id);
     size_t uncharged = sync->edit.arena.used - min_u64(sync->edit.arena.used, group->topics_bytes);
     if ((had == NULL || had->n_partitions < wanted->n_partitions) &&
-        !account_admits(group->base->kept.account, uncharged + (size_t)wanted->n_partitions,
+        !account_admits(group->core.base->kept.account, uncharged + (size_t)wanted->n_partitions,
                         true)) {
         timer_set_in(&sync->retry, NS_PER_S);
         return NULL;
@@ -244,7 +245,7 @@ static struct share_topic *share_sync_want(struct share_group *group,
         diag_warn(log->diag, DIAG_COORD,
                   "a share group has too many partitions to read one more topic: delete its "
                   "offsets of other topics, or use another group group=%.*s topic=%s",
-                  TEXT_ARG(group->base->id), wanted->name);
+                  TEXT_ARG(group->core.base->id), wanted->name);
     }
     for (int32_t i = 0; topic != NULL && !topic->is_deleting && i < topic->n_partitions; i++) {
         if (topic->status[i] == SHARE_ABSENT) {
@@ -259,7 +260,7 @@ static struct share_topic *share_sync_want(struct share_group *group,
 /* Returns true if the scan is complete. */
 static bool share_sync_scan(struct share_group *group)
 {
-    struct coord_log *log = group->groups->log;
+    struct coord_log *log = group->core.groups->log;
     do {
         const struct map_node *node = map_scan(&group->subscriptions.names, &group->sync.place);
         if (node == NULL) {
@@ -284,7 +285,7 @@ static enum kafka_error share_sync_plan_alter(struct share_group *group, struct 
     for (struct share_offset *offset = admin->offsets; offset < admin->offsets + admin->n;
          offset++) {
         const struct image_topic *now =
-            image_topic_by_id(coord_image(group->groups->log), &offset->topic_id);
+            image_topic_by_id(coord_image(group->core.groups->log), &offset->topic_id);
         struct share_topic *topic = share_topics_find(&sync->edit, &offset->topic_id);
         if (offset->error != KAFKA_NONE) {
             continue;
@@ -303,8 +304,8 @@ static enum kafka_error share_sync_plan_alter(struct share_group *group, struct 
             topic->is_altered = arena_zalloc(&sync->edit.arena, (size_t)topic->n_partitions);
         }
     }
-    share_put_next_epoch(&batch, group->groups, group->base->id, true);
-    return share_group_append(group->groups, group->base->id, &batch);
+    share_put_next_epoch(&batch, group->core.groups, group->core.base->id, true);
+    return share_group_append(group->core.groups, group->core.base->id, &batch);
 }
 
 static void share_sync_mark_deleting(struct share_sync *sync, struct share_topic *topic)
@@ -354,7 +355,7 @@ static void share_sync_step(struct loop_task *task)
     } else if (sync->admin != NULL) {
         share_sync_plan_deletion(sync, sync->admin);
     } else if (!share_sync_scan(group)) {
-        loop_defer(group->groups->log->loop, LOOP_NEXT, task);
+        loop_defer(group->core.groups->log->loop, LOOP_NEXT, task);
         return;
     }
     if (error == KAFKA_NONE) {
@@ -369,7 +370,7 @@ static void share_sync_step(struct loop_task *task)
 void share_sync_schedule(struct share_group *group)
 {
     group->sync.is_due = true;
-    loop_defer(group->groups->log->loop, LOOP_NEXT, &group->sync.step);
+    loop_defer(group->core.groups->log->loop, LOOP_NEXT, &group->sync.step);
 }
 
 static void share_sync_retry(struct timer *timer)
@@ -393,7 +394,7 @@ void share_admin_start(struct groups *groups, struct share_admin *admin)
     }
     if (error != KAFKA_NONE) {
         admin->done(admin, error);
-    } else if (group == NULL || group->members.n > 0) {
+    } else if (group == NULL || group->core.members.n > 0) {
         admin->done(admin, group == NULL ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_NON_EMPTY_GROUP);
     } else {
         if (admin->reservation != NULL && list_empty(admin->reservation)) {
@@ -423,7 +424,7 @@ void share_group_repair(struct groups *groups, const struct share_key *key)
         return;
     }
     sync->fanout = (struct share_fanout){
-        .group_id = group->base->id,
+        .group_id = group->core.base->id,
         .op = SHARE_INITIALIZE,
         .state_epoch = SHARE_EPOCH_OF_REPAIR,
         .offsets = arena_alloc_array(&sync->edit.arena, (size_t)topic->n_partitions,
@@ -446,7 +447,7 @@ void share_sync_init(struct share_group *group)
     list_init(&sync->reservations);
     share_topics_init(&sync->edit);
     loop_task_init(&sync->step, share_sync_step);
-    timer_init(&sync->retry, group->groups->log->loop, share_sync_retry);
+    timer_init(&sync->retry, group->core.groups->log->loop, share_sync_retry);
     list_init(&sync->wait.link);
     sync->wait.done = share_sync_call;
 }

@@ -148,8 +148,10 @@ static void share_topics_read(struct share_topics *topics,
     }
 }
 
-void share_apply_topics(struct share_group *group, const struct share_topics_value *value)
+void share_apply_topics(const struct epoch_record *record)
 {
+    const struct share_topics_value *value = record->value;
+    struct share_group *group = record->group->base->share;
     struct share_topics *topics = &group->topics;
     uint64_t hash = 0;
     share_topics_release(topics);
@@ -166,7 +168,7 @@ void share_apply_topics(struct share_group *group, const struct share_topics_val
         share_topics_add(topics, &from->topic_id, from->name, 0)->is_deleting = true;
     }
     group->topics_hash = (int64_t)hash;
-    account_refund(&group->base->kept, group->topics_bytes);
+    account_refund(&group->core.base->kept, group->topics_bytes);
     group->topics_bytes = round_up(topics->arena.used, KIB(4));
-    account_charge(&group->base->kept, group->topics_bytes);
+    account_charge(&group->core.base->kept, group->topics_bytes);
 }

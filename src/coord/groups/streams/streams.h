@@ -1,60 +1,41 @@
-/* The state of a streams group (private to this folder).
+/* Streams groups (KIP-1071), around the core of coord/groups/epoch/epoch_group.h.
  *
- * The group's epoch rises with each change of its members, topics or settings. A target assignment
- * for that epoch follows a moment later (streams_target.c), and each member moves towards its
- * target with its heartbeats (streams_heartbeat.c). All of that is decided as records, and takes
- * effect when they are applied (streams_records.c).
+ * The group epoch rises with each change of members, topics or settings. streams_target.c feeds the
+ * assignor, and each member moves to its target by the steps of task_reconcile.h.
  *
  * In memory only: the offsets that members report, a request to shut the application down, and the
  * epoch of the endpoints. */
 #ifndef CHRONIK_SRC_COORD_GROUPS_STREAMS_STREAMS_H
 #define CHRONIK_SRC_COORD_GROUPS_STREAMS_STREAMS_H
 
-#include "coord/groups/heartbeat.h"
+#include "coord/groups/epoch/epoch_group.h"
 #include "task_reconcile.h"
 #include "topology.h"
 
-enum { STREAMS_LEAVE = -1, STREAMS_LEAVE_STATIC = -2 }; /* member epochs */
-enum { STREAMS_RETRY_MS = 1000 };                       /* after an append was refused */
-
-/* The records of a group, and of a member. */
-enum streams_group_record { SAVED_METADATA, SAVED_TARGET_EPOCH, SAVED_TOPOLOGY, GROUP_RECORDS };
+/* The records of a member, in the order of their types. */
 enum streams_member_record { SAVED_MEMBER, SAVED_TARGET, SAVED_CURRENT, MEMBER_RECORDS };
 
 struct streams_settings {
-    struct group_settings common;
+    uint64_t version; /* of the metadata that they were read from */
     int32_t n_standbys, max_warmups;
     int32_t initial_delay_ms, task_offset_interval_ms;
     int64_t acceptable_lag;
 };
 
 struct streams_group {
-    struct group *base;
-    struct groups *groups;
-    struct bytes saved[GROUP_RECORDS]; /* their values; null: none */
+    struct epoch_group core;
+    int32_t validated_epoch;     /* of the topology; -1: its topics were not ready */
+    int32_t n_standbys;          /* -1: not recorded */
+    struct bytes saved_topology; /* the value of its record; null: none */
+    struct topology *topology;   /* NULL: none that can be read */
+    struct arena arena;          /* of the topology */
 
-    /* What those say, once the log is loaded. */
-    int32_t epoch, target_epoch;
-    int32_t validated_epoch; /* of the topology; -1: its topics were not ready */
-    int32_t n_standbys;      /* -1: not recorded */
-    int64_t metadata_hash;
-    int64_t target_ms;         /* when the target was computed, or the last member left */
-    struct topology *topology; /* NULL: none that can be read */
-    struct arena arena;        /* of the topology */
-
-    struct map members;     /* struct streams_member, by id */
-    struct map instances;   /* the static ones, by instance id */
     struct map holders;     /* struct task_holder; hashed by task alone */
     struct list unreleased; /* members that wait for tasks of others */
 
     struct streams_settings settings;
     bool topics_changed; /* since the topology was configured */
     int64_t topics_hash; /* of the topics that it was configured for */
-
-    struct assign_timer assign;
-    struct streams_run *run; /* a target is being computed or written */
-    bool target_is_mixed;    /* some members may have their next target already */
-    uint64_t delay_until_ns; /* streams.initial.rebalance.delay.ms */
 
     struct text shutdown_by; /* id of the member that has asked for it; null: none has */
     size_t n_endpoints;      /* members that have one */
@@ -70,14 +51,12 @@ struct task_holder {
 };
 
 struct streams_member {
-    struct map_node node, by_instance;
+    struct epoch_member core;
     struct streams_group *group;
-    struct text id;
     struct bytes saved[MEMBER_RECORDS];
     size_t charged; /* bytes */
 
     /* What those say, once the log is loaded. Texts point into them; the sets are owned. */
-    struct text instance_id; /* null: a dynamic member */
     struct text process_id;
     struct streams_member_value_endpoint endpoint; /* host null: none */
     int32_t topology_epoch, rebalance_ms;
@@ -92,8 +71,6 @@ struct streams_member {
     bool has_confirmed;    /* that it owns its assigned tasks, and no others */
     bool knows_endpoints;  /* as this coordinator numbers them */
     uint8_t told_statuses; /* a bit for each enum streams_status */
-    struct parking parking;
-    struct timer session, revocation;
 };
 
 /* ---- streams_group.c --------------------------------------------------------------------------*/
@@ -102,12 +79,18 @@ extern const struct group_kind STREAMS_GROUP;
 
 /* NULL: there is none. */
 struct streams_group *streams_find(const struct groups *groups, struct text id);
-struct streams_member *streams_member(const struct streams_group *group, struct text id);
-struct streams_member *streams_instance(const struct streams_group *group, struct text instance_id);
 
-/* A member without records. */
-struct streams_member *streams_member_new(struct streams_group *group, struct text id);
-void streams_member_free(struct streams_member *member);
+static inline struct streams_member *streams_member(const struct streams_group *group,
+                                                    struct text id)
+{
+    return (struct streams_member *)epoch_member_find(&group->core, id);
+}
+
+static inline struct streams_member *streams_instance(const struct streams_group *group,
+                                                      struct text id)
+{
+    return (struct streams_member *)epoch_instance_find(&group->core, id);
+}
 
 /* Charges what the member takes up now. */
 void streams_member_charge(struct streams_member *member);
@@ -122,15 +105,9 @@ void streams_member_set_position(struct streams_member *member, const struct tas
 /* Returns true if no other member keeps this one (`arg`) from having the task in that role. */
 bool streams_task_is_free(void *arg, const struct task *task);
 
-/* Appends the member's removal; the member is freed, unless that fails. */
-enum kafka_error streams_remove_member(struct streams_member *member);
-
-/* Resumes all parked heartbeats. */
-void streams_wake_all(struct streams_group *group);
-
 /* Reads settings and topics again where they have changed. */
 void streams_refresh(struct streams_group *group);
-void streams_read_settings(struct streams_settings *settings, const struct group *group);
+void streams_read_settings(struct streams_group *group);
 
 /* Configures the topology for the topics that exist; returns their hash. */
 int64_t streams_configure(struct topology *topology, struct coord_log *log);
@@ -140,8 +117,7 @@ bool streams_is_outdated(const struct streams_group *group);
 
 /* ---- streams_records.c ------------------------------------------------------------------------*/
 
-/* Record kinds 17 and 19 to 23. */
-void streams_apply(struct groups *groups, const struct coord_record *record);
+extern const struct epoch_record_row STREAMS_RECORDS[RECORD_TYPES];
 
 /* Reads all saved records of the group. */
 void streams_decode(struct streams_group *group);
@@ -156,10 +132,8 @@ void streams_save(struct account_owner *owner, struct bytes *saved, struct bytes
 struct streams_member_value streams_member_value(const struct streams_member *member,
                                                  struct arena *arena);
 
-/* Add a record each. The next epoch is for the topics and settings as they were last read. */
-void streams_put_next_epoch(struct coord_batch *batch, const struct streams_group *group);
-void streams_put_target_epoch(struct coord_batch *batch, const struct streams_group *group,
-                              int32_t epoch);
+/* Add a record each. The epoch is for the topics and settings as they are now. */
+void streams_put_epoch(struct coord_batch *batch, struct epoch_group *core, int32_t epoch);
 void streams_put_topology(struct coord_batch *batch, struct text group_id,
                           const struct topology *topology);
 void streams_put_member(struct coord_batch *batch, const struct streams_group *group,
@@ -170,18 +144,14 @@ void streams_put_current(struct coord_batch *batch, const struct streams_group *
                          struct text id, const struct task_position *position);
 
 /* In the order that Kafka's loader needs. */
-void streams_put_member_tombstones(struct coord_batch *batch, const struct streams_member *member);
 void streams_put_tombstones(const struct group *base, struct coord_batch *batch);
 
-/* Appends the batch and releases it. */
+/* Like epoch_append(), and takes the work off the turn's budget. */
 enum kafka_error streams_append(struct groups *groups, struct coord_batch *batch);
 
 /* ---- streams_target.c -------------------------------------------------------------------------*/
 
-/* Something has changed: a new target follows soon, if one is needed. */
-void streams_touch(struct streams_group *group);
-void streams_assign(struct timer *timer);
-void streams_cancel_run(struct streams_group *group);
+extern const struct assign_ops STREAMS_ASSIGN;
 
 /* Returns true if the next target waits because the group is configured that way. */
 bool streams_is_delayed(const struct streams_group *group);

@@ -92,7 +92,7 @@ static void streams_describe_member(const struct streams_member *member, struct 
     const struct topology *topology = member->group->topology;
     const struct streams_member_value value = streams_member_value(member, arena);
     *to = (struct streams_group_describe_response_member){
-        .member_id = arena_text(arena, member->id),
+        .member_id = arena_text(arena, member->core.id),
         .member_epoch = member->position.epoch,
         .instance_id = value.instance_id,
         .rack_id = value.rack_id,
@@ -132,14 +132,15 @@ enum kafka_error streams_describe(struct groups *groups, struct text group_id, s
         return KAFKA_GROUP_ID_NOT_FOUND;
     }
     streams_refresh(group);
-    ret_group->group_state = text_of(GROUP_STATES[STREAMS_GROUP.state(group->base)].name);
-    ret_group->group_epoch = group->epoch;
-    ret_group->assignment_epoch = group->target_epoch;
+    ret_group->group_state = text_of(GROUP_STATES[STREAMS_GROUP.state(group->core.base)].name);
+    ret_group->group_epoch = group->core.epoch;
+    ret_group->assignment_epoch = group->core.target_epoch;
     ret_group->assignor_name = text_of(STICKY_NAME);
     ret_group->topology = streams_describe_topology(group->topology, arena);
-    ret_group->members = arena_alloc_array(arena, group->members.n, sizeof *ret_group->members);
-    map_each (node, &group->members) {
-        streams_describe_member(container_of(node, struct streams_member, node), arena,
+    ret_group->members =
+        arena_alloc_array(arena, group->core.members.n, sizeof *ret_group->members);
+    map_each (node, &group->core.members) {
+        streams_describe_member(container_of(node, struct streams_member, core.node), arena,
                                 &ret_group->members[ret_group->n_members++]);
     }
     return KAFKA_NONE;

@@ -39,10 +39,11 @@ static enum kafka_error streams_identify(const struct streams_group *group,
                       "Member %.*s is not a member of group %.*s.", TEXT_ARG(in->member_id),
                       TEXT_ARG(in->group_id));
     }
-    if (!text_equal(member->id, in->member_id)) {
+    if (!text_equal(member->core.id, in->member_id)) {
         return REFUSE(heartbeat, KAFKA_FENCED_INSTANCE_ID,
                       "Static member %.*s with instance id %.*s was fenced by member %.*s.",
-                      TEXT_ARG(in->member_id), TEXT_ARG(in->instance_id), TEXT_ARG(member->id));
+                      TEXT_ARG(in->member_id), TEXT_ARG(in->instance_id),
+                      TEXT_ARG(member->core.id));
     }
     *ret_member = member;
     return KAFKA_NONE;
@@ -53,18 +54,18 @@ static enum kafka_error streams_check_join(const struct streams_group *group,
 {
     const struct streams_group_heartbeat_request *in = heartbeat->request;
     const struct streams_member *twin = streams_instance(group, in->instance_id);
-    int32_t size_max = (int32_t)min_i64(group->settings.common.size_max, STREAMS_MEMBERS_MAX);
-    if (twin == NULL && group->members.n >= (size_t)size_max &&
+    int32_t size_max = (int32_t)min_i64(group->core.settings.size_max, STREAMS_MEMBERS_MAX);
+    if (twin == NULL && group->core.members.n >= (size_t)size_max &&
         streams_member(group, in->member_id) == NULL) {
         return REFUSE(heartbeat, KAFKA_GROUP_MAX_SIZE_REACHED,
                       "The streams group has reached its maximum capacity of %d members.",
                       size_max);
     }
-    if (twin != NULL && twin->position.epoch > 0 && !text_equal(twin->id, in->member_id)) {
+    if (twin != NULL && twin->position.epoch > 0 && !text_equal(twin->core.id, in->member_id)) {
         return REFUSE(heartbeat, KAFKA_UNRELEASED_INSTANCE_ID,
                       "Static member %.*s with instance id %.*s cannot join the group because the "
                       "instance id is owned by %.*s member.",
-                      TEXT_ARG(in->member_id), TEXT_ARG(in->instance_id), TEXT_ARG(twin->id));
+                      TEXT_ARG(in->member_id), TEXT_ARG(in->instance_id), TEXT_ARG(twin->core.id));
     }
     if (heartbeat->topology->epoch >= group->topology->epoch &&
         !topology_equal(heartbeat->topology, group->topology)) {
@@ -199,7 +200,7 @@ struct streams_update {
 static void streams_close_idle_warmups(struct streams_member *member, struct streams_update *update)
 {
     const struct tasks *tasks = &member->position.assigned;
-    uint64_t now_ns = loop_now_ns(update->group->groups->log->loop);
+    uint64_t now_ns = loop_now_ns(update->group->core.groups->log->loop);
     bool is_idle = false, is_paused = false, has_moved = false;
     for (size_t i = 0; i < tasks->n; i++) {
         const struct task *task = &tasks->at[i];
@@ -217,7 +218,7 @@ static void streams_close_idle_warmups(struct streams_member *member, struct str
     }
     member->idle_since_ns = member->idle_since_ns != 0 ? member->idle_since_ns : now_ns;
     uint64_t timeout_ns =
-        WARMUP_IDLE_HEARTBEATS * ms_to_ns(update->group->settings.common.heartbeat_ms);
+        WARMUP_IDLE_HEARTBEATS * ms_to_ns(update->group->core.settings.heartbeat_ms);
     for (size_t i = 0; now_ns - member->idle_since_ns >= timeout_ns && i < tasks->n; i++) {
         struct task_offset *end = task_offsets_find(&update->end_offsets, &tasks->at[i]);
         if (end != NULL && tasks->at[i].role == TASK_WARMUP && end->offset == TASK_OFFSET_UNKNOWN) {
@@ -232,7 +233,8 @@ static bool streams_warmup_is_over(const struct streams_update *update)
     const struct streams_group *group = update->group;
     const struct streams_member *member = update->member;
     for (size_t i = 0;
-         member != NULL && group->epoch == group->target_epoch && i < member->target.n; i++) {
+         member != NULL && group->core.epoch == group->core.target_epoch && i < member->target.n;
+         i++) {
         const struct task *task = &member->target.at[i];
         if (task->role == TASK_WARMUP &&
             (group->settings.max_warmups == 0 || !member->reports_offsets ||
@@ -247,7 +249,7 @@ static bool streams_warmup_is_over(const struct streams_update *update)
 /* The epoch comes first: if the log ends behind it, that costs one rebalance and loses none. */
 static void streams_put_update(struct streams_update *update, struct streams_heartbeat *heartbeat)
 {
-    const struct streams_group *group = update->group;
+    struct streams_group *group = update->group;
     const struct streams_member *former = update->former, *known = former ? former : update->member;
     struct text id = heartbeat->request->member_id;
     const struct streams_member_value before =
@@ -256,13 +258,14 @@ static void streams_put_update(struct streams_update *update, struct streams_hea
     streams_overlay(&value, heartbeat);
 
     bool is_changed = known == NULL || former != NULL || !streams_values_equal(&before, &value);
-    bool outruns_target = former != NULL && (update->member != NULL || group->run != NULL);
+    bool outruns_target =
+        former != NULL && (update->member != NULL || group->core.assign.run != NULL);
     if (known == NULL || (is_changed && streams_needs_rebalance(before, &value)) ||
         outruns_target || streams_is_outdated(group) || streams_warmup_is_over(update)) {
-        streams_put_next_epoch(&update->batch, group);
+        streams_put_epoch(&update->batch, &group->core, epoch_next(group->core.epoch));
     }
     if (former != NULL) {
-        streams_put_member_tombstones(&update->batch, former);
+        epoch_put_member_tombstones(&update->batch, &former->core);
     }
     if (is_changed) {
         streams_put_member(&update->batch, group, id, &value);
@@ -294,7 +297,7 @@ static bool streams_update_fits(const struct streams_update *update,
         needs += streams_member_cost(heartbeat->request->member_id);
     }
     return needs + record_bytes <= has ||
-           account_admits(&update->group->groups->log->accounts->of[ACCOUNT_MEMBERS],
+           account_admits(&update->group->core.groups->log->accounts->of[ACCOUNT_MEMBERS],
                           needs + record_bytes - has, known != NULL);
 }
 
@@ -313,7 +316,7 @@ static enum kafka_error streams_update(struct streams_update *update,
 {
     const struct streams_group_heartbeat_request *in = heartbeat->request;
     const struct topology *topology = update->group->topology;
-    struct groups *groups = update->group->groups;
+    struct groups *groups = update->group->core.groups;
     enum kafka_error error = KAFKA_NONE;
     if (update->member != NULL) {
         update->offsets = update->member->offsets;
@@ -369,7 +372,10 @@ static enum kafka_error streams_found_group(struct groups *groups,
     const struct group *old = groups_find(groups, refusal.name);
     struct topology *topology = heartbeat->topology;
     struct group base = { .groups = groups, .id = refusal.name };
-    struct streams_group group = { .base = &base, .groups = groups, .topology = topology };
+    struct streams_group group = {
+        .core = { .base = &base, .groups = groups, .kind = STREAMS_GROUP.core, .epoch = 1 },
+        .topology = topology,
+    };
     struct streams_update update = { .group = &group };
     enum kafka_error error = old == NULL ? groups_check_new(groups, &refusal) : KAFKA_NONE;
     size_t cost = 4 * topology->value.len + sizeof *topology + sizeof group;
@@ -379,13 +385,12 @@ static enum kafka_error streams_found_group(struct groups *groups,
     if (!account_admits(&groups->log->accounts->of[ACCOUNT_GROUPS], cost, old != NULL)) {
         return coord_refuse(groups->log, ACCOUNT_GROUPS, &refusal);
     }
-    group.epoch = 1;
     if (old != NULL && old->kind == &STREAMS_GROUP) { /* without a topology that can be read */
-        group.epoch = old->streams->epoch;
+        group.core.epoch = old->streams->core.epoch;
     } else if (old != NULL) {
         old->kind->put_tombstones(old, &update.batch);
     }
-    streams_read_settings(&group.settings, &base);
+    streams_read_settings(&group);
     group.topics_hash = heartbeat->topics_hash = streams_configure(topology, groups->log);
     streams_put_topology(&update.batch, base.id, topology);
     task_report_resolve(heartbeat->report, topology);
@@ -400,7 +405,7 @@ static enum kafka_error streams_join(struct groups *groups, struct streams_group
                                      struct streams_member **ret_member)
 {
     const struct streams_group_heartbeat_request *in = heartbeat->request;
-    bool is_first = group == NULL || group->members.n == 0;
+    bool is_first = group == NULL || group->core.members.n == 0;
     enum kafka_error error;
     heartbeat->owned = arena_zalloc(heartbeat->base.arena, sizeof *heartbeat->owned);
     if (group == NULL || group->topology == NULL) {
@@ -417,9 +422,10 @@ static enum kafka_error streams_join(struct groups *groups, struct streams_group
     }
     group = streams_find(groups, in->group_id); /* some records may be in, despite an error */
     if (is_first && group != NULL) {
-        group->delay_until_ns =
+        streams_read_settings(group);
+        group->core.assign.delay_until_ns =
             loop_now_ns(groups->log->loop) + ms_to_ns(group->settings.initial_delay_ms);
-        streams_touch(group);
+        assign_schedule(&group->core);
     }
     return error;
 }
@@ -432,11 +438,11 @@ static enum kafka_error streams_leave(struct streams_member *member,
     heartbeat->reply->member_id = heartbeat->request->member_id;
     heartbeat->reply->member_epoch = heartbeat->request->member_epoch;
     heartbeat->reply->n_status = 0;
-    if (heartbeat->request->member_epoch == STREAMS_LEAVE) {
-        return streams_remove_member(member);
+    if (heartbeat->request->member_epoch == EPOCH_LEAVE) {
+        return epoch_member_remove(&member->core);
     }
     struct task_position position = member->position;
-    position.epoch = STREAMS_LEAVE_STATIC;
+    position.epoch = EPOCH_LEAVE_STATIC;
     position.revoking.n = 0;
     position.assigned = tasks_alloc(&batch.arena, member->position.assigned.n);
     for (; position.assigned.n < member->position.assigned.n; position.assigned.n++) {
@@ -444,8 +450,8 @@ static enum kafka_error streams_leave(struct streams_member *member,
             member->position.assigned.at[position.assigned.n];
         position.assigned.at[position.assigned.n].epoch = 0;
     }
-    streams_put_current(&batch, member->group, member->id, &position);
-    return streams_append(member->group->groups, &batch);
+    streams_put_current(&batch, member->group, member->core.id, &position);
+    return streams_append(member->group->core.groups, &batch);
 }
 
 /* Takes the member's next step, then parks the heartbeat or answers it. */
@@ -458,8 +464,8 @@ static void streams_advance(struct streams_member *member, struct streams_heartb
     struct task_position to;
     const struct task_reconcile step = {
         .from = at,
-        .target_epoch = group->target_epoch,
-        .target = group->target_is_mixed ? NULL : &member->target,
+        .target_epoch = group->core.target_epoch,
+        .target = group->core.target_is_partial ? NULL : &member->target,
         .owned = heartbeat->owned,
         .is_free = streams_task_is_free,
         .arg = member,
@@ -468,38 +474,38 @@ static void streams_advance(struct streams_member *member, struct streams_heartb
     bool has_new_tasks = false;
 
     streams_refresh(group);
-    timer_set_in(&member->session, ms_to_ns(group->settings.common.session_ms));
+    epoch_member_touch(&member->core);
     if (task_reconcile(&step, &to)) {
         has_new_tasks = !tasks_equal(&to.assigned, &at->assigned);
-        streams_put_current(&batch, group, member->id, &to);
+        streams_put_current(&batch, group, member->core.id, &to);
     }
-    enum kafka_error error = streams_append(group->groups, &batch);
+    enum kafka_error error = streams_append(group->core.groups, &batch);
     if (error != KAFKA_NONE) {
-        heartbeat_finish(&heartbeat->base, group->groups, error);
+        heartbeat_finish(&heartbeat->base, group->core.groups, error);
         return;
     }
     if (heartbeat->owned != NULL) {
         member->has_confirmed = tasks_equal(heartbeat->owned, &at->assigned);
     }
     int32_t limit_ms = 0;
-    if (heartbeat->awaited_epoch > group->target_epoch && !streams_is_delayed(group)) {
+    if (heartbeat->awaited_epoch > group->core.target_epoch && !streams_is_delayed(group)) {
         limit_ms = PARK_MAX_MS;
     } else if (epoch == at->epoch && !has_new_tasks && member->has_confirmed &&
                streams_statuses(member) == member->told_statuses) {
-        limit_ms = parking_limit_ms(&member->parking, &heartbeat->base);
+        limit_ms = parking_limit_ms(&member->core.parking, &heartbeat->base);
     }
-    limit_ms = (int32_t)min_i64(limit_ms, group->settings.common.session_ms / 2);
-    if (!heartbeat_park(&heartbeat->base, &member->parking, limit_ms)) {
+    limit_ms = (int32_t)min_i64(limit_ms, group->core.settings.session_ms / 2);
+    if (!heartbeat_park(&heartbeat->base, &member->core.parking, limit_ms)) {
         /* A client lists its tasks after a lost reply, too. Even if the list is right, the client
          * may be about to adopt tasks that the lost reply has taken back. */
         streams_reply(member, heartbeat, has_new_tasks || heartbeat->owned != NULL);
-        heartbeat_finish(&heartbeat->base, group->groups, KAFKA_NONE);
+        heartbeat_finish(&heartbeat->base, group->core.groups, KAFKA_NONE);
     }
 }
 
 void streams_resume(struct parking *parking, struct group_heartbeat *heartbeat)
 {
-    streams_advance(container_of(parking, struct streams_member, parking),
+    streams_advance(container_of(parking, struct streams_member, core.parking),
                     container_of(heartbeat, struct streams_heartbeat, base));
 }
 
@@ -546,15 +552,15 @@ void streams_heartbeat(struct groups *groups, struct streams_heartbeat *heartbea
         return;
     }
     /* The client has given up on a heartbeat that is still parked. */
-    parking_evict(&member->parking, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    parking_evict(&member->core.parking, KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     if (in->shutdown_application && member->group->shutdown_by.data == NULL) {
-        member->group->shutdown_by = text_keep(member->id);
-        streams_wake_all(member->group);
+        member->group->shutdown_by = text_keep(member->core.id);
+        epoch_group_wake(&member->group->core);
     }
     if (in->member_epoch < 0) {
         heartbeat_finish(&heartbeat->base, groups, streams_leave(member, heartbeat));
     } else {
-        heartbeat->awaited_epoch = in->member_epoch == 0 ? member->group->epoch : 0;
+        heartbeat->awaited_epoch = in->member_epoch == 0 ? member->group->core.epoch : 0;
         streams_advance(member, heartbeat);
     }
 }

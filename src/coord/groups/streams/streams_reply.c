@@ -30,7 +30,8 @@ static struct text streams_status_detail(const struct streams_member *member,
                             TEXT_ARG(group->shutdown_by));
     case STREAMS_ASSIGNMENT_DELAYED:
         return arena_printf(arena, "Assignment delayed due to the configured %s.",
-                            loop_now_ns(group->groups->log->loop) < group->delay_until_ns
+                            loop_now_ns(group->core.groups->log->loop) <
+                                    group->core.assign.delay_until_ns
                                 ? "initial rebalance delay"
                                 : "assignment interval");
     default:
@@ -113,10 +114,10 @@ static void streams_list_endpoints(const struct streams_group *group, struct are
     out->n_partitions_by_user_endpoint = 0;
     out->partitions_by_user_endpoint =
         arena_alloc_array(arena, group->n_endpoints, sizeof *out->partitions_by_user_endpoint);
-    for (struct map_node *node = map_first(&group->members);
+    for (struct map_node *node = map_first(&group->core.members);
          (size_t)out->n_partitions_by_user_endpoint < group->n_endpoints;
-         node = map_next(&group->members, node)) {
-        const struct streams_member *member = container_of(node, struct streams_member, node);
+         node = map_next(&group->core.members, node)) {
+        const struct streams_member *member = container_of(node, struct streams_member, core.node);
         if (member->endpoint.host.data != NULL) {
             struct streams_group_heartbeat_response_endpoint_partitions *to =
                 &out->partitions_by_user_endpoint[out->n_partitions_by_user_endpoint++];
@@ -128,7 +129,7 @@ static void streams_list_endpoints(const struct streams_group *group, struct are
                 streams_list_partitions(member, false, arena, &to->n_standby_partitions);
         }
     }
-    loop_spend(group->groups->log->loop, (arena->used - used) / 128);
+    loop_spend(group->core.groups->log->loop, (arena->used - used) / 128);
 }
 
 void streams_reply(struct streams_member *member, struct streams_heartbeat *heartbeat,
@@ -144,13 +145,14 @@ void streams_reply(struct streams_member *member, struct streams_heartbeat *hear
     out->member_epoch = member->position.epoch;
     out->task_offset_interval_ms = settings->task_offset_interval_ms;
     out->acceptable_recovery_lag = settings->acceptable_lag;
-    out->heartbeat_interval_ms = group_heartbeat_interval_ms(group->groups, &settings->common);
-    if (statuses & 1 << STREAMS_MISSING_SOURCE_TOPICS && !settings->common.heartbeat_is_set) {
+    out->heartbeat_interval_ms =
+        group_heartbeat_interval_ms(group->core.groups, &group->core.settings);
+    if (statuses & 1 << STREAMS_MISSING_SOURCE_TOPICS && !group->core.settings.heartbeat_is_set) {
         /* Kafka Streams gives up when they are missing for two intervals. */
         out->heartbeat_interval_ms =
-            (int32_t)min_i64(HEARTBEAT_INTERVAL_SLOW_MS, settings->common.session_ms / 3);
+            (int32_t)min_i64(HEARTBEAT_INTERVAL_SLOW_MS, group->core.settings.session_ms / 3);
     }
-    member->parking.interval_ms = out->heartbeat_interval_ms;
+    member->core.parking.interval_ms = out->heartbeat_interval_ms;
     for (size_t i = 0; i < member->position.assigned.n; i++) {
         if (member->position.assigned.at[i].role == TASK_WARMUP) { /* its progress is awaited */
             out->task_offset_interval_ms =
@@ -172,8 +174,10 @@ void streams_reply(struct streams_member *member, struct streams_heartbeat *hear
     if (statuses & 1 << STREAMS_MISSING_INTERNAL_TOPICS) {
         streams_list_missing(group->topology, heartbeat);
     }
-    group->endpoints_epoch += group->endpoints_changed;
-    group->endpoints_changed = false;
+    if (group->endpoints_changed) {
+        group->endpoints_epoch = generation_next(group->endpoints_epoch);
+        group->endpoints_changed = false;
+    }
     out->endpoint_information_epoch = group->endpoints_epoch;
     if (heartbeat->request->endpoint_information_epoch != group->endpoints_epoch ||
         (!member->knows_endpoints && group->n_endpoints > 0)) {

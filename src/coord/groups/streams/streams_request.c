@@ -46,12 +46,12 @@ static const char *streams_shape_fault(const struct streams_group_heartbeat_requ
         { streams_is_blank(in->instance_id), "InstanceId can't be empty." },
         { streams_is_blank(in->rack_id), "RackId can't be empty." },
         { in->member_epoch == 0 && streams_join_fault(in) != NULL, streams_join_fault(in) },
-        { in->member_epoch == STREAMS_LEAVE_STATIC && in->instance_id.data == NULL,
+        { in->member_epoch == EPOCH_LEAVE_STATIC && in->instance_id.data == NULL,
           "InstanceId can't be null." },
         { (in->n_active_tasks < 0) != (in->n_standby_tasks < 0) ||
               (in->n_active_tasks < 0) != (in->n_warmup_tasks < 0),
           "If one task-type is non-null, all must be non-null." },
-        { in->member_epoch != 0 && in->member_epoch >= STREAMS_LEAVE_STATIC && in->topology != NULL,
+        { in->member_epoch != 0 && in->member_epoch >= EPOCH_LEAVE_STATIC && in->topology != NULL,
           "Topology can only be provided when (re-)joining." },
     };
     for (size_t i = 0; i < countof(rules); i++) {
@@ -96,7 +96,7 @@ enum kafka_error streams_check_request(struct streams_heartbeat *heartbeat, stru
     const struct streams_group_heartbeat_request *in = heartbeat->request;
     struct text *message = &heartbeat->base.message;
     *message = text_of(streams_shape_fault(in));
-    if (message->data == NULL && in->member_epoch < STREAMS_LEAVE_STATIC) {
+    if (message->data == NULL && in->member_epoch < EPOCH_LEAVE_STATIC) {
         *message = arena_printf(
             arena, "MemberEpoch is %d, but must be greater than or equal to -2.", in->member_epoch);
     }

@@ -113,10 +113,54 @@ struct assignment assignment_union(const struct assignment *a, const struct assi
 {
     struct assignment both = { .at = arena_alloc_array(arena, a->n + b->n, sizeof *both.at) };
     for (size_t i = 0, k = 0; i < a->n || k < b->n;) {
-        int order = i == a->n ? 1 : k == b->n ? -1 : assigned_compare(&a->at[i], &b->at[k]);
+        int order = (i == a->n) - (k == b->n);
+        if (order == 0) {
+            order = assigned_compare(&a->at[i], &b->at[k]);
+        }
         both.at[both.n++] = order <= 0 ? a->at[i] : b->at[k];
         i += order <= 0;
         k += order >= 0;
     }
     return both;
+}
+
+struct consumer_target_value assignment_to_value(const struct assignment *target,
+                                                 struct arena *arena)
+{
+    struct consumer_target_value value = {
+        .topics = arena_alloc_array(arena, assignment_count_topics(target), sizeof *value.topics),
+    };
+    for (struct assigned_topic t = { 0 }; assignment_next_topic(target, &t, arena);) {
+        value.topics[value.n_topics++] = (struct consumer_target_value_topic){
+            .topic_id = t.id, .partitions = t.partitions, .n_partitions = t.n
+        };
+    }
+    return value;
+}
+
+void assignment_add_recorded(struct assignment *set, const struct uuid *topic_id, int32_t partition,
+                             int32_t epoch)
+{
+    if (partition >= 0 && partition < TOPIC_PARTITIONS_MAX) {
+        set->at[set->n++] = (struct assigned){ *topic_id, partition, epoch };
+    }
+}
+
+struct assignment assignment_from_value(const struct consumer_target_value *value,
+                                        struct arena *arena)
+{
+    struct assignment set = { 0 };
+    size_t n = 0;
+    for (int32_t t = 0; t < value->n_topics; t++) {
+        n += (size_t)value->topics[t].n_partitions;
+    }
+    set.at = arena_alloc_array(arena, n, sizeof *set.at);
+    for (int32_t t = 0; t < value->n_topics; t++) {
+        const struct consumer_target_value_topic *topic = &value->topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            assignment_add_recorded(&set, &topic->topic_id, topic->partitions[i], 0);
+        }
+    }
+    assignment_sort(&set);
+    return set;
 }

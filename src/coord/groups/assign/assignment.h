@@ -1,9 +1,12 @@
-/* Sets of partitions: what a member of a consumer group has, gives up, or is to have. */
-#ifndef CHRONIK_SRC_COORD_GROUPS_CONSUMER_ASSIGNMENT_H
-#define CHRONIK_SRC_COORD_GROUPS_CONSUMER_ASSIGNMENT_H
+/* Sets of partitions: what a member of a group has, gives up, or is to have. */
+#ifndef CHRONIK_SRC_COORD_GROUPS_ASSIGN_ASSIGNMENT_H
+#define CHRONIK_SRC_COORD_GROUPS_ASSIGN_ASSIGNMENT_H
 
 #include <chronik/base/arena.h>
 #include <chronik/base/uuid.h>
+#include <chronik/coord/consumer_record.h> /* generated from src/coord/schema/consumer.rec */
+
+enum { TOPIC_PARTITIONS_MAX = 100000 };
 
 struct assigned {
     struct uuid topic_id;
@@ -54,5 +57,16 @@ size_t assignment_count_topics(const struct assignment *set);
 /* Moves on to the next topic. Returns false if there is none. */
 bool assignment_next_topic(const struct assignment *set, struct assigned_topic *topic,
                            struct arena *arena);
+
+/* Adds a partition that a record names to a set with room for it. Its number becomes an index of
+ * arrays: one that no topic can have is left out. */
+void assignment_add_recorded(struct assignment *set, const struct uuid *topic_id, int32_t partition,
+                             int32_t epoch);
+
+/* Convert between a set of partitions and the value of a target's record. */
+struct consumer_target_value assignment_to_value(const struct assignment *target,
+                                                 struct arena *arena);
+struct assignment assignment_from_value(const struct consumer_target_value *value,
+                                        struct arena *arena);
 
 #endif
