@@ -72,8 +72,10 @@ static void expire_group(const struct group *group, int64_t now_ms, struct coord
     map_each (node, &group->topics) {
         n_gone += expire_topic(group, container_of(node, struct offset_topic, node), now_ms, batch);
     }
+    check(n_gone <= group->n_offsets);
     if (n_gone == group->n_offsets && group->pending_offsets.n == 0 &&
         group->kind->is_unused(group)) {
+        check(group->kind->n_members(group) == 0);
         group->kind->put_tombstones(group, batch);
     }
     pending_put_deleted(group, batch);

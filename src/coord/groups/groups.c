@@ -110,6 +110,7 @@ static void group_free(struct group *group)
     pending_forget(group);
     expire_group_gone(group->groups, group);
     account_refund(&group->kept, group_cost(group->id));
+    check(group->n_offsets + group->topics.n + group->pending_offsets.n == 0);
     check(group->kept.bytes + group->joined.bytes == 0);
     map_remove(&group->groups->map, &group->node);
     map_release(&group->topics);
@@ -260,6 +261,7 @@ void groups_loaded(void *state)
     groups->session_min_ms = (int32_t)config_number(&config, SETTING_GROUP_MIN_SESSION_TIMEOUT_MS);
     groups->session_max_ms = (int32_t)config_number(&config, SETTING_GROUP_MAX_SESSION_TIMEOUT_MS);
     pending_abort_restored(groups);
+    check(!groups->is_serving);
     groups->is_serving = true;
     map_each (node, &groups->map) {
         struct group *group = container_of(node, struct group, node);

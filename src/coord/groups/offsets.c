@@ -77,6 +77,7 @@ static struct offset_topic *offsets_make_topic(struct group *group, struct text 
 static void drop_offset(struct group *group, struct offset_topic *topic,
                         struct committed *committed)
 {
+    check(group->n_offsets >= topic->partitions.n);
     map_remove(&topic->partitions, &committed->node);
     account_refund(&group->kept, offset_cost(committed->metadata_len));
     free(committed);
@@ -85,6 +86,7 @@ static void drop_offset(struct group *group, struct offset_topic *topic,
 
 static void drop_topic(struct group *group, struct offset_topic *topic)
 {
+    check(topic->partitions.n == 0);
     map_remove(&group->topics, &topic->node);
     map_release(&topic->partitions);
     account_refund(&group->kept, offset_topic_cost(topic->name));
@@ -281,9 +283,11 @@ static enum kafka_error check_commit(struct group *group, const struct group_com
     if (group != NULL) {
         return group->kind->check_commit(group, commit);
     }
-    return commit->generation < 0                        ? KAFKA_NONE
-           : commit->version >= (commit->in_txn ? 6 : 9) ? KAFKA_GROUP_ID_NOT_FOUND
-                                                         : KAFKA_ILLEGAL_GENERATION;
+    if (commit->generation < 0) {
+        return KAFKA_NONE;
+    }
+    bool knows_epochs = commit->version >= (commit->in_txn ? 6 : 9);
+    return knows_epochs ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_ILLEGAL_GENERATION;
 }
 
 /* UTF-16 units, as Kafka counts. */
@@ -318,10 +322,10 @@ static enum kafka_error commit_check(const struct groups *groups, const struct g
                                      const struct group_offset *offset, size_t *taken)
 {
     struct text metadata = offset->metadata;
-    return metadata.len > INT16_MAX || text_units(metadata) > (size_t)groups->metadata_max
-               ? KAFKA_OFFSET_METADATA_TOO_LARGE
-           : commit_fits(groups, group, offset, taken) ? KAFKA_NONE
-                                                       : KAFKA_COORDINATOR_NOT_AVAILABLE;
+    if (metadata.len > INT16_MAX || text_units(metadata) > (size_t)groups->metadata_max) {
+        return KAFKA_OFFSET_METADATA_TOO_LARGE;
+    }
+    return commit_fits(groups, group, offset, taken) ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
 enum kafka_error groups_commit(struct groups *groups, const struct group_commit *commit)

@@ -158,6 +158,7 @@ static void txn_offset_end(struct groups *groups, struct transaction *t, bool co
         txn_offset_drop(p);
         group_drop_if_gone(group);
     }
+    check(list_empty(&t->offsets));
     map_remove(&groups->transactions, &t->node);
     free(t);
 }

@@ -2,7 +2,25 @@
  * that list over the array in one pass. */
 #include "in_flight.h"
 
+#include <chronik/base/states.h>
+
 enum { SCATTERED_MAX = 1000 }; /* see in_flight_write() */
+
+static const struct state DELIVERY_STATES[] = {
+    [DELIVERY_AVAILABLE] = {
+        .name = "available",
+        .next = STATE(DELIVERY_ACQUIRED) | STATE(DELIVERY_ARCHIVED),
+        .initial = true,
+    },
+    [DELIVERY_ACQUIRED] = {
+        .name = "acquired",
+        .next = STATE(DELIVERY_ACQUIRED) | STATE(DELIVERY_AVAILABLE) |
+                STATE(DELIVERY_ACKNOWLEDGED) | STATE(DELIVERY_ARCHIVING) | STATE(DELIVERY_ARCHIVED),
+    },
+    [DELIVERY_ACKNOWLEDGED] = { .name = "acknowledged" },
+    [DELIVERY_ARCHIVING] = { .name = "archiving", .next = STATE(DELIVERY_ARCHIVED) },
+    [DELIVERY_ARCHIVED] = { .name = "archived" },
+};
 
 /* ---- runs -------------------------------------------------------------------------------------*/
 
@@ -77,8 +95,17 @@ static size_t runs_find(const struct runs *runs, int64_t offset)
     return low;
 }
 
-/* Replaces the records that the changes cover, and releases the list. A change covers only records
- * that are in runs, or only new ones. */
+static void run_check_change(const struct run *old, const struct run *change)
+{
+    unsigned state = old->state;
+    state_move(DELIVERY_STATES, &state, change->state);
+    check(old->write == RUN_CLEAN);
+    check((change->write == RUN_DIRTY) == (change->state != DELIVERY_ACQUIRED));
+    check(change->count >= old->count);
+    check(old->owner == 0 || change->owner == 0 || old->owner == change->owner);
+}
+
+/* Replaces the records that the changes cover, and releases the list. */
 static void in_flight_apply(struct in_flight *f, struct runs *changes)
 {
     struct runs *runs = &f->runs, merged = { 0 };
@@ -89,6 +116,9 @@ static void in_flight_apply(struct in_flight *f, struct runs *changes)
     size_t from = runs_find(runs, changes->items[0].first), to = from;
     for (size_t i = 0; i < changes->n; i++) {
         const struct run *change = &changes->items[i];
+        int64_t n_replaced = 0;
+        check(at <= change->first && change->first <= change->last);
+        check((change->owner != 0) == (change->state == DELIVERY_ACQUIRED));
         for (; to < runs->n && runs->items[to].first <= change->last; to++) {
             const struct run *old = &runs->items[to];
             struct run kept = run_clip(*old, at, change->first - 1);
@@ -96,11 +126,17 @@ static void in_flight_apply(struct in_flight *f, struct runs *changes)
             if (kept.first <= kept.last) {
                 runs_push(&merged, kept);
             }
-            f->n_records[old->state] -= max_i64(run_len(&replaced), 0);
+            if (replaced.first <= replaced.last) {
+                run_check_change(old, change);
+                f->n_records[old->state] -= run_len(&replaced);
+                n_replaced += run_len(&replaced);
+            }
             if (old->last > change->last) {
                 break;
             }
         }
+        /* The records between runs are finished for good. */
+        check(n_replaced == max_i64(min_i64(change->last + 1, f->end) - change->first, 0));
         runs_push(&merged, *change);
         at = change->last + 1;
         f->n_records[change->state] += run_len(change);
@@ -132,14 +168,14 @@ void in_flight_load(struct in_flight *f, int64_t start, const struct runs *store
 {
     struct runs unfinished = { 0 };
     in_flight_clear(f);
-    f->end = start;
+    int64_t end = start;
     for (size_t i = 0; i < stored->n; i++) {
-        struct run run = run_clip(stored->items[i], f->end, INT64_MAX - 1);
+        struct run run = run_clip(stored->items[i], end, INT64_MAX - 1);
         if (run.first > run.last) {
             continue;
         }
-        if (run.first > f->end) {
-            runs_push(&unfinished, (struct run){ .first = f->end, .last = run.first - 1 });
+        if (run.first > end) {
+            runs_push(&unfinished, (struct run){ .first = end, .last = run.first - 1 });
         }
         if (run_is_finished(&run)) {
             f->count_max = (int16_t)max_i64(f->count_max, run.count);
@@ -149,9 +185,10 @@ void in_flight_load(struct in_flight *f, int64_t start, const struct runs *store
             run.rejected = run.state == DELIVERY_ARCHIVING && run.count < f->rules.delivery_limit;
             runs_push(&unfinished, run);
         }
-        f->end = run.last + 1;
+        end = run.last + 1;
     }
     in_flight_apply(f, &unfinished);
+    f->end = end;
 }
 
 int64_t in_flight_start(const struct in_flight *f)
@@ -260,6 +297,10 @@ void in_flight_acquire(struct in_flight *f, struct acquisition *a, struct runs *
     a->isolated = false;
     for (size_t i = 0; i < a->n_batches && a->n_records < a->max_records; i++) {
         const struct batch_span *batch = &a->batches[i];
+        if (batch->last < batch->first || batch->last == INT64_MAX ||
+            (i > 0 && batch->first < at)) {
+            break; /* damage: no checksum covers a base offset */
+        }
         const struct batch_span hole = { .first = at, .last = batch->first - 1, .skip = true };
         if ((hole.first <= hole.last && !acquire_batch(&s, &hole)) || !acquire_batch(&s, batch)) {
             break;
@@ -431,6 +472,7 @@ void in_flight_write(struct in_flight *f, struct runs *out)
     for (size_t i = 0; i < f->runs.n; i++) {
         struct run *run = &f->runs.items[i];
         bool is_finished = run_is_finished(run);
+        check(run->write != RUN_WRITING);
         if (coalesces && !is_finished) {
             finished.last = run->first - 1;
             if (finished.first <= finished.last) {
@@ -458,6 +500,7 @@ void in_flight_written(struct in_flight *f, bool committed)
 {
     struct runs *runs = &f->runs;
     size_t n = runs->n;
+    int64_t n_records[countof(f->n_records)] = { 0 };
     runs->n = 0; /* the array is rebuilt in place */
     for (size_t i = 0; i < n; i++) {
         struct run run = runs->items[i];
@@ -468,9 +511,11 @@ void in_flight_written(struct in_flight *f, bool committed)
         if (run.write == RUN_CLEAN && run_is_finished(&run)) {
             f->n_records[run.state] -= run_len(&run);
         } else {
+            n_records[run.state] += run_len(&run);
             runs_push(runs, run);
         }
     }
+    check(memcmp(n_records, f->n_records, sizeof n_records) == 0);
     if (runs->n == 0) {
         runs_release(runs);
     }

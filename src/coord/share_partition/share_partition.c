@@ -190,14 +190,18 @@ static void share_partition_write(struct share_partition *sp)
 {
     struct in_flight *records = &sp->records;
     struct runs changes = { 0 };
+    check(sp->phase == SHARE_ACTIVE || sp->phase == SHARE_RESETTING);
+    check(list_empty(&sp->committing));
     in_flight_write(records, &changes);
     struct state_batch *batches = mem_zalloc_array(changes.n, sizeof *batches);
     for (size_t i = 0; i < changes.n; i++) {
         const struct run *run = &changes.items[i];
+        check(run->state != DELIVERY_ACQUIRED);
         batches[i] = (struct state_batch){ run->first, run->last, (int8_t)run->state, run->count };
     }
     int64_t start = in_flight_start(records);
     int64_t n_completed = records->end - start - in_flight_unfinished(records);
+    check(n_completed >= 0);
     const struct share_state state = { .state_epoch = sp->state_epoch,
                                        .leader_epoch = sp->leader_epoch,
                                        .start_offset = start,
@@ -467,6 +471,8 @@ struct share_partition *share_partition_new(struct share_manager *manager,
 
 void share_partition_free(struct share_partition *sp)
 {
+    check(sp->phase == SHARE_UNLOADED && sp->n_entries == 0);
+    check(list_empty(&sp->committing) && list_empty(&sp->uncommitted));
     map_remove(&sp->manager->partitions, &sp->node);
     account_refund(&sp->memory, sp->memory.bytes);
     timer_cancel(&sp->pause);

@@ -76,6 +76,7 @@ void share_request_acknowledge(struct share_result *result, const struct share_a
         uint64_t deadline_ns = sp->phase == SHARE_ACTIVE ? share_partition_lock(sp) : 0;
         error = in_flight_acknowledge(&sp->records, entry->session->owner, acks, deadline_ns);
         if (sp->records.n_records[DELIVERY_ACQUIRED] < n_held) { /* not just renewals */
+            check(sp->records.dirty); /* a write follows, and answers the acknowledgement */
             result->request->n_commits += list_empty(&result->commit);
             list_remove(&result->commit);
             list_push_back(&sp->uncommitted, &result->commit);
@@ -93,6 +94,7 @@ void share_request_acknowledge(struct share_result *result, const struct share_a
 void share_result_committed(struct share_result *result, enum kafka_error error)
 {
     result->ack_error = result->ack_error != KAFKA_NONE ? result->ack_error : error;
+    check(result->request->n_commits > 0);
     if (--result->request->n_commits == 0) {
         share_request_wake(result->request);
     }
@@ -183,6 +185,8 @@ static void share_entry_acquire(struct share_entry *entry, int64_t from, size_t 
                                        .batches = ahead->spans + first,
                                        .n_batches = end - first };
     struct runs acquired = { 0 };
+    check(sp->phase == SHARE_ACTIVE && share_partition_log(sp) != NULL);
+    check(request->n_commits == 0);
     in_flight_acquire(&sp->records, &acquisition, &acquired);
     if (acquired.n > 0) {
         share_result_add(share_entry_result(entry), &acquired, ahead, first);

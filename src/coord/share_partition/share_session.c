@@ -67,6 +67,7 @@ void share_entry_free(struct share_entry *entry)
         in_flight_unlock(&sp->records, session->owner, loop_now_ns(loop));
         loop_spend(loop, sp->records.runs.n / SHARE_RUNS_PER_UNIT);
     }
+    check(entry->result == NULL && sp->n_entries > 0);
     sp->n_entries--;
     share_partition_changed(sp);
     map_remove(&session->entries, &entry->node);

@@ -22,6 +22,7 @@ static void batch_list_push(struct batch_list *list, const struct state_batch *l
                             int64_t last)
 {
     struct state_batch *previous = &list->at[list->n - (list->n > 0)];
+    check(first <= last && (list->n == 0 || previous->last < first));
     if (list->n > 0 && previous->last + 1 == first && previous->state == like->state &&
         previous->count == like->count) {
         previous->last = last;

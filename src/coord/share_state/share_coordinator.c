@@ -127,6 +127,7 @@ static void share_entry_merge(struct share_coordinator *c, struct share_entry *e
     if (n > 0) {
         memcpy(entry->batches, merged, n * sizeof *merged);
     }
+    check(n == 0 || merged[0].first >= state->start_offset);
     state->batches = entry->batches;
     state->n_batches = n;
 }
@@ -302,14 +303,16 @@ static enum kafka_error share_append_update(struct share_coordinator *c, struct 
     const struct share_update_key named = { key->group_id, key->topic_id, key->partition };
     int64_t start = changes->start_offset != -1 ? changes->start_offset : now->start_offset;
     struct coord_batch batch = { 0 };
+    int32_t n_completed = start > now->start_offset ? changes->n_completed : now->n_completed;
+    if (start == now->start_offset) {
+        n_completed = (int32_t)max_i64(changes->n_completed, now->n_completed);
+    }
+    check(changes->leader_epoch >= now->leader_epoch);
     const struct share_update_value value = {
         .snapshot_epoch = entry->snapshot_epoch,
         .leader_epoch = changes->leader_epoch,
         .start_offset = max_i64(start, now->start_offset),
-        .completed = start > now->start_offset ? changes->n_completed
-                     : start < now->start_offset
-                         ? now->n_completed
-                         : (int32_t)max_i64(changes->n_completed, now->n_completed),
+        .completed = n_completed,
         .batches = STATE_BATCHES_COPY(&batch.arena, changes->batches, changes->n_batches),
         .n_batches = (int32_t)changes->n_batches,
     };
@@ -331,6 +334,15 @@ static const char *share_topic_name(const struct share_coordinator *c, const str
     return topic != NULL ? topic->name : "";
 }
 
+/* Returns true if the call is older than the state. Epochs from GROUP_EPOCH_RESTART on come round
+ * again: there a call that is far below the state is one of the next round. */
+static bool share_call_is_late(const struct share_entry *entry, int32_t state_epoch)
+{
+    enum { LATE_EPOCHS_MAX = 10000 };
+    int64_t behind = (int64_t)entry->state.state_epoch - state_epoch;
+    return behind > 0 && (state_epoch < GROUP_EPOCH_RESTART || behind <= LATE_EPOCHS_MAX);
+}
+
 /* The same epoch again is a repeated call: the state may be in use by now. */
 static enum kafka_error share_initialize(struct share_coordinator *c, const struct share_key *key,
                                          const struct share_entry *entry,
@@ -340,9 +352,11 @@ static enum kafka_error share_initialize(struct share_coordinator *c, const stru
                                        .leader_epoch = -1,
                                        .start_offset = state->start_offset,
                                        .n_completed = state->start_offset >= 0 ? 0 : -1 };
-    if (entry != NULL && entry->state.state_epoch >= state->state_epoch) {
-        return entry->state.state_epoch == state->state_epoch ? KAFKA_NONE
-                                                              : KAFKA_FENCED_STATE_EPOCH;
+    if (entry != NULL && entry->state.state_epoch == state->state_epoch) {
+        return KAFKA_NONE;
+    }
+    if (entry != NULL && share_call_is_late(entry, state->state_epoch)) {
+        return KAFKA_FENCED_STATE_EPOCH;
     }
     if (entry == NULL && !account_admits(c->memory.account, share_entry_cost(key), false)) {
         const struct account_refusal refusal = { .name = key->group_id };
@@ -421,10 +435,11 @@ enum kafka_error share_coordinator_decide(struct share_coordinator *c, enum shar
         return share_initialize(c, key, entry, state);
     case SHARE_DELETE:
         /* A late call of a former group coordinator leaves a newer state alone. */
-        return entry == NULL ||
-                       (state->state_epoch > 0 && entry->state.state_epoch > state->state_epoch)
-                   ? KAFKA_NONE
-                   : share_append_snapshot(c, key, entry, NULL);
+        if (entry == NULL ||
+            (state->state_epoch > 0 && share_call_is_late(entry, state->state_epoch))) {
+            return KAFKA_NONE;
+        }
+        return share_append_snapshot(c, key, entry, NULL);
     case SHARE_DESCRIBE:
         return KAFKA_NONE;
     }
@@ -456,6 +471,7 @@ static void share_sweep_start(struct share_coordinator *c)
 /* Returns false while the bucket lacks snapshots: a restore would find no state. */
 static bool share_prune(struct share_coordinator *c)
 {
+    check(c->due.start <= share_oldest_snapshot(c));
     if (c->due.start > c->start && coord_prune(c->log, c->due.start, c->due.end)) {
         c->start = c->due.start;
     }

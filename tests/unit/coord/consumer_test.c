@@ -871,6 +871,76 @@ static void every_prefix_of_a_conversion_loads(void **state)
     }
 }
 
+/* ---- limits and damage ------------------------------------------------------------------------*/
+
+static void the_group_epoch_restarts_at_its_limit(void **state)
+{
+    (void)state;
+    open_with(4, NULL);
+    make_pair(NULL);
+    fixture_set_epochs(&fx, GROUP_EPOCH_MAX - 1, GROUP_EPOCH_MAX - 1);
+    assert_reply(beat("a", 3, 0x3), GROUP_EPOCH_MAX - 1, UNSAID);
+    assert_error(commit("a", GROUP_EPOCH_MAX - 1, 9, false, 0x1), KAFKA_NONE);
+    assert_reply(beat("b", -1, UNSAID), -1, UNSAID);
+    fixture_assign(&fx);
+    assert_error(beat("a", GROUP_EPOCH_MAX - 1, 0x3)->out.error, KAFKA_UNKNOWN_MEMBER_ID);
+    assert_reply(beat("a", 0, 0), GROUP_EPOCH_RESTART + 1, ALL);
+    assert_error(commit("a", GROUP_EPOCH_MAX - 1, 9, false, 0x1), KAFKA_STALE_MEMBER_EPOCH);
+    assert_int_equal(fixture_offset(&fx, "g", "t"), GROUP_EPOCH_MAX - 1);
+
+    fixture_set_epochs(&fx, INT32_MIN, INT32_MAX); /* another broker has let it overflow */
+    assert_reply(beat("b", 0, 0), INT32_MAX, 0);
+    fixture_assign(&fx);
+    assert_reply(beat("b", 0, 0), GROUP_EPOCH_RESTART + 1, ALL);
+    close_fixture();
+}
+
+static void a_group_epoch_below_the_target_epoch_holds_up_no_target(void **state)
+{
+    (void)state;
+    open_with(4, NULL);
+    make_pair(NULL);
+    fixture_set_epochs(&fx, 1, 50);
+    assert_reply(beat("b", -1, UNSAID), -1, UNSAID);
+    fixture_assign(&fx);
+    assert_reply(beat("a", 3, 0x3), 51, ALL);
+    close_fixture();
+}
+
+/* Members continue with the epochs of the log, and claim any partitions. Then they all leave. */
+static void a_group_from_a_damaged_log_serves_new_members(void **state)
+{
+    static const char *const IDS[] = { "a", "b", "c" };
+    struct group_fixture whole;
+    (void)state;
+    open_with(4, NULL);
+    make_pair("one");
+    assert_reply(beat("c", 0, 0), 4, 0);
+    beat("a", 3, 0x3);
+    beat("b", 3, 0xc);
+    beat("a", -1, UNSAID);
+    fixture_close_keeping_log(&fx, &whole);
+    for (uint64_t seed = 0; seed < 60; seed += test_share()) {
+        open_with(4, NULL);
+        fixture_load_damaged(&fx, &whole, seed);
+        for (unsigned i = 0; i < 15; i++) {
+            const struct consumer_member *m =
+                group() != NULL ? consumer_member(group(), text_of(IDS[i % 3])) : NULL;
+            int32_t epoch = m != NULL ? (int32_t)max_i64(m->position.epoch, 0) : 0;
+            int64_t owned = epoch > 0 ? (int64_t)(hash_u64(seed, i) % (ALL + 2)) - 1 : 0;
+            struct beat *b = prepare(IDS[i % 3], i < 12 ? epoch : -1, owned);
+            b->call.base.is_hurried = true;
+            post(b);
+            fixture_assign(&fx);
+        }
+        struct beat *b = post(prepare("d", 0, 0));
+        fixture_assign(&fx);
+        assert_int_equal(told(answered(b)), ALL);
+        close_fixture();
+    }
+    fixture_free_log(&whole);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -903,6 +973,9 @@ int main(void)
         cmocka_unit_test(the_migration_policy_is_kept),
         cmocka_unit_test(tombstones_come_in_the_order_that_kafka_needs),
         cmocka_unit_test(every_prefix_of_a_conversion_loads),
+        cmocka_unit_test(the_group_epoch_restarts_at_its_limit),
+        cmocka_unit_test(a_group_epoch_below_the_target_epoch_holds_up_no_target),
+        cmocka_unit_test(a_group_from_a_damaged_log_serves_new_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /* The fixture: a log in memory that applies what is appended. */
 #include "group_fixture.h"
 
+#include "coord/groups/epoch/epoch_group.h"
+
 #include <chronik/base/random.h>
 
 /* ---- the log ----------------------------------------------------------------------------------*/
@@ -156,6 +158,15 @@ void fixture_reload(struct group_fixture *fx)
     coord_machines[fx->kind].loaded(fx->machine);
 }
 
+void fixture_free_log(struct group_fixture *fx)
+{
+    for (size_t i = 0; i < fx->n_records; i++) {
+        free((uint8_t *)fx->records[i].record.key.data);
+        free((uint8_t *)fx->records[i].record.value.data);
+    }
+    free(fx->records);
+}
+
 void fixture_close(struct group_fixture *fx)
 {
     fixture_fail_waits(fx, KAFKA_NOT_COORDINATOR);
@@ -163,11 +174,7 @@ void fixture_close(struct group_fixture *fx)
     for (unsigned kind = 0; kind < ACCOUNT_KIND_COUNT; kind++) {
         assert_int_equal(fx->accounts.of[kind].used, 0);
     }
-    for (size_t i = 0; i < fx->n_records; i++) {
-        free((uint8_t *)fx->records[i].record.key.data);
-        free((uint8_t *)fx->records[i].record.value.data);
-    }
-    free(fx->records);
+    fixture_free_log(fx);
     config_set_release(&fx->settings);
     image_free(fx->image);
     arena_release(&fx->arena);
@@ -216,6 +223,72 @@ void fixture_run_ms(struct group_fixture *fx, unsigned ms)
 {
     struct pause pause = { fx->loop, loop_now_ns(fx->loop) + ms * NS_PER_MS };
     fixture_run_until(fx, is_over, &pause);
+}
+
+/* ---- unusual logs -----------------------------------------------------------------------------*/
+
+void fixture_close_keeping_log(struct group_fixture *fx, struct group_fixture *to)
+{
+    *to = (struct group_fixture){ .records = fx->records, .n_records = fx->n_records };
+    fx->records = NULL;
+    fx->n_records = 0;
+    fixture_close(fx);
+}
+
+void fixture_load_damaged(struct group_fixture *fx, const struct group_fixture *from, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, seed);
+    size_t n = 1 + prng_below(&prng, from->n_records);
+    assert_int_equal(fx->n_records, 0);
+    fx->records = mem_grow(fx->records, &fx->cap, n, sizeof *fx->records);
+    for (size_t i = 0; i < n; i++) {
+        struct coord_record *record = &fx->records[i].record;
+        *record =
+            from->records[prng_percent(&prng, 20) ? prng_below(&prng, from->n_records) : i].record;
+        record->offset = (int64_t)i;
+        record->key = keep(record->key);
+        record->value = keep(record->value);
+        if (record->value.len > 0 && prng_percent(&prng, 20)) {
+            uint8_t *byte = (uint8_t *)record->value.data + prng_below(&prng, record->value.len);
+            *byte ^= (uint8_t)(1 << prng_below(&prng, 8));
+        }
+    }
+    fx->n_records = fx->n_committed = n;
+    fixture_reload(fx);
+}
+
+void fixture_set_epochs(struct group_fixture *fx, int32_t epoch, int32_t target_epoch)
+{
+    struct epoch_group *group = groups_find(fx->groups, text_of("g"))->core;
+    struct coord_batch batch = { 0 };
+    group->kind->put_epoch(&batch, group, epoch);
+    epoch_put_target_epoch(&batch, group->kind, text_of("g"), target_epoch, 0);
+    assert_error(epoch_append(fx->groups, &batch), KAFKA_NONE);
+    fixture_reload(fx);
+}
+
+static void hurry_assignor(struct timer *timer)
+{
+    const struct group_fixture *fx = container_of(timer, struct run, timer)->arg;
+    const struct group *base = groups_find(fx->groups, text_of("g"));
+    struct assign_queue *queue =
+        base != NULL && base->kind->core != NULL ? &base->core->assign : NULL;
+    if (queue != NULL && timer_is_set(&queue->timer)) {
+        timer_set_in(&queue->timer, 0);
+    } else if (queue == NULL || (queue->run == NULL && list_empty(&queue->step.link))) {
+        loop_stop(timer->loop);
+        return;
+    }
+    timer_set_in(timer, 0);
+}
+
+void fixture_assign(struct group_fixture *fx)
+{
+    struct run run = { .arg = fx };
+    timer_init(&run.timer, fx->loop, hurry_assignor);
+    timer_set_in(&run.timer, 0);
+    loop_run(fx->loop);
 }
 
 /* ---- joining ----------------------------------------------------------------------------------*/

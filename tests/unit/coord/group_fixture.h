@@ -47,6 +47,20 @@ void fixture_close(struct group_fixture *fx);
 /* Another coordinator takes over: the state goes, and is built from the log anew. */
 void fixture_reload(struct group_fixture *fx);
 
+/* Moves the log into `to`, which needs only fixture_free_log(), and closes the fixture. */
+void fixture_close_keeping_log(struct group_fixture *fx, struct group_fixture *to);
+void fixture_free_log(struct group_fixture *fx);
+
+/* Loads `from`'s log with damage: records are missing, misplaced, or have a flipped bit. */
+void fixture_load_damaged(struct group_fixture *fx, const struct group_fixture *from,
+                          uint64_t seed);
+
+/* Appends an epoch and a target epoch for the consumer, share or streams group "g", and reloads. */
+void fixture_set_epochs(struct group_fixture *fx, int32_t epoch, int32_t target_epoch);
+
+/* Runs the assignor of that group at once, if there is such a group. */
+void fixture_assign(struct group_fixture *fx);
+
 /* What a replay of the log gives, all of it or only the last record of each key. */
 uint64_t fixture_replay_hash(struct group_fixture *fx, bool compacted);
 

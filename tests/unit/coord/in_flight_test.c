@@ -409,6 +409,52 @@ static void random_histories_match_the_model(void **state)
     }
 }
 
+/* Runs from another node and batches from a disk overlap, descend, and have unknown states. */
+static void damaged_states_and_batches_acquire_no_record_twice(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 5000; seed++) {
+        struct in_flight f = { .rules = { .max_locks = 100, .delivery_limit = 5 } };
+        struct runs stored = { 0 }, acquired = { 0 }, written = { 0 };
+        struct batch_span batches[4];
+        uint64_t seen = 0;
+        struct prng prng;
+        prng_init(&prng, seed);
+        for (size_t i = 0; i < countof(batches); i++) {
+            int8_t n[6];
+            prng_fill(&prng, n, sizeof n);
+            runs_push(&stored, (struct run){ .first = n[0] % 30,
+                                             .last = n[1] % 30,
+                                             .count = n[2],
+                                             .state = (uint8_t)(n[3] % 6) });
+            batches[i] = (struct batch_span){ n[4] & 31, (n[4] & 31) + n[5] % 8 + 5, false };
+        }
+        in_flight_load(&f, (int64_t)(seed % 10), &stored);
+        for (uint32_t owner = 1; owner <= 2; owner++) {
+            struct acquisition a = { .owner = owner,
+                                     .deadline_ns = 1,
+                                     .max_records = 20,
+                                     .from = max_i64(in_flight_next(&f), 0),
+                                     .batches = batches,
+                                     .n_batches = countof(batches) };
+            in_flight_acquire(&f, &a, &acquired);
+        }
+        for (size_t i = 0; i < acquired.n; i++) {
+            for (int64_t at = acquired.items[i].first; at <= acquired.items[i].last; at++) {
+                assert_false(seen >> at & 1);
+                seen |= UINT64_C(1) << at;
+            }
+        }
+        in_flight_unlock(&f, 0, 1);
+        in_flight_write(&f, &written);
+        in_flight_written(&f, true);
+        in_flight_clear(&f);
+        runs_release(&stored);
+        runs_release(&acquired);
+        runs_release(&written);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -419,6 +465,7 @@ int main(void)
         cmocka_unit_test(a_bad_acknowledgement_changes_nothing),
         cmocka_unit_test(a_failed_write_is_part_of_the_next_one),
         cmocka_unit_test(random_histories_match_the_model),
+        cmocka_unit_test(damaged_states_and_batches_acquire_no_record_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -676,6 +676,24 @@ static void whatever_members_do_the_log_gives_the_same_state(void **state)
     }
 }
 
+static void a_generation_wraps_to_one(void **state)
+{
+    struct group_fixture fx;
+    (void)state;
+    fixture_open(&fx, NULL);
+    struct text id = fixture_stable(&fx, "g")->out.member_id;
+    classic_find(fx.groups, text_of("g"))->generation = INT32_MAX - 1;
+    for (int i = 0; i < 2; i++) {
+        const struct fixture_join *join = fixture_joined(&fx, fixture_join(&fx, "g", id, NULL, 3));
+        assert_int_equal(join->out.generation, i == 0 ? INT32_MAX : 1);
+        assert_error(fixture_sync(&fx, "g", &join->out, true)->out.error, KAFKA_NONE);
+        fixture_reload(&fx);
+    }
+    assert_error(fixture_heartbeat(&fx, "g", id, INT32_MAX), KAFKA_ILLEGAL_GENERATION);
+    assert_error(fixture_heartbeat(&fx, "g", id, 1), KAFKA_NONE);
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -709,6 +727,7 @@ int main(void)
         cmocka_unit_test(a_new_coordinator_waits_a_session_for_each_member),
         cmocka_unit_test(waiting_members_learn_that_the_coordinator_has_moved),
         cmocka_unit_test(whatever_members_do_the_log_gives_the_same_state),
+        cmocka_unit_test(a_generation_wraps_to_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -554,6 +554,52 @@ static void the_partitions_of_a_group_fit_into_one_record(void **state)
     share_topics_release(&topics);
 }
 
+/* ---- limits and damage ------------------------------------------------------------------------*/
+
+static void the_group_epoch_restarts_at_its_limit(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    int32_t epoch = beat("a", 0)->member_epoch;
+    fixture_set_epochs(&fx, GROUP_EPOCH_MAX - 1, GROUP_EPOCH_MAX - 1);
+    assert_int_equal(beat("a", epoch)->member_epoch, GROUP_EPOCH_MAX - 1);
+    send_beat("b", 0, false);
+    fixture_assign(&fx);
+    assert_error(beat("a", GROUP_EPOCH_MAX - 1)->error, KAFKA_UNKNOWN_MEMBER_ID);
+    assert_int_equal(told(beat("a", 0)), ALL);
+    assert_int_equal(group()->core.epoch, GROUP_EPOCH_RESTART + 1);
+    assert_int_equal(states.epochs[0], 2); /* the states stay */
+    close_fixture();
+}
+
+static void a_group_from_a_damaged_log_is_altered_and_deleted(void **state)
+{
+    static const char *const IDS[] = { "a", "b" };
+    struct group_fixture whole;
+    (void)state;
+    open_with(NULL);
+    int32_t epoch = beat("a", 0)->member_epoch;
+    beat("b", 0);
+    beat("a", epoch);
+    beat("a", -1);
+    beat("b", -1);
+    assert_error(change(SHARE_DELETE_GROUP, 0, 0), KAFKA_NONE);
+    fixture_close_keeping_log(&fx, &whole);
+    for (uint64_t seed = 0; seed < 60; seed += test_share()) {
+        open_with(NULL);
+        fixture_load_damaged(&fx, &whole, seed);
+        for (unsigned i = 0; i < 6; i++) {
+            send_beat(IDS[i % 2], i < 4 ? 0 : -1, false);
+            fixture_assign(&fx);
+        }
+        assert_error(change(SHARE_ALTER_OFFSETS, 1, 7), KAFKA_NONE);
+        assert_error(change(SHARE_DELETE_GROUP, 0, 0), KAFKA_NONE);
+        assert_null(group());
+        close_fixture();
+    }
+    fixture_free_log(&whole);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -572,6 +618,8 @@ int main(void)
         cmocka_unit_test(a_reservation_excludes_joins_between_the_parts_of_a_change),
         cmocka_unit_test(a_deletion_is_finished_by_the_next_coordinator),
         cmocka_unit_test(the_partitions_of_a_group_fit_into_one_record),
+        cmocka_unit_test(the_group_epoch_restarts_at_its_limit),
+        cmocka_unit_test(a_group_from_a_damaged_log_is_altered_and_deleted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

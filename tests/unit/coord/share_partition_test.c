@@ -408,6 +408,21 @@ static void groups_with_long_names_are_added_up_without_labels(void **state)
 
 #define FIXTURE_TEST(test) cmocka_unit_test_setup_teardown(test, open_fixture, close_fixture)
 
+static void session_epochs_and_lock_owners_wrap_to_one(void **state)
+{
+    (void)state;
+    put(1, 10, 32);
+    fixture.coord.shares->last_owner = UINT32_MAX;
+    assert_int_equal(fetch(10, 1000), 10);
+    struct share_session *session =
+        container_of(list_first(&fixture.sessions), struct share_session, link);
+    assert_int_equal(session->owner, 1);
+    fixture.epoch = session->epoch = INT32_MAX;
+    assert_int_equal(acknowledge(0, 4, SHARE_ACK_ACCEPT), KAFKA_NONE);
+    assert_int_equal(session->epoch, 1);
+    assert_int_equal(acknowledge(5, 9, SHARE_ACK_ACCEPT), KAFKA_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -422,6 +437,7 @@ int main(void)
         FIXTURE_TEST(reserved_memory_is_only_for_partitions_that_the_client_may_read),
         FIXTURE_TEST(the_metrics_count_records_by_their_state),
         FIXTURE_TEST(groups_with_long_names_are_added_up_without_labels),
+        FIXTURE_TEST(session_epochs_and_lock_owners_wrap_to_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -246,6 +246,22 @@ static void new_states_are_refused_without_memory(void **state)
     close_fixture();
 }
 
+static void a_restarted_group_epoch_replaces_and_deletes_states(void **state)
+{
+    (void)state;
+    open_with(NULL);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, INT32_MAX, 0, 5), KAFKA_NONE);
+    assert_error(decide(SHARE_INITIALIZE, &OTHER, INT32_MAX, 0, 5), KAFKA_NONE);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, INT32_MAX - 1, 0, 6), KAFKA_FENCED_STATE_EPOCH);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, SHARE_EPOCH_OF_REPAIR, 0, 0),
+                 KAFKA_FENCED_STATE_EPOCH);
+    assert_error(decide(SHARE_INITIALIZE, &KEY, GROUP_EPOCH_RESTART, 0, 7), KAFKA_NONE);
+    assert_int_equal(found(&KEY)->start_offset, 7);
+    assert_error(decide(SHARE_DELETE, &OTHER, GROUP_EPOCH_RESTART, 0, 0), KAFKA_NONE);
+    assert_null(found(&OTHER));
+    close_fixture();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +274,7 @@ int main(void)
         cmocka_unit_test(a_long_log_is_pruned_when_its_new_snapshots_are_committed),
         cmocka_unit_test(the_states_of_a_deleted_topic_are_deleted),
         cmocka_unit_test(new_states_are_refused_without_memory),
+        cmocka_unit_test(a_restarted_group_epoch_replaces_and_deletes_states),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -405,6 +405,51 @@ static void a_log_that_ends_anywhere_leads_to_a_stable_group(void **state)
     fixture_close(&whole);
 }
 
+static void a_group_from_a_damaged_log_can_be_left_and_deleted(void **state)
+{
+    struct group_fixture whole, fx;
+    (void)state;
+    open_group(&whole, 2, "group.streams.num.standby.replicas=1");
+    write_history(&whole);
+    for (uint64_t seed = 0; seed < 60; seed += test_share()) {
+        open_group(&fx, 2, "group.streams.num.standby.replicas=1");
+        fixture_load_damaged(&fx, &whole, seed);
+        struct member *all[] = { member_new(&fx, 0, NULL), member_new(&fx, 1, NULL),
+                                 member_new(&fx, 2, "one") };
+        for (size_t i = 0; i < 4 * countof(all); i++) {
+            beat(all[i % countof(all)]);
+            fixture_assign(&fx);
+        }
+        map_each (node, &group_of(&fx)->core.members) {
+            assert_error(epoch_member_remove(container_of(node, struct epoch_member, node)),
+                         KAFKA_NONE);
+        }
+        assert_error(groups_delete(fx.groups, text_of("g")), KAFKA_NONE);
+        assert_null(group_of(&fx));
+        fixture_close(&fx);
+    }
+    fixture_close(&whole);
+}
+
+static void the_epochs_of_group_and_endpoints_restart_at_their_limits(void **state)
+{
+    struct group_fixture fx;
+    (void)state;
+    open_group(&fx, 2, NULL);
+    struct member *all[] = { member_new(&fx, 0, NULL), member_new(&fx, 1, NULL) };
+    settle(all, 1);
+    fixture_set_epochs(&fx, GROUP_EPOCH_MAX - 1, GROUP_EPOCH_MAX - 1);
+    group_of(&fx)->endpoints_epoch = INT32_MAX;
+    group_of(&fx)->endpoints_changed = true;
+    settle(all, 1);
+    assert_int_equal(all[0]->out.member_epoch, GROUP_EPOCH_MAX - 1);
+    assert_int_equal(all[0]->out.endpoint_information_epoch, 1);
+    settle(all, 2);
+    assert_int_equal(all[0]->out.member_epoch, GROUP_EPOCH_RESTART + 2);
+    assert_int_equal(fixture_replay_hash(&fx, true), groups_hash(fx.groups));
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -418,6 +463,8 @@ int main(void)
         cmocka_unit_test(a_transaction_commits_by_the_epoch_of_its_member),
         cmocka_unit_test(invented_members_are_refused_and_known_ones_go_on),
         cmocka_unit_test(a_log_that_ends_anywhere_leads_to_a_stable_group),
+        cmocka_unit_test(a_group_from_a_damaged_log_can_be_left_and_deleted),
+        cmocka_unit_test(the_epochs_of_group_and_endpoints_restart_at_their_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,11 +7,34 @@
 
 #include <inttypes.h>
 
+/* The invariants of a group that has just entered its state. */
+static void classic_check_invariants(const struct classic_group *group)
+{
+    size_t n_joins = 0, n_syncs = 0, n_pending_sync = 0, n_static = 0;
+    map_each (node, &group->members) {
+        const struct classic_member *member = container_of(node, struct classic_member, node);
+        n_joins += member->join != NULL;
+        n_syncs += member->sync != NULL;
+        n_pending_sync += member->pending_sync;
+        n_static += member->instance_id.data != NULL;
+    }
+    check(n_joins == group->n_awaiting_join && n_pending_sync == group->n_pending_sync);
+    check(n_static == group->instances.n);
+    check((group->leader != NULL) == (group->members.n > 0));
+    check(group->state == GROUP_STABLE ? n_joins == 0 : n_syncs + n_pending_sync == 0);
+    if (group->state == GROUP_EMPTY) {
+        check(group->members.n == 0 && group->protocol == NULL);
+    } else if (group->state != GROUP_PREPARING) {
+        check(group->members.n > 0 && group->protocol != NULL && group->generation > 0);
+    }
+}
+
 void classic_move(struct classic_group *group, enum group_state state)
 {
     group->was_empty = group->state == GROUP_EMPTY;
     state_move(GROUP_STATES, &group->state, state);
     group->state_since_ms = loop_wall_ms(group->groups->log->loop);
+    classic_check_invariants(group);
 }
 
 struct classic_group *classic_find(const struct groups *groups, struct text id)

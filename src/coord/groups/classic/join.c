@@ -187,7 +187,10 @@ static size_t held_bytes(const struct classic_group *group, const struct group_j
 {
     const struct classic_member *member = classic_member(group, join->request->member_id);
     const struct classic_member *before = classic_instance(group, join->request->group_instance_id);
-    return before != NULL ? before->bytes : member != NULL ? member->bytes : 0;
+    if (before != NULL) {
+        return before->bytes;
+    }
+    return member != NULL ? member->bytes : 0;
 }
 
 /* Returns true if there is memory for the joiner. Members may always repeat their metadata, so that

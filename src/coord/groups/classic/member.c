@@ -74,6 +74,7 @@ struct classic_member *member_new(struct classic_group *group,
 {
     struct groups *groups = group->groups;
     struct classic_member *member = mem_zalloc(sizeof *member);
+    check(classic_instance(group, identity->instance_id) == NULL);
     member->group = group;
     member->id = text_keep(identity->id);
     member->instance_id = text_keep(identity->instance_id);
@@ -297,6 +298,7 @@ struct text classic_vote(const struct classic_group *group)
     for (size_t i = 1; i < first->n_protocols; i++) {
         best = votes[i] > votes[best] ? i : best;
     }
+    check(votes[best] > 0); /* classic_supports() has admitted each member */
     return first->protocols[best].name;
 }
 

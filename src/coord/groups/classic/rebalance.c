@@ -47,6 +47,7 @@ void member_finish_sync(struct classic_member *member, enum kafka_error error)
     member->sync = NULL;
     sync->reply->error = (int16_t)error;
     if (error == KAFKA_NONE) {
+        check(group->state == GROUP_STABLE); /* the assignment is committed */
         struct bytes got = member->assignment;
         sync->reply->protocol_type = reply_text(sync->arena, group->protocol_type);
         sync->reply->protocol_name = reply_text(sync->arena, group->protocol);
@@ -175,6 +176,7 @@ enum kafka_error classic_append(struct classic_group *group)
         .leader = group->leader ? group->leader->id : TEXT_NULL,
         .current_state_timestamp = group->state_since_ms,
     };
+    check(group->state != GROUP_PREPARING);
     put_members(group, &batch.arena, &value);
     coord_batch_add(&batch, &coord_group_metadata_key, &key, &coord_group_metadata_value,
                     CLASSIC_VALUE_VERSION, &value);
@@ -261,7 +263,7 @@ static bool elect_leader(struct classic_group *group)
  * in the log have no session. */
 static void become_empty(struct classic_group *group)
 {
-    group->generation++;
+    group->generation = generation_next(group->generation);
     free(group->protocol);
     group->protocol = NULL;
     classic_update_subscription(group);
@@ -273,8 +275,9 @@ static void become_empty(struct classic_group *group)
 
 static void begin_generation(struct classic_group *group)
 {
+    check(group->leader->join != NULL);
     char *protocol = text_dup(classic_vote(group));
-    group->generation++;
+    group->generation = generation_next(group->generation);
     free(group->protocol);
     group->protocol = protocol;
     classic_update_subscription(group);
@@ -282,6 +285,7 @@ static void begin_generation(struct classic_group *group)
     group->n_pending_sync = 0;
     map_each (node, &group->members) {
         struct classic_member *member = container_of(node, struct classic_member, node);
+        check(member->join != NULL || member->instance_id.data != NULL);
         member->is_new = false;
         member->former_epoch = 0;
         member->pending_sync = true;

@@ -168,6 +168,7 @@ static void holding_remove(struct consumer_member *member, struct assignment *se
     for (size_t i = 0; i < set->n; i++) {
         topic = holding_make(group, topic, &set->at[i]);
         struct partition_holding *partition = &topic->partitions[set->at[i].partition];
+        check(topic->n_uses > 0 && (is_target || partition->n_holders > 0));
         if (is_target) {
             partition->target = partition->target != member ? partition->target : NULL;
         } else if (--partition->n_holders == 0 && partition->target != NULL) {
@@ -208,6 +209,7 @@ static void consumer_member_clear_metadata(struct consumer_member *member)
     struct consumer_member_value *metadata = &member->metadata;
     int vote = consumer_assignor_index(metadata->server_assignor);
     if (vote >= 0) {
+        check(group->n_votes[vote] > 0);
         group->n_votes[vote]--;
     }
     epoch_member_set_instance(&member->core, TEXT_NULL);
@@ -227,6 +229,7 @@ static void consumer_member_clear_metadata(struct consumer_member *member)
     text_drop(&metadata->server_assignor);
     name_set_unref(member->names);
     if (member->regex != NULL) {
+        check(member->regex->n_members > 0);
         member->regex->n_members--;
         consumer_regex_drop_if_unused(group, member->regex);
     }

@@ -284,6 +284,46 @@ bool consumer_can_acquire(struct consumer_member *member)
     return false;
 }
 
+/* The invariants of a step. They hold from any position, also from that of a damaged log. */
+static void membership_check_step(const struct consumer_member *member,
+                                  const struct member_position *to)
+{
+    const struct member_position *from = &member->position;
+    const struct assignment *owned = member->call.owned;
+    const struct topic_holding *holding = NULL;
+    size_t n_kept = 0;
+
+    check(to->epoch == from->epoch ||
+          (to->epoch == member->group->core.target_epoch && to->revoking.n == 0));
+    check(to->state != MEMBER_UNREVOKED || to->revoking.n > 0);
+
+    /* A partition is granted only from the target, and only if no other member holds it. */
+    for (size_t i = 0; i < to->assigned.n; i++) {
+        const struct assigned *p = &to->assigned.at[i];
+        if (assignment_has(&from->assigned, p)) {
+            n_kept++;
+            continue;
+        }
+        if (holding == NULL || !uuid_equal(&holding->id, &p->topic_id)) {
+            holding = consumer_holding(member->group, &p->topic_id);
+        }
+        check(assignment_has(&member->target, p) && p->epoch == to->epoch);
+        check(holding->partitions[p->partition].n_holders ==
+              (uint32_t)assignment_has(&from->revoking, p));
+    }
+
+    /* A partition is freed only after the member has listed its partitions without it. */
+    for (size_t i = 0; n_kept < from->assigned.n && i < from->assigned.n; i++) {
+        const struct assigned *p = &from->assigned.at[i];
+        check(assignment_has(&to->assigned, p) || assignment_has(&to->revoking, p) ||
+              (owned != NULL && !assignment_has(owned, p)));
+    }
+    for (size_t i = 0; from->state == MEMBER_UNREVOKED && i < from->revoking.n; i++) {
+        const struct assigned *p = &from->revoking.at[i];
+        check(assignment_has(&to->revoking, p) || (owned != NULL && !assignment_has(owned, p)));
+    }
+}
+
 enum kafka_error consumer_advance(struct consumer_member *member)
 {
     struct consumer_group *group = member->group;
@@ -304,6 +344,7 @@ enum kafka_error consumer_advance(struct consumer_member *member)
         .arena = &batch.arena,
     };
     if (reconcile(&step, &to)) {
+        membership_check_step(member, &to);
         /* A parked heartbeat may see several steps, and its one reply may get lost. */
         to.previous_epoch = call->known_epoch > 0 ? call->known_epoch : to.previous_epoch;
         call->assignment_changed |= !assignment_equal(&to.assigned, &member->position.assigned);

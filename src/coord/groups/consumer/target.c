@@ -269,6 +269,7 @@ static void target_distribute(const struct assign *assign, struct target_topic *
                               struct target_member *const *members)
 {
     for (size_t p = 0; p < assign->n_partitions; p++) {
+        check(assign->owners[p] < assign->n_members);
         members[assign->owners[p]]->result.n++;
     }
     for (size_t i = 0; i < assign->n_members; i++) {
@@ -278,8 +279,11 @@ static void target_distribute(const struct assign *assign, struct target_topic *
     }
     for (size_t t = 0; t < assign->n_topics; t++) {
         for (uint32_t p = 0; p < topics[t]->n_partitions; p++) {
-            struct assignment *result =
-                &members[assign->owners[assign->topics[t].first + p]]->result;
+            uint32_t owner = assign->owners[assign->topics[t].first + p], index = (uint32_t)t;
+            const struct target_subscription *s = members[owner]->subscription;
+            struct assignment *result = &members[owner]->result;
+            check(bsearch(&index, s->topics, s->n_topics, sizeof index, target_index_order) !=
+                  NULL);
             result->at[result->n++] = (struct assigned){ topics[t]->id, (int32_t)p, 0 };
         }
     }

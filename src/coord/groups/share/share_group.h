@@ -56,7 +56,7 @@ enum share_sync_phase { SYNC_IDLE, SYNC_SCANNING, SYNC_CALLING };
 
 /* Brings the states at the share coordinators in line with the group, one change at a time. */
 struct share_sync {
-    enum share_sync_phase phase;
+    unsigned phase;            /* enum share_sync_phase */
     bool is_due;               /* subscriptions or topics have changed since the last scan began */
     struct list admins;        /* struct share_admin that wait */
     struct list reservations;  /* of administrators between the parts of a change */

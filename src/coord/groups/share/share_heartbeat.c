@@ -53,6 +53,7 @@ static void share_reply(struct share_member *member, struct share_heartbeat *hea
     struct share_group_heartbeat_response *out = heartbeat->reply;
     struct share_group *group = member->group;
     struct arena *arena = heartbeat->base.arena;
+    check(member->epoch == group->core.target_epoch);
     out->member_id = heartbeat->request->member_id;
     out->member_epoch = member->epoch;
     out->heartbeat_interval_ms = member->core.parking.interval_ms =

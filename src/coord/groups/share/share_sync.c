@@ -11,6 +11,16 @@
  * has no members during an administrator's change, since joins are refused meanwhile. */
 #include "share_group.h"
 
+static const struct state SYNC_PHASES[] = {
+    [SYNC_IDLE] = {
+        .name = "idle",
+        .next = STATE(SYNC_SCANNING) | STATE(SYNC_CALLING),
+        .initial = true,
+    },
+    [SYNC_SCANNING] = { .name = "scanning", .next = STATE(SYNC_CALLING) | STATE(SYNC_IDLE) },
+    [SYNC_CALLING] = { .name = "calling", .next = STATE(SYNC_IDLE) },
+};
+
 static void share_admin_committed(struct coord_wait *wait, enum kafka_error error)
 {
     struct share_admin *admin = container_of(wait, struct share_admin, wait);
@@ -53,9 +63,10 @@ static void share_sync_end(struct share_group *group, enum kafka_error error, bo
     struct share_sync *sync = &group->sync;
     struct groups *groups = group->core.groups;
     struct share_admin *admin = sync->admin;
+    check(admin == NULL || group->core.members.n == 0);
     share_topics_release(&sync->edit);
     sync->admin = NULL;
-    sync->phase = SYNC_IDLE;
+    state_move(SYNC_PHASES, &sync->phase, SYNC_IDLE);
     if (error != KAFKA_NONE || !is_complete) {
         timer_set_in(&sync->retry, ms_to_ns(GROUP_RETRY_MS));
     }
@@ -92,6 +103,7 @@ static void share_sync_settle(struct share_fanout *fanout)
         if (topic->error == KAFKA_NONE && fanout->op == SHARE_DELETE) {
             topic->is_deleting = false;
         } else if (topic->error == KAFKA_NONE) {
+            check(topic->status[fanout->offsets[i].partition] != SHARE_ABSENT);
             topic->status[fanout->offsets[i].partition] = SHARE_INITIALIZED;
         }
         sync->is_edited = sync->is_edited || topic->error == KAFKA_NONE;
@@ -191,7 +203,8 @@ static void share_sync_intend(struct share_group *group)
         share_sync_end(group, error, true);
         return;
     }
-    sync->phase = SYNC_CALLING;
+    check(!sync->is_edited); /* the intention is in the log */
+    state_move(SYNC_PHASES, &sync->phase, SYNC_CALLING);
     if (coord_wait(group->core.groups->log, &sync->wait)) {
         share_sync_call(&sync->wait, KAFKA_NONE);
     }
@@ -204,6 +217,7 @@ static void share_sync_copy(struct share_group *group)
 {
     struct share_sync *sync = &group->sync;
     const struct image *image = coord_image(group->core.groups->log);
+    check(sync->edit.map.n == 0);
     sync->is_edited = false;
     map_each (node, &group->topics.map) {
         const struct share_topic *from = container_of(node, struct share_topic, node);
@@ -346,7 +360,7 @@ static void share_sync_step(struct loop_task *task)
         struct list *first = list_pop_front(&sync->admins);
         sync->admin = first != NULL ? container_of(first, struct share_admin, link) : NULL;
         sync->is_due = sync->is_due && first != NULL;
-        sync->phase = SYNC_SCANNING;
+        state_move(SYNC_PHASES, &sync->phase, SYNC_SCANNING);
         sync->place = 0;
         share_sync_copy(group);
     }
@@ -436,13 +450,14 @@ void share_group_repair(struct groups *groups, const struct share_key *key)
             share_sync_add(&sync->fanout, topic, i, 0);
         }
     }
-    sync->phase = SYNC_CALLING;
+    state_move(SYNC_PHASES, &sync->phase, SYNC_CALLING);
     share_sync_call(&sync->wait, KAFKA_NONE);
 }
 
 void share_sync_init(struct share_group *group)
 {
     struct share_sync *sync = &group->sync;
+    state_start(SYNC_PHASES, &sync->phase, SYNC_IDLE);
     list_init(&sync->admins);
     list_init(&sync->reservations);
     share_topics_init(&sync->edit);

@@ -425,11 +425,13 @@ static void sticky_spread_members(struct sticky_run *run)
     struct slot_list(*lists)[2] =
         arena_zalloc_array(run->in->arena, run->processes.n, sizeof *lists);
     for (struct sticky_task *task = run->tasks; task < run->tasks + run->n_tasks; task++) {
+        check(task->active < run->processes.n && task->warmup != task->active);
         slot_list_add(&lists[task->active][0], task, TASK_ACTIVE);
         if (task->warmup != NO_BIN) {
             slot_list_add(&lists[task->warmup][0], task, TASK_WARMUP);
         }
         for (uint32_t i = 0; i < task->n_standbys; i++) {
+            check(task->standbys[i] != task->active && task->standbys[i] != task->warmup);
             slot_list_add(&lists[task->standbys[i]][1], task, TASK_STANDBY);
         }
     }

@@ -117,6 +117,7 @@ static void (*const MEMBER_DECODERS[MEMBER_RECORDS])(struct streams_member *, st
 void streams_member_unlist(struct streams_member *member)
 {
     if (member->endpoint.host.data != NULL) {
+        check(member->group->n_endpoints > 0);
         member->group->n_endpoints--;
         member->group->endpoints_changed = true;
         member->endpoint.host = TEXT_NULL;

@@ -79,6 +79,28 @@ static void grant_tasks(const struct task_reconcile *in, struct task_position *t
     }
 }
 
+/* The invariants of a step. They hold from any position, also from that of a damaged log. */
+static void task_check_step(const struct task_reconcile *in, const struct task_position *to)
+{
+    const struct task_position *from = in->from;
+    check((to->state == TASKS_UNREVOKED) == (to->revoking.n > 0));
+    check(to->epoch == from->epoch || (to->epoch == in->target_epoch && to->revoking.n == 0));
+
+    /* A task has one role, and is granted or promoted only if no other member is in the way. */
+    for (size_t i = 0; i < to->assigned.n; i++) {
+        const struct task *task = &to->assigned.at[i];
+        check(i == 0 || task_id(task - 1) < task_id(task));
+        check(tasks_allow(&from->assigned, task) || in->is_free(in->arg, task));
+    }
+
+    /* A task is freed only after the member has listed its tasks without it. */
+    for (size_t i = 0; i < from->assigned.n; i++) {
+        const struct task *task = &from->assigned.at[i];
+        check(tasks_find(&to->assigned, task) != NULL || tasks_find(&to->revoking, task) != NULL ||
+              (in->owned != NULL && tasks_find(in->owned, task) == NULL));
+    }
+}
+
 bool task_reconcile(const struct task_reconcile *in, struct task_position *ret_to)
 {
     const struct task_position *from = in->from;
@@ -103,6 +125,7 @@ bool task_reconcile(const struct task_reconcile *in, struct task_position *ret_t
         tasks_equal(&to.assigned, &from->assigned) && tasks_equal(&to.revoking, &from->revoking)) {
         return false; /* still waits for other members */
     }
+    task_check_step(in, &to);
     *ret_to = to;
     return true;
 }
