@@ -544,7 +544,7 @@ static void a_deletion_is_finished_by_the_next_coordinator(void **state)
 static void the_partitions_of_a_group_fit_into_one_record(void **state)
 {
     struct share_topics topics;
-    struct image_topic topic = { .name = "t", .n_partitions = TOPIC_PARTITIONS_MAX };
+    struct image_topic topic = { .name = "t", .n_partitions = 100000 };
     (void)state;
     share_topics_init(&topics);
     assert_non_null(share_topics_admit(&topics, &topic));

@@ -1,6 +1,8 @@
 /* Sorted arrays: members have tens of partitions, seldom thousands. */
 #include "assignment.h"
 
+#include <chronik/meta/image.h>
+
 static inline int assigned_compare(const struct assigned *x, const struct assigned *y)
 {
     if (!uuid_equal(&x->topic_id, &y->topic_id)) {
@@ -141,7 +143,7 @@ struct consumer_target_value assignment_to_value(const struct assignment *target
 void assignment_add_recorded(struct assignment *set, const struct uuid *topic_id, int32_t partition,
                              int32_t epoch)
 {
-    if (partition >= 0 && partition < TOPIC_PARTITIONS_MAX) {
+    if (partition >= 0 && partition < IMAGE_PARTITIONS_MAX) {
         set->at[set->n++] = (struct assigned){ *topic_id, partition, epoch };
     }
 }

@@ -6,8 +6,6 @@
 #include <chronik/base/uuid.h>
 #include <chronik/coord/consumer_record.h> /* generated from src/coord/schema/consumer.rec */
 
-enum { TOPIC_PARTITIONS_MAX = 100000 };
-
 struct assigned {
     struct uuid topic_id;
     int32_t partition;

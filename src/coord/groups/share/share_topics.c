@@ -137,7 +137,7 @@ static void share_topics_read(struct share_topics *topics,
         int32_t end = 0;
         for (int32_t i = 0; i < from->n_partitions; i++) {
             int32_t partition = from->partitions[i];
-            end = partition >= end && partition < TOPIC_PARTITIONS_MAX ? partition + 1 : end;
+            end = partition >= end && partition < IMAGE_PARTITIONS_MAX ? partition + 1 : end;
         }
         struct share_topic *topic = share_topics_add(topics, &from->topic_id, from->name, end);
         for (int32_t i = 0; i < from->n_partitions; i++) {
