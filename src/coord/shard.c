@@ -30,7 +30,8 @@ static const struct state SHARD_STATES[] = {
         .name = "loading",
         .next = STATE(SHARD_ACTIVE) | STATE(SHARD_FAILED) | STATE(SHARD_IDLE),
     },
-    [SHARD_ACTIVE] = { .name = "active", .next = STATE(SHARD_IDLE) },
+    [SHARD_ACTIVE] = { .name = "active", .next = STATE(SHARD_DEPOSED) | STATE(SHARD_IDLE) },
+    [SHARD_DEPOSED] = { .name = "deposed", .next = STATE(SHARD_IDLE) },
     [SHARD_FAILED] = { .name = "failed", .next = STATE(SHARD_IDLE) },
 };
 
@@ -107,6 +108,10 @@ static bool wait_for_commit(struct coord_log *log, struct coord_wait *wait)
 {
     struct coord_shard *shard = container_of(log, struct coord_shard, log);
     const struct partition *p = shard->watch.partition;
+    if (shard->state == SHARD_DEPOSED) {
+        list_push_back(&shard->waits, &wait->link); /* fails with the state */
+        return false;
+    }
     wait->end = log_end(p->log);
     if (p->high_watermark >= wait->end) {
         return true;
@@ -539,6 +544,21 @@ static void shard_retry(struct timer *timer)
 
 /* ---- following the partition ------------------------------------------------------------------*/
 
+/* A node may lose all of its shards in one turn, each with thousands of groups to free. */
+static void shard_depose(struct coord_shard *shard)
+{
+    bool has_served = shard->state == SHARD_ACTIVE || shard->state == SHARD_DEPOSED;
+    if (!has_served || !loop_is_spent(shard->log.loop)) {
+        unload(shard);
+        return;
+    }
+    if (shard->state == SHARD_ACTIVE) {
+        state_move(SHARD_STATES, &shard->state, SHARD_DEPOSED);
+        timer_cancel(&shard->timeout);
+    }
+    loop_defer(shard->log.loop, LOOP_NEXT, &shard->look);
+}
+
 static void shard_check_role(struct loop_task *task)
 {
     struct coord_shard *shard = container_of(task, struct coord_shard, look);
@@ -549,9 +569,9 @@ static void shard_check_role(struct loop_task *task)
         p->leader_epoch == p->dir.moved_epoch && p->leader_epoch - 1 == shard->leader_epoch) {
         shard->leader_epoch = shard->log.epoch = p->leader_epoch;
     }
-    if (shard->state != SHARD_IDLE &&
-        (!shard_leads(shard) || shard->leader_epoch != p->leader_epoch)) {
-        unload(shard);
+    if (shard->state == SHARD_DEPOSED || !shard_leads(shard) ||
+        shard->leader_epoch != p->leader_epoch) {
+        shard_depose(shard);
     }
     if (shard->state == SHARD_IDLE && shard_leads(shard)) {
         shard_load(shard);
@@ -568,7 +588,7 @@ static void shard_partition_changed(struct partition_watch *watch)
 {
     struct coord_shard *shard = container_of(watch, struct coord_shard, watch);
     if (watch->partition == NULL) {
-        unload(shard); /* the replica goes, and its log */
+        shard_depose(shard); /* the replica goes, and its log */
     } else {
         loop_defer(shard->log.loop, LOOP_ADVANCE, &shard->look);
     }

@@ -9,7 +9,8 @@ enum shard_state {
     SHARD_IDLE,    /* this node does not lead */
     SHARD_LOADING, /* leads; the log is being read */
     SHARD_ACTIVE,
-    SHARD_FAILED, /* leads, but the log cannot be read; tried again in a while */
+    SHARD_DEPOSED, /* serves and commits nothing; its state is freed in one of the next turns */
+    SHARD_FAILED,  /* leads, but the log cannot be read; tried again in a while */
 };
 
 struct coord_shard {

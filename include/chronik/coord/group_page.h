@@ -1,4 +1,4 @@
-/* Metrics of the groups and transactions that this node coordinates, written shard by shard.
+/* Metrics of the groups and transactions that this node coordinates, written over many turns.
  *
  * A coordinator knows the committed offsets, and a partition's leader its end offset. So the page
  * first calls every other node for its end offsets; the lag of partitions whose leader does not
@@ -23,6 +23,8 @@ struct txn_counts {
     uint64_t without_end;    /* transactions whose last record has yet to be written */
 };
 
+enum { GROUP_PAGE_PARTS = 7 }; /* one for each family of series by group, then the totals */
+
 struct group_page {
     struct coord *coord;
     void (*ready)(struct group_page *page);
@@ -31,11 +33,15 @@ struct group_page {
     struct lag_call *calls;
     unsigned n_calls, n_open;
     struct timer timeout;
-    int64_t now_ms;       /* when the ends were known; time of the loop */
-    unsigned kind;        /* of what is written next: enum coord_kind */
-    int32_t next;         /* partition of its topic */
-    struct buf *families; /* lines of each, side by side */
-    struct buf labels;    /* of the line that is written */
+    int64_t now_ms; /* when the ends were known; time of the loop */
+    struct loop_task list_topics;
+    int32_t shard;     /* being scanned: for topics, for groups, and last for transactions */
+    uint64_t seed;     /* of that shard's map */
+    uint64_t place;    /* in that shard: map_scan() */
+    uint64_t n_listed; /* offsets that the first scan has met */
+    bool has_groups;   /* the second one has ended */
+    struct buf parts[GROUP_PAGE_PARTS];
+    struct buf labels; /* of the line that is written */
     uint64_t n_groups[GROUP_TYPE_COUNT][GROUP_STATE_COUNT];
     uint64_t n_offsets;
     struct txn_counts txns;
@@ -49,8 +55,8 @@ void group_page_release(struct group_page *page);
 /* Writes for about `limit_ns`. Returns true if the page is complete. */
 bool group_page_write(struct group_page *page, uint64_t limit_ns);
 
-/* Appends what was written. */
-void group_page_put(const struct group_page *page, struct buf *out);
+/* Hands over the text of a complete page, in parts that the caller joins and releases. */
+void group_page_take(struct group_page *page, struct buf ret_parts[GROUP_PAGE_PARTS]);
 
 /* Another node asks where partitions end. */
 void group_page_answer(struct coord *coord, struct coord_asked *asked);

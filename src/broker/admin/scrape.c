@@ -1,7 +1,7 @@
 /* Responses to /metrics.
  *
  * The series of topics and groups are written in steps, between which the loop serves clients. A
- * job compresses the page if the client accepts gzip, as Prometheus does:
+ * job joins a large page, and compresses it if the client accepts gzip, as Prometheus does:
  *
  * node metrics -> end offsets from other leaders -> topics -> groups -> gzip */
 #include "broker/internal.h"
@@ -10,7 +10,8 @@
 #include <chronik/replica/topic_metrics.h>
 #include <chronik/wire/compress.h>
 
-enum { STEP_NS = 500000 }; /* of the loop's time */
+enum { STEP_NS = 500000 };          /* of the loop's time */
+enum { JOIN_INLINE_MAX = 1 << 20 }; /* bytes of the groups */
 
 struct scrape {
     struct list link; /* in broker->scrapes */
@@ -20,9 +21,10 @@ struct scrape {
     struct group_page groups;
     struct timer next;
     bool per_partition;
-    struct job compression;
-    struct buf page, compressed;
-    bool is_compressing; /* the job owns both buffers */
+    bool is_gzip;
+    struct buf page, parts[GROUP_PAGE_PARTS]; /* the parts follow the page */
+    struct job job;
+    bool in_job; /* the job owns the buffers */
 };
 
 /* Takes over the page. */
@@ -43,20 +45,28 @@ static void scrape_respond(struct scrape *scrape, struct buf *page, bool is_gzip
     scrape->request = NULL;
 }
 
-static void scrape_compress(struct job *job)
+static void scrape_assemble(struct job *job)
 {
-    struct scrape *scrape = container_of(job, struct scrape, compression);
-    codec_compress(CODEC_GZIP, 0, buf_bytes(&scrape->page), &scrape->compressed);
+    struct scrape *scrape = container_of(job, struct scrape, job);
+    for (size_t i = 0; i < countof(scrape->parts); i++) {
+        buf_put(&scrape->page, scrape->parts[i].data, scrape->parts[i].len);
+        buf_release(&scrape->parts[i]);
+    }
+    if (scrape->is_gzip) {
+        struct buf compressed = { 0 };
+        codec_compress(CODEC_GZIP, 0, buf_bytes(&scrape->page), &compressed);
+        buf_release(&scrape->page);
+        scrape->page = compressed;
+    }
 }
 
-static void scrape_compressed(struct job *job)
+static void scrape_assembled(struct job *job)
 {
-    struct scrape *scrape = container_of(job, struct scrape, compression);
+    struct scrape *scrape = container_of(job, struct scrape, job);
     if (scrape->request != NULL) {
-        scrape_respond(scrape, &scrape->compressed, true);
+        scrape_respond(scrape, &scrape->page, scrape->is_gzip);
     }
     buf_release(&scrape->page);
-    buf_release(&scrape->compressed);
     free(scrape);
 }
 
@@ -75,13 +85,18 @@ static void scrape_step(struct timer *timer)
         return;
     }
     topic_metrics_append(&scrape->topics, &scrape->page);
-    group_page_put(&scrape->groups, &scrape->page);
-    if (scrape_accepts_gzip(scrape)) {
-        scrape->is_compressing = true;
-        job_start(scrape->broker->loop, &scrape->compression, scrape_compress, scrape_compressed);
+    group_page_take(&scrape->groups, scrape->parts);
+    size_t bytes = 0;
+    for (size_t i = 0; i < countof(scrape->parts); i++) {
+        bytes += scrape->parts[i].len;
+    }
+    scrape->is_gzip = scrape_accepts_gzip(scrape);
+    scrape->in_job = scrape->is_gzip || bytes > JOIN_INLINE_MAX;
+    if (scrape->in_job) {
+        job_start(scrape->broker->loop, &scrape->job, scrape_assemble, scrape_assembled);
     } else {
-        scrape_respond(scrape, &scrape->page, false);
-        free(scrape);
+        scrape_assemble(&scrape->job);
+        scrape_assembled(&scrape->job);
     }
 }
 
@@ -129,7 +144,7 @@ void scrapes_end(struct broker *broker)
         struct scrape *scrape = container_of(first, struct scrape, link);
         struct buf nothing = { 0 };
         scrape_respond(scrape, &nothing, false);
-        if (!scrape->is_compressing) {
+        if (!scrape->in_job) {
             buf_release(&scrape->page);
             free(scrape);
         }

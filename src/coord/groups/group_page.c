@@ -25,6 +25,32 @@ struct lag_call {
     struct group_page *page;
 };
 
+/* Visits the next few groups. Returns false at the end, from where the next call starts over. The
+ * rest of a shard that was loaded anew meanwhile is left out: no series may come twice. */
+static bool group_page_scan(struct group_page *page,
+                            void (*visit)(struct group_page *page, const struct group *group))
+{
+    const struct coord *coord = page->coord;
+    for (; coord->meta != NULL && page->shard < coord->topics[COORD_GROUPS].n_shards;
+         page->shard++, page->place = 0) {
+        enum kafka_error error;
+        const struct groups *groups = coord_state_at(coord, COORD_GROUPS, page->shard, &error);
+        if (groups == NULL || (page->place > 0 && groups->seed != page->seed)) {
+            continue;
+        }
+        page->seed = groups->seed;
+        const struct map_node *first = map_scan(&groups->map, &page->place);
+        for (const struct map_node *node = first; node != NULL; node = node->chain) {
+            visit(page, container_of(node, struct group, node));
+        }
+        if (first != NULL) {
+            return true;
+        }
+    }
+    page->shard = 0;
+    return false;
+}
+
 /* ---- where partitions end ---------------------------------------------------------------------*/
 
 /* Fills in the end offsets of the partitions that this node leads. */
@@ -85,29 +111,17 @@ static void lag_want_topic(struct group_page *page, const struct image_topic *to
                hash_bytes(0, wanted->id.bytes, sizeof wanted->id.bytes));
 }
 
-static void lag_want_topics(struct group_page *page)
+static void lag_want_topics(struct group_page *page, const struct group *group)
 {
-    const struct coord *coord = page->coord;
-    size_t n_offsets = 0;
-    for (int32_t i = 0; i < coord->topics[COORD_GROUPS].n_shards; i++) {
-        enum kafka_error error;
-        const struct groups *groups = coord_state_at(coord, COORD_GROUPS, i, &error);
-        if (groups == NULL) {
-            continue;
-        }
-        map_each (node, &groups->map) {
-            const struct group *group = container_of(node, struct group, node);
-            n_offsets += group->n_offsets;
-            map_each (topic_node, &group->topics) {
-                struct text name = container_of(topic_node, struct offset_topic, node)->name;
-                const struct image_topic *topic = image_topic(meta_image(coord->meta), name);
-                if (topic != NULL) {
-                    lag_want_topic(page, topic);
-                }
-            }
+    page->n_listed += group->n_offsets;
+    map_each (node, &group->topics) {
+        struct text name = container_of(node, struct offset_topic, node)->name;
+        const struct image_topic *topic = image_topic(meta_image(page->coord->meta), name);
+        if (topic != NULL) {
+            lag_want_topic(page, topic);
         }
     }
-    page->each = page->each || n_offsets <= EACH_MAX;
+    loop_spend(page->coord->loop, 1 + group->topics.n / 2);
 }
 
 /* Each node knows the ends of what it leads. */
@@ -159,6 +173,22 @@ static void lag_request_log_ends(struct group_page *page)
     free(request.topics);
 }
 
+static void lag_list_topics(struct loop_task *task)
+{
+    struct group_page *page = container_of(task, struct group_page, list_topics);
+    while (group_page_scan(page, lag_want_topics)) {
+        if (loop_is_spent(page->coord->loop)) {
+            loop_defer(page->coord->loop, LOOP_NEXT, task);
+            return;
+        }
+    }
+    page->each = page->each || page->n_listed <= EACH_MAX;
+    if (page->coord->meta != NULL) {
+        lag_request_log_ends(page);
+    }
+    timer_set_in(&page->timeout, page->n_open > 0 ? LAG_TIMEOUT_MS * NS_PER_MS : 0);
+}
+
 static void lag_note_ends(struct group_page *page)
 {
     struct coord *coord = page->coord;
@@ -186,6 +216,7 @@ static void lag_is_known(struct timer *timer)
 /* ---- groups -----------------------------------------------------------------------------------*/
 
 enum group_family { OFFSET, LAG, OFFSET_SUM, LAG_SUM, LAG_TIME, MEMBERS, N_GROUP_FAMILIES };
+_Static_assert(N_GROUP_FAMILIES + 1 == GROUP_PAGE_PARTS, "the totals follow the families");
 
 static const struct {
     const char *name, *help;
@@ -204,7 +235,7 @@ static const struct {
 static void group_page_line(struct group_page *page, enum group_family family, int32_t partition,
                             uint64_t value)
 {
-    struct buf *to = &page->families[family];
+    struct buf *to = &page->parts[family];
     buf_put(to, GROUP_FAMILIES[family].name, strlen(GROUP_FAMILIES[family].name));
     buf_put_u8(to, '{');
     buf_put(to, page->labels.data, page->labels.len);
@@ -232,7 +263,7 @@ static void group_page_add_topic(struct group_page *page, const struct offset_to
         }
         int64_t end = known != NULL && c->partition < known->n ? known->ends[c->partition] : -1;
         uint64_t offset = (uint64_t)max_i64(c->offset, 0);
-        uint64_t lag = (uint64_t)max_i64(end - c->offset, 0);
+        uint64_t lag = (uint64_t)max_i64(end - max_i64(c->offset, INT64_MIN / 2), 0);
         if (page->each) {
             group_page_line(page, OFFSET, c->partition, offset);
         }
@@ -263,26 +294,23 @@ static void group_page_add_topic(struct group_page *page, const struct offset_to
     }
 }
 
-static void group_page_add_groups(struct group_page *page, const struct groups *groups)
+static void group_page_add_group(struct group_page *page, const struct group *group)
 {
     const struct image *image = meta_image(page->coord->meta);
-    map_each (node, &groups->map) {
-        const struct group *group = container_of(node, struct group, node);
-        buf_clear(&page->labels);
-        metrics_put_label(&page->labels, "consumergroup", group->id);
-        size_t len = page->labels.len;
-        group_page_line(page, MEMBERS, -1, group->kind->n_members(group));
-        page->n_groups[group->kind->type][group->kind->state(group)]++;
-        page->n_offsets += group->n_offsets;
-        map_each (topic_node, &group->topics) {
-            const struct offset_topic *topic = container_of(topic_node, struct offset_topic, node);
-            const struct image_topic *now = image_topic(image, topic->name);
-            if (now != NULL) {
-                page->labels.len = len;
-                buf_put_u8(&page->labels, ',');
-                metrics_put_label(&page->labels, "topic", topic->name);
-                group_page_add_topic(page, topic, now);
-            }
+    buf_clear(&page->labels);
+    metrics_put_label(&page->labels, "consumergroup", group->id);
+    size_t len = page->labels.len;
+    group_page_line(page, MEMBERS, -1, group->kind->n_members(group));
+    page->n_groups[group->kind->type][group->kind->state(group)]++;
+    page->n_offsets += group->n_offsets;
+    map_each (topic_node, &group->topics) {
+        const struct offset_topic *topic = container_of(topic_node, struct offset_topic, node);
+        const struct image_topic *now = image_topic(image, topic->name);
+        if (now != NULL) {
+            page->labels.len = len;
+            buf_put_u8(&page->labels, ',');
+            metrics_put_label(&page->labels, "topic", topic->name);
+            group_page_add_topic(page, topic, now);
         }
     }
 }
@@ -293,22 +321,21 @@ bool group_page_write(struct group_page *page, uint64_t limit_ns)
 {
     const struct coord *coord = page->coord;
     uint64_t begun_ns = loop_clock_ns(coord->loop);
-    for (; page->kind < COORD_KINDS; page->kind++, page->next = 0) {
-        while (coord->meta != NULL && page->next < coord->topics[page->kind].n_shards) {
-            enum kafka_error error;
-            const void *state =
-                coord_state_at(coord, (enum coord_kind)page->kind, page->next++, &error);
-            if (state != NULL && page->kind == COORD_GROUPS) {
-                group_page_add_groups(page, state);
-            } else if (state != NULL && page->kind == COORD_TRANSACTIONS) {
-                transactions_count(state, &page->txns);
-            }
-            if (loop_clock_ns(coord->loop) - begun_ns >= limit_ns) {
-                return false;
-            }
+    do {
+        if (!page->has_groups) {
+            page->has_groups = !group_page_scan(page, group_page_add_group);
+            continue;
         }
-    }
-    return true;
+        if (coord->meta == NULL || page->shard >= coord->topics[COORD_TRANSACTIONS].n_shards) {
+            return true;
+        }
+        enum kafka_error error;
+        const void *state = coord_state_at(coord, COORD_TRANSACTIONS, page->shard++, &error);
+        if (state != NULL) {
+            transactions_count(state, &page->txns);
+        }
+    } while (loop_clock_ns(coord->loop) - begun_ns < limit_ns);
+    return false;
 }
 
 #define OF_COORDINATOR "kafka_server_group_coordinator_metrics_"
@@ -355,7 +382,7 @@ static void group_page_put_counts(const struct group_page *page, struct buf *out
     }
 }
 
-void group_page_put(const struct group_page *page, struct buf *out)
+static void group_page_put_totals(const struct group_page *page, struct buf *out)
 {
     uint64_t groups[GROUP_STATE_COUNT] = { 0 }, n_groups = 0;
     for (unsigned type = 0; type < GROUP_TYPE_COUNT; type++) {
@@ -394,10 +421,6 @@ void group_page_put(const struct group_page *page, struct buf *out)
           "Age of the oldest transaction that is open here; 0: there is none.",
           txns->open > 0 ? (double)max_i64(open_ms, 0) / 1000 : 0 },
     };
-    for (unsigned f = 0; f < N_GROUP_FAMILIES; f++) {
-        metrics_write_head(out, GROUP_FAMILIES[f].name, "gauge", GROUP_FAMILIES[f].help);
-        buf_put(out, page->families[f].data, page->families[f].len);
-    }
     for (size_t i = 0; i < countof(numbers); i++) {
         metrics_write_head(out, numbers[i].name, "gauge", numbers[i].help);
         metrics_write_value(out, numbers[i].name, "", numbers[i].value);
@@ -405,26 +428,33 @@ void group_page_put(const struct group_page *page, struct buf *out)
     group_page_put_counts(page, out);
 }
 
+void group_page_take(struct group_page *page, struct buf ret_parts[GROUP_PAGE_PARTS])
+{
+    group_page_put_totals(page, &page->parts[N_GROUP_FAMILIES]);
+    memcpy(ret_parts, page->parts, sizeof page->parts);
+    memset(page->parts, 0, sizeof page->parts);
+}
+
 void group_page_init(struct group_page *page, struct coord *coord, bool each,
                      void (*ready)(struct group_page *page))
 {
-    *page = (struct group_page){ .coord = coord,
-                                 .ready = ready,
-                                 .each = each,
-                                 .families = mem_zalloc_array(N_GROUP_FAMILIES, sizeof(struct buf)),
-                                 .txns = { .oldest_ms = INT64_MAX } };
+    *page = (struct group_page){
+        .coord = coord, .ready = ready, .each = each, .txns = { .oldest_ms = INT64_MAX }
+    };
     map_init(&page->topics);
     timer_init(&page->timeout, coord->loop, lag_is_known);
-    if (coord->meta != NULL) {
-        lag_want_topics(page);
-        lag_request_log_ends(page);
+    for (unsigned f = 0; f < N_GROUP_FAMILIES; f++) {
+        metrics_write_head(&page->parts[f], GROUP_FAMILIES[f].name, "gauge",
+                           GROUP_FAMILIES[f].help);
     }
-    timer_set_in(&page->timeout, page->n_open > 0 ? LAG_TIMEOUT_MS * NS_PER_MS : 0);
+    loop_task_init(&page->list_topics, lag_list_topics);
+    loop_defer(coord->loop, LOOP_NEXT, &page->list_topics);
 }
 
 void group_page_release(struct group_page *page)
 {
     timer_cancel(&page->timeout);
+    loop_task_cancel(&page->list_topics);
     for (unsigned i = 0; i < page->n_calls; i++) {
         coord_call_cancel(&page->calls[i].call);
     }
@@ -432,10 +462,9 @@ void group_page_release(struct group_page *page)
         free(container_of(node, struct lag_topic, node));
     }
     map_release(&page->topics);
-    for (unsigned f = 0; f < N_GROUP_FAMILIES && page->families != NULL; f++) {
-        buf_release(&page->families[f]);
+    for (unsigned i = 0; i < GROUP_PAGE_PARTS; i++) {
+        buf_release(&page->parts[i]);
     }
-    free(page->families);
     free(page->calls);
     buf_release(&page->labels);
 }

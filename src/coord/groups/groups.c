@@ -291,6 +291,7 @@ void *groups_new(struct coord_log *log)
 void groups_free(void *state)
 {
     struct groups *groups = state;
+    loop_spend(groups->log->loop, 2 * groups->map.n);
     groups->is_serving = false;
     loop_task_cancel(&groups->notify);
     expire_release(groups);
