@@ -1,4 +1,4 @@
-/* ShareFetch and ShareAcknowledge at a partition's leader (KIP-932; docs/develop/queues.md).
+/* ShareFetch and ShareAcknowledge at a partition's leader (KIP-932; docs/develop/share-groups.md).
  *
  * A share session is one member of a group on this node. It owns the locks on the records that the
  * member has acquired, and ends with the connection that opened it. A request takes these steps,
