@@ -35,7 +35,7 @@ MUTANTS = {
         "src/storage/recovery/recover_replay.c",
         "(rl->trims || rl->summary.last_direct > 0)",
         "rl->summary.last_direct > 0",
-        "many_logs",
+        "power",
     ),
     "an-append-leaves-its-log-idle (21)": (
         "src/storage/append.c",

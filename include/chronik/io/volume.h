@@ -24,4 +24,7 @@ bool volume_holds(const struct volume *volume, const struct file *file);
  * is reported once, so calls must not overlap. */
 int volume_sync(struct volume *volume);
 
+/* Writes what volume_sync() would, but promises nothing and leaves errors to that; blocking. */
+void volume_write_back(struct volume *volume);
+
 #endif

@@ -61,6 +61,16 @@ bool volume_holds(const struct volume *volume, const struct file *file)
     return fstat(file->fd, &st) == 0 && st.st_dev == volume->device;
 }
 
+/* Each open file description gets its own report of an error. */
+void volume_write_back(struct volume *volume)
+{
+    int fd = openat(volume->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0) {
+        syncfs(fd);
+        close(fd);
+    }
+}
+
 /* Without a journal, ext4 writes the last metadata after syncfs() has flushed the disk's cache;
  * fsync() flushes it again. ENOSPC is not passed on, since callers retry after that. */
 int volume_sync(struct volume *volume)

@@ -16,6 +16,7 @@
 
 enum {
     COPY_BYTES = 4 * 1024 * 1024, /* longer entries are written straight from their slab */
+    WRITE_BACKS = 128,            /* for as many bytes as the journal holds */
     PAST_CACHE = 256 * 1024,      /* shorter writes always go through the page cache */
 };
 
@@ -47,6 +48,39 @@ struct writing {
     bool made_stray;
     int error;
 };
+
+/* ---- write-back -------------------------------------------------------------------------------*/
+
+static void writer_write_back(struct job *job)
+{
+    volume_write_back(container_of(job, struct store, writer.write_back)->files.volume);
+}
+
+static void writer_wrote_back(struct job *job)
+{
+    struct store *store = container_of(job, struct store, writer.write_back);
+    store->writer.writing_back = false;
+    store_job_end(store);
+}
+
+/* Many files never grow enough for a sync of their own. If the checkpoint's sync wrote them all at
+ * once, the journal would wait for that. */
+static void writer_pace_volume(struct store *store, uint64_t bytes)
+{
+    struct writer *writer = &store->writer;
+    const struct files *files = &store->files;
+    if (!files_on_volume(files) ||
+        (!files->closed_unsynced && files->n_dirty < store->config.volume_files)) {
+        return;
+    }
+    writer->cached_bytes += bytes;
+    if (!writer->writing_back &&
+        writer->cached_bytes >= journal_bytes_max(store->journal) / WRITE_BACKS) {
+        writer->writing_back = true;
+        writer->cached_bytes = 0;
+        store_job_start(store, &writer->write_back, writer_write_back, writer_wrote_back);
+    }
+}
 
 /* ---- the end of a write -----------------------------------------------------------------------*/
 
@@ -105,6 +139,7 @@ static void account(struct writing *w)
     }
     if (!w->segment->removed && w->direct_until == 0) {
         files_wrote(&store->files, w->segment, w->data.iov_len);
+        writer_pace_volume(store, w->data.iov_len);
     }
     uint64_t until = min_u64(w->until, tail->end);
     if (until > tail->written) {

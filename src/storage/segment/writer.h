@@ -29,7 +29,10 @@ struct writer {
     struct list aging, ready, gathering, stuck; /* of struct log */
     struct list writing;                        /* of struct writing, the oldest first */
     unsigned n_writing;
-    struct job dirs_job; /* one job creates all directories, so that others find a thread */
+    struct job write_back; /* of the volume */
+    bool writing_back;
+    uint64_t cached_bytes; /* written since the last one began */
+    struct job dirs_job;   /* one job creates all directories, so that others find a thread */
     struct list dirs_waiting, dirs_in_job; /* of struct writing */
     unsigned n_flushing;                   /* logs with `flush_pending` */
     struct sync_batch batch;               /* of short direct writes */

@@ -7,6 +7,7 @@ import brokers
 import wire
 from scale_rig import KAFKA, SMALLER, Row, at_least, at_most
 
+WARMUP_MS = 8000  # directories and the chunks of the journal are created meanwhile
 SWEEP = 50  # partitions in a request
 TOPIC_PARTITIONS = 1000
 CHECKPOINTS = 5
@@ -16,7 +17,7 @@ def beside_small_producer(rig, broker, partitions, seconds, *load):
     """Writes to all partitions in turn, while another client sends 200 small records a second."""
     topic = ("--topic", "busy", "--partitions", min(partitions, broker.partitions_max))
     ms = 500 if rig.small else 1000 * seconds
-    window = ("--ms", ms, "--warmup-ms", ms // 4)
+    window = ("--ms", ms, "--warmup-ms", min(ms, WARMUP_MS))
     broker.load("create", *topic)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         small = pool.submit(broker.load, "produce", "--topic", "first", "--rate", 200, *window)
@@ -28,7 +29,7 @@ def beside_small_producer(rig, broker, partitions, seconds, *load):
 
 def steady_load(rig, partitions):
     broker = rig.broker()
-    line = beside_small_producer(rig, broker, partitions, 16, "--rate", 20_000 // SWEEP)
+    line = beside_small_producer(rig, broker, partitions, 14, "--rate", 20_000 // SWEEP)
     if not rig.is_kafka:
         broker.stop(signal.SIGKILL)
         line["start_ms"] = broker.start()

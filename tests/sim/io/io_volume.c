@@ -54,6 +54,11 @@ static void volume_sync_tree(struct drive *drive, struct inode *dir, uint64_t se
     }
 }
 
+void volume_write_back(struct volume *volume)
+{
+    job_sleep(duration_around(volume->machine->drive.faults.sync_ns));
+}
+
 int volume_sync(struct volume *volume)
 {
     enum { OTHER_BYTES_MAX = 32 << 20 }; /* of other programs, for which it waits as well */
