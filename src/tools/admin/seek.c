@@ -76,7 +76,7 @@ static void seek_fill(struct admin *admin, const struct seek *seek,
     request->topics = admin_items(admin, seek->n, offset_commit_request_topic);
     for (size_t i = 0; i < seek->n; i++) {
         const struct seek_item *item = &seek->items[i];
-        if (item->topic != last) {
+        if (i == 0 || item->topic != last) {
             last = item->topic;
             topic = &request->topics[request->n_topics++];
             topic->name = last->metadata->name;

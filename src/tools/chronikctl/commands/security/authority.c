@@ -4,6 +4,8 @@
  * the current certificates. */
 #include "authorities.h"
 
+#include "tools/admin/requests.h"
+
 #include <chronik/base/pem.h>
 #include <chronik/io/crypto.h>
 #include <chronik/meta/config.h>
