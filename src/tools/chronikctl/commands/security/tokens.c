@@ -149,6 +149,7 @@ void run_token_delete(struct ctl *ctl)
         return;
     }
     for (size_t i = 0; i < n; i++) {
+        check(found[i] != NULL); /* token_find() reports a missing one */
         const struct expire_delegation_token_response *response =
             admin_expire_token(&ctl->admin, found[i]->hmac, -1);
         if (response != NULL && response->error != KAFKA_NONE) {
