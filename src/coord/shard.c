@@ -19,7 +19,8 @@
 
 enum {
     LOAD_BYTES = 1 << 20,
-    LOAD_RECORDS = 300, /* of a turn of the loop: about a million instructions' worth */
+    LOAD_UNIT_BYTES = 256, /* for loop_spend(): a read from the log's tail copies small batches */
+    LOAD_RECORDS = 300,    /* of a turn of the loop: about a million instructions' worth */
     RETRY_S = 5,
     INFLATED_MAX = 256 << 20,
 };
@@ -574,7 +575,12 @@ static void shard_check_role(struct loop_task *task)
         shard_depose(shard);
     }
     if (shard->state == SHARD_IDLE && shard_leads(shard)) {
+        if (loop_is_spent(shard->log.loop)) {
+            loop_defer(shard->log.loop, LOOP_NEXT, task);
+            return;
+        }
         shard_load(shard);
+        loop_spend(shard->log.loop, shard->read.batches.len / LOAD_UNIT_BYTES);
     }
     if (shard->state == SHARD_LOADING && is_loaded(shard)) {
         shard_loaded(shard);
