@@ -3,6 +3,8 @@ import os
 
 from scale_rig import KAFKA, Row, at_least, at_most
 
+KAFKA_WARMUP_MS = 30000  # until then its compiler takes much of the CPU time
+
 
 def read_segments(rig, megabytes):
     broker = rig.broker()
@@ -21,7 +23,7 @@ def read_segments(rig, megabytes):
                 pass
     ms = 300 if rig.small else 4000
     return broker.load("fetch", "--topic", "old", "--loop", 1, "--ids", 0, "--ms", ms,
-                       "--warmup-ms", ms)
+                       "--warmup-ms", KAFKA_WARMUP_MS if rig.is_kafka else ms)
 
 
 ROWS = [
