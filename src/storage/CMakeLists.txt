@@ -71,7 +71,6 @@ chronik_layer(storage
     segment/index.c
     segment/index_load.c
     segment/direct_write.c
-    segment/prefetch.c
     segment/scan.c
     segment/segment.c
     segment/time_index.c

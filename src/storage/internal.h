@@ -49,7 +49,6 @@
 #include "storage/segment/files.h"
 #include "storage/segment/index_cache.h"
 #include "storage/segment/direct_write.h"
-#include "storage/segment/prefetch.h"
 #include "storage/segment/segment.h"
 #include "storage/segment/writer.h"
 #include "storage/space.h"
@@ -214,7 +213,6 @@ struct store {
     struct watermarks watermarks;
     struct retention retention;
     struct scrub scrub;
-    struct prefetch prefetches[PREFETCHES];
     struct cleaner *cleaner; /* NULL: never used */
     struct closing closing;
     unsigned reads;           /* reads and searches in progress */

@@ -2,8 +2,7 @@
  *
  * The tail is served at once, from memory. For a segment the happy path is: find the position, from
  * the index or from where the last read ended; open the file; read about as many bytes as are
- * wanted; take the whole batches among them, each checked by its CRC. A sequential reader may
- * find those bytes in memory already (segment/prefetch.h).
+ * wanted; take the whole batches among them, each checked by its CRC.
  *
  * What can go wrong: the wanted batch lies further on or is longer than the piece read (read
  * again); the offset lies in a gap (continue in the next segment or the tail); the log is truncated
@@ -32,17 +31,17 @@ struct read_op {
     int64_t first_last; /* last offset of the batch at that position; -1: unknown */
     uint64_t len;
     uint64_t need; /* minimum length of the read; 0: unknown */
-    struct segment_piece piece;
+    struct blob *blob;
     struct list turn; /* in store->queued_reads */
     struct disk_request req;
-    struct job job; /* checks CRCs off the loop */
-    struct prefetch_wait prefetch;
+    struct job job;  /* checks CRCs off the loop */
+    size_t got;      /* bytes in `blob` */
+    size_t verified; /* of these, the leading batches whose CRCs that job has found right */
     struct file_wait file;
     struct index_wait index;
     struct log_op_wait truncation;
-    bool is_sequential; /* begins where an earlier read ended */
-    bool in_use;        /* holds the segment's file open */
-    bool starting;      /* log_read() has not returned yet, and will return the result */
+    bool in_use;   /* holds the segment's file open */
+    bool starting; /* log_read() has not returned yet, and will return the result */
     bool ended;
     int error;
 };
@@ -179,7 +178,7 @@ static void read_free_op(struct read_op *op)
     struct log *log = op->log;
     struct store *store = log->store;
     list_remove(&op->link);
-    blob_unref(op->piece.blob);
+    blob_unref(op->blob);
     free(op);
     log_unref(log);
     store->reads--;
@@ -294,7 +293,7 @@ static bool read_verify(const struct read_op *op, struct bytes piece, struct fou
         return false;
     }
     f->bad = len < 0 || batch_parse(rest, b) != KAFKA_NONE ||
-             (f->at >= op->piece.verified && !batch_crc_ok(b)) || !batch_fits_position(op, f, b);
+             (f->at >= op->verified && !batch_crc_ok(b)) || !batch_fits_position(op, f, b);
     if (f->bad) {
         return false;
     }
@@ -375,19 +374,15 @@ static void read_answer(struct read_op *op, const struct found *f)
 {
     struct log_read *read = op->read;
     struct store *store = op->log->store;
-    struct bytes bytes = bytes_of(op->piece.blob->data + f->from, f->to - f->from);
+    struct bytes bytes = bytes_of(op->blob->data + f->from, f->to - f->from);
     if (bytes.len < COPY_PIECE) {
         chain_put(&read->batches, bytes.data, bytes.len);
     } else {
-        chain_add(&read->batches, op->piece.blob, bytes);
+        chain_add(&read->batches, op->blob, bytes);
     }
     read->next = f->next;
     if (bytes.len > 0) {
         read_save_hint(op->log, op->segment->base, f->next, op->position + f->to);
-    }
-    if (read->prefetches && op->is_sequential && bytes.len > 0 &&
-        f->next < min_i64(read->below, log_memory_start(op->log))) {
-        prefetch_start(op->log, op->segment, op->position + f->to, min_u64(op->len, READ_MAX));
     }
     store->stats.segment_reads++;
     store->stats.segment_read_bytes += bytes.len;
@@ -407,18 +402,18 @@ static void read_pump(struct store *store);
 /* Answers from the piece that was read, or reads on. */
 static void read_use_piece(struct read_op *op)
 {
-    struct found f = read_check(op, bytes_of(op->piece.blob->data, op->piece.len));
+    struct found f = read_check(op, bytes_of(op->blob->data, op->got));
     if (f.skipped != SIZE_MAX) {
         log_set_damage_at(op->log, op->segment, op->position + f.skipped);
     }
-    bool short_file = op->piece.len < op->len;
+    bool short_file = op->got < op->len;
     if (read_has_no_records(op, &f)) {
         read_save_hint(op->log, op->segment->base, f.next, op->position + f.to);
         op->read->offset = f.next;
         read_restart(op);
     } else if (f.to > f.from || f.full) {
         read_answer(op, &f);
-    } else if (f.bad || (short_file && (f.at == op->piece.len || f.need > 0)) ||
+    } else if (f.bad || (short_file && (f.at == op->got || f.need > 0)) ||
                (f.need > 0 && op->position + f.at + f.need > op->segment->written)) {
         read_damaged(op, op->position + f.at);
     } else if (f.need > 0 && !op->read->at_least_one && f.need > op->read->max_bytes) {
@@ -436,7 +431,12 @@ static void read_use_piece(struct read_op *op)
 static void read_verify_crcs(struct job *job)
 {
     struct read_op *op = container_of(job, struct read_op, job);
-    segment_piece_verify(&op->piece);
+    struct batch b;
+    while (batch_parse(bytes_of(op->blob->data + op->verified, op->got - op->verified), &b) ==
+               KAFKA_NONE &&
+           batch_crc_ok(&b)) {
+        op->verified += b.raw.len;
+    }
 }
 
 static void read_verified_crcs(struct job *job)
@@ -460,9 +460,9 @@ static void read_done(struct disk_request *req, int64_t result)
         read_damaged(op, op->position);
         return;
     }
-    op->piece.len = (size_t)result;
-    op->piece.verified = 0;
-    if (offload_is_due(store->loop, NULL, op->piece.len)) {
+    op->got = (size_t)result;
+    op->verified = 0;
+    if (offload_is_due(store->loop, NULL, op->got)) {
         offload_start(store->loop, &op->job, read_verify_crcs, read_verified_crcs);
     } else {
         read_use_piece(op);
@@ -481,13 +481,13 @@ static void read_pump(struct store *store)
         struct read_op *op = container_of(list_pop_front(waiting), struct read_op, turn);
         op->len = alone ? op->len
                         : min_u64(op->len, max_u64(governor->limit[IO_SEGMENT_READS], op->need));
-        if (op->piece.blob == NULL || op->piece.blob->len < op->len || op->piece.blob->refs > 1) {
-            blob_unref(op->piece.blob);
-            op->piece.blob = recycler_get(store->recycler, op->len);
+        if (op->blob == NULL || op->blob->len < op->len || op->blob->refs > 1) {
+            blob_unref(op->blob);
+            op->blob = recycler_get(store->recycler, op->len);
         }
         governor_begin(governor, IO_SEGMENT_READS, op->len);
         file_read_ahead(files_of(op->segment), alone);
-        disk_read(store->loop, &op->req, files_of(op->segment), op->piece.blob->data, op->len,
+        disk_read(store->loop, &op->req, files_of(op->segment), op->blob->data, op->len,
                   op->position, read_done);
     }
 }
@@ -500,22 +500,6 @@ static struct segment *read_skip_empty(const struct log *log, uint32_t i)
         i++;
     }
     return log->segments[i];
-}
-
-static void read_prefetched(struct prefetch_wait *wait, struct segment_piece piece)
-{
-    struct read_op *op = container_of(wait, struct read_op, prefetch);
-    blob_unref(op->piece.blob);
-    op->piece = piece;
-    if (!read_is_valid(op, 0)) {
-        return;
-    }
-    if (piece.blob == NULL) {
-        start_read(op);
-        return;
-    }
-    op->len = piece.len;
-    read_use_piece(op);
 }
 
 static void start_read(struct read_op *op)
@@ -537,11 +521,6 @@ static void start_read(struct read_op *op)
         return;
     }
     op->len = min_u64(op->len, segment->written - op->position);
-    op->prefetch.ready = read_prefetched;
-    if (op->read->prefetches &&
-        prefetch_claim(op->log, segment, op->position, op->len, &op->prefetch)) {
-        return;
-    }
     list_push_back(&store->queued_reads, &op->turn);
     read_pump(store);
 }
@@ -623,8 +602,7 @@ static void read_locate(struct read_op *op)
     op->first_last = -1;
     op->need = 0;
     op->len = min_u64(max_u64(op->read->max_bytes, READ_MIN), READ_MAX);
-    op->is_sequential = use_hint(op);
-    if (op->is_sequential) {
+    if (use_hint(op)) {
         open_file_of(op);
         return;
     }

@@ -275,7 +275,6 @@ void store_free(struct store *store)
     backup_release(store);
     stray_dirs_release(store);
     cleaner_free(store);
-    prefetches_release(store);
     map_each (node, &store->logs) {
         struct log *log = container_of(node, struct log, node);
         map_remove(&store->logs, node);

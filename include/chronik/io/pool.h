@@ -16,9 +16,4 @@ void loop_reserve_threads(struct loop *loop, char *const *dirs, unsigned n_dirs,
 void job_start_on_disk(struct loop *loop, const char *path, struct job *job,
                        void (*run)(struct job *job), void (*done)(struct job *job));
 
-/* Like job_start_on_disk(), for one read that a client waits for. It takes a thread of the disk
- * requests, so it never queues behind a compaction or another long job. */
-void job_start_read(struct loop *loop, const char *path, struct job *job,
-                    void (*run)(struct job *job), void (*done)(struct job *job));
-
 #endif

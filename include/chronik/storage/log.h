@@ -130,7 +130,6 @@ struct log_read {
     bool at_least_one;  /* in: give the first batch even when it is larger than max_bytes */
     /* in: skip batches that compaction has emptied if more follow; `offset` moves past them */
     bool want_records;
-    bool prefetches;                                /* in: a read from `next` is likely */
     bool is_local;                                  /* in: never read from remote storage */
     bool is_remote;                                 /* private: `op` is a struct log_remote_op */
     void (*done)(struct log_read *read, int error); /* in */

@@ -49,12 +49,6 @@ void job_start_on_disk(struct loop *loop, const char *path, struct job *job,
     job_begin(loop, job, LANE_JOB, pool_disk_of(&loop->pool, path), job_run, job_done);
 }
 
-void job_start_read(struct loop *loop, const char *path, struct job *job,
-                    void (*job_run)(struct job *job), void (*job_done)(struct job *job))
-{
-    job_begin(loop, job, LANE_DISK, pool_disk_of(&loop->pool, path), job_run, job_done);
-}
-
 void job_start_crypto(struct loop *loop, struct job *job, void (*job_run)(struct job *job),
                       void (*job_done)(struct job *job))
 {

@@ -227,7 +227,6 @@ static bool read_entry(struct fetch *fetch, struct fetch_entry *entry)
     entry->read.max_bytes = min_u64(room, own);
     entry->read.at_least_one = first;
     entry->read.want_records = true;
-    entry->read.prefetches = true;
     entry->read.done = fetch_read_done;
     int error = log_read(p->log, &entry->read);
     if (error == -EINPROGRESS) {

@@ -205,12 +205,6 @@ int files_get(struct files *files, struct segment *segment, const char *path, un
     return 0;
 }
 
-void files_hold(struct segment *segment)
-{
-    check(segment->open->users > 0);
-    segment->open->users++;
-}
-
 void files_put(struct files *files, struct segment *segment)
 {
     struct open_file *of = segment->open;

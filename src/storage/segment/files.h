@@ -71,9 +71,6 @@ int files_get(struct files *files, struct segment *segment, const char *path, un
               struct file_wait *wait);
 void files_put(struct files *files, struct segment *segment);
 
-/* Like files_get(), for a file that is in use. */
-void files_hold(struct segment *segment);
-
 struct file *files_of(const struct segment *segment);
 
 /* Takes over a file that the caller has opened. After files_take() it is in use until

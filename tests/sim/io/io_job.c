@@ -103,12 +103,6 @@ void job_start_on_disk(struct loop *loop, const char *path, struct job *job,
     start_in_lane(loop, lane, job, job_run, job_done);
 }
 
-void job_start_read(struct loop *loop, const char *path, struct job *job,
-                    void (*job_run)(struct job *job), void (*job_done)(struct job *job))
-{
-    job_start_on_disk(loop, path, job, job_run, job_done);
-}
-
 void jobs_die(struct machine *machine)
 {
     list_each (it, &machine->jobs) {
