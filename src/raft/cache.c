@@ -21,18 +21,18 @@ const struct raft_cached *raft_cache_find(const struct raft_cache *cache, uint64
 }
 
 void raft_cache_append(struct raft_cache *cache, uint64_t term, enum raft_entry_kind kind,
-                       struct bytes data)
+                       struct blob *data)
 {
     cache->items = mem_grow(cache->items, &cache->cap, cache->n + 1, sizeof *cache->items);
     cache->items[cache->n++] = (struct raft_cached){
-        .term = term, .kind = kind, .len = (uint32_t)data.len, .data = mem_dup(data.data, data.len)
+        .term = term, .kind = kind, .len = (uint32_t)data->len, .data = data->data, .blob = data
     };
 }
 
 void raft_cache_cut(struct raft_cache *cache, uint64_t from)
 {
     while (cache->n > 0 && raft_cache_last(cache) >= from) {
-        free(cache->items[--cache->n].data);
+        blob_unref(cache->items[--cache->n].blob);
     }
 }
 
@@ -43,7 +43,7 @@ void raft_cache_drop_below(struct raft_cache *cache, uint64_t index)
     }
     size_t n = (size_t)min_u64(index - cache->first, cache->n);
     for (size_t i = 0; i < n; i++) {
-        free(cache->items[i].data);
+        blob_unref(cache->items[i].blob);
     }
     memmove(cache->items, cache->items + n, (cache->n - n) * sizeof *cache->items);
     cache->n -= n;

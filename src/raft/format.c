@@ -189,14 +189,14 @@ bool raft_entry_get(struct bytes *left, struct raft_item *ret_item)
 
 /* ---- snapshots --------------------------------------------------------------------------------*/
 
-struct blob *raft_snapshot_blob(const struct raft_image *snapshot)
+struct blob *raft_keep(struct blob *blob, struct bytes data)
 {
-    if (snapshot->blob != NULL) {
-        return blob_ref(snapshot->blob);
+    if (blob != NULL) {
+        return blob_ref(blob);
     }
-    struct blob *copy = blob_new(snapshot->data.len);
-    if (copy->len > 0) {
-        memcpy(copy->data, snapshot->data.data, copy->len);
+    struct blob *copy = blob_new(data.len);
+    if (data.len > 0) {
+        memcpy(copy->data, data.data, data.len);
     }
     return copy;
 }

@@ -88,7 +88,7 @@ int raft_snapshot_get(struct bytes in, struct raft_snapshot_head *ret_head,
 void raft_entry_put(const struct raft_item *item, struct buf *to);
 bool raft_entry_get(struct bytes *left, struct raft_item *ret_item);
 
-/* Returns a reference to the snapshot's blob, or a copy of its data if it has none. */
-struct blob *raft_snapshot_blob(const struct raft_image *snapshot);
+/* Returns a reference to `blob`, or a copy of `data` if that is NULL. */
+struct blob *raft_keep(struct blob *blob, struct bytes data);
 
 #endif

@@ -28,6 +28,7 @@ struct raft_cached {
     enum raft_entry_kind kind;
     uint32_t len;
     uint8_t *data;
+    struct blob *blob; /* owns the data */
 };
 
 struct raft_cache {
@@ -46,8 +47,9 @@ static inline uint64_t raft_cache_last(const struct raft_cache *cache)
 
 /* Returns NULL if the entry is not in memory. */
 const struct raft_cached *raft_cache_find(const struct raft_cache *cache, uint64_t index);
+/* Takes over the reference. */
 void raft_cache_append(struct raft_cache *cache, uint64_t term, enum raft_entry_kind kind,
-                       struct bytes data);
+                       struct blob *data);
 /* Drop the entries at or above `from`; those below `index`; all of them. */
 void raft_cache_cut(struct raft_cache *cache, uint64_t from);
 void raft_cache_drop_below(struct raft_cache *cache, uint64_t index);

@@ -279,9 +279,7 @@ static bool raft_load_snapshot(struct raft_load *load, const char *path)
     if (errors[0] != 0 && errors[1] != 0) {
         return raft_load_damaged(load, path, "both copies of the snapshot are damaged");
     }
-    blob_unref(load->snapshot.blob);
     load->snapshot = images[errors[0] == 0 ? 0 : 1];
-    load->snapshot.blob = raft_snapshot_blob(&load->snapshot); /* copied here, in the job */
     load->state.disk.snapshot = &load->snapshot;
     if (!uuid_equal(&head.directory, &load->state.identity.directory)) {
         return raft_load_damaged(load, path, "the snapshot belongs to another directory");
@@ -576,6 +574,21 @@ static void raft_load_open_files(struct raft_load *load, const char *vote)
     }
 }
 
+/* Copies what the replica will keep, so that the loop does not have to. */
+static void raft_load_make_blobs(struct raft_load *load)
+{
+    struct raft_disk_state *disk = &load->state.disk;
+    if (disk->snapshot != NULL) {
+        load->snapshot.blob = raft_keep(NULL, load->snapshot.data);
+    }
+    if (disk->n_items > 0) {
+        disk->blobs = mem_zalloc_array(disk->n_items, sizeof(struct blob *));
+    }
+    for (size_t i = 0; i < disk->n_items; i++) {
+        disk->blobs[i] = raft_keep(NULL, disk->items[i].data);
+    }
+}
+
 void raft_load(struct raft_load *load)
 {
     int error = dir_create(load->path);
@@ -597,6 +610,7 @@ void raft_load(struct raft_load *load)
     }
     if (load->error == 0) {
         raft_load_open_files(load, vote);
+        raft_load_make_blobs(load);
     }
     dir_list_free(entries, n);
     free(vote);
@@ -607,6 +621,10 @@ void raft_load_forget(struct raft_load *load)
     for (size_t i = 0; i < load->n_files; i++) {
         buf_release(&load->files[i]);
     }
+    for (size_t i = 0; load->state.disk.blobs != NULL && i < load->state.disk.n_items; i++) {
+        blob_unref(load->state.disk.blobs[i]);
+    }
+    free(load->state.disk.blobs);
     blob_unref(load->snapshot.blob);
     load->snapshot.blob = NULL;
     free(load->files);

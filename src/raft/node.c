@@ -34,7 +34,7 @@ static void raft_node_load_snapshot(struct raft_node *node, const struct raft_im
     s->term = image->term;
     s->members_index = image->members_index;
     buf_put(&s->members, image->members.data, image->members.len);
-    s->data = raft_snapshot_blob(image);
+    s->data = raft_keep(image->blob, image->data);
     node->applied = s->index;
     node->members_index = s->members_index;
     buf_put(&node->members, image->members.data, image->members.len);
@@ -84,7 +84,8 @@ static int start_core(struct raft_node *node, const struct raft_disk_state *disk
                                                     : 1);
     for (size_t i = 0; i < disk->n_items; i++) {
         const struct raft_item *e = &disk->items[i];
-        raft_cache_append(&node->cache, e->term, e->kind, e->data);
+        raft_cache_append(&node->cache, e->term, e->kind,
+                          raft_keep(disk->blobs != NULL ? disk->blobs[i] : NULL, e->data));
         entries[i] = (struct raft_entry){ .term = e->term,
                                           .type = (enum raft_entry_type)e->kind,
                                           .buf = { .base = (void *)(uintptr_t)e->data.data,

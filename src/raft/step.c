@@ -14,6 +14,7 @@
  *      leader sends a new commit index at once, where the core would wait for the next heartbeat.
  *
  * The core cannot be told of a failed write. An unexpected result of a step ends the replica. */
+#include "format.h"
 #include "internal.h"
 
 #include <errno.h>
@@ -89,7 +90,7 @@ static void raft_step_write_entries(struct raft_node *node, const struct raft_up
     for (size_t i = 0; i < n; i++) {
         const struct raft_entry *e = &update->entries.batch[i];
         raft_cache_append(&node->cache, e->term, (enum raft_entry_kind)e->type,
-                          bytes_of(e->buf.base, e->buf.len));
+                          raft_keep(NULL, bytes_of(e->buf.base, e->buf.len)));
         items[i] = raft_cached_item(&node->cache.items[node->cache.n - 1]);
     }
     raft_free(update->entries.batch[0].batch);

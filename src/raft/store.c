@@ -623,7 +623,7 @@ void raft_store_write_snapshot(struct raft_store *store, uint64_t ticket,
     buf_put(&op->body, snapshot->members.data, snapshot->members.len);
     op->snapshot = *snapshot;
     op->snapshot.members = buf_bytes(&op->body);
-    op->snapshot.blob = raft_snapshot_blob(snapshot);
+    op->snapshot.blob = raft_keep(snapshot->blob, snapshot->data);
     op->snapshot.data.data = op->snapshot.blob->data;
     op->keep_from = keep_from;
     op->install = install;

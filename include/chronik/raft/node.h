@@ -119,6 +119,7 @@ struct raft_disk_state {
     uint64_t first;                    /* index of items[0]; at most the snapshot's index + 1 */
     const struct raft_item *items;
     size_t n_items;
+    struct blob **blobs; /* the data of each item, to be kept without a copy; may be NULL */
 };
 
 /* Appends an encoded set of servers. The log of every member of a new group begins with it: index
