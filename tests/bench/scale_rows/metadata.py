@@ -92,7 +92,8 @@ def successors(rig, n):
     worst = max(largest_share([p["replicas"][1] for p in before.values()
                                if p["replicas"][0] == node]) for node in cluster.nodes)
     cluster[n].kill()
-    wait_until(lambda: n not in cluster.metadata(1, [])["brokers"], PATIENCE_S, "it is fenced")
+    wait_until(lambda: all(p["leader"] != n for p in partitions().values()), PATIENCE_S,
+               "others lead")
     heirs = [p["leader"] for key, p in partitions().items() if before[key]["leader"] == n]
     return {"killed": largest_share(heirs), "worst": worst}
 
@@ -111,6 +112,14 @@ def write_to(cluster, topics):
             led[p["leader"]].append((topic, index))
     with concurrent.futures.ThreadPoolExecutor(len(led)) as pool:
         list(pool.map(write, led))
+
+
+def wait_until_fenced(cluster, voters):
+    def is_fenced():
+        time.sleep(0.3)
+        name = "kafka_controller_kafkacontroller_fencedbrokercount"
+        return any(cluster[node].metrics().get(name) for node in voters)
+    wait_until(is_fenced, PATIENCE_S, "a broker is fenced")
 
 
 def million(rig, partitions):
@@ -136,8 +145,7 @@ def million(rig, partitions):
     cluster.longest_turn_ms()
     began = time.monotonic()
     cluster[victim].kill()
-    wait_until(lambda: victim not in cluster.metadata(controller, [])["brokers"], PATIENCE_S,
-               "it is fenced")
+    wait_until_fenced(cluster, voters)
     found["fenced_s"] = time.monotonic() - began
     write_to(cluster, topics[::100])
     found["death_ms"] = cluster.longest_turn_ms()
