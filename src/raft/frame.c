@@ -37,13 +37,16 @@ static void put_append(const struct raft_node *node, const struct raft_append_en
     buf_put_be64(to, m->leader_commit);
 
     buf_put_be32(to, (uint32_t)n);
-    for (size_t i = 0; i < n; i++) {
-        const struct raft_cached *e = raft_cache_find(&node->cache, first + i);
-        check(e != NULL);
-        buf_put_be64(to, e->term);
-        buf_put_u8(to, (uint8_t)e->kind);
-        buf_put_be32(to, e->len);
-        buf_put(to, e->data, e->len);
+}
+
+/* Large entries and snapshots are not copied: a follower that is behind gets megabytes at once. */
+static void raft_frame_put_blob(struct blob *blob, struct chain *to)
+{
+    enum { COPIED_MAX = 4096 };
+    if (blob->len <= COPIED_MAX) {
+        chain_put(to, blob->data, blob->len);
+    } else {
+        chain_add(to, blob, bytes_of(blob->data, blob->len));
     }
 }
 
@@ -77,8 +80,8 @@ static uint64_t term_of_message(const struct raft_message *m)
     return 0;
 }
 
-void raft_frame_put(const struct raft_node *node, const struct raft_message *message,
-                    uint64_t first, size_t n, struct buf *to)
+static void raft_frame_put_head(const struct raft_node *node, const struct raft_message *message,
+                                uint64_t first, size_t n, struct buf *to)
 {
     buf_put_u8(to, FRAME_VERSION);
     buf_put_u8(to, (uint8_t)message->type);
@@ -109,6 +112,27 @@ void raft_frame_put(const struct raft_node *node, const struct raft_message *mes
         buf_put_be64(to, message->timeout_now.last_log_index);
         buf_put_be64(to, message->timeout_now.last_log_term);
         break;
+    }
+}
+
+void raft_frame_put(const struct raft_node *node, const struct raft_message *message,
+                    uint64_t first, size_t n, struct chain *to)
+{
+    struct buf head = { 0 };
+    raft_frame_put_head(node, message, first, n, &head);
+    chain_put(to, head.data, head.len);
+    buf_release(&head);
+    for (size_t i = 0; i < n; i++) {
+        const struct raft_cached *e = raft_cache_find(&node->cache, first + i);
+        check(e != NULL);
+        uint8_t *at = chain_reserve(to, ENTRY_HEAD);
+        store_be64(at, e->term);
+        at[8] = (uint8_t)e->kind;
+        store_be32(at + 9, e->len);
+        raft_frame_put_blob(e->blob, to);
+    }
+    if (message->type == RAFT_INSTALL_SNAPSHOT) {
+        raft_frame_put_blob(node->snapshot.data, to);
     }
 }
 

@@ -180,9 +180,9 @@ bool raft_election_admits(struct raft_node *node, const struct raft_message *mes
 /* ---- messages ---------------------------------------------------------------------------------*/
 
 /* Appends a message as a frame. An AppendEntries gets the entries [first, first + n) from the
- * cache, an InstallSnapshot the node's snapshot up to its data, which the caller adds. */
+ * cache, an InstallSnapshot the node's snapshot. */
 void raft_frame_put(const struct raft_node *node, const struct raft_message *message,
-                    uint64_t first, size_t n, struct buf *to);
+                    uint64_t first, size_t n, struct chain *to);
 
 /* Parses a frame; the message owns what is allocated. Returns 0 or -EBADMSG. */
 int raft_frame_parse(struct bytes frame, struct raft_message *ret_message);

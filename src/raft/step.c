@@ -142,16 +142,12 @@ static void install_snapshot(struct raft_node *node, struct raft_update *update)
 
 /* ---- messages ---------------------------------------------------------------------------------*/
 
-/* Queues a frame, and returns it. */
-static struct chain *send_frame(struct raft_node *node, uint64_t peer, struct buf *frame)
+static void send_frame(struct raft_node *node, uint64_t peer, struct chain *frame)
 {
     struct raft_outgoing *out = mem_zalloc(sizeof *out);
-    struct blob *blob = blob_adopt(frame->data, frame->len);
     out->peer = peer;
-    chain_add(&out->frame, blob, bytes_of(blob->data, blob->len));
-    blob_unref(blob);
+    chain_append(&out->frame, frame);
     list_push_back(&node->outgoing, &out->link);
-    return &out->frame;
 }
 
 static void note_sent_commit(struct raft_peer *peer, uint64_t committed)
@@ -166,7 +162,7 @@ static void send_entries(struct raft_node *node, const struct raft_message *m)
     uint64_t first = m->append_entries.prev_log_index + 1;
     size_t left = m->append_entries.n_entries;
     do {
-        struct buf frame = { 0 };
+        struct chain frame = { 0 };
         size_t n = 0, len = 0;
         while (n < left && (n == 0 || len < node->config.frame_bytes_max)) {
             const struct raft_cached *e = raft_cache_find(&node->cache, first + n++);
@@ -248,12 +244,9 @@ static void raft_step_send_message(struct raft_node *node, struct raft_message *
     if (m->type == RAFT_APPEND_ENTRIES_RESULT && !complete_answer(node, m)) {
         return;
     }
-    struct buf frame = { 0 };
+    struct chain frame = { 0 };
     raft_frame_put(node, m, 0, 0, &frame);
-    struct chain *queued = send_frame(node, m->server_id, &frame);
-    if (m->type == RAFT_INSTALL_SNAPSHOT && node->snapshot.data->len > 0) {
-        chain_add(queued, node->snapshot.data, image_of(&node->snapshot).data);
-    }
+    send_frame(node, m->server_id, &frame);
 }
 
 void raft_node_send_outgoing(struct raft_node *node)
@@ -278,7 +271,7 @@ static void send_commit_index(struct raft_node *node, uint64_t id)
         return;
     }
     struct raft_message m = { .type = RAFT_APPEND_ENTRIES, .server_id = id };
-    struct buf frame = { 0 };
+    struct chain frame = { 0 };
     m.append_entries = (struct raft_append_entries){ .term = raft_current_term(&node->raft),
                                                      .prev_log_index = match,
                                                      .prev_log_term = term,
