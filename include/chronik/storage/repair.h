@@ -40,6 +40,10 @@ void log_repair(struct log *log, struct log_repair *repair);
 /* Ends the repair soon, and suppresses `done`. Harmless if none is in progress. */
 void log_repair_cancel(struct log_repair *repair);
 
+/* Returns true if the log's damage may have cost records at its end. Damage that a read finds has
+ * not. */
+bool log_may_lack_records(const struct log *log);
+
 /* Returns true if a read found the log damaged before the last start, and the log was not verified
  * since. It is not damaged by that alone: its files may have been restored. */
 bool log_is_suspect(const struct log *log);

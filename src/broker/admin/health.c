@@ -139,8 +139,6 @@ static double health_disk_full_in_s(const void *arg)
                                                       health_disk_sample(broker), space.available);
 }
 
-/* Suspect logs are verified only once the node has registered. Damage in a registration means that
- * records may be missing, and would leave an only copy without a leader. */
 static void health_tick(struct timer *timer)
 {
     struct broker *broker = container_of(timer, struct broker, health.sample_timer);

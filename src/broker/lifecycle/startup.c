@@ -6,6 +6,7 @@
 #include <chronik/io/file.h>
 #include <chronik/meta/defaults.h>
 #include <chronik/meta/features.h>
+#include <chronik/storage/repair.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -276,10 +277,11 @@ static struct text broker_rack_of(const struct broker *broker)
     return rack.len > 0 ? rack : TEXT_NULL; /* Kubernetes may set an empty zone */
 }
 
+/* Other damage, as the scrubber finds it, is reported when the replica takes its role. */
 static void add_damaged(struct log *log, void *arg)
 {
     struct meta_register_broker_request *request = arg;
-    if (log_damage(log) != NULL) {
+    if (log_may_lack_records(log)) {
         request->damaged_logs[request->n_damaged_logs++] =
             (struct meta_register_broker_request_damaged_log){ .topic_id = *log_topic_id(log),
                                                                .partition = log_partition(log) };

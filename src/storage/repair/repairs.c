@@ -308,6 +308,11 @@ void log_repair_cancel(struct log_repair *repair)
     store_defer_work(store);
 }
 
+bool log_may_lack_records(const struct log *log)
+{
+    return log->damage != NULL && log->damage_persists;
+}
+
 bool log_is_suspect(const struct log *log)
 {
     return log->suspect;
