@@ -35,7 +35,7 @@ static void describe_transaction(struct request *request, struct text id,
         error = KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
     }
     to->error = (int16_t)error;
-    if (error == KAFKA_NONE) {
+    if (t != NULL && error == KAFKA_NONE) {
         to->transaction_state = text_of(listing.state);
         to->transaction_timeout_ms = listing.timeout_ms;
         to->transaction_start_time_ms = listing.start_ms;

@@ -190,11 +190,11 @@ void watch_remote_replica(const struct watch *watch, struct watched *w, const st
     struct replica_seen *r = &w->replicas[node->id - 1];
     w->is_compacted |= p->topic->config.log.compact;
     w->was_off |= range != NULL && !image_remote_is_on(range);
-    if (state != NULL && (!image_remote_is_on(range) || range->manifest == 0)) {
+    if (state != NULL && (range == NULL || !image_remote_is_on(range) || range->manifest == 0)) {
         r->own_start = log->start;
         r->own_deleted = watch_key(watch, w) != NULL ? watch_key(watch, w)->deleted : 0;
     }
-    if (!image_remote_is_on(range) || log->remote == NULL) {
+    if (range == NULL || !image_remote_is_on(range) || log->remote == NULL) {
         return;
     }
     if (log->first < log->start && log->start > max_i64(range->end, r->own_start) &&

@@ -69,7 +69,8 @@ struct drive_mount {
 /* The log directory on a mount. */
 static inline const char *drive_dir(unsigned mount)
 {
-    return (const char *const[DRIVE_MOUNTS]){ "/data", "/disk1", "/disk2" }[mount];
+    static const char *const DIRS[DRIVE_MOUNTS] = { "/data", "/disk1", "/disk2" };
+    return DIRS[mount];
 }
 
 static inline unsigned drive_mount_of(const char *path)

@@ -542,6 +542,7 @@ void streams_heartbeat(struct groups *groups, struct streams_heartbeat *heartbea
                                       : streams_identify(group, heartbeat, &member);
     }
     if (error == KAFKA_NONE && in->member_epoch > 0) {
+        check(group != NULL); /* it has the member */
         struct streams_update update = { .group = group, .member = member };
         task_report_resolve(heartbeat->report, group->topology);
         error = streams_read_owned(member, heartbeat);
