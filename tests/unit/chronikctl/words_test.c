@@ -232,8 +232,8 @@ static void a_guess_is_printed_and_never_run(void **state)
 static void every_alias_names_flags_that_exist(void **state)
 {
     static const char *const LINES[] = {
-#define ALIAS(words, line)                 line,
-#define FLAG_ALIAS(scope, spellings, line) line,
+#define ALIAS(words, line)                 (line),
+#define FLAG_ALIAS(scope, spellings, line) (line),
 #include "tools/chronikctl/cli/commands.def"
     };
     (void)state;
