@@ -169,8 +169,13 @@ size_t producers_count(const struct producers *producers)
 /* Returns true if the seed's entry has more to say than `p`, and gives it the rest from `p`. */
 static bool producer_complete(struct producer *seed, const struct producer *p, int64_t offset)
 {
-    if (p == NULL || p->epoch != seed->epoch) {
-        return p == NULL || p->epoch < seed->epoch;
+    if (p == NULL) {
+        return true;
+    }
+    if (p->epoch != seed->epoch) {
+        /* The seed's epoch may be that of a marker above `offset` which was truncated later. */
+        bool wrote_above = p->n > 0 && producer_newest(p)->last_offset >= offset;
+        return p->epoch < seed->epoch && !wrote_above;
     }
     for (unsigned i = 0; i < p->n; i++) {
         if (p->batches[i].last_offset >= offset) {

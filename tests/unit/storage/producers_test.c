@@ -202,6 +202,26 @@ static void control_batches_that_are_no_markers_change_nothing(void **state)
     producers_release(&producers);
 }
 
+static void a_seed_does_not_bring_back_a_truncated_marker(void **state)
+{
+    (void)state;
+    struct producers producers, seed;
+    const struct write w = { 7, 3, 0, 1, .transactional = true };
+    producers_init(&producers, 1);
+    producers_init(&seed, 1);
+    apply(&producers, w, 20, 0);
+    apply(&producers, (struct write){ 7, 4, .marker = true }, 21, 0);
+    producers_copy_below(&producers, 10, SIZE_MAX, NULL, 0, &seed);
+
+    producers_clear(&producers); /* truncated to 21 */
+    apply(&producers, w, 20, 0);
+    producers_fill_below(&producers, &seed, 10);
+    assert_true(producers_in_txn(&producers, 7, 3));
+    assert_true(decide(&producers, w).duplicate);
+    producers_release(&producers);
+    producers_release(&seed);
+}
+
 static void coordinators_write_without_sequences(void **state)
 {
     (void)state;
@@ -692,6 +712,7 @@ int main(void)
         cmocka_unit_test(epochs_only_rise_and_begin_at_zero),
         cmocka_unit_test(markers_end_transactions_and_begin_epochs),
         cmocka_unit_test(control_batches_that_are_no_markers_change_nothing),
+        cmocka_unit_test(a_seed_does_not_bring_back_a_truncated_marker),
         cmocka_unit_test(coordinators_write_without_sequences),
         cmocka_unit_test(producers_expire_by_the_time_of_the_append),
         cmocka_unit_test(a_producer_outlasts_the_correction_of_a_slow_clock),
