@@ -62,7 +62,8 @@ struct queue {
     struct worker workers[WORKERS_MAX];
     unsigned n_names; /* member ids so far */
     struct map jobs;
-    unsigned audit_key;
+    unsigned audit_key, audit_round;
+    bool audits_follower;
     int64_t *audited; /* of each key: all below is finished */
     bool *drained;
     bool *assigned; /* to a member, at some time: before that its state may be initialised again */
@@ -590,12 +591,27 @@ static void audit_fetched(void *arg, const void *response)
         int64_t next =
             each_record(p->records.view, key < q->n_keys ? audit_record : audit_letter, q);
         q->audited[key] = max_i64(from, next);
-        q->drained[key] = q->audited[key] >= p->high_watermark;
+        if (!q->audits_follower) {
+            q->drained[key] = q->audited[key] >= p->high_watermark;
+        }
     } else {
         leaders_refresh(&q->leaders);
     }
-    q->audit_key = q->audited[key] > from ? key : (key + 1) % (q->n_keys + 1);
+    if (q->audited[key] == from) {
+        q->audit_key = (key + 1) % (q->n_keys + 1);
+        q->audit_round += q->audit_key == 0;
+    }
     timer_set_in(&q->audit, q->audited[key] > from ? 0 : 5 * NS_PER_MS);
+}
+
+/* Each replica compacts its own log, so an earlier leader may have skipped a record that today's
+ * still has. The replicas take turns. */
+static unsigned audit_node(struct queue *q, unsigned key)
+{
+    unsigned leader = (unsigned)q->leaders.leaders[key];
+    unsigned node = (leader + q->audit_round) % q->client.n_nodes;
+    q->audits_follower = node != leader && queue_leader_epoch(q, node, key) >= 0;
+    return q->audits_follower ? node : leader;
 }
 
 static void audit_next(struct timer *timer)
@@ -619,8 +635,8 @@ static void audit_next(struct timer *timer)
     p.partition_max_bytes = 16 * 1024;
     request.topics = &t;
     request.n_topics = 1;
-    client_ask(&q->client, (unsigned)q->leaders.leaders[key], &wire_fetch, 10, &request,
-               PATIENCE_MS * NS_PER_MS, audit_fetched, q);
+    client_ask(&q->client, audit_node(q, key), &wire_fetch, 11, &request, PATIENCE_MS * NS_PER_MS,
+               audit_fetched, q);
 }
 
 /* ---- phases -----------------------------------------------------------------------------------*/
