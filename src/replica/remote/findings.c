@@ -159,6 +159,10 @@ static struct text findings_give_up(const struct remote_partition *rp, int64_t e
                                     struct arena *arena)
 {
     const struct partition *p = rp->partition;
+    if (rp->mode == REMOTE_MOUNTED) {
+        return arena_printf(arena, "the mounted topic: chronikctl topic delete %s --yes",
+                            p->topic->name);
+    }
     if (rp->mode != REMOTE_BACKUP && !remote_is_skipping(rp)) {
         return arena_printf(arena,
                             "the records before offset %" PRId64
@@ -277,6 +281,19 @@ static void findings_each_leader(
     }
 }
 
+static void findings_add_mounts(struct remote_findings *to, struct remote_storage *storage,
+                                struct arena *arena)
+{
+    list_each (it, &storage->partitions) {
+        const struct remote_partition *rp = container_of(it, struct remote_partition, link);
+        if (to->n < REMOTE_FINDINGS_MAX && rp->mode == REMOTE_MOUNTED && rp->leader != NULL &&
+            rp->range.start < rp->range.end && manifest_is_lost(&rp->current)) {
+            struct remote_name name = remote_manifest_name(&rp->range);
+            findings_add_lost(to, rp, &name, rp->range.start, rp->range.end, arena);
+        }
+    }
+}
+
 /* A node without a bucket has partitions here only if the metadata has ranges. */
 static void findings_add_unset(struct remote_findings *to, const struct remote_partition *rp,
                                struct arena *arena)
@@ -311,6 +328,7 @@ const struct remote_findings *remote_findings_of(const struct replicas *r, struc
         return findings;
     }
     findings_each_leader(findings, storage, arena, findings_add_partition);
+    findings_add_mounts(findings, storage, arena);
     const char *origin, *owner;
     for (size_t i = 0; owner_lost_origin(storage, i, &origin, &owner); i++) {
         findings_add_origin(findings, r, origin, owner, arena);
