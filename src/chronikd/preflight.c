@@ -122,10 +122,7 @@ static void warn_if_volatile(const char *dir, struct process_log *log)
 int preflight(struct options *options, struct process_log *log)
 {
     /* The layer that knows whether the metadata is new creates its directory. */
-    const char *name = strrchr(options->raft_dir, '/');
-    char *above_raft = text_dup(text_part(options->raft_dir, (size_t)(name - options->raft_dir)));
-    bool ok = may_write(log, options->data_dir) && may_write(log, above_raft);
-    free(above_raft);
+    bool ok = may_write(log, options->data_dir) && may_write(log, options->metadata_dir);
     if (!ok) {
         return EXIT_STORAGE;
     }

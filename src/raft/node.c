@@ -359,6 +359,21 @@ int raft_node_transfer(struct raft_node *node, uint64_t now_ms, uint64_t to)
     return error > 0 ? -EINVAL : error == 0 ? raft_node_advance(node) : error;
 }
 
+/* The core has no event for this, but steps down when a response has a higher term. */
+int raft_node_step_down(struct raft_node *node, uint64_t now_ms)
+{
+    int error = raft_node_begin(node, now_ms);
+    if (error != 0 || !node->role.leads) {
+        return error;
+    }
+    struct raft_message response = { .type = RAFT_APPEND_ENTRIES_RESULT,
+                                     .server_id = node->config.id,
+                                     .server_address = node->address,
+                                     .append_entries_result = { .term = node->role.term + 1 } };
+    raft_queue_message(node, &response);
+    return raft_node_work(node);
+}
+
 /* ---- state ------------------------------------------------------------------------------------*/
 
 const char *raft_node_fault(const struct raft_node *node)

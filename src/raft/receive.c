@@ -180,6 +180,15 @@ static bool is_old_snapshot(const struct raft_node *node, const struct raft_mess
            raft_node_term_of(node, m->last_index) != m->last_term;
 }
 
+/* Returns true if the message could elect a leader without entries that this server has lost. */
+static bool elects_older_log(const struct raft_node *node, const struct raft_message *message)
+{
+    uint64_t known = node->config.known_index;
+    return raft_node_last(node) < known &&
+           (message->type == RAFT_REQUEST_VOTE_RESULT ||
+            (message->type == RAFT_REQUEST_VOTE && message->request_vote.last_log_index < known));
+}
+
 int raft_deliver(struct raft_node *node, struct raft_message *message)
 {
     uint64_t term = message->type == RAFT_APPEND_ENTRIES     ? message->append_entries.term
@@ -187,7 +196,8 @@ int raft_deliver(struct raft_node *node, struct raft_message *message)
                                                              : 0;
     bool superfluous = message->type == RAFT_INSTALL_SNAPSHOT && node->installing;
     if (superfluous || claims_our_term(node, term) || is_late_vote(node, message) ||
-        is_old_snapshot(node, message) || !raft_election_admits(node, message)) {
+        is_old_snapshot(node, message) || elects_older_log(node, message) ||
+        !raft_election_admits(node, message)) {
         raft_message_release(message);
         return 0;
     }

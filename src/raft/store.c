@@ -19,7 +19,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-enum { SEGMENT_BYTES = 256 * 1024, GROUP_BYTES_MAX = 1024 * 1024 };
+enum { GROUP_BYTES_MAX = 1024 * 1024 };
 
 enum op_kind { OP_VOTE, OP_LOG, OP_SNAPSHOT };
 
@@ -466,7 +466,7 @@ static void make_segment(struct raft_store *store)
                                     .salt = prng_u64(&store->salts),
                                     .first_sequence = store->group.sequence,
                                     .first_index = store->group.first_index,
-                                    .capacity = max_u64(need, SEGMENT_BYTES),
+                                    .capacity = max_u64(need, RAFT_SEGMENT_BYTES),
                                     .restart = store->load.restart };
     store->group.salt = store->new_segment.salt;
     encode_group(store);

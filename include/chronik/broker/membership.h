@@ -23,6 +23,9 @@ struct membership {
     bool rejoins;       /* the cluster knew this node with another directory (rejoin.c) */
     bool disconnecting; /* the links and the metadata are being closed for the rejoin */
     bool abandons;      /* the Raft directory is removed before the restart (abandon.c) */
+
+    bool has_foreign_voter; /* a voter has rejected this node as one of another cluster (links.c) */
+    int32_t foreign_voter;
 };
 
 /* Opens the listener for other nodes and connects the links to the layers. Returns 0 or the exit

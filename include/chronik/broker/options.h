@@ -120,7 +120,8 @@ struct options {
     char **data_dirs; /* log.dirs; the one with the node's own files is put first */
     unsigned n_data_dirs;
     char *data_dir;                     /* that first one */
-    char *raft_dir;                     /* inside data_dir, or inside metadata.log.dir */
+    char *metadata_dir;                 /* metadata.log.dir, or else data_dir */
+    char *raft_dir;                     /* inside metadata_dir */
     struct options_listener *listeners; /* for clients; at least one */
     unsigned n_listeners;
     struct options_listener *nodes; /* for the other nodes */

@@ -59,4 +59,7 @@ int64_t stamps_index(const struct broker *broker);
  * the start, or a disk was full then. */
 bool stamps_are_unreported(const struct broker *broker);
 
+/* Returns the highest index of the metadata that a directory has seen; 0 if none has a stamp. */
+int64_t stamps_newest_index(const struct broker *broker);
+
 #endif

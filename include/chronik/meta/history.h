@@ -78,4 +78,12 @@ enum history_outcome {
 /* Looks the case up in the table of outcomes. */
 enum history_outcome history_outcome(enum history_place place, enum history_case relation);
 
+struct meta;
+
+/* Reports, right after meta_open(), the highest index in the marks of the node's directories. While
+ * its Raft log ends below that index, meta_is_older_copy() returns true, and the node elects no
+ * leader that lacks it. */
+void meta_expect_index(struct meta *meta, int64_t index);
+bool meta_is_older_copy(const struct meta *meta);
+
 #endif

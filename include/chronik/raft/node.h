@@ -110,6 +110,10 @@ struct raft_node_config {
     uint64_t snapshot_entries, snapshot_bytes; /* snapshot thresholds; default 1024, 4 MiB */
     uint64_t trailing; /* entries kept below a snapshot, well above inflight_max; default 256 */
     uint64_t seed;     /* of the election timers */
+
+    /* An index that this server is known to have applied. A log that ends below it is an older
+     * copy: the server then wins no election, and votes only for a log that reaches the index. */
+    uint64_t known_index;
 };
 
 /* What the host found on disk. A pristine server (all zero) waits to be added to a group. */
@@ -220,5 +224,8 @@ uint64_t raft_node_match(const struct raft_node *node, uint64_t id);
 /* Returns true on a leader if the server lacks entries that it has acknowledged in this term, as
  * after a restore of its disk. Only the leader of a later term can bring it up to date. */
 bool raft_node_went_back(struct raft_node *node, uint64_t id);
+
+/* Makes a leader a follower in the next term, so that an election follows. */
+int raft_node_step_down(struct raft_node *node, uint64_t now_ms);
 
 #endif

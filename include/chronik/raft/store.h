@@ -19,6 +19,8 @@
 #include <chronik/io/loop.h>
 #include <chronik/raft/node.h>
 
+enum { RAFT_SEGMENT_BYTES = 256 * 1024 }; /* of a log file, unless its first write needs more */
+
 struct raft_store;
 
 /* The owner of a directory. */

@@ -9,13 +9,14 @@
 #include "health_report.h"
 
 #include <chronik/io/pool.h>
+#include <chronik/raft/store.h>
 #include <chronik/wire/api.h>
 #include <errno.h>
 #include <inttypes.h>
 
 #define PROBE_FILE "chronik-probe"
 
-enum { PROBE_ROOM = 512 * 1024 }; /* with less, the next segment of the Raft log may not fit */
+enum { PROBE_ROOM = 2 * RAFT_SEGMENT_BYTES }; /* with less, the next segment may not fit */
 
 struct disk_probe {
     struct job job;
@@ -135,19 +136,12 @@ static struct disk_probe *probe_start(struct broker *broker, struct text dir)
     return probe;
 }
 
-/* metadata.log.dir, or else the first log directory. */
-static struct text health_metadata_dir(const struct broker *broker)
-{
-    const char *raft = broker->options->raft_dir;
-    return text_part(raft, (size_t)(strrchr(raft, '/') - raft));
-}
-
 /* Requests that arrive during a round of probes share it. */
 void health_probe_disks(struct broker *broker, struct request *request)
 {
     struct health *health = &broker->health;
     if (list_empty(&health->probe_waits)) {
-        probe_start(broker, health_metadata_dir(broker));
+        probe_start(broker, text_of(broker->options->metadata_dir));
         for (size_t i = 0; i < broker->stores.n; i++) {
             if (!store_is_offline(broker->stores.items[i])) {
                 probe_start(broker, text_of(store_path(broker->stores.items[i])));
@@ -188,8 +182,8 @@ void health_watch_start(struct broker *broker)
     if (now_ns < broker->started_ns + DISK_HANG_NS) {
         return;
     }
-    if (!text_is(health_metadata_dir(broker), broker->options->data_dirs[0])) {
-        health_watch_vital_dir(broker, health_metadata_dir(broker));
+    if (strcmp(broker->options->metadata_dir, broker->options->data_dirs[0]) != 0) {
+        health_watch_vital_dir(broker, text_of(broker->options->metadata_dir));
     }
     if (broker->state != BROKER_RECOVERING) {
         return;
@@ -199,7 +193,7 @@ void health_watch_start(struct broker *broker)
         struct broker_directory *directory = &broker->directories.items[i];
         struct text dir = text_of(broker->options->data_dirs[i]);
         if (!directory->is_open && !directory->is_done && !directory->is_late &&
-            !text_equal(dir, health_metadata_dir(broker)) &&
+            !text_is(dir, broker->options->metadata_dir) &&
             now_ns - probe_start(broker, dir)->began_ns >= 2 * DISK_HANG_NS) {
             directory_skip(directory);
         }
@@ -243,6 +237,7 @@ static void health_check_dir(struct health_report *report, struct text dir, uint
     if (hangs || (!is_full && pending_ns > fencing_hang_ns(broker))) {
         health_fault(report, arena_printf(arena, "the disk of %s hangs", where), repair);
     } else if (is_full) {
+        report->has_full_disk = true;
         health_fault(report, arena_printf(arena, "the disk of %s is full", where),
                      arena_printf(arena, "free space in %s", where));
     } else if (error != 0) {
@@ -255,7 +250,7 @@ static void health_check_dir(struct health_report *report, struct text dir, uint
 void health_check_disk_writes(struct health_report *report)
 {
     const struct broker *broker = report->broker;
-    struct text metadata_dir = health_metadata_dir(broker);
+    struct text metadata_dir = text_of(broker->options->metadata_dir);
     bool is_separate = true;
     for (size_t i = 0; i < broker->stores.n; i++) {
         const struct store *store = broker->stores.items[i];
@@ -273,4 +268,13 @@ void health_check_disk_writes(struct health_report *report)
         health_check_dir(report, metadata_dir, meta_write_pending_ns(broker->meta), false);
     }
     health_pass(report, text_of("no disk hangs or is full"));
+}
+
+struct text health_remedy_with_space(const struct health_report *report, struct text remedy)
+{
+    if (!report->has_full_disk || remedy.len == 0) {
+        return remedy;
+    }
+    return arena_printf(report->arena, "first free space on node %" PRId32 ", then %.*s",
+                        report->broker->node_id, TEXT_ARG(remedy));
 }

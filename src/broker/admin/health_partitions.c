@@ -121,13 +121,14 @@ void health_check_damage(struct health_report *report)
                      remedy);
     }
     if (d.only.n > 0) {
+        struct text remedy = health_names_remedy(arena, &d.only,
+                                                 "restore the files from a backup, or give up the "
+                                                 "unreadable batches: chronikctl partition repair",
+                                                 "--yes");
         health_fault(report,
                      arena_printf(arena, "the only copy of %s on node %" PRId32 " is damaged",
                                   health_names_text(arena, &d.only), broker->node_id),
-                     health_names_remedy(arena, &d.only,
-                                         "restore the files from a backup, or give up the "
-                                         "unreadable batches: chronikctl partition repair",
-                                         "--yes"));
+                     health_remedy_with_space(report, remedy));
     }
     if (d.suspect.n > 0) {
         health_fault(report,

@@ -17,6 +17,8 @@ struct health_report {
     const struct image *image;
     struct arena *arena;
 
+    bool has_full_disk; /* set by health_check_disk_writes(), for the checks after it */
+
     /* Private to health.c. */
     struct request *request; /* NULL: the findings are only counted */
     const char *check;       /* that is running */
@@ -46,6 +48,9 @@ void health_respond(struct request *request);
 void health_probe_disks(struct broker *broker, struct request *request);
 void health_release_probes(struct health *health);
 void health_check_disk_writes(struct health_report *report);
+
+/* Returns a remedy that needs disk space; on a full disk it first asks for that. */
+struct text health_remedy_with_space(const struct health_report *report, struct text remedy);
 
 /* Call every second of a start: it goes on without further disks that hang, and names others. */
 void health_watch_start(struct broker *broker);

@@ -75,6 +75,52 @@ static void watchdog_name_absent(const struct broker *broker, struct buf *to)
     }
 }
 
+static void watchdog_explain_join(const struct broker *broker, struct buf *to)
+{
+    join_client_explain(broker, to);
+    if (broker->stamps.lacks_metadata && broker->membership.rejoins &&
+        !broker->options->accept_loss && stamps_newest_index(broker) > 0) {
+        buf_printf(to, ". ");
+        stamps_explain_missing(broker, to);
+        buf_printf(
+            to,
+            " If all voters have lost it, start each once with --accept-loss, which "
+            "gives up users, ACLs, settings, and the partitions of directories that are missing");
+    }
+}
+
+static void watchdog_explain_election(const struct broker *broker, struct buf *to)
+{
+    const struct options *options = broker->options;
+    if (broker->membership.has_foreign_voter) {
+        buf_printf(
+            to,
+            ": node %d belongs to another cluster. Are the right disks mounted? To join "
+            "that cluster without this node's records, stop it, keep the present directories, "
+            "and use empty ones for %s",
+            (int)broker->membership.foreign_voter, options->raft_dir);
+        for (unsigned i = 0; i < options->n_data_dirs; i++) {
+            buf_printf(to, ", %s", options->data_dirs[i]);
+        }
+        return;
+    }
+    health_name_missing_voters(broker, to);
+    if (to->len == 0 && broker->membership.n_voters > 2 && stamps_newest_index(broker) > 0) {
+        buf_printf(to,
+                   ". If all other voters serve and this lasts, stop this node and move %s aside: "
+                   "it then gets the metadata from them",
+                   options->raft_dir);
+    }
+    if (broker->meta != NULL && meta_is_older_copy(broker->meta)) {
+        buf_printf(to,
+                   ". Here the metadata is an older copy, and lacks changes that a log directory "
+                   "has seen: is the disk of %s mounted? Otherwise start the voters that have "
+                   "them. If none has, start once with --accept-loss, which gives up the later "
+                   "changes of users, ACLs and settings, and the later records on that disk",
+                   options->metadata_dir);
+    }
+}
+
 static void watchdog_expired(struct timer *timer)
 {
     struct broker *broker = container_of(timer, struct broker, watchdog);
@@ -91,9 +137,9 @@ static void watchdog_expired(struct timer *timer)
             watchdog_name_absent(broker, &missing);
         }
     } else if (broker->membership.join_client != NULL) {
-        join_client_explain(broker, &missing);
+        watchdog_explain_join(broker, &missing);
     } else if (broker->state == BROKER_JOINING) {
-        health_name_missing_voters(broker, &missing);
+        watchdog_explain_election(broker, &missing);
     }
     diag_warn(
         broker->diag, DIAG_BROKER, "not serving yet: %s%.*s",

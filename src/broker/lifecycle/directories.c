@@ -202,7 +202,8 @@ static void start_without_metadata(struct broker *broker)
         broker_join(broker);
     } else if (broker->options->n_voters > 1) {
         buf_printf(&why, " Otherwise it comes from the other voters. If all have lost it, start "
-                         "each once with --accept-loss, which gives up users, ACLs and settings");
+                         "each once with --accept-loss, which gives up users, ACLs, settings, and "
+                         "the partitions of directories that are missing");
         buf_put_u8(&why, '\0');
         broker_move(broker, BROKER_JOINING);
         check(rejoin_start(broker, (const char *)why.data));
@@ -273,7 +274,10 @@ static void directory_opened(void *arg, int error, const char *message)
     directory->is_open = error == 0;
     directory->is_done = error != 0;
     if (error != 0) {
-        diag_error(broker->diag, DIAG_STORE, "cannot open the log directory: %s", message);
+        diag_error(broker->diag, DIAG_STORE, "cannot open the log directory: %s%s", message,
+                   error == -EWOULDBLOCK ? ". Stop that broker. If there is none, one disk is in "
+                                           "two places: is the right one mounted?"
+                                         : "");
     }
     if (directory->is_late) {
         if (directory->is_open) {

@@ -58,8 +58,7 @@ static void report_each_log(const struct report *report, void (*visit)(struct lo
 
 char *report_kafka_dir(const struct broker *broker)
 {
-    const char *raft = broker->options->raft_dir, *slash = strrchr(raft, '/');
-    return mem_sprintf("%.*s/%s", (int)(slash - raft), raft, KRAFT_LOG_DIR);
+    return mem_sprintf("%s/%s", broker->options->metadata_dir, KRAFT_LOG_DIR);
 }
 
 /* Returns true if the log was already adopted in its present state. */

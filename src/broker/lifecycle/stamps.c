@@ -32,6 +32,18 @@ enum history_case stamps_compare(const struct broker *broker, const struct store
     return history_of_directory(meta_image(broker->meta), directory, stamps_mark(broker, store));
 }
 
+int64_t stamps_newest_index(const struct broker *broker)
+{
+    int64_t index = 0;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        struct history_mark mark;
+        if (history_mark_parse(stamps_mark(broker, broker->stores.items[i]), &mark)) {
+            index = max_i64(index, mark.index);
+        }
+    }
+    return index;
+}
+
 /* Releases before level 9 leave no stamp, but their checkpoint shows that they have served. */
 static bool directory_has_served(const struct broker *broker, const struct store *store)
 {
@@ -55,8 +67,7 @@ static bool directory_has_metadata(const struct store *store)
 /* And the disk of a log directory may be mounted in the place of metadata.log.dir. */
 static bool metadata_dir_has_unlisted_logs(const struct broker *broker)
 {
-    const char *raft = broker->options->raft_dir;
-    char *path = mem_sprintf("%.*s/" STAMP_FILE, (int)(strrchr(raft, '/') - raft), raft);
+    char *path = mem_sprintf("%s/" STAMP_FILE, broker->options->metadata_dir);
     bool exists = file_exists(path);
     free(path);
     return exists && directories_identity(broker).cluster_id[0] == '\0';

@@ -295,6 +295,7 @@ static void meta_link_opened(struct broker *broker, struct peer_link *link)
 static void link_opened(void *arg, struct peer_link *link)
 {
     struct broker *broker = arg;
+    broker->membership.has_foreign_voter &= link_peer(link) != broker->membership.foreign_voter;
     switch (link_channel(link)) {
     case PEER_META:
         meta_link_opened(broker, link);
@@ -463,6 +464,10 @@ static void disowned(void *arg, const struct peer_link *link, enum peer_status s
     }
     bool has_abandoned = (status == PEER_OTHER_CLUSTER || status == PEER_REPLACED) &&
                          abandon_cluster_for(broker, link_peer(link));
+    if (status == PEER_OTHER_CLUSTER) {
+        broker->membership.has_foreign_voter = true;
+        broker->membership.foreign_voter = link_peer(link);
+    }
     if (has_abandoned || status == PEER_OTHER_CLUSTER) {
         return; /* a mismatch of settings or data, which has been logged */
     }

@@ -386,6 +386,7 @@ void options_release(struct options *o)
         free(o->data_dirs[i]);
     }
     free(o->data_dirs);
+    free(o->metadata_dir);
     free(o->raft_dir);
     free(o->secret);
     free(o->previous_secret);

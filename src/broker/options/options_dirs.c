@@ -117,7 +117,8 @@ void options_derive_directories(struct options *o, char *const *env)
         choose_first_dir(o, raft.len == 0);
     }
     o->data_dir = o->data_dirs[0];
-    o->raft_dir = mem_sprintf("%.*s/raft", TEXT_ARG(raft.len > 0 ? raft : text_of(o->data_dir)));
+    o->metadata_dir = text_dup(raft.len > 0 ? raft : text_of(o->data_dir));
+    o->raft_dir = mem_sprintf("%s/raft", o->metadata_dir);
 
     /* An existing directory is accepted; a new one would be created in the wrong place. */
     for (unsigned i = 0; i < o->n_data_dirs; i++) {

@@ -326,8 +326,8 @@ static int receive_raft(struct meta *meta, struct meta_peer *peer, uint64_t from
         meta_liveness_heard(meta, peer, raft_frame_sender(frame));
         meta_quorum_heard(meta, peer);
     }
-    if (error == 0 && raft_node_went_back(meta->replica.node, from)) {
-        meta_resign(meta);
+    if (error == 0 && raft_node_went_back(meta->replica.node, from) && !meta_resign(meta)) {
+        meta_after_raft(meta, raft_node_step_down(meta->replica.node, meta_now_ms(meta)));
     }
     return error == -EBADMSG ? error : 0;
 }

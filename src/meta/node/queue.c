@@ -261,7 +261,8 @@ bool meta_resign(struct meta *meta)
         uint64_t id = meta_voter_id(meta, node->id),
                  match = raft_node_match(meta->replica.node, id);
         bool fits = id != 0 && node->votes && node->id != meta->node_id && !node->gone &&
-                    broker_usable(meta->image, node->id);
+                    broker_usable(meta->image, node->id) &&
+                    !raft_node_went_back(meta->replica.node, id);
         has_successor = has_successor || fits;
         if (fits && match > best_match) {
             best = id;

@@ -14,6 +14,7 @@
  * node must not serve from metadata that it cannot trust. */
 #include "internal.h"
 
+#include <chronik/meta/history.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -152,6 +153,18 @@ bool meta_replica_is_empty(const struct meta *meta)
            raft_node_snapshot_index(meta->replica.node) == 0;
 }
 
+void meta_expect_index(struct meta *meta, int64_t index)
+{
+    check(meta->replica.node == NULL);
+    meta->replica.config.known_index = (uint64_t)index;
+}
+
+bool meta_is_older_copy(const struct meta *meta)
+{
+    return meta->replica.node != NULL &&
+           raft_node_last(meta->replica.node) < meta->replica.config.known_index;
+}
+
 static void note_directory(void *arg, int32_t broker, const struct uuid *raft_directory,
                            const struct uuid *log_directory)
 {
@@ -250,6 +263,9 @@ static void replica_start(struct meta *meta)
     bool first = replica_of_raft_id(meta->replica.config.id) == RAFT_FIRST_REPLICA;
     bool founds = fresh && first;
     meta->replica.disk = *found;
+    if (fresh || !first) { /* the stamps may be of an observer's image, or of other metadata */
+        meta->replica.config.known_index = 0;
+    }
     if (first) {
         make_first_entry(meta);
     }
