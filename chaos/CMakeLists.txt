@@ -23,7 +23,13 @@ chronik_run(chaos/operator ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/
 chronik_run(chaos/operator_replays ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/replays
             --replay "nodes=1 mount-late" --replay "disks=2 freeze restart"
             --replay "disks=2 replace:disk=2" --replay "bucket=locked,aged=1 restore:variant=1")
-set_tests_properties(chaos/operator chaos/operator_replays PROPERTIES SKIP_RETURN_CODE 2
-                     LABELS release)
+chronik_run(chaos/operator_remedies ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/remedies
+            --replay "nodes=3 back-up start-empty older-copy"
+            --replay "nodes=3,disks=2,pinned=1 unmount:node=0,stop=outage give-up"
+            --replay "disks=2 swap:disk=2 mount-late:disk=2"
+            --replay "nodes=1 flip-bit:variant=1 fill give-up"
+            --replay "bucket=plain back-up-bucket mount-topic restore older-bucket:stop=kill")
+set_tests_properties(chaos/operator chaos/operator_replays chaos/operator_remedies
+                     PROPERTIES SKIP_RETURN_CODE 2 LABELS release)
 chronik_run(chaos/queue ${CMAKE_CURRENT_SOURCE_DIR}/queue --binary $<TARGET_FILE:chronikd>
             --records 8000 --consumers 3 --seeds 1 --kill-s 1)

@@ -85,6 +85,7 @@ class Ledger:
         self.partitions: dict[bytes, str] = {}
         self.destroyed: set[bytes] = set()
         self.given_up: set[bytes] = set()
+        self.given_up_copies: Copies = {}
 
     def owed(self) -> set[bytes]:
         return self.partitions.keys() - self.destroyed - self.given_up
@@ -95,11 +96,12 @@ class Ledger:
 
     def note_flag(self, message: Message, seen: Observation) -> None:
         """Excuses the unreadable records that the message with the flag has named: by their
-        partition, or by every place that has them."""
+        partition, or by every place that has them. Each node's flag may name its own."""
         for value in self.owed() - seen.readable:
-            places = seen.copies.get(value)
-            if places and (message.names_partition(self.partitions[value]) or
-                           all(map(message.names_place, places))):
+            places = seen.copies.get(value, set())
+            named = self.given_up_copies.setdefault(value, set())
+            named.update(filter(message.names_place, places))
+            if places and (message.names_partition(self.partitions[value]) or places <= named):
                 self.given_up.add(value)
 
     def note_trim(self, partition: str, offset: int) -> None:
@@ -111,6 +113,7 @@ class Ledger:
     def note_cure(self, seen: Observation) -> None:
         """Records that have survived a flag are owed again."""
         self.given_up -= seen.readable
+        self.given_up_copies.clear()
 
     def describe(self, values: Iterable[bytes]) -> str:
         found = sorted(values)

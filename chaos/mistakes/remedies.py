@@ -21,7 +21,7 @@ ADVICE = ("copies", "restorable", "level", "disk-growth", "clients", "reassignin
           "spare-replicas")
 LOSSY = re.compile(r"--accept-loss|--unclean|--restore-partial|stray drop|topic trim|"
                    r"partition repair|drop-strays|remote accept|delete.on.disable|"
-                   r"backup.enable=false")
+                   r"backup.enable=false|topic delete \S+ --yes$")
 KEEPS_RECORDS = re.compile(r"keeps? (all|its) logs|remote accept")  # such a remedy excuses none
 TRIM = re.compile(r"topic trim (\S+) --before (\d+)=(\d+)")
 READ_ONLY = re.compile(r"chronikctl (status|balance|\w+ (list|describe|quorum|check|audit|key))")
@@ -39,6 +39,9 @@ class Remedy:
 
     def is_lossy(self) -> bool:
         return LOSSY.search(self.match[0]) is not None
+
+    def is_prerequisite(self) -> bool:
+        return self.match[0].startswith("first ")
 
     def named_slots(self) -> list[tuple[Machine, int]]:
         return [(machine, slot) for machine in self.cluster.machines for slot in machine.disks
@@ -77,6 +80,8 @@ def add_flags(remedy: Remedy, *flags: str) -> bool:
 
 
 def start_with_flag(remedy: Remedy) -> bool:
+    if "gives up users, ACLs, settings" in remedy.message.text:
+        remedy.cluster.note_new_metadata()
     return add_flags(remedy, remedy.match[1])
 
 
@@ -163,7 +168,18 @@ def use_other_directory(remedy: Remedy) -> bool:
     """The right disk if there is one, or else an empty one. That excuses no record."""
     if not mount_disks(remedy):
         for machine, slot in remedy.named_slots():
+            machine.halt(True)
             machine.install(slot)
+    return True
+
+
+def move_raft_aside(remedy: Remedy) -> bool:
+    cluster, machine, path = remedy.cluster, remedy.machines()[0], remedy.match[1]
+    others = [other for other in cluster.machines if other is not machine]
+    if cluster.serving() != others or not machine.is_writable() or not os.path.isdir(path):
+        return False
+    machine.halt(True)
+    os.rename(path, "%s.raft%d" % (os.path.dirname(path), next(cluster.site.numbers)))
     return True
 
 
@@ -197,11 +213,12 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
      start_nodes),
     (r"restart (the )?node", restart_nodes),
     (r"mounted\?|mount (the|its) disk", mount_disks),
-    (r"or another --data-dir", use_other_directory),
+    (r"or another --data-dir|use empty ones for", use_other_directory),
+    (r"stop this node and move (\S+) aside", move_raft_aside),
     (r"(bring|put) (it|that|that one) back|bring back its disk", bring_back),
     (r"log.dirs and metadata.log.dir as they were", reset_directories),
     (r"replace (its|the) disk|the disk hangs", replace_disks),
-    (r"free space|No space left", free_space),
+    (r"(first )?free space|No space left", free_space),
     (r"chronik\.remote\b(?!\.)", correct_bucket),
 ]
 
@@ -257,7 +274,7 @@ def follow(cluster: Cluster, gives_up: bool = False) -> None:
         remedies = [one for one in printed(cluster, seen) if may_lose or not one.is_lossy()]
         if idle < patience * 2 / 3 or n_looks < LOOKS_MIN - 2:  # it deletes, and cures nothing
             remedies = [one for one in remedies if "drop-strays" not in one.match[0]]
-        remedies.sort(key=lambda remedy: remedy.is_lossy() != gives_up)
+        remedies.sort(key=lambda one: (not one.is_prerequisite(), one.is_lossy() != gives_up))
         if len(done) < REMEDIES_MAX and run_first(remedies, seen, done):
             if cluster.is_blank():
                 return

@@ -14,6 +14,7 @@ import subprocess
 import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 
 from .clients import GROUPS, LATEST, MOUNTED, NOT_COPIED, VALUE, Clients, Unavailable
 from .judge import (UNRELATED_CHECKS, Copies, Ledger, Message, Observation, Place,
@@ -174,6 +175,12 @@ class Cluster:
             return subprocess.CompletedProcess(words, 1, "", "it did not end")
 
     # ---- applications ----------------------------------------------------------------------------
+
+    def note_new_metadata(self) -> None:
+        """New metadata has the retention of the settings files. If those are lost too, applications
+        stop writing records that have expired already. The earlier ones stay owed."""
+        if not all("log.retention.hours" in machine.settings for machine in self.machines):
+            self.layout = replace(self.layout, aged=0)
 
     def want_first_topics(self) -> None:
         nodes = [machine.node_id for machine in self.machines]

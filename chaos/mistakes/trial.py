@@ -37,8 +37,7 @@ def run_blank(site: Site) -> None:
     has_backup = site.store and site.store.has_backup(main.id)
     ledger, main.ledger = main.ledger, Ledger()
     layout = main.layout
-    if not all("log.retention.hours" in machine.settings for machine in main.machines):
-        main.layout = replace(layout, aged=0)  # this cluster never had another retention
+    main.note_new_metadata()
     main.start()
     for _ in range(5 if has_backup else 1):
         if main.serving():
