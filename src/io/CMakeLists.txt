@@ -17,6 +17,7 @@ chronik_layer(io
     disk/mounts.c
     disk/references.c
     disk/ring.c
+    disk/page_cache.c
     disk/volume.c
     loop/job.c
     loop/loop.c

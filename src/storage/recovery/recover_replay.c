@@ -18,6 +18,7 @@
 #include "storage/truncate/log_op_job.h"
 #include "storage/truncate/restart_records.h"
 
+#include <chronik/io/page_cache.h>
 #include <errno.h>
 
 enum {
@@ -283,6 +284,7 @@ static int open_file(struct recovery *r, struct replay_log *rl)
         segment->has_file = true;
         r->n_open++;
         list_push_back(&r->open, &rl->open);
+        error = page_cache_drop_failed(rl->file, segment->written); /* rule 19 */
     }
     free(path);
     return error;

@@ -3,6 +3,7 @@
  * In a job a call takes its time, and the machine may die meanwhile; then the call never returns.
  * On a loop (at start-up) it is done at once. */
 #include <chronik/base/text.h>
+#include <chronik/io/page_cache.h>
 #include <errno.h>
 
 #include "io_internal.h"
@@ -188,6 +189,14 @@ void file_read_ahead(struct file *file, bool may)
 {
     (void)file;
     (void)may;
+}
+
+/* A simulated page that is written again is sound. */
+int page_cache_drop_failed(struct file *file, uint64_t at)
+{
+    (void)file;
+    (void)at;
+    return 0;
 }
 
 int file_write_at(struct file *file, const void *data, size_t len, uint64_t at)
