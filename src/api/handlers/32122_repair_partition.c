@@ -2,6 +2,7 @@
  * reading the log does; the repair ends early if the client disconnects. */
 #include "handlers.h"
 
+#include <chronik/io/file.h>
 #include <chronik/storage/repair.h>
 #include <chronik/wire/api.h>
 #include <errno.h>
@@ -21,8 +22,11 @@ static void repair_partition_done(struct log_repair *repair, int error)
     if (error != 0) {
         out->error = KAFKA_KAFKA_STORAGE_ERROR;
         out->error_message =
-            arena_printf(&request->arena, "The repair is incomplete: %s. Run it again.",
-                         error == -ESTALE ? "the log has changed meanwhile" : strerror(-error));
+            arena_printf(&request->arena, "The repair is incomplete: %s. %s it again.",
+                         error == -ESTALE ? "the log has changed meanwhile" : strerror(-error),
+                         file_error_is_full(error)
+                             ? "Free space on the leader's disk for one more segment, and run"
+                             : "Run");
         request_reply(request);
         return;
     }
