@@ -225,6 +225,11 @@ static bool read_is_valid(struct read_op *op, int error)
         read_restart(op); /* the file may be gone: that is no error */
         return false;
     }
+    if (error == -ENOENT) {
+        log_set_damage(op->log,
+                       mem_sprintf("segment %020lld is missing", (long long)op->segment->base));
+        error = -EIO;
+    }
     if (error != 0) {
         read_finish(op, error);
         return false;

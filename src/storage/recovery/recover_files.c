@@ -150,6 +150,8 @@ static int recover_trailing_batches(struct recovery *r, struct log *log, bool st
         log_damaged(log, "%s cannot be read from byte %llu on", path,
                     (unsigned long long)segment->bytes);
         segment->closed = true; /* so that bytes after its end are not overwritten */
+    } else if (segment->bytes < (uint64_t)len && !stays && log->damage != NULL && before > 0) {
+        segment->closed = true; /* valid batches may follow: a repair sets them aside */
     } else if (segment->bytes < (uint64_t)len && !stays) {
         error = file_truncate(file, segment->bytes);
     }

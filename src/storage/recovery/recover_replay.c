@@ -41,7 +41,8 @@ struct replay_log {
     uint64_t unsynced;
     uint64_t journalled; /* bytes in the records after the last deletion */
     struct list open;
-    bool trims; /* its files may be too long until the end of replay */
+    bool trims;      /* its files may be too long until the end of replay */
+    bool keeps_rest; /* it was damaged before: bytes past a segment's end may be records */
 };
 
 /* ---- replay state -----------------------------------------------------------------------------*/
@@ -195,6 +196,7 @@ static int restore(struct recovery *r, struct log *log, struct replay_log *rl)
         error = recover_truncate(r, log, max_i64(rl->summary.truncated_to, log->start));
     }
     if (error == 0) {
+        rl->keeps_rest = log->damage != NULL && rl->summary.truncation_number == 0;
         rl->trims = rl->summary.last_direct > rl->skip || rl->summary.truncation_number == 0;
         error = recover_files(r, log, rl->summary.start, rl->trims ? REST_STAYS : 0);
     }
@@ -590,7 +592,8 @@ static int replay_finish(struct recovery *r)
             error = replay_flush(r, rl);
             replay_close_segment(r, rl);
             if (error == 0 && (rl->trims || rl->summary.last_direct > 0)) {
-                error = recover_trim(r, rl->log);
+                error = rl->keeps_rest ? recover_files(r, rl->log, INT64_MIN, REST_COUNTS)
+                                       : recover_trim(r, rl->log);
             }
             rl->log->start_lsn = r->reader.next_lsn - 1;
             for (uint32_t i = 0; i < rl->log->n_segments; i++) {

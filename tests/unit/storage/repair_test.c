@@ -205,6 +205,43 @@ static void only_the_named_offsets_are_given_up(void **state)
     fixture_close(fx);
 }
 
+static void a_segment_that_is_removed_while_open_is_damage(void **state)
+{
+    struct fixture *fx = *state;
+    char *path = mem_sprintf("%s/" SEGMENT, fx->dir);
+    fill(fx, 20);
+    fixture_open(fx);
+    assert_int_equal(file_remove(path), 0);
+    struct ids ids = fixture_read(fx, fx->log, 0, MIB(1));
+    assert_int_equal(ids.error, -EIO);
+    assert_ptr_equal(fx->damaged, fx->log);
+    assert_int_equal(repair_all(fx).first.end, BATCHES * RECORDS);
+    expect_all_but(fx, 0, BATCHES * RECORDS);
+    fixture_close(fx);
+    ids_release(&ids);
+    free(path);
+}
+
+/* Without its checkpoint the log ends at the damaged batch. */
+static void batches_after_the_damage_survive_restarts(void **state)
+{
+    struct fixture *fx = *state;
+    char *checkpoint = mem_sprintf("%s/" CHECKPOINT_FILE, fx->dir);
+    size_t len = fill(fx, 20);
+    flip(fx, 2 * len - 5);
+    assert_int_equal(file_remove(checkpoint), 0);
+    fixture_open(fx);
+    fixture_close(fx);
+    fixture_open(fx);
+    assert_int_equal(fixture_append(fx, fx->log, RECORDS, RECORDS, 20), 0);
+    fixture_run_durable(fx, fx->log);
+    fixture_crash(fx);
+    fixture_open(fx);
+    assert_int_equal(repair_all(fx).kept_bytes, (BATCHES - 1) * len);
+    fixture_close(fx);
+    free(checkpoint);
+}
+
 static bool is_verified(struct fixture *fx)
 {
     return !log_is_suspect(fx->log);
@@ -332,6 +369,8 @@ int main(void)
         BOTH_BACKENDS(the_last_batch_of_a_long_segment_is_given_up),
         ONE_BACKEND(a_bad_block_costs_only_the_batches_in_it),
         ONE_BACKEND(only_the_named_offsets_are_given_up),
+        ONE_BACKEND(a_segment_that_is_removed_while_open_is_damage),
+        ONE_BACKEND(batches_after_the_damage_survive_restarts),
         ONE_BACKEND(damage_is_remembered_until_the_file_is_restored),
         BOTH_BACKENDS(a_stop_during_a_repair_loses_nothing_else),
         ONE_BACKEND(lost_markers_are_written_anew),
