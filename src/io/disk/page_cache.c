@@ -1,5 +1,5 @@
 /* After a failed write-back, ext4 leaves a new extent marked as unwritten, while the cached pages
- * count as mapped to written blocks. Further writes of these pages reach the disk and do not convert
+ * count as mapped to written blocks. Further writes of these pages reach the disk and never convert
  * the extent, so it reads as zeros once they are evicted. Pages that are cached anew are sound. */
 #include <chronik/io/page_cache.h>
 
