@@ -82,10 +82,9 @@ static void watchdog_explain_join(const struct broker *broker, struct buf *to)
         !broker->options->accept_loss && stamps_newest_index(broker) > 0) {
         buf_printf(to, ". ");
         stamps_explain_missing(broker, to);
-        buf_printf(
-            to,
-            " If all voters have lost it, start each once with --accept-loss, which "
-            "gives up users, ACLs, settings, and the partitions of directories that are missing");
+        buf_printf(to, " If all voters have lost it, start each once with --accept-loss, which "
+                       "gives up users, ACLs, settings, and the partitions of directories that "
+                       "are missing");
     }
 }
 
@@ -93,12 +92,11 @@ static void watchdog_explain_election(const struct broker *broker, struct buf *t
 {
     const struct options *options = broker->options;
     if (broker->membership.has_foreign_voter) {
-        buf_printf(
-            to,
-            ": node %d belongs to another cluster. Are the right disks mounted? To join "
-            "that cluster without this node's records, stop it, keep the present directories, "
-            "and use empty ones for %s",
-            (int)broker->membership.foreign_voter, options->raft_dir);
+        buf_printf(to,
+                   ": node %d belongs to another cluster. Are the right disks mounted? To join "
+                   "that cluster without this node's records, stop this node, keep the present "
+                   "directories, and use empty ones for %s",
+                   (int)broker->membership.foreign_voter, options->raft_dir);
         for (unsigned i = 0; i < options->n_data_dirs; i++) {
             buf_printf(to, ", %s", options->data_dirs[i]);
         }
