@@ -76,6 +76,10 @@ struct group *groups_make(struct groups *groups, struct text id)
     account_charge(&group->kept, group_cost(id));
     group->kind = &CLASSIC_GROUP;
     group->kind->init(group);
+    /* Groups spread evenly, so the maps of all shards double at about the same time. */
+    if (groups->map.n == groups->map.n_buckets) {
+        loop_spend(groups->log->loop, groups->map.n);
+    }
     map_insert(&groups->map, &group->node, groups_hash_text(groups, group->id));
     return group;
 }

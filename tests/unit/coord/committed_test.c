@@ -528,6 +528,20 @@ static void damaged_and_foreign_records_are_passed_over(void **state)
     fixture_close(&fx);
 }
 
+static void growing_the_map_of_groups_spends_the_budget(void **state)
+{
+    struct group_fixture fx;
+    char name[16];
+    (void)state;
+    fixture_open(&fx, NULL);
+    for (uint64_t i = 0; i < 2 * loop_budget(fx.loop); i++) {
+        snprintf(name, sizeof name, "g%d", (int)i);
+        assert_error(fixture_commit_offset(&fx, name, text_of(""), -1, "t", 1), KAFKA_NONE);
+    }
+    assert_true(loop_is_spent(fx.loop));
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -554,6 +568,7 @@ int main(void)
         cmocka_unit_test(what_a_transaction_brings_outlives_the_topic_of_before),
         cmocka_unit_test(what_a_transaction_brings_for_a_deleted_topic_goes_with_it),
         cmocka_unit_test(damaged_and_foreign_records_are_passed_over),
+        cmocka_unit_test(growing_the_map_of_groups_spends_the_budget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
