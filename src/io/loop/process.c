@@ -38,6 +38,7 @@ void process_keep_memory(int mebibytes)
 {
     mallopt(M_MMAP_THRESHOLD, 32 << 20);
     mallopt(M_TRIM_THRESHOLD, mebibytes << 20);
+    mallopt(M_MXFAST, 0); /* fastbins are merged all at once, which makes a long turn */
 }
 
 void process_keep_openssl(void)
