@@ -98,6 +98,26 @@ static void search_stored(void *arg, const struct stored_batch *found)
     search_mark(arg, found->batch.base_offset, found->batch.leader_epoch);
 }
 
+static void search_journalled(void *arg, const struct stored_batch *found)
+{
+    const struct search *search = arg;
+    for (size_t i = 0; i < search->wanted->n; i++) {
+        const struct seen_batch *b = &search->wanted->items[i];
+        search->found[i] |= b->base == found->batch.base_offset && b->crc == found->batch.crc;
+    }
+}
+
+static bool is_offline(const struct node *node, unsigned mount)
+{
+    for (size_t i = 0; node->broker != NULL && i < node->broker->stores.n; i++) {
+        const struct store *store = node->broker->stores.items[i];
+        if (store->state == STORE_FAILED && drive_mount_of(store->path) == mount) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void search_node(struct search *search, const struct watched *w, const struct node *node)
 {
     const struct batch_list *mirror = &w->replicas[node->id - 1].mirror;
@@ -107,14 +127,18 @@ static void search_node(struct search *search, const struct watched *w, const st
     for (unsigned mount = 0; mount < DRIVE_MOUNTS; mount++) {
         const struct inode *data = drive_find(&node->machine.drive, drive_dir(mount));
         for (size_t i = 0; data != NULL && i < data->names.n; i++) {
-            if (is_dir_of(w, data->names.items[i].text)) {
-                each_stored_batch(&data->names.items[i], search_stored, search);
+            const struct name *dir = &data->names.items[i];
+            if (is_dir_of(w, dir->text)) {
+                each_stored_batch(dir, search_stored, search);
+            } else if (strcmp(dir->text, "journal") == 0 && is_offline(node, mount)) {
+                each_journalled_batch(dir, search_journalled, search);
             }
         }
     }
 }
 
-/* Each committed batch is deleted, in the bucket, in a log, or in a stray (rule 25). */
+/* Each committed batch is deleted, in the bucket, in a log, in a stray (rule 25), or in the
+ * journal of a directory that is offline. */
 void watch_dropped_are_kept(const struct watch *watch, const struct watched *w)
 {
     if (!w->lossy) {

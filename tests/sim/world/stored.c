@@ -30,6 +30,21 @@ void each_stored_batch(const struct name *dir,
     }
 }
 
+void each_journalled_batch(const struct name *dir,
+                           void (*visit)(void *arg, const struct stored_batch *found), void *arg)
+{
+    for (size_t f = 0; f < dir->inode->names.n; f++) {
+        struct stored_batch found = { .dir = dir->text, .file = dir->inode->names.items[f].inode };
+        const struct content *content = &found.file->content;
+        for (; found.at < content->len; found.at++) {
+            struct bytes rest = bytes_of(content->data + found.at, content->len - found.at);
+            if (batch_parse(rest, &found.batch) == KAFKA_NONE && batch_crc_ok(&found.batch)) {
+                visit(arg, &found);
+            }
+        }
+    }
+}
+
 void choose_batch(void *arg, const struct stored_batch *found)
 {
     struct choice *choice = arg;

@@ -18,6 +18,10 @@ struct stored_batch {
 void each_stored_batch(const struct name *dir,
                        void (*visit)(void *arg, const struct stored_batch *found), void *arg);
 
+/* Calls `visit` for each whole batch in a journal's chunks, of whatever partition. */
+void each_journalled_batch(const struct name *dir,
+                           void (*visit)(void *arg, const struct stored_batch *found), void *arg);
+
 /* The argument of choose_batch(), a `visit` that draws one batch. */
 struct choice {
     struct stored_batch chosen;
