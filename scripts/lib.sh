@@ -22,6 +22,7 @@ TEST_PACKAGES=(
     "${LINT_PACKAGES[@]}"
     kcat python3-kafka python3-lz4 python3-snappy python3-zstandard strace dpkg-dev file e2fsprogs
     mount libfaketime clang lld python3-yaml valgrind
+    libmicrohttpd-dev # for the earlier releases that upgrade tests build
 )
 
 # How build/fuzzing is configured. Lines are enough for a sanitizer's report, and cost the compiler
