@@ -165,8 +165,8 @@ endfunction()
 
 add_subdirectory(src/base)
 add_subdirectory(src/schemac)
-foreach(layer io http sasl bucket wire client storage raft meta replica coord api server broker
-        chronikd tools)
+foreach(layer io http sasl bucket wire registry client storage raft meta replica coord api server
+        broker chronikd tools)
   add_subdirectory(src/${layer})
 endforeach()
 add_subdirectory(chaos)

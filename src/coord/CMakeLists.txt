@@ -6,6 +6,7 @@ chronik_schemas(coord/streams_record streams_records FILES schema/streams.rec)
 chronik_schemas(coord/share_state_record share_state_records FILES schema/share_state.rec)
 chronik_schemas(coord/transaction transactions FILES schema/transaction.rec)
 chronik_schemas(coord/question questions FILES schema/question.api)
+chronik_schemas(coord/registry_call registry_calls FILES schema/registry.api)
 
 chronik_layer(coord
   SOURCES
@@ -88,7 +89,8 @@ chronik_layer(coord
     ${share_state_records}
     ${transactions}
     ${questions}
-  USES chronik_replica)
+    ${registry_calls}
+  USES chronik_replica chronik_registry)
 # Its test has a controller of its own, so it links nothing else of the layer.
 set_source_files_properties(producer_ids.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The test of share groups replaces it.

@@ -1,0 +1,34 @@
+/* The schema registry: a coordinator on the one partition of `_schemas`. Its leader answers
+ * Confluent's REST API for all nodes (src/coord/schema/registry.api). */
+#ifndef CHRONIK_COORD_REGISTRY_H
+#define CHRONIK_COORD_REGISTRY_H
+
+#include <chronik/meta/acl.h>
+
+enum { REGISTRY_BODY_MAX = 1 << 20 }; /* bytes of a request's body */
+
+/* How a record's subject is named. The numbers are sent between nodes. */
+enum registry_strategy {
+    REGISTRY_TOPIC_NAME,        /* TOPIC-key, TOPIC-value */
+    REGISTRY_RECORD_NAME,       /* the record's full name */
+    REGISTRY_TOPIC_RECORD_NAME, /* TOPIC-NAME */
+};
+
+enum registry_verdict { REGISTRY_ID_VALID, REGISTRY_ID_UNKNOWN, REGISTRY_ID_OTHER_SUBJECT };
+
+/* A right that a client needs. */
+struct registry_access {
+    struct text user, address; /* as in the call */
+    enum acl_type type;
+    struct text name;
+    enum acl_operation operation;
+    bool logs_denial; /* false where a list only omits the resource */
+};
+
+/* The broker's authorizer. Without `permits` everything is allowed. */
+struct registry_authorizer {
+    bool (*permits)(void *arg, const struct registry_access *access);
+    void *arg;
+};
+
+#endif
