@@ -112,6 +112,8 @@ struct format {
      * the message indexes. */
     bool (*decode)(struct format_work *work, const struct format_schema *schema,
                    struct bytes payload, struct json_writer *out);
+    /* Returns true if the top record, a top message or the top object has a field of that name. */
+    bool (*has_field)(const struct format_schema *schema, struct text name);
     /* Lists the tags; those of one path are adjacent. */
     struct format_tags (*tags)(struct format_work *work, const struct format_schema *schema);
     /* Prints the schema with tags added and removed. Fails if a path names nothing. */
