@@ -3,6 +3,9 @@
 
 #include <chronik/base/base64.h>
 #include <chronik/base/hex.h>
+#include <float.h>
+#include <math.h>
+#include <stdio.h>
 
 /* Returns true if the text needs no JSON escapes. */
 static bool json_is_plain(struct text t)
@@ -108,6 +111,26 @@ void json_put_int(struct json_writer *w, const char *name, int64_t value)
 {
     json_begin_value(w, name);
     text_put_i64(value, w->out);
+}
+
+void json_put_real(struct json_writer *w, const char *name, double value, bool is_single)
+{
+    char text[32];
+    if (isnan(value)) {
+        json_put_string(w, name, "NaN");
+        return;
+    }
+    if (isinf(value)) {
+        json_put_string(w, name, value > 0 ? "Infinity" : "-Infinity");
+        return;
+    }
+    for (int digits = is_single ? FLT_DIG : DBL_DIG; digits <= DBL_DECIMAL_DIG; digits++) {
+        snprintf(text, sizeof text, "%.*g", digits, value);
+        if ((is_single ? strtof(text, NULL) : strtod(text, NULL)) == value) {
+            break;
+        }
+    }
+    json_put_raw(w, name, text_of(text));
 }
 
 void json_put_bool(struct json_writer *w, const char *name, bool value)

@@ -8,6 +8,8 @@
 enum { FORMAT_MESSAGE_MAX = 1000 }; /* bytes: messages quote names of any length */
 
 static const struct format *const FORMATS[] = {
+    &format_avro,
+    &format_json_schema,
     NULL,
 };
 

@@ -1,6 +1,6 @@
 # With sanitizers: the optimised code is tested as a whole, in tests/system and tests/sim.
 foreach(layer base io http sasl bucket wire client storage raft meta replica coord api server broker
-        chronikctl chaos)
+        registry chronikctl chaos)
   add_subdirectory(${layer})
   set_property(DIRECTORY ${layer} PROPERTY LABELS sanitized)
 endforeach()

@@ -76,6 +76,10 @@ void json_put_int(struct json_writer *w, const char *name, int64_t value);
 void json_put_bool(struct json_writer *w, const char *name, bool value);
 void json_put_null(struct json_writer *w, const char *name);
 
+/* Writes the fewest digits that read back as the same double, or float. NaN and the infinities
+ * become strings. */
+void json_put_real(struct json_writer *w, const char *name, double value, bool is_single);
+
 /* Copies a value that is JSON already, such as a number from json_scan_word(). */
 void json_put_raw(struct json_writer *w, const char *name, struct text json);
 

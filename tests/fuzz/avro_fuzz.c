@@ -1,0 +1,7 @@
+/* Avro schemas and their records. */
+#include "json_formats.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    return fuzz_format(&format_avro, data, size);
+}

@@ -1,0 +1,7 @@
+/* JSON Schemas and their records. */
+#include "json_formats.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    return fuzz_format(&format_json_schema, data, size);
+}
