@@ -62,6 +62,7 @@ static void client_end(struct client_call *call, int error)
     timer_cancel(&call->timer);
     call->error = error;
     call->is_in_doubt = error != 0 && call->is_sent && !client_only_reads(call->api);
+    list_remove(&call->client_link);
     client->n_calls--;
     if (client->is_waiting && client->n_calls == 0) {
         loop_stop(client->loop);
@@ -87,6 +88,7 @@ static void client_nodes_looked_up(struct client_call *lookup)
     struct client *client = lookup->client;
     struct list waiting;
     client->is_looking_up = false;
+    client->n_holds++;
     if (lookup->error == 0) {
         nodes_learn(client, lookup->response);
     }
@@ -104,6 +106,7 @@ static void client_nodes_looked_up(struct client_call *lookup)
     if (!client->is_looking_up) {
         arena_reset(&client->lookup_arena);
     }
+    client_drop_hold(client);
 }
 
 /* Parks the call until the nodes of the cluster are known. */
@@ -165,6 +168,9 @@ void client_on_disconnect(struct client_call *call, int error)
     /* A connection that had been idle may have ended before the request got there. */
     bool is_stale = call->is_sent && error == -ECONNRESET && !call->is_resent;
     call->connection = NULL;
+    if (client->guard.cluster_id != NULL && call->at == client->preferred) {
+        client->preferred = (call->at + 1) % client->n_nodes; /* or silent nodes use up each call */
+    }
     if (client->is_ending) {
         client_refuse(call, -ECANCELED);
     } else if (may_repeat && !is_late && call->node < 0 && call->n_tried < client->n_nodes) {
@@ -262,6 +268,8 @@ void client_begin(struct client *client, struct client_call *call)
     list_init(&call->link);
     timer_init(&call->timer, client->loop, client_retry_or_expire);
     timer_set_at(&call->timer, call->deadline_ns);
+    check(!client->is_closed);
+    list_push_back(&client->calls, &call->client_link);
     client->n_calls++;
     stall_watch(client);
     client_route(call);
@@ -276,15 +284,17 @@ int client_new(struct loop *loop, const struct client_options *options, struct c
     client->name = mem_strdup(options->name);
     client->timeout_ns = options->timeout_ms * NS_PER_MS;
     client->login = options->login;
+    client->guard = options->guard;
     client->on_stall = options->on_stall;
     client->stall_arg = options->stall_arg;
     timer_init(&client->stall_timer, loop, stall_check);
     client->controller = -1;
     client->tls = options->tls != NULL ? tls_ref(options->tls) : NULL;
     list_init(&client->waiting);
+    list_init(&client->calls);
     arena_init(&client->lookup_arena, METADATA_MAX);
     if (!nodes_parse(client, options->bootstrap)) {
-        client_free(client);
+        client_close(client);
         return -EINVAL;
     }
     *ret_client = client;
@@ -298,12 +308,14 @@ struct client *client_clone(const struct client *like, unsigned timeout_ms)
     client->name = mem_strdup(like->name);
     client->timeout_ns = timeout_ms * NS_PER_MS;
     client->login = like->login;
+    client->guard = like->guard;
     client->on_stall = like->on_stall;
     client->stall_arg = like->stall_arg;
     timer_init(&client->stall_timer, client->loop, stall_check);
     client->controller = like->controller;
     client->tls = like->tls != NULL ? tls_ref(like->tls) : NULL;
     list_init(&client->waiting);
+    list_init(&client->calls);
     arena_init(&client->lookup_arena, METADATA_MAX);
     nodes_copy(client, like);
     return client;
@@ -318,25 +330,67 @@ void client_wait(struct client *client)
     client->is_waiting = false;
 }
 
-void client_free(struct client *client)
+static void client_disconnect(struct client *client)
 {
     client->is_ending = true;
     client->on_stall = NULL;
+    client->guard = (struct client_guard){ 0 };
     timer_cancel(&client->stall_timer);
     for (size_t i = 0; i < client->n_nodes; i++) {
         if (client->nodes[i]->connection != NULL) {
             connection_drop(client->nodes[i]->connection, -ECANCELED);
         }
     }
-    client->is_waiting = true;
-    while (client->n_connections > 0 || client->n_calls > 0) {
-        loop_run(client->loop);
-    }
+}
+
+static void client_destroy(struct client *client)
+{
     nodes_free(client);
     tls_unref(client->tls);
     arena_release(&client->lookup_arena);
     free(client->name);
     free(client);
+}
+
+void client_drop_hold(struct client *client)
+{
+    check(client->n_holds > 0);
+    if (--client->n_holds > 0) {
+        return;
+    }
+    if (client->is_closed) {
+        client_destroy(client);
+    } else if (client->is_waiting) {
+        loop_stop(client->loop);
+    }
+}
+
+void client_free(struct client *client)
+{
+    client_disconnect(client);
+    client->is_waiting = true;
+    while (client->n_holds > 0 || client->n_calls > 0) {
+        loop_run(client->loop);
+    }
+    client_destroy(client);
+}
+
+void client_close(struct client *client)
+{
+    if (client == NULL) {
+        return;
+    }
+    check(!client->is_closed && !client->is_waiting);
+    for (struct list *link; (link = list_pop_front(&client->calls)) != NULL; client->n_calls--) {
+        struct client_call *call = container_of(link, struct client_call, client_link);
+        timer_cancel(&call->timer);
+        list_remove(&call->link);
+    }
+    client_disconnect(client);
+    client->is_closed = true;
+    if (client->n_holds == 0) {
+        client_destroy(client);
+    }
 }
 
 const struct client_node *client_node_at(const struct client *client, size_t i)
@@ -367,6 +421,8 @@ const char *client_error_text(int error)
         return "it does not offer the mechanism of the login";
     case -EPROTONOSUPPORT:
         return "the broker is too old for this request";
+    case -EXDEV:
+        return "it belongs to another cluster";
     case -ETIMEDOUT:
         return "timed out";
     default:

@@ -1,9 +1,9 @@
 /* A connection to a broker.
  *
- * It begins with ApiVersions, and with a login if the client has one; calls wait meanwhile. Then
- * each call is sent at once, in the newest version that both sides support. Responses come in the
- * order of the requests, so the next frame belongs to the first call of the queue, and is read
- * straight into its arena.
+ * It begins with ApiVersions, a login if the client has one, and Metadata if it has a guard; calls
+ * wait meanwhile. Then each call is sent at once, in the newest version that both sides support.
+ * Responses come in the order of the requests, so the next frame belongs to the first call of the
+ * queue, and is read straight into its arena.
  *
  * What can go wrong: the connection is refused; the broker accepts it and is silent for OPEN_MS;
  * the peer does not speak Kafka's protocol; a response exceeds its arena's budget. Each of these
@@ -11,6 +11,7 @@
 #include "internal.h"
 
 #include <chronik/io/dial.h>
+#include <chronik/io/job.h>
 #include <chronik/wire/counter.h>
 #include <chronik/wire/error.h>
 #include <chronik/wire/frame.h>
@@ -18,7 +19,8 @@
 
 enum {
     OPEN_MS = 2000,
-    HELLO_MAX = 262144, /* bytes in memory of the response to ApiVersions */
+    GUARDED_OPEN_MS = 10000, /* the other cluster may be far away */
+    HELLO_MAX = 262144,      /* bytes in memory of the response to ApiVersions */
 };
 
 struct connection {
@@ -31,7 +33,8 @@ struct connection {
     struct sasl_handshake_request handshake;
     struct sasl_authenticate_request message;
     struct client_login_state login_state;
-    bool is_open; /* all that is done */
+    struct login_job *job; /* uses `login_state` and `arena`; NULL: none */
+    bool is_open;          /* all that is done */
     bool is_connected, is_dropped;
     int16_t min[WIRE_KEY_SLOTS],
         max[WIRE_KEY_SLOTS];      /* versions; max -1: the broker does not have it */
@@ -40,6 +43,19 @@ struct connection {
     uint8_t *frame;               /* NULL: its prefix is not complete */
     size_t have, len;             /* bytes of prefix or frame */
 };
+
+/* One step of a login, off the loop. */
+struct login_job {
+    struct job job;
+    struct connection *connection;
+    struct client_login login; /* with a copy of the password */
+    struct bytes answer;
+    struct text message;
+    enum client_login_step step;
+    char password[];
+};
+
+static void connection_free(struct connection *c);
 
 static const struct api_versions_request OLDEST_HELLO; /* without fields */
 
@@ -102,6 +118,8 @@ static void connection_read_versions(struct connection *c,
 static void connection_set_ready(struct connection *c)
 {
     c->is_open = true;
+    free(c->node->known.problem);
+    c->node->known.problem = NULL;
     timer_cancel(&c->opening);
     list_each (it, &c->calls) {
         connection_send_call(c, container_of(it, struct client_call, link));
@@ -124,21 +142,72 @@ static void connection_send_sasl(struct connection *c, struct text message)
     connection_send_setup(c, &wire_sasl_authenticate, &c->message, 0);
 }
 
+static void connection_logged_in(struct connection *c)
+{
+    enum { CLUSTER_ID_SINCE = 2 };
+    static const struct metadata_request ONLY_NODES = { .n_topics = 0 };
+    const struct client_call call = { .api = &wire_metadata, .min_version = CLUSTER_ID_SINCE };
+    int16_t version = connection_version(c, &call);
+    if (c->node->client->guard.cluster_id == NULL) {
+        connection_set_ready(c);
+    } else if (version < 0) {
+        connection_drop(c, -EPROTONOSUPPORT);
+    } else {
+        connection_send_setup(c, &wire_metadata, &ONLY_NODES, version);
+    }
+}
+
+static void connection_on_metadata(struct connection *c, const struct metadata_response *response)
+{
+    struct client *client = c->node->client;
+    if (!text_is(response->cluster_id, client->guard.cluster_id)) {
+        connection_drop(c, -EXDEV);
+        return;
+    }
+    nodes_learn(client, response);
+    arena_release(&c->arena);
+    connection_set_ready(c);
+}
+
+static void connection_run_login(struct job *job)
+{
+    struct login_job *j = container_of(job, struct login_job, job);
+    j->step = client_login_continue(&j->connection->login_state, &j->login, j->answer, &j->message);
+    crypto_wipe(j->password, j->login.password.len);
+}
+
+static void connection_ran_login(struct job *job)
+{
+    struct login_job *j = container_of(job, struct login_job, job);
+    struct connection *c = j->connection;
+    c->job = NULL;
+    if (c->stream == NULL) {
+        connection_free(c);
+    } else if (c->is_dropped || j->step == CLIENT_LOGIN_FAILED) {
+        connection_drop(c, -EACCES);
+    } else if (j->step == CLIENT_LOGIN_SEND) {
+        connection_send_sasl(c, j->message);
+    } else {
+        connection_logged_in(c);
+    }
+    free(j);
+}
+
 static void connection_on_sasl(struct connection *c, const struct sasl_authenticate_response *said)
 {
-    struct text message;
-    enum client_login_step step = CLIENT_LOGIN_FAILED;
-    if (said->error == KAFKA_NONE) {
-        step = client_login_continue(&c->login_state, &c->node->client->login, said->auth_bytes,
-                                     &message);
-    }
-    if (step == CLIENT_LOGIN_SEND) {
-        connection_send_sasl(c, message);
-    } else if (step == CLIENT_LOGIN_DONE) {
-        connection_set_ready(c);
-    } else {
+    const struct client *client = c->node->client;
+    struct text password = client->login.password;
+    if (said->error != KAFKA_NONE) {
         connection_drop(c, -EACCES);
+        return;
     }
+    c->job = mem_alloc(sizeof *c->job + password.len);
+    *c->job =
+        (struct login_job){ .connection = c, .login = client->login, .answer = said->auth_bytes };
+    if (password.len > 0) {
+        c->job->login.password.data = memcpy(c->job->password, password.data, password.len);
+    }
+    job_start_crypto(client->loop, &c->job->job, connection_run_login, connection_ran_login);
 }
 
 /* Handles the response to a request of the connection's setup. */
@@ -147,7 +216,9 @@ static void connection_on_setup(struct connection *c)
     const struct client_login *login = &c->node->client->login;
     const struct sasl_handshake_response *agreed = c->hello.response;
     struct text message;
-    if (c->hello.api == &wire_sasl_authenticate) {
+    if (c->hello.api == &wire_metadata) {
+        connection_on_metadata(c, c->hello.response);
+    } else if (c->hello.api == &wire_sasl_authenticate) {
         connection_on_sasl(c, c->hello.response);
     } else if (c->hello.api == &wire_sasl_handshake && agreed->error != KAFKA_NONE) {
         connection_drop(c, -EOPNOTSUPP);
@@ -157,7 +228,7 @@ static void connection_on_setup(struct connection *c)
     } else {
         connection_read_versions(c, c->hello.response);
         if (login->user.data == NULL) {
-            connection_set_ready(c);
+            connection_logged_in(c);
         } else {
             c->handshake.mechanism = text_of(sasl_mechanism_name(login->mechanism));
             connection_send_setup(c, &wire_sasl_handshake, &c->handshake, 1);
@@ -174,6 +245,14 @@ static void connection_send_api_versions(struct connection *c,
 }
 
 /* ---- responses --------------------------------------------------------------------------------*/
+
+static void connection_tell_guard(const struct connection *c, int error)
+{
+    const struct client_guard *guard = &c->node->client->guard;
+    if (guard->on_contact != NULL) {
+        guard->on_contact(guard->arg, &c->node->known, error);
+    }
+}
 
 static void connection_on_response(struct connection *c, struct client_call *call,
                                    struct bytes frame)
@@ -196,6 +275,7 @@ static void connection_on_response(struct connection *c, struct client_call *cal
         connection_on_setup(c);
     } else {
         call->from = c->node->known.id;
+        connection_tell_guard(c, 0);
         client_on_response(call);
     }
 }
@@ -291,6 +371,12 @@ void connection_drop(struct connection *c, int error)
     timer_cancel(&c->opening);
     list_remove(&c->hello.link);
     stream_close(c->stream);
+    if (!list_empty(&c->calls)) {
+        connection_tell_guard(c, error);
+    }
+    if (!c->is_open && c->node->client->guard.cluster_id != NULL) {
+        c->node->known.id = -1; /* it may have moved: the next call looks it up */
+    }
     list_init(&calls);
     list_splice_back(&calls, &c->calls);
     for (struct list *link; (link = list_pop_front(&calls)) != NULL;) {
@@ -301,19 +387,30 @@ void connection_drop(struct connection *c, int error)
 static void connection_closed(struct stream *stream, int error)
 {
     struct connection *c = stream_owner(stream);
-    struct client *client = c->node->client;
     if (stream_tls_problem(stream) != NULL) {
         connection_set_problem(c, stream_tls_problem(stream));
     }
     /* A peer that closes the connection at the first request speaks another protocol. */
     connection_drop(c, error != 0 ? error : c->is_open ? -ECONNRESET : -EPROTO);
+    c->stream = NULL;
+    if (c->job == NULL) {
+        connection_free(c);
+    }
+}
+
+static void connection_free(struct connection *c)
+{
+    struct client *client = c->node->client;
     scram_client_release(&c->login_state.scram);
     arena_release(&c->arena);
     free(c);
-    client->n_connections--;
-    if (client->is_waiting && client->n_connections == 0) {
-        loop_stop(client->loop);
-    }
+    client_drop_hold(client);
+}
+
+static bool connection_allows(void *owner, const struct net_address *address)
+{
+    const struct client_guard *guard = &((struct connection *)owner)->node->client->guard;
+    return guard->allows == NULL || guard->allows(guard->arg, address);
 }
 
 /* Name servers may take their time: the calls have limits of their own. */
@@ -350,12 +447,17 @@ static struct connection *connection_open(struct node *node)
     list_init(&c->hello.link);
     arena_init(&c->arena, HELLO_MAX);
     timer_init(&c->opening, client->loop, connection_on_open_timeout);
-    timer_set_in(&c->opening, OPEN_MS * NS_PER_MS);
-    c->stream = stream_connect(client->loop, node->known.host, node->known.port, &HANDLER, c);
+    uint64_t open_ns = OPEN_MS * NS_PER_MS;
+    if (client->guard.cluster_id != NULL) { /* a call has the time to try another node */
+        open_ns = min_u64(GUARDED_OPEN_MS * NS_PER_MS, client->timeout_ns / 2);
+    }
+    timer_set_in(&c->opening, open_ns);
+    c->stream = stream_connect_if(client->loop, node->known.host, node->known.port, &HANDLER, c,
+                                  connection_allows);
     if (client->tls != NULL) {
         stream_secure(c->stream, client->tls);
     }
-    client->n_connections++;
+    client->n_holds++;
     connection_send_api_versions(c, &HELLO);
     return c;
 }

@@ -18,12 +18,15 @@ struct client {
     uint64_t timeout_ns;
     struct tls *tls; /* NULL: plain */
     struct client_login login;
+    struct client_guard guard;
     struct node **nodes; /* only grows, since calls iterate by index */
-    size_t n_nodes, nodes_cap;
+    size_t n_nodes, nodes_cap, n_bootstrap;
     size_t preferred;          /* the node that responded last */
     int32_t controller;        /* -1: unknown */
     unsigned n_calls;          /* in flight */
-    unsigned n_connections;    /* open ones */
+    struct list calls;         /* those */
+    unsigned n_holds;          /* by connections, and by a callback that runs */
+    bool is_closed;            /* the end of the last hold frees it */
     bool is_waiting;           /* in client_wait() or client_free() */
     bool is_ending;            /* calls end with -ECANCELED */
     struct client_call lookup; /* of the nodes, while `is_looking_up` */
@@ -64,7 +67,8 @@ enum client_login_step {
     CLIENT_LOGIN_FAILED,
 };
 
-/* Produce the first SASL message, and each further one from the broker's response. */
+/* Produce the first SASL message, and each further one from the broker's response. For
+ * SCRAM the second takes some 10 ms. */
 void client_login_begin(struct client_login_state *login_state, const struct client_login *login,
                         struct loop *loop, struct text *ret_message);
 enum client_login_step client_login_continue(struct client_login_state *login_state,
@@ -97,6 +101,9 @@ void stall_retrying(struct client *client, uint64_t since_ns, const char *what, 
                     int16_t error);
 
 /* ---- client.c ---------------------------------------------------------------------------------*/
+
+/* Ends one of `n_holds`, which may free the client. */
+void client_drop_hold(struct client *client);
 
 /* Called when `call->response` is decoded. */
 void client_on_response(struct client_call *call);

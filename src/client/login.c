@@ -1,5 +1,4 @@
-/* The messages by which a client logs in, one after the other. Hashing a password for SCRAM takes
- * some 10 ms of the loop: programs beside a broker connect rarely. */
+/* The messages by which a client logs in, one after the other. */
 #include "internal.h"
 
 void client_login_begin(struct client_login_state *login_state, const struct client_login *login,

@@ -1,8 +1,8 @@
 /* The broker addresses of a client. Entries are never removed: a node that moves gets a new entry,
- * and the old one loses the id. */
+ * and the old one loses the id. At the limit such entries are used again. */
 #include "internal.h"
 
-enum { DEFAULT_PORT = 9092 };
+enum { DEFAULT_PORT = 9092, CLIENT_NODES_KNOWN = 1024, CLIENT_HOST_MAX = 255 };
 
 static struct node *nodes_add(struct client *client, int32_t id, struct text host, uint16_t port)
 {
@@ -40,6 +40,7 @@ bool nodes_parse(struct client *client, struct text bootstrap)
             return false;
         }
     }
+    client->n_bootstrap = client->n_nodes;
     return client->n_nodes > 0;
 }
 
@@ -49,6 +50,7 @@ void nodes_copy(struct client *client, const struct client *from)
         const struct client_node *known = &from->nodes[i]->known;
         nodes_add(client, known->id, text_of(known->host), known->port);
     }
+    client->n_bootstrap = from->n_bootstrap;
     client->preferred = from->preferred;
 }
 
@@ -65,7 +67,10 @@ struct node *nodes_find(const struct client *client, int32_t id, size_t *ret_at)
 
 static void nodes_learn_one(struct client *client, const struct metadata_response_broker *broker)
 {
-    struct node *same = NULL;
+    struct node *same = NULL, *unused = NULL;
+    if (broker->host.len > CLIENT_HOST_MAX) {
+        return;
+    }
     for (size_t i = 0; i < client->n_nodes; i++) {
         struct client_node *known = &client->nodes[i]->known;
         bool is_here = known->port == (uint16_t)broker->port && text_is(broker->host, known->host);
@@ -74,16 +79,26 @@ static void nodes_learn_one(struct client *client, const struct metadata_respons
         } else if (known->id == broker->node_id) {
             known->id = -1;
         }
+        if (i >= client->n_bootstrap && known->id < 0 && client->nodes[i]->connection == NULL) {
+            unused = client->nodes[i];
+        }
     }
-    if (same == NULL) {
-        same = nodes_add(client, broker->node_id, broker->host, (uint16_t)broker->port);
+    if (same != NULL) {
+        same->known.id = broker->node_id;
+    } else if (client->n_nodes < CLIENT_NODES_KNOWN) {
+        nodes_add(client, broker->node_id, broker->host, (uint16_t)broker->port);
+    } else if (unused != NULL) {
+        free(unused->known.host);
+        free(unused->known.problem);
+        unused->known = (struct client_node){ .id = broker->node_id,
+                                              .host = text_dup(broker->host),
+                                              .port = (uint16_t)broker->port };
     }
-    same->known.id = broker->node_id;
 }
 
 void nodes_learn(struct client *client, const struct metadata_response *response)
 {
-    for (int32_t i = 0; i < response->n_brokers; i++) {
+    for (int32_t i = 0; i < response->n_brokers && i < CLIENT_NODES_KNOWN; i++) {
         nodes_learn_one(client, &response->brokers[i]);
     }
     client->controller = response->controller_id;

@@ -1,4 +1,4 @@
-/* Requests to the brokers of a Kafka cluster, and their answers: what programs beside the broker
+/* Requests to the brokers of a Kafka cluster, and their answers: what the tools and the mirrors
  * are built on.
  *
  *     struct metadata_request request = metadata_request_default;
@@ -34,6 +34,18 @@ struct client_login {
     bool is_token; /* the user is a delegation token */
 };
 
+struct client_node;
+
+/* For a client inside a broker, which runs for long and does not trust the cluster. */
+struct client_guard {
+    const char
+        *cluster_id; /* each connection checks it first, and ends with -EXDEV; NULL: no guard */
+    bool (*allows)(void *arg, const struct net_address *address); /* else -EPERM */
+    /* A call was answered, with `error` 0, or a connection that had calls has failed. */
+    void (*on_contact)(void *arg, const struct client_node *node, int error);
+    void *arg;
+};
+
 struct client_options {
     struct text bootstrap;     /* where to begin: "host:port,…"; 9092 where no port is given */
     const char *name;          /* of the program, as brokers log it: letters, digits, '-' and '.' */
@@ -45,6 +57,8 @@ struct client_options {
      * waits for: "node 1 at one:9092 (connecting)". May be NULL. */
     void (*on_stall)(void *arg, const char *what);
     void *stall_arg;
+
+    struct client_guard guard;
 };
 
 /* 0, or -EINVAL: `bootstrap` names no address, or one that cannot be read. */
@@ -58,6 +72,10 @@ struct client *client_clone(const struct client *like, unsigned timeout_ms);
  * done. */
 void client_free(struct client *client);
 
+/* Like client_free(), but returns at once; it may be called from `done`. Calls in flight are
+ * dropped without `done`, and neither they nor the options are used again. NULL is fine. */
+void client_close(struct client *client);
+
 /* A bootstrap address, or one from the metadata. */
 struct client_node {
     int32_t id; /* -1: unknown yet */
@@ -70,7 +88,8 @@ struct client_node {
 /* Appends "host:port". */
 void client_node_put_address(const struct client_node *node, struct buf *out);
 
-/* The known addresses, bootstrap addresses first. They are valid as long as the client. */
+/* The known addresses, bootstrap addresses first. They are valid as long as the client; beyond
+ * 1,024, unused ones are overwritten. */
 const struct client_node *client_node_at(const struct client *client, size_t i); /* NULL: no more */
 
 /* Adds a node that Metadata leaves out, such as a fenced one. Returns false if another node has
@@ -103,7 +122,7 @@ struct client_call {
     /* The client's own. */
     struct client *client;
     struct connection *connection; /* NULL while the call backs off, or waits for metadata */
-    struct list link;
+    struct list link, client_link;
     struct timer timer; /* the end of its time, or of a pause */
     uint64_t began_ns, deadline_ns;
     int32_t correlation_id;

@@ -17,4 +17,12 @@ bool cidr_parse(struct text t, struct cidr *ret_range);
 /* Returns true if the address is in the range. */
 bool cidr_contains(const struct cidr *range, const struct net_address *address);
 
+/* Returns true if the text is a list of ranges, separated by commas. */
+bool cidr_is_list(struct text list);
+
+/* Returns true if a broker may connect to an address that a client or another cluster has named:
+ * one in the list, or any if that is empty. Never a link-local, multicast or unspecified address,
+ * nor that of a cloud's metadata service. */
+bool cidr_list_allows(struct text list, const struct net_address *address);
+
 #endif

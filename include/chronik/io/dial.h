@@ -1,8 +1,17 @@
-/* Connecting by name while DNS is slow or down. stream_connect() is in net.h. */
+/* Connecting by name: with a filter, or while DNS is slow. stream_connect() is in net.h. */
 #ifndef CHRONIK_IO_DIAL_H
 #define CHRONIK_IO_DIAL_H
 
 #include <chronik/io/net.h>
+
+/* Returns true if the stream's owner may connect to the address. */
+typedef bool dial_filter(void *owner, const struct net_address *address);
+
+/* Like stream_connect(), but skips the host's addresses that `allows` refuses, which it may call at
+ * once. `closed` gets -EPERM if none is left. */
+struct stream *stream_connect_if(struct loop *loop, const char *host, uint16_t port,
+                                 const struct stream_handler *handler, void *owner,
+                                 dial_filter *allows);
 
 /* Sets an earlier address of the host, which is tried if resolution fails or takes longer than a
  * second. Call it right after stream_connect(). */

@@ -57,3 +57,33 @@ bool cidr_contains(const struct cidr *range, const struct net_address *address)
            memcmp(range->ip, address->ip, whole) == 0 &&
            (rest == 0 || (range->ip[whole] ^ address->ip[whole]) >> (8 - rest) == 0);
 }
+
+bool cidr_is_list(struct text list)
+{
+    struct cidr range;
+    while (list.len > 0) {
+        if (!cidr_parse(text_trim(text_cut(&list, ',')), &range)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool cidr_list_contains(struct text list, const struct net_address *address)
+{
+    struct cidr range;
+    while (list.len > 0) {
+        if (cidr_parse(text_trim(text_cut(&list, ',')), &range) && cidr_contains(&range, address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool cidr_list_allows(struct text list, const struct net_address *address)
+{
+    static const char NEVER[] = "169.254.0.0/16,fe80::/10,224.0.0.0/4,ff00::/8,0.0.0.0/8,::/128,"
+                                "fd00:ec2::/32";
+    return !cidr_list_contains(text_of(NEVER), address) &&
+           (list.len == 0 || cidr_list_contains(list, address));
+}

@@ -24,6 +24,7 @@ struct dial {
     struct stream *stream; /* NULL: closed during resolution */
     char *host;
     uint16_t port;
+    dial_filter *allows; /* NULL: all addresses */
     bool resolving;
     struct addrinfo *list, *next; /* addresses: all, and those not tried in this round */
     struct addrinfo *fallback;    /* the fallback address, or NULL */
@@ -66,6 +67,11 @@ static void attempted(uv_poll_t *poll, int status, int events);
 
 static int connect_to(struct stream *stream, const struct addrinfo *to)
 {
+    const struct dial *dial = stream->dial;
+    const struct net_address address = address_of(to->ai_addr);
+    if (dial->allows != NULL && !dial->allows(stream->owner, &address)) {
+        return dial->error != 0 ? dial->error : -EPERM;
+    }
     int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return -errno;
@@ -82,7 +88,7 @@ static int connect_to(struct stream *stream, const struct addrinfo *to)
     stream->fd = fd;
     stream->polled = true;
     stream->interest = 0;
-    stream->peer = address_of(to->ai_addr);
+    stream->peer = address;
     stream_poll(stream, attempted);
     return 0;
 }
@@ -199,6 +205,13 @@ static void resolved(struct work *work)
 struct stream *stream_connect(struct loop *loop, const char *host, uint16_t port,
                               const struct stream_handler *handler, void *owner)
 {
+    return stream_connect_if(loop, host, port, handler, owner, NULL);
+}
+
+struct stream *stream_connect_if(struct loop *loop, const char *host, uint16_t port,
+                                 const struct stream_handler *handler, void *owner,
+                                 dial_filter *allows)
+{
     struct stream *stream = stream_new(loop, STREAM_DIALING);
     struct dial *dial = mem_zalloc(sizeof *dial);
     stream->handler = handler;
@@ -207,6 +220,7 @@ struct stream *stream_connect(struct loop *loop, const char *host, uint16_t port
     dial->stream = stream;
     dial->host = mem_strdup(host);
     dial->port = port;
+    dial->allows = allows;
     timer_init(&dial->timeout, loop, attempt_timed_out);
     if (address_resolve(host, port, AI_NUMERICHOST, &dial->list) == 0) {
         dial->next = dial->list;

@@ -340,7 +340,7 @@ static void look(struct ready *ready)
         stream->handler->closed(stream, stream->error);
         free(stream);
     } else if (stream->side == NULL) {
-        stream_end(stream, -EADDRNOTAVAIL, false);
+        stream_end(stream, stream->peer.port != 0 ? -EPERM : -EADDRNOTAVAIL, false);
     } else if (stream->side->reset) {
         stream_end(stream, -ECONNRESET, true);
     } else if (stream->state == STREAM_DIALING) {
@@ -386,17 +386,26 @@ static struct stream *stream_new(struct loop *loop, enum stream_state state)
 struct stream *stream_connect(struct loop *loop, const char *host, uint16_t port,
                               const struct stream_handler *handler, void *owner)
 {
+    return stream_connect_if(loop, host, port, handler, owner, NULL);
+}
+
+struct stream *stream_connect_if(struct loop *loop, const char *host, uint16_t port,
+                                 const struct stream_handler *handler, void *owner,
+                                 dial_filter *allows)
+{
     struct stream *stream = stream_new(loop, STREAM_DIALING);
     struct machine *to = machine_named(host);
     stream->handler = handler;
     stream->owner = owner;
     stream->dialled = true;
-    if (to == NULL) {
+    if (to != NULL) {
+        stream->peer = network_address(to, port);
+    }
+    if (to == NULL || (allows != NULL && !allows(owner, &stream->peer))) {
         loop_ready(loop, &stream->ready);
         return stream;
     }
     stream->side = network_dial(loop->machine, to, port, stream);
-    stream->peer = network_address(to, port);
     return stream;
 }
 

@@ -88,6 +88,7 @@ static inline void fake_fill_metadata(const struct fake *fake, struct arena *are
     out->brokers = arena_zalloc_array(arena, all->n, sizeof *out->brokers);
     out->n_brokers = (int32_t)all->n;
     out->controller_id = all->controller;
+    out->cluster_id = text_of("fakes");
     for (unsigned i = 0; i < all->n; i++) {
         out->brokers[i].node_id = all->of[i].id;
         out->brokers[i].host = text_of("127.0.0.1");
