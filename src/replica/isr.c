@@ -437,13 +437,19 @@ static void isr_find_lagging(struct replica_scan *scan, struct partition *p)
         return;
     }
     uint64_t now = loop_now_ns(scan->replicas->loop), limit = scan->replicas->proposer.lag_ns;
+    bool has_lagging = false;
     for (unsigned i = 0; i < p->isr.n_followers; i++) {
-        if (lags(p, &p->isr.followers[i], now, limit)) {
-            queue_proposal(p);
-            return;
+        struct follower *f = &p->isr.followers[i];
+        if (f->durable_end >= log_end(p->log)) { /* an idle follower sends no reports */
+            f->caught_up_ns = now;
         }
+        has_lagging |= lags(p, f, now, limit);
     }
-    isr_consider(p);
+    if (has_lagging) {
+        queue_proposal(p);
+    } else {
+        isr_consider(p);
+    }
 }
 
 void isr_consider(struct partition *p)

@@ -309,6 +309,25 @@ static void a_member_that_lags_counts_until_it_has_left(void **state)
     end();
 }
 
+static void an_idle_time_is_no_lag(void **state)
+{
+    (void)state;
+    begin(1, true);
+    config_set_put(&fx.file, text_of("replica.lag.time.max.ms"), text_of("1000"));
+    for (int32_t node = 2; node <= 3; node++) {
+        begins(node, 10);
+        says(node, 10, 10);
+    }
+    run_ms(&fx, 1020);
+    isr_check_lag(&fx.nodes[1].replicas);
+    run_ms(&fx, 1);
+    put_records(&fx, 1, 1);
+    isr_check_lag(&fx.nodes[1].replicas);
+    run_ms(&fx, 1);
+    assert_int_equal(fx.nodes[1].meta.n_asked, 0);
+    end();
+}
+
 static void what_an_earlier_life_had_does_not_count(void **state)
 {
     (void)state;
@@ -447,6 +466,7 @@ int main(void)
         cmocka_unit_test(a_dead_follower_that_may_have_joined_is_asked_about),
         cmocka_unit_test(consent_that_changes_nothing_is_none),
         cmocka_unit_test(a_member_that_lags_counts_until_it_has_left),
+        cmocka_unit_test(an_idle_time_is_no_lag),
         cmocka_unit_test(what_an_earlier_life_had_does_not_count),
         cmocka_unit_test(a_follower_that_begins_lower_has_lost_the_rest),
         cmocka_unit_test(a_fenced_broker_is_not_proposed),
