@@ -79,6 +79,45 @@ bool json_scan_string(struct json_scan *s, struct text *ret)
 
 /* ---- values -----------------------------------------------------------------------------------*/
 
+/* Skips at most `max` characters of the set. Returns true if there was one. */
+static bool json_skip_set(struct text *rest, const char *set, size_t max)
+{
+    size_t n = 0;
+    while (n < max && n < rest->len && memchr(set, rest->data[n], strlen(set)) != NULL) {
+        n++;
+    }
+    *rest = text_part(rest->data + n, rest->len - n);
+    return n > 0;
+}
+
+bool json_word_is_number(struct text word)
+{
+    static const char DIGITS[] = "0123456789";
+    json_skip_set(&word, "-", 1);
+    bool ok = json_skip_set(&word, "0", 1) || json_skip_set(&word, DIGITS, SIZE_MAX);
+    if (ok && json_skip_set(&word, ".", 1)) {
+        ok = json_skip_set(&word, DIGITS, SIZE_MAX);
+    }
+    if (ok && json_skip_set(&word, "eE", 1)) {
+        json_skip_set(&word, "+-", 1);
+        ok = json_skip_set(&word, DIGITS, SIZE_MAX);
+    }
+    return ok && word.len == 0;
+}
+
+static bool json_word_is_literal(struct text word)
+{
+    static const char *const LITERALS[] = {
+        "true", "false", "null", "NaN", "Infinity", "-Infinity"
+    };
+    for (size_t i = 0; i < countof(LITERALS); i++) {
+        if (text_is(word, LITERALS[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct text json_scan_word(struct json_scan *s)
 {
     const char *from = s->at;
@@ -87,7 +126,12 @@ struct text json_scan_word(struct json_scan *s)
             (*s->at >= 'A' && *s->at <= 'Z') || (*s->at >= 'a' && *s->at <= 'z'))) {
         s->at++;
     }
-    return text_part(from, (size_t)(s->at - from));
+    struct text word = text_part(from, (size_t)(s->at - from));
+    if (!json_word_is_number(word) && !json_word_is_literal(word)) {
+        s->at = from;
+        word.len = 0;
+    }
+    return word;
 }
 
 bool json_scan_member(struct json_scan *s, bool is_first, struct text *ret_name, bool *ok)
@@ -100,39 +144,36 @@ bool json_scan_member(struct json_scan *s, bool is_first, struct text *ret_name,
     return *ok;
 }
 
+static bool json_skip_value(struct json_scan *s, unsigned depth)
+{
+    struct text string;
+    bool ok = depth < JSON_SCAN_DEPTH;
+    if (json_scan_takes(s, '"')) {
+        return json_scan_string(s, &string);
+    }
+    if (json_scan_takes(s, '{')) {
+        for (bool first = true; ok && json_scan_member(s, first, &string, &ok); first = false) {
+            ok = json_skip_value(s, depth + 1);
+        }
+        return ok;
+    }
+    if (json_scan_takes(s, '[')) {
+        for (bool first = true; ok && !json_scan_takes(s, ']'); first = false) {
+            ok = (first || json_scan_takes(s, ',')) && json_skip_value(s, depth + 1);
+        }
+        return ok;
+    }
+    return json_scan_word(s).len > 0;
+}
+
 struct text json_scan_pass(struct json_scan *s)
 {
-    char open[JSON_SCAN_DEPTH];
-    size_t depth = 0;
     json_scan_space(s);
     const char *from = s->at;
-    do {
-        struct text string;
-        json_scan_space(s);
-        char c = s->at < s->end ? *s->at : '\0';
-        if (c == '"') {
-            size_t copied = s->unescaped->len;
-            s->at++;
-            if (!json_scan_string(s, &string)) {
-                return TEXT_NULL;
-            }
-            s->unescaped->len = copied;
-        } else if (c == '{' || c == '[') {
-            if (depth == JSON_SCAN_DEPTH) {
-                return TEXT_NULL;
-            }
-            open[depth++] = c == '{' ? '}' : ']';
-            s->at++;
-        } else if (depth > 0 && c == open[depth - 1]) {
-            depth--;
-            s->at++;
-        } else if (depth > 0 && (c == ',' || c == ':')) {
-            s->at++;
-        } else if (json_scan_word(s).len == 0) {
-            return TEXT_NULL;
-        }
-    } while (depth > 0);
-    return text_part(from, (size_t)(s->at - from));
+    size_t copied = s->unescaped->len;
+    bool ok = json_skip_value(s, 0);
+    s->unescaped->len = copied;
+    return ok ? text_part(from, (size_t)(s->at - from)) : TEXT_NULL;
 }
 
 /* Moves to the named member or item of the next object or array. */

@@ -73,32 +73,6 @@ static bool tree_parse_string(struct tree_parser *p, struct text *ret_string)
     return true;
 }
 
-/* Skips at most `max` characters of the set. Returns true if there was one. */
-static bool tree_skip_set(struct text *rest, const char *set, size_t max)
-{
-    size_t n = 0;
-    while (n < max && n < rest->len && strchr(set, rest->data[n]) != NULL) {
-        n++;
-    }
-    *rest = text_part(rest->data + n, rest->len - n);
-    return n > 0;
-}
-
-static bool tree_is_number(struct text word)
-{
-    static const char DIGITS[] = "0123456789";
-    tree_skip_set(&word, "-", 1);
-    bool ok = tree_skip_set(&word, "0", 1) || tree_skip_set(&word, DIGITS, SIZE_MAX);
-    if (ok && tree_skip_set(&word, ".", 1)) {
-        ok = tree_skip_set(&word, DIGITS, SIZE_MAX);
-    }
-    if (ok && tree_skip_set(&word, "eE", 1)) {
-        tree_skip_set(&word, "+-", 1);
-        ok = tree_skip_set(&word, DIGITS, SIZE_MAX);
-    }
-    return ok && word.len == 0;
-}
-
 static bool tree_parse_value(struct tree_parser *p, unsigned depth, struct json_node *node);
 
 static bool tree_parse_items(struct tree_parser *p, unsigned depth, struct json_node *node)
@@ -153,7 +127,7 @@ static bool tree_parse_value(struct tree_parser *p, unsigned depth, struct json_
         node->type = NODE_NULL;
     } else if (text_is(node->text, "true") || text_is(node->text, "false")) {
         node->type = NODE_BOOL;
-    } else if (tree_is_number(node->text)) {
+    } else if (json_word_is_number(node->text)) {
         node->type = NODE_NUMBER;
     } else {
         s->at = from;

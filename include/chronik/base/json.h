@@ -7,8 +7,7 @@
 
 /* ---- scanning ---------------------------------------------------------------------------------*/
 
-/* A pull parser. Strings are views of the text; only those with escapes are copied. It does not
- * check the spelling of numbers and literals, nor the commas inside a value that it skips. */
+/* A pull parser. Strings are views of the text; only those with escapes are copied. */
 struct json_scan {
     const char *at, *end;
     struct buf *unescaped; /* strings without their escapes: they stay valid as long as it has room,
@@ -25,7 +24,11 @@ bool json_scan_takes(struct json_scan *s, char c);
 /* Reads a string after its opening quote. Returns false if it is malformed. */
 bool json_scan_string(struct json_scan *s, struct text *ret);
 
-/* Consumes a number or a literal; may return an empty text. */
+/* Returns true if the word is a number by the grammar of RFC 8259. */
+bool json_word_is_number(struct text word);
+
+/* Consumes a number or a literal; returns an empty text for anything else. NaN, Infinity and
+ * -Infinity count as literals, since Python writes them. */
 struct text json_scan_word(struct json_scan *s);
 
 /* Goes on to the next member of an object that is open: its name. Returns false if it ends, or is
@@ -36,7 +39,7 @@ bool json_scan_member(struct json_scan *s, bool is_first, struct text *ret_name,
  * there is none, or if the text is damaged before it. */
 struct text json_scan_find(struct json_scan *s, struct text path);
 
-/* Skips any value, and returns its text; null if the input has no value. */
+/* Skips any value, and returns its text; null if it is malformed, or nested over 64 deep. */
 struct text json_scan_pass(struct json_scan *s);
 
 /* ---- writing ----------------------------------------------------------------------------------*/

@@ -79,6 +79,42 @@ static void truncated_value_is_refused_within_its_text(void **state)
     buf_release(&unescaped);
 }
 
+static void malformed_value_is_refused(void **state)
+{
+    static const char *const GOOD[] = { "0", "-0.0e-0", "10E+2", "[NaN,-Infinity]",
+                                        "{ \"a\" : [ ] }" };
+    static const char *const BAD[] = { "-",       "+1",        "01",   "1.",         ".5",
+                                       "1e",      "1.2.3",     "0x1f", "2026-12-27", "[True]",
+                                       "[1 2]",   "[1,]",      "[,1]", "[1:2]",      "{a:1}",
+                                       "{\"a\"}", "{\"a\":1,}" };
+    struct buf unescaped = { 0 };
+    (void)state;
+    for (size_t i = 0; i < countof(GOOD); i++) {
+        struct json_scan scan = { GOOD[i], strchr(GOOD[i], '\0'), &unescaped, false };
+        assert_true(text_is(json_scan_pass(&scan), GOOD[i]));
+    }
+    for (size_t i = 0; i < countof(BAD); i++) {
+        struct json_scan scan = { BAD[i], strchr(BAD[i], '\0'), &unescaped, false };
+        if (json_scan_pass(&scan).data != NULL) {
+            fail_msg("%s is accepted", BAD[i]);
+        }
+    }
+    buf_release(&unescaped);
+}
+
+static void nesting_is_limited(void **state)
+{
+    char text[2 * 65];
+    struct buf unescaped = { 0 };
+    (void)state;
+    memset(text, '[', 65);
+    memset(text + 65, ']', 65);
+    struct json_scan scan = { text, text + sizeof text, &unescaped, false };
+    assert_null(json_scan_pass(&scan).data);
+    scan.at = text + 1;
+    assert_int_equal(json_scan_pass(&scan).len, 2 * 64);
+}
+
 static void a_json_field_is_found_by_its_path(void **state)
 {
     static const char TEXT[] = " {\"version\":1, \"topics\":[{}, {\"topic\":\"a\\u00e9\\n\\\"\"}], "
@@ -110,6 +146,8 @@ int main(void)
         cmocka_unit_test(names_and_strings_are_escaped),
         cmocka_unit_test(copy_keeps_digits_and_repeated_names),
         cmocka_unit_test(truncated_value_is_refused_within_its_text),
+        cmocka_unit_test(malformed_value_is_refused),
+        cmocka_unit_test(nesting_is_limited),
         cmocka_unit_test(a_json_field_is_found_by_its_path),
     };
     return cmocka_run_group_tests_name("json", tests, NULL, NULL);
