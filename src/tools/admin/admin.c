@@ -10,6 +10,7 @@ enum {
 
 /* Requests that change something. */
 static const struct wire_api *const CHANGES[] = {
+    &wire_add_raft_voter,
     &wire_alter_client_quotas,
     &wire_alter_configs,
     &wire_alter_partition_reassignments,

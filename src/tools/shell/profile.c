@@ -160,6 +160,11 @@ static struct text profile_check(struct shell *shell, struct profile *p, struct 
                             "or SASL_SSL",
                             TEXT_ARG(p->protocol));
     }
+    if (p->read_only.len > 0 && !profile_is(p->read_only, "true") &&
+        !profile_is(p->read_only, "false")) {
+        return arena_printf(&shell->line, "chronikctl.read.only=%.*s: it has to be true or false",
+                            TEXT_ARG(p->read_only));
+    }
     if (why.data == NULL && shell->has_login) {
         why = profile_find_login(shell, p, to);
     }
@@ -199,7 +204,7 @@ static bool profile_load(struct shell *shell, const char *path, struct client_op
     to->bootstrap = profile.bootstrap;
     shell->settings = profile.all;
     shell->login = to->login;
-    shell->admin->is_read_only = text_is(profile.read_only, "true");
+    shell->admin->is_read_only = profile_is(profile.read_only, "true");
     shell->has_colour = shell->has_colour && !text_is(profile.colour, "false");
     return why.data == NULL;
 }

@@ -13,7 +13,7 @@ from cluster import Cluster
 from queues import expect
 from shell import DONE, MISUSED, UNREACHED, Operator, commit
 
-DENIED = 77
+DENIED, MISCONFIGURED = 77, 78
 
 
 def expect_in(wanted: str, message: str) -> None:
@@ -144,6 +144,29 @@ def top_counts_all_partitions_but_not_itself(operator: Operator, cluster: Cluste
     expect("top is listed", "\nchronikctl " in screen, False)
 
 
-ON_ONE_NODE = [previews_show_consequences, refusals_name_the_remedy,
+def a_read_only_profile_refuses_changes(operator: Operator, cluster: Cluster) -> None:
+    path = os.path.join(operator.home, "guarded.properties")
+
+    def profile(value: str) -> tuple[str, ...]:
+        with open(path, "w", encoding="ascii") as file:
+            file.write("node.id=1\ncontroller.listener.names=C\nlisteners=C://localhost:9093\n"
+                       "log.dirs=%s\nchronikctl.read.only=%s\n" % (cluster[1].directory, value))
+        return "--bootstrap-server", cluster[1].bootstrap, "--command-config", path
+
+    cluster.make_topic("orders", 1, 1)
+    delete = ("topic", "delete", "orders", "--yes")
+    for value in ("true", "True", "TRUE \r"):
+        expect_in("nothing is changed", operator.fail(*delete, *profile(value), code=DENIED))
+    for value in ("yes", "1", "true # production"):
+        expect_in("true or false", operator.fail(*delete, *profile(value), code=MISCONFIGURED))
+    expect_in("nothing is changed",
+              operator.fail("kafka-metadata-quorum", *profile("true"), "add-controller"))
+    operator.run("topic", "create", "planned", "--plan", *profile("true"))
+    operator.fail("topic", "describe", "planned")
+    operator.run(*delete, *profile("False"))
+
+
+ON_ONE_NODE = [a_read_only_profile_refuses_changes,
+               previews_show_consequences, refusals_name_the_remedy,
                users_and_denials_are_explained, top_counts_all_partitions_but_not_itself]
 ON_THREE_NODES = [the_replication_factor_is_changed, nodes_without_the_bucket_are_named]
