@@ -52,7 +52,7 @@ struct member {
 /* The value of a keyword. */
 struct operand {
     const struct json_node *node;
-    long double number;
+    long double number __attribute__((packed)); /* an arena aligns to 8 bytes */
     struct member *members; /* one subschema, or those of an array or an object */
     size_t n;
     struct table index; /* members by name; names; values by their `texts` */
