@@ -426,8 +426,7 @@ void controller_forget(struct controller *c)
     c->n_ends = 0;
     c->voters_timed_out = c->ends_timed_out = c->balance_due = c->balance_soon = c->moves =
         c->hands_over = false;
-    c->stop_due = false;
-    c->election_due = true;
+    c->stop_due = c->election_due = true; /* an earlier controller may not have finished */
 }
 
 void controller_release(struct controller *c)

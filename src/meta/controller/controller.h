@@ -163,7 +163,8 @@ struct decision {
     size_t n_items;
     const struct wire_struct *item_schema; /* of the request's items */
     int16_t level;                         /* at which commands are written */
-    int64_t n_partitions;                  /* that the request adds so far */
+    int64_t n_partitions;                  /* that the request asks for so far */
+    int64_t n_placed;                      /* those of them that have got replicas */
     bool is_partial; /* the commands are proposed, and then the request is decided again */
     struct mutations mutations;
     const struct moves *moves; /* the result of a duty's scan; NULL if there was none */
@@ -344,6 +345,10 @@ controller_register_directories(const struct controller *c,
 
 /* Returns true if the broker's registered process has ended, or has been silent for a session. */
 bool controller_broker_is_gone(const struct controller *c, const struct image_broker *broker);
+
+/* Returns true while an unfenced broker may have ended: under a new controller that has not heard
+ * it yet, or in a copy of the metadata. */
+bool controller_fencing_may_be_due(const struct controller *c);
 
 /* Initialises an elector with the controller's knowledge of the brokers' liveness. */
 void controller_elector(const struct controller *c, struct decision *d, struct elector *ret_e);

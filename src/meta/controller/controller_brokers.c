@@ -172,9 +172,7 @@ static bool registration_conflicts(const struct controller *c, const struct deci
     return b != NULL && !b->fenced;
 }
 
-/* Returns true while a broker counts as serving that may have ended, as in a copy of the metadata.
- * Its partitions would seem to have gone on. */
-static bool fencing_may_be_due(const struct controller *c)
+bool controller_fencing_may_be_due(const struct controller *c)
 {
     for (size_t i = 0; i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
@@ -252,8 +250,8 @@ enum decide_result decide_register_broker(struct controller *c, const void *in, 
     if (r->error != KAFKA_NONE || (forms && !decide_form_cluster(c, request, d, r))) {
         return r->error != KAFKA_NONE ? DECIDE_DONE : DECIDE_LATER;
     }
-    if (command->is_ahead && fencing_may_be_due(c)) {
-        return DECIDE_LATER;
+    if (command->is_ahead && controller_fencing_may_be_due(c)) {
+        return DECIDE_LATER; /* a dead broker's partitions would seem to have gone on */
     }
     if (several && d->level < LEVEL_OF_DIRECTORIES) {
         /* The cluster has just formed at a lower level. The broker sees that, and ends. */
@@ -282,7 +280,7 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
         controller_note_ends(c, b->id, request);
     }
     bool stays = b->fenced == request->fenced && b->stopping == request->stopping;
-    c->stop_due |= stays && b->stopping; /* an earlier controller may not have finished */
+    c->stop_due |= stays && b->stopping; /* an unfinished fencing may have set that state */
     if (decision_is_duplicate(c, d, 0) ||
         (stays && request->n_ends == 0 && request->stamped == 0)) {
         return DECIDE_DONE;

@@ -81,12 +81,17 @@ static void fence_gone_brokers(struct controller *c, struct decision *d)
     }
 }
 
+/* Waits until each broker is heard or fenced. A silent one must not inherit partitions, and may
+ * itself be `stopping` only because an earlier controller began to fence it with others. */
 static void relieve_stopping_brokers(struct controller *c, struct decision *d)
 {
-    for (size_t i = 0; c->stop_due && d->n == 0 && i < image_broker_count(c->image); i++) {
+    if (!c->stop_due || controller_fencing_may_be_due(c)) {
+        return;
+    }
+    for (size_t i = 0; d->n == 0 && i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
         struct elector e;
-        if (b->stopping && !b->fenced && !controller_broker_is_gone(c, b)) {
+        if (b->stopping && !b->fenced) {
             controller_batch_elector(c, d, &e);
             elector_stop(&e, b->id);
             controller_add_changes(c, d, &e);

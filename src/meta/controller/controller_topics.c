@@ -11,6 +11,8 @@
 #include <chronik/meta/duty.h>
 #include <chronik/meta/topic_kind.h>
 
+#include <inttypes.h>
+
 bool decide_topic_op(struct decision *d, const struct image_topic *topic, enum topic_op op,
                      int16_t *error, struct text *message)
 {
@@ -22,8 +24,6 @@ bool decide_topic_op(struct decision *d, const struct image_topic *topic, enum t
     *message = text_of(topic_kind_message(kind, op, topic->name, d->arena));
     return false;
 }
-
-#include <inttypes.h>
 
 /* ---- shared by CreateTopics and CreatePartitions ----------------------------------------------*/
 
@@ -99,13 +99,14 @@ const char *controller_check_replicas(const struct controller *c, const int32_t 
                   : "All brokers of a partition's manual assignment are fenced or shutting down";
 }
 
-/* Returns true if the request may create `n` more partitions, and counts them. */
+/* Returns true if the request may create `n` more partitions, and counts them. The setting does
+ * not stop a coordinator's topic, without which no group or transaction works. */
 static bool decide_has_room(const struct controller *c, struct decision *d, int64_t n,
-                            struct text *ret_message)
+                            bool internal, struct text *ret_message)
 {
     struct config_layers layers = controller_layers(c);
     int64_t limit = config_number(&layers, SETTING_CHRONIK_PARTITIONS_MAX);
-    int64_t total = (int64_t)image_partition_count(c->image) + d->n_partitions + n;
+    int64_t total = (int64_t)image_partition_count(c->image) + d->n_placed + n;
     if (d->n_partitions + n > META_BATCH_MAX) {
         *ret_message = arena_printf(
             d->arena,
@@ -121,7 +122,7 @@ static bool decide_has_room(const struct controller *c, struct decision *d, int6
                          IMAGE_PARTITIONS_MAX, LEVEL_OF_SCALE);
         return false;
     }
-    if (total > limit) {
+    if (total > (internal ? IMAGE_CLUSTER_PARTITIONS_MAX : limit)) {
         *ret_message = arena_printf(d->arena,
                                     "Too many partitions: the cluster would have %" PRId64
                                     ", and chronik.partitions.max is %" PRId64
@@ -149,7 +150,7 @@ assign_replicas(struct controller *c, struct decision *d,
                     topic->replication != -1 ? "replication factor" : "the number of partitions");
         return NULL;
     }
-    if (!decide_has_room(c, d, n, &out->message)) {
+    if (!decide_has_room(c, d, n, topic->internal, &out->message)) {
         out->error = KAFKA_INVALID_PARTITIONS;
         return NULL;
     }
@@ -191,7 +192,7 @@ place_replicas(struct controller *c, struct decision *d, struct placement *place
                     "Number of partitions must be larger than 0, or -1 to use the default value");
         return NULL;
     }
-    if (!decide_has_room(c, d, n, &out->message)) {
+    if (!decide_has_room(c, d, n, topic->internal, &out->message)) {
         out->error = KAFKA_INVALID_PARTITIONS;
         return NULL;
     }
@@ -319,7 +320,11 @@ static void create_topic(struct creation *k, int32_t item,
     struct command_create_partitions_partition *partitions =
         topic->n_assignments > 0 ? assign_replicas(k->c, k->d, topic, out)
                                  : place_replicas(k->c, k->d, &k->placement, topic, out);
-    if (partitions == NULL || k->request->validate_only) {
+    if (partitions == NULL) {
+        return;
+    }
+    k->d->n_placed += out->partitions;
+    if (k->request->validate_only) {
         return;
     }
     if (!controller_may_mutate(k->c, k->d, out->partitions)) {
@@ -480,14 +485,14 @@ place_added_partitions(struct controller *c, struct decision *d, struct placemen
                        const struct image_topic *now,
                        struct meta_create_partitions_response_topic *out)
 {
-    int32_t n = topic->count - now->n_partitions, replication = image_replication(now);
-    if (n <= 0) {
+    if (topic->count <= now->n_partitions) {
         REFUSE_ITEM(d, out, KAFKA_INVALID_PARTITIONS,
                     "The topic %s currently has %d partition(s); %d would not be an increase.",
                     now->name, (int)now->n_partitions, (int)topic->count);
         return NULL;
     }
-    if (!decide_has_room(c, d, n, &out->message)) {
+    int32_t n = topic->count - now->n_partitions, replication = image_replication(now);
+    if (!decide_has_room(c, d, n, false, &out->message)) {
         out->error = KAFKA_INVALID_PARTITIONS;
         return NULL;
     }
@@ -534,7 +539,11 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
     }
     struct command_create_partitions_partition *partitions =
         place_added_partitions(c, d, placement, topic, now, out);
-    if (partitions == NULL || request->validate_only) {
+    if (partitions == NULL) {
+        return;
+    }
+    d->n_placed += topic->count - now->n_partitions;
+    if (request->validate_only) {
         return;
     }
     if (!controller_may_mutate(c, d, topic->count - now->n_partitions)) {

@@ -223,6 +223,55 @@ static void a_broker_may_return_between_two_batches(void **state)
     end(&t);
 }
 
+static void the_next_controller_finishes_a_shutdown(void **state)
+{
+    struct decide_case whole, batches;
+    (void)state;
+    begin_with_topics(&whole, LEVEL_OF_HISTORY, 3);
+    begin_with_topics(&batches, LEVEL_OF_SCALE, 3);
+    stop_first(&whole);
+    stop_first(&batches);
+    controller_forget(&batches.c);
+    controller_find_node(&batches.c, 2)->silent = true;
+    assert_int_equal(run_duties(&batches, 100), 0);
+    controller_find_node(&batches.c, 2)->silent = false;
+    run_duties(&batches, 100);
+    assert_int_equal(image_leader_count(batches.image, 1), image_leader_count(whole.image, 1));
+    assert_int_equal(batches.image->sums.hash, whole.image->sums.hash);
+    end(&whole);
+    end(&batches);
+}
+
+/* To the next controller, half-fenced brokers look like those that shut down. */
+static void brokers_that_died_together_stay_eligible_under_the_next_controller(void **state)
+{
+    struct decide_case t;
+    (void)state;
+    begin_at(&t, 4, LEVEL_OF_SCALE);
+    t.c.changes_max = 3;
+    apply_topic(t.image, "a", 1, 10, (int32_t[]){ 2, 3 }, 2);
+    apply_topic(t.image, "b", 2, 10, (int32_t[]){ 1, 4 }, 2);
+    configure(&t, IMAGE_TOPIC, "a", "min.insync.replicas", 1);
+    run_duties(&t, 100);
+    struct controller_node *second = controller_find_node(&t.c, 2);
+    struct controller_node *third = controller_find_node(&t.c, 3);
+    second->gone = third->gone = true;
+    run_duties(&t, 1);
+
+    controller_forget(&t.c);
+    second->gone = third->gone = false;
+    second->silent = third->silent = true;
+    stop_first(&t);
+    run_duties(&t, 100);
+    second->gone = third->gone = true;
+    run_duties(&t, 100);
+    for (int32_t i = 0; i < 10; i++) {
+        assert_int_equal(image_topic(t.image, text_of("a"))->partitions[i].n_elr, 2);
+    }
+    assert_int_equal(image_leader_count(t.image, 1), 0);
+    end(&t);
+}
+
 /* ---- new partitions ---------------------------------------------------------------------------*/
 
 static void no_broker_inherits_a_tenth_of_the_partitions_of_another(void **state)
@@ -268,6 +317,66 @@ static void the_limit_is_a_setting_that_needs_the_level(void **state)
     image_put_feature(t.image, text_of(LEVEL_FEATURE), LEVEL_OF_SCALE);
     assert_int_equal(create(&t, 20, 1, 1)->error, KAFKA_NONE);
     assert_refused(create(&t, 21, 1, 1), "chronik.partitions.max is 200001");
+    end(&t);
+}
+
+static void a_coordinator_gets_its_topic_beyond_the_limit(void **state)
+{
+    struct decide_case t;
+    struct meta_create_topics_request_topic topic = { .name = text_of("__consumer_offsets"),
+                                                      .partitions = 50,
+                                                      .replication = 1 };
+    const struct meta_create_topics_request request = { .topics = &topic, .n_topics = 1 };
+    (void)state;
+    begin_at(&t, 1, LEVEL_OF_SCALE);
+    configure(&t, IMAGE_BROKER, "", "chronik.partitions.max", 5);
+    decide_and_apply(&t, META_CREATE_TOPICS, &request); /* a client's request */
+    assert_int_equal(image_partition_count(t.image), 0);
+    topic.internal = true;
+    decide_and_apply(&t, META_CREATE_TOPICS, &request);
+    assert_int_equal(image_partition_count(t.image), 50);
+    end(&t);
+}
+
+static void invalid_topics_of_a_request_take_no_room(void **state)
+{
+    struct decide_case t;
+    struct meta_create_topics_request_topic topics[] = {
+        { .name = text_of("wide"), .partitions = 5, .replication = 2 },
+        { .name = text_of("a"), .partitions = 1, .replication = 1 },
+        { .name = text_of("b"), .partitions = 1, .replication = 1 },
+        { .name = text_of("large"), .partitions = 4, .replication = 1 },
+    };
+    struct meta_create_partitions_request_topic more[] = {
+        { .name = text_of("a"), .count = 3, .n_assignments = -1 },
+        { .name = text_of("b"), .count = 3, .n_assignments = -1 },
+    };
+    (void)state;
+    begin_at(&t, 1, LEVEL_OF_SCALE);
+    configure(&t, IMAGE_BROKER, "", "chronik.partitions.max", 5);
+    decide_and_apply(&t, META_CREATE_TOPICS,
+                     &(struct meta_create_topics_request){ .topics = topics, .n_topics = 4 });
+    assert_int_equal(image_partition_count(t.image), 2);
+    assert_refused(&((struct meta_create_topics_response *)t.response)->topics[3], "would have 6,");
+    decide_and_apply(&t, META_CREATE_PARTITIONS,
+                     &(struct meta_create_partitions_request){ .topics = more, .n_topics = 2 });
+    assert_int_equal(image_partition_count(t.image), 4);
+    end(&t);
+}
+
+static void the_lowest_partition_count_is_no_increase(void **state)
+{
+    struct decide_case t;
+    struct meta_create_partitions_request_topic more = { .name = text_of("t0"),
+                                                         .count = INT32_MIN,
+                                                         .n_assignments = -1 };
+    (void)state;
+    begin_at(&t, 1, LEVEL_OF_SCALE);
+    create(&t, 0, 1, 1);
+    decide_and_apply(&t, META_CREATE_PARTITIONS,
+                     &(struct meta_create_partitions_request){ .topics = &more, .n_topics = 1 });
+    const struct meta_create_partitions_response *r = t.response;
+    assert_non_null(strstr(r->topics[0].message.data, "would not be an increase"));
     end(&t);
 }
 
@@ -345,8 +454,13 @@ int main(void)
         cmocka_unit_test(the_hash_of_a_level_never_changes),
         cmocka_unit_test(batches_give_the_result_of_one_entry),
         cmocka_unit_test(a_broker_may_return_between_two_batches),
+        cmocka_unit_test(the_next_controller_finishes_a_shutdown),
+        cmocka_unit_test(brokers_that_died_together_stay_eligible_under_the_next_controller),
         cmocka_unit_test(no_broker_inherits_a_tenth_of_the_partitions_of_another),
         cmocka_unit_test(the_limit_is_a_setting_that_needs_the_level),
+        cmocka_unit_test(a_coordinator_gets_its_topic_beyond_the_limit),
+        cmocka_unit_test(invalid_topics_of_a_request_take_no_room),
+        cmocka_unit_test(the_lowest_partition_count_is_no_increase),
         cmocka_unit_test(exhausted_epochs_stop_one_partition_and_leave_snapshots_readable),
         cmocka_unit_test(indexes_broker_epochs_and_sequence_numbers_have_64_bits),
         cmocka_unit_test(producer_ids_end_and_do_not_wrap),
