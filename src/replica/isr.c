@@ -113,7 +113,11 @@ void isr_follow(struct partition *p, const struct image_partition *state, bool n
     isr->n_adding = state->n_adding;
     for (unsigned i = 0; i < isr->n_followers; i++) {
         struct follower *f = &isr->followers[i];
+        bool was_in_isr = f->in_isr;
         f->in_isr = image_has(state->isr, state->n_isr, f->broker);
+        if (was_in_isr && !f->in_isr) {
+            f->rejoin_end = log_end(p->log);
+        }
         f->eligible = image_has(state->elr, state->n_elr, f->broker);
         f->proposed = f->proposed && isr->proposing;
     }
@@ -138,10 +142,12 @@ static bool follower_is_current(const struct partition *p, const struct follower
            (state == NULL || image_replica_is_online(broker, state));
 }
 
+/* A stalled follower has held the high watermark at its own end. So to come back it also needs the
+ * records for which it was removed. */
 static bool may_join(const struct partition *p, const struct follower *f)
 {
     return !f->in_isr && f->durable_end >= p->high_watermark && f->durable_end >= p->epoch_start &&
-           f->log_start >= log_start_offset(p->log) &&
+           f->durable_end >= f->rejoin_end && f->log_start >= log_start_offset(p->log) &&
            f->log_start <= remote_highest_start(p->remote, log_start_offset(p->log)) &&
            follower_is_current(p, f);
 }

@@ -33,6 +33,7 @@ struct follower {
     int64_t log_start;    /* its durable log start, as reported */
     int64_t end;          /* its end, as reported; -1: unknown */
     int64_t durable_end;
+    int64_t rejoin_end;    /* the leader's end when it left the set */
     uint64_t caught_up_ns; /* when its durable end last matched the leader's end */
     int64_t mark_end;      /* the leader's end at `mark_ns` */
     uint64_t mark_ns;      /* becomes `caught_up_ns` once the follower reaches `mark_end` */

@@ -328,6 +328,25 @@ static void an_idle_time_is_no_lag(void **state)
     end();
 }
 
+static void a_member_that_stalls_at_the_high_watermark_stays_out(void **state)
+{
+    (void)state;
+    begin(2, true);
+    begins(2, 10);
+    begins(3, 7);
+    says(2, 10, 10);
+    says(3, 7, 7);
+    assert_int_equal(p->high_watermark, 7);
+    change(&fx, 1, "12");
+    tell(&fx, 1);
+    says(3, 7, 7);
+    assert_int_equal(fx.nodes[1].meta.n_asked, 0);
+    assert_int_equal(p->high_watermark, 10);
+    says(3, 10, 10);
+    assert_int_equal(proposal(0)->partition.n_isr, 3);
+    end();
+}
+
 static void what_an_earlier_life_had_does_not_count(void **state)
 {
     (void)state;
@@ -467,6 +486,7 @@ int main(void)
         cmocka_unit_test(consent_that_changes_nothing_is_none),
         cmocka_unit_test(a_member_that_lags_counts_until_it_has_left),
         cmocka_unit_test(an_idle_time_is_no_lag),
+        cmocka_unit_test(a_member_that_stalls_at_the_high_watermark_stays_out),
         cmocka_unit_test(what_an_earlier_life_had_does_not_count),
         cmocka_unit_test(a_follower_that_begins_lower_has_lost_the_rest),
         cmocka_unit_test(a_fenced_broker_is_not_proposed),
