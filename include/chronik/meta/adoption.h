@@ -13,6 +13,15 @@
  * may hold them without having used them. */
 #define PRODUCER_IDS_UNUSED (INT64_C(1) << 20)
 
+/* Returns the leader epoch with which a log of lost metadata goes on. Clients may know later epochs
+ * than any log does, namely those without a leader or without a write, and they ignore metadata
+ * with an older epoch. */
+static inline int32_t adoption_epoch_after(int64_t last_epoch)
+{
+    enum { EPOCHS_UNWRITTEN = 1000 };
+    return (int32_t)min_i64(last_epoch + 1 + EPOCHS_UNWRITTEN, IMAGE_EPOCH_ADOPTED_MAX);
+}
+
 /* Returns a topic's own settings. A topic that was adopted without its settings gets safe ones:
  * unlimited retention, and compaction if it is internal. The first change of any setting stores
  * these as well, so that it alters only the settings it names. */

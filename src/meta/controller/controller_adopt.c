@@ -313,10 +313,6 @@ static struct uuid *adoption_directories_of(struct arena *arena, const int32_t *
     return to;
 }
 
-/* Clients may know later epochs than any log does, namely those without a leader or without a
- * write, and they ignore metadata with an older epoch. */
-enum { EPOCHS_UNWRITTEN = 1000 };
-
 /* The leader gets a new epoch, since a replica that is reported later may have more of the last
  * one. A partition without any replica starts empty on `fallback_node`. */
 static struct command_create_partitions_partition
@@ -346,7 +342,7 @@ adopted_partition(struct adoption *a, int32_t index, const struct image_partitio
     int64_t epoch = max_i64(highest ? highest->last_epoch : -1, known ? known->leader_epoch : -1);
     return (struct command_create_partitions_partition){
         .leader = isr >= 0 && broker_usable(a->c->image, isr) ? isr : -1,
-        .leader_epoch = (int32_t)min_i64(epoch + 1 + EPOCHS_UNWRITTEN, IMAGE_EPOCH_ADOPTED_MAX),
+        .leader_epoch = adoption_epoch_after(epoch),
         .replicas = arena_dup(arena, ids, n * sizeof ids[0]),
         .n_replicas = (int32_t)n,
         .isr = arena_dup(arena, &isr, sizeof isr),

@@ -9,6 +9,8 @@
 
 #include "meta/image/command_kind.h"
 
+#include <chronik/meta/adoption.h>
+
 enum { WAITS = -2 }; /* beside NO_LEADER: the election waits for reports of log ends */
 
 void elector_init(struct elector *e, const struct image *image, struct arena *arena,
@@ -338,6 +340,19 @@ static bool elector_moves(const struct plan *plan)
                           elector_same(&m->removing, now->removing, now->n_removing));
 }
 
+/* Lost entries of the metadata may have skipped more epochs than image_forget_leader() does, and a
+ * follower takes no batch of an epoch below its log's. Returns 0 if the next epoch will do. */
+static int32_t plan_min_leader_epoch(const struct elector *e, const struct plan *plan)
+{
+    const struct image_partition *now = plan->now;
+    int64_t epoch = -1;
+    for (unsigned i = 0; now->recovery == IMAGE_UNDECIDED && i < now->n_replicas; i++) {
+        const struct log_end *end = find_end(e, plan, now->replicas[i]);
+        epoch = max_i64(epoch, end != NULL ? end->last_epoch : -1);
+    }
+    return epoch > now->leader_epoch ? adoption_epoch_after(epoch) : 0;
+}
+
 void elector_propose(struct elector *e, const struct plan *plan)
 {
     const struct image_partition *now = plan->now;
@@ -370,6 +385,7 @@ void elector_propose(struct elector *e, const struct plan *plan)
     change.partition_epoch = now->epoch;
     change.leader = leader_differs ? plan->leader : LEADER_STAYS;
     change.recovery = recovery_differs ? plan->recovery : RECOVERY_STAYS;
+    change.min_leader_epoch = plan_min_leader_epoch(e, plan);
     change.own_move = plan->own_move;
     change.n_isr = change.n_elr = change.n_replicas = change.n_adding = change.n_removing =
         change.n_directories = -1;
