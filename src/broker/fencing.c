@@ -125,7 +125,7 @@ void fencing_contact_changed(struct broker *broker, bool lost)
         diag_warn(
             broker->diag, DIAG_BROKER,
             lost ? "no contact with the controller for broker.session.timeout.ms: produce requests "
-                   "are refused; check the network, and that a majority of the voters is running"
+                   "are refused; check the network, and start voters until a majority runs"
                  : "contact with the controller is restored");
     }
     update_self_fence(broker);

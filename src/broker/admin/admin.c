@@ -31,11 +31,16 @@ static void admin_livez(struct broker *broker, struct http_request *request)
 /* Returns why the broker does not serve, or NULL. */
 static const char *admin_not_ready_reason(const struct broker *broker, bool has_listener)
 {
-    return broker->state != BROKER_SERVING ? admin_state_text(broker)
-           : broker->fencing.no_controller ? "fenced: no contact with the controller"
-           : broker->fencing.disk_hangs    ? "fenced: the disk hangs"
-           : !has_listener                 ? "waiting for a certificate: no client can connect"
-                                           : NULL;
+    if (broker->state != BROKER_SERVING) {
+        return admin_state_text(broker);
+    }
+    if (broker->fencing.disk_hangs) { /* which may be why there is no controller */
+        return "fenced: the disk hangs";
+    }
+    if (broker->fencing.no_controller) {
+        return "fenced: no contact with the controller";
+    }
+    return has_listener ? NULL : "waiting for a certificate: no client can connect";
 }
 
 static void admin_readyz(struct broker *broker, struct http_request *request)

@@ -84,6 +84,18 @@ static void status_put(struct status *s, const char *check, enum status_state st
     buf_clear(&s->next);
 }
 
+/* Names the partition in `what`, unless there have been many. */
+static void status_name(struct status *s, int64_t n_before, const struct topic *topic,
+                        const struct metadata_response_partition *p)
+{
+    if (n_before < NAMED_MAX) {
+        buf_printf(&s->what, "%s%s-%d", n_before > 0 ? ", " : ": ", topic->name,
+                   p->partition_index);
+    } else if (n_before == NAMED_MAX) {
+        buf_printf(&s->what, ", …");
+    }
+}
+
 /* ---- nodes ------------------------------------------------------------------------------------*/
 
 /* A node that is not there for all work, or has none. */
@@ -111,6 +123,22 @@ static bool status_note_duty(struct status *s, const struct node_view *node, int
         return false;
     }
     return true;
+}
+
+/* Without a controller, a node that is down keeps its leaderships. */
+static void status_name_led(struct status *s, int32_t node)
+{
+    int64_t n = 0;
+    for (size_t i = 0; i < s->view.topics.n; i++) {
+        const struct topic *topic = &s->view.topics.items[i];
+        for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
+            const struct metadata_response_partition *p = &topic->metadata->partitions[k];
+            if (p->leader_id == node) {
+                buf_printf(&s->what, "%s", n == 0 ? "; it leads" : "");
+                status_name(s, n++, topic, p);
+            }
+        }
+    }
 }
 
 static void status_check_nodes(struct status *s)
@@ -141,6 +169,7 @@ static void status_check_nodes(struct status *s)
             buf_printf(&s->what, "; unreachable from here: ");
             cluster_view_put_node(node, &s->what);
             buf_printf(&s->what, ": %s", client_error_text(node->error));
+            status_name_led(s, node->id);
             buf_printf(&s->next, "%scheck whether node %d runs, and its advertised.listeners",
                        s->next.len > 0 ? "; " : "", node->id);
             unreachable++;
@@ -253,18 +282,6 @@ static void status_check_voters(struct status *s)
 }
 
 /* ---- partitions -------------------------------------------------------------------------------*/
-
-/* Names the partition in `what`, unless there have been many. */
-static void status_name(struct status *s, int64_t n_before, const struct topic *topic,
-                        const struct metadata_response_partition *p)
-{
-    if (n_before < NAMED_MAX) {
-        buf_printf(&s->what, "%s%s-%d", n_before > 0 ? ", " : ": ", topic->name,
-                   p->partition_index);
-    } else if (n_before == NAMED_MAX) {
-        buf_printf(&s->what, ", …");
-    }
-}
 
 static void status_check_leaders(struct status *s)
 {
