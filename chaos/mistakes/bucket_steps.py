@@ -10,7 +10,7 @@ from . import remedies
 from .clients import LATEST, MOUNTED, VALUE, Unavailable
 from .disk_steps import chosen, stopped
 from .sequence import Layout, Step
-from .site import BUCKET, TIERED, Cluster, Site, attempts
+from .site import TIERED, Cluster, Site, attempts
 from .store import Objects, Store
 
 
@@ -56,8 +56,9 @@ def delete_manifests(site: Site) -> None:
     prefixes = tuple(key.rpartition("/")[0] + "/m-" for key, data in objects.items()
                      if "/s-" in key and TIERED[1] + "-0" in map(partitions.get,
                                                                  VALUE.findall(data)))
-    replace_objects(site, {key: data for key, data in objects.items()
-                           if not key.startswith(prefixes)})
+    store_of(site).deleted_manifests += [objects.pop(key) for key in list(objects)
+                                         if key.startswith(prefixes)]
+    replace_objects(site, objects)
 
 
 def trim(site: Site, _: Step) -> None:
@@ -94,18 +95,18 @@ def has_backup(site: Site) -> bool:
 
 
 def begin_restore(site: Site, nodes: int, *flags: str, has_settings: bool = True) -> Cluster:
-    """New machines get the manual's command. They owe all of the old cluster's records that the
+    """New machines get the manual's command. They owe all of the old cluster's records that their
     bucket has."""
-    old, url = site.main, store_of(site).url
+    old, store = site.main, store_of(site)
     settings = {name: value for name, value in old.settings.items()
                 if has_settings and name != "cluster.id"}
     new = Cluster(site, "restored", dataclasses.replace(old.layout, nodes=nodes),
-                  {**settings, "chronik.remote": url})
-    copies = old.copies(old.ledger.owed())
+                  {**settings, "chronik.remote": store.url})
+    copies, copied = old.copies(old.ledger.owed()), store.values(store.objects)
     new.ledger.partitions = {value: old.ledger.partitions[value] for value in old.ledger.owed()
-                             if value not in copies or BUCKET in copies[value]}
+                             if value not in copies or value in copied}
     for machine in new.machines:
-        machine.once = ["--restore", url, "--yes", *flags]
+        machine.once = ["--restore", store.url, "--yes", *flags]
     return new
 
 

@@ -90,16 +90,17 @@ def name_cluster(remedy: Remedy) -> bool:
 
 
 def read_backup(remedy: Remedy) -> bool:
-    """The new node owes the unreadable records that the bucket has, in place of the cluster."""
+    """A backup has one history. The cluster still owes the records that the new node lacks."""
     cluster = remedy.cluster
-    values = [value for value, places in cluster.observe().copies.items() if BUCKET in places]
+    values = {value for value, places in cluster.observe().copies.items() if BUCKET in places}
     if not values:
         return False
     reader = Cluster(cluster.site, "reader", Layout(), {})
-    reader.ledger.partitions = {value: cluster.ledger.partitions.pop(value) for value in values}
     reader.machines[0].once = remedy.match[1].split()
     reader.start()
     follow(reader)
+    for value in values & reader.observe().readable:
+        del cluster.ledger.partitions[value]
     reader.scrap()
     return True
 
@@ -249,6 +250,8 @@ def run_first(remedies: list[Remedy], seen: Observation, done: list[str]) -> boo
                 cluster.ledger.note_trim("%s-%s" % (trim[1], trim[2]), int(trim[3]))
             if remedy.failure and done.count(name) == RUNS_MAX:
                 raise Violation("rule 2, a printed command fails", remedy.failure)
+            if "drop-strays" in name and any("start a new node" in earlier for earlier in done):
+                return True  # it excuses no record that those nodes had to read
             for reason in message.text.split(". Also, ") if remedy.is_lossy() else ():
                 if not KEEPS_RECORDS.search(reason):
                     cluster.ledger.note_flag(replace(message, text=reason), seen)

@@ -259,8 +259,7 @@ class Cluster:
                     values.update(VALUE.findall(dump.stdout))
                 add(values, place)
         if store := self.site.store:
-            for data in [*store.objects.copy().values(), *store.other.copy().values()]:
-                add(set(VALUE.findall(data)), BUCKET)
+            add(store.values(store.objects) | store.values(store.other), BUCKET)
         return found
 
     def _refusals(self, serving: list[Machine]) -> Iterator[Message]:
@@ -289,9 +288,11 @@ class Cluster:
                                              self._details(row["check"], text)))
 
     def _details(self, check: str, text: str) -> str:
-        if check == "offline" and "…" in text:
+        if check in ("offline", "nodes") and "…" in text:
+            leaders = re.findall(r"from here: (\d)", text) if check == "nodes" else ["-1"]
             with self.clients() as clients:
-                return " ".join("%s-%d" % key for key, node in clients.leaders.items() if node < 0)
+                return " ".join("%s-%d" % key for key, node in clients.leaders.items()
+                                if str(node) in leaders)
         if re.search(r"chronikctl stray", text):
             return self.ctl("stray", "list").stdout
         return ""

@@ -6,6 +6,8 @@ import time
 
 from s3_server import Handler, Refusal, S3Server
 
+from .clients import VALUE
+
 Objects = dict[str, bytes]
 
 
@@ -20,6 +22,7 @@ class Store(S3Server):
         self.crc32c = "ignored"  # too slow in Python
         self.other: Objects = {}  # the wrong bucket
         self.misled: set[str] = set()  # the access keys that get it
+        self.deleted_manifests: list[bytes] = []  # by the operator, which excuses no record
         self.changed_at: dict[str, float] = {}
 
     def authenticate(self, request: Handler) -> None:
@@ -40,6 +43,19 @@ class Store(S3Server):
             view = copy.copy(self)
             view.objects = self.other
         return S3Server.answer(view, request)
+
+    def values(self, objects: Objects) -> set[bytes]:
+        """Returns the records that are copied. A segment that no manifest lists is an unfinished
+        upload. A manifest's entry begins with the last three numbers of the segment's key."""
+        objects = objects.copy()
+        entries = b"".join(self.deleted_manifests + [
+            data for key, data in objects.items() if re.search(r"/\d+/[ml]-", key)])
+        values = set()
+        for key, data in objects.items():
+            segment = re.search(r"/\d+/s-\w+-(\w+)-(\w+)-(\w+)$", key)
+            if not segment or bytes.fromhex("".join(segment.groups())) in entries:
+                values.update(VALUE.findall(data))
+        return values
 
     def has_backup(self, cluster_id: str) -> bool:
         return any(key.startswith("metadata/%s/" % cluster_id) for key in self.objects.copy())
