@@ -42,7 +42,7 @@ if(CHRONIK_SANITIZE)
   add_compile_options(-O1 -fsanitize=${CHRONIK_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CHRONIK_SANITIZE})
   set(chronik_quickly -O0)
-  set(chronik_quick_layers sasl bucket client coord api server options broker
+  set(chronik_quick_layers sasl bucket client coord mirror api server options broker
       admin shell ctl kafka console)
 elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
@@ -165,8 +165,8 @@ endfunction()
 
 add_subdirectory(src/base)
 add_subdirectory(src/schemac)
-foreach(layer io http sasl bucket wire registry client storage raft meta replica coord api server
-        broker chronikd tools)
+foreach(layer io http sasl bucket wire registry client storage raft meta replica coord mirror api
+        server broker chronikd tools)
   add_subdirectory(src/${layer})
 endforeach()
 add_subdirectory(chaos)

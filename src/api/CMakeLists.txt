@@ -83,6 +83,8 @@ chronik_layer(api
     handlers/32123_describe_strays.c
     handlers/32124_alter_stray.c
     handlers/32125_describe_remote.c
+    handlers/32126_alter_mirrors.c
+    handlers/32127_describe_mirrors.c
     handlers/acls.c
     handlers/alter.c
     handlers/group_heartbeat.c
@@ -103,4 +105,4 @@ chronik_layer(api
     telemetry/otlp.c
     telemetry/store.c
     telemetry/subscription.c
-  USES chronik_coord)
+  USES chronik_mirror)

@@ -180,6 +180,8 @@ const struct api_entry api_table[] = {
       SHORT },
     { &wire_alter_stray, handle_alter_stray, API_PRIVATE, WHOLE(ALTER), SHORT },
     { &wire_describe_remote, handle_describe_remote, API_PRIVATE, NEEDS(CLUSTER(DESCRIBE)), SHORT },
+    { &wire_alter_mirrors, handle_alter_mirrors, API_PRIVATE, WHOLE(ALTER), SHORT },
+    { &wire_describe_mirrors, handle_describe_mirrors, API_PRIVATE, WHOLE(DESCRIBE), SHORT },
 };
 
 const unsigned api_table_count = countof(api_table);

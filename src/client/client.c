@@ -28,6 +28,7 @@ static const struct wire_api *const READS[] = {
     &wire_describe_groups,
     &wire_describe_health,
     &wire_describe_log_dirs,
+    &wire_describe_mirrors,
     &wire_describe_quorum,
     &wire_describe_strays,
     &wire_describe_remote,

@@ -60,3 +60,10 @@ void producer_ids_take(struct producer_ids *ids, struct producer_id_wait *wait)
     }
     producer_ids_ask(ids);
 }
+
+void producer_ids_drop_below(struct producer_ids *ids, int64_t id)
+{
+    if (ids->next < id) {
+        ids->next = ids->end;
+    }
+}

@@ -14,6 +14,7 @@ chronik_layer(meta
     features.c
     history.c
     message.c
+    mirror.c
     quota.c
     topic_kind.c
     backup/backup_compare.c
@@ -41,6 +42,9 @@ chronik_layer(meta
     controller/controller_drain.c
     controller/controller_duties.c
     controller/controller_keys.c
+    controller/controller_mirror.c
+    controller/controller_mirror_partitions.c
+    controller/controller_mirror_source.c
     controller/controller_mount.c
     controller/controller_moves.c
     controller/controller_partitions.c
@@ -70,6 +74,7 @@ chronik_layer(meta
     image/image_encoder.c
     image/image_history.c
     image/image_state.c
+    image/image_mirrors.c
     image/image_remote.c
     image/image_tally.c
     image/image_tokens.c

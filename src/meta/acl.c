@@ -301,6 +301,15 @@ void acl_add(struct acl *acl, const struct acl_rule *rule)
     acl->n++;
 }
 
+bool acl_has(const struct acl *acl, const struct acl_rule *rule)
+{
+    const struct acl_resource *resource =
+        acl_find_resource(acl, (struct acl_resource_key){ rule->type, rule->pattern, rule->name });
+    const struct acl_grant *grant =
+        find_grant(acl, resource, acl_find_principal(acl, acl_principal_key(rule->principal)));
+    return grant != NULL && find_entry(grant, rule) != NULL;
+}
+
 void acl_remove(struct acl *acl, const struct acl_rule *rule)
 {
     struct acl_resource *resource =

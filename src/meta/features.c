@@ -47,6 +47,7 @@ const char *meta_level_adds(int16_t level)
         [8] = "tiered storage: records in a bucket",
         [9] = "older copies of disks and buckets are recognized; deletions of topics are recorded",
         [10] = "more than 200,000 partitions",
+        [11] = "mirrors of other clusters; a schema registry",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }

@@ -1,10 +1,15 @@
 /* Two tables: the operations that each kind of topic refuses, and the internal topics. */
 #include <chronik/meta/topic_kind.h>
 
+#include <chronik/meta/mirror.h>
+
 #define TOPIC_PLACEHOLDER "{topic}"
 #define MOUNTED_MESSAGE   "the topic is mounted from another cluster, and is read-only"
+#define MIRRORED_MESSAGE                                                                           \
+    "{topic} is mirrored from another cluster, and is read-only until it is promoted: see "        \
+    "chronikctl mirror status"
 
-/* An operation without an entry is allowed: so a topic of any kind may be deleted. */
+/* An operation without an entry is allowed. */
 static const struct topic_refusal {
     enum kafka_error error;
     const char *message;
@@ -25,6 +30,18 @@ static const struct topic_refusal {
                             "{topic} is mounted from another cluster, and has the partitions that "
                             "it had there." },
         [TOPIC_OP_CONFIGURE] = { KAFKA_POLICY_VIOLATION, MOUNTED_MESSAGE },
+    },
+    [TOPIC_KIND_MIRRORED] = {
+        [TOPIC_OP_WRITE] = { KAFKA_POLICY_VIOLATION, MIRRORED_MESSAGE },
+        [TOPIC_OP_ADD_TO_TXN] = { KAFKA_POLICY_VIOLATION, NULL },
+        [TOPIC_OP_TRIM] = { KAFKA_POLICY_VIOLATION, NULL },
+        [TOPIC_OP_GROW] = { KAFKA_POLICY_VIOLATION, MIRRORED_MESSAGE },
+        [TOPIC_OP_DELETE] = { KAFKA_POLICY_VIOLATION, MIRRORED_MESSAGE },
+    },
+    [TOPIC_KIND_DRAINING] = {
+        [TOPIC_OP_TRIM] = { KAFKA_POLICY_VIOLATION, NULL },
+        [TOPIC_OP_GROW] = { KAFKA_POLICY_VIOLATION, MIRRORED_MESSAGE },
+        [TOPIC_OP_DELETE] = { KAFKA_POLICY_VIOLATION, MIRRORED_MESSAGE },
     },
 };
 
@@ -61,6 +78,12 @@ enum topic_kind topic_kind_of(const struct image_topic *topic)
 {
     if (topic->is_mounted) {
         return TOPIC_KIND_MOUNTED;
+    }
+    if (topic->mirror_state == MIRROR_ACTIVE || topic->mirror_state == MIRROR_PAUSED) {
+        return TOPIC_KIND_MIRRORED;
+    }
+    if (topic->mirror_state == MIRROR_DRAINING || topic->mirror_state == MIRROR_STOPPING) {
+        return TOPIC_KIND_DRAINING;
     }
     return topic->internal ? TOPIC_KIND_INTERNAL : TOPIC_KIND_ORDINARY;
 }

@@ -74,7 +74,6 @@ static struct topic_replicas *topic_new(struct replicas *r, const struct image_t
     struct topic_replicas *topic = mem_zalloc(sizeof *topic);
     topic->id = from->id;
     topic->name = mem_strdup(from->name);
-    topic->kind = topic_kind_of(from);
     resolve_config(r, from, &topic->config);
     map_insert(&r->by_name, &topic->by_name, hash_name(r, text_of(topic->name)));
     map_insert(&r->by_id, &topic->by_id, hash_id(r, &topic->id));
@@ -129,6 +128,7 @@ static struct topic_replicas *replicas_get_topic(struct replicas *r, const struc
     if (topic == NULL) {
         topic = topic_new(r, from);
     }
+    topic->kind = topic_kind_of(from);
     if (topic->n_partitions < from->n_partitions) {
         size_t n = (size_t)from->n_partitions, had = (size_t)topic->n_partitions;
         topic->partitions = mem_realloc_array(topic->partitions, n, sizeof *topic->partitions);

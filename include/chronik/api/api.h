@@ -43,7 +43,8 @@ struct api {
     struct meta *meta;
     struct replicas *replicas;
     struct coord *coord;
-    const struct image_configs *file;        /* settings from file, environment and arguments */
+    struct mirrors *mirrors;          /* NULL until the replicas start, and once the server stops */
+    const struct image_configs *file; /* settings from file, environment and arguments */
     uint8_t start_levels[DIAG_MODULE_COUNT]; /* log levels at startup */
 
     struct session_cache sessions;

@@ -28,6 +28,7 @@
 #include <chronik/broker/shutdown.h>
 #include <chronik/broker/stamps.h>
 #include <chronik/coord/coord.h>
+#include <chronik/mirror/mirrors.h>
 #include <chronik/http/server.h>
 #include <chronik/io/process.h>
 #include <chronik/meta/metrics.h>

@@ -28,4 +28,7 @@ void producer_ids_start(struct producer_ids *ids, struct meta *meta);
 /* Gives the next id: at once, or when a new block has come. */
 void producer_ids_take(struct producer_ids *ids, struct producer_id_wait *wait);
 
+/* Gives up the rest of the current block if it begins below `id`. */
+void producer_ids_drop_below(struct producer_ids *ids, int64_t id);
+
 #endif

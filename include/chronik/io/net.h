@@ -28,6 +28,9 @@ const char *net_format(const struct net_address *address, char to[NET_ADDRESS_TE
 const char *net_format_ip(const struct net_address *address, char to[NET_ADDRESS_TEXT]);
 bool net_is_loopback(const struct net_address *address);
 
+/* Returns true for a loopback address, or that of one of this machine's interfaces. */
+bool net_is_own(const struct net_address *address);
+
 /* Where a host name or address points. */
 enum host_locality {
     HOST_UNKNOWN,  /* no such name, or no name server */

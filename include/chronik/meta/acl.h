@@ -103,6 +103,9 @@ const char *acl_filter_fault(const struct acl_rule *filter);
 void acl_add(struct acl *acl, const struct acl_rule *rule);
 void acl_remove(struct acl *acl, const struct acl_rule *rule);
 
+/* Returns true if exactly this rule exists. */
+bool acl_has(const struct acl *acl, const struct acl_rule *rule);
+
 /* Finds the rules that match a filter (NULL: all). They are grouped by resource and otherwise in
  * order of creation, the same on every node. Their texts are valid until the rules change. */
 size_t acl_find(const struct acl *acl, const struct acl_rule *filter, struct arena *arena,

@@ -139,8 +139,9 @@ struct image_partition {
      * eligible leader replicas (KIP-966), which left the in-sync set while it was below
      * min.insync.replicas. `adding` and `removing` describe a reassignment in progress. */
     int32_t *replicas, *isr, *elr, *adding, *removing;
-    struct uuid *directories;    /* of each replica, or NULL: see image_replica_directory() */
-    struct image_remote *remote; /* NULL: it was never tiered */
+    struct uuid *directories;      /* of each replica, or NULL: see image_replica_directory() */
+    struct image_remote *remote;   /* NULL: it was never tiered */
+    struct image_mirrored *mirror; /* NULL: it was never mirrored (meta/mirror.h) */
 };
 
 /* Returns true if an epoch has only the step left that takes the leader away. The controller then
@@ -181,6 +182,12 @@ struct image_topic {
     int32_t n_partitions;
     struct image_partition *partitions;
     struct image_configs configs;
+
+    /* Zero unless the topic is or was mirrored (meta/mirror.h). */
+    char *mirror; /* NULL once a stopped topic is detached from it */
+    int8_t mirror_state, mirror_fault;
+    struct uuid source_topic_id;       /* zero if the source has no ids */
+    int32_t foreign_from, first_epoch; /* the leader epochs in between are the source's (R4) */
 
     uint64_t known_since;    /* index of the entry or snapshot that brought it to this node */
     uint8_t fewest_replicas; /* that any of its partitions has had since then */
@@ -243,6 +250,7 @@ struct image_listener {
     void (*token_removed)(void *arg, struct text id);
     void (*authorities_changed)(void *arg);
     void (*quotas_changed)(void *arg);
+    void (*mirrors_changed)(void *arg);
 };
 
 struct image;

@@ -235,6 +235,10 @@ enum meta_request_kind {
     META_SET_REMOTE,
     META_PURGE_TOPIC,
     META_RESTORE,
+    META_ALTER_MIRROR,
+    META_REPORT_MIRRORED,
+    META_MIRROR_TOPICS,
+    META_MIRROR_RULES,
 };
 
 /* The untyped form of the functions below. */
@@ -424,6 +428,34 @@ meta_update_directories(struct meta *meta, const struct meta_update_directories_
                         uint64_t deadline_ns, meta_done *done, void *arg)
 {
     return meta_ask(meta, META_UPDATE_DIRECTORIES, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *
+meta_alter_mirror(struct meta *meta, const struct meta_alter_mirror_request *request,
+                  uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_ALTER_MIRROR, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *
+meta_report_mirrored(struct meta *meta, const struct meta_report_mirrored_request *request,
+                     uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_REPORT_MIRRORED, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *
+meta_mirror_topics(struct meta *meta, const struct meta_mirror_topics_request *request,
+                   uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_MIRROR_TOPICS, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *
+meta_mirror_rules(struct meta *meta, const struct meta_mirror_rules_request *request,
+                  uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_MIRROR_RULES, request, deadline_ns, done, arg);
 }
 
 /* ---- other nodes ------------------------------------------------------------------------------*/

@@ -92,6 +92,8 @@ void handle_repair_partition(struct request *request);
 void handle_describe_strays(struct request *request);
 void handle_alter_stray(struct request *request);
 void handle_describe_remote(struct request *request);
+void handle_alter_mirrors(struct request *request);
+void handle_describe_mirrors(struct request *request);
 
 /* Names the client for the controller's mutation quota; `since` is the first version that knows
  * THROTTLING_QUOTA_EXCEEDED. api_throttle() applies the resulting delay. */

@@ -68,7 +68,7 @@ struct backup_search *source_search(const struct options *options, struct diag *
 
 static int64_t source_last_epoch(const struct image_topic *topic)
 {
-    int64_t epoch = image_first_epoch(topic);
+    int64_t epoch = max_i64(image_first_epoch(topic), topic->first_epoch);
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         epoch = max_i64(epoch, topic->partitions[i].leader_epoch);
     }

@@ -46,6 +46,8 @@ static void stop_server(struct broker *broker)
     uint64_t limit_ns = ms_to_ns(broker_setting(broker, SETTING_CHRONIK_SHUTDOWN_TIMEOUT_MS));
     timer_cancel(&broker->shutdown.poll);
     timer_cancel(&broker->shutdown.linger);
+    mirrors_free(broker->api.mirrors);
+    broker->api.mirrors = NULL;
     coord_stop(&broker->coord);
     log_dirs_stop(&broker->replicas);
     server_stop(broker->server, limit_ns / 4, server_stopped, broker);

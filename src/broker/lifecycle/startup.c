@@ -110,6 +110,8 @@ static void broker_replicas_started(void *arg)
         .stamped = stamps_index(broker),
     };
     coord_start(&broker->coord, broker->meta);
+    broker->api.mirrors = mirrors_new(&broker->replicas, &broker->coord, broker->ca.secret,
+                                      broker->options->previous_secret);
     log_ends_report_all(broker, &request);
     meta_broker_state(broker->meta, &request, far_deadline(broker), unfenced, broker);
     free(request.ends);
@@ -399,6 +401,7 @@ static void controller_changed(void *arg, int32_t controller)
     struct broker *broker = arg;
     diag_info(broker->diag, DIAG_META, "controller node=%" PRId32, controller);
     backup_writer_controller_changed(broker);
+    mirrors_changed(broker->api.mirrors);
     cluster_ca_notify(broker);
     log_ends_report_soon(broker);
 }
@@ -412,6 +415,9 @@ static void topic_created(void *arg, const struct image_topic *topic)
         stamps_renew(broker);
         replicas_topic_changed(&broker->replicas, topic);
         coord_topic_changed(&broker->coord, topic);
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            mirrors_partition_changed(broker->api.mirrors, topic, i);
+        }
     }
 }
 
@@ -420,6 +426,7 @@ static void topic_deleted(void *arg, const struct image_topic *topic)
     struct broker *broker = arg;
     coord_topic_deleted(&broker->coord, topic);
     replicas_topic_deleted(&broker->replicas, &topic->id);
+    mirrors_topic_deleted(broker->api.mirrors, topic);
 }
 
 static void partition_changed(void *arg, const struct image_topic *topic, int32_t partition)
@@ -431,6 +438,7 @@ static void partition_changed(void *arg, const struct image_topic *topic, int32_
         }
         replicas_partition_changed(&broker->replicas, topic, partition);
         coord_topic_changed(&broker->coord, topic);
+        mirrors_partition_changed(broker->api.mirrors, topic, partition);
         log_ends_partition_changed(broker, &topic->partitions[partition]);
     }
 }
@@ -562,6 +570,12 @@ static void quotas_changed(void *arg)
     server_quotas_changed(broker->server);
 }
 
+static void broker_mirrors_changed(void *arg)
+{
+    struct broker *broker = arg;
+    mirrors_changed(broker->api.mirrors);
+}
+
 static const struct meta_events META_EVENTS = {
     .opened = meta_opened,
     .failed = meta_failed,
@@ -581,6 +595,7 @@ static const struct meta_events META_EVENTS = {
         .token_removed = token_removed,
         .authorities_changed = authorities_changed,
         .quotas_changed = quotas_changed,
+        .mirrors_changed = broker_mirrors_changed,
     },
 };
 

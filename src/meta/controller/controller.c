@@ -1,6 +1,8 @@
 /* The table of requests, the encoding of decisions, and the controller's volatile state. */
 #include "controller.h"
 
+#include "controller_mirror.h"
+
 #include <chronik/meta/duty.h>
 #include <chronik/wire/codec.h>
 
@@ -81,6 +83,11 @@ static const struct request_row {
     [META_SET_REMOTE] = { decide_set_remote, .level = LEVEL_OF_REMOTE_STORAGE, "tiered topics" },
     [META_PURGE_TOPIC] = { decide_purge_topic, .level = LEVEL_OF_REMOTE_STORAGE, "tiered topics" },
     [META_RESTORE] = { decide_restore, .level = LEVEL_OF_REMOTE_STORAGE, "restored topics" },
+    [META_ALTER_MIRROR] = { decide_alter_mirror, .level = LEVEL_OF_MIRRORS, "mirrors" },
+    [META_REPORT_MIRRORED] = { decide_report_mirrored, .level = LEVEL_OF_MIRRORS, "mirrors" },
+    [META_MIRROR_TOPICS] = { decide_mirror_topics, "topics", "topics", .level = LEVEL_OF_MIRRORS,
+                             "mirrors" },
+    [META_MIRROR_RULES] = { decide_mirror_rules, .level = LEVEL_OF_MIRRORS, "mirrors" },
 };
 
 const struct wire_api *meta_request_schema(enum meta_request_kind kind)

@@ -32,6 +32,7 @@
  *   controller_remote.c      tiered storage
  *   controller_restore.c     filling a new cluster from a backup
  *   controller_mount.c       read-only topics of other clusters
+ *   controller_mirror*.c     mirrors of other clusters
  *   controller_duties.c      work without a request: fencing, elections, leader balance
  *   placement.c              assignment of new replicas to brokers
  *   moves.c                  which replicas move next, and why
@@ -278,6 +279,21 @@ bool controller_prepare_mount(const struct controller *c, struct decision *d,
                               struct meta_create_topics_request_topic *topic,
                               struct command_create_partitions_made *made,
                               struct meta_create_topics_response_topic *out);
+
+/* Place the partitions of a request. The second returns NULL, with the error in `out`, if the
+ * topic's numbers of partitions and replicas are impossible. */
+struct placement;
+void controller_begin_placement(struct controller *c, struct decision *d, struct placement *ret_p);
+struct command_create_partitions_partition *
+controller_place_replicas(struct controller *c, struct decision *d, struct placement *placement,
+                          const struct meta_create_topics_request_topic *topic,
+                          struct meta_create_topics_response_topic *out);
+
+/* The leader epoch of an added partition. Lower ones are those of the topic's origins or source. */
+static inline int32_t controller_added_epoch(const struct image_topic *topic)
+{
+    return (int32_t)max_i64(image_first_epoch(topic), topic->first_epoch);
+}
 
 /* A size for messages, such as "3.6 TB". */
 const char *controller_size_text(struct arena *arena, uint64_t bytes);

@@ -7,6 +7,7 @@
 
 #include "meta/image/internal.h"
 
+#include "controller_mirror.h"
 #include "placement.h"
 
 #include <chronik/meta/defaults.h>
@@ -235,6 +236,12 @@ enum decide_result decide_restore(struct controller *c, const void *in, struct d
                     "the controller cannot read the backup");
         return DECIDE_DONE;
     }
+    if (image_level(backup) >= LEVEL_OF_MIRRORS && d->level < LEVEL_OF_MIRRORS) {
+        REFUSE_ITEM(d, response, KAFKA_UNSUPPORTED_VERSION,
+                    "a node's release is older than the backup: upgrade it");
+        image_free(backup);
+        return DECIDE_DONE;
+    }
     const struct command_allocate_producer_ids skip = {
         .count = 1, .next = image_next_producer_id(backup) + RESTORE_PRODUCER_IDS_APART
     };
@@ -251,6 +258,7 @@ enum decide_result decide_restore(struct controller *c, const void *in, struct d
     controller_take_over(c, d, backup);
     restore_tokens(&r);
     restore_authorities(&r);
+    controller_restore_mirrors(c, d, backup);
     decision_add(d, COMMAND_ALLOCATE_PRODUCER_IDS, -1, &skip);
     if (r.is_invalid || r.n_ranges != r.request->n_ranges) {
         decision_release(d);

@@ -29,7 +29,7 @@ bool decide_topic_op(struct decision *d, const struct image_topic *topic, enum t
 
 /* Voters that have not registered yet count too; otherwise topics created before they do would have
  * too few replicas for ever. */
-static void begin_placement(struct controller *c, struct decision *d, struct placement *ret_p)
+void controller_begin_placement(struct controller *c, struct decision *d, struct placement *ret_p)
 {
     placement_init(ret_p, c->image, &c->prng, d->arena);
     for (size_t i = 0; i < c->n_nodes; i++) {
@@ -172,10 +172,10 @@ assign_replicas(struct controller *c, struct decision *d,
     return partitions;
 }
 
-static struct command_create_partitions_partition *
-place_replicas(struct controller *c, struct decision *d, struct placement *placement,
-               const struct meta_create_topics_request_topic *topic,
-               struct meta_create_topics_response_topic *out)
+struct command_create_partitions_partition *
+controller_place_replicas(struct controller *c, struct decision *d, struct placement *placement,
+                          const struct meta_create_topics_request_topic *topic,
+                          struct meta_create_topics_response_topic *out)
 {
     int32_t n = topic->partitions == -1 ? c->default_partitions : topic->partitions;
     int32_t replication = topic->replication == -1 ? c->default_replication : topic->replication;
@@ -319,7 +319,7 @@ static void create_topic(struct creation *k, int32_t item,
     }
     struct command_create_partitions_partition *partitions =
         topic->n_assignments > 0 ? assign_replicas(k->c, k->d, topic, out)
-                                 : place_replicas(k->c, k->d, &k->placement, topic, out);
+                                 : controller_place_replicas(k->c, k->d, &k->placement, topic, out);
     if (partitions == NULL) {
         return;
     }
@@ -363,7 +363,7 @@ enum decide_result decide_create_topics(struct controller *c, const void *in, st
         names[i] = request->topics[i].name;
     }
     k.repeated = find_repeated(d->arena, names, n);
-    begin_placement(c, d, &k.placement);
+    controller_begin_placement(c, d, &k.placement);
     d->mutations = MUTATIONS_OF(request);
     for (int32_t i = 0; i < request->n_topics; i++) {
         r->topics[i].name = names[i];
@@ -550,9 +550,8 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
         REFUSE_ITEM(d, out, KAFKA_THROTTLING_QUOTA_EXCEEDED, OVER_QUOTA);
         return;
     }
-    /* Lower epochs would name objects of the topic's origins. */
     for (int32_t i = 0; i < topic->count - now->n_partitions; i++) {
-        partitions[i].leader_epoch = image_first_epoch(now);
+        partitions[i].leader_epoch = controller_added_epoch(now);
     }
     const struct command_create_partitions command = { .topic_id = now->id,
                                                        .first = now->n_partitions,
@@ -574,7 +573,7 @@ enum decide_result decide_create_partitions(struct controller *c, const void *in
         names[i] = request->topics[i].name;
     }
     bool *repeated = find_repeated(d->arena, names, n);
-    begin_placement(c, d, &placement);
+    controller_begin_placement(c, d, &placement);
     d->mutations = MUTATIONS_OF(request);
     for (int32_t i = 0; i < request->n_topics; i++) {
         r->topics[i].name = names[i];

@@ -26,6 +26,11 @@ enum command_kind {
     COMMAND_SET_REMOTE = 21,
     COMMAND_PURGE_TOPIC = 22,
     COMMAND_SET_RESTORE = 23,
+    COMMAND_SET_MIRROR = 24,
+    COMMAND_REMOVE_MIRROR = 25,
+    COMMAND_CHANGE_MIRROR_LISTS = 26,
+    COMMAND_SET_TOPIC_MIRROR = 27,
+    COMMAND_SET_MIRRORED = 28,
 };
 
 /* Values of command_change_partitions that leave a field unchanged. */

@@ -25,6 +25,7 @@ void image_free_topic(struct image_topic *topic)
         free(topic->partitions[i].replicas);
         free(topic->partitions[i].directories);
         free(topic->partitions[i].remote);
+        free(topic->partitions[i].mirror);
     }
     config_set_release(&topic->configs);
     layout_release(&TOPIC_LAYOUT, topic);
@@ -62,6 +63,7 @@ void image_free(struct image *image)
     }
     image_free_credentials(image);
     image_free_tokens(image);
+    image_free_mirrors(image);
     arena_release(&image->authorities_memory);
     acl_free(image->acl);
     quotas_free(image->quotas);

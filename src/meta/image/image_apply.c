@@ -284,7 +284,9 @@ static enum kafka_error check_create(const struct image *image,
             return KAFKA_INVALID_CONFIG;
         }
     }
-    if (!image_origins_are_valid(c)) {
+    if (!image_origins_are_valid(c) ||
+        (c->made != NULL && !image_mirror_state_is_valid(c->made->mirror, c->made->mirror_state,
+                                                         c->made->first_epoch))) {
         return KAFKA_INVALID_REQUEST;
     }
     if (c->made != NULL && !uuid_is_zero(&c->made->remote_id) && c->made->n_origins == 0) {
@@ -340,6 +342,10 @@ static struct apply_result apply_create_partitions(struct image *image, const vo
     struct image_partition *p = image_add_partitions(image, topic, c->n_partitions);
     for (int32_t i = 0; i < c->n_partitions; i++) {
         apply_fill_partition(&p[i], &c->partitions[i]);
+        if (topic->mirror_state != MIRROR_NONE) {
+            image_begin_stage(&p[i], topic->mirror_state == MIRROR_STOPPED ? MIRROR_STAGE_STOPPED
+                                                                           : MIRROR_STAGE_COPYING);
+        }
     }
     if (c->made != NULL && !uuid_is_zero(&topic->remote_id) && topic->n_origins == 0) {
         image_undelete(image, topic);
@@ -366,6 +372,7 @@ static struct apply_result apply_delete_topic(struct image *image, const void *b
         return refused(KAFKA_UNKNOWN_TOPIC_ID);
     }
     NOTIFY(image, topic_deleted, topic);
+    image_exclude_from_mirror(image, topic);
     image_add_tombstone(image, &topic->id);
     image_remove_topic(image, topic);
     check(image_has_deleted(image, &c->topic_id)); /* rule 29 */
@@ -574,6 +581,7 @@ static struct apply_result add_rule(struct image *image, const void *body)
         return refused(KAFKA_INVALID_REQUEST);
     }
     acl_add(image->acl, &rule);
+    image_disown_rule(image, &rule);
     return APPLIED;
 }
 
@@ -582,6 +590,7 @@ static struct apply_result remove_rules(struct image *image, const void *body)
     const struct command_remove_rules *c = body;
     for (int32_t i = 0; i < c->n_rules; i++) {
         acl_remove(image->acl, &ACL_RULE_OF(&c->rules[i]));
+        image_disown_rule(image, &ACL_RULE_OF(&c->rules[i]));
     }
     return APPLIED;
 }
@@ -661,6 +670,11 @@ static struct apply_result (*const APPLY[])(struct image *image, const void *bod
     [COMMAND_SET_REMOTE] = image_apply_set_remote,
     [COMMAND_PURGE_TOPIC] = image_apply_purge_topic,
     [COMMAND_SET_RESTORE] = image_apply_set_restore,
+    [COMMAND_SET_MIRROR] = image_apply_set_mirror,
+    [COMMAND_REMOVE_MIRROR] = image_apply_remove_mirror,
+    [COMMAND_CHANGE_MIRROR_LISTS] = image_apply_change_mirror_lists,
+    [COMMAND_SET_TOPIC_MIRROR] = image_apply_set_topic_mirror,
+    [COMMAND_SET_MIRRORED] = image_apply_set_mirrored,
 };
 
 /* The commands that always count for image_revision(). */
@@ -670,7 +684,9 @@ static const bool REVISES[countof(APPLY)] = {
     [COMMAND_ADD_RULE] = true,          [COMMAND_REMOVE_RULES] = true,
     [COMMAND_SET_AUTHORITIES] = true,   [COMMAND_SET_QUOTAS] = true,
     [COMMAND_SET_TOKEN] = true,         [COMMAND_REMOVE_TOKEN] = true,
-    [COMMAND_PURGE_TOPIC] = true,
+    [COMMAND_PURGE_TOPIC] = true,       [COMMAND_SET_MIRROR] = true,
+    [COMMAND_REMOVE_MIRROR] = true,     [COMMAND_CHANGE_MIRROR_LISTS] = true,
+    [COMMAND_SET_TOPIC_MIRROR] = true,
 };
 
 /* Returns true for a duplicate of a command, or one that its sender has given up; neither is

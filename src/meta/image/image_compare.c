@@ -21,6 +21,14 @@ static bool partition_equal(const struct image_partition *a, const struct image_
            ids_equal(a->isr, a->n_isr, b->isr, b->n_isr);
 }
 
+static bool mirrored_differ(const struct image_mirrored *a, const struct image_mirrored *b)
+{
+    if (a == NULL || b == NULL) {
+        return a != b;
+    }
+    return MIRRORED_FIELDS(FIELD_DIFFERS_OR, NO_ARRAY) false;
+}
+
 static bool configs_equal(const struct image_configs *a, const struct image_configs *b)
 {
     size_t n_a = a ? a->n : 0, n_b = b ? b->n : 0;
@@ -36,8 +44,10 @@ static bool configs_equal(const struct image_configs *a, const struct image_conf
 static void compare_topic(const struct notifier *notifier, const struct image_topic *before,
                           const struct image_topic *after)
 {
+    bool has_other_head = after->mirror_state != MIRROR_NONE && before->hash != after->hash;
     for (int32_t i = 0; i < after->n_partitions; i++) {
-        if (i >= before->n_partitions ||
+        if (i >= before->n_partitions || has_other_head ||
+            mirrored_differ(before->partitions[i].mirror, after->partitions[i].mirror) ||
             !partition_equal(&before->partitions[i], &after->partitions[i])) {
             NOTIFY(notifier, partition_changed, after, i);
         }
@@ -162,6 +172,9 @@ void image_compare(const struct image *from, const struct image *to,
         }
     }
 
+    if (from->n_mirrors + to->n_mirrors > 0) {
+        NOTIFY(&notifier, mirrors_changed);
+    }
     compare_topics(&notifier, from, to);
     if (!quotas_equal(from->quotas, to->quotas)) {
         NOTIFY(&notifier, quotas_changed);

@@ -92,7 +92,8 @@ static void encoder_put_part(const struct image_encoder *e, const struct image_t
     }
     struct image_state_partition partition;
     struct image_state_remote remote;
-    image_partition_to_state(&topic->partitions[index], &remote, &partition);
+    struct image_state_mirrored mirror;
+    image_partition_to_state(&topic->partitions[index], &remote, &mirror, &partition);
     wire_encode(e->partition_schema, e->version, true, &partition, to);
 }
 

@@ -43,8 +43,14 @@ static void image_state_put_remote(const struct image_remote *from, struct image
     REMOTE_FIELDS(COPY_FIELD, NO_ARRAY)
 }
 
+static void image_state_put_mirrored(const struct image_mirrored *from,
+                                     struct image_state_mirrored *to)
+{
+    MIRRORED_FIELDS(COPY_FIELD, NO_ARRAY)
+}
+
 void image_partition_to_state(const struct image_partition *from, struct image_state_remote *remote,
-                              struct image_state_partition *to)
+                              struct image_state_mirrored *mirror, struct image_state_partition *to)
 {
     *to = (struct image_state_partition){
         .replicas = from->replicas,
@@ -65,6 +71,10 @@ void image_partition_to_state(const struct image_partition *from, struct image_s
         image_state_put_remote(from->remote, remote);
         to->remote = remote;
     }
+    if (from->mirror != NULL) {
+        image_state_put_mirrored(from->mirror, mirror);
+        to->mirror = mirror;
+    }
 }
 
 void image_topic_to_state(const struct image_topic *t, struct arena *arena,
@@ -84,11 +94,12 @@ static void put_deleted_topic(struct arena *arena, const struct image_topic *t,
 {
     size_t n = (size_t)t->n_partitions;
     struct image_state_remote *ranges = arena_alloc_array(arena, n, sizeof *ranges);
+    struct image_state_mirrored *mirrors = arena_alloc_array(arena, n, sizeof *mirrors);
     image_topic_to_state(t, arena, to);
     to->partitions = arena_alloc_array(arena, n, sizeof *to->partitions);
     to->n_partitions = t->n_partitions;
     for (size_t i = 0; i < n; i++) {
-        image_partition_to_state(&t->partitions[i], &ranges[i], &to->partitions[i]);
+        image_partition_to_state(&t->partitions[i], &ranges[i], &mirrors[i], &to->partitions[i]);
     }
 }
 
@@ -182,6 +193,9 @@ void image_to_state(const struct image *image, struct arena *arena, struct image
                                 .n_quotas = (int32_t)quotas_count(image->quotas) };
     to->tombstones = image->tombstones;
     to->n_tombstones = (int32_t)image->n_tombstones;
+    to->mirrors = layout_export_array(&MIRROR_LAYOUT, image->mirrors, image->n_mirrors,
+                                      state_schema("mirrors"), arena);
+    to->n_mirrors = (int32_t)image->n_mirrors;
     to->rules = put_rules(arena, image, &to->n_rules);
     to->features = layout_export_array(&FEATURE_LAYOUT, image->features, image->n_features,
                                        state_schema("features"), arena);
@@ -262,6 +276,13 @@ static struct image_remote *image_state_get_remote(const struct image_state_remo
     return to;
 }
 
+static struct image_mirrored *image_state_get_mirrored(const struct image_state_mirrored *from)
+{
+    struct image_mirrored *to = mem_zalloc(sizeof *to);
+    MIRRORED_FIELDS(COPY_FIELD, NO_ARRAY)
+    return to;
+}
+
 static bool get_partition(const struct image_state_partition *from, struct image_partition *to)
 {
     bool valid = from->n_replicas > 0 && from->n_replicas <= IMAGE_REPLICAS_MAX &&
@@ -282,7 +303,9 @@ static bool get_partition(const struct image_state_partition *from, struct image
         image_set_directories(to, from->directories);
     }
     to->remote = from->remote != NULL ? image_state_get_remote(from->remote) : NULL;
-    return to->remote == NULL || image_remote_is_valid(to->remote);
+    to->mirror = from->mirror != NULL ? image_state_get_mirrored(from->mirror) : NULL;
+    return (to->remote == NULL || image_remote_is_valid(to->remote)) &&
+           (to->mirror == NULL || image_mirrored_is_valid(to->mirror));
 }
 
 static bool get_configs(struct image_configs *to, const struct image_state_config *items, int32_t n)
@@ -299,7 +322,8 @@ static bool get_configs(struct image_configs *to, const struct image_state_confi
 static bool get_topic(struct image *image, const struct image_state_topic *from)
 {
     if (image_topic_by_id(image, &from->id) != NULL || image_topic(image, from->name) != NULL ||
-        from->name.len == 0 || !image_name_fits(from->name)) {
+        from->name.len == 0 || !image_name_fits(from->name) ||
+        !image_mirror_state_is_valid(from->mirror, from->mirror_state, from->first_epoch)) {
         return false;
     }
     struct image_topic *topic = image_add_topic(image, &from->id, from->name);
@@ -309,7 +333,8 @@ static bool get_topic(struct image *image, const struct image_state_topic *from)
     }
     struct image_partition *p = image_add_partitions(image, topic, from->n_partitions);
     for (int32_t i = 0; i < from->n_partitions; i++) {
-        if (!get_partition(&from->partitions[i], &p[i])) {
+        if (!get_partition(&from->partitions[i], &p[i]) ||
+            (p[i].mirror == NULL) != (topic->mirror_state == MIRROR_NONE)) {
             return false;
         }
         p[i].led_since = image->index;
@@ -402,6 +427,18 @@ static bool get_tokens(struct image *image, const struct image_state *from)
     return true;
 }
 
+static bool get_mirrors(struct image *image, const struct image_state *from)
+{
+    for (int32_t i = 0; i < from->n_mirrors; i++) {
+        struct image_mirror *mirror = image_add_mirror(image, from->mirrors[i].name);
+        if (mirror == NULL) {
+            return false;
+        }
+        layout_import(&MIRROR_LAYOUT, mirror, state_schema("mirrors"), &from->mirrors[i]);
+    }
+    return true;
+}
+
 static bool get_all(struct image *image, const struct image_state *from)
 {
     image->index = (uint64_t)from->index;
@@ -445,8 +482,8 @@ static bool get_all(struct image *image, const struct image_state *from)
         }
     }
     return get_credentials(image, from) && get_rules(image, from) && get_authorities(image, from) &&
-           get_quotas(image, from) && get_tokens(image, from) && from->base >= 0 &&
-           from->index >= from->base && from->index < INT64_MAX;
+           get_quotas(image, from) && get_tokens(image, from) && get_mirrors(image, from) &&
+           from->base >= 0 && from->index >= from->base && from->index < INT64_MAX;
 }
 
 struct image *image_from_state(const struct image_state *from)

@@ -108,6 +108,19 @@ static uint64_t tally_hash_remote(uint64_t seed, const struct image_remote *r)
     return hash_bytes(seed, bytes, sizeof bytes);
 }
 
+static uint64_t tally_hash_mirrored(uint64_t seed, const struct image_mirrored *m)
+{
+    const int64_t fields[] = {
+        m->stage, m->fault,        m->is_stale,   m->cut_epoch,    m->cut,
+        m->fork,  m->mirrored_end, m->sealed_end, m->caught_up_ms, m->skipped
+    };
+    uint8_t bytes[sizeof fields];
+    for (size_t i = 0; i < countof(fields); i++) {
+        store_be64(bytes + 8 * i, (uint64_t)fields[i]);
+    }
+    return hash_bytes(seed, bytes, sizeof bytes);
+}
+
 static uint8_t *tally_put_list(uint8_t *to, const int32_t *numbers, uint8_t n)
 {
     *to++ = n;
@@ -134,6 +147,9 @@ static uint64_t tally_hash_partition(const struct image_topic *topic, int32_t in
     uint64_t hash = hash_bytes(0, bytes, (size_t)(end - bytes));
     if (p->directories != NULL) {
         hash = hash_bytes(hash, p->directories, p->n_replicas * sizeof *p->directories);
+    }
+    if (p->mirror != NULL) {
+        hash = tally_hash_mirrored(hash, p->mirror);
     }
     return p->remote != NULL ? tally_hash_remote(hash, p->remote) : hash;
 }
@@ -206,7 +222,11 @@ void image_topic_changed(struct image *image, struct image_topic *topic)
 {
     struct buf head = { 0 };
     check(topic->hash == 0);
-    image_encode_topic_head(topic, LEVEL_OF_SCALE, &head);
+    int16_t version = LEVEL_OF_SCALE;
+    if (topic->mirror_state != MIRROR_NONE) {
+        version = LEVEL_OF_MIRRORS;
+    }
+    image_encode_topic_head(topic, version, &head);
     topic->hash = hash_bytes(0, head.data, head.len);
     image->sums.hash += topic->hash;
     buf_release(&head);

@@ -10,6 +10,7 @@
 #include <chronik/meta/command.h>
 #include <chronik/meta/config.h>
 #include <chronik/meta/image.h>
+#include <chronik/meta/mirror.h>
 
 struct image_result {
     int64_t sequence;
@@ -86,6 +87,8 @@ struct image {
     int32_t authority_epoch;
     struct arena authorities_memory;
     struct quotas *quotas;
+    struct image_mirror *mirrors; /* by name */
+    size_t n_mirrors;
     const struct image_listener *listener;
     void *listener_arg;
 };
@@ -161,16 +164,39 @@ struct image_remote image_first_remote(const struct command_create_partitions_re
 struct image_topic *image_find_undeletable(const struct image *image, const struct uuid *remote_id);
 void image_undelete(struct image *image, struct image_topic *topic);
 
+/* image_mirrors.c: the commands of mirrors, and the validation of their topics and partitions. */
+struct apply_result image_apply_set_mirror(struct image *image, const void *body);
+struct apply_result image_apply_remove_mirror(struct image *image, const void *body);
+struct apply_result image_apply_change_mirror_lists(struct image *image, const void *body);
+struct apply_result image_apply_set_topic_mirror(struct image *image, const void *body);
+struct apply_result image_apply_set_mirrored(struct image *image, const void *body);
+bool image_mirror_state_is_valid(struct text mirror, int8_t state, int32_t first_epoch);
+bool image_mirrored_is_valid(const struct image_mirrored *m);
+
+/* Returns the zeroed place for a new mirror; NULL if the image can have none of that name. */
+struct image_mirror *image_add_mirror(struct image *image, struct text name);
+void image_free_mirrors(struct image *image);
+
+/* Makes a partition a mirrored one that has no ends and no fault yet. */
+void image_begin_stage(struct image_partition *p, enum mirror_stage stage);
+
+/* Call when a topic is deleted, so that its mirror does not create it again; and when a rule is
+ * added or removed, which no mirror removes afterwards. */
+void image_exclude_from_mirror(struct image *image, const struct image_topic *topic);
+void image_disown_rule(struct image *image, const struct acl_rule *rule);
+
 /* image_state.c: fill a snapshot's records with views into the image. The state is left without
- * `topics`, and a topic without `partitions`. `remote` is room for a partition's range. */
+ * `topics`, and a topic without `partitions`. `remote` and `mirror` are room for those parts. */
 struct image_state;
 struct image_state_topic;
 struct image_state_partition;
 struct image_state_remote;
+struct image_state_mirrored;
 void image_to_state(const struct image *image, struct arena *arena, struct image_state *to);
 void image_topic_to_state(const struct image_topic *t, struct arena *arena,
                           struct image_state_topic *to);
 void image_partition_to_state(const struct image_partition *from, struct image_state_remote *remote,
+                              struct image_state_mirrored *mirror,
                               struct image_state_partition *to);
 void image_encode_without_topics(const struct image *image, struct buf *to);
 
@@ -192,7 +218,8 @@ void image_encoders_finish(struct image *image);
 
 /* For PARTITION_FIELDS and REMOTE_FIELDS: partitions are too many to look up their names in a
  * layout. */
-#define COPY_FIELD(m) to->m = from->m;
+#define COPY_FIELD(m)       to->m = from->m;
+#define FIELD_DIFFERS_OR(m) a->m != b->m ||
 
 /* Appends `n` partitions without replicas, and returns the first. */
 struct image_partition *image_add_partitions(struct image *image, struct image_topic *topic,

@@ -29,6 +29,8 @@ struct image_layout {
 #define ELEMENT_LAYOUT(m) _Generic(MEMBER(m),                                                      \
     char **: &STRING_LAYOUT,                                                                       \
     int64_t *: &INT64_LAYOUT,                                                                      \
+    struct bytes *: &BYTES_LAYOUT,                                                                 \
+    struct image_config *: &CONFIG_LAYOUT,                                                         \
     struct image_origin *: &ORIGIN_LAYOUT,                                                         \
     struct image_endpoint *: &ENDPOINT_LAYOUT,                                                     \
     struct image_directory *: &DIRECTORY_LAYOUT)
@@ -36,6 +38,7 @@ struct image_layout {
 
 static const struct image_layout STRING_LAYOUT = { sizeof(char *), NULL };
 static const struct image_layout INT64_LAYOUT = { sizeof(int64_t), NULL };
+static const struct image_layout BYTES_LAYOUT = { sizeof(struct bytes), NULL };
 
 #define OWNER struct image_origin
 static const struct image_layout ORIGIN_LAYOUT = LAYOUT(ORIGIN_FIELDS(FIELD, ARRAY));
@@ -65,6 +68,10 @@ const struct image_layout TOKEN_LAYOUT = LAYOUT(TOKEN_FIELDS(FIELD, ARRAY));
 
 #define OWNER struct image_config
 const struct image_layout CONFIG_LAYOUT = LAYOUT(FIELD(name) FIELD(value));
+#undef OWNER
+
+#define OWNER struct image_mirror
+const struct image_layout MIRROR_LAYOUT = LAYOUT(MIRROR_FIELDS(FIELD, ARRAY));
 #undef OWNER
 
 #define OWNER struct image_feature
@@ -105,7 +112,7 @@ void *layout_export_array(const struct image_layout *layout, const void *from, s
         }
         return texts;
     }
-    if (layout == &INT64_LAYOUT) {
+    if (layout == &INT64_LAYOUT || layout == &BYTES_LAYOUT) {
         return n > 0 ? arena_dup(arena, from, n * layout->size) : NULL;
     }
     char *to = arena_zalloc_array(arena, n, schema->size);
@@ -126,6 +133,10 @@ static void *layout_import_array(const struct image_layout *layout,
     for (size_t i = 0; i < n; i++) {
         if (layout == &STRING_LAYOUT) {
             ((char **)to)[i] = text_dup(((const struct text *)from)[i]);
+        } else if (layout == &BYTES_LAYOUT) {
+            struct bytes b = ((const struct bytes *)from)[i];
+            ((struct bytes *)to)[i] =
+                bytes_of(text_dup(text_part((const char *)b.data, b.len)), b.len);
         } else {
             layout_import(layout, (char *)to + i * layout->size, schema,
                           (const char *)from + i * schema->size);
@@ -162,6 +173,10 @@ void layout_release(const struct image_layout *layout, void *object)
 {
     if (layout == &STRING_LAYOUT) {
         free(*(char **)object);
+        return;
+    }
+    if (layout == &BYTES_LAYOUT) {
+        free((void *)((struct bytes *)object)->data);
         return;
     }
     for (const struct layout_member *m = layout->members; m != NULL && m->name != NULL; m++) {

@@ -10,7 +10,7 @@
 /* The members of a struct of the image that are copied by name. */
 struct image_layout;
 extern const struct image_layout BROKER_LAYOUT, DIRECTORY_LAYOUT, TOPIC_LAYOUT, TOKEN_LAYOUT,
-    CONFIG_LAYOUT, FEATURE_LAYOUT, RESERVED_LAYOUT;
+    CONFIG_LAYOUT, FEATURE_LAYOUT, RESERVED_LAYOUT, MIRROR_LAYOUT;
 
 /* Sets the fields of the message `to`, which must have all members. Strings are borrowed. */
 void layout_export(const struct image_layout *layout, const void *from,

@@ -64,6 +64,13 @@ const char *net_format(const struct net_address *address, char to[NET_ADDRESS_TE
     return to;
 }
 
+/* Operators work on the nodes' machines. */
+bool net_is_own(const struct net_address *address)
+{
+    (void)address;
+    return true;
+}
+
 bool net_is_loopback(const struct net_address *address)
 {
     (void)address;

@@ -175,6 +175,8 @@ static const struct access_case CASES[] = {
     { &wire_repair_partition, 0, "alter cluster", C, NULL, 0 },
     { &wire_describe_strays, 0, "describe cluster", C, NULL, 0 },
     { &wire_alter_stray, 0, "alter cluster", C, NULL, 0 },
+    { &wire_alter_mirrors, 0, "alter cluster", C, NULL, 0 },
+    { &wire_describe_mirrors, 0, "describe cluster", C, NULL, 0 },
     { &wire_delete_topics, 5, "delete cluster,delete topic", T, NULL, 0 }, /* then it is gone */
     { &wire_delete_topics, 5, "delete cluster,describe topic", T, NULL, 0 },
 };

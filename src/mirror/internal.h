@@ -1,0 +1,78 @@
+/* What the parts of the mirror layer share. */
+#ifndef CHRONIK_SRC_MIRROR_INTERNAL_H
+#define CHRONIK_SRC_MIRROR_INTERNAL_H
+
+#include <chronik/base/pattern.h>
+#include <chronik/client/client.h>
+#include <chronik/mirror/mirrors.h>
+#include <chronik/replica/replicas.h>
+
+struct mirrors {
+    struct loop *loop;
+    struct diag *diag;
+    struct meta *meta;
+    struct replicas *replicas;
+    struct coord *coord;
+    char *secret, *previous_secret; /* of the cluster; "" and NULL: none */
+    struct list running;            /* of struct mirror */
+    struct timer reseal;
+    struct meta_request *resealing;
+};
+
+/* A mirror with one version of its settings: it is stopped and started anew when they change. */
+struct mirror {
+    struct list link;
+    struct mirrors *all;
+    char *name;
+    int64_t epoch;
+    char *settings[MIRROR_SETTINGS];           /* with defaults and secrets; never NULL */
+    struct pattern *patterns[MIRROR_SETTINGS]; /* of the settings that are patterns */
+    int64_t throttled_rate, refresh_ms;
+    bool is_locked; /* this node cannot open the secrets, or read the settings */
+
+    char *problem;     /* why the source cannot be used; NULL: it can */
+    uint64_t heard_ns; /* when the source last responded; 0: never */
+
+    struct discovery *discovery; /* on the controller's node */
+};
+
+/* ---- mirrors.c --------------------------------------------------------------------------------*/
+
+/* Returns NULL if there is no such mirror, or `name` is NULL. */
+struct mirror *mirrors_find(const struct mirrors *all, const char *name);
+
+/* Returns the mirror in the current metadata. */
+const struct image_mirror *mirror_metadata(const struct mirror *m);
+
+/* Returns true if one of the setting's patterns matches the name. */
+bool mirror_matches(const struct mirror *m, enum mirror_setting setting, struct text name);
+
+/* Returns the bytes per second that this node may copy for all mirrors together. */
+int64_t mirrors_throttled_rate(const struct mirrors *all);
+
+/* ---- describe.c -------------------------------------------------------------------------------*/
+
+enum { DESCRIBE_PAGE_PARTITIONS = 4000, DESCRIBE_PAGE_TOPICS = 1000 };
+
+/* Returns the time since `then_ns` of the loop's clock; -1 if that is 0. */
+int64_t describe_age_ms(const struct mirrors *all, uint64_t then_ns);
+
+/* ---- secrets.c --------------------------------------------------------------------------------*/
+
+/* Gets a mirror's settings, null where they are not set. Secret ones are views of `plain`, which
+ * the caller passes to secrets_wipe(). Returns false, without those, if no seal opens. */
+bool secrets_open(const struct mirrors *all, const struct image_mirror *mirror,
+                  struct text values[MIRROR_SETTINGS], struct buf *plain);
+void secrets_wipe(struct buf *plain);
+
+/* The callback of `mirrors.reseal`. */
+void secrets_reseal(struct timer *timer);
+
+/* ---- source.c ---------------------------------------------------------------------------------*/
+
+/* Returns a client with connections of its own, which logs in, checks each address and the source's
+ * cluster id (R9), and keeps `problem` and `heard_ns`. NULL: the mirror is locked, or its settings
+ * are unusable. client_close() ends the client, after which no `done` is called. */
+struct client *mirror_client_new(struct mirror *m, unsigned timeout_ms);
+
+#endif

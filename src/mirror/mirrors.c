@@ -1,0 +1,175 @@
+/* The running mirrors of this node, in step with the metadata. */
+#include "internal.h"
+
+#include <chronik/coord/coord.h>
+#include <chronik/io/crypto.h>
+
+struct mirror *mirrors_find(const struct mirrors *all, const char *name)
+{
+    list_each (it, &all->running) {
+        struct mirror *m = container_of(it, struct mirror, link);
+        if (name != NULL && strcmp(m->name, name) == 0) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+const struct image_mirror *mirror_metadata(const struct mirror *m)
+{
+    return image_mirror(meta_image(m->all->meta), text_of(m->name));
+}
+
+bool mirror_matches(const struct mirror *m, enum mirror_setting setting, struct text name)
+{
+    const struct pattern *pattern = m->patterns[setting];
+    if (pattern == NULL) {
+        return false;
+    }
+    loop_spend(m->all->loop, pattern_cost(pattern, name.len) / 1000);
+    return pattern_matches(pattern, name);
+}
+
+int64_t mirrors_throttled_rate(const struct mirrors *all)
+{
+    struct config_layers layers =
+        config_layers_of(meta_image(all->meta), all->replicas->node_id, all->replicas->file);
+    return config_number(&layers, SETTING_MIRROR_REPLICATION_THROTTLED_RATE);
+}
+
+static void mirror_free_secret(char *secret)
+{
+    if (secret != NULL) {
+        crypto_wipe(secret, strlen(secret));
+    }
+    free(secret);
+}
+
+/* ---- one mirror -------------------------------------------------------------------------------*/
+
+static void mirror_read_settings(struct mirror *m, const struct image_mirror *from)
+{
+    struct text values[MIRROR_SETTINGS];
+    struct buf plain = { 0 };
+    struct arena arena = { 0 };
+    const char *fault = "its login is sealed under another chronik.cluster.secret: give this node "
+                        "that secret, or set the login again (chronikctl mirror alter)";
+    if (secrets_open(m->all, from, values, &plain)) {
+        fault = mirror_settings_fault(values, &arena);
+    }
+    if (fault != NULL) {
+        m->is_locked = true;
+        m->problem = mem_strdup(fault);
+        diag_error(m->all->diag, DIAG_BROKER, "a mirror cannot run: %s mirror=%s", fault, m->name);
+    }
+    for (enum mirror_setting i = 0; i < MIRROR_SETTINGS; i++) {
+        if (values[i].data == NULL || m->is_locked) {
+            values[i] = text_of(mirror_setting_default(i));
+        }
+        m->settings[i] = text_dup(values[i]);
+        if (i >= MIRROR_TOPICS_INCLUDE && i <= MIRROR_PROPERTIES_EXCLUDE && values[i].len > 0) {
+            m->patterns[i] = mirror_pattern_new(values[i]);
+        }
+    }
+    text_to_i64(values[MIRROR_THROTTLED_RATE], &m->throttled_rate);
+    text_to_i64(values[MIRROR_REFRESH_MS], &m->refresh_ms);
+    secrets_wipe(&plain);
+    arena_release(&arena);
+}
+
+static void mirror_start(struct mirrors *all, const struct image_mirror *from)
+{
+    struct mirror *m = mem_zalloc(sizeof *m);
+    m->all = all;
+    m->name = mem_strdup(from->name);
+    m->epoch = from->epoch;
+    mirror_read_settings(m, from);
+    list_push_back(&all->running, &m->link);
+    producer_ids_drop_below(&all->coord->producer_ids, MIRROR_PRODUCER_IDS_FROM);
+}
+
+static void mirror_stop(struct mirror *m)
+{
+    list_remove(&m->link);
+    for (enum mirror_setting i = 0; i < MIRROR_SETTINGS; i++) {
+        mirror_free_secret(m->settings[i]);
+        pattern_free(m->patterns[i]);
+    }
+    free(m->problem);
+    free(m->name);
+    free(m);
+}
+
+/* ---- following the metadata -------------------------------------------------------------------*/
+
+void mirrors_changed(struct mirrors *all)
+{
+    if (all == NULL) {
+        return;
+    }
+    const struct image *image = meta_image(all->meta);
+    for (struct list *it = all->running.next; it != &all->running;) {
+        struct mirror *m = container_of(it, struct mirror, link);
+        const struct image_mirror *now = mirror_metadata(m);
+        it = it->next;
+        if (now == NULL || now->epoch != m->epoch) {
+            mirror_stop(m);
+        }
+    }
+    for (size_t i = 0; i < image_mirror_count(image); i++) {
+        if (mirrors_find(all, image_mirror_at(image, i)->name) == NULL) {
+            mirror_start(all, image_mirror_at(image, i));
+        }
+    }
+    if (!list_empty(&all->running)) {
+        timer_set_in(&all->reseal, 0);
+    }
+}
+
+void mirrors_partition_changed(struct mirrors *all, const struct image_topic *topic, int32_t index)
+{
+    (void)all, (void)topic, (void)index;
+}
+
+void mirrors_topic_deleted(struct mirrors *all, const struct image_topic *topic)
+{
+    (void)all, (void)topic;
+}
+
+/* ---- life cycle -------------------------------------------------------------------------------*/
+
+struct mirrors *mirrors_new(struct replicas *replicas, struct coord *coord, const char *secret,
+                            const char *previous_secret)
+{
+    struct mirrors *all = mem_zalloc(sizeof *all);
+    all->loop = replicas->loop;
+    all->diag = replicas->diag;
+    all->meta = replicas->meta;
+    all->replicas = replicas;
+    all->coord = coord;
+    all->secret = mem_strdup(secret != NULL ? secret : "");
+    all->previous_secret = previous_secret != NULL ? mem_strdup(previous_secret) : NULL;
+    list_init(&all->running);
+    timer_init(&all->reseal, all->loop, secrets_reseal);
+    mirrors_changed(all);
+    return all;
+}
+
+void mirrors_free(struct mirrors *all)
+{
+    if (all == NULL) {
+        return;
+    }
+    for (struct list *it = all->running.next; it != &all->running;) {
+        struct mirror *m = container_of(it, struct mirror, link);
+        it = it->next;
+        mirror_stop(m);
+    }
+    timer_cancel(&all->reseal);
+    if (all->resealing != NULL) {
+        meta_cancel(all->meta, all->resealing);
+    }
+    mirror_free_secret(all->secret);
+    mirror_free_secret(all->previous_secret);
+    free(all);
+}
