@@ -32,7 +32,7 @@ TASKS: list[tuple[str, list[Step]]] = [
       ("ENTER", "There are no messages here")]),
     ("change a setting",
      [("2", "Create topic"), ("/", ""), ("orders", "1 topic"), ("ENTER", "messages read"),
-      ("[", "Also those at their default"), ("/", ""), ("retention.ms", "3 settings"),
+      ("[", "Also those at their default"), ("/", ""), ("retention.ms", "4 settings"),
       ("ENTER", "Change retention.ms"), ("3d", ""), ("ENTER", "chronikctl topic alter"),
       ("ENTER", "3d\ntopic")]),
     ("see the lag of a group",
