@@ -28,11 +28,14 @@ struct mirror {
     char *settings[MIRROR_SETTINGS];           /* with defaults and secrets; never NULL */
     struct pattern *patterns[MIRROR_SETTINGS]; /* of the settings that are patterns */
     int64_t throttled_rate, refresh_ms;
-    bool is_locked; /* this node cannot open the secrets, or read the settings */
+    struct tls *tls; /* NULL until a client needs it */
+    bool is_locked;  /* this node cannot open the secrets, or read the settings */
 
-    char *problem;     /* why the source cannot be used; NULL: it can */
+    char *problem; /* why the source cannot be used; NULL: it can */
+    struct diag_limit problem_log;
     uint64_t heard_ns; /* when the source last responded; 0: never */
 
+    struct offset_sync *offsets;
     struct discovery *discovery; /* on the controller's node */
 };
 
@@ -56,6 +59,16 @@ enum { DESCRIBE_PAGE_PARTITIONS = 4000, DESCRIBE_PAGE_TOPICS = 1000 };
 
 /* Returns the time since `then_ns` of the loop's clock; -1 if that is 0. */
 int64_t describe_age_ms(const struct mirrors *all, uint64_t then_ns);
+
+/* ---- offset_sync.c ----------------------------------------------------------------------------*/
+
+struct describe_mirrors_response_mirror;
+
+/* Returns NULL for a locked mirror; the other two functions take that. */
+struct offset_sync *offset_sync_new(struct mirror *m);
+void offset_sync_free(struct offset_sync *sync);
+void offset_sync_describe(const struct offset_sync *sync, struct arena *arena,
+                          struct describe_mirrors_response_mirror *to);
 
 /* ---- secrets.c --------------------------------------------------------------------------------*/
 

@@ -85,12 +85,15 @@ static void mirror_start(struct mirrors *all, const struct image_mirror *from)
     m->epoch = from->epoch;
     mirror_read_settings(m, from);
     list_push_back(&all->running, &m->link);
+    m->offsets = offset_sync_new(m);
     producer_ids_drop_below(&all->coord->producer_ids, MIRROR_PRODUCER_IDS_FROM);
 }
 
 static void mirror_stop(struct mirror *m)
 {
     list_remove(&m->link);
+    offset_sync_free(m->offsets);
+    tls_unref(m->tls);
     for (enum mirror_setting i = 0; i < MIRROR_SETTINGS; i++) {
         mirror_free_secret(m->settings[i]);
         pattern_free(m->patterns[i]);

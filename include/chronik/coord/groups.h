@@ -92,6 +92,7 @@ struct group_commit {
     struct text client_id, user; /* of the sender; null: unknown */
     struct text instance_id;     /* null: none */
     int32_t generation;          /* -1: from outside of the group */
+    bool is_copy;                /* from a mirror's source */
     bool in_txn;                 /* takes effect when the transaction commits */
     int64_t producer_id;         /* of the transaction */
     int16_t producer_epoch;
@@ -104,6 +105,12 @@ struct group_commit {
 
 /* Appends the offsets; the caller then waits with coord_wait(). An error applies to all offsets. */
 enum kafka_error groups_commit(struct groups *groups, const struct group_commit *commit);
+
+/* Like groups_commit(), for offsets of mirrored topics from their source; changes the array. None
+ * enters a group with members, or replaces what a client has committed here since the topic is
+ * mirrored (R5). `*ret_has_moved`: that has kept all of them out. */
+enum kafka_error groups_copy_offsets(struct groups *groups, struct text group_id,
+                                     struct group_offset *offsets, size_t n, bool *ret_has_moved);
 
 /* Checks the member that an OffsetFetch names, if any: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH. */
 enum kafka_error groups_check_fetch(const struct groups *groups, struct text group_id,

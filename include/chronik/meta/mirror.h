@@ -49,6 +49,14 @@ enum mirror_fault {
     MIRROR_FAULTS,
 };
 
+/* A group of the source, in DescribeMirrors. */
+enum mirror_group_state {
+    MIRROR_GROUP_READY,  /* it has no members there, and the same offsets here */
+    MIRROR_GROUP_ACTIVE, /* it has members there */
+    MIRROR_GROUP_AHEAD,  /* some of its offsets are not copied yet */
+    MIRROR_GROUP_MOVED,  /* it has members here, or has committed here in all its partitions */
+};
+
 /* What AlterMirrors does. The first three concern the mirror, the others its topics. */
 enum mirror_action {
     MIRROR_CREATE,

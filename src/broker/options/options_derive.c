@@ -1,6 +1,7 @@
 /* Derives from the settings what the daemon needs before it serves. */
 #include "internal.h"
 
+#include <chronik/io/cidr.h>
 #include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
 #include <chronik/io/process.h>
@@ -238,4 +239,10 @@ void options_derive(struct options *o, const struct options_source *source)
     options_derive_logins(o);
     options_check_rules(o);
     options_check_remote(o);
+
+    struct text networks = options_get(o, SETTING_CHRONIK_MIRROR_NETWORKS);
+    if (!text_is(networks, "none") && !cidr_is_list(networks)) {
+        options_refuse(o, "chronik.mirror.networks",
+                       "expected ranges such as 10.1.0.0/16, or none");
+    }
 }

@@ -7,6 +7,7 @@
 #include <chronik/coord/question.h> /* generated from src/coord/schema/question.api */
 #include <chronik/coord/transactions.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/mirror.h>
 #include <stdio.h>
 
 enum { EACH_MAX = 1000, LAG_TIMEOUT_MS = 1000 };
@@ -66,6 +67,22 @@ static void lag_fill_ends(const struct coord *coord, const struct uuid *topic_id
     }
 }
 
+/* The caller's metadata may not show yet that a partition has stopped, and takes writes. */
+static void group_page_cap_mirrored(const struct coord *coord, const struct topic_replicas *topic,
+                                    int64_t *ends)
+{
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        const struct image_partition *state =
+            image_partition(meta_image(coord->meta), &topic->id, i);
+        if (ends[i] < 0 || state == NULL || state->mirror == NULL ||
+            !partition_offsets_available(topic_partition(topic, i), false)) {
+            ends[i] = -1;
+        } else if (state->mirror->mirrored_end >= 0) {
+            ends[i] = min_i64(ends[i], state->mirror->mirrored_end);
+        }
+    }
+}
+
 void group_page_answer(struct coord *coord, struct coord_asked *asked)
 {
     const struct partition_ends_request *in = asked->question;
@@ -80,6 +97,9 @@ void group_page_answer(struct coord *coord, struct coord_asked *asked)
             arena_zalloc_array(&asked->arena, (size_t)n + 1, sizeof *answer.topics[t].ends);
         memset(answer.topics[t].ends, -1, (size_t)n * sizeof *answer.topics[t].ends);
         lag_fill_ends(coord, &in->topics[t], n, answer.topics[t].ends);
+        if (in->mirrored && topic != NULL) {
+            group_page_cap_mirrored(coord, topic, answer.topics[t].ends);
+        }
     }
     coord_answer(asked, &answer);
 }

@@ -174,6 +174,7 @@ struct committed {
     int64_t committed_ms, expires_ms; /* -1: as configured */
     int64_t record_offset;            /* of its record in the log */
     struct uuid topic_id;
+    int32_t own_epoch; /* the first_epoch of a mirrored topic when a client committed; else 0 */
     uint32_t metadata_len;
     bool is_cut; /* lower than in its record: see coord_offset_limit() */
     char metadata[];

@@ -12,7 +12,7 @@
  * it; until then it is pending, and readers that require stable offsets get an error. */
 #include "internal.h"
 
-#include <chronik/meta/image.h>
+#include <chronik/meta/mirror.h>
 
 enum { OFFSET_PLAIN = 4, OFFSET_WITH_EXPIRY = 1 }; /* versions that Kafka 4.4 writes */
 
@@ -146,6 +146,7 @@ void offset_put(struct group *group, const struct offset_commit_key *key,
     committed->committed_ms = value->commit_timestamp;
     committed->expires_ms = value->expire_timestamp;
     committed->topic_id = value->topic_id;
+    committed->own_epoch = value->own_epoch;
     committed->record_offset = record_offset;
     memcpy(committed->metadata, value->metadata.data, len);
     committed->is_cut = false;
@@ -198,7 +199,7 @@ static uint64_t hash_offset(uint64_t seed, const struct committed *c)
 {
     const uint64_t facts[] = {
         (uint32_t)c->partition,    (uint64_t)c->offset,     (uint32_t)c->leader_epoch,
-        (uint64_t)c->committed_ms, (uint64_t)c->expires_ms,
+        (uint64_t)c->committed_ms, (uint64_t)c->expires_ms, (uint32_t)c->own_epoch,
     };
     uint64_t hash = hash_bytes(seed, facts, sizeof facts);
     hash = hash_bytes(hash, c->topic_id.bytes, sizeof c->topic_id.bytes);
@@ -244,15 +245,27 @@ void offset_put_again(struct coord_batch *batch, struct text group_id, struct te
                                                .metadata = text_part(c->metadata, c->metadata_len),
                                                .commit_timestamp = c->committed_ms,
                                                .expire_timestamp = c->expires_ms,
-                                               .topic_id = c->topic_id };
+                                               .topic_id = c->topic_id,
+                                               .own_epoch = c->own_epoch };
     coord_batch_add(batch, &coord_offset_commit_key, &key, &coord_offset_commit_value,
                     c->expires_ms >= 0 ? OFFSET_WITH_EXPIRY : OFFSET_PLAIN, &value);
 }
 
-static void put_commit(struct coord_batch *batch, const struct group_commit *commit,
-                       const struct group_offset *offset, int64_t now_ms)
+/* Returns 0 unless a mirror watches the topic. */
+static int32_t offset_mirror_epoch(const struct groups *groups, struct text name)
 {
-    bool expires = commit->retention_ms >= 0;
+    const struct image *image = coord_image(groups->log);
+    const struct image_topic *topic =
+        image_mirror_count(image) > 0 ? image_topic(image, name) : NULL;
+    return topic != NULL && topic->mirror != NULL ? topic->first_epoch : 0;
+}
+
+static void put_commit(const struct groups *groups, struct coord_batch *batch,
+                       const struct group_commit *commit, const struct group_offset *offset,
+                       int64_t now_ms)
+{
+    int32_t own_epoch = commit->is_copy ? 0 : offset_mirror_epoch(groups, offset->topic);
+    bool expires = commit->retention_ms >= 0 && own_epoch == 0; /* that version has no tags */
     const struct offset_commit_key key = { .group = commit->group_id,
                                            .topic = offset->topic,
                                            .partition = offset->partition };
@@ -262,6 +275,7 @@ static void put_commit(struct coord_batch *batch, const struct group_commit *com
     value.metadata = offset->metadata.data != NULL ? offset->metadata : text_of("");
     value.commit_timestamp = now_ms;
     value.topic_id = offset->topic_id;
+    value.own_epoch = own_epoch;
     if (expires) {
         value.expire_timestamp =
             commit->retention_ms < INT64_MAX - now_ms ? now_ms + commit->retention_ms : INT64_MAX;
@@ -352,7 +366,7 @@ enum kafka_error groups_commit(struct groups *groups, const struct group_commit 
         error = commit_check(groups, group, &commit->offsets[i], &taken);
         commit->errors[i] = (int16_t)error;
         if (error == KAFKA_NONE) {
-            put_commit(&batch, commit, &commit->offsets[i], now_ms);
+            put_commit(groups, &batch, commit, &commit->offsets[i], now_ms);
         } else if (error == KAFKA_COORDINATOR_NOT_AVAILABLE) {
             coord_refuse(groups->log, ACCOUNT_GROUPS, &refusal);
         }
@@ -360,6 +374,58 @@ enum kafka_error groups_commit(struct groups *groups, const struct group_commit 
     error = coord_append(groups->log, &batch);
     groups->log->work->offset_commits += error == KAFKA_NONE ? batch.n : 0;
     coord_batch_release(&batch);
+    return error;
+}
+
+/* An unchanged offset is copied again before it can expire. */
+static bool offset_is_current(const struct groups *groups, const struct committed *c,
+                              const struct group_offset *offset)
+{
+    return c != NULL && c->offset == offset->offset && c->leader_epoch == offset->leader_epoch &&
+           uuid_equal(&c->topic_id, &offset->topic_id) && c->metadata_len == offset->metadata.len &&
+           (c->metadata_len == 0 ||
+            memcmp(c->metadata, offset->metadata.data, c->metadata_len) == 0) &&
+           loop_wall_ms(groups->log->loop) - c->committed_ms < groups->retention_ms / 2;
+}
+
+enum kafka_error groups_copy_offsets(struct groups *groups, struct text group_id,
+                                     struct group_offset *offsets, size_t n, bool *ret_has_moved)
+{
+    const struct group *group = groups_find(groups, group_id);
+    struct group_commit commit = { .group_id = group_id,
+                                   .member_id = text_of(""),
+                                   .generation = -1,
+                                   .is_copy = true,
+                                   .retention_ms = -1,
+                                   .offsets = offsets };
+    size_t n_own = 0;
+
+    if (group != NULL && group->kind->n_members(group) > 0) {
+        *ret_has_moved = true;
+        return KAFKA_NONE;
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct group_offset *offset = &offsets[i];
+        const struct offset_topic *topic = group ? offsets_find_topic(group, offset->topic) : NULL;
+        const struct committed *c = find_offset(group, topic, offset->partition);
+        if ((c != NULL && c->own_epoch == offset_mirror_epoch(groups, offset->topic) &&
+             !offset_is_stale(image_topic(coord_image(groups->log), offset->topic), c)) ||
+            (group != NULL && pending_has(group, offset->topic, offset->partition))) {
+            n_own++;
+        } else if (!offset_is_current(groups, c, offset)) {
+            offsets[commit.n++] = *offset;
+        }
+    }
+    *ret_has_moved = n > 0 && n_own == n;
+    if (commit.n == 0) {
+        return KAFKA_NONE;
+    }
+    commit.errors = mem_zalloc_array(commit.n, sizeof *commit.errors);
+    enum kafka_error error = groups_commit(groups, &commit);
+    for (size_t i = 0; i < commit.n && error == KAFKA_NONE; i++) {
+        error = commit.errors[i];
+    }
+    free(commit.errors);
     return error;
 }
 

@@ -1,0 +1,474 @@
+/* Copies the offsets of the source's groups that this node coordinates (R5).
+ *
+ * A round lists the groups of each source broker, asks our leaders how far they have copied, and
+ * then reads and commits the offsets of a few groups at a time. Members are listed before offsets
+ * are read, so the offsets of a group without members are its last.
+ *
+ * What can go wrong: any request. The group is then not ready, and the next round tries again. */
+#include "ends.h"
+
+#include <chronik/base/states.h>
+#include <chronik/coord/coord.h>
+#include <chronik/coord/groups.h>
+
+enum {
+    SYNC_TIMEOUT_MS = 20000,
+    SYNC_SLOTS = 16,
+    SYNC_BROKERS_MAX = 1024,
+    SYNC_GROUPS_MAX = 100000,
+    SYNC_DESCRIBED_MAX = 10000,
+    SYNC_LIST_BYTES = 32 << 20, /* of responses in memory */
+    SYNC_OFFSETS_BYTES = 4 << 20,
+    SYNC_FETCH_VERSION = 7, /* the last for a single group; the first with require_stable */
+};
+
+enum sync_phase { SYNC_IDLE, SYNC_LISTING, SYNC_CAPPING, SYNC_COPYING };
+
+static const struct state ROUND_PHASES[] = {
+    [SYNC_IDLE] = { .name = "idle", .next = STATE(SYNC_LISTING), .initial = true },
+    [SYNC_LISTING] = { .name = "listing", .next = STATE(SYNC_CAPPING) | STATE(SYNC_IDLE) },
+    [SYNC_CAPPING] = { .name = "capping", .next = STATE(SYNC_COPYING) },
+    [SYNC_COPYING] = { .name = "copying", .next = STATE(SYNC_IDLE) },
+};
+
+struct source_group {
+    struct map_node node;
+    struct text id;
+    int32_t coordinator;           /* at the source */
+    bool has_members;              /* there */
+    uint64_t listed_ns, synced_ns; /* the start of those rounds */
+    enum mirror_group_state state;
+    struct uuid *topics; /* of ours, in which it has offsets */
+    size_t n_topics, topics_cap;
+};
+
+struct sync_slot {
+    struct offset_sync *sync;
+    struct source_group *group; /* NULL: free */
+    struct arena arena;
+    struct offset_fetch_request request;
+    struct client_call call;
+    struct coord_wait wait;
+    enum mirror_group_state state; /* of the group, once its offsets are committed */
+};
+
+struct offset_sync {
+    struct mirror *mirror;
+    struct client *client;
+    uint64_t seed;
+    struct map groups;
+    uint64_t complete_ns; /* the start of the last round that missed no group */
+    struct timer timer;
+    struct loop_task task;
+    struct coord_want want;
+
+    /* The current round: */
+    unsigned phase; /* enum sync_phase */
+    uint64_t round_ns;
+    bool is_complete;
+    struct arena arena;
+    struct client_call call;
+    int32_t brokers[SYNC_BROKERS_MAX], n_brokers; /* that are still to be listed */
+    int32_t n_taken;                              /* of the groups in the response to `call` */
+    struct copied_ends ends;
+    struct map_node *next;
+    struct sync_slot slots[SYNC_SLOTS];
+};
+
+static void sync_forget(struct offset_sync *sync, struct source_group *group)
+{
+    map_remove(&sync->groups, &group->node);
+    free(group->topics);
+    free(group);
+}
+
+static void sync_end_round(struct offset_sync *sync)
+{
+    state_move(ROUND_PHASES, &sync->phase, SYNC_IDLE);
+    if (sync->is_complete) {
+        sync->complete_ns = sync->round_ns;
+    }
+    arena_release(&sync->arena);
+    copied_ends_release(&sync->ends);
+    timer_set_in(&sync->timer, ms_to_ns(sync->mirror->refresh_ms / 2));
+}
+
+/* ---- copying ----------------------------------------------------------------------------------*/
+
+/* Returns the highest offset that means the same here as at the source; -1: unknown. */
+static int64_t sync_limit(const struct offset_sync *sync, const struct image_topic *topic,
+                          int32_t partition)
+{
+    int64_t end = copied_ends_get(&sync->ends, &topic->id, partition);
+    if (end < 0 || topic->mirror_fault != MIRROR_FAULT_NONE) {
+        return -1;
+    }
+    const struct image_mirrored *mirrored = topic->partitions[partition].mirror;
+    if (mirrored->stage == MIRROR_STAGE_WAITING) {
+        return -1;
+    }
+    return mirrored->fault != MIRROR_FAULT_NONE ? min_i64(end, mirrored->fork) : end;
+}
+
+/* Fills `offsets` with those that can be copied, and returns their number. */
+static size_t slot_cap_topic(struct sync_slot *slot, const struct offset_fetch_response_topic *from,
+                             struct group_offset *offsets)
+{
+    const struct mirror *m = slot->sync->mirror;
+    const struct image_topic *topic = image_topic(meta_image(m->all->meta), from->name);
+    struct source_group *group = slot->group;
+    size_t n = 0;
+    if (topic == NULL || !mirror_has_topic(m->name, topic)) {
+        return 0;
+    }
+    if (group->n_topics < slot->sync->ends.n_topics) {
+        group->topics =
+            mem_grow(group->topics, &group->topics_cap, group->n_topics + 1, sizeof topic->id);
+        group->topics[group->n_topics++] = topic->id;
+    }
+    for (int32_t i = 0; i < from->n_partitions; i++) {
+        const struct offset_fetch_response_partition *p = &from->partitions[i];
+        int64_t limit = sync_limit(slot->sync, topic, p->partition_index);
+        if (p->error != KAFKA_NONE || p->committed_offset > limit) {
+            slot->state = MIRROR_GROUP_AHEAD;
+        }
+        if (p->error == KAFKA_NONE && p->committed_offset >= 0 && limit >= 0) {
+            offsets[n++] = (struct group_offset){ .topic = from->name,
+                                                  .topic_id = topic->id,
+                                                  .partition = p->partition_index,
+                                                  .offset = min_i64(p->committed_offset, limit),
+                                                  .leader_epoch = -1,
+                                                  .metadata = p->metadata };
+        }
+    }
+    return n;
+}
+
+static void slot_finish(struct coord_wait *wait, enum kafka_error error)
+{
+    struct sync_slot *slot = container_of(wait, struct sync_slot, wait);
+    struct offset_sync *sync = slot->sync;
+    struct source_group *group = slot->group;
+    if (error == KAFKA_NONE) {
+        group->state = slot->state;
+        group->synced_ns = sync->round_ns;
+    } else {
+        group->state = MIRROR_GROUP_AHEAD;
+        sync->is_complete = false;
+    }
+    if (group->has_members && group->state != MIRROR_GROUP_MOVED) {
+        group->state = MIRROR_GROUP_ACTIVE;
+    }
+    slot->group = NULL;
+    arena_release(&slot->arena);
+    loop_defer(sync->mirror->all->loop, LOOP_NEXT, &sync->task);
+}
+
+static enum kafka_error slot_commit(struct sync_slot *slot, struct groups *groups)
+{
+    const struct offset_fetch_response *response = slot->call.response;
+    size_t n_listed = 0, n = 0;
+    bool has_moved = false;
+    for (int32_t t = 0; t < response->n_topics; t++) {
+        n_listed += (size_t)response->topics[t].n_partitions;
+    }
+    struct group_offset *offsets = mem_zalloc_array(n_listed + 1, sizeof *offsets);
+    slot->state = MIRROR_GROUP_READY;
+    slot->group->n_topics = 0;
+    for (int32_t t = 0; t < response->n_topics; t++) {
+        n += slot_cap_topic(slot, &response->topics[t], offsets + n);
+    }
+    enum kafka_error error = groups_copy_offsets(groups, slot->group->id, offsets, n, &has_moved);
+    if (has_moved) {
+        slot->state = MIRROR_GROUP_MOVED;
+    }
+    free(offsets);
+    loop_spend(slot->sync->mirror->all->loop, n_listed);
+    return error;
+}
+
+static void slot_fetched(struct client_call *call)
+{
+    struct sync_slot *slot = container_of(call, struct sync_slot, call);
+    const struct offset_fetch_response *response = call->response;
+    enum kafka_error error = KAFKA_NETWORK_EXCEPTION;
+    struct groups *groups = NULL;
+    if (call->error == 0 && response->error == KAFKA_NONE) {
+        groups = coord_state(slot->sync->mirror->all->coord, COORD_GROUPS, slot->group->id, &error);
+    }
+    if (groups != NULL) {
+        error = slot_commit(slot, groups);
+    }
+    if (error != KAFKA_NONE || coord_wait(groups_log(groups), &slot->wait)) {
+        slot_finish(&slot->wait, error);
+    }
+}
+
+static void slot_fetch(struct sync_slot *slot, struct source_group *group)
+{
+    slot->group = group;
+    slot->request = (struct offset_fetch_request){ .group_id = group->id,
+                                                   .n_topics = -1,
+                                                   .require_stable = true };
+    slot->call = (struct client_call){ .api = &wire_offset_fetch,
+                                       .request = &slot->request,
+                                       .min_version = 2,
+                                       .max_version = SYNC_FETCH_VERSION,
+                                       .node = group->coordinator,
+                                       .arena = &slot->arena,
+                                       .done = slot_fetched };
+    client_begin(slot->sync->client, &slot->call);
+}
+
+/* Returns the next group of this round, or NULL. One that was not listed is gone, or has another
+ * coordinator here; it stays if its broker may just have been silent. */
+static struct source_group *sync_next_group(struct offset_sync *sync)
+{
+    while (sync->next != NULL) {
+        struct source_group *group = container_of(sync->next, struct source_group, node);
+        sync->next = map_next(&sync->groups, sync->next);
+        if (group->listed_ns == sync->round_ns) {
+            return group;
+        }
+        if (sync->is_complete || sync->groups.n == SYNC_GROUPS_MAX) {
+            sync_forget(sync, group);
+        }
+    }
+    return NULL;
+}
+
+static void sync_copy(struct offset_sync *sync)
+{
+    bool is_busy = false;
+    for (struct sync_slot *slot = sync->slots; slot < sync->slots + SYNC_SLOTS; slot++) {
+        struct source_group *group = slot->group == NULL ? sync_next_group(sync) : NULL;
+        if (group != NULL) {
+            slot_fetch(slot, group);
+        }
+        is_busy |= slot->group != NULL;
+    }
+    if (!is_busy) {
+        sync_end_round(sync);
+    }
+}
+
+static void sync_got_ends(struct copied_ends *ends)
+{
+    struct offset_sync *sync = container_of(ends, struct offset_sync, ends);
+    state_move(ROUND_PHASES, &sync->phase, SYNC_COPYING);
+    sync->next = map_first(&sync->groups);
+    loop_defer(sync->mirror->all->loop, LOOP_NEXT, &sync->task);
+}
+
+/* ---- listing ----------------------------------------------------------------------------------*/
+
+static bool sync_group_is(const struct map_node *node, const void *id)
+{
+    return text_equal(container_of(node, struct source_group, node)->id, *(const struct text *)id);
+}
+
+static void sync_topic_created(struct coord_want *want)
+{
+    list_init(&want->link); /* the next round finds the topic */
+}
+
+static void sync_take_group(struct offset_sync *sync, const struct list_groups_response_group *from)
+{
+    const struct mirror *m = sync->mirror;
+    struct text id = from->group_id;
+    int32_t leader = coord_leader_of(m->all->coord, COORD_GROUPS, id);
+    if ((leader >= 0 && leader != m->all->replicas->node_id) || id.len > GROUP_ID_MAX ||
+        text_is(from->protocol_type, "share") || !mirror_matches(m, MIRROR_GROUPS_INCLUDE, id) ||
+        mirror_matches(m, MIRROR_GROUPS_EXCLUDE, id)) {
+        return;
+    }
+    uint64_t hash = hash_bytes(sync->seed, id.data, id.len);
+    struct map_node *node = map_find(&sync->groups, hash, sync_group_is, &id);
+    if (leader < 0 && list_empty(&sync->want.link)) {
+        coord_topic_want(m->all->coord, COORD_GROUPS, &sync->want);
+    }
+    if (leader < 0 || (node == NULL && sync->groups.n == SYNC_GROUPS_MAX)) {
+        sync->is_complete = false;
+        return;
+    }
+    if (node == NULL) {
+        struct source_group *made = mem_zalloc(sizeof *made + id.len);
+        made->id = text_part(memcpy(made + 1, id.data, id.len), id.len);
+        made->state = MIRROR_GROUP_AHEAD;
+        node = &made->node;
+        map_insert(&sync->groups, node, hash);
+    }
+    struct source_group *group = container_of(node, struct source_group, node);
+    group->coordinator = sync->call.node;
+    group->listed_ns = sync->round_ns;
+    group->has_members = from->group_state.len > 0 && !text_is(from->group_state, "Empty");
+}
+
+static void sync_responded(struct client_call *call)
+{
+    struct offset_sync *sync = container_of(call, struct offset_sync, call);
+    loop_defer(sync->mirror->all->loop, LOOP_NEXT, &sync->task);
+}
+
+static void sync_ask(struct offset_sync *sync, const struct wire_api *api, const void *request,
+                     int32_t node)
+{
+    arena_reset(&sync->arena);
+    sync->n_taken = 0;
+    sync->call = (struct client_call){
+        .api = api, .request = request, .node = node, .arena = &sync->arena, .done = sync_responded
+    };
+    client_begin(sync->client, &sync->call);
+}
+
+static void sync_list(struct offset_sync *sync)
+{
+    struct loop *loop = sync->mirror->all->loop;
+    if (sync->call.error != 0) {
+        sync->is_complete = false;
+    } else if (sync->call.api == &wire_metadata) {
+        const struct metadata_response *response = sync->call.response;
+        for (int32_t i = 0; i < response->n_brokers && i < SYNC_BROKERS_MAX; i++) {
+            sync->brokers[sync->n_brokers++] = response->brokers[i].node_id;
+        }
+    } else {
+        const struct list_groups_response *response = sync->call.response;
+        sync->is_complete &= response->error == KAFKA_NONE;
+        while (sync->n_taken < response->n_groups) {
+            sync_take_group(sync, &response->groups[sync->n_taken++]);
+            if (!loop_spend(loop, 1)) {
+                loop_defer(loop, LOOP_NEXT, &sync->task);
+                return;
+            }
+        }
+    }
+    if (sync->n_brokers > 0) {
+        sync_ask(sync, &wire_list_groups, &list_groups_request_default,
+                 sync->brokers[--sync->n_brokers]);
+    } else if (sync->groups.n > 0) {
+        state_move(ROUND_PHASES, &sync->phase, SYNC_CAPPING);
+        copied_ends_request(&sync->ends, sync->mirror);
+    } else {
+        sync_end_round(sync);
+    }
+}
+
+/* ---- life cycle -------------------------------------------------------------------------------*/
+
+static void sync_advance(struct loop_task *task)
+{
+    struct offset_sync *sync = container_of(task, struct offset_sync, task);
+    check(sync->phase == SYNC_LISTING || sync->phase == SYNC_COPYING);
+    if (sync->phase == SYNC_LISTING) {
+        sync_list(sync);
+    } else {
+        sync_copy(sync);
+    }
+}
+
+static void sync_begin_round(struct timer *timer)
+{
+    static const struct metadata_request ONLY_BROKERS = { .n_topics = 0 };
+    struct offset_sync *sync = container_of(timer, struct offset_sync, timer);
+    state_move(ROUND_PHASES, &sync->phase, SYNC_LISTING);
+    sync->round_ns = loop_now_ns(sync->mirror->all->loop);
+    sync->is_complete = !mirror_metadata(sync->mirror)->is_paused;
+    if (sync->is_complete) {
+        sync_ask(sync, &wire_metadata, &ONLY_BROKERS, CLIENT_ANY);
+    } else {
+        sync_end_round(sync);
+    }
+}
+
+struct offset_sync *offset_sync_new(struct mirror *m)
+{
+    struct client *client = mirror_client_new(m, SYNC_TIMEOUT_MS);
+    if (client == NULL) {
+        return NULL;
+    }
+    struct offset_sync *sync = mem_zalloc(sizeof *sync);
+    sync->mirror = m;
+    sync->client = client;
+    sync->want.done = sync_topic_created;
+    sync->ends.done = sync_got_ends;
+    loop_random(m->all->loop, &sync->seed, sizeof sync->seed);
+    map_init(&sync->groups);
+    list_init(&sync->want.link);
+    arena_init(&sync->arena, SYNC_LIST_BYTES);
+    for (struct sync_slot *slot = sync->slots; slot < sync->slots + SYNC_SLOTS; slot++) {
+        slot->sync = sync;
+        slot->wait.done = slot_finish;
+        list_init(&slot->wait.link);
+        arena_init(&slot->arena, SYNC_OFFSETS_BYTES);
+    }
+    state_start(ROUND_PHASES, &sync->phase, SYNC_IDLE);
+    loop_task_init(&sync->task, sync_advance);
+    timer_init(&sync->timer, m->all->loop, sync_begin_round);
+    timer_set_in(&sync->timer, 0);
+    return sync;
+}
+
+void offset_sync_free(struct offset_sync *sync)
+{
+    if (sync == NULL) {
+        return;
+    }
+    client_close(sync->client);
+    timer_cancel(&sync->timer);
+    loop_task_cancel(&sync->task);
+    list_remove(&sync->want.link);
+    copied_ends_release(&sync->ends);
+    for (struct sync_slot *slot = sync->slots; slot < sync->slots + SYNC_SLOTS; slot++) {
+        coord_wait_cancel(&slot->wait);
+        arena_release(&slot->arena);
+    }
+    map_each (node, &sync->groups) {
+        sync_forget(sync, container_of(node, struct source_group, node));
+    }
+    map_release(&sync->groups);
+    arena_release(&sync->arena);
+    free(sync);
+}
+
+static void sync_describe_group(const struct mirrors *all, const struct source_group *group,
+                                struct arena *arena, struct describe_mirrors_response_group *to)
+{
+    *to = (struct describe_mirrors_response_group){
+        .name = arena_text(arena, group->id),
+        .state = (int8_t)group->state,
+        .synced_ms = describe_age_ms(all, group->synced_ns),
+        .topics = arena_alloc_array(arena, group->n_topics, sizeof *to->topics),
+    };
+    for (size_t i = 0; i < group->n_topics; i++) {
+        const struct image_topic *topic =
+            image_topic_by_id(meta_image(all->meta), &group->topics[i]);
+        if (topic != NULL) {
+            to->topics[to->n_topics++] = arena_text(arena, text_of(topic->name));
+        }
+    }
+}
+
+/* Groups that are not ready come first, in case the list is cut. */
+void offset_sync_describe(const struct offset_sync *sync, struct arena *arena,
+                          struct describe_mirrors_response_mirror *to)
+{
+    to->groups_ms = -1;
+    if (sync == NULL) {
+        return;
+    }
+    const struct mirrors *all = sync->mirror->all;
+    to->groups_ms = describe_age_ms(all, sync->complete_ns);
+    to->groups =
+        arena_alloc_array(arena, min_u64(sync->groups.n, SYNC_DESCRIBED_MAX), sizeof *to->groups);
+    for (int is_done = 0; is_done <= 1; is_done++) {
+        map_each (node, &sync->groups) {
+            const struct source_group *group = container_of(node, struct source_group, node);
+            if (to->n_groups < SYNC_DESCRIBED_MAX &&
+                (group->n_topics > 0 || group->synced_ns == 0) &&
+                is_done ==
+                    (group->state == MIRROR_GROUP_READY || group->state == MIRROR_GROUP_MOVED)) {
+                sync_describe_group(all, group, arena, &to->groups[to->n_groups++]);
+            }
+        }
+    }
+}
