@@ -14,5 +14,19 @@ chronik_layer(registry
     json_tags.c
     json_tree.c
     pairs.c
+    protobuf/proto.c
+    protobuf/proto_compare.c
+    protobuf/proto_decode.c
+    protobuf/proto_descriptor.c
+    protobuf/proto_lex.c
+    protobuf/proto_link.c
+    protobuf/proto_options.c
+    protobuf/proto_parse.c
+    protobuf/proto_print.c
+    protobuf/proto_tags.c
+    protobuf/proto_tree.c
+    protobuf/proto_value.c
+    protobuf/proto_well_known.c
+    protobuf/proto_wire.c
     table.c
   USES chronik_base)

@@ -10,6 +10,7 @@ enum { FORMAT_MESSAGE_MAX = 1000 }; /* bytes: messages quote names of any length
 static const struct format *const FORMATS[] = {
     &format_avro,
     &format_json_schema,
+    &format_protobuf,
     NULL,
 };
 

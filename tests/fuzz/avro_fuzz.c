@@ -1,5 +1,5 @@
 /* Avro schemas and their records. */
-#include "json_formats.h"
+#include "formats.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

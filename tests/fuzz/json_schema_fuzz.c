@@ -1,5 +1,5 @@
 /* JSON Schemas and their records. */
-#include "json_formats.h"
+#include "formats.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -1,5 +1,6 @@
 chronik_test(registry/avro_test USES chronik_registry)
 chronik_test(registry/json_schema_test USES chronik_registry)
+chronik_test(registry/protobuf_test USES chronik_registry)
 
 add_executable(registry-verdicts verdicts.c)
 target_link_libraries(registry-verdicts PRIVATE chronik_registry)

@@ -1,5 +1,5 @@
 /* Avro schemas. avro_oracle compares verdicts and texts with Apache Avro's. */
-#include "json_formats.h"
+#include "formats.h"
 
 #define RECORD(name, fields) "{'type':'record','name':'" name "','fields':[" fields "]}"
 #define FIELD(name, type)    "{'name':'" name "','type':" type "}"

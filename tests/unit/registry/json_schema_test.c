@@ -1,5 +1,5 @@
 /* JSON Schemas. */
-#include "json_formats.h"
+#include "formats.h"
 
 #define STRING       "{'type':'string'}"
 #define INTEGER      "{'type':'integer'}"

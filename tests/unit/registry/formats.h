@@ -1,6 +1,6 @@
-/* For the tests of formats that are written in JSON. In their texts ' stands for ". */
-#ifndef CHRONIK_TESTS_UNIT_REGISTRY_JSON_FORMATS_H
-#define CHRONIK_TESTS_UNIT_REGISTRY_JSON_FORMATS_H
+/* For the tests of schema formats. In their texts ' stands for ". */
+#ifndef CHRONIK_TESTS_UNIT_REGISTRY_FORMATS_H
+#define CHRONIK_TESTS_UNIT_REGISTRY_FORMATS_H
 
 #include "../../support/test.h"
 

@@ -1,10 +1,10 @@
-/* Fuzzes a schema format that is written in JSON. The input has four lines: a schema, another one,
+/* Fuzzes a schema format. The input has four lines: a schema, another one,
  * an import of both named "i" (may be empty), and a record.
  *
  * A printed schema parses, and prints the same again. A schema that is incompatible has a reason.
  * A decoded record is JSON. */
-#ifndef CHRONIK_TESTS_FUZZ_JSON_FORMATS_H
-#define CHRONIK_TESTS_FUZZ_JSON_FORMATS_H
+#ifndef CHRONIK_TESTS_FUZZ_FORMATS_H
+#define CHRONIK_TESTS_FUZZ_FORMATS_H
 
 #include <chronik/registry/json_tree.h>
 
@@ -67,6 +67,7 @@ static inline int fuzz_format(const struct format *format, const uint8_t *data, 
     if (pair.reader != NULL) {
         fuzz_print(&arena, pair.reader, source, FORMAT_CANONICAL);
         fuzz_print(&arena, pair.reader, source, FORMAT_NORMALIZED);
+        fuzz_print(&arena, pair.reader, source, FORMAT_SERIALIZED);
         fuzz_schema(&arena, pair.reader, rest);
         pair.writer = format->parse(fuzz_work(&arena, FUZZ_STEPS), &source);
     }
