@@ -70,6 +70,16 @@ void offset_sync_free(struct offset_sync *sync);
 void offset_sync_describe(const struct offset_sync *sync, struct arena *arena,
                           struct describe_mirrors_response_mirror *to);
 
+/* ---- discovery.c ------------------------------------------------------------------------------*/
+
+/* Starts or stops discovery: it runs on the controller's node, unless the mirror is paused. */
+void discovery_follow(struct mirror *m);
+void discovery_stop(struct mirror *m);
+
+struct describe_mirrors_response_mirror;
+void discovery_describe(const struct mirror *m, struct arena *arena,
+                        struct describe_mirrors_response_mirror *to);
+
 /* ---- secrets.c --------------------------------------------------------------------------------*/
 
 /* Gets a mirror's settings, null where they are not set. Secret ones are views of `plain`, which

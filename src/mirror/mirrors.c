@@ -92,6 +92,7 @@ static void mirror_start(struct mirrors *all, const struct image_mirror *from)
 static void mirror_stop(struct mirror *m)
 {
     list_remove(&m->link);
+    discovery_stop(m);
     offset_sync_free(m->offsets);
     tls_unref(m->tls);
     for (enum mirror_setting i = 0; i < MIRROR_SETTINGS; i++) {
@@ -124,7 +125,8 @@ void mirrors_changed(struct mirrors *all)
             mirror_start(all, image_mirror_at(image, i));
         }
     }
-    if (!list_empty(&all->running)) {
+    list_each (it, &all->running) {
+        discovery_follow(container_of(it, struct mirror, link));
         timer_set_in(&all->reseal, 0);
     }
 }
