@@ -32,7 +32,7 @@ enum {
 
 enum { DESC_LOCAL = 1, DESC_EXPORT = 2 }; /* SymbolVisibility */
 
-enum { DESC_BYTES_PER_STEP = 64 };
+enum { DESC_BYTES_PER_STEP = 4 };
 
 /* The fields in which each kind has its options, its visibility and its children; 0: none. */
 static const struct {

@@ -65,6 +65,16 @@ static void limits_are_named(void **state)
     buf_printf(&f->out, "option a = ");
     assert_refused(f, nested(f, 50000, "{a:[", "", ""), "more than 200 deep");
     assert_refused(f, nested(f, FORMAT_TYPES_MAX + 1, "enum E {}", "", ""), "10000 types");
+
+    /* A descriptor repeats the package in every field. */
+    buf_printf(&f->out, "package p%01000d; message M {", 0);
+    for (int number = 20000; number < 45000; number++) {
+        buf_printf(&f->out, "M f%d = %d;", number, number);
+    }
+    buf_printf(&f->out, "}");
+    assert_false(f->format->print(&f->work, parse(f, take_output(f)), FORMAT_SERIALIZED, &f->out));
+    assert_has(f->work.error, "steps");
+
     add_import(f, "a", "import 'b';");
     add_import(f, "b", "import 'a';");
     assert_refused(f, "import 'a';", "b, line 1: \"a\" imports itself");
