@@ -53,6 +53,28 @@ static bool json_scan_escape(struct json_scan *s)
     return s->at < s->end && *s->at++ == 'u' && json_scan_character(s);
 }
 
+/* Copies up to the string's end, or to an escape other than \", the usual one in nested JSON. */
+static void json_scan_copy(struct json_scan *s)
+{
+    char chunk[256];
+    const char *at = s->at, *end = s->end;
+    size_t len = 0;
+    while (at < end && *at != '"' && (*at != '\\' || (end - at > 1 && at[1] == '"'))) {
+        if (*at == '\\') {
+            at++;
+        }
+        chunk[len++] = *at++;
+        if (len == sizeof chunk) {
+            buf_put(s->unescaped, chunk, len);
+            len = 0;
+        }
+    }
+    if (len > 0) {
+        buf_put(s->unescaped, chunk, len);
+    }
+    s->at = at;
+}
+
 bool json_scan_string(struct json_scan *s, struct text *ret)
 {
     const char *from = s->at;
@@ -68,8 +90,7 @@ bool json_scan_string(struct json_scan *s, struct text *ret)
             if (!json_scan_escape(s)) {
                 return false;
             }
-        } else if (has_escapes) {
-            buf_put_u8(s->unescaped, (uint8_t)c);
+            json_scan_copy(s);
         }
     }
     *ret = has_escapes ? text_part((char *)s->unescaped->data + copied, s->unescaped->len - copied)

@@ -66,6 +66,22 @@ chronik_layer(coord
     groups/streams/tasks.c
     groups/streams/topology.c
     groups/txn_offsets.c
+    registry/candidate.c
+    registry/catalog.c
+    registry/contract.c
+    registry/deletes.c
+    registry/entry.c
+    registry/lists.c
+    registry/reads.c
+    registry/register.c
+    registry/registry.c
+    registry/rest.c
+    registry/routes.c
+    registry/settings.c
+    registry/shape.c
+    registry/treap.c
+    registry/verify.c
+    registry/view.c
     share_partition/dead_letters.c
     share_partition/in_flight.c
     share_partition/read_ahead.c

@@ -2,6 +2,7 @@
  *
  * The shards of a topic are made with its replicas on this node and stay until the topic goes; each
  * of them follows its own partition. */
+#include "coord/registry/registry.h"
 #include "shard.h"
 #include "share_state/share_coordinator.h"
 
@@ -144,7 +145,8 @@ static struct config_layers layers_of(const struct coord *coord)
 static const struct coord_machine *machine_named(const struct coord *coord, struct text name)
 {
     for (int kind = 0; kind < COORD_KINDS; kind++) {
-        if (text_is(name, coord->topics[kind].machine->topic->name)) {
+        if (!coord->topics[kind].is_asleep &&
+            text_is(name, coord->topics[kind].machine->topic->name)) {
             return coord->topics[kind].machine;
         }
     }
@@ -182,9 +184,9 @@ bool coord_creation(const struct coord *coord, struct text name, struct arena *a
     }
     *ret_topic = (struct meta_create_topics_request_topic){
         .name = text_of(spec->name),
-        .partitions = (int32_t)config_number(&layers, spec->partitions),
+        .partitions = spec->partitions != 0 ? (int32_t)config_number(&layers, spec->partitions) : 1,
         .replication = (int16_t)config_number(&layers, spec->replication),
-        .internal = machine->accepts == NULL,
+        .internal = machine->refusal == NULL,
         .configs = arena_dup(arena, configs, sizeof configs),
         .n_configs = n,
     };
@@ -208,6 +210,7 @@ static void coord_create(struct coord_topic *topic)
 bool coord_topic_want(struct coord *coord, enum coord_kind kind, struct coord_want *want)
 {
     struct coord_topic *topic = &coord->topics[kind];
+    coord_wake(coord, kind);
     if (coord->meta == NULL || coord_find_topic(coord, kind) != NULL) {
         return true; /* or never will be */
     }
@@ -254,7 +257,8 @@ static void coord_drop(struct coord_topic *topic)
 static struct coord_topic *topic_named(struct coord *coord, const char *name)
 {
     for (int kind = 0; kind < COORD_KINDS; kind++) {
-        if (strcmp(coord->topics[kind].machine->topic->name, name) == 0) {
+        if (!coord->topics[kind].is_asleep &&
+            strcmp(coord->topics[kind].machine->topic->name, name) == 0) {
             return &coord->topics[kind];
         }
     }
@@ -287,16 +291,30 @@ void coord_topic_changed(struct coord *coord, const struct image_topic *changed)
     }
 }
 
+void coord_wake(struct coord *coord, enum coord_kind kind)
+{
+    if (coord->topics[kind].is_asleep) {
+        const struct image_topic *topic = coord_find_topic(coord, kind);
+        coord->topics[kind].is_asleep = false;
+        if (topic != NULL) {
+            coord_topic_changed(coord, topic);
+        }
+    }
+}
+
 void coord_topic_deleted(struct coord *coord, const struct image_topic *deleted)
 {
     struct coord_topic *topic = topic_named(coord, deleted->name);
     coord->n_partitions = 0;
     if (topic != NULL) {
         coord_drop(topic);
+    }
+    if (topic != NULL && topic->machine->refusal == NULL) {
         return;
     }
     for (int kind = 0; kind < COORD_KINDS; kind++) {
-        for (int32_t i = 0; i < coord->topics[kind].n_shards; i++) {
+        for (int32_t i = 0; coord_machines[kind].topic_deleted && i < coord->topics[kind].n_shards;
+             i++) {
             struct coord_shard *shard = coord->topics[kind].shards[i];
             if (shard != NULL && shard->state == SHARD_ACTIVE) {
                 coord_machines[kind].topic_deleted(shard->machine, deleted);
@@ -328,6 +346,7 @@ void coord_init(struct coord *coord, struct loop *loop, struct diag *diag,
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         coord->topics[kind].coord = coord;
         coord->topics[kind].machine = &coord_machines[kind];
+        coord->topics[kind].is_asleep = coord_machines[kind].starts_asleep;
         list_init(&coord->topics[kind].wants);
     }
 }
@@ -388,6 +407,7 @@ void coord_metrics(struct coord *coord, struct metrics *metrics)
                   &coord->accounts.of[ACCOUNT_MEMBERS]);
     metrics_collector(metrics, accounts_collect, &coord->accounts);
     share_metrics(coord, metrics);
+    registry_state_metrics(coord, metrics);
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         metrics_gauge(metrics, "chronikd_coordinator_partitions",
                       "Partitions of internal topics that this node coordinates.",

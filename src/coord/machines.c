@@ -1,12 +1,14 @@
 /* The table of what runs on internal topics. */
 #include <chronik/coord/coord.h>
 
+#include "coord/registry/registry.h"
 #include "share_state/share_coordinator.h"
 
 #include <chronik/coord/dead_letter.h>
 #include <chronik/coord/group_page.h>
 #include <chronik/coord/groups.h>
 #include <chronik/coord/question.h>
+#include <chronik/coord/registry_call.h>
 #include <chronik/coord/share_fetch.h>
 #include <chronik/coord/transactions.h>
 
@@ -25,6 +27,12 @@ static const struct coord_route SHARE_CALLS[] = {
     { &coord_share_persist, share_persister_answer },
     { &coord_share_notify, share_persister_answer_notice },
     { &coord_dlq_append, dead_letters_asked },
+    { NULL, NULL },
+};
+
+static const struct coord_route REGISTRY_CALLS[] = {
+    { &coord_registry_rest, registry_answer },
+    { &coord_registry_verify, registry_answer },
     { NULL, NULL },
 };
 
@@ -64,6 +72,19 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
         .loaded = share_coordinator_loaded,
         .topic_deleted = share_coordinator_topic_deleted,
         .hash = share_coordinator_hash,
+    },
+    [COORD_REGISTRY] = {
+        .label = "kind=\"registry\"",
+        .topic = &registry_topic,
+        .calls = REGISTRY_CALLS,
+        .starts_asleep = true,
+        .load_unit_bytes = 512,
+        .state_new = registry_new,
+        .state_free = registry_free,
+        .refusal = registry_refusal,
+        .apply = registry_apply,
+        .loaded = registry_loaded,
+        .hash = registry_hash,
     },
 };
 

@@ -47,6 +47,20 @@ static bool shard_leads(const struct coord_shard *shard)
     return p != NULL && p->role == PARTITION_LEADER;
 }
 
+/* Returns true if the log has changed without the machine: a mirror appends and truncates so. Only
+ * topics that clients may write can be mirrored. */
+static bool shard_is_stale(const struct coord_shard *shard)
+{
+    return machine_of(shard)->refusal != NULL && shard->state == SHARD_ACTIVE &&
+           shard->next != log_end(shard->watch.partition->log);
+}
+
+static void shard_apply(struct coord_shard *shard, const struct coord_record *record)
+{
+    machine_of(shard)->apply(shard->machine, record);
+    shard->next = max_i64(shard->next, record->offset + 1);
+}
+
 enum kafka_error shard_check(const struct coord_shard *shard)
 {
     const struct partition *p = shard->watch.partition;
@@ -55,7 +69,7 @@ enum kafka_error shard_check(const struct coord_shard *shard)
         return KAFKA_NOT_COORDINATOR;
     }
     return shard->state == SHARD_ACTIVE && shard_leads(shard) &&
-                   shard->leader_epoch == p->leader_epoch
+                   shard->leader_epoch == p->leader_epoch && !shard_is_stale(shard)
                ? KAFKA_NONE
                : KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
 }
@@ -178,7 +192,7 @@ static enum kafka_error shard_append(struct coord_log *log, const struct coord_b
     for (size_t i = 0; i < records->n; i++) {
         struct coord_record record = records->records[i];
         record.offset = base + (int64_t)i;
-        machine_of(shard)->apply(shard->machine, &record);
+        shard_apply(shard, &record);
     }
     return KAFKA_NONE;
 }
@@ -202,9 +216,14 @@ enum produce_outcome shard_end_txn(struct coord_shard *shard, const struct txn_m
             .control = true,
             .key = bytes_of(key, sizeof key),
         };
-        machine_of(shard)->apply(shard->machine, &record);
+        shard_apply(shard, &record);
     }
     return outcome;
+}
+
+static bool shard_is_active(struct coord_log *log)
+{
+    return shard_check(container_of(log, struct coord_shard, log)) == KAFKA_NONE;
 }
 
 static bool shard_prune(struct coord_log *log, int64_t offset, int64_t end)
@@ -241,6 +260,7 @@ static const struct image *image(struct coord_log *log)
 static const struct coord_log_ops SHARD_LOG = {
     .append = shard_append,
     .wait = wait_for_commit,
+    .is_active = shard_is_active,
     .prune = shard_prune,
     .config = config,
     .image = image,
@@ -265,11 +285,12 @@ static struct coord_record shard_record_of(const struct batch *batch, const stru
 /* Opens the batch, as it would lie at the log's end, and has the machine check its records. That
  * runs on the loop, so max.message.bytes limits the inflated size too. */
 static enum kafka_error shard_check_batch(struct coord_shard *shard, const struct batch *batch,
-                                          struct record_iter *ret_records)
+                                          struct record_iter *ret_records, const char **message)
 {
+    struct coord_batch all = { 0 };
     const struct partition *p = shard->watch.partition;
     struct record from;
-    if (machine_of(shard)->accepts == NULL) {
+    if (machine_of(shard)->refusal == NULL) {
         return topic_kind_check(TOPIC_KIND_INTERNAL, TOPIC_OP_WRITE);
     }
     if (record_iter_init(ret_records, batch, p->topic->config.max_message_bytes, &shard->scratch) !=
@@ -277,12 +298,12 @@ static enum kafka_error shard_check_batch(struct coord_shard *shard, const struc
         return KAFKA_INVALID_RECORD;
     }
     for (struct record_iter it = *ret_records; record_iter_next(&it, &from);) {
-        const struct coord_record record = shard_record_of(batch, &from);
-        if (!machine_of(shard)->accepts(shard->machine, &record)) {
-            return KAFKA_INVALID_RECORD;
-        }
+        all.records = mem_grow(all.records, &all.cap, all.n + 1, sizeof *all.records);
+        all.records[all.n++] = shard_record_of(batch, &from);
     }
-    return KAFKA_NONE;
+    *message = machine_of(shard)->refusal(shard->machine, &all);
+    coord_batch_release(&all);
+    return *message != NULL ? KAFKA_INVALID_RECORD : KAFKA_NONE;
 }
 
 enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partition *p,
@@ -302,7 +323,7 @@ enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partit
         return partition_produce(p, produce); /* the original was accepted and applied */
     }
     batch.base_offset = log_end(p->log);
-    produce->error = shard_check_batch(shard, &batch, &records);
+    produce->error = shard_check_batch(shard, &batch, &records, &produce->message);
     if (produce->error != KAFKA_NONE) {
         return PRODUCE_DONE;
     }
@@ -310,7 +331,7 @@ enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partit
     bool is_appended = log_end(p->log) > batch.base_offset;
     while (is_appended && record_iter_next(&records, &from)) {
         const struct coord_record record = shard_record_of(&batch, &from);
-        machine_of(shard)->apply(shard->machine, &record);
+        shard_apply(shard, &record);
     }
     return outcome;
 }
@@ -372,10 +393,10 @@ static bool apply_batch(struct coord_shard *shard, const struct batch *batch, si
             shard->is_newer = true;
             return false;
         }
-        machine_of(shard)->apply(shard->machine, &record);
-        shard->next = from.offset + 1;
+        shard_apply(shard, &record);
         shard->n_loaded++;
-        --*left;
+        size_t unit = machine_of(shard)->load_unit_bytes;
+        *left -= min_u64(*left, 1 + (unit != 0 ? from.value.len / unit : 0));
     }
     return *left == 0 || it.next == it.n;
 }
@@ -571,7 +592,7 @@ static void shard_check_role(struct loop_task *task)
         shard->leader_epoch = shard->log.epoch = p->leader_epoch;
     }
     if (shard->state == SHARD_DEPOSED || !shard_leads(shard) ||
-        shard->leader_epoch != p->leader_epoch) {
+        shard->leader_epoch != p->leader_epoch || shard_is_stale(shard)) {
         shard_depose(shard);
     }
     if (shard->state == SHARD_IDLE && shard_leads(shard)) {

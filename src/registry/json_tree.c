@@ -57,16 +57,29 @@ static bool tree_takes(struct tree_parser *p, char c)
     return json_scan_takes(&p->scan, c);
 }
 
+/* Returns true for UTF-8 without control characters. Checks eight bytes of ASCII at a time. */
+static bool tree_is_printable(struct text t)
+{
+    const uint64_t ones = UINT64_MAX / 0xff;
+    while (t.len >= 8 &&
+           ((load_be64(t.data) | (load_be64(t.data) - ' ' * ones)) & 0x80 * ones) == 0) {
+        t = text_part(t.data + 8, t.len - 8);
+    }
+    for (size_t i = 0; i < t.len; i++) {
+        if ((uint8_t)t.data[i] < ' ') {
+            return false;
+        }
+    }
+    return text_is_utf8(t);
+}
+
 static bool tree_parse_string(struct tree_parser *p, struct text *ret_string)
 {
     const char *from = p->scan.at;
     struct text string = TEXT_NULL;
     buf_clear(p->scan.unescaped);
-    bool ok = json_scan_string(&p->scan, &string);
-    for (const char *c = from; ok && c < p->scan.at; c++) {
-        ok = (uint8_t)*c >= ' ';
-    }
-    if (!ok || !text_is_utf8(string)) {
+    if (!json_scan_string(&p->scan, &string) ||
+        !tree_is_printable(text_part(from, (size_t)(p->scan.at - from)))) {
         return tree_fail(p, "a string in UTF-8 with valid escapes, closed on the same line");
     }
     *ret_string = string.data == from ? string : arena_text(p->work->arena, string);
@@ -114,7 +127,9 @@ static bool tree_parse_value(struct tree_parser *p, unsigned depth, struct json_
     node->line = p->line;
     if (json_scan_takes(s, '"')) {
         node->type = NODE_STRING;
-        return tree_parse_string(p, &node->text);
+        bool ok = tree_parse_string(p, &node->text);
+        node->quoted = text_part(from, (size_t)(s->at - from));
+        return ok;
     }
     if (json_scan_takes(s, '{') || json_scan_takes(s, '[')) {
         node->type = *from == '{' ? NODE_OBJECT : NODE_ARRAY;

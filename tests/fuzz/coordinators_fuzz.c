@@ -28,7 +28,7 @@ static void apply_all(struct bytes rest, void *const machines[COORD_KINDS])
 {
     for (int64_t offset = 0; rest.len >= RECORD_HEAD; offset++) {
         struct bytes head = input_bytes(&rest, RECORD_HEAD);
-        enum coord_kind kind = (enum coord_kind)(head.data[0] % COORD_KINDS);
+        enum coord_kind kind = (enum coord_kind)(head.data[0] % COORD_REGISTRY); /* has its own */
         struct coord_record record = {
             .offset = offset,
             .producer_id = head.data[3] >> 4,

@@ -15,6 +15,7 @@
 #include <chronik/coord/lag_times.h>
 #include <chronik/coord/log.h>
 #include <chronik/coord/producer_ids.h>
+#include <chronik/coord/registry.h>
 #include <chronik/coord/share_state.h>
 #include <chronik/io/timer.h>
 #include <chronik/meta/meta.h>
@@ -23,7 +24,7 @@
 struct coord;
 struct coord_shard;
 
-enum coord_kind { COORD_GROUPS, COORD_TRANSACTIONS, COORD_SHARE, COORD_KINDS };
+enum coord_kind { COORD_GROUPS, COORD_TRANSACTIONS, COORD_SHARE, COORD_REGISTRY, COORD_KINDS };
 
 /* A call between nodes (calls.h), and the function that answers it. */
 struct coord_route {
@@ -36,6 +37,8 @@ struct coord_machine {
     const char *label; /* in metrics */
     const struct topic_spec *topic;
     bool compresses;                 /* with offsets.topic.compression.codec */
+    bool starts_asleep;              /* its topic is an ordinary one until coord_wake() */
+    size_t load_unit_bytes;          /* a load counts so many bytes as another record; 0: none */
     const struct coord_route *calls; /* that it receives or sends; the last has no `api` */
 
     void *(*state_new)(struct coord_log *log);
@@ -44,15 +47,15 @@ struct coord_machine {
     /* Returns true if this release can read the record; if not, the log is not loaded. NULL:
      * unknown records are skipped. */
     bool (*knows)(const struct coord_record *record);
-    /* Returns true if a client may produce the record, given the state before its batch. NULL:
+    /* Returns why a client may not produce the records, or NULL if it may. Without this function
      * clients may not write, and the topic is internal. */
-    bool (*accepts)(const void *state, const struct coord_record *record);
+    const char *(*refusal)(const void *state, const struct coord_batch *batch);
     /* Total, deterministic, no I/O. */
     void (*apply)(void *state, const struct coord_record *record);
     /* All of the log is applied: timers start here. */
     void (*loaded)(void *state);
     void (*topics_changed)(void *state); /* some were made or have grown; optional */
-    void (*topic_deleted)(void *state, const struct image_topic *topic);
+    void (*topic_deleted)(void *state, const struct image_topic *topic); /* optional */
     /* Equal for the same log, whether it was compacted or not. */
     uint64_t (*hash)(const void *state);
 };
@@ -68,6 +71,7 @@ struct coord_topic {
     const struct coord_machine *machine;
     struct coord_shard **shards; /* by partition; NULL: no replica here */
     int32_t n_shards;
+    bool is_asleep;
     struct meta_request *creating; /* NULL: no creation is under way */
     struct list wants;             /* struct coord_want */
 };
@@ -85,6 +89,7 @@ struct coord {
     struct coord_calls calls;
     struct share_persister persister;
     struct share_manager *shares; /* the share partitions that this node leads */
+    struct registry_authorizer registry_authorizer;
     struct coord_topic topics[COORD_KINDS];
     size_t n_partitions; /* private: of the cluster when machines were last told; 0: unknown */
     struct list pieces;  /* private: of logs, read for shards that load */
@@ -102,6 +107,9 @@ void coord_stop(struct coord *coord);
 
 /* Loads the shards that this node leads; the replicas have been started. */
 void coord_start(struct coord *coord, struct meta *meta);
+
+/* Lets a machine that starts asleep follow its topic, from now or from coord_start() on. */
+void coord_wake(struct coord *coord, enum coord_kind kind);
 
 /* A topic was made or has more partitions; one is deleted. */
 void coord_topic_changed(struct coord *coord, const struct image_topic *topic);

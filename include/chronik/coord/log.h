@@ -100,6 +100,7 @@ struct coord_log {
 struct coord_log_ops {
     enum kafka_error (*append)(struct coord_log *log, const struct coord_batch *batch);
     bool (*wait)(struct coord_log *log, struct coord_wait *wait);
+    bool (*is_active)(struct coord_log *log);
     bool (*prune)(struct coord_log *log, int64_t offset, int64_t end);
     struct config_layers (*config)(struct coord_log *log);
     const struct image *(*image)(struct coord_log *log);
@@ -114,6 +115,12 @@ struct coord_log_ops {
 static inline enum kafka_error coord_append(struct coord_log *log, const struct coord_batch *batch)
 {
     return batch->n > 0 ? log->ops->append(log, batch) : KAFKA_NONE;
+}
+
+/* Returns true if the state still serves; for work that continues in a later turn. */
+static inline bool coord_is_active(struct coord_log *log)
+{
+    return log->ops->is_active(log);
 }
 
 /* Returns true if everything appended so far is committed. Otherwise `done` is called later. */

@@ -48,9 +48,10 @@ const char *topic_kind_message(enum topic_kind kind, enum topic_op op, const cha
 /* A topic that the broker creates for a coordinator's state. */
 struct topic_spec {
     const char *name;
-    bool is_compacted; /* otherwise the coordinator deletes old records itself */
-    bool is_backed_up; /* copied to the bucket, and restored from it */
-    enum broker_setting partitions, replication, segment_bytes;
+    bool is_compacted;              /* otherwise the coordinator deletes old records itself */
+    bool is_backed_up;              /* copied to the bucket, and restored from it */
+    enum broker_setting partitions; /* 0: it has one */
+    enum broker_setting replication, segment_bytes;
     enum broker_setting min_isr; /* 0: min.insync.replicas applies */
 };
 

@@ -12,6 +12,7 @@ struct json_node {
     uint32_t line;           /* from 1 */
     struct text name;        /* of a member; else null */
     struct text text;        /* a string without its escapes; the source of any other value */
+    struct text quoted;      /* the source of a string */
     struct json_node *items; /* the items of an array, or the members of an object */
     size_t n;
 };

@@ -25,3 +25,9 @@ target_link_options(coord-share_group_test PRIVATE LINKER:--allow-multiple-defin
 chronik_test(coord/share_partition_test USES replica_fixture chronik_coord)
 target_link_options(coord-share_partition_test PRIVATE LINKER:--allow-multiple-definition)
 chronik_test(coord/in_flight_test USES chronik_coord)
+
+add_library(registry_fixture STATIC registry_fixture.c)
+target_link_libraries(registry_fixture PUBLIC group_fixture)
+target_include_directories(registry_fixture PUBLIC ${PROJECT_SOURCE_DIR}/src)
+chronik_test(coord/registry_api_test USES registry_fixture)
+chronik_test(coord/registry_log_test USES registry_fixture)

@@ -65,8 +65,18 @@ static const struct image *image(struct coord_log *log)
     return container_of(log, struct group_fixture, log)->image;
 }
 
+static bool is_active(struct coord_log *log)
+{
+    return container_of(log, struct group_fixture, log)->refuse != KAFKA_NOT_COORDINATOR;
+}
+
 static const struct coord_log_ops OPS = {
-    .append = append, .wait = wait_for, .prune = prune, .config = config, .image = image
+    .append = append,
+    .wait = wait_for,
+    .prune = prune,
+    .config = config,
+    .is_active = is_active,
+    .image = image,
 };
 
 void fixture_fail_waits(struct group_fixture *fx, enum kafka_error error)

@@ -118,15 +118,21 @@ static void a_turn_applies_no_more_when_many_load(void **state)
 /* The offset of each one-letter key, plus one; a key may be written once. */
 static int64_t key_ends[UINT8_MAX + 1];
 
-static bool keys_accept(const void *state, const struct coord_record *record)
+static const char *keys_refusal(const void *state, const struct coord_batch *batch)
 {
     (void)state;
-    return key_ends[record->key.data[0]] == 0;
+    for (size_t i = 0; i < batch->n; i++) {
+        if (key_ends[batch->records[i].key.data[0]] != 0) {
+            return "the key is taken";
+        }
+    }
+    return NULL;
 }
 
 static void keys_apply(void *state, const struct coord_record *record)
 {
-    assert_true(keys_accept(state, record));
+    (void)state;
+    assert_int_equal(key_ends[record->key.data[0]], 0);
     key_ends[record->key.data[0]] = record->offset + 1;
 }
 
@@ -170,7 +176,7 @@ static void clients_write_through_a_machine_that_accepts_records(void **state)
     struct partition *p = partition_at(&fx, 1);
     spec.name = p->topic->name;
     machine.topic = &spec;
-    machine.accepts = keys_accept;
+    machine.refusal = keys_refusal;
     machine.apply = keys_apply;
     turn.n_loaded = 0;
     coord_init(&coord, fx.loop, &fx.diag, &fx.nodes[1].replicas, &fx.file, MIB(1));
@@ -187,11 +193,22 @@ static void clients_write_through_a_machine_that_accepts_records(void **state)
     assert_int_equal(produce_keys(&coord, p, 2, "ca"), KAFKA_INVALID_RECORD);
     assert_int_not_equal(produce_keys(&coord, p, 9, "c"), KAFKA_NONE); /* after a gap */
     assert_int_equal(produce_keys(&coord, p, 2, "d"), KAFKA_NONE);
-    machine.accepts = NULL;
+    machine.refusal = NULL;
     assert_int_equal(produce_keys(&coord, p, 3, "c"), KAFKA_INVALID_TOPIC_EXCEPTION);
     assert_true(key_ends['a'] == 1 && key_ends['b'] == 2 && key_ends['c'] == 0 &&
                 key_ends['d'] == 3);
     assert_int_equal(log_end(p->log), 3);
+
+    /* Records that pass the machine by, as a mirror's do, make it load again. */
+    machine.refusal = keys_refusal;
+    p->topic->has_machine = false;
+    assert_int_equal(produce_keys(&coord, p, 3, "e"), KAFKA_NONE);
+    p->topic->has_machine = true;
+    assert_int_equal(produce_keys(&coord, p, 4, "e"), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    memset(key_ends, 0, sizeof key_ends);
+    turn.n_loaded = 0;
+    run_until(&fx, one_is_loaded);
+    assert_int_equal(produce_keys(&coord, p, 4, "e"), KAFKA_INVALID_RECORD);
     arena_release(&arena);
     coord_stop(&coord);
     replica_fixture_release(&fx);

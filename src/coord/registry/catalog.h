@@ -1,0 +1,97 @@
+/* The registry's state: the latest entry of each key, and indexes of them. It depends on no record
+ * that compaction removes, once the records of catalog_repair() are written. Loop thread only. */
+#ifndef CHRONIK_COORD_REGISTRY_CATALOG_H
+#define CHRONIK_COORD_REGISTRY_CATALOG_H
+
+#include "entry.h"
+
+enum {
+    CATALOG_BYTES_MAX =
+        256 << 20,           /* above it nothing is added; a log is loaded whatever its size */
+    CATALOG_BATCH_MAX = 200, /* tombstones in one turn of the loop */
+    CATALOG_ID_GAP = 100000, /* ids that are skipped where the log may have lost its end */
+};
+
+struct catalog {
+    struct treap entries[ENTRY_TYPES]; /* by subject and version */
+    struct treap by_id;                /* versions, by context, id and offset */
+    struct treap by_guid;              /* versions, by guid, the context's hash and id */
+    struct treap referrers;            /* references, by their target and their owner's id */
+    struct treap spellings;            /* the bytes of each key that has a value in the log */
+    struct treap counters;             /* the highest id of each context */
+    struct list suspect_spellings, suspect_counters; /* for catalog_repair() */
+    struct arena scratch;
+    uint64_t seed;
+    size_t bytes;
+    int64_t end;        /* the offset after the last record */
+    int64_t gap_offset; /* records may be lost just before this offset; -1: none are */
+    uint64_t n_changes;
+    uint64_t n_skipped; /* unreadable records */
+    int64_t first_skipped_offset;
+};
+
+void catalog_init(struct catalog *catalog, uint64_t seed);
+void catalog_release(struct catalog *catalog);
+
+void catalog_apply(struct catalog *catalog, const struct coord_record *record);
+uint64_t catalog_hash(const struct catalog *catalog);
+
+/* Returns why another writer may not append the records, or NULL if it may. */
+const char *catalog_refusal(const struct catalog *catalog, const struct coord_batch *batch);
+
+/* ---- queries: each returns NULL if there is no such entry -------------------------------------*/
+
+struct entry *catalog_get(const struct catalog *catalog, enum entry_type type, struct text subject);
+
+/* Returns true if the version is soft-deleted, by itself or with its subject. */
+bool catalog_is_deleted(const struct catalog *catalog, const struct entry *version);
+
+/* `version` may be VERSION_LATEST. */
+struct entry *catalog_version(const struct catalog *catalog, struct text subject, int32_t version,
+                              bool with_deleted);
+
+/* Return a subject's first version, and a version's neighbours; soft-deleted ones too. */
+struct entry *catalog_oldest(const struct catalog *catalog, struct text subject);
+struct entry *catalog_newer(const struct catalog *catalog, const struct entry *version);
+struct entry *catalog_older(const struct catalog *catalog, const struct entry *version);
+
+/* Returns the context's entry of that type after `after` (NULL: the first). */
+struct entry *catalog_next_in_context(const struct catalog *catalog, enum entry_type type,
+                                      struct text context, const struct entry *after);
+
+/* Returns a version with that id. If an old log gives the id several texts, the first live one
+ * counts. */
+struct entry *catalog_by_id(const struct catalog *catalog, struct text context, int32_t id);
+
+/* Returns the subject's newest version with that id, which may be soft-deleted. */
+struct entry *catalog_by_id_in(const struct catalog *catalog, struct text subject, int32_t id);
+
+/* Returns the version after `after` (NULL: the first) with that guid, in any context. */
+struct entry *catalog_by_guid(const struct catalog *catalog, const struct uuid *guid,
+                              const struct entry *after);
+
+struct entry *catalog_by_contract(const struct catalog *catalog, struct text context,
+                                  const struct contract *contract);
+
+/* Returns a version that refers to this one, and does not belong to the subject `except`. */
+struct entry *catalog_referrer(const struct catalog *catalog, const struct entry *version,
+                               bool with_deleted, struct text except);
+
+/* Returns the highest id that the context may ever have given out. */
+int32_t catalog_highest_id(const struct catalog *catalog, struct text context);
+
+/* ---- decisions: each adds records to the batch ------------------------------------------------*/
+
+/* Returns a new id, or -1 if none is left. */
+int32_t catalog_next_id(const struct catalog *catalog, struct text context,
+                        struct coord_batch *batch);
+
+/* Removes the entry for good; harmless for NULL. */
+void catalog_erase(const struct catalog *catalog, const struct entry *entry,
+                   struct coord_batch *batch);
+
+/* Adds what has to follow other writers' tombstones before the log is compacted. Returns false if
+ * there was nothing left to examine. */
+bool catalog_repair(struct catalog *catalog, struct coord_batch *batch);
+
+#endif

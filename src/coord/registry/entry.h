@@ -1,0 +1,111 @@
+/* The records of `_schemas`, and the entries that they become in memory. entry.c has the format. */
+#ifndef CHRONIK_COORD_REGISTRY_ENTRY_H
+#define CHRONIK_COORD_REGISTRY_ENTRY_H
+
+#include "contract.h"
+#include "treap.h"
+
+#include <chronik/coord/log.h>
+
+/* ---- subjects ---------------------------------------------------------------------------------*/
+
+/* A subject's full name begins with its context: ":.test:orders-value". A context is kept as that
+ * prefix, which is empty for the default one, and is the subject of its own config and mode. */
+
+enum { SUBJECT_MAX = 1024 }; /* bytes */
+
+#define CONTEXT_GLOBAL ":.__GLOBAL:" /* has no schemas; its config and mode apply to all others */
+
+/* Return the two parts of a full name. */
+struct text subject_context(struct text subject);
+struct text subject_local(struct text subject);
+
+/* Returns the full name of a subject as a client has written it, by default in that context. */
+struct text subject_qualify(struct arena *arena, struct text context, struct text subject);
+
+/* Convert between a context and its name: "." or ".test". */
+struct text context_name(struct text context);
+struct text context_of_name(struct arena *arena, struct text name);
+
+/* ---- entries ----------------------------------------------------------------------------------*/
+
+enum entry_type {
+    ENTRY_SCHEMA, /* a version of a subject */
+    ENTRY_CONFIG,
+    ENTRY_MODE,
+    ENTRY_DELETE_SUBJECT,
+    ENTRY_CONTEXT,
+    ENTRY_HIGHEST_ID,
+    ENTRY_TYPES,
+    ENTRY_IGNORED = ENTRY_TYPES, /* a known record that changes nothing */
+    ENTRY_UNKNOWN,
+};
+
+struct entry_key {
+    enum entry_type type;
+    struct text subject; /* or a context */
+    int32_t version;     /* of ENTRY_SCHEMA; else 0 */
+};
+
+enum { VERSION_LATEST = -1 };
+
+struct entry_reference {
+    struct treap_node by_target;
+    struct entry *owner;
+    struct text name, subject; /* the latter is a full name */
+    int32_t version;
+};
+
+/* What jobs have learnt by parsing a schema; 0 is unknown. */
+struct entry_memo {
+    uint64_t printed[FORMAT_RESOLVED + 1]; /* hashes of its text, by enum format_style */
+};
+
+/* The latest value of a key, in one allocation. */
+struct entry {
+    /* Immutable: a job may read these. */
+    struct entry_key key;
+    int64_t offset;
+    size_t bytes;
+    int32_t id;        /* SCHEMA, HIGHEST_ID */
+    int32_t watermark; /* DELETE_SUBJECT: the last version that it deletes */
+    bool has_deleted_flag;
+    struct text setting; /* CONFIG: a canonical document; MODE: its name */
+    struct text alias;   /* CONFIG */
+    struct contract contract;
+    size_t n_references;
+
+    /* The loop's. */
+    unsigned refs;
+    struct treap_node by_key, by_id, by_guid;
+    struct entry_memo memo;
+    char *record_name; /* NULL: not parsed yet */
+
+    struct entry_reference references[];
+};
+
+/* Parses a record's key into the arena. */
+struct entry_key entry_key_parse(struct arena *arena, struct bytes key);
+
+/* Reads one of the canonical references of a schema of that subject. */
+struct entry_reference entry_reference_of(struct arena *arena, struct text subject,
+                                          const struct json_node *item);
+
+/* Returns the entry of a record with a value, with one reference; NULL if that is unreadable. */
+struct entry *entry_parse(struct arena *scratch, struct entry_key key,
+                          const struct coord_record *record);
+
+void entry_unref(struct entry *entry);
+
+/* Add a record to the batch. */
+void entry_write_schema(struct coord_batch *batch, struct entry_key key, int32_t id,
+                        const struct contract *contract, bool is_deleted);
+void entry_write_config(struct coord_batch *batch, struct text subject,
+                        const struct json_node *config);
+void entry_write_mode(struct coord_batch *batch, struct text subject, struct text mode);
+void entry_write_delete_subject(struct coord_batch *batch, struct text subject, int32_t watermark);
+void entry_write_context(struct coord_batch *batch, struct text context);
+void entry_write_highest_id(struct coord_batch *batch, struct text context, int32_t id);
+void entry_write_tombstone(struct coord_batch *batch, struct bytes key);
+
+#endif
