@@ -27,6 +27,7 @@ chronik_layer(broker
     lease.c
     log_ends.c
     readiness.c
+    registry.c
     retention.c
     tiering.c
     admin/admin.c

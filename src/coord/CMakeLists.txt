@@ -68,6 +68,7 @@ chronik_layer(coord
     groups/txn_offsets.c
     registry/candidate.c
     registry/catalog.c
+    registry/client.c
     registry/contract.c
     registry/deletes.c
     registry/entry.c

@@ -7,21 +7,23 @@
  * - A request is invalid: it is refused, and the connection closes. A body that is too large is
  *   read and dropped first, since many clients read nothing before they have sent all of it.
  * - A client is slow: every state that waits for the client has a deadline.
- * - There are too many connections, or too many bytes of unread replies: the connection that has
+ * - There are too many connections, or too many bytes in large messages: the connection that has
  *   been in its state longest is closed, so probes and monitoring are still served. */
 #include <chronik/http/server.h>
 
 #include <chronik/base/states.h>
 #include <chronik/http/parser.h>
 #include <chronik/io/timer.h>
+#include <chronik/io/tls.h>
 #include <time.h>
 
 enum {
     CONNECTIONS_MAX = 64,
-    HEAD_MAX = 16 * 1024,   /* bytes of request line and header fields */
-    REQUEST_S = 10,         /* to receive a whole request */
-    READ_S = 60,            /* for the client to read the reply */
-    REPLIES_MAX = 64 << 20, /* bytes of all unread replies; one larger reply is allowed */
+    HEAD_MAX = 16 * 1024,  /* bytes of request line and header fields */
+    REQUEST_S = 10,        /* to receive a whole request */
+    READ_S = 60,           /* for the client to read the reply */
+    LARGE_MIN = 16 * 1024, /* bytes of a body or of unread replies that count for the next limit */
+    LARGE_MAX = 64 << 20,  /* bytes of all connections; one larger reply is allowed */
 };
 
 enum http_conn_state {
@@ -49,10 +51,8 @@ static const struct state HTTP_CONN_STATES[] = {
 
 struct http_server {
     struct loop *loop;
-    struct listener *listener;
-    http_handler *handler;
-    void *arg;
-    size_t max_body;
+    struct listener *listener; /* NULL: it has none of its own */
+    struct http_options options;
     struct list conns; /* by time in their current state, longest first */
     unsigned n_conns;
 };
@@ -71,6 +71,10 @@ struct http_conn {
     size_t reply_bytes;    /* held until the stream's queue is empty */
     uint64_t discard_left; /* bytes */
     bool half_closed;
+    bool needs_tls, has_tls;
+    bool in_parts;           /* the head of the reply is sent */
+    void (*more)(void *arg); /* waits for the queue to drain; NULL: nothing does */
+    void *more_arg;
 };
 
 static struct http_conn *http_conn_of(const struct http_request *request)
@@ -133,19 +137,29 @@ static void http_drop(struct http_conn *c)
     }
 }
 
+/* A handler that sends parts is called when the stream has closed. */
+static void http_give_up(struct http_conn *c)
+{
+    if (c->state == CONN_HANDLING) {
+        http_detach(c);
+    } else {
+        http_drop(c);
+    }
+}
+
 static void http_timed_out(struct timer *timer)
 {
     struct http_conn *c = container_of(timer, struct http_conn, deadline);
     if (c->state == CONN_READING) {
         http_end(c); /* the end of the last reply may still be queued */
     } else {
-        http_drop(c);
+        http_give_up(c);
     }
 }
 
 static void http_read_next(struct http_conn *c)
 {
-    http_enter(c, CONN_READING, REQUEST_S);
+    http_enter(c, CONN_READING, c->server->options.request_s);
     if (c->pipelined.len > 0) {
         loop_defer(c->server->loop, LOOP_NEXT, &c->next);
     } else {
@@ -163,13 +177,19 @@ static const char *http_reason(unsigned status)
     } REASONS[] = {
         { 200, "OK" },
         { 400, "Bad Request" },
+        { 401, "Unauthorized" },
         { 403, "Forbidden" },
         { 404, "Not Found" },
         { 405, "Method Not Allowed" },
         { 408, "Request Timeout" },
+        { 409, "Conflict" },
         { 413, "Content Too Large" },
         { 414, "URI Too Long" },
+        { 415, "Unsupported Media Type" },
+        { 422, "Unprocessable Content" },
+        { 429, "Too Many Requests" },
         { 431, "Request Header Fields Too Large" },
+        { 500, "Internal Server Error" },
         { 501, "Not Implemented" },
         { 503, "Service Unavailable" },
         { 505, "HTTP Version Not Supported" },
@@ -207,8 +227,20 @@ static void http_send_buf(struct http_conn *c, struct buf *buf)
     *buf = (struct buf){ 0 };
 }
 
-static void http_send_reply(struct http_conn *c, struct http_reply *reply, bool keeps_alive)
+/* HTTP/1.0 has no chunks, so there a reply in parts ends with its connection. */
+static bool http_keeps_alive(const struct http_conn *c)
 {
+    const struct http_parser *parser = &c->parser;
+    if (parser->state != HTTP_COMPLETE || http_parser_has_token(parser, "Connection", "close")) {
+        return false;
+    }
+    return !parser->is_1_0 ||
+           (!c->in_parts && http_parser_has_token(parser, "Connection", "keep-alive"));
+}
+
+static void http_send_head(struct http_conn *c, const struct http_reply *reply)
+{
+    bool keeps_alive = http_keeps_alive(c);
     unsigned status = reply->status != 0 ? reply->status : 200;
     struct buf head = { 0 };
     buf_printf(&head, "HTTP/1.1 %u %s\r\n", status, http_reason(status));
@@ -219,41 +251,104 @@ static void http_send_reply(struct http_conn *c, struct http_reply *reply, bool 
     buf_printf(&head, "Content-Type: %s\r\n",
                reply->content_type != NULL ? reply->content_type : "text/plain; charset=utf-8");
     if (status == 405) {
-        buf_printf(&head, "Allow: GET, HEAD\r\n");
+        buf_printf(&head, "Allow: %s\r\n", c->server->options.methods);
     }
     for (const char *const *h = reply->headers; h != NULL && *h != NULL; h += 2) {
         buf_printf(&head, "%s: %s\r\n", h[0], h[1]);
     }
-    buf_printf(&head, "Content-Length: %zu\r\n\r\n", reply->body.len);
-
-    size_t held = stream_queued(c->stream) > 0 ? c->reply_bytes : 0;
+    if (!c->in_parts) {
+        buf_printf(&head, "Content-Length: %zu\r\n", reply->body.len);
+    } else if (!c->parser.is_1_0) {
+        buf_printf(&head, "Transfer-Encoding: chunked\r\n");
+    }
+    buf_printf(&head, "\r\n");
     http_send_buf(c, &head);
-    if (reply->body.len > 0 && !text_is(text_of(c->parser.method), "HEAD")) {
+}
+
+static void http_send_reply(struct http_conn *c, struct http_reply *reply, bool is_last)
+{
+    size_t held = stream_queued(c->stream) > 0 ? c->reply_bytes : 0;
+    if (!c->in_parts) {
+        c->in_parts = !is_last;
+        http_send_head(c, reply);
+    }
+    bool has_body = !text_is(text_of(c->parser.method), "HEAD");
+    bool has_chunks = has_body && c->in_parts && !c->parser.is_1_0;
+    if (has_chunks && reply->body.len > 0) {
+        struct buf size = { 0 };
+        buf_printf(&size, "%zx\r\n", reply->body.len);
+        http_send_buf(c, &size);
+        buf_printf(&reply->body, "\r\n");
+    }
+    if (has_chunks && is_last) {
+        buf_printf(&reply->body, "0\r\n\r\n");
+    }
+    if (has_body && reply->body.len > 0) {
         http_send_buf(c, &reply->body);
     }
     buf_release(&reply->body);
     c->reply_bytes = max_u64(held, stream_queued(c->stream));
 }
 
-static size_t http_unread_bytes(const struct http_conn *c)
+static size_t http_large_bytes(const struct http_conn *c)
 {
-    return c->stream != NULL && stream_queued(c->stream) > 0 ? c->reply_bytes : 0;
+    size_t unread = c->stream != NULL && stream_queued(c->stream) > 0 ? c->reply_bytes : 0;
+    return unread + c->parser.body.len >= LARGE_MIN ? unread + c->parser.body.len : 0;
 }
 
-/* Drops the oldest connections with unread replies, until the others are within the limit. */
-static void http_limit_replies(struct http_server *server)
+/* After `grown` has grown: closes the oldest connections with large messages that wait for their
+ * clients, until the others are within the limit. */
+static void http_limit_memory(struct http_conn *grown)
 {
+    struct http_server *server = grown->server;
     size_t bytes = 0;
+    if (http_large_bytes(grown) == 0) {
+        return;
+    }
     list_each (it, &server->conns) {
-        bytes += http_unread_bytes(container_of(it, struct http_conn, link));
+        bytes += http_large_bytes(container_of(it, struct http_conn, link));
     }
     list_each (it, &server->conns) {
         struct http_conn *c = container_of(it, struct http_conn, link);
-        if (bytes > REPLIES_MAX && c->state != CONN_HANDLING && http_unread_bytes(c) > 0) {
-            bytes -= c->reply_bytes;
-            http_drop(c);
+        bool waits = c->state != CONN_HANDLING || c->more != NULL;
+        if (bytes > LARGE_MAX && waits && http_large_bytes(c) > 0) {
+            bytes -= http_large_bytes(c);
+            http_give_up(c);
         }
     }
+}
+
+static void http_ask_for_more(struct http_conn *c)
+{
+    void (*more)(void *arg) = c->more;
+    c->more = NULL;
+    timer_cancel(&c->deadline);
+    more(c->more_arg);
+}
+
+void http_send_part(struct http_request *request, struct http_reply *part, void (*more)(void *arg),
+                    void *arg)
+{
+    struct http_conn *c = http_conn_of(request);
+    bool is_open = c->server != NULL && c->stream != NULL;
+    check(c->state == CONN_HANDLING && c->more == NULL);
+    if (is_open) {
+        http_send_reply(c, part, false);
+        http_limit_memory(c);
+    }
+    buf_release(&part->body);
+    if (is_open && stream_queued(c->stream) > NET_HIGH_WATER) {
+        c->more = more;
+        c->more_arg = arg;
+        timer_set_in(&c->deadline, READ_S * NS_PER_S);
+    } else {
+        more(arg);
+    }
+}
+
+void http_abort(struct http_request *request)
+{
+    http_drop(http_conn_of(request));
 }
 
 void http_respond(struct http_request *request, struct http_reply *reply)
@@ -266,13 +361,12 @@ void http_respond(struct http_request *request, struct http_reply *reply)
         http_drop(c);
         return;
     }
-    bool keeps_alive =
-        !http_parser_has_token(parser, "Connection", "close") &&
-        (!parser->is_1_0 || http_parser_has_token(parser, "Connection", "keep-alive"));
-    http_send_reply(c, reply, keeps_alive);
-    http_limit_replies(c->server);
+    bool keeps_alive = http_keeps_alive(c);
+    http_send_reply(c, reply, true);
+    http_limit_memory(c);
+    c->in_parts = false;
     http_parser_release(parser);
-    http_parser_init(parser, HTTP_REQUEST, HEAD_MAX, c->server->max_body);
+    http_parser_init(parser, HTTP_REQUEST, HEAD_MAX, c->server->options.max_body);
     if (!keeps_alive) {
         http_end(c);
     } else if (stream_queued(c->stream) > NET_HIGH_WATER) {
@@ -287,6 +381,8 @@ static void http_drained(struct stream *stream)
     struct http_conn *c = stream_owner(stream);
     if (c->state == CONN_SENDING) {
         http_read_next(c);
+    } else if (c->state == CONN_HANDLING && c->more != NULL) {
+        http_ask_for_more(c);
     }
 }
 
@@ -311,7 +407,10 @@ static void http_refuse(struct http_conn *c, size_t n_unparsed)
     } else {
         buf_printf(&reply.body, "%s\n", http_reason(reply.status));
     }
-    http_send_reply(c, &reply, false);
+    if (c->server->options.format_refusal != NULL) {
+        c->server->options.format_refusal(&reply);
+    }
+    http_send_reply(c, &reply, true);
     http_enter(c, CONN_DISCARDING, REQUEST_S);
     http_discard(c, n_unparsed);
 }
@@ -345,10 +444,17 @@ static void http_dispatch(struct http_conn *c)
         .query = c->parser.query,
         .body = buf_bytes(&c->parser.body),
         .peer = *stream_peer(c->stream),
+        .user = c->has_tls ? stream_user(c->stream) : NULL,
     };
     http_enter(c, CONN_HANDLING, 0);
     stream_pause(c->stream);
-    c->server->handler(c->server->arg, &c->request);
+    if (c->needs_tls && !c->has_tls) {
+        struct http_reply reply = { .status = 400 };
+        buf_printf(&reply.body, "this port speaks TLS: use https://\n");
+        http_respond(&c->request, &reply);
+        return;
+    }
+    c->server->options.handler(c->server->options.arg, &c->request);
 }
 
 static void http_received(struct stream *stream, struct bytes data)
@@ -366,6 +472,8 @@ static void http_received(struct stream *stream, struct bytes data)
     }
     if (c->parser.state == HTTP_COMPLETE) {
         http_dispatch(c);
+    } else {
+        http_limit_memory(c);
     }
 }
 
@@ -425,10 +533,19 @@ static void http_closed(struct stream *stream, int error)
         http_conn_free(c);
     } else if (c->state != CONN_HANDLING) {
         http_drop(c);
+    } else if (c->more != NULL) {
+        http_ask_for_more(c);
     }
 }
 
+static void http_secured(struct stream *stream)
+{
+    struct http_conn *c = stream_owner(stream);
+    c->has_tls = true;
+}
+
 static const struct stream_handler HTTP_STREAM = {
+    .opened = http_secured,
     .data = http_received,
     .drained = http_drained,
     .half_closed = http_half_closed,
@@ -449,10 +566,9 @@ static bool http_evict(struct http_server *server)
     return false;
 }
 
-static void http_accepted(void *arg, struct stream *stream)
+void http_accept(struct http_server *server, struct stream *stream, struct tls *tls)
 {
-    struct http_server *server = arg;
-    if (server->n_conns == CONNECTIONS_MAX && !http_evict(server)) {
+    if (server->n_conns == server->options.max_connections && !http_evict(server)) {
         stream_close(stream);
         return;
     }
@@ -460,22 +576,42 @@ static void http_accepted(void *arg, struct stream *stream)
     c->server = server;
     c->stream = stream;
     state_start(HTTP_CONN_STATES, &c->state, CONN_READING);
-    http_parser_init(&c->parser, HTTP_REQUEST, HEAD_MAX, server->max_body);
+    http_parser_init(&c->parser, HTTP_REQUEST, HEAD_MAX, server->options.max_body);
     loop_task_init(&c->next, http_parse_pipelined);
     timer_init(&c->deadline, server->loop, http_timed_out);
-    timer_set_in(&c->deadline, REQUEST_S * NS_PER_S);
+    timer_set_in(&c->deadline, server->options.request_s * NS_PER_S);
     list_push_back(&server->conns, &c->link);
     server->n_conns++;
+    if (tls != NULL) {
+        c->needs_tls = true;
+        stream_secure_if_asked(stream, tls);
+    }
     stream_start(stream, &HTTP_STREAM, c);
+}
+
+static void http_accepted(void *arg, struct stream *stream)
+{
+    http_accept(arg, stream, NULL);
+}
+
+struct http_server *http_server_new(struct loop *loop, const struct http_options *options)
+{
+    struct http_server *server = mem_alloc(sizeof *server);
+    *server = (struct http_server){ .loop = loop, .options = *options };
+    list_init(&server->conns);
+    return server;
 }
 
 int http_serve(struct loop *loop, const char *host, uint16_t port, size_t max_body,
                http_handler *handler, void *arg, struct http_server **ret_server)
 {
-    struct http_server *server = mem_alloc(sizeof *server);
-    *server =
-        (struct http_server){ .loop = loop, .handler = handler, .arg = arg, .max_body = max_body };
-    list_init(&server->conns);
+    const struct http_options options = { .handler = handler,
+                                          .arg = arg,
+                                          .max_body = max_body,
+                                          .max_connections = CONNECTIONS_MAX,
+                                          .request_s = REQUEST_S,
+                                          .methods = "GET, HEAD" };
+    struct http_server *server = http_server_new(loop, &options);
     int err = listener_open(loop, host, port, http_accepted, server, &server->listener);
     if (err != 0) {
         free(server);
@@ -490,7 +626,9 @@ void http_close(struct http_server *server)
     if (server == NULL) {
         return;
     }
-    listener_close(server->listener);
+    if (server->listener != NULL) {
+        listener_close(server->listener);
+    }
     list_each (it, &server->conns) {
         http_detach(container_of(it, struct http_conn, link));
     }

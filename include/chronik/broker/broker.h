@@ -24,6 +24,7 @@
 #include <chronik/broker/membership.h>
 #include <chronik/broker/options.h>
 #include <chronik/broker/readiness.h>
+#include <chronik/broker/registry.h>
 #include <chronik/broker/retention.h>
 #include <chronik/broker/shutdown.h>
 #include <chronik/broker/stamps.h>
@@ -76,6 +77,7 @@ struct broker {
     struct log_end_reporter log_ends;
     struct broker_retention retention;
     struct cluster_ca ca;
+    struct registry_listener registry;
     struct shutdown shutdown;
     struct backup_writer backup;
     struct restore *restore;       /* NULL unless the cluster is being restored */

@@ -68,6 +68,8 @@ struct options_listener {
     char *advertised_host;
     uint16_t advertised_port; /* 0: the bound port */
     enum image_security security;
+    bool is_registry;    /* it speaks HTTP, is the last listener, and is not advertised */
+    bool borrows_logins; /* the registry's clients log in as on the other listeners */
     bool is_open;    /* PLAINTEXT and reachable from other machines, which gives them full access */
     struct tls *tls; /* NULL without TLS */
 

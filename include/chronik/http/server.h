@@ -1,4 +1,4 @@
-/* A small HTTP/1.1 server: keep-alive, pipelining, HEAD, chunked requests, "Expect: 100-continue".
+/* A small HTTP/1.1 server: keep-alive, pipelining, HEAD, chunks, "Expect: 100-continue", TLS.
  * A request may be answered at once or later. */
 #ifndef CHRONIK_HTTP_SERVER_H
 #define CHRONIK_HTTP_SERVER_H
@@ -7,6 +7,7 @@
 #include <chronik/io/net.h>
 
 struct http_server;
+struct tls;
 
 struct http_reply {
     unsigned status;            /* 200 unless set */
@@ -20,12 +21,30 @@ struct http_request {
     const char *method, *path, *query; /* as in parser.h */
     struct bytes body;
     struct net_address peer;
+    const char *user; /* of the client's certificate, during the handler's call; NULL: none */
 };
 
 typedef void http_handler(void *arg, struct http_request *request);
 
-/* Listens; returns 0 or -errno. Beyond 64 connections, a new one evicts the oldest. A request must
- * arrive within 10 s. A body of more than `max_body` bytes is rejected. */
+struct http_options {
+    http_handler *handler;
+    void *arg;
+    size_t max_body;
+    unsigned max_connections; /* beyond them, a new one evicts the oldest */
+    unsigned request_s;       /* within which each request must have arrived */
+    const char *methods;      /* for the Allow header */
+    /* Optional: rewrites the line of text with which the server itself refuses a request. */
+    void (*format_refusal)(struct http_reply *reply);
+};
+
+/* Returns a server for the connections that http_accept() gives it. */
+struct http_server *http_server_new(struct loop *loop, const struct http_options *options);
+
+/* Takes an accepted stream. With `tls`, a client that speaks plain HTTP is told to use https. */
+void http_accept(struct http_server *server, struct stream *stream, struct tls *tls);
+
+/* Makes a server with a listener of its own, for 64 connections and requests within 10 s. Returns 0
+ * or -errno. */
 int http_serve(struct loop *loop, const char *host, uint16_t port, size_t max_body,
                http_handler *handler, void *arg, struct http_server **ret_server);
 
@@ -41,6 +60,15 @@ bool http_is_connected(const struct http_request *request);
 
 /* Sends the reply, taking ownership of its body. Call it on the loop's thread. */
 void http_respond(struct http_request *request, struct http_reply *reply);
+
+/* Sends a part of a long reply, whose status and headers are those of the first part; the last part
+ * goes to http_respond(). Calls `more`, perhaps at once, when the client has room for the next part
+ * or is gone. */
+void http_send_part(struct http_request *request, struct http_reply *part, void (*more)(void *arg),
+                    void *arg);
+
+/* Ends the request by closing its connection. */
+void http_abort(struct http_request *request);
 
 /* Closes all connections. A request that is being handled stays valid until http_respond(). */
 void http_close(struct http_server *server);

@@ -51,6 +51,11 @@ struct server *server_new(struct loop *loop, struct diag *diag, struct api *api,
 int server_listen(struct server *server, const char *name, const char *host, uint16_t port,
                   struct tls *tls, const struct login_rules *rules, uint16_t *ret_port);
 
+struct http_server;
+
+/* Passes a listener's connections to an HTTP server, which must stay until server_stop(). */
+void server_pass_to_http(struct server *server, const char *name, struct http_server *http);
+
 /* A user's credentials have changed in the metadata: if none is left, closes the user's
  * connections. */
 void server_user_changed(struct server *server, struct text user);

@@ -221,8 +221,9 @@ static int listen_all(struct broker *broker)
                                   l->mechanisms != 0 ? rules : NULL, &broker->ports[i]);
         if (error != 0) {
             diag_error(broker->diag, DIAG_BROKER,
-                       "cannot listen: %s; free the port or change `listeners` name=%s at=%s:%u",
-                       strerror(-error), l->name, l->host, l->port);
+                       "cannot listen: %s; free the port or change `%s` name=%s at=%s:%u",
+                       strerror(-error), l->is_registry ? "chronik.registry.listener" : "listeners",
+                       l->name, l->host, l->port);
             return EXIT_UNAVAILABLE;
         }
     }
@@ -315,6 +316,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
         broker->exit_code = code;
         return code;
     }
+    registry_listener_open(broker);
     warn_open_listeners(broker);
     server_metrics(broker->server, &broker->metrics);
     replicas_metrics(&broker->replicas, &broker->metrics);

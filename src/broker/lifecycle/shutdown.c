@@ -48,6 +48,7 @@ static void stop_server(struct broker *broker)
     timer_cancel(&broker->shutdown.linger);
     mirrors_free(broker->api.mirrors);
     broker->api.mirrors = NULL;
+    registry_listener_close(broker);
     coord_stop(&broker->coord);
     log_dirs_stop(&broker->replicas);
     server_stop(broker->server, limit_ns / 4, server_stopped, broker);

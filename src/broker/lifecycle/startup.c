@@ -351,7 +351,8 @@ static void register_self(struct broker *broker)
         .mark = stamps_mark(broker, broker->store),
         .rack = broker_rack_of(broker),
         .endpoints = endpoints,
-        .n_endpoints = (int32_t)options->n_listeners,
+        .n_endpoints = (int32_t)options->n_listeners -
+                       options->listeners[options->n_listeners - 1].is_registry,
         .directories = &identity.directory_id,
         .n_directories = 1,
         .node_host = text_of(address.host),

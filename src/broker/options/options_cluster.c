@@ -300,7 +300,7 @@ void options_check_cluster(struct options *o, const struct options_source *sourc
 {
     for (unsigned i = 0; i < o->n_listeners; i++) {
         struct options_listener *l = &o->listeners[i];
-        l->is_open = l->security == IMAGE_PLAINTEXT &&
+        l->is_open = l->security == IMAGE_PLAINTEXT && !l->borrows_logins &&
                      (l->host[0] == '\0' || is_off_loopback(source, l->host));
     }
 

@@ -352,6 +352,56 @@ static void read_advertised(struct options *o, const char *hostname)
     }
 }
 
+/* ---- the schema registry ----------------------------------------------------------------------*/
+
+/* Clients log in if those of any listener do, unless listener.security.protocol.map says
+ * otherwise. */
+static void read_registry_listener(struct options *o)
+{
+    static const char SETTING[] = "chronik.registry.listener";
+    struct text url = options_get(o, SETTING_CHRONIK_REGISTRY_LISTENER), name;
+    struct endpoint e = { 0 };
+    if (url.len == 0 || o->n_listeners == 0) {
+        return;
+    }
+    url.len -= url.data[url.len - 1] == '/';
+    bool is_valid = parse_listener(url, &e), has_tls = options_same_name(e.name, text_of("https"));
+    if (!is_valid || !(has_tls || options_same_name(e.name, text_of("http")))) {
+        options_refuse(o, SETTING, "it is not http://HOST:PORT or https://HOST:PORT");
+        return;
+    }
+    e.name = text_of("REGISTRY");
+    int mapped = endpoints_find_protocol(protocol_of(o, e.name, &name));
+    bool has_logins = false;
+    for (unsigned i = 0; i < o->n_listeners; i++) {
+        has_logins |= options_wants_login(o->listeners[i].security);
+    }
+    if (name_taken(o, &e)) {
+        options_refuse(o, SETTING, "another listener has its address, or the name REGISTRY");
+    } else if (!has_tls && (options_is_secure(o) || (mapped >= 0 && options_encrypts(mapped)))) {
+        options_refuse(
+            o, SETTING,
+            "chronik.secure or listener.security.protocol.map asks for TLS: use https://");
+    }
+    bool is_everywhere = is_every_address(e.host);
+    const struct options_listener registry = {
+        .name = text_dup(e.name),
+        .host = text_dup(is_everywhere ? text_of("") : e.host),
+        .port = e.port,
+        .advertised_host =
+            text_dup(is_everywhere ? text_of(o->listeners[0].advertised_host) : e.host),
+        .security = has_tls ? IMAGE_SSL : IMAGE_PLAINTEXT,
+        .is_registry = true,
+        .borrows_logins = mapped >= 0 ? options_wants_login(mapped) : has_logins,
+    };
+    if (registry.borrows_logins && !has_tls && !options_is_loopback(e.host)) {
+        options_complain(o, DIAG_WARN, SETTING,
+                         "others in the network can read passwords: use https://");
+    }
+    o->listeners = mem_realloc_array(o->listeners, o->n_listeners + 1, sizeof *o->listeners);
+    o->listeners[o->n_listeners++] = registry;
+}
+
 /* ---- voters -----------------------------------------------------------------------------------*/
 
 const struct options_voter *options_find_voter(const struct options_voter *voters, unsigned n,
@@ -436,6 +486,7 @@ void options_derive_endpoints(struct options *o, const char *hostname)
     read_listeners(o);
     derive_nodes(o);
     read_advertised(o, hostname);
+    read_registry_listener(o);
 
     /* By default other nodes use the bound address, or else the host that clients use. */
     struct options_listener *nodes = o->nodes;

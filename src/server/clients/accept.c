@@ -7,6 +7,7 @@
 #include "conn.h"
 
 #include <chronik/api/api.h>
+#include <chronik/http/server.h>
 
 enum {
     RESERVED_CONNECTIONS = 8,
@@ -175,6 +176,12 @@ void server_accepted(void *arg, struct stream *stream)
 {
     struct server_listener *listener = arg;
     struct server *server = listener->server;
+    if (listener->http != NULL) {
+        listener->counts.opened_total++;
+        http_accept(listener->http, stream, listener->tls);
+        accept_limit_handshakes(server);
+        return;
+    }
     struct ip_count *ip = ip_count_ref(server, stream_peer(stream)->ip);
     bool is_reserved =
         server->counters.connections_open - server->n_reserved >= server->limits.connections_max;

@@ -77,7 +77,8 @@ struct server_listener {
     struct list link;
     struct server *server;
     struct listener *listener;
-    struct tls *tls; /* NULL: plain */
+    struct tls *tls;          /* NULL: plain */
+    struct http_server *http; /* gets the connections; NULL: they speak Kafka's protocol */
     const struct login_rules *rules;
     char *name;
     struct listener_counts counts;

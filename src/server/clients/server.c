@@ -30,6 +30,16 @@ int server_listen(struct server *server, const char *name, const char *host, uin
     return 0;
 }
 
+void server_pass_to_http(struct server *server, const char *name, struct http_server *http)
+{
+    list_each (it, &server->listeners) {
+        struct server_listener *listener = container_of(it, struct server_listener, link);
+        if (strcmp(listener->name, name) == 0) {
+            listener->http = http;
+        }
+    }
+}
+
 void server_renew_tls(struct server *server, const char *name, struct tls *tls)
 {
     list_each (it, &server->listeners) {
@@ -75,7 +85,7 @@ uint16_t server_secure_port(const struct server *server)
 {
     list_each (it, &server->listeners) {
         const struct server_listener *listener = container_of(it, struct server_listener, link);
-        if (listener->tls != NULL && listener->listener != NULL) {
+        if (listener->tls != NULL && listener->listener != NULL && listener->http == NULL) {
             return listener_port(listener->listener);
         }
     }
