@@ -148,6 +148,8 @@ void api_release(struct api *api)
     tokens_release(&api->tokens);
     connections_release(&api->connections);
     telemetry_release(&api->telemetry);
+    free(api->verdicts);
+    api->verdicts = NULL;
     loop_task_cancel(&api->begin_waiting);
     list_splice_back(&api->waiting, &api->early);
     for (struct list *it; (it = list_pop_front(&api->waiting)) != NULL;) {

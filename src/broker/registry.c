@@ -15,7 +15,12 @@
 
 #define REGISTRY_MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
 
-enum { REGISTRY_CONNECTIONS = 1000, REGISTRY_IDLE_S = 60, REGISTRY_NO_LEADER = 50004 };
+enum {
+    REGISTRY_CONNECTIONS = 1000,
+    REGISTRY_IDLE_S = 60,
+    REGISTRY_COMPLAIN_S = 600,
+    REGISTRY_NO_LEADER = 50004,
+};
 
 /* A request, until its response is complete. */
 struct exchange {
@@ -268,6 +273,50 @@ static void exchange_begin(void *arg, struct http_request *http)
     }
 }
 
+/* ---- the topic --------------------------------------------------------------------------------*/
+
+static void registry_policy_changed(void *arg, enum kafka_error error, const void *answer)
+{
+    struct broker *broker = arg;
+    const struct meta_change_configs_response *response = answer;
+    broker->registry.policy_change = NULL;
+    if (error == KAFKA_NONE && response->resources[0].error == KAFKA_NONE) {
+        diag_warn(broker->diag, DIAG_BROKER,
+                  "_schemas now has cleanup.policy=compact, since retention would delete schemas");
+    } else if (error == KAFKA_NONE) {
+        diag_error(
+            broker->diag, DIAG_BROKER,
+            "retention may delete schemas, and _schemas cannot get cleanup.policy=compact: %.*s",
+            TEXT_ARG(response->resources[0].message));
+        timer_set_in(&broker->registry.policy_check, REGISTRY_COMPLAIN_S * NS_PER_S);
+    }
+}
+
+/* Another program may have created the topic with the default policy. */
+static void registry_check_policy(struct timer *timer)
+{
+    struct broker *broker = container_of(timer, struct broker, registry.policy_check);
+    struct text name = text_of(coord_machines[COORD_REGISTRY].topic->name);
+    timer_set_in(timer, NS_PER_S);
+    if (broker->state != BROKER_SERVING || broker->registry.policy_change != NULL) {
+        return;
+    }
+    const struct topic_replicas *topic = replicas_topic(&broker->replicas, name);
+    if (topic == NULL || !topic->config.log.delete_old ||
+        topic_kind_check(topic->kind, TOPIC_OP_WRITE) != KAFKA_NONE) {
+        return;
+    }
+    struct meta_change_configs_request_change change = { .name = text_of("cleanup.policy"),
+                                                         .value = text_of("compact") };
+    struct meta_change_configs_request_resource resource = {
+        .type = IMAGE_TOPIC, .name = name, .changes = &change, .n_changes = 1
+    };
+    const struct meta_change_configs_request request = { .resources = &resource, .n_resources = 1 };
+    broker->registry.policy_change = meta_change_configs(
+        broker->meta, &request, loop_now_ns(broker->loop) + REGISTRY_QUERY_S * NS_PER_S,
+        registry_policy_changed, broker);
+}
+
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
 static bool registry_listener_permits(void *arg, const struct registry_access *access)
@@ -319,6 +368,8 @@ void registry_listener_open(struct broker *broker)
     listener->http = http_server_new(broker->loop, &options);
     list_init(&listener->waiting);
     server_pass_to_http(broker->server, listener->options->name, listener->http);
+    timer_init(&listener->policy_check, broker->loop, registry_check_policy);
+    timer_set_in(&listener->policy_check, NS_PER_S);
     coord_wake(&broker->coord, COORD_REGISTRY);
     metrics_counter(&broker->metrics, METRIC, HELP, "status=\"2xx\"", &listener->successes_total);
     metrics_counter(&broker->metrics, METRIC, HELP, "status=\"4xx\"", &listener->refusals_total);
@@ -339,6 +390,10 @@ void registry_listener_close(struct broker *broker)
         }
         exchange_end(x, NULL);
     }
+    if (listener->policy_change != NULL) {
+        meta_cancel(broker->meta, listener->policy_change);
+    }
+    timer_cancel(&listener->policy_check);
     http_close(listener->http);
     listener->http = NULL;
 }

@@ -6,6 +6,7 @@
 #include "shard.h"
 #include "share_state/share_coordinator.h"
 
+#include <chronik/coord/registry_client.h>
 #include <chronik/coord/share_fetch.h>
 #include <chronik/coord/transactions.h>
 #include <inttypes.h>
@@ -342,6 +343,7 @@ void coord_init(struct coord *coord, struct loop *loop, struct diag *diag,
     coord->calls.arg = coord;
     share_persister_init(&coord->persister, coord);
     list_init(&coord->pieces);
+    list_init(&coord->registry_queries);
     timer_init(&coord->load, loop, shards_load);
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         coord->topics[kind].coord = coord;
@@ -381,6 +383,7 @@ void coord_stop(struct coord *coord)
     }
     timer_cancel(&coord->load);
     share_persister_stop(&coord->persister);
+    registry_queries_fail(coord);
     coord_calls_stop(&coord->calls);
     lag_times_release(&coord->lag_times);
 }

@@ -62,11 +62,12 @@ struct api {
     struct loop_task begin_waiting;
     struct list later; /* struct loop_task: continuations of long requests (turns.h) */
     struct loop_task go_on;
-    struct list no_room;           /* Produce requests waiting for room in the logs, FIFO */
-    struct list yields;            /* Produce requests with large batches, yielding to small ones */
-    struct timer ready_timer;      /* times out the requests that wait for readiness */
-    struct codec_scratch scratch;  /* for decompressing batches on the loop */
-    struct diag_limit clock_limit; /* rate limit for logging rejected timestamps */
+    struct list no_room;      /* Produce requests waiting for room in the logs, FIFO */
+    struct list yields;       /* Produce requests with large batches, yielding to small ones */
+    struct timer ready_timer; /* times out the requests that wait for readiness */
+    struct schema_verdict *verdicts; /* of the registry, cached; NULL until needed */
+    struct codec_scratch scratch;    /* for decompressing batches on the loop */
+    struct diag_limit clock_limit;   /* rate limit for logging rejected timestamps */
     struct api_broker *brokers;
     size_t n_brokers, brokers_cap;
     struct metric_histogram latency[WIRE_KEY_SLOTS]; /* of answered requests, by API key */

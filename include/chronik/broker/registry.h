@@ -3,6 +3,7 @@
 #define CHRONIK_BROKER_REGISTRY_H
 
 #include <chronik/api/login.h>
+#include <chronik/io/timer.h>
 
 struct broker;
 
@@ -11,6 +12,8 @@ struct registry_listener {
     const struct options_listener *options;
     const struct login_rules *passwords, *tokens; /* of other listeners; NULL: none takes those */
     struct list waiting;                          /* requests that wait, but not for a login */
+    struct timer policy_check;
+    struct meta_request *policy_change; /* NULL: none is under way */
     uint64_t successes_total, refusals_total, failures_total;
 };
 

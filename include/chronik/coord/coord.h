@@ -92,8 +92,9 @@ struct coord {
     struct registry_authorizer registry_authorizer;
     struct coord_topic topics[COORD_KINDS];
     size_t n_partitions; /* private: of the cluster when machines were last told; 0: unknown */
-    struct list pieces;  /* private: of logs, read for shards that load */
-    struct timer load;   /* private: applies them */
+    struct list registry_queries;               /* private: those under way */
+    struct list pieces;                         /* private: of logs, read for shards that load */
+    struct timer load;                          /* private: applies them */
     uint64_t loads_total, loaded_records_total; /* for the metrics */
 };
 

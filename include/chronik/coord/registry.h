@@ -7,13 +7,6 @@
 
 enum { REGISTRY_BODY_MAX = 1 << 20 }; /* bytes of a request's body */
 
-/* How a record's subject is named. The numbers are sent between nodes. */
-enum registry_strategy {
-    REGISTRY_TOPIC_NAME,        /* TOPIC-key, TOPIC-value */
-    REGISTRY_RECORD_NAME,       /* the record's full name */
-    REGISTRY_TOPIC_RECORD_NAME, /* TOPIC-NAME */
-};
-
 enum registry_verdict { REGISTRY_ID_VALID, REGISTRY_ID_UNKNOWN, REGISTRY_ID_OTHER_SUBJECT };
 
 /* A right that a client needs. */

@@ -15,6 +15,7 @@ struct registry_query {
     /* Gets the response, or NULL after REGISTRY_QUERY_S. Never called by registry_query_start(). */
     void (*done)(struct registry_query *query, const void *response);
 
+    struct list link;
     struct coord *coord;
     struct coord_call call;
     struct coord_want want;
@@ -22,10 +23,13 @@ struct registry_query {
     uint64_t deadline_ns;
 };
 
-/* The cluster must have LEVEL_OF_REGISTRY. */
+/* The cluster must have LEVEL_OF_REGISTRY, and the coordinators must run. */
 void registry_query_start(struct coord *coord, struct registry_query *query);
 
 /* `done` will not be called. Harmless for a query that has ended. */
 void registry_query_cancel(struct registry_query *query);
+
+/* For coord_stop(): ends all queries without a response. */
+void registry_queries_fail(struct coord *coord);
 
 #endif

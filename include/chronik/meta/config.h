@@ -211,6 +211,20 @@ struct tiering_config {
     int64_t copy_lag_ms, copy_lag_bytes;               /* -1: as local retention */
 };
 
+/* How a record's subject is named. The numbers are sent between nodes. */
+enum registry_strategy {
+    REGISTRY_TOPIC_NAME,        /* TOPIC-key, TOPIC-value */
+    REGISTRY_RECORD_NAME,       /* the record's full name */
+    REGISTRY_TOPIC_RECORD_NAME, /* TOPIC-NAME */
+    REGISTRY_STRATEGIES,
+};
+
+/* Of the keys, or of the values. */
+struct schema_rule {
+    bool is_checked;
+    uint8_t strategy; /* enum registry_strategy; REGISTRY_STRATEGIES: an unknown class */
+};
+
 struct topic_config {
     struct log_config log;
     int32_t min_insync_replicas;
@@ -224,6 +238,7 @@ struct topic_config {
     enum codec codec; /* the one that compression.type names otherwise */
     bool unclean_leader_election;
     bool dlq_enabled; /* share groups may use it as their dead-letter queue */
+    struct schema_rule key_schemas, value_schemas;
     struct tiering_config tiering;
 };
 
@@ -319,6 +334,7 @@ struct config_target {
     bool all_brokers;                  /* with CONFIG_BROKER */
     const struct image_configs *own;   /* what is set now; NULL: nothing */
     const struct config_layers *below; /* what it inherits from; its own layer is ignored */
+    bool lacks_registry;               /* the cluster is below LEVEL_OF_REGISTRY */
     bool may_tier;                     /* a topic may get remote.storage.enable=true */
     const char *tiering_fault;         /* why it may not; NULL: the cluster has no bucket */
 };

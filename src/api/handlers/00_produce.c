@@ -17,7 +17,7 @@ enum produce_stage {
     STAGE_RUNNING,
     STAGE_VALIDATING, /* in a job */
     STAGE_QUEUED,     /* for room */
-    STAGE_VERIFYING,  /* with the coordinator */
+    STAGE_VERIFYING,  /* with the coordinator, or the schema registry */
     STAGE_COMMITTING, /* all parts are appended or answered */
 };
 
@@ -68,6 +68,7 @@ static void produce_suspend(struct produce_state *state, enum produce_stage stag
 }
 
 static void produce_verified(struct txn_ask *verify, enum kafka_error error);
+static void produce_resume(struct produce_state *state);
 
 /* Appends what can be appended, and begins the next wait or responds.
  *
@@ -78,6 +79,10 @@ static void produce_verified(struct txn_ask *verify, enum kafka_error error);
 static void produce_advance(struct produce_state *state)
 {
     struct api *api = state->request->api;
+    if (state->has_schemas && !produce_check_schemas(state, produce_resume)) {
+        produce_suspend(state, STAGE_VERIFYING);
+        return;
+    }
     bool is_next = list_empty(&api->no_room) || api->replicas->log_dirs.several;
     enum produce_outcome outcome =
         is_next ? produce_append(state, produce_part_done) : PRODUCE_NO_ROOM;

@@ -2,6 +2,7 @@
  *
  *     admit.c      finds each partition, and checks that the client may write to it
  *     validate.c   checks each batch, on the loop or in a job
+ *     schema_ids.c has the registry check the records' schemas, for topics that want that
  *     append.c     hands the batches to their partitions
  *     response.c   fills in the results
  *
@@ -32,7 +33,7 @@ struct produce_part {
     /* Set by produce_admit(). Valid in that turn, and while the part is PART_APPENDED. */
     struct topic_replicas *topic;
     struct partition *partition;
-    enum kafka_error txn_error; /* the coordinator's refusal */
+    enum kafka_error txn_error; /* the coordinator's refusal, or the registry's silence */
 
     struct batch batch; /* until produce_parse(), only `raw` is set */
     struct batch_rules rules;
@@ -43,6 +44,7 @@ struct produce_part {
     struct buf rebuilt;         /* the batch in the other codec */
     struct batch_fault *faults; /* single records that are refused; NULL: none */
     size_t n_faults;
+    struct part_schemas *schemas; /* NULL: its topic checks none */
 };
 
 struct produce_state {
@@ -53,6 +55,7 @@ struct produce_state {
     size_t n_appended; /* parts in that state */
     unsigned stage;    /* see 00_produce.c */
     bool failed;       /* a part had an error */
+    bool has_schemas;  /* of a part, which are still to be checked */
     struct job job;
     struct list link; /* in api->no_room, or api->yields */
     struct txn_ask verify;
@@ -81,6 +84,18 @@ void produce_parse(struct produce_state *state);
 
 /* Validates the records. Returns false if a job does some of that; `done` follows then. */
 bool produce_validate(struct produce_state *state, void (*done)(struct job *job));
+
+/* ---- schema_ids.c -----------------------------------------------------------------------------*/
+
+/* Marks an admitted part of a topic that checks schemas. */
+void produce_want_schemas(struct produce_part *part);
+
+/* Lists the schema ids of a valid batch, or refuses a record that has none. May run in a job. */
+void produce_list_schemas(struct produce_part *part, struct codec_scratch *scratch);
+
+/* Refuses the parts with ids that their subjects lack. Returns false if the registry is asked;
+ * `done` follows then. */
+bool produce_check_schemas(struct produce_state *state, void (*done)(struct produce_state *state));
 
 /* ---- append.c ---------------------------------------------------------------------------------*/
 

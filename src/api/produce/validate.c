@@ -71,6 +71,9 @@ void produce_parse(struct produce_state *state)
             part->error = check_header(part, records.len, request->header.api_version);
         }
         part->rules = rules_of(config, now_ms);
+        if (config->key_schemas.is_checked || config->value_schemas.is_checked) {
+            produce_want_schemas(part);
+        }
         part->codec = config->codec;
         part->recompress = !config->keep_codec && batch_codec(&part->batch) != config->codec;
     }
@@ -104,7 +107,10 @@ static void validate(struct produce_part *part, struct codec_scratch *scratch)
         batch_stamp_max((uint8_t *)part->batch.raw.data, part->verdict.max_timestamp);
         check(batch_parse(part->batch.raw, &part->batch) == KAFKA_NONE);
     }
-    if (part->recompress) {
+    if (part->schemas != NULL) {
+        produce_list_schemas(part, scratch);
+    }
+    if (part->recompress && part->error == KAFKA_NONE) {
         produce_recompress(part, scratch);
     }
 }
@@ -113,7 +119,7 @@ static void validate(struct produce_part *part, struct codec_scratch *scratch)
 static void produce_find_faults(struct produce_part *part, struct codec_scratch *scratch)
 {
     enum { MAX_FAULTS = 100 };
-    if (part->error != KAFKA_NONE && part->verdict.record >= 0) {
+    if (part->error != KAFKA_NONE && part->verdict.record >= 0 && part->faults == NULL) {
         part->faults = mem_alloc(MAX_FAULTS * sizeof *part->faults);
         part->n_faults =
             batch_faults(&part->batch, &part->rules, scratch, part->faults, MAX_FAULTS);

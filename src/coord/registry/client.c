@@ -60,6 +60,8 @@ static void query_poll(struct timer *timer)
 void registry_query_start(struct coord *coord, struct registry_query *query)
 {
     check((query->rest == NULL) != (query->verify == NULL));
+    check(coord->meta != NULL);
+    list_push_back(&coord->registry_queries, &query->link);
     query->coord = coord;
     query->deadline_ns = loop_now_ns(coord->loop) + REGISTRY_QUERY_S * NS_PER_S;
     query->call.done = query_answered;
@@ -75,4 +77,12 @@ void registry_query_cancel(struct registry_query *query)
     timer_cancel(&query->timer);
     coord_call_cancel(&query->call);
     list_remove(&query->want.link);
+    list_remove(&query->link);
+}
+
+void registry_queries_fail(struct coord *coord)
+{
+    for (struct list *it; (it = list_first(&coord->registry_queries)) != NULL;) {
+        query_end(container_of(it, struct registry_query, link), NULL);
+    }
 }

@@ -208,6 +208,18 @@ static enum kafka_error check_log_settings(struct alter *a, const struct config_
                       (long long)config.log.min_compaction_lag_ms,
                       (long long)config.log.max_compaction_lag_ms);
     }
+    if (config.key_schemas.strategy == REGISTRY_STRATEGIES ||
+        config.value_schemas.strategy == REGISTRY_STRATEGIES) {
+        return REFUSE(a, KAFKA_INVALID_CONFIG,
+                      "A subject.name.strategy is TopicNameStrategy, RecordNameStrategy or "
+                      "TopicRecordNameStrategy: other classes cannot be loaded.");
+    }
+    if (a->target->lacks_registry &&
+        (config.key_schemas.is_checked || config.value_schemas.is_checked)) {
+        return REFUSE(
+            a, KAFKA_INVALID_CONFIG,
+            "Schema validation needs the registry: finish the upgrade first (chronikctl upgrade).");
+    }
     return a->target->scope == CONFIG_TOPIC ? check_tiering(a, &config) : KAFKA_NONE;
 }
 

@@ -283,6 +283,8 @@ struct field {
 static const struct field FIELDS[] = {
     FIELD(CHRONIK_REMOTE_BACKUP_ENABLE, tiering.backup, BOOL),
     FIELD(CHRONIK_REMOTE_FETCH_ON_DISABLE, tiering.fetch_on_disable, BOOL),
+    FIELD(CONFLUENT_KEY_SCHEMA_VALIDATION, key_schemas.is_checked, BOOL),
+    FIELD(CONFLUENT_VALUE_SCHEMA_VALIDATION, value_schemas.is_checked, BOOL),
     FIELD(DELETE_RETENTION_MS, log.delete_retention_ms, I64),
     FIELD(ERRORS_DEADLETTERQUEUE_GROUP_ENABLE, dlq_enabled, BOOL),
     FIELD(FILE_DELETE_DELAY_MS, log.file_delete_delay_ms, I64),
@@ -346,6 +348,26 @@ static void fill_codec(const char *type, struct topic_config *config)
     }
 }
 
+/* The name of a Java class, with or without its package. */
+static void fill_strategy(enum topic_setting setting, const struct config_layers *layers,
+                          struct schema_rule *rule)
+{
+    static const char *const CLASSES[REGISTRY_STRATEGIES] = {
+        [REGISTRY_TOPIC_NAME] = "TopicNameStrategy",
+        [REGISTRY_RECORD_NAME] = "RecordNameStrategy",
+        [REGISTRY_TOPIC_RECORD_NAME] = "TopicRecordNameStrategy",
+    };
+    if (!rule->is_checked) {
+        return;
+    }
+    char *class = topic_text(setting, layers);
+    const char *dot = strrchr(class, '.'), *name = dot != NULL ? dot + 1 : class;
+    while (rule->strategy < REGISTRY_STRATEGIES && strcmp(name, CLASSES[rule->strategy]) != 0) {
+        rule->strategy++;
+    }
+    free(class);
+}
+
 void topic_config_resolve(const struct config_layers *layers, struct topic_config *ret_config)
 {
     *ret_config = (struct topic_config){ 0 };
@@ -365,6 +387,10 @@ void topic_config_resolve(const struct config_layers *layers, struct topic_confi
             min_i64(ret_config->log.segment_ms, ret_config->log.max_compaction_lag_ms);
     }
     fill_codec(codec, ret_config);
+    fill_strategy(TOPIC_SETTING_CONFLUENT_KEY_SUBJECT_NAME_STRATEGY, layers,
+                  &ret_config->key_schemas);
+    fill_strategy(TOPIC_SETTING_CONFLUENT_VALUE_SUBJECT_NAME_STRATEGY, layers,
+                  &ret_config->value_schemas);
     ret_config->log_append_time = strcmp(clock, "LogAppendTime") == 0;
     ret_config->adding_count = layers->agreed == NULL;
     if (segment_bytes != NULL && text_to_i64(text_of(segment_bytes), &n)) {

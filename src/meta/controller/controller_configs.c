@@ -26,6 +26,7 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
     switch ((enum image_resource)asked->type) {
     case IMAGE_TOPIC:
         target->scope = CONFIG_TOPIC;
+        target->lacks_registry = d->level < LEVEL_OF_REGISTRY;
         controller_offer_tiering(c, d, target);
         if (image_topic(c->image, asked->name) == NULL) {
             REFUSE_ITEM(d, out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,

@@ -226,6 +226,7 @@ static bool creation_configs(struct controller *c, struct decision *d,
                                      .name = topic->configs[i].name,
                                      .value = topic->configs[i].value };
     }
+    target.lacks_registry = d->level < LEVEL_OF_REGISTRY;
     controller_offer_tiering(c, d, &target);
     target.may_tier |= !uuid_is_zero(&made->remote_id);
     enum kafka_error error =

@@ -1,0 +1,2 @@
+# The schema registry.
+chronik_scenarios(registry listener_test $<TARGET_FILE:chronikd>)
