@@ -25,6 +25,7 @@ enum {
 
 struct connection {
     struct node *node;
+    uint64_t id;
     struct stream *stream;
     struct timer opening;
     struct list calls;        /* in the order of their requests */
@@ -76,6 +77,7 @@ static void connection_send(struct connection *c, struct client_call *call, int1
     chain_release(&out);
     call->version = version;
     call->correlation_id = header.correlation_id;
+    call->connection_id = c->id;
     call->is_sent = true;
 }
 
@@ -440,6 +442,7 @@ static struct connection *connection_open(struct node *node)
     struct client *client = node->client;
     struct connection *c = mem_zalloc(sizeof *c);
     c->node = node;
+    c->id = ++client->last_connection_id;
     c->hello.api = &wire_api_versions;
     c->hello.arena = &c->arena;
     memset(c->max, 0xff, sizeof c->max);

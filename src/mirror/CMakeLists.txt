@@ -9,4 +9,11 @@ chronik_layer(mirror
     offset_sync.c
     secrets.c
     source.c
+    copy/batches.c
+    copy/compare.c
+    copy/copier.c
+    copy/intake.c
+    copy/lane.c
+    copy/lane_request.c
+    copy/router.c
   USES chronik_coord chronik_client)

@@ -2,6 +2,8 @@
  * in pages, so that no response takes a long turn. */
 #include "internal.h"
 
+#include "mirror/copy/copy.h"
+
 #include <chronik/wire/api.h>
 
 static struct text describe_text(struct arena *arena, const char *s)
@@ -70,6 +72,9 @@ static void describe_partition(const struct mirrors *all, const struct image_top
     if (p != NULL && p->role == PARTITION_LEADER) {
         to->high_watermark = p->high_watermark;
         to->log_end = log_end(p->log);
+        if (p->copier != NULL) {
+            copier_describe(p->copier, to);
+        }
     }
 }
 

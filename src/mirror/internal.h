@@ -15,6 +15,7 @@ struct mirrors {
     struct coord *coord;
     char *secret, *previous_secret; /* of the cluster; "" and NULL: none */
     struct list running;            /* of struct mirror */
+    struct copiers *copiers;
     struct timer reseal;
     struct meta_request *resealing;
 };
@@ -36,6 +37,7 @@ struct mirror {
     uint64_t heard_ns; /* when the source last responded; 0: never */
 
     struct offset_sync *offsets;
+    struct router *router;       /* NULL until this node has led one of its partitions */
     struct discovery *discovery; /* on the controller's node */
 };
 

@@ -1,6 +1,8 @@
 /* The running mirrors of this node, in step with the metadata. */
 #include "internal.h"
 
+#include "mirror/copy/copy.h"
+
 #include <chronik/coord/coord.h>
 #include <chronik/io/crypto.h>
 
@@ -95,6 +97,7 @@ static void mirror_stop(struct mirror *m)
     discovery_stop(m);
     offset_sync_free(m->offsets);
     tls_unref(m->tls);
+    copiers_disconnect(m);
     for (enum mirror_setting i = 0; i < MIRROR_SETTINGS; i++) {
         mirror_free_secret(m->settings[i]);
         pattern_free(m->patterns[i]);
@@ -133,12 +136,13 @@ void mirrors_changed(struct mirrors *all)
 
 void mirrors_partition_changed(struct mirrors *all, const struct image_topic *topic, int32_t index)
 {
-    (void)all, (void)topic, (void)index;
-}
-
-void mirrors_topic_deleted(struct mirrors *all, const struct image_topic *topic)
-{
-    (void)all, (void)topic;
+    if (all == NULL || topic->mirror_state == MIRROR_NONE) {
+        return;
+    }
+    struct partition *p = replicas_partition(all->replicas, &topic->id, index);
+    if (p != NULL) {
+        copiers_follow(all->copiers, p);
+    }
 }
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
@@ -156,6 +160,7 @@ struct mirrors *mirrors_new(struct replicas *replicas, struct coord *coord, cons
     all->previous_secret = previous_secret != NULL ? mem_strdup(previous_secret) : NULL;
     list_init(&all->running);
     timer_init(&all->reseal, all->loop, secrets_reseal);
+    all->copiers = copiers_new(all);
     mirrors_changed(all);
     return all;
 }
@@ -170,6 +175,7 @@ void mirrors_free(struct mirrors *all)
         it = it->next;
         mirror_stop(m);
     }
+    copiers_free(all->copiers);
     timer_cancel(&all->reseal);
     if (all->resealing != NULL) {
         meta_cancel(all->meta, all->resealing);

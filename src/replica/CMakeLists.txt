@@ -4,6 +4,7 @@ chronik_layer(replica
   SOURCES
     trusted_clock.c
     isr.c
+    mirrored.c
     partition.c
     partition_produce.c
     refusals.c

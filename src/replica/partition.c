@@ -10,6 +10,7 @@
 #include "replica/dirs/internal.h"
 
 #include <chronik/base/states.h>
+#include <chronik/replica/mirrored.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -168,7 +169,12 @@ static void begin_epoch(struct partition *p)
     if (log_is_truncating(p->log) || partition_restore_backup(p) ||
         (p->remote != NULL && !remote_may_lead(p->remote))) {
         p->epoch_start = INT64_MAX;
+    } else if (mirrored_pending_cut(p) >= 0) {
+        p->epoch_start = INT64_MAX;
+        fail_waits(p, KAFKA_NOT_LEADER_OR_FOLLOWER); /* other records will get their offsets */
+        mirrored_cut_start(p);
     } else {
+        p->high_watermark = min_i64(p->high_watermark, log_end(p->log)); /* a cut inside a batch */
         log_begin_epoch(p->log, p->leader_epoch);
         p->epoch_start = log_end(p->log);
     }
@@ -243,7 +249,9 @@ void partition_configure_log(struct partition *p)
     struct log_config config = p->topic->config.log;
     const struct log *copy;
     log_move_target(p, &copy);
-    config.compact &= copy == NULL && remote_allows_compaction(p->remote);
+    config.compact &=
+        copy == NULL && remote_allows_compaction(p->remote) && !mirrored_may_be_cut(p);
+    config.delete_old &= !mirrored_is_read_only(p);
     log_configure(p->log, &config);
 }
 
@@ -316,6 +324,7 @@ struct partition *partition_new(struct replicas *replicas, struct topic_replicas
 
 static void leave_role(struct partition *p, enum partition_role role)
 {
+    mirrored_cut_stop(p);
     if (p->role == PARTITION_LEADER) {
         p->replicas->n_leaders--;
     }
@@ -511,6 +520,7 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
     p->leader_epoch = state->leader_epoch;
     p->partition_epoch = state->epoch;
     p->recovering = state->recovery == IMAGE_RECOVERING;
+    p->was_mirrored = state->mirror != NULL;
     if (p->replicas->log_dirs.several) {
         follow_directory(p, state);
     }
@@ -519,6 +529,9 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
     if (p->log == NULL || store_is_offline(p->dir.store) ||
         !partition_keeps_log(p, state->leader == p->replicas->node_id, new_epoch)) {
         return;
+    }
+    if (p->was_mirrored) {
+        partition_configure_log(p);
     }
     new_epoch |= p->role == PARTITION_PENDING;
     if (loop_is_spent(p->replicas->loop) && partition_may_wait(p)) {
@@ -551,6 +564,9 @@ void partition_truncated(struct partition *p)
     /* Rule 6: a leader's high watermark never goes back. */
     check(p->role != PARTITION_LEADER || p->high_watermark <= log_end(p->log));
     log_move_truncated(p);
+    if (p->was_mirrored) {
+        partition_configure_log(p); /* compaction has waited for the cut */
+    }
     p->high_watermark = min_i64(p->high_watermark, log_end(p->log));
     loop_defer(p->replicas->loop, LOOP_ADVANCE, &p->advance);
 }

@@ -7,6 +7,7 @@
  *
  * A retried batch that is in the log already is parked on the original's offsets: it is
  * acknowledged when, and only when, the original is (rule 11). */
+#include <chronik/replica/mirrored.h>
 #include <chronik/replica/remote.h>
 #include <chronik/replica/replicas.h>
 
@@ -60,9 +61,7 @@ static enum produce_outcome wait_or_answer(struct partition *p, struct produce *
     return PRODUCE_WAITS;
 }
 
-/* Checks that this replica takes appends now. `committed`: the in-sync set has to be large
- * enough. */
-static enum kafka_error check_append(const struct partition *p, bool committed)
+enum kafka_error partition_check_append(const struct partition *p, bool committed)
 {
     enum kafka_error error = partition_check_leader(p, -1);
     if (error == KAFKA_NONE && p->replicas->suspended) {
@@ -99,7 +98,7 @@ static int append_batch(struct partition *p, const struct batch *batch, bool urg
 static enum kafka_error append_own(struct partition *p, const struct batch *batch,
                                    struct log_append *ret)
 {
-    enum kafka_error error = check_append(p, true);
+    enum kafka_error error = partition_check_append(p, true);
     if (error == KAFKA_NONE && batch->producer_id >= 0) {
         error = producers_decide(log_producers(p->log), batch).error;
     }
@@ -123,7 +122,8 @@ enum kafka_error partition_append(struct partition *p, const struct batch *batch
                                   int64_t *ret_base_offset)
 {
     struct log_append append;
-    enum kafka_error error = append_own(p, batch, &append);
+    enum kafka_error error =
+        mirrored_is_read_only(p) ? KAFKA_NOT_ENOUGH_REPLICAS : append_own(p, batch, &append);
     if (error == KAFKA_NONE) {
         *ret_base_offset = append.base_offset;
     }
@@ -180,6 +180,9 @@ enum produce_outcome partition_end_txn(struct partition *p, const struct txn_mar
     struct batch_builder builder;
     struct log_append append;
     struct batch batch;
+    if (!mirrored_takes_markers(p)) {
+        return partition_refuse(produce, mirrored_drop_marker(p), NULL);
+    }
     batch_builder_init(&builder);
     builder.producer_id = marker->producer_id;
     builder.producer_epoch = marker->epoch;
@@ -257,9 +260,13 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
 
     produce->base_offset = produce->last_offset = produce->log_append_ms = -1;
     produce->message = NULL;
-    enum kafka_error error = check_append(p, produce->acks < 0);
+    enum kafka_error error = partition_check_append(p, produce->acks < 0);
     if (error != KAFKA_NONE) {
         return refuse_for_now(p, produce, error, NULL);
+    }
+    if (p->was_mirrored && mirrored_is_read_only(p)) {
+        return refuse_for_now(p, produce, KAFKA_NOT_ENOUGH_REPLICAS,
+                              "the partition takes writes once its mirror has stopped");
     }
     struct producer_verdict verdict = producers_decide(log_producers(p->log), produce->batch);
     if (verdict.gap && partition_has_outdated_producer(p, produce->batch->producer_id)) {

@@ -9,6 +9,8 @@
 #include <chronik/meta/stray_restore.h>
 #include <chronik/replica/replicas.h>
 #include <chronik/storage/producers.h>
+#include <chronik/replica/mirrored.h>
+#include <chronik/wire/batch_compare.h>
 #include <errno.h>
 
 static void stray_copy_finish(struct stray_copy *copy, enum kafka_error error)
@@ -17,22 +19,12 @@ static void stray_copy_finish(struct stray_copy *copy, enum kafka_error error)
     copy->done(copy, error);
 }
 
-/* Takes the first batch off `*batches`. */
-static bool stray_copy_next(struct bytes *batches, struct batch *ret_batch)
-{
-    if (batches->len == 0 || batch_parse(*batches, ret_batch) != KAFKA_NONE) {
-        return false;
-    }
-    *batches = bytes_part(*batches, ret_batch->raw.len, batches->len - ret_batch->raw.len);
-    return true;
-}
-
 /* The producer ids may be of another history, and in use again: the first batch of their new owner
  * would pass for a duplicate. Transactions need an id, and get one that is never allocated. */
 static void stray_copy_stamp(struct buf *batches, int32_t leader_epoch)
 {
     struct batch b;
-    for (struct bytes rest = buf_bytes(batches); stray_copy_next(&rest, &b);) {
+    for (struct bytes rest = buf_bytes(batches); batches_next(&rest, &b);) {
         uint8_t *raw = batches->data + (b.raw.data - batches->data);
         int64_t unused = PRODUCER_ID_MAX + 1 + b.producer_id % (INT64_MAX - PRODUCER_ID_MAX);
         batch_stamp(raw, b.base_offset, leader_epoch);
@@ -64,7 +56,7 @@ static void stray_copy_compare(struct log_read *read, int error)
     struct bytes of_stray = buf_bytes(&copy->piece.batches), of_log = buf_bytes(&found);
     struct batch a, b;
     bool is_same = true;
-    while (is_same && stray_copy_next(&of_stray, &a) && stray_copy_next(&of_log, &b)) {
+    while (is_same && batches_next(&of_stray, &a) && batches_next(&of_log, &b)) {
         is_same = stray_copy_is_same(&a, &b);
         copy->piece.position += a.raw.len;
     }
@@ -148,7 +140,7 @@ static enum kafka_error stray_copy_check(const struct stray_copy *copy, const st
     if (!copy->appends) {
         return copy->piece.has_skipped ? KAFKA_CORRUPT_MESSAGE : partition_check_replica(p, -1);
     }
-    if (!topic_kind_allows(p->topic->kind, TOPIC_OP_WRITE) ||
+    if (!topic_kind_allows(p->topic->kind, TOPIC_OP_WRITE) || mirrored_is_read_only(p) ||
         p->topic->config.max_message_bytes != STRAY_RESTORING_BYTES) {
         return KAFKA_POLICY_VIOLATION;
     }
@@ -167,7 +159,7 @@ static void stray_copy_has_piece(struct stray_read *piece, int error)
     struct bytes batches = buf_bytes(&piece->batches);
     struct batch first;
     stray_copy_stamp(&piece->batches, p->leader_epoch);
-    if (!stray_copy_next(&batches, &first)) {
+    if (!batches_next(&batches, &first)) {
         copy->is_done = !copy->appends || stray_copy_conclude(copy, p);
         stray_copy_finish(copy, KAFKA_NONE);
     } else if (copy->appends && first.base_offset >= log_end(p->log)) {

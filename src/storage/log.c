@@ -230,7 +230,7 @@ void log_apply_batch(struct log *log, const struct batch *batch, int64_t now_ms)
     if (batch->leader_epoch > epochs_last(&log->epochs)) {
         log->epochs_new |= epochs_assign(&log->epochs, batch->leader_epoch, batch->base_offset);
     }
-    if (batch->producer_id >= 0) {
+    if (batch_changes_producers(batch)) {
         producers_apply(log_producers(log), batch, now_ms);
         log->producers_new = true;
         if (log->producers->owner.account != NULL) {

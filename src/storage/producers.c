@@ -190,6 +190,9 @@ static bool producer_complete(struct producer *seed, const struct producer *p, i
 
 void producers_fill_below(struct producers *producers, struct producers *seed, int64_t offset)
 {
+    if (producers->reset_end > offset) {
+        producers_clear(seed);
+    }
     map_each (node, &seed->map) {
         struct producer *from = producers_of_node(node);
         if (!producer_complete(from, producers_find(producers, from->id), offset)) {
@@ -473,6 +476,11 @@ static void apply_data(struct producer *p, const struct batch *b)
 void producers_apply(struct producers *producers, const struct batch *b, int64_t now_ms)
 {
     struct marker marker;
+    if (is_control_batch(b) && batch_is_reset(b)) {
+        producers_clear(producers);
+        producers->reset_end = batch_last_offset(b) + 1;
+        return;
+    }
     if (b->producer_id < 0 || (is_control_batch(b) && !read_marker(b, &marker))) {
         return;
     }

@@ -29,6 +29,7 @@ chronik_layer(wire
     error.c
     frame.c
     topic_name.c
+    batch/batch_compare.c
     batch/message_set.c
     batch/record.c
     batch/record_build.c

@@ -118,6 +118,7 @@ struct client_call {
     void *response;   /* struct <api>_response, without the errors that have been waited for */
     int16_t version;  /* of the response */
     int32_t from;     /* the node that responded; -1: unknown */
+    uint64_t connection_id; /* on which it did; the client counts its connections from 1 */
 
     /* The client's own. */
     struct client *client;

@@ -115,6 +115,7 @@ struct image_mirrored {
     int64_t fork;         /* the first offset at which the source's log differs */
     int64_t mirrored_end; /* at which copying stopped */
     int64_t sealed_end;   /* after the reset record */
+    int32_t sealed_epoch; /* the leader epoch of that record */
     int64_t caught_up_ms; /* of a compacted topic; 0: never */
     int64_t skipped;      /* offsets that the source deleted before they were copied */
 };

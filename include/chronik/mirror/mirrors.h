@@ -26,7 +26,6 @@ void mirrors_free(struct mirrors *all);
 /* Applied changes of the metadata, after the replicas have taken them. `all` may be NULL. */
 void mirrors_changed(struct mirrors *all); /* a mirror, or the controller */
 void mirrors_partition_changed(struct mirrors *all, const struct image_topic *topic, int32_t index);
-void mirrors_topic_deleted(struct mirrors *all, const struct image_topic *topic);
 
 /* Merges the request's settings with those that the mirror has, checks them, and fills in epoch,
  * settings and seals of `to`. `*message` gets the reason for an error, or a warning, or NULL. */

@@ -20,6 +20,7 @@
 #include <chronik/replica/replica_status.h>
 #include <chronik/storage/log.h>
 
+struct copier;
 struct replicas;
 struct topic_replicas;
 struct image_partition;
@@ -43,12 +44,15 @@ struct partition {
     uint32_t forgotten; /* partition_aborted_forgotten() when this log was opened */
     struct replica_dir dir;
     struct remote_partition *remote; /* NULL unless it is tiered, was, or is to be */
+    struct copier *copier;           /* the mirror layer's, while this node leads; or NULL */
+    struct partition_cut *cut;       /* NULL unless a leader is cutting its log (mirrored.h) */
 
     int32_t leader; /* node id, -1: none */
     int32_t leader_epoch;
     int32_t partition_epoch; /* of the metadata this follows */
-    bool recovering; /* after an unclean election (KIP-704): committed records may be truncated */
-    struct isr isr;  /* of a leader */
+    bool recovering;   /* after an unclean election (KIP-704): committed records may be truncated */
+    bool was_mirrored; /* or still is (mirrored.h) */
+    struct isr isr;    /* of a leader */
     struct following following; /* of a follower */
     struct replica_status status;
     int64_t epoch_start; /* the log's end when this leader began (KIP-207) */
@@ -211,6 +215,10 @@ enum produce_outcome {
     PRODUCE_NEEDS_PERMIT,
 };
 
+/* Checks that this replica takes appends now. `committed`: the in-sync set has to be large
+ * enough. */
+enum kafka_error partition_check_append(const struct partition *p, bool committed);
+
 /* Appends the batch if this replica leads, the in-sync set is large enough, and the batch is no
  * duplicate. */
 enum produce_outcome partition_produce(struct partition *p, struct produce *produce);
@@ -220,9 +228,10 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
 void partition_note_refusal(struct partition *p, const struct produce *produce,
                             enum kafka_error error);
 
-/* Appends a marker; `produce` waits until it is committed, as with acks=all. PRODUCE_DONE: refused,
- * nothing was appended. NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR: retry;
- * INVALID_PRODUCER_EPOCH: the producer has a newer epoch; TRANSACTION_COORDINATOR_FENCED. */
+/* Appends a marker; `produce` waits until it is committed, as with acks=all. PRODUCE_DONE: nothing
+ * was appended. KAFKA_NONE: a mirrored partition needs none; NOT_LEADER_OR_FOLLOWER,
+ * NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR: retry; INVALID_PRODUCER_EPOCH: the producer has a newer
+ * epoch; TRANSACTION_COORDINATOR_FENCED. */
 enum produce_outcome partition_end_txn(struct partition *p, const struct txn_marker *marker,
                                        struct produce *produce);
 

@@ -140,6 +140,12 @@ static inline struct partition *topic_partition(const struct topic_replicas *top
     return index >= 0 && index < topic->n_partitions ? topic->partitions[index] : NULL;
 }
 
+/* Returns true if offsets may be missing between the log's batches (rule 13). */
+static inline bool partition_may_have_holes(const struct partition *p)
+{
+    return p->topic->config.log.compact || p->was_mirrored;
+}
+
 /* Find a local replica by topic id and index, or by its log; NULL if there is none. */
 struct partition *replicas_partition(const struct replicas *r, const struct uuid *topic_id,
                                      int32_t index);

@@ -24,6 +24,7 @@ struct producers {
     uint64_t changes;                  /* sequence number of the last change to any producer */
     struct producers_encoder *encoder; /* NULL: none */
     struct log_txns *txns;             /* of the same log; NULL: no transaction so far */
+    int64_t reset_end; /* the offset after the last reset applied to this table; 0: none */
     struct {
         uint64_t change;   /* the last change in the log's snapshot; 0: no snapshot */
         uint64_t repeated; /* bytes of later changes that checkpoints have written since */
@@ -63,8 +64,13 @@ struct producer_verdict producers_decide(const struct producers *producers, cons
 
 /* Applies a batch that is in the log at its final offsets, regardless of producers_decide(). A
  * batch or marker (control batch) of a different epoch drops the producer's earlier batches; a
- * marker ends its transaction. `now_ms` is used for expiry. */
+ * marker ends its transaction; a reset drops all producers. `now_ms` is used for expiry. */
 void producers_apply(struct producers *producers, const struct batch *b, int64_t now_ms);
+
+static inline bool batch_changes_producers(const struct batch *b)
+{
+    return b->producer_id >= 0 || batch_is_reset(b);
+}
 
 /* Drops all producers. A truncation then loads an earlier snapshot and applies the batches after
  * it. */

@@ -20,8 +20,9 @@
 bool message_is_old(struct bytes in);
 
 /* Converts the complete message at the start of `in`, and appends it to `out`: as one batch with
- * the same codec, or several if its offsets have gaps. Returns 0, or -EBADMSG if it is damaged. */
-int message_to_batches(struct bytes in, int32_t leader_epoch, struct codec_scratch *scratch,
-                       struct buf *out);
+ * the same codec, or several if its offsets have gaps. Returns 0, or -EBADMSG if it is damaged or
+ * takes more than `max_inflated` bytes when decompressed. */
+int message_to_batches(struct bytes in, int32_t leader_epoch, size_t max_inflated,
+                       struct codec_scratch *scratch, struct buf *out);
 
 #endif

@@ -209,6 +209,11 @@ struct bytes batch_builder_finish(struct batch_builder *b);
 struct bytes batch_build_marker(struct batch_builder *b, bool committed, int32_t coordinator_epoch,
                                 int64_t timestamp);
 
+/* Adds a producer reset to an empty builder, and finishes: the control record with which a mirrored
+ * log forgets the producers of the other cluster (KIP-1279). Consumers skip it. */
+struct bytes batch_build_reset(struct batch_builder *b, int64_t timestamp);
+bool batch_is_reset(const struct batch *b);
+
 /* Appends a batch that covers offsets but has no records, producer or time; see batch_stamp(). */
 void batch_put_empty(int32_t last_offset_delta, struct buf *out);
 

@@ -2,6 +2,7 @@
  * where its position left the log (KIP-101, KIP-320). */
 #include "handlers.h"
 
+#include <chronik/replica/mirrored.h>
 #include <chronik/wire/api.h>
 
 /* `refused`: why nothing may be told of the topic. */
@@ -22,7 +23,7 @@ static void epoch_end_handle_partition(const struct api *api, struct text topic_
     out->partition_index = in->partition_index;
     out->error = (int16_t)error;
     if (p != NULL && error == KAFKA_NONE) {
-        log_epoch_end(p->log, in->leader_epoch, &out->leader_epoch, &out->end_offset);
+        mirrored_epoch_end(p, in->leader_epoch, &out->leader_epoch, &out->end_offset);
     }
 }
 

@@ -427,7 +427,6 @@ static void topic_deleted(void *arg, const struct image_topic *topic)
     struct broker *broker = arg;
     coord_topic_deleted(&broker->coord, topic);
     replicas_topic_deleted(&broker->replicas, &topic->id);
-    mirrors_topic_deleted(broker->api.mirrors, topic);
 }
 
 static void partition_changed(void *arg, const struct image_topic *topic, int32_t partition)

@@ -124,11 +124,13 @@ void controller_retry_mirrored(struct decision *d, const struct image_topic *top
 
 /* ---- by the leader ----------------------------------------------------------------------------*/
 
-static void mirrored_end_at(struct command_set_mirrored_change *m, int64_t end)
+/* A later leader may lack the reset, whatever its end. The one that wrote it repeats a report. */
+static void mirrored_end_at(struct command_set_mirrored_change *m, int64_t end, int32_t epoch)
 {
     if (m->stage < MIRROR_STAGE_SEALING) {
         m->mirrored_end = end;
-    } else if (end < max_i64(m->mirrored_end, m->sealed_end)) {
+    } else if (end < m->mirrored_end ||
+               (m->stage == MIRROR_STAGE_STOPPED && epoch > m->sealed_epoch)) {
         m->mirrored_end = min_i64(m->mirrored_end, end);
     } else {
         return;
@@ -166,13 +168,14 @@ static void mirrored_take_report(const struct image_topic *topic,
         break;
     case MIRROR_EVENT_ENDED:
         if (stops && r->value >= 0) {
-            mirrored_end_at(m, r->value);
+            mirrored_end_at(m, r->value, r->leader_epoch);
         }
         break;
     case MIRROR_EVENT_SEALED:
         if (m->stage == MIRROR_STAGE_SEALING && r->value >= m->mirrored_end) {
             m->stage = MIRROR_STAGE_STOPPED;
             m->sealed_end = r->value;
+            m->sealed_epoch = r->leader_epoch;
         }
         break;
     case MIRROR_EVENT_CAUGHT_UP:

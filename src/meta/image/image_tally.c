@@ -110,10 +110,9 @@ static uint64_t tally_hash_remote(uint64_t seed, const struct image_remote *r)
 
 static uint64_t tally_hash_mirrored(uint64_t seed, const struct image_mirrored *m)
 {
-    const int64_t fields[] = {
-        m->stage, m->fault,        m->is_stale,   m->cut_epoch,    m->cut,
-        m->fork,  m->mirrored_end, m->sealed_end, m->caught_up_ms, m->skipped
-    };
+    const int64_t fields[] = { m->stage,        m->fault,        m->is_stale,     m->cut_epoch,
+                               m->cut,          m->fork,         m->mirrored_end, m->sealed_end,
+                               m->sealed_epoch, m->caught_up_ms, m->skipped };
     uint8_t bytes[sizeof fields];
     for (size_t i = 0; i < countof(fields); i++) {
         store_be64(bytes + 8 * i, (uint64_t)fields[i]);

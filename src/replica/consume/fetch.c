@@ -7,6 +7,7 @@
  * what is new. */
 #include <chronik/replica/fetch.h>
 
+#include <chronik/replica/mirrored.h>
 #include <errno.h>
 
 enum { ENTRY_UNITS = 3 }; /* for loop_spend(): one entry of a scan */
@@ -72,7 +73,7 @@ static enum kafka_error fetch_check_offset(const struct partition *p, struct fet
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     if (last >= 0) {
-        log_epoch_end(p->log, last, &epoch, &end);
+        mirrored_epoch_end(p, last, &epoch, &end);
     }
     if (epoch == last && end >= entry->offset) {
         return KAFKA_NONE;

@@ -14,7 +14,7 @@ static bool may_have_diverged(const struct partition *p, const struct feed_entry
 {
     int32_t follower = entry->feed->follower;
     return image_level(meta_image(p->replicas->meta)) >= LEVEL_OF_TRUNCATE_TO_COMMITTED &&
-           p->topic->config.log.compact && entry->last_epoch < p->leader_epoch &&
+           partition_may_have_holes(p) && entry->last_epoch < p->leader_epoch &&
            entry->offset > log_local_start(p->log) && !isr_relies_on(p, follower) &&
            !isr_follower_has_fetched(p, follower);
 }

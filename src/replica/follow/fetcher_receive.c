@@ -12,6 +12,7 @@
 #include "fetcher_internal.h"
 
 #include <errno.h>
+#include <chronik/replica/mirrored.h>
 #include <inttypes.h>
 
 /* ---- records ----------------------------------------------------------------------------------*/
@@ -50,10 +51,15 @@ static void apply_leader_state(struct partition *p, const struct fetch_response_
 
 /* The leader has purged tombstones below `purged`. A follower that has not read up to there may
  * hold records that they deleted, unless it started empty after that purge. */
-static bool missed_deletions(struct partition *p, int64_t purged)
+static bool missed_deletions(struct partition *p, const struct fetch_response_partition *from)
 {
+    int64_t purged = from->snapshot_id.end_offset;
     if (log_start_offset(p->log) == log_end(p->log)) {
         p->following.purged_when_empty = purged;
+    }
+    /* A mirror also copies the marks of its source's purges, which are ahead of every follower. */
+    if (p->was_mirrored && log_end(p->log) >= from->high_watermark) {
+        return false;
     }
     return purged > max_i64(log_end(p->log), p->following.purged_when_empty);
 }
@@ -169,7 +175,7 @@ static bool read_backup(struct partition *p, const struct fetch_response_partiti
     p->following.backup = (struct backup_read){ .offset = log_end(p->log),
                                                 .max_bytes = min_u64(fetcher_max_bytes(p), MIB(1)),
                                                 .done = backup_read_done };
-    if (!p->topic->config.log.compact && from->diverging_epoch.epoch >= 0) {
+    if (!partition_may_have_holes(p) && from->diverging_epoch.epoch >= 0) {
         p->following.backup.epoch = from->diverging_epoch.epoch;
         p->following.backup.epoch_end = from->diverging_epoch.end_offset;
     }
@@ -202,9 +208,11 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
         }
     } else if (!same_epoch) {
         return; /* never act on a response of another epoch (rule 13) */
+    } else if (p->recovering && mirrored_pending_cut(p) >= 0) {
+        fetcher_truncate_checked(p, mirrored_pending_cut(p)); /* a hole may hide it from epochs */
     } else if (from->diverging_epoch.epoch >= 0 || from->diverging_epoch.end_offset >= 0) {
         fetcher_diverged(p, from->diverging_epoch.epoch, from->diverging_epoch.end_offset);
-    } else if (missed_deletions(p, from->snapshot_id.end_offset)) {
+    } else if (missed_deletions(p, from)) {
         if (!partition_refetch(p, DISCARD_REFETCH,
                                "it has missed tombstones, since it was offline for longer than "
                                "delete.retention.ms")) {

@@ -5,6 +5,7 @@
  * operator. */
 #include "fetcher_internal.h"
 
+#include <chronik/storage/log_remote.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -97,7 +98,8 @@ void fetcher_cancel_truncation(struct partition *p)
 static void keep_and_truncate(struct partition *p, int64_t offset)
 {
     struct discard *discard = &p->following.discard;
-    if (offset <= log_local_start(p->log) &&
+    bool is_spoiled = p->was_mirrored && offset < log_compacted_offset(p->log); /* R7 */
+    if ((offset <= log_local_start(p->log) || is_spoiled) &&
         partition_refetch(p, DISCARD_DIVERGED, "an unclean election has replaced its history")) {
         return;
     }
@@ -139,7 +141,7 @@ void fetcher_truncate_checked(struct partition *p, int64_t offset)
  * leader's if that log is long enough. */
 static bool epochs_are_compacted(const struct partition *p, int64_t divergence, int64_t leader_end)
 {
-    return p->topic->config.log.compact && !p->recovering && divergence < p->high_watermark &&
+    return partition_may_have_holes(p) && !p->recovering && divergence < p->high_watermark &&
            leader_end >= p->high_watermark;
 }
 

@@ -130,7 +130,7 @@ static int64_t convert_messages(struct conversion *c)
         struct bytes entry = buf_bytes(&c->entry);
         bool old = message_is_old(entry);
         buf_clear(&batches);
-        if (old && message_to_batches(entry, c->epoch, &c->scratch, &batches) != 0) {
+        if (old && message_to_batches(entry, c->epoch, GIB(1), &c->scratch, &batches) != 0) {
             break;
         }
         error = old ? convert_batches(c, buf_bytes(&batches)) : convert_put(c, entry, true);

@@ -349,7 +349,7 @@ int producers_rebuild(const char *dir, const struct segment_file *files, size_t 
             error = apply_file(producers, dir, &files[i], snapshot, end, now_ms);
         }
     }
-    if (bare >= 0 && error == 0) {
+    if (bare >= producers->reset_end && error == 0) {
         error = add_others(&producers, dir, bare);
     }
     if (error != 0 || producers_count(producers) == 0) {

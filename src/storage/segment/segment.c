@@ -31,8 +31,9 @@ void segment_unref(struct segment *segment)
 /* Returns the segment's age in ms, by record timestamps if there are any. */
 static int64_t waited(const struct segment *segment, const struct batch *batch, int64_t now_ms)
 {
-    return segment->first_timestamp >= 0 ? batch->max_timestamp - segment->first_timestamp
-                                         : now_ms - segment->created_ms;
+    return segment->first_timestamp >= 0
+               ? max_i64(batch->max_timestamp, -1) - segment->first_timestamp
+               : now_ms - segment->created_ms;
 }
 
 static bool index_full(const struct segment *segment, const struct log_config *config)

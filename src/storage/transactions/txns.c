@@ -74,6 +74,9 @@ static void txns_begin(struct txns *txns, int64_t producer_id, int64_t first)
 
 bool txns_apply(struct txns *txns, const struct batch *b)
 {
+    if (batch_is_reset(b)) {
+        remove_all_open(txns); /* as in the producer state; leaders abort them before */
+    }
     struct map_node *node = find_open(txns, b->producer_id);
     if (is_txn_data(b) && node == NULL) {
         txns_begin(txns, b->producer_id, b->base_offset);

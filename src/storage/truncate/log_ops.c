@@ -139,7 +139,7 @@ static void apply_tail(struct log_op *op)
         struct batch b;
         while (rest.len > 0) {
             check(batch_parse(rest, &b) == KAFKA_NONE);
-            if (b.producer_id >= 0) {
+            if (batch_changes_producers(&b)) {
                 producers_apply(log_producers(log), &b, now_ms);
             }
             if (segment != NULL && b.base_offset >= segment->base &&

@@ -12,7 +12,6 @@
 enum {
     MESSAGE_PREFIX = 12, /* offset and size */
     MESSAGE_MAGIC_AT = 16,
-    INFLATED_MAX = 1 << 30,
 };
 
 struct message {
@@ -140,8 +139,8 @@ static int regroup_inner(struct regrouping *r, const struct message *outer, stru
     return 0;
 }
 
-int message_to_batches(struct bytes in, int32_t leader_epoch, struct codec_scratch *scratch,
-                       struct buf *out)
+int message_to_batches(struct bytes in, int32_t leader_epoch, size_t max_inflated,
+                       struct codec_scratch *scratch, struct buf *out)
 {
     struct regrouping r = { .out = out };
     struct message m;
@@ -161,7 +160,7 @@ int message_to_batches(struct bytes in, int32_t leader_epoch, struct codec_scrat
             lz4_fix_header_checksum(&frame);
             set = buf_bytes(&frame);
         }
-        error = codec_decompress(codec, set, INFLATED_MAX, scratch, &set) == 0
+        error = codec_decompress(codec, set, max_inflated, scratch, &set) == 0
                     ? regroup_inner(&r, &m, set, leader_epoch)
                     : -EBADMSG;
     }

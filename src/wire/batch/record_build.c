@@ -142,6 +142,30 @@ struct bytes batch_build_marker(struct batch_builder *b, bool committed, int32_t
     return batch_builder_finish(b);
 }
 
+static const uint8_t RESET_KEY[] = { 0, 0, 0, 7 }; /* version, type */
+
+/* Value {version 0}. */
+struct bytes batch_build_reset(struct batch_builder *b, int64_t timestamp)
+{
+    const uint8_t value[2] = { 0 };
+    b->attributes = BATCH_CONTROL;
+    batch_builder_add(b, timestamp, bytes_of(RESET_KEY, sizeof RESET_KEY),
+                      bytes_of(value, sizeof value), bytes_of(NULL, 0), 0);
+    return batch_builder_finish(b);
+}
+
+bool batch_is_reset(const struct batch *b)
+{
+    if ((b->attributes & BATCH_CONTROL) == 0 || batch_codec(b) != CODEC_NONE) {
+        return false;
+    }
+    struct codec_scratch unused = { 0 };
+    struct record_iter it;
+    struct record record;
+    return record_iter_init(&it, b, b->raw.len, &unused) == 0 && record_iter_next(&it, &record) &&
+           bytes_equal(record.key, bytes_of(RESET_KEY, sizeof RESET_KEY));
+}
+
 void batch_put_empty(int32_t last_offset_delta, struct buf *out)
 {
     struct batch_builder b;

@@ -24,7 +24,7 @@ static int convert(struct bytes in, struct buf *out)
     int error = 0;
     while (in.len > 0 && error == 0) {
         assert_true(message_is_old(in));
-        error = message_to_batches(in, 3, &scratch, out);
+        error = message_to_batches(in, 3, MIB(64), &scratch, out);
         size_t len = 12 + load_be32(in.data + 8);
         in = bytes_part(in, len, in.len - len);
     }
@@ -88,12 +88,13 @@ static void a_damaged_message_is_not_converted(void **state)
         struct codec_scratch scratch = { 0 };
         for (size_t bit = 8 * 8; bit < message.len * 8; bit++) {
             message.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-            assert_int_equal(message_to_batches(buf_bytes(&message), 0, &scratch, &out), -EBADMSG);
+            assert_int_equal(message_to_batches(buf_bytes(&message), 0, MIB(64), &scratch, &out),
+                             -EBADMSG);
             message.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
         }
         for (size_t len = 0; len < message.len; len++) {
             struct bytes part = bytes_of(message.data, len);
-            assert_int_equal(message_to_batches(part, 0, &scratch, &out), -EBADMSG);
+            assert_int_equal(message_to_batches(part, 0, MIB(64), &scratch, &out), -EBADMSG);
         }
         assert_int_equal(out.len, 0);
         codec_scratch_release(&scratch);

@@ -16,6 +16,7 @@
 #include "leader_internal.h"
 
 #include <chronik/storage/producers.h>
+#include <chronik/replica/mirrored.h>
 #include <errno.h>
 
 enum {
@@ -177,7 +178,7 @@ void upload_add_batches(struct loop *loop, struct chain *batches, struct remote_
              rest = bytes_part(rest, batch.raw.len, rest.len - batch.raw.len)) {
             check(batch_parse(rest, &batch) == KAFKA_NONE);
             remote_builder_add(builder, &batch);
-            if (table != NULL && batch.producer_id >= 0) {
+            if (table != NULL) {
                 producers_apply(table, &batch, now_ms);
             }
         }
@@ -517,7 +518,8 @@ void uploads_step(struct remote_leader *leader)
     }
     int64_t next = max_i64(end, log_local_start(rp->log));
     int64_t below = partition_visible_end(rp->partition, true);
-    if (next >= below || !upload_is_due(leader, next, below)) {
+    if (next >= below || mirrored_may_be_cut(rp->partition) ||
+        !upload_is_due(leader, next, below)) {
         return;
     }
     const struct buf *producers = last != NULL ? &last->producers : NULL;

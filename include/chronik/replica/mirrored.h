@@ -1,0 +1,62 @@
+/* The replica of a partition that is or was mirrored: which writers it admits, how it is sealed,
+ * and how it is cut. The rules R1 to R9 are in docs/develop/mirroring.md.
+ *
+ * The predicates and mirrored_epoch_end() accept any replica that has a log. */
+#ifndef CHRONIK_REPLICA_MIRRORED_H
+#define CHRONIK_REPLICA_MIRRORED_H
+
+#include <chronik/replica/partition.h>
+
+/* ---- other writers, and readers ---------------------------------------------------------------*/
+
+/* Returns true until the partition has stopped, and this log has the reset record (R2, R6).
+ * Retention rests for as long. */
+bool mirrored_is_read_only(const struct partition *p);
+
+/* Returns true if the markers of this cluster's coordinators are appended. */
+bool mirrored_takes_markers(const struct partition *p);
+
+/* Answers a marker that is not appended: KAFKA_NONE if it may be dropped, or a retriable error. */
+enum kafka_error mirrored_drop_marker(const struct partition *p);
+
+/* Like log_epoch_end(), for clients, which may bring an epoch of the source (R4). */
+void mirrored_epoch_end(const struct partition *p, int32_t epoch, int32_t *ret_epoch,
+                        int64_t *ret_end);
+
+/* ---- the mirror's appends ---------------------------------------------------------------------*/
+
+/* These return 0, an error of log_append(), or:
+ *
+ *   -EPERM   the replica does not lead, or the partition is in another stage
+ *   -EBUSY   too few replicas are in sync (R3)
+ *   -EAGAIN  too much of the log is uncommitted, or more work is left: call again */
+
+/* Checks whether `len` bytes of the source could be appended now. */
+int mirrored_check_append(const struct partition *p, uint64_t len);
+
+/* Appends valid batches at their own offsets, in this leader's epoch. */
+int mirrored_append(struct partition *p, struct bytes batches);
+
+/* Aborts the open transactions, as far as their markers fit below that offset. */
+int mirrored_abort(struct partition *p, int64_t below);
+
+/* Aborts the open transactions, and appends the reset record. */
+int mirrored_seal(struct partition *p);
+
+/* ---- cutting ----------------------------------------------------------------------------------*/
+
+/* Returns true while an operator may order a cut. Compaction and uploads rest meanwhile. */
+bool mirrored_may_be_cut(const struct partition *p);
+
+/* Returns true if a cut at `offset` would leave the log as it was when it ended there (R7). */
+bool mirrored_is_cuttable(const struct partition *p, int64_t offset);
+
+/* Returns the offset of a cut that was ordered and that this log has yet to make, or -1. */
+int64_t mirrored_pending_cut(const struct partition *p);
+
+/* Makes that cut on a replica that is becoming the leader, after a copy of the records to a stray
+ * directory, and then advances the partition. Both calls may be repeated. */
+void mirrored_cut_start(struct partition *p);
+void mirrored_cut_stop(struct partition *p);
+
+#endif

@@ -1,0 +1,22 @@
+/* Compares two copies of a log by their content. Leader epochs do not count, and neither do records
+ * that only one copy has, since either may have been compacted. */
+#ifndef CHRONIK_WIRE_BATCH_COMPARE_H
+#define CHRONIK_WIRE_BATCH_COMPARE_H
+
+#include <chronik/wire/records.h>
+
+struct batch_comparison {
+    int64_t fork;    /* the first offset of the first batches that differ; -1: none do */
+    bool has_common; /* both copies have a record before that */
+};
+
+/* Compares whole batches with valid CRCs and rising offsets. Records are read only where CRCs
+ * differ. Returns 0; -EBADMSG if they cannot be read; -EFBIG if those of one batch take more than
+ * `max_inflated` bytes. Safe to call in a job. */
+int batches_compare(struct bytes a, struct bytes b, size_t max_inflated,
+                    struct batch_comparison *ret_comparison);
+
+/* Takes the first batch off `*batches`. Returns false if no whole batch is left. */
+bool batches_next(struct bytes *batches, struct batch *ret_batch);
+
+#endif

@@ -1,0 +1,394 @@
+/* One partition of a fetch response.
+ *
+ * The happy path: the comparison holds, and the batches are checked and appended, a slice in each
+ * step. Before that, old formats are converted, and batches below the log's end are compared with
+ * the log's. Whatever decompresses runs in a job, on a copy.
+ *
+ * The position moves only by batches, or to the source's log start: a response may be empty because
+ * of a quota. An append that finds no room waits for a moment; then the partition leaves the lane,
+ * so that the others go on. */
+#include "internal.h"
+
+#include <chronik/io/job.h>
+#include <errno.h>
+#include <inttypes.h>
+
+enum {
+    SLICE_BYTES = 512 << 10,
+    INTAKE_UNIT_BYTES = 512, /* for loop_spend() */
+    ROOM_WAIT_MS = 200,      /* for each response */
+    BAD_TRIES = 3,           /* a batch may have been damaged on its way */
+    FAR_BYTES = 32 << 20,    /* of lag, from which on a partition takes the slow lane */
+};
+
+struct intake_job {
+    struct job job;
+    struct intake *intake; /* NULL: it has ended */
+    struct buf theirs, ours;
+    int64_t next; /* the offset after what is compared; the position, for a conversion */
+    struct batch_comparison result;
+    int error;
+};
+
+static struct loop *intake_loop(const struct intake *in)
+{
+    return in->copier->copiers->all->loop;
+}
+
+void intake_end(struct intake *in)
+{
+    if (in->job != NULL) {
+        in->job->intake = NULL;
+    }
+    log_read_cancel(&in->read);
+    chain_release(&in->read.batches);
+    buf_release(&in->converted);
+    *in = (struct intake){ 0 };
+}
+
+static void intake_refuse(struct intake *in, const char *fault)
+{
+    struct copier *c = in->copier;
+    router_retry(c, fault);
+    if (++c->n_bad == BAD_TRIES) {
+        copier_fail(c, MIRROR_FAULT_BAD_BATCH, -1);
+    }
+}
+
+static void intake_consume(struct intake *in, size_t len)
+{
+    in->rest = bytes_part(in->rest, len, in->rest.len - len);
+    in->run.len = 0;
+}
+
+static struct intake_job *intake_job_new(struct intake *in, size_t len, int64_t next)
+{
+    in->job = mem_zalloc(sizeof *in->job);
+    in->job->intake = in;
+    in->job->next = next;
+    buf_put(&in->job->theirs, in->rest.data, len);
+    return in->job;
+}
+
+/* Returns the job's intake, whose lane goes on; or NULL. */
+static struct intake *intake_job_finish(struct intake_job *job)
+{
+    struct intake *in = job->intake;
+    if (in != NULL) {
+        in->job = NULL;
+        lane_wake(in->copier->lane);
+    }
+    buf_release(&job->theirs);
+    return in;
+}
+
+/* ---- converting -------------------------------------------------------------------------------*/
+
+static void intake_convert(struct job *base)
+{
+    struct intake_job *job = container_of(base, struct intake_job, job);
+    job->error = source_batches_convert(buf_bytes(&job->theirs), job->next, &job->ours);
+}
+
+static void intake_converted(struct job *base)
+{
+    struct intake_job *job = container_of(base, struct intake_job, job);
+    struct intake *in = intake_job_finish(job);
+    if (in != NULL && job->error != 0) {
+        intake_refuse(in, "a message of the source is damaged, or too large when decompressed");
+    } else if (in != NULL) {
+        in->converted = job->ours;
+        in->rest = buf_bytes(&in->converted);
+        job->ours = (struct buf){ 0 };
+    }
+    buf_release(&job->ours);
+    free(job);
+}
+
+/* ---- comparing --------------------------------------------------------------------------------*/
+
+static void intake_heard(struct intake *in)
+{
+    struct copier *c = in->copier;
+    copier_heard(c, in->from->high_watermark, in->from->last_stable_offset, c->lane->received_ns);
+    copier_wake(c);
+}
+
+/* A batch that straddles the log's end differs too, even if the common records are equal. */
+static void intake_conclude(struct intake *in, struct batch_comparison result, int64_t next)
+{
+    int64_t end = log_end(in->copier->watch.partition->log);
+    struct bytes compared = bytes_of(in->rest.data, in->run.len);
+    struct batch b;
+    while (batches_next(&compared, &b) && b.base_offset < end) {
+        if (result.fork < 0 && next >= end && batch_last_offset(&b) >= end) {
+            result.fork = b.base_offset;
+        }
+        intake_consume(in, b.raw.len);
+    }
+    in->run.len = 0;
+    if (compare_conclude(in->copier, in->from, &result, next)) {
+        intake_heard(in);
+    } else {
+        intake_end(in);
+    }
+}
+
+static void intake_compare(struct job *base)
+{
+    struct intake_job *job = container_of(base, struct intake_job, job);
+    job->error = batches_compare(buf_bytes(&job->ours), buf_bytes(&job->theirs),
+                                 SOURCE_INFLATED_MAX, &job->result);
+}
+
+static void intake_compared(struct job *base)
+{
+    struct intake_job *job = container_of(base, struct intake_job, job);
+    struct intake *in = intake_job_finish(job);
+    if (in != NULL && job->error != 0) {
+        intake_refuse(in, "records to be compared are damaged, or too large when decompressed");
+    } else if (in != NULL) {
+        intake_conclude(in, job->result, job->next);
+    }
+    buf_release(&job->ours);
+    free(job);
+}
+
+static void intake_has_read(struct log_read *read, int error)
+{
+    struct intake *in = container_of(read, struct intake, read);
+    struct batch ours, theirs;
+    lane_wake(in->copier->lane);
+    if (error != 0) {
+        router_retry(in->copier, "this replica cannot read the records to be compared");
+        return;
+    }
+    if (read->batches.len == 0) {
+        intake_conclude(in, (struct batch_comparison){ .fork = -1 }, read->below);
+        return;
+    }
+    int64_t next = min_i64(read->next, in->run.end);
+    if (batch_parse(read->batches.slices[0].bytes, &ours) == KAFKA_NONE &&
+        batch_parse(in->rest, &theirs) == KAFKA_NONE && theirs.raw.len == in->run.len &&
+        ours.base_offset == theirs.base_offset && ours.crc == theirs.crc) {
+        intake_conclude(in, (struct batch_comparison){ .fork = -1, .has_common = true }, next);
+        return;
+    }
+    struct intake_job *job = intake_job_new(in, in->run.len, next);
+    chain_copy(&read->batches, buf_reserve(&job->ours, read->batches.len));
+    job->ours.len = read->batches.len;
+    job_start(intake_loop(in), &job->job, intake_compare, intake_compared);
+}
+
+static void intake_read(struct intake *in)
+{
+    struct copier *c = in->copier;
+    struct log *log = c->watch.partition->log;
+    in->run = source_batches_check(in->rest, c->position, log_end(log), SLICE_BYTES);
+    loop_spend(intake_loop(in), 10 + in->run.len / INTAKE_UNIT_BYTES);
+    if (in->run.len == 0 && in->run.fault != NULL) {
+        intake_refuse(in, in->run.fault);
+    } else if (in->run.len == 0) {
+        intake_conclude(in, (struct batch_comparison){ .fork = -1 }, c->position);
+    } else {
+        in->read = (struct log_read){ .offset = c->position,
+                                      .below = log_end(log),
+                                      .max_bytes = in->run.len,
+                                      .at_least_one = true,
+                                      .done = intake_has_read };
+        int error = log_read(log, &in->read);
+        if (error != -EINPROGRESS) {
+            intake_has_read(&in->read, error);
+        }
+    }
+}
+
+/* ---- appending --------------------------------------------------------------------------------*/
+
+const char *intake_error_text(int error)
+{
+    switch (error) {
+    case -EBUSY:
+        return "too few replicas are in sync here";
+    case -EAGAIN:
+        return "the replicas here are slow to write";
+    case -ENOSPC:
+        return "the disk is full";
+    case -EFBIG:
+        return "a batch of the source is larger than the journal can hold";
+    default:
+        return "this replica takes no records now";
+    }
+}
+
+/* R8. Returns true until the metadata says that the partition is stale. A log that fails back was
+ * last complete when the other cluster sealed its own, whose markers come first. */
+static bool intake_awaits_stale(struct intake *in)
+{
+    struct copier *c = in->copier;
+    const struct partition *p = c->watch.partition;
+    int64_t now_ms = loop_wall_ms(intake_loop(in));
+    struct batch first;
+    if (!p->topic->config.log.compact) {
+        return false;
+    }
+    if (log_start_offset(p->log) == log_end(p->log)) {
+        c->caught_up_ms = now_ms;
+    } else if (c->caught_up_ms == 0) {
+        bool is_seal =
+            batch_parse(in->rest, &first) == KAFKA_NONE && (first.attributes & BATCH_CONTROL) != 0;
+        c->caught_up_ms = is_seal ? min_i64(max_i64(first.max_timestamp, 1), now_ms) : now_ms;
+    }
+    if (!c->is_stale && (in->run.has_hole || c->position > log_end(p->log)) &&
+        now_ms - c->caught_up_ms > p->topic->config.log.delete_retention_ms) {
+        c->is_stale = true;
+        copier_wake(c);
+    }
+    return c->is_stale && !partition_metadata(p)->mirror->is_stale;
+}
+
+/* Appends after offsets that the source has deleted. The markers of open transactions may have been
+ * among them, so these are aborted. Without records, an empty batch brings the log to its end. */
+static int intake_skip(struct intake *in)
+{
+    struct copier *c = in->copier;
+    struct partition *p = c->watch.partition;
+    int64_t end = log_end(p->log);
+    struct buf empty = { 0 };
+    int error = mirrored_check_append(p, in->run.len);
+    if (error == 0) {
+        error = mirrored_abort(p, min_i64(in->run.base, c->position));
+    }
+    if (error == 0 && in->run.len > 0) {
+        error = mirrored_append(p, bytes_of(in->rest.data, in->run.len));
+    } else if (error == 0 && log_end(p->log) < c->position) {
+        batch_put_empty(0, &empty);
+        batch_stamp(empty.data, c->position - 1, -1);
+        error = mirrored_append(p, buf_bytes(&empty));
+        buf_release(&empty);
+    }
+    if (end > 0 && log_end(p->log) > end) {
+        c->skipped += min_i64(log_end(p->log), c->position) - end;
+        copier_wake(c);
+        diag_warn(p->replicas->diag, DIAG_REPLICA,
+                  "the mirror's source has deleted records before they were copied; raise its "
+                  "retention topic=%s partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
+                  p->topic->name, p->index, end, c->position);
+    }
+    return error;
+}
+
+/* Chooses the lane for the next fetch. */
+static void intake_finish(struct intake *in)
+{
+    struct copier *c = in->copier;
+    struct copy_piece piece = { .bytes = in->from->records.view.len,
+                                .records = c->position - in->began_at,
+                                .end = c->source_end,
+                                .seen_end = &in->previous_end };
+    int64_t lag = c->source_end - c->position;
+    bool was_behind = c->is_behind;
+    c->problem = NULL;
+    c->n_failures = 0;
+    if (piece.records > 0) {
+        map_move_to_back(&c->lane->copiers, &c->node);
+        c->is_behind |= (double)lag * (double)piece.bytes / (double)piece.records > FAR_BYTES;
+    }
+    if (was_behind && piece.records > 0) {
+        throttle_charge_copy(&c->copiers->pace, c->watch.partition, THROTTLE_FOLLOWER, &piece);
+    }
+    c->is_behind &= lag > 0;
+    intake_end(in);
+    if (c->is_behind != was_behind) {
+        lane_join(c, c->lane->broker);
+    }
+}
+
+static bool intake_append(struct intake *in)
+{
+    struct copier *c = in->copier;
+    struct partition *p = c->watch.partition;
+    int64_t end = log_end(p->log);
+    bool skips = c->position > end;
+    if (in->rest.len == 0 && !(skips && c->source_end == c->position)) {
+        intake_finish(in);
+        return true;
+    }
+    if (in->run.len == 0) {
+        in->run = source_batches_check(in->rest, c->position, INT64_MAX, SLICE_BYTES);
+        loop_spend(intake_loop(in), 5 + in->run.len / INTAKE_UNIT_BYTES);
+    }
+    if (in->run.len == 0 && in->run.fault != NULL) {
+        intake_refuse(in, in->run.fault);
+        return true;
+    }
+    if (in->run.base < end && log_start_offset(p->log) < end) {
+        intake_refuse(in, "a batch of the source straddles the end of this log");
+        return true;
+    }
+    int error = -EAGAIN;
+    if (!intake_awaits_stale(in)) {
+        error = skips ? intake_skip(in) : mirrored_append(p, bytes_of(in->rest.data, in->run.len));
+    }
+    if (error == -EAGAIN &&
+        loop_now_ns(intake_loop(in)) < c->lane->received_ns + ROOM_WAIT_MS * NS_PER_MS) {
+        timer_set_in(&c->lane->timer, NS_PER_MS);
+        return false;
+    }
+    if (error != 0) {
+        router_retry(c, intake_error_text(error));
+    } else if (in->run.len > 0) {
+        c->bytes += (int64_t)in->run.len;
+        c->n_bad = c->n_failures = 0;
+        intake_consume(in, in->run.len);
+        lane_seek(c, log_end(p->log));
+    }
+    return true;
+}
+
+/* ---- the steps --------------------------------------------------------------------------------*/
+
+void intake_begin(struct intake *in, struct copier *c, const struct fetch_response_partition *from)
+{
+    bool has_old;
+    if (from->error == KAFKA_OFFSET_OUT_OF_RANGE) {
+        c->is_out_of_range = true;
+        lane_join(c, c->lane->broker);
+        return;
+    }
+    if (from->error != KAFKA_NONE) {
+        router_retry(c, kafka_error_text(from->error));
+        return;
+    }
+    if (from->high_watermark < 0 || from->high_watermark > SOURCE_OFFSET_MAX) {
+        router_retry(c, "the source names an invalid offset");
+        return;
+    }
+    *in = (struct intake){ .copier = c,
+                           .from = from,
+                           .rest = source_batches_trim(from->records.view, &has_old),
+                           .began_at = c->position,
+                           .previous_end = c->heard_ns != 0 ? c->source_end : -1 };
+    if (from->log_start_offset >= 0) {
+        c->source_start = min_i64(from->log_start_offset, c->position);
+    }
+    if (c->phase == COPY_STREAMING) {
+        intake_heard(in);
+    }
+    if (has_old) {
+        struct intake_job *job = intake_job_new(in, in->rest.len, c->position);
+        job_start(intake_loop(in), &job->job, intake_convert, intake_converted);
+    }
+}
+
+bool intake_step(struct intake *in)
+{
+    if (in->job != NULL || in->read.op != NULL) {
+        return false;
+    }
+    if (in->copier->phase == COPY_STREAMING) {
+        return intake_append(in);
+    }
+    intake_read(in);
+    return true;
+}

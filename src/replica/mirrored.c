@@ -1,0 +1,274 @@
+/* The replica of a mirrored partition (chronik/replica/mirrored.h).
+ *
+ * Every decision follows from the metadata and the log alone, so a new leader continues where the
+ * last one stopped. */
+#include <chronik/replica/mirrored.h>
+
+#include <chronik/meta/meta.h>
+#include <chronik/meta/mirror.h>
+#include <chronik/replica/replicas.h>
+#include <chronik/storage/log_remote.h>
+#include <chronik/storage/producers.h>
+#include <errno.h>
+#include <inttypes.h>
+
+enum {
+    UNCOMMITTED_MAX = 16 << 20, /* bytes of a partition */
+    ABORTS_MAX = 1000,          /* markers in one append */
+    CUT_RETRY_MS = 1000,
+};
+
+/* Returns NULL if the partition was never mirrored. */
+static const struct image_mirrored *mirrored_metadata(const struct partition *p)
+{
+    const struct image_partition *state = p->was_mirrored ? partition_metadata(p) : NULL;
+    return state != NULL ? state->mirror : NULL;
+}
+
+static const struct image_topic *mirrored_topic(const struct partition *p)
+{
+    return image_topic_by_id(meta_image(p->replicas->meta), &p->topic->id);
+}
+
+/* Returns true if the log has records, and all are of earlier epochs. Only the last record's epoch
+ * is certain: after a hole an epoch seems to begin too late. */
+static bool mirrored_predates(const struct log *log, int32_t epoch)
+{
+    return log_local_start(log) < log_end(log) && log_epoch_at(log, log_end(log) - 1) < epoch;
+}
+
+/* ---- other writers, and readers ---------------------------------------------------------------*/
+
+bool mirrored_is_read_only(const struct partition *p)
+{
+    const struct image_mirrored *m = mirrored_metadata(p);
+    if (m == NULL || m->stage != MIRROR_STAGE_STOPPED) {
+        return m != NULL;
+    }
+    /* An unclean election may have chosen a log without the reset. */
+    return p->role == PARTITION_LEADER && m->sealed_end > 0 &&
+           (log_end(p->log) < m->sealed_end || mirrored_predates(p->log, m->sealed_epoch));
+}
+
+bool mirrored_takes_markers(const struct partition *p)
+{
+    const struct image_mirrored *m = mirrored_metadata(p);
+    if (m == NULL || m->stage != MIRROR_STAGE_WAITING) {
+        return !mirrored_is_read_only(p);
+    }
+    /* The log's end must stand once the leader may have reported it. */
+    return p->role == PARTITION_LEADER && log_end(p->log) > m->fork &&
+           mirrored_topic(p)->mirror_state != MIRROR_STOPPING;
+}
+
+/* No follower confirms this answer. So it needs the certainty that no later leader has stopped the
+ * partition, and taken records of the transaction. */
+enum kafka_error mirrored_drop_marker(const struct partition *p)
+{
+    const struct replicas *r = p->replicas;
+    enum kafka_error error = partition_check_append(p, false);
+    if (error != KAFKA_NONE) {
+        return error;
+    }
+    bool is_certain = p->topic->kind == TOPIC_KIND_MIRRORED &&
+                      mirrored_metadata(p)->stage != MIRROR_STAGE_WAITING &&
+                      loop_now_ns(r->loop) <= r->trusted_until_ns;
+    return is_certain ? KAFKA_NONE : KAFKA_NOT_ENOUGH_REPLICAS;
+}
+
+void mirrored_epoch_end(const struct partition *p, int32_t epoch, int32_t *ret_epoch,
+                        int64_t *ret_end)
+{
+    const struct image_mirrored *m = mirrored_metadata(p);
+    const struct image_topic *topic = m != NULL ? mirrored_topic(p) : NULL;
+    if (topic == NULL || epoch < topic->foreign_from || epoch >= topic->first_epoch) {
+        log_epoch_end(p->log, epoch, ret_epoch, ret_end);
+        return;
+    }
+    *ret_epoch = epoch;
+    *ret_end = min_i64(m->mirrored_end >= 0 ? m->mirrored_end : INT64_MAX, log_end(p->log));
+}
+
+/* ---- the mirror's appends ---------------------------------------------------------------------*/
+
+static int mirrored_check_leader(const struct partition *p)
+{
+    enum kafka_error error = partition_check_append(p, true);
+    if (error == KAFKA_NOT_ENOUGH_REPLICAS) {
+        return -EBUSY;
+    }
+    return error == KAFKA_NONE && mirrored_metadata(p) != NULL ? 0 : -EPERM;
+}
+
+/* The leader's own batches may use the reserved room, as markers do. */
+static int mirrored_write(struct partition *p, struct bytes batches, enum append_mode mode)
+{
+    struct log_append append = { .batches = batches,
+                                 .mode = mode,
+                                 .leader_epoch = p->leader_epoch,
+                                 .urgent = mode == APPEND_ASSIGN,
+                                 .log_append_ms = -1 };
+    int error = log_append(p->log, &append);
+    if (error == 0) {
+        partition_appended(p);
+    }
+    return error;
+}
+
+int mirrored_check_append(const struct partition *p, uint64_t len)
+{
+    int error = mirrored_check_leader(p);
+    if (error != 0) {
+        return error;
+    }
+    if (!mirror_is_copying(mirrored_topic(p), partition_metadata(p))) {
+        return -EPERM;
+    }
+    bool is_ahead = p->high_watermark < log_end(p->log) &&
+                    log_bytes_from(p->log, p->high_watermark) + len > UNCOMMITTED_MAX;
+    return is_ahead ? -EAGAIN : 0;
+}
+
+int mirrored_append(struct partition *p, struct bytes batches)
+{
+    int error = mirrored_check_append(p, batches.len);
+    return error != 0 ? error : mirrored_write(p, batches, APPEND_IMPORT);
+}
+
+struct abort_markers {
+    struct batch_builder builder;
+    struct buf batches;
+    int64_t now_ms, n_open, max;
+};
+
+static void mirrored_add_abort(void *arg, const struct producer_state *state)
+{
+    struct abort_markers *markers = arg;
+    if (state->txn_first_offset < 0 || markers->n_open++ >= markers->max) {
+        return;
+    }
+    batch_builder_reset(&markers->builder);
+    markers->builder.producer_id = state->producer_id;
+    markers->builder.producer_epoch = state->epoch;
+    struct bytes marker = batch_build_marker(
+        &markers->builder, false, (int32_t)max_i64(state->coordinator_epoch, 0), markers->now_ms);
+    buf_put(&markers->batches, marker.data, marker.len);
+}
+
+int mirrored_abort(struct partition *p, int64_t below)
+{
+    int error = mirrored_check_leader(p);
+    if (error != 0) {
+        return error;
+    }
+    struct abort_markers markers = { .now_ms = loop_wall_ms(p->replicas->loop),
+                                     .max = min_i64(below - log_end(p->log), ABORTS_MAX) };
+    batch_builder_init(&markers.builder);
+    producers_each(log_producers(p->log), mirrored_add_abort, &markers);
+    if (markers.batches.len > 0) {
+        error = mirrored_write(p, buf_bytes(&markers.batches), APPEND_ASSIGN);
+    }
+    batch_builder_release(&markers.builder);
+    buf_release(&markers.batches);
+    return error == 0 && markers.n_open > markers.max && log_end(p->log) < below ? -EAGAIN : error;
+}
+
+int mirrored_seal(struct partition *p)
+{
+    check(mirrored_metadata(p)->stage == MIRROR_STAGE_SEALING); /* R6 */
+    int error = mirrored_abort(p, INT64_MAX);
+    if (error != 0) {
+        return error;
+    }
+    struct batch_builder builder;
+    batch_builder_init(&builder);
+    struct bytes reset = batch_build_reset(&builder, loop_wall_ms(p->replicas->loop));
+    error = mirrored_write(p, reset, APPEND_ASSIGN);
+    batch_builder_release(&builder);
+    return error;
+}
+
+/* ---- cutting ----------------------------------------------------------------------------------*/
+
+struct partition_cut {
+    struct partition *partition;
+    int64_t offset;
+    struct discard copy;
+    bool is_copied;
+    struct timer timer;
+};
+
+bool mirrored_may_be_cut(const struct partition *p)
+{
+    const struct image_mirrored *m = mirrored_metadata(p);
+    return m != NULL && (m->stage == MIRROR_STAGE_WAITING || m->stage == MIRROR_STAGE_FAILED ||
+                         mirrored_pending_cut(p) >= 0);
+}
+
+bool mirrored_is_cuttable(const struct partition *p, int64_t offset)
+{
+    const struct image_remote *range = remote_range(p->remote);
+    return offset >= log_local_start(p->log) && offset >= log_compacted_offset(p->log) &&
+           (range == NULL || offset >= range->end);
+}
+
+int64_t mirrored_pending_cut(const struct partition *p)
+{
+    const struct image_mirrored *m = mirrored_metadata(p);
+    bool is_pending = m != NULL && m->cut >= 0 && log_end(p->log) > m->cut &&
+                      mirrored_predates(p->log, m->cut_epoch);
+    return is_pending ? m->cut : -1;
+}
+
+static void mirrored_cut_copied(struct discard *copy, int error)
+{
+    struct partition_cut *cut = container_of(copy, struct partition_cut, copy);
+    const struct partition *p = cut->partition;
+    cut->is_copied = error == 0;
+    if (cut->is_copied) {
+        diag_warn(p->replicas->diag, DIAG_REPLICA,
+                  "cutting records that the mirror's source does not have; a copy is kept in %s "
+                  "topic=%s partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
+                  copy->dir, p->topic->name, p->index, cut->offset, log_end(p->log));
+    }
+    timer_set_in(&cut->timer, cut->is_copied ? 0 : CUT_RETRY_MS * NS_PER_MS);
+}
+
+static void mirrored_cut_step(struct timer *timer)
+{
+    struct partition_cut *cut = container_of(timer, struct partition_cut, timer);
+    struct partition *p = cut->partition;
+    if (!cut->is_copied) {
+        cut->copy = (struct discard){ .reason = DISCARD_DIVERGED, .done = mirrored_cut_copied };
+        if (log_keep_suffix(p->log, cut->offset, &cut->copy) == -EINPROGRESS) {
+            return;
+        }
+    } else if (!log_is_truncating(p->log) && log_truncate(p->log, cut->offset, NULL, NULL) == 0) {
+        mirrored_cut_stop(p);
+        partition_truncated(p);
+        return;
+    }
+    timer_set_in(timer, CUT_RETRY_MS * NS_PER_MS);
+}
+
+void mirrored_cut_start(struct partition *p)
+{
+    check(p->role == PARTITION_BECOMING); /* rule 6 */
+    if (p->cut == NULL) {
+        p->cut = mem_zalloc(sizeof *p->cut);
+        p->cut->partition = p;
+        p->cut->offset = mirrored_pending_cut(p);
+        timer_init(&p->cut->timer, p->replicas->loop, mirrored_cut_step);
+        timer_set_in(&p->cut->timer, 0);
+    }
+}
+
+void mirrored_cut_stop(struct partition *p)
+{
+    if (p->cut != NULL) {
+        log_discard_cancel(&p->cut->copy);
+        timer_cancel(&p->cut->timer);
+        free(p->cut);
+        p->cut = NULL;
+    }
+}
