@@ -205,7 +205,7 @@ static struct id_counter *catalog_counter(const struct catalog *catalog, struct 
     return node != NULL ? container_of(node, struct id_counter, node) : NULL;
 }
 
-static void catalog_count_id(struct catalog *catalog, struct text context, int32_t id)
+static struct id_counter *catalog_count_id(struct catalog *catalog, struct text context, int32_t id)
 {
     struct id_counter *counter = catalog_counter(catalog, context);
     if (counter == NULL) {
@@ -216,6 +216,7 @@ static void catalog_count_id(struct catalog *catalog, struct text context, int32
         catalog->bytes += sizeof *counter + context.len;
     }
     counter->highest = (int32_t)max_i64(counter->highest, id);
+    return counter;
 }
 
 /* Returns true if ids may be lost that the context has not skipped yet. */
@@ -370,8 +371,15 @@ void catalog_apply(struct catalog *catalog, const struct coord_record *record)
     }
     if (is_readable) {
         catalog_replace(catalog, key, entry, record);
-    } else if (catalog->n_skipped++ == 0) {
+        return;
+    }
+    if (catalog->n_skipped++ == 0) {
         catalog->first_skipped_offset = record->offset;
+    }
+    if (key.type == ENTRY_SCHEMA) {
+        struct id_counter *counter = catalog_count_id(catalog, subject_context(key.subject),
+                                                      entry_salvage_id(record->value));
+        catalog_suspect(&catalog->suspect_counters, &counter->suspect);
     }
 }
 

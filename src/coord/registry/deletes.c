@@ -21,7 +21,7 @@ static void delete_erase(struct rest *rest, const struct entry *version, bool is
     const struct catalog *catalog = rest->catalog;
     check(catalog_is_deleted(catalog, version));
     catalog_erase(catalog, version, &rest->batch);
-    for (size_t i = 0; is_last && i < countof(TYPES); i++) {
+    for (size_t i = 0; is_last && subject_local(rest->subject).len > 0 && i < countof(TYPES); i++) {
         catalog_erase(catalog, catalog_get(catalog, TYPES[i], rest->subject), &rest->batch);
     }
 }

@@ -118,7 +118,8 @@ struct entry_key entry_key_parse(struct arena *arena, struct bytes key)
         parsed.version = doc_int(fields, "version", 0);
         parsed.type = parsed.version > 0 ? ENTRY_SCHEMA : ENTRY_UNKNOWN;
     }
-    if (parsed.subject.len > 0 && memchr(parsed.subject.data, 0, parsed.subject.len) != NULL) {
+    if (parsed.subject.len > 0 && (memchr(parsed.subject.data, 0, parsed.subject.len) != NULL ||
+                                   subject_context(parsed.subject).len > SUBJECT_MAX)) {
         parsed.type = ENTRY_UNKNOWN;
     }
     return parsed;
@@ -205,7 +206,8 @@ struct entry *entry_parse(struct arena *scratch, struct entry_key key,
     draft->key = key;
     draft->offset = record->offset;
     draft->refs = 1;
-    if (value == NULL || !entry_read_value(scratch, draft, value)) {
+    if (value == NULL || references->n > FORMAT_IMPORTS_MAX ||
+        !entry_read_value(scratch, draft, value)) {
         return NULL;
     }
     for (size_t i = 0; i < references->n; i++) {
@@ -216,6 +218,17 @@ struct entry *entry_parse(struct arena *scratch, struct entry_key key,
     struct entry *entry = memcpy(mem_alloc(draft->bytes), draft, head);
     entry_move_texts(entry, (char *)entry, head);
     return entry;
+}
+
+int32_t entry_salvage_id(struct bytes value)
+{
+    const char *json = (const char *)value.data;
+    struct buf unescaped = { 0 };
+    struct json_scan scan = { .at = json, .end = json + value.len, .unescaped = &unescaped };
+    int64_t id = 0;
+    bool is_found = text_to_i64(json_scan_find(&scan, text_of("id")), &id) && id == (int32_t)id;
+    buf_release(&unescaped);
+    return is_found ? (int32_t)id : 0;
 }
 
 void entry_unref(struct entry *entry)

@@ -95,6 +95,9 @@ struct entry_reference entry_reference_of(struct arena *arena, struct text subje
 struct entry *entry_parse(struct arena *scratch, struct entry_key key,
                           const struct coord_record *record);
 
+/* Returns the id in an unreadable value, if it stands before the damage; else 0. */
+int32_t entry_salvage_id(struct bytes value);
+
 void entry_unref(struct entry *entry);
 
 /* Add a record to the batch. */

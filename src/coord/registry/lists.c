@@ -81,16 +81,19 @@ static void list_respond(struct rest *rest, const struct rest_list *list)
         }
         const struct entry *entry = list->select(rest, node);
         key = node->key;
-        if (entry == NULL ||
-            (entry->key.type == ENTRY_SCHEMA && !rest_may_see(rest, entry->key.subject))) {
-            node = treap_next(list->index, node);
-            continue;
-        }
-        if (n_items++ >= skip) {
+        bool is_item = entry != NULL &&
+                       (entry->key.type != ENTRY_SCHEMA || rest_may_see(rest, entry->key.subject));
+        if (is_item && n_items++ >= skip) {
             list->put(rest, entry);
         }
-        int64_t number = list->is_by_name ? INT64_MAX : key.number;
-        node = treap_seek(list->index, (struct treap_key){ key.name, number, key.rank + 1 });
+        if (list->is_by_name) {
+            node = treap_seek(list->index, (struct treap_key){ key.name, INT64_MAX, 0 });
+        } else if (is_item) {
+            node =
+                treap_seek(list->index, (struct treap_key){ key.name, key.number, key.rank + 1 });
+        } else {
+            node = treap_next(list->index, node);
+        }
     }
     json_end_array(&rest->out);
 }
@@ -149,24 +152,21 @@ static bool list_prefix_matches(struct text prefix, struct text subject)
 static const struct entry *list_select_subject(struct rest *rest, const struct treap_node *node)
 {
     struct text subject = node->key.name;
-    if (!list_prefix_matches(rest->subject, subject) ||
-        (rest_flag(rest, "deletedOnly") &&
-         catalog_version(rest->catalog, subject, VERSION_LATEST, false) != NULL)) {
+    if (!list_prefix_matches(rest->subject, subject)) {
         return NULL;
     }
-    return list_select_version(rest, node);
+    const struct entry *live = catalog_version(rest->catalog, subject, VERSION_LATEST, false);
+    return live != NULL ? list_if_wanted(rest, live) : list_select_version(rest, node);
 }
 
 static const struct entry *list_select_schema(struct rest *rest, const struct treap_node *node)
 {
-    const struct entry *entry = list_select_version(rest, node);
     struct text subject = node->key.name, rule_type = rest_text(rest, "ruleType");
+    const struct entry *entry =
+        rest_flag(rest, "latestOnly")
+            ? catalog_version(rest->catalog, subject, VERSION_LATEST, list_wants_deleted(rest))
+            : list_select_version(rest, node);
     if (entry == NULL || !list_prefix_matches(rest->subject, subject)) {
-        return NULL;
-    }
-    if (rest_flag(rest, "latestOnly") &&
-        entry !=
-            catalog_version(rest->catalog, subject, VERSION_LATEST, list_wants_deleted(rest))) {
         return NULL;
     }
     if (rule_type.len > 0 &&
@@ -256,6 +256,7 @@ void rest_list_subjects(struct rest *rest)
 void rest_list_schemas(struct rest *rest)
 {
     struct rest_list list = list_of_prefix(rest);
+    list.is_by_name = rest_flag(rest, "latestOnly");
     list.select = list_select_schema;
     list.put = rest_put_version;
     list_respond(rest, &list);

@@ -171,7 +171,7 @@ static void old_log_is_taken_over(void **state)
     registry_inherit(fx, "{'keytype':'DELETE_SUBJECT','subject':'b'} {'version':2}");
     registry_inherit(fx, KEY("b", "2") VALUE("4", "null"));
     registry_inherit(fx, KEY("c", "3") " {'id':9,'schema':'`bytes`','deleted':true}");
-    registry_inherit(fx, "garbage x\n{'keytype':'KEK'} {}\n" KEY("d", "1") " {");
+    registry_inherit(fx, "garbage x\n{'keytype':'KEK'} {}\n" KEY("d", "1") " {'id':12,");
     fixture_reload(&fx->base);
     assert_int_equal(registry_of(fx)->catalog.n_skipped, 3);
     expect("GET /subjects", "['a','b']");
@@ -181,7 +181,7 @@ static void old_log_is_taken_over(void **state)
     expect("GET /subjects/b/versions/2/schema", "'null'");
     expect("GET /schemas/ids/9/schema", "'bytes'");
     expect(ADD("a", "int"), "{'id':4}");
-    expect(ADD("e", "null"), "{'id':10}");
+    expect(ADD("e", "null"), "{'id':13}");
 }
 
 static void unparsable_predecessor_refuses_the_comparison(void **state)
