@@ -68,7 +68,7 @@ static bool dial_uses_tls(const struct dial *dial)
 static void dial_now(struct timer *timer)
 {
     struct dial *dial = container_of(timer, struct dial, retry);
-    if (dial->wanted && dial->link == NULL && dial->peers->joined) {
+    if (dial->wanted && dial->link == NULL && dial->peers->joined && !dial->peers->closing) {
         const struct peer *peer = dial->peer;
         struct peer_address address = peer->address;
         if (dial->uses_other_host && address.other_host != NULL) {

@@ -504,6 +504,24 @@ static void silent_connections_do_not_keep_nodes_out(void **state)
     end(&test);
 }
 
+/* A replica may take its role in any turn of a shutdown. */
+static void nothing_is_dialled_while_closing(void **state)
+{
+    struct test test;
+    (void)state;
+    begin(&test, NULL);
+    run_until_up(&test);
+    struct side *side = &test.sides[0];
+    peers_close(side->peers, all_closed, side);
+    peers_want(side->peers, 2, PEER_FETCH, true);
+    for (unsigned i = 0; i < 500 && !side->closed; i++) {
+        run_ms(&test, 1);
+    }
+    assert_true(side->closed);
+    side->closed = false;
+    end(&test);
+}
+
 static void a_peer_that_has_ended_is_noticed_at_once(void **state)
 {
     struct test test;
@@ -552,6 +570,7 @@ int main(void)
         cmocka_unit_test(a_joining_node_is_told_why_it_is_refused),
         cmocka_unit_test(garbage_closes_that_connection_only),
         cmocka_unit_test(silent_connections_do_not_keep_nodes_out),
+        cmocka_unit_test(nothing_is_dialled_while_closing),
         cmocka_unit_test(a_peer_that_has_ended_is_noticed_at_once),
     };
     const struct CMUnitTest of_the_first_release[] = {
