@@ -101,6 +101,13 @@ static void follow_partition(struct replicas *r, struct topic_replicas *topic, i
 {
     struct partition *p = topic->partitions[index];
     bool ours = image_has(state->replicas, state->n_replicas, r->node_id);
+    if (ours && r->loading.is_discarding) {
+        /* The replica waits for replicas_load(): a deleted topic's log may still have its name. */
+        for (size_t i = 0; i < r->stores->n; i++) {
+            stray_claim(r, r->stores->items[i], &topic->id, index);
+        }
+        return;
+    }
     if (ours) {
         if (p == NULL) {
             p = topic->partitions[index] = partition_new(r, topic, index);
@@ -249,11 +256,26 @@ void replicas_topic_config_changed(struct replicas *r, struct text name)
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
+static void discard_if_unassigned(struct log *log, void *arg)
+{
+    struct replicas *r = arg;
+    const struct image *image = meta_image(r->meta);
+    if (!image_places(image, log_topic_id(log), log_partition(log), r->node_id)) {
+        stray_add(r, log, stray_reason(image, log), true);
+    }
+}
+
 /* A partition that changes before the cursor reaches it gets its replica then. */
 static void replicas_load(struct loop_task *task)
 {
     struct replicas *r = container_of(task, struct replicas, loading.task);
     struct replicas_loading *loading = &r->loading;
+    if (!stores_scan(r->stores, &loading->logs, loop_budget(r->loop), discard_if_unassigned, r)) {
+        loop_defer(r->loop, LOOP_NEXT, task);
+        return;
+    }
+    loading->is_discarding = false;
+
     const struct image_topic *from;
     while ((from = topic_cursor_get(&loading->cursor, meta_image(r->meta))) != NULL) {
         struct topic_replicas *topic = replicas_get_topic(r, from);
@@ -324,15 +346,6 @@ void replicas_release(struct replicas *r)
     strays_release(r);
 }
 
-static void discard_if_unassigned(struct log *log, void *arg)
-{
-    struct replicas *r = arg;
-    const struct image *image = meta_image(r->meta);
-    if (!image_places(image, log_topic_id(log), log_partition(log), r->node_id)) {
-        stray_add(r, log, stray_reason(image, log), true);
-    }
-}
-
 /* Only Kafka's rack-aware selector is built in; with any other class, consumers read from
  * leaders. */
 static bool selects_by_rack(const struct replicas *r)
@@ -353,11 +366,10 @@ void replicas_start(struct replicas *r, const struct stores *stores, struct meta
     r->rack_aware = selects_by_rack(r);
     log_dirs_start(r);
     remote_storage_start(r);
-    stores_each(stores, discard_if_unassigned, r);
     if (r->transport != NULL) {
         isr_check_lag(r);
     }
-    r->loading.is_running = true;
+    r->loading.is_running = r->loading.is_discarding = true;
     r->loading.done = done;
     r->loading.arg = arg;
     replicas_load(&r->loading.task);

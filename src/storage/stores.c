@@ -93,6 +93,23 @@ void stores_each(const struct stores *stores, void (*visit)(struct log *log, voi
     }
 }
 
+bool stores_scan(const struct stores *stores, struct stores_cursor *cursor, uint64_t n,
+                 void (*visit)(struct log *log, void *arg), void *arg)
+{
+    for (uint64_t n_visited = 0; n_visited < n && cursor->store < stores->n;) {
+        struct map_node *node = map_scan(&stores->items[cursor->store]->logs, &cursor->place);
+        if (node == NULL) {
+            *cursor = (struct stores_cursor){ .store = cursor->store + 1 };
+        }
+        for (; node != NULL; n_visited++) {
+            struct log *log = container_of(node, struct log, node);
+            node = node->chain;
+            visit(log, arg);
+        }
+    }
+    return cursor->store == stores->n;
+}
+
 struct store *stores_find_full(const struct stores *stores)
 {
     for (size_t i = 0; i < stores->n; i++) {

@@ -35,9 +35,10 @@ struct topic_replicas {
     struct preferred_dirs preferred;
 };
 
-/* The creation of the replicas at a start. */
+/* A start: first the unassigned logs are discarded, then the replicas are created. */
 struct replicas_loading {
-    bool is_running;
+    bool is_running, is_discarding;
+    struct stores_cursor logs;
     struct topic_cursor cursor;
     struct loop_task task;
     void (*done)(void *arg);

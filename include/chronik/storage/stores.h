@@ -43,6 +43,17 @@ struct store *stores_choose(const struct stores *stores, uint64_t excluded, size
 /* Calls store_each() for every store. */
 void stores_each(const struct stores *stores, void (*visit)(struct log *log, void *arg), void *arg);
 
+/* A position in a pass over all logs. Zeroed: the beginning. */
+struct stores_cursor {
+    size_t store;
+    uint64_t place; /* see map_scan() */
+};
+
+/* Like stores_each(), for about `n` logs from the cursor on. Logs may come and go between calls;
+ * one that stays is visited once. Returns true if the pass is complete. */
+bool stores_scan(const struct stores *stores, struct stores_cursor *cursor, uint64_t n,
+                 void (*visit)(struct log *log, void *arg), void *arg);
+
 /* Returns a store whose disk is full, or NULL. */
 struct store *stores_find_full(const struct stores *stores);
 

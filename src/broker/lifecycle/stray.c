@@ -20,6 +20,8 @@ struct stray_logs {
     /* Valid only during the scan of the logs. */
     const struct meta_report_directory_response *answer;
     bool has_marker;
+    struct stores_cursor cursor;
+    struct loop_task scan;
     unsigned n_moving; /* logs being moved, plus one during the scan */
     bool failed;
     void (*done)(struct broker *broker);
@@ -118,6 +120,22 @@ static void stray_log_move_unassigned(struct log *log, void *arg)
     }
 }
 
+/* After a report the scan is not divided, since the response does not outlast the turn. */
+static void stray_logs_scan(struct loop_task *task)
+{
+    struct stray_logs *stray_logs = container_of(task, struct stray_logs, scan);
+    struct broker *broker = stray_logs->broker;
+    bool at_once = stray_logs->answer != NULL || stray_logs->has_marker;
+    if (broker->state != BROKER_REPORTING ||
+        stores_scan(&broker->stores, &stray_logs->cursor,
+                    at_once ? UINT64_MAX : loop_budget(broker->loop), stray_log_move_unassigned,
+                    stray_logs)) {
+        stray_logs_one_done(stray_logs, 0);
+    } else {
+        loop_defer(broker->loop, LOOP_NEXT, task);
+    }
+}
+
 void stray_logs_move(struct broker *broker, const struct meta_report_directory_response *answer)
 {
     struct stray_logs *stray_logs = mem_zalloc(sizeof *stray_logs);
@@ -128,8 +146,8 @@ void stray_logs_move(struct broker *broker, const struct meta_report_directory_r
                                        .n_moving = 1,
                                        .done = broker_serve };
     free(path);
-    stores_each(&broker->stores, stray_log_move_unassigned, stray_logs);
-    stray_logs_one_done(stray_logs, 0);
+    loop_task_init(&stray_logs->scan, stray_logs_scan);
+    stray_logs_scan(&stray_logs->scan);
 }
 
 /* ---- logs of a lost history -------------------------------------------------------------------*/

@@ -191,6 +191,62 @@ static void a_move_during_the_start_leaves_a_stray(void **state)
         stray_is_pending(&fx.nodes[1].replicas, fx.nodes[1].store, &(struct uuid){ { 1 } }, 0));
 }
 
+/* Node 1 has more logs than it checks in a turn: those of a topic that was deleted while it was
+ * down. */
+static void restart_with_deleted_logs(void)
+{
+    const struct command_delete_topic command = { .topic_id = { { 2 } } };
+    apply_topic(fx.image, "gone", 2, 1, (const int32_t[]){ 1 }, 1);
+    assert_int_equal(apply_one(fx.image, COMMAND_DELETE_TOPIC, &command).error, KAFKA_NONE);
+    for (int32_t i = 0; i < (int32_t)loop_budget(fx.loop) + 100; i++) {
+        assert_non_null(store_create(fx.nodes[1].store, &command.topic_id, text_of("gone"), i,
+                                     &partition_at(&fx, 1)->topic->config.log));
+    }
+    put_records(&fx, 1, 1);
+    run_durable(&fx, 1);
+    node_restart(&fx, 1);
+}
+
+static void count_log(struct log *log, void *n)
+{
+    (void)log;
+    ++*(size_t *)n;
+}
+
+static size_t count_logs(void)
+{
+    size_t n = 0;
+    store_each(fx.nodes[1].store, count_log, &n);
+    return n;
+}
+
+static void a_start_discards_logs_in_parts_before_it_creates_any(void **state)
+{
+    (void)state;
+    restart_with_deleted_logs();
+    assert_in_range(count_logs(), 2, 102);
+    apply_topic(fx.image, "gone", 3, TOPIC_PARTITIONS, (const int32_t[]){ 1 }, 1);
+    replicas_topic_changed(&fx.nodes[1].replicas, image_topic(fx.image, text_of("gone")));
+    assert_int_equal(fx.nodes[1].replicas.n_partitions, 0);
+    run_until(&fx, first_is_at_rest);
+    assert_int_equal(fx.nodes[1].replicas.n_partitions, 1 + TOPIC_PARTITIONS);
+    assert_int_equal(count_logs(), 1 + TOPIC_PARTITIONS);
+}
+
+static void a_replica_that_moves_back_during_the_start_keeps_its_log(void **state)
+{
+    (void)state;
+    restart_with_deleted_logs();
+    move_to(&fx, 2, "23");
+    tell(&fx, 1);
+    move_to(&fx, 2, "123");
+    tell(&fx, 1);
+    assert_false(
+        stray_is_pending(&fx.nodes[1].replicas, fx.nodes[1].store, &(struct uuid){ { 1 } }, 0));
+    run_until(&fx, first_is_at_rest);
+    assert_int_equal(end_at(&fx, 1), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -203,6 +259,8 @@ int main(void)
         TEST(a_scan_outlives_its_next_replica_and_repeats),
         TEST(a_deletion_during_the_start_takes_its_logs),
         TEST(a_move_during_the_start_leaves_a_stray),
+        TEST(a_start_discards_logs_in_parts_before_it_creates_any),
+        TEST(a_replica_that_moves_back_during_the_start_keeps_its_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
