@@ -66,8 +66,10 @@ class Tiered(Cluster):
     def ctl(self, *words, code=0):
         """The rows of a command of chronikctl, and its messages."""
         brokers = ",".join(self[node].bootstrap for node in self.running())
+        end = words.index("--") if "--" in words else len(words)
         done = subprocess.run(
-            [self.program, *words, "--json"], text=True, capture_output=True, check=False,
+            [self.program, *words[:end], "--json", *words[end:]],
+            text=True, capture_output=True, check=False,
             timeout=300, env={"CHRONIK_BROKERS": brokers, "HOME": self[1].work,
                               "AWS_ACCESS_KEY_ID": s3_server.ACCESS_KEY,
                               "AWS_SECRET_ACCESS_KEY": s3_server.SECRET_KEY})

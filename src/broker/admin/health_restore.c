@@ -1,13 +1,11 @@
 /* Health checks of what a lost settings file, a restore or a takeover leaves to the operator. */
-#include "health_report.h"
+#include "health_names.h"
 
 #include "broker/internal.h"
 
 #include <chronik/meta/defaults.h>
 #include <chronik/replica/remote.h>
 #include <inttypes.h>
-
-enum { UNCOPIED_NAMED_MAX = 10 };
 
 void defaults_check_health(struct health_report *report)
 {
@@ -52,36 +50,32 @@ void restorable_check_health(struct health_report *report)
 {
     const struct config_layers layers = api_config(&report->broker->api);
     struct arena scratch = { 0 };
-    const char *names = "";
-    size_t n = 0, n_named = 0;
+    struct health_names topics = { 0 };
     if (!remote_storage_may_write(&report->broker->replicas)) {
         return;
     }
     for (size_t i = 0; i < image_topic_count(report->image); i++) {
         const struct image_topic *topic = image_topic_at(report->image, i);
-        if (restorable_lacks(topic, layers, &scratch) && n++ < UNCOPIED_NAMED_MAX &&
-            health_may_name(report, topic->name)) {
-            names = arena_printf(report->arena, "%s %s", names, topic->name).data;
-            n_named++;
+        if (restorable_lacks(topic, layers, &scratch)) {
+            health_names_add(report, &topics, topic->name, -1);
         }
     }
     arena_release(&scratch);
-    if (n == 0) {
+    if (topics.n == 0) {
         return;
     }
     struct text message = arena_printf(
-        report->arena, "%zu %s no records in the bucket, and would be empty after a restore", n,
-        n == 1 ? "topic has" : "topics have");
-    if (n_named == 0) {
+        report->arena, "%zu %s no records in the bucket, and would be empty after a restore",
+        topics.n, topics.n == 1 ? "topic has" : "topics have");
+    if (topics.n_items == 0) {
         health_note(report, message, text_of("set remote.storage.enable=true for them"));
         return;
     }
-    health_note(
-        report,
-        arena_printf(report->arena, "%s:%s%s", message.data, names, n > n_named ? " …" : ""),
-        arena_printf(report->arena,
-                     "copy them: chronikctl topic alter%s remote.storage.enable=true --yes",
-                     names));
+    health_note(report,
+                arena_printf(report->arena, "%s: %s", message.data,
+                             health_names_text(report->arena, &topics)),
+                health_names_remedy(report->arena, &topics, "copy them: chronikctl topic alter",
+                                    "--setting remote.storage.enable=true --yes"));
 }
 
 void mounts_check_health(struct health_report *report)

@@ -1,5 +1,5 @@
 /* The rows "bucket" and "backup" of `chronikctl status`. */
-#include "broker/admin/health_report.h"
+#include "broker/admin/health_names.h"
 #include "broker/internal.h"
 
 #include <chronik/meta/bucket_record.h>
@@ -9,32 +9,28 @@
 /* A backup is late when a change has waited for both. */
 enum { BACKUP_LATE_INTERVALS = 6, BACKUP_LATE_S = 10 };
 
-enum { ADOPTED_NAMED_MAX = 20 };
-
 /* Only the lost metadata knew whether an adopted topic was tiered. */
 static void bucket_note_adopted(struct health_report *report)
 {
-    const char *names = "";
-    size_t n = 0;
-    for (size_t i = 0; i < image_topic_count(report->image) && n < ADOPTED_NAMED_MAX; i++) {
+    struct health_names topics = { 0 };
+    for (size_t i = 0; i < image_topic_count(report->image); i++) {
         const struct image_topic *topic = image_topic_at(report->image, i);
-        if (topic->adopted && !topic->internal && health_may_name(report, topic->name)) {
-            names = arena_printf(report->arena, "%s %s", names, topic->name).data;
-            n++;
+        if (topic->adopted && !topic->internal) {
+            health_names_add(report, &topics, topic->name, -1);
         }
     }
-    if (n == 0) {
+    if (topics.n_items == 0) {
         return;
     }
     health_note(report,
                 arena_printf(report->arena,
                              "the bucket may have older records of topics that have lost their "
-                             "settings:%s",
-                             names),
-                arena_printf(report->arena,
-                             "read them again, for the topics that were tiered: chronikctl topic "
-                             "alter%s remote.storage.enable=true --yes",
-                             names));
+                             "settings: %s",
+                             health_names_text(report->arena, &topics)),
+                health_names_remedy(
+                    report->arena, &topics,
+                    "read them again, for the topics that were tiered: chronikctl topic alter",
+                    "--setting remote.storage.enable=true --yes"));
 }
 
 void bucket_check_health(struct health_report *report)

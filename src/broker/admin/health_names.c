@@ -1,0 +1,53 @@
+/* Lists of names in messages and remedies. */
+#include "health_names.h"
+
+#include <inttypes.h>
+
+enum { NAMES_IN_MESSAGE = 3 };
+
+void health_names_add(struct health_report *report, struct health_names *names, const char *topic,
+                      int32_t partition)
+{
+    names->n++;
+    if (names->n_items < NAMES_IN_COMMAND && health_may_name(report, topic)) {
+        names->items[names->n_items++] =
+            partition < 0 ? topic
+                          : arena_printf(report->arena, "%s-%" PRId32, topic, partition).data;
+    }
+}
+
+static const char *health_names_join(struct arena *arena, const struct health_names *names,
+                                     size_t max, const char *separator)
+{
+    struct buf all = { 0 };
+    for (size_t i = 0; i < min_u64(names->n_items, max); i++) {
+        buf_printf(&all, "%s%s", i > 0 ? separator : "", names->items[i]);
+    }
+    buf_put_u8(&all, 0);
+    const char *joined = arena_dup(arena, all.data, all.len);
+    buf_release(&all);
+    return joined;
+}
+
+const char *health_names_text(struct arena *arena, const struct health_names *names)
+{
+    const char *first = health_names_join(arena, names, NAMES_IN_MESSAGE, ", ");
+    size_t n_more = names->n - min_u64(names->n_items, NAMES_IN_MESSAGE);
+    if (names->n_items == 0) {
+        return "what you may not describe";
+    }
+    return n_more == 0 ? first : arena_printf(arena, "%s and %zu more", first, n_more).data;
+}
+
+struct text health_names_remedy(struct arena *arena, const struct health_names *names,
+                                const char *head, const char *flags)
+{
+    const char *words = health_names_join(arena, names, SIZE_MAX, " ");
+    if (names->n_items == 0) {
+        return text_of("");
+    }
+    if (words[0] == '-' || strstr(words, " -") != NULL) {
+        return arena_printf(arena, "%s %s -- %s", head, flags, words);
+    }
+    return arena_printf(arena, "%s %s %s", head, words, flags);
+}

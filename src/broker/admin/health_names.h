@@ -1,0 +1,26 @@
+/* The topics or partitions that a finding of a health check names. */
+#ifndef CHRONIK_SRC_BROKER_ADMIN_HEALTH_NAMES_H
+#define CHRONIK_SRC_BROKER_ADMIN_HEALTH_NAMES_H
+
+#include "health_report.h"
+
+enum { NAMES_IN_COMMAND = 64 };
+
+/* Begins zeroed. */
+struct health_names {
+    const char *items[NAMES_IN_COMMAND]; /* those that the reader may know */
+    size_t n_items, n;
+};
+
+/* `partition` -1: the whole topic. */
+void health_names_add(struct health_report *report, struct health_names *names, const char *topic,
+                      int32_t partition);
+
+/* "a, b, c and 4 more" */
+const char *health_names_text(struct arena *arena, const struct health_names *names);
+
+/* A remedy that ends with a command; none if the reader may know no name. */
+struct text health_names_remedy(struct arena *arena, const struct health_names *names,
+                                const char *head, const char *flags);
+
+#endif
