@@ -56,3 +56,5 @@ client_test(compare_with_kafka ${CMAKE_CURRENT_SOURCE_DIR}/compare_with_kafka)
 set_tests_properties(clients/compare_with_kafka PROPERTIES TIMEOUT 3600)
 client_test(dump_log ${CMAKE_CURRENT_SOURCE_DIR}/dump_log --optional
             --binary $<TARGET_FILE:chronikd> --load $<TARGET_FILE:crash_load>)
+chronik_run(clients/serializers ${CMAKE_CURRENT_SOURCE_DIR}/serializers_test
+            $<TARGET_FILE:chronikd>)
