@@ -1,2 +1,3 @@
 # Mirrors of other clusters.
 chronik_scenarios(mirror metadata_test $<TARGET_FILE:chronikd>)
+chronik_scenarios(mirror groups_test $<TARGET_FILE:chronikd>)
