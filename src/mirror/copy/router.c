@@ -4,6 +4,8 @@
  * deposed leader that is cut off from its cluster would go on responding without an error. */
 #include "internal.h"
 
+#include <errno.h>
+
 enum {
     ROUTER_PAUSE_MS = 50, /* between requests, and the first backoff */
     ROUTER_DOUBLINGS = 6,
@@ -82,6 +84,15 @@ static void router_place(struct copier *c, int32_t leader, int32_t epoch)
     }
     if (!router_knows_broker(c->router, leader)) {
         router_retry(c, "the partition has no leader at the source");
+        return;
+    }
+    struct partition *p = c->watch.partition;
+    int error = mirrored_check_append(p, MIB(1));
+    if (error == 0 && store_writable(log_store(p->log)) == -ENOSPC) {
+        error = -ENOSPC;
+    }
+    if (error != 0 && c->phase != COPY_WATCHING) { /* the records would be fetched in vain */
+        router_retry(c, intake_error_text(error));
         return;
     }
     c->source_epoch = epoch;

@@ -1,3 +1,4 @@
 # Mirrors of other clusters.
 chronik_scenarios(mirror metadata_test $<TARGET_FILE:chronikd>)
 chronik_scenarios(mirror groups_test $<TARGET_FILE:chronikd>)
+chronik_scenarios(mirror records_test $<TARGET_FILE:chronikd>)

@@ -202,6 +202,32 @@ static void control_batches_that_are_no_markers_change_nothing(void **state)
     producers_release(&producers);
 }
 
+static void a_reset_drops_all_producers_and_earlier_seeds(void **state)
+{
+    (void)state;
+    struct producers producers, seed;
+    struct batch_builder builder;
+    struct batch reset;
+    producers_init(&producers, 1);
+    producers_init(&seed, 1);
+    apply(&producers, data(7, 0, 0, 1), 0, 0);
+    producers_copy_below(&producers, 1, SIZE_MAX, NULL, 0, &seed);
+    assert_true(decide(&producers, data(7, 0, 0, 1)).duplicate);
+
+    batch_builder_init(&builder);
+    builder.base_offset = 1;
+    assert_int_equal(batch_parse(batch_build_reset(&builder, 0), &reset), KAFKA_NONE);
+    producers_apply(&producers, &reset, 0);
+    producers_fill_below(&producers, &seed, 1);
+    assert_true(decide(&producers, data(7, 0, 0, 1)).unknown);
+
+    reset.attributes = 0; /* a client's record with the same key */
+    assert_false(batch_is_reset(&reset));
+    batch_builder_release(&builder);
+    producers_release(&producers);
+    producers_release(&seed);
+}
+
 static void a_seed_does_not_bring_back_a_truncated_marker(void **state)
 {
     (void)state;
@@ -712,6 +738,7 @@ int main(void)
         cmocka_unit_test(epochs_only_rise_and_begin_at_zero),
         cmocka_unit_test(markers_end_transactions_and_begin_epochs),
         cmocka_unit_test(control_batches_that_are_no_markers_change_nothing),
+        cmocka_unit_test(a_reset_drops_all_producers_and_earlier_seeds),
         cmocka_unit_test(a_seed_does_not_bring_back_a_truncated_marker),
         cmocka_unit_test(coordinators_write_without_sequences),
         cmocka_unit_test(producers_expire_by_the_time_of_the_append),

@@ -1,4 +1,4 @@
-foreach(test compress error golden message_set record_check records)
+foreach(test batch_compare compress error golden message_set record_check records)
   chronik_test(wire/${test}_test USES chronik_wire)
   target_compile_definitions(wire-${test}_test PRIVATE
     CHRONIK_GOLDEN="${CMAKE_CURRENT_SOURCE_DIR}/golden")
