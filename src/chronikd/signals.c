@@ -31,19 +31,30 @@ static void on_state_signal(void *arg, int signum)
 
 /* A node that has started before its disk was mounted would go on to overwrite that disk's files,
  * since it opens them by their paths. So would a clean stop. */
+static void stop_if_covered(struct broker *broker, const struct file *file, const char *dir)
+{
+    if (file_is_covered(file)) {
+        diag_error(broker->diag, DIAG_STORE,
+                   "a disk was mounted over a directory in use: start again. What this process has "
+                   "written lies under the mount point data=%s",
+                   dir);
+        broker->exit_code = EXIT_STORAGE;
+        loop_stop(broker->loop);
+    }
+}
+
 static void on_mounts_changed(void *arg)
 {
-    struct broker *broker = arg;
+    const struct signals *signals = arg;
+    struct broker *broker = signals->broker;
     for (size_t i = 0; i < broker->stores.n; i++) {
         const struct store *store = broker->stores.items[i];
-        if (!store_is_offline(store) && file_is_covered(store_lock_file(store))) {
-            diag_error(broker->diag, DIAG_STORE,
-                       "a disk was mounted over the log directory in use: start again. What this "
-                       "process has written lies under the mount point data=%s",
-                       store_path(store));
-            broker->exit_code = EXIT_STORAGE;
-            loop_stop(broker->loop);
+        if (!store_is_offline(store)) {
+            stop_if_covered(broker, store_lock_file(store), store_path(store));
         }
+    }
+    if (signals->metadata_dir != NULL) {
+        stop_if_covered(broker, signals->metadata_dir, broker->options->metadata_dir);
     }
 }
 
@@ -86,7 +97,11 @@ void signals_start(struct signals *signals, struct broker *broker,
     for (size_t i = 0; i < countof(SIGNALS); i++) {
         loop_on_signal(broker->loop, SIGNALS[i].signum, SIGNALS[i].caught, signals);
     }
-    loop_on_mounts(broker->loop, on_mounts_changed, broker);
+    if (strcmp(broker->options->metadata_dir, broker->options->data_dir) != 0) {
+        /* The Raft store reports a directory that cannot be opened. */
+        file_open(broker->options->metadata_dir, FILE_READ, &signals->metadata_dir);
+    }
+    loop_on_mounts(broker->loop, on_mounts_changed, signals);
     timer_init(&signals->watchdog, broker->loop, signals_ping_watchdog);
     signals->watchdog_ns = process_watchdog_ns();
     if (signals->watchdog_ns > 0) {
@@ -96,5 +111,6 @@ void signals_start(struct signals *signals, struct broker *broker,
 
 void signals_end(struct signals *signals)
 {
+    file_close(signals->metadata_dir);
     reload_free(signals->reload);
 }

@@ -11,6 +11,7 @@
 struct signals {
     struct broker *broker;
     struct reload *reload;
+    struct file *metadata_dir; /* NULL if it is the first log directory */
     struct timer watchdog;
     uint64_t watchdog_ns; /* 0: there is no watchdog */
 };

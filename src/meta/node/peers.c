@@ -95,6 +95,12 @@ enum meta_peer_status meta_check_peer(const struct meta *meta, int32_t node,
         return META_REMOVED;
     }
 
+    /* A start has applied only the snapshot, which may predate the peer's present disk. */
+    if (!meta->caught_up && peer != NULL && !uuid_is_zero(&peer->log_directory) &&
+        (uuid_equal(&peer->log_directory, raft_directory) ||
+         uuid_equal(&peer->raft_directory, raft_directory))) {
+        return META_KNOWN;
+    }
     if (registered ? image_directory(broker, raft_directory) != NULL
                    : peer != NULL && uuid_equal(&peer->log_directory, raft_directory)) {
         return META_KNOWN; /* it no longer votes, or votes with a later replica */
