@@ -89,6 +89,7 @@ class Machine(Chronikd):
         self.is_switched_off = False
         self.disks: dict[int, Disk] = {}  # where they belong
         self.mounted: dict[int, Disk] = {}
+        self.served_from: Disk | None = None  # the last metadata_disk() with which it has served
         self.root_view = os.path.join(hardware.path, self.name)  # shows what mounts hide
         os.makedirs(root)
         mount(root, self.root_view)
@@ -111,6 +112,9 @@ class Machine(Chronikd):
 
     def under_mount(self, slot: int) -> str:
         return os.path.join(self.root_view, "disk%d" % slot, "data")
+
+    def metadata_disk(self) -> Disk | None:
+        return self.mounted.get(self.metadata_home or 1)
 
     def attach(self, slot: int, disk: Disk | None) -> None:
         if self.mounted.pop(slot, None):
@@ -203,7 +207,10 @@ class Machine(Chronikd):
             return ""
 
     def serves(self) -> bool:
-        return self.alive() and self.readiness().startswith(("serving", "catching up"))
+        if not self.alive() or not self.readiness().startswith(("serving", "catching up")):
+            return False
+        self.served_from = self.metadata_disk()
+        return True
 
     def logged(self, level: str) -> list[str]:
         """The distinct messages of its last process."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
@@ -21,7 +22,7 @@ ADVICE = ("copies", "restorable", "level", "disk-growth", "clients", "reassignin
           "spare-replicas")
 LOSSY = re.compile(r"--accept-loss|--unclean|--restore-partial|stray drop|topic trim|"
                    r"partition repair|drop-strays|remote accept|delete.on.disable|"
-                   r"backup.enable=false|topic delete \S+ --yes$")
+                   r"are lost for good|backup.enable=false|topic delete \S+ --yes$")
 KEEPS_RECORDS = re.compile(r"keeps? (all|its) logs|remote accept")  # such a remedy excuses none
 TRIM = re.compile(r"topic trim (\S+) --before (\d+)=(\d+)")
 READ_ONLY = re.compile(r"chronikctl (status|balance|\w+ (list|describe|quorum|check|audit|key))")
@@ -97,6 +98,9 @@ def read_backup(remedy: Remedy) -> bool:
         return False
     reader = Cluster(cluster.site, "reader", Layout(), {})
     reader.machines[0].once = remedy.match[1].split()
+    store = cluster.site.store
+    if store and reader.machines[0].once[-1] in store.other:  # the cluster has accepted that bucket
+        store.misled.add(reader.machines[0].name)
     reader.start()
     follow(reader)
     for value in values & reader.observe().readable:
@@ -184,6 +188,24 @@ def move_raft_aside(remedy: Remedy) -> bool:
     return True
 
 
+def recover_voters(remedy: Remedy) -> bool:
+    """The manual's steps, only if the other voters have lost the disks with which they served."""
+    cluster = remedy.cluster
+    survivors = [machine for machine in cluster.machines
+                 if machine.metadata_disk() is machine.served_from]
+    is_repaired = all(machine.is_writable() for machine in cluster.machines)
+    if (len(survivors), len(cluster.machines)) != (1, 3) or not is_repaired or cluster.serving():
+        return False
+    machine = survivors[0]
+    machine.halt(True)
+    done = subprocess.run([machine.binary, "server.properties", "--recover-voters",
+                           "--cluster-id=" + cluster.id], cwd=machine.work, capture_output=True,
+                          text=True, check=False)
+    if done.returncode != 0:
+        remedy.failure = "--recover-voters: " + done.stderr
+    return True
+
+
 def free_space(remedy: Remedy) -> bool:
     fillers = [path for machine in remedy.machines() for path in machine.fillers()]
     for path in fillers:
@@ -216,6 +238,7 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"mounted\?|mount (the|its) disk", mount_disks),
     (r"or another --data-dir|use empty ones for", use_other_directory),
     (r"stop this node and move (\S+) aside", move_raft_aside),
+    (r"most (of them|voters) are lost for good", recover_voters),
     (r"(bring|put) (it|that|that one) back|bring back its disk", bring_back),
     (r"log.dirs and metadata.log.dir as they were", reset_directories),
     (r"replace (its|the) disk|the disk hangs", replace_disks),
@@ -250,6 +273,8 @@ def run_first(remedies: list[Remedy], seen: Observation, done: list[str]) -> boo
                 cluster.ledger.note_trim("%s-%s" % (trim[1], trim[2]), int(trim[3]))
             if remedy.failure and done.count(name) == RUNS_MAX:
                 raise Violation("rule 2, a printed command fails", remedy.failure)
+            if remedy.act is recover_voters:
+                return True  # it gives up no records
             if "drop-strays" in name and any("start a new node" in earlier for earlier in done):
                 return True  # it excuses no record that those nodes had to read
             for reason in message.text.split(". Also, ") if remedy.is_lossy() else ():
