@@ -42,7 +42,7 @@ void bucket_check_health(struct health_report *report)
         if (f.topic != NULL && !health_may_name(report, f.topic)) {
             f.message = text_of("the bucket does not match a topic that you may not describe");
             f.remedy = text_of("repeat this as a user that may describe all topics");
-        } else if (f.topic != NULL) {
+        } else { /* metadata on a full disk also lags, so that the bucket seems newer */
             f.remedy = health_remedy_with_space(report, f.remedy);
         }
         (f.is_fault ? health_fault : health_note)(report, f.message, f.remedy);
