@@ -142,6 +142,7 @@ def leave_copy(site: Site, step: Step) -> None:
     with site.destroying():
         for machine, slot in each_slot(machines, step):
             copy_directory(machine.data(slot), machine.under_mount(slot))
+            machine.hidden_backups.add(machine.under_mount(slot))
 
 
 def metadata_dir(site: Site, step: Step) -> None:

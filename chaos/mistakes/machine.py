@@ -89,6 +89,7 @@ class Machine(Chronikd):
         self.is_switched_off = False
         self.disks: dict[int, Disk] = {}  # where they belong
         self.mounted: dict[int, Disk] = {}
+        self.hidden_backups: set[str] = set()  # copies under a mount that no node has seen
         self.served_from: Disk | None = None  # the last metadata_disk() with which it has served
         self.root_view = os.path.join(hardware.path, self.name)  # shows what mounts hide
         os.makedirs(root)
@@ -122,6 +123,8 @@ class Machine(Chronikd):
         if disk:
             mount(disk.path, self.mount_point(slot))
             self.mounted[slot] = disk
+        else:
+            self.hidden_backups.discard(self.under_mount(slot))
 
     def install(self, slot: int) -> None:
         """Mounts an empty disk. The one that belonged there is thrown away."""
@@ -149,7 +152,7 @@ class Machine(Chronikd):
         """Yields all that may have records, mounted or not."""
         for slot, disk in self.disks.items():
             for path in (os.path.join(disk.path, "data"), self.under_mount(slot)):
-                if os.path.isdir(path):
+                if os.path.isdir(path) and path not in self.hidden_backups:
                     yield slot, path
 
     def scrap(self) -> None:
