@@ -15,6 +15,7 @@
 enum {
     UNCOMMITTED_MAX = 16 << 20, /* bytes of a partition */
     ABORTS_MAX = 1000,          /* markers in one append */
+    PRODUCERS_FEW = 1000,       /* a partition with no more is not stopped for their memory */
     CUT_RETRY_MS = 1000,
 };
 
@@ -123,6 +124,16 @@ int mirrored_check_append(const struct partition *p, uint64_t len)
     }
     if (!mirror_is_copying(mirrored_topic(p), partition_metadata(p))) {
         return -EPERM;
+    }
+    /* Eviction spares open transactions, and no coordinator limits those of a source. */
+    const struct producers *producers = log_producers(p->log);
+    if (producers_count(producers) > PRODUCERS_FEW && producers->owner.account != NULL &&
+        !account_admits(producers->owner.account, 0, true)) {
+        size_t n_open;
+        free(producers_txns(producers, &n_open));
+        if (n_open > PRODUCERS_FEW) {
+            return -ENOMEM;
+        }
     }
     bool is_ahead = p->high_watermark < log_end(p->log) &&
                     log_bytes_from(p->log, p->high_watermark) + len > UNCOMMITTED_MAX;

@@ -29,6 +29,7 @@ void mirrored_epoch_end(const struct partition *p, int32_t epoch, int32_t *ret_e
  *
  *   -EPERM   the replica does not lead, or the partition is in another stage
  *   -EBUSY   too few replicas are in sync (R3)
+ *   -ENOMEM  open transactions have used up the memory for producers
  *   -EAGAIN  too much of the log is uncommitted, or more work is left: call again */
 
 /* Checks whether `len` bytes of the source could be appended now. */

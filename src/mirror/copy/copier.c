@@ -202,7 +202,7 @@ static void copier_free(struct copier *c)
 static void copier_choose_phase(struct copier *c, const struct image_topic *topic,
                                 const struct image_partition *state)
 {
-    int stage = state->mirror->stage;
+    int8_t stage = state->mirror->stage;
     bool copies = mirror_is_copying(topic, state) && c->fault == MIRROR_FAULT_NONE;
     bool watches = (stage == MIRROR_STAGE_FAILED || stage == MIRROR_STAGE_STOPPED) &&
                    topic->mirror_state != MIRROR_PAUSED && topic->mirror_fault == MIRROR_FAULT_NONE;

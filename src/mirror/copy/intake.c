@@ -214,6 +214,8 @@ const char *intake_error_text(int error)
         return "the replicas here are slow to write";
     case -ENOSPC:
         return "the disk is full";
+    case -ENOMEM:
+        return "the source has too many open transactions: raise chronik.memory.bytes";
     case -EFBIG:
         return "a batch of the source is larger than the journal can hold";
     default:
