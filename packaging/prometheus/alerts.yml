@@ -274,3 +274,35 @@ groups:
       summary: "Another cluster has taken over the bucket of {{$labels.instance}}"
       description: "A cluster was restored from this one's bucket. Move the clients to one of the two, and stop the other."
       runbook: docs/operate/restore.md#what-returns
+  - alert: ChronikdMirrorSilent
+    for: 5m
+    labels: {severity: warning}
+    expr: "chronikd_mirror_partitions{job=\"chronikd\",condition=\"silent\"} > 0"
+    annotations:
+      summary: "{{$labels.instance}} hears nothing from the source of {{$value}} mirrored partitions"
+      description: "Their lag is unknown. chronikctl mirror status names the reason."
+      runbook: docs/operate/metrics.md#mirrors
+  - alert: ChronikdMirrorFailed
+    for: 1m
+    labels: {severity: warning}
+    expr: "chronikd_mirror_partitions{job=\"chronikd\",condition=~\"failed|stale\"} > 0"
+    annotations:
+      summary: "{{$value}} mirrored partitions on {{$labels.instance}} are {{$labels.condition}}"
+      description: "They keep their records. chronikctl mirror status names the next step."
+      runbook: docs/operate/metrics.md#mirrors
+  - alert: ChronikdMirrorLags
+    for: 15m
+    labels: {severity: warning}
+    expr: "chronikd_mirror_max_lag_seconds{job=\"chronikd\"} > 300"
+    annotations:
+      summary: "A mirrored topic on {{$labels.instance}} is {{$value | humanizeDuration}} behind"
+      description: "A failover would lack that much. Look at the mirror's rate, and at the source's quotas."
+      runbook: docs/operate/metrics.md#mirrors
+  - alert: ChronikdMirrorLateWrites
+    for: 1m
+    labels: {severity: critical}
+    expr: "chronikd_mirror_partitions{job=\"chronikd\",condition=\"late\"} > 0"
+    annotations:
+      summary: "The source has further records in {{$value}} partitions that are no longer mirrored"
+      description: "Move their producers here. chronikctl mirror status names the offsets."
+      runbook: docs/operate/metrics.md#mirrors

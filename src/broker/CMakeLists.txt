@@ -35,6 +35,7 @@ chronik_layer(broker
     admin/health.c
     admin/health_directories.c
     admin/health_disks.c
+    admin/health_mirrors.c
     admin/health_names.c
     admin/health_partitions.c
     admin/health_queues.c

@@ -9,6 +9,7 @@ chronik_layer(mirror
     offset_sync.c
     secrets.c
     source.c
+    status.c
     copy/batches.c
     copy/compare.c
     copy/copier.c

@@ -46,8 +46,8 @@ static void describe_mirror(const struct mirror *m, struct arena *arena,
     }
 }
 
-static void describe_partition(const struct mirrors *all, const struct image_topic *topic,
-                               int32_t index, struct describe_mirrors_response_partition *to)
+void describe_partition(const struct mirrors *all, const struct image_topic *topic, int32_t index,
+                        struct describe_mirrors_response_partition *to)
 {
     const struct image_partition *from = &topic->partitions[index];
     const struct partition *p = replicas_partition(all->replicas, &topic->id, index);

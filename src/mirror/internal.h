@@ -59,6 +59,10 @@ int64_t mirrors_throttled_rate(const struct mirrors *all);
 
 enum { DESCRIBE_PAGE_PARTITIONS = 4000, DESCRIBE_PAGE_TOPICS = 1000 };
 
+struct describe_mirrors_response_partition;
+void describe_partition(const struct mirrors *all, const struct image_topic *topic, int32_t index,
+                        struct describe_mirrors_response_partition *to);
+
 /* Returns the time since `then_ns` of the loop's clock; -1 if that is 0. */
 int64_t describe_age_ms(const struct mirrors *all, uint64_t then_ns);
 

@@ -310,6 +310,7 @@ static const struct {
     { "defaults", defaults_check_health, false },
     { "restorable", restorable_check_health, true },
     { "mounts", mounts_check_health, false },
+    { "mirrors", mirrors_check_health, false },
     { "bucket", bucket_check_health, false },
     { "backup", backup_check_health, true },
     { "tokens", health_check_tokens, true },

@@ -6,6 +6,7 @@
 #include <chronik/base/states.h>
 #include <chronik/io/offload.h>
 #include <chronik/io/pool.h>
+#include <chronik/mirror/status.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -321,6 +322,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     server_metrics(broker->server, &broker->metrics);
     replicas_metrics(&broker->replicas, &broker->metrics);
     coord_metrics(&broker->coord, &broker->metrics);
+    mirrors_metrics(&broker->api.mirrors, &broker->metrics);
     api_metrics(&broker->api, &broker->metrics);
     timer_set_in(&broker->watchdog, COMPLAIN_S * NS_PER_S);
     open_stores(broker);
