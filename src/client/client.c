@@ -295,7 +295,7 @@ int client_new(struct loop *loop, const struct client_options *options, struct c
     list_init(&client->calls);
     arena_init(&client->lookup_arena, METADATA_MAX);
     if (!nodes_parse(client, options->bootstrap)) {
-        client_close(client);
+        client_abort(client);
         return -EINVAL;
     }
     *ret_client = client;
@@ -376,7 +376,7 @@ void client_free(struct client *client)
     client_destroy(client);
 }
 
-void client_close(struct client *client)
+void client_abort(struct client *client)
 {
     if (client == NULL) {
         return;

@@ -184,7 +184,7 @@ void discovery_stop(struct mirror *m)
         return;
     }
     if (d->client != NULL) {
-        client_close(d->client);
+        client_abort(d->client);
     }
     if (d->proposing != NULL) {
         meta_cancel(m->all->meta, d->proposing);

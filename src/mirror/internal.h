@@ -101,7 +101,7 @@ void secrets_reseal(struct timer *timer);
 
 /* Returns a client with connections of its own, which logs in, checks each address and the source's
  * cluster id (R9), and keeps `problem` and `heard_ns`. NULL: the mirror is locked, or its settings
- * are unusable. client_close() ends the client, after which no `done` is called. */
+ * are unusable. client_abort() ends the client, after which no `done` is called. */
 struct client *mirror_client_new(struct mirror *m, unsigned timeout_ms);
 
 #endif

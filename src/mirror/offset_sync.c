@@ -413,7 +413,7 @@ void offset_sync_free(struct offset_sync *sync)
     if (sync == NULL) {
         return;
     }
-    client_close(sync->client);
+    client_abort(sync->client);
     timer_cancel(&sync->timer);
     loop_task_cancel(&sync->task);
     list_remove(&sync->want.link);

@@ -74,7 +74,7 @@ void client_free(struct client *client);
 
 /* Like client_free(), but returns at once; it may be called from `done`. Calls in flight are
  * dropped without `done`, and neither they nor the options are used again. NULL is fine. */
-void client_close(struct client *client);
+void client_abort(struct client *client);
 
 /* A bootstrap address, or one from the metadata. */
 struct client_node {

@@ -301,7 +301,7 @@ void lane_free(struct lane *lane)
 {
     check(lane->copiers.n == 0);
     if (lane->client != NULL) {
-        client_close(lane->client);
+        client_abort(lane->client);
     }
     lane->router->mirror->all->copiers->n_lanes--;
     list_remove(&lane->link);

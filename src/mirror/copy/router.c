@@ -258,7 +258,7 @@ void copiers_disconnect(struct mirror *m)
         lane_free(container_of(it, struct lane, link));
     }
     if (router->client != NULL) {
-        client_close(router->client);
+        client_abort(router->client);
     }
     timer_cancel(&router->timer);
     arena_release(&router->names);

@@ -40,7 +40,7 @@ static void begin(struct guarded *g, const char *cluster_id)
 
 static void end(struct guarded *g)
 {
-    client_close(g->client);
+    client_abort(g->client);
     fakes_release(&g->fakes);
     arena_release(&g->arena);
 }
@@ -115,7 +115,7 @@ static void close_client(struct client_call *call)
 {
     struct guarded *g = call->owner;
     g->n_done++;
-    client_close(g->client);
+    client_abort(g->client);
     g->client = NULL;
     loop_stop(g->fakes.loop);
 }
