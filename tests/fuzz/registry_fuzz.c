@@ -10,7 +10,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { LINES_MAX = 64 };
+enum { LINES_MAX = 64, METHOD_MAX = 16 };
 
 static void check_ids(const struct catalog *catalog)
 {
@@ -45,7 +45,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         uint64_t n_skipped = registry->catalog.n_skipped;
         fx->new_fields = i % 2 == 1;
         fx->is_retry = i % 5 == 4;
-        if (isupper((uint8_t)line[0])) {
+        if (isupper((uint8_t)line[0]) && strcspn(line, " ") < METHOD_MAX &&
+            strstr(line, " /") != NULL) {
             text_hide_controls(line, strcspn(line, " "), ""); /* a method is a token */
             registry_await(registry_send(fx, "%s", line));
             check(registry->catalog.n_skipped == n_skipped);

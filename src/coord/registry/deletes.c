@@ -43,7 +43,8 @@ void rest_delete_version(struct rest *rest)
         json_put_int(&rest->out, NULL, rest->version);
         return;
     }
-    if (rest_find_version(rest, true) == NULL || !rest_require_writable(rest)) {
+    any = rest_find_version(rest, true);
+    if (any == NULL || !rest_require_writable(rest)) {
         return;
     }
     const struct entry *entry = is_permanent ? any : live;

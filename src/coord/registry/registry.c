@@ -26,8 +26,8 @@ const char *registry_write_fault(struct registry *registry, struct arena *arena)
         return NULL; /* the append fails */
     }
     if (topic->n_partitions > 1) {
-        return "it has several partitions, and only the first is read: copy its records into a "
-               "topic of that name with one partition";
+        return "it has several partitions, and the registry reads only the first: it needs a "
+               "topic with one";
     }
     if (topic_kind_of(topic) == TOPIC_KIND_DRAINING) {
         return "its mirror is being promoted: try again";

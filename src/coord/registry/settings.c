@@ -137,9 +137,9 @@ void rest_put_config(struct rest *rest)
     }
     if (settings_require_small(rest, doc_print(arena, config).len)) {
         entry_write_config(&rest->batch, rest->subject, config);
-        update =
-            doc_with(arena, update, "compatibility", json_tree_get(update, "compatibilityLevel"));
-        json_tree_put(&rest->out, NULL, doc_with(arena, update, "compatibilityLevel", NULL));
+        level = json_tree_get(config, "compatibilityLevel");
+        config = doc_with(arena, config, "compatibilityLevel", NULL);
+        json_tree_put(&rest->out, NULL, doc_with(arena, config, "compatibility", level));
     }
 }
 

@@ -61,6 +61,7 @@ static void levels_choose_directions_and_versions(void **state)
     expect("GET /config/a", "{'normalize':true,'compatibilityLevel':'BACKWARD_TRANSITIVE'}");
     expect("PUT /config/a {'compatibility':'FORWARD','normalize':null}", "*");
     expect(ADD("a", RECORD(FIELD_A)), "{'id':3}");
+    expect("PUT /config/a {}", "{'compatibility':'FORWARD'}");
     expect("DELETE /config/a", "{'compatibilityLevel':'FORWARD'}");
 }
 

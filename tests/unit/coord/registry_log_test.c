@@ -2,6 +2,9 @@
 #include "registry_fixture.h"
 
 #include "coord/registry/rest.h"
+#include "meta/image/internal.h"
+
+#include <chronik/meta/mirror.h>
 
 #define ADD(subject, type) "POST /subjects/" subject "/versions {'schema':'`" type "`'}"
 #define KEY(subject, version)                                                                      \
@@ -147,6 +150,37 @@ static void ids_skip_ahead_once_after_a_restore(void **state)
     expect(ADD(":.x:a", "int"), "{'id':100001}");
 }
 
+static struct image_topic *add_topic(struct registry_fixture *fx, int32_t n_partitions)
+{
+    struct image_topic *topic =
+        image_add_topic(fx->base.image, &(struct uuid){ { 1 } }, text_of("_schemas"));
+    image_add_partitions(fx->base.image, topic, n_partitions);
+    return topic;
+}
+
+static void mirrored_topic_is_read_only_then_ids_skip_ahead(void **state)
+{
+    struct image_topic *topic = add_topic(*state, 1);
+    struct image_mirrored mirrored = { .mirrored_end = 1 };
+    registry_inherit(*state, KEY("a", "1") VALUE("1", "int"));
+    topic->mirror_state = MIRROR_ACTIVE;
+    expect(ADD("a", "int"), "{'id':1}");
+    expect(ADD("a", "long"), "{'error_code':50001*read-only until it is promoted*");
+    topic->mirror_state = MIRROR_STOPPING;
+    expect(ADD("a", "long"), "{'error_code':50001*being promoted*");
+    topic->mirror_state = MIRROR_STOPPED;
+    topic->partitions[0].mirror = &mirrored;
+    expect(ADD("a", "long"), "{'id':100002}");
+    topic->partitions[0].mirror = NULL;
+    topic->mirror_state = MIRROR_NONE;
+}
+
+static void several_partitions_refuse_writes(void **state)
+{
+    add_topic(*state, 2);
+    expect(ADD("a", "int"), "{'error_code':50001*several partitions*");
+}
+
 static void hard_delete_covers_every_spelling(void **state)
 {
     struct registry_fixture *fx = *state;
@@ -244,6 +278,8 @@ int main(void)
         registry_test(refused_writes_leave_reads_working),
         registry_test(id_is_not_reused_after_compaction),
         registry_test(ids_skip_ahead_once_after_a_restore),
+        registry_test(mirrored_topic_is_read_only_then_ids_skip_ahead),
+        registry_test(several_partitions_refuse_writes),
         registry_test(hard_delete_covers_every_spelling),
         registry_test(old_log_is_taken_over),
         registry_test(unparsable_predecessor_refuses_the_comparison),
