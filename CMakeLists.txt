@@ -43,7 +43,7 @@ if(CHRONIK_SANITIZE)
   add_link_options(-fsanitize=${CHRONIK_SANITIZE})
   set(chronik_quickly -O0)
   set(chronik_quick_layers sasl bucket client coord mirror api server options broker
-      admin shell ctl kafka console)
+      client_calls admin shell ctl kafka console)
 elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
   # Only the daemon is optimised across files, and of it the way of every request. These layers

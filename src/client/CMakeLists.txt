@@ -1,14 +1,20 @@
 chronik_schemas(client/membership generated FILES schema/member.rec)
 
-chronik_layer(client
+# The broker links only this part, for its mirrors.
+chronik_layer(client_calls
   SOURCES
     client.c
     connection.c
-    leaders.c
     login.c
+    nodes.c
+    stall.c
+  USES chronik_wire chronik_sasl chronik_io)
+
+chronik_layer(client
+  SOURCES
+    leaders.c
     member.c
     member_assign.c
-    nodes.c
     partitioner.c
     producer.c
     producer_send.c
@@ -16,6 +22,5 @@ chronik_layer(client
     reader_batches.c
     reader_records.c
     reader_search.c
-    stall.c
     ${generated}
-  USES chronik_wire chronik_sasl chronik_io)
+  USES chronik_client_calls)

@@ -17,4 +17,4 @@ chronik_layer(mirror
     copy/lane.c
     copy/lane_request.c
     copy/router.c
-  USES chronik_coord chronik_client)
+  USES chronik_coord chronik_client_calls)

@@ -135,7 +135,7 @@ static void fuzz_changes(enum config_scope scope, struct text input)
     struct config_op ops[LINES_MAX];
     struct image_configs own = { 0 };
     struct config_layers below = { 0 };
-    struct config_target target = { scope, scope == CONFIG_BROKER, &own, &below, true, NULL };
+    struct config_target target = { scope, scope == CONFIG_BROKER, &own, &below, .may_tier = true };
     struct config_changes changes;
     struct topic_config config;
     struct arena arena;
