@@ -357,9 +357,6 @@ static void fill_strategy(enum topic_setting setting, const struct config_layers
         [REGISTRY_RECORD_NAME] = "RecordNameStrategy",
         [REGISTRY_TOPIC_RECORD_NAME] = "TopicRecordNameStrategy",
     };
-    if (!rule->is_checked) {
-        return;
-    }
     char *class = topic_text(setting, layers);
     const char *dot = strrchr(class, '.'), *name = dot != NULL ? dot + 1 : class;
     while (rule->strategy < REGISTRY_STRATEGIES && strcmp(name, CLASSES[rule->strategy]) != 0) {
