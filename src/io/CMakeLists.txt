@@ -42,6 +42,7 @@ chronik_layer(io
     tls/tls_link.c
     tls/tls_name.c
     tls/tls_node.c
+    tls/tls_pem.c
     tls/tls_rules.c
     tls/tls_handshake.c
     tls/tls_ticket.c

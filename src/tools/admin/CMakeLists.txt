@@ -7,6 +7,7 @@ chronik_layer(admin
     fetch.c
     groups.c
     lag.c
+    mirrors.c
     moves.c
     names.c
     offsets.c

@@ -13,6 +13,7 @@ static const struct wire_api *const CHANGES[] = {
     &wire_add_raft_voter,
     &wire_alter_client_quotas,
     &wire_alter_configs,
+    &wire_alter_mirrors,
     &wire_alter_partition_reassignments,
     &wire_alter_replica_log_dirs,
     &wire_alter_share_group_offsets,

@@ -1,5 +1,5 @@
-/* Walks through fetched batches. Transaction markers take offsets, but are not visited; records of
- * aborted transactions are. */
+/* Walks through fetched batches. Transaction markers take offsets, and are visited on request.
+ * Records of aborted transactions are visited. */
 #include "fetch.h"
 
 enum {
@@ -23,7 +23,8 @@ enum kafka_error fetch_visit(struct fetch_cursor *cursor, struct bytes batches,
             return error;
         }
         int64_t batch_end = batch_last_offset(&batch) + 1;
-        bool has_records = (batch.attributes & BATCH_CONTROL) == 0 && batch_end > cursor->next;
+        bool has_records = (cursor->with_markers || (batch.attributes & BATCH_CONTROL) == 0) &&
+                           batch_end > cursor->next;
         if (!batch_crc_ok(&batch) ||
             (has_records && record_iter_init(&it, &batch, FETCH_INFLATED, scratch) != 0)) {
             return KAFKA_CORRUPT_MESSAGE;

@@ -9,6 +9,7 @@
 /* A pass over the records of one partition. */
 struct fetch_cursor {
     int64_t next, end; /* offsets; `end` is not read */
+    bool with_markers; /* control records are visited too */
 
     /* Returns false to stop in front of the record, which is valid during the call only. */
     bool (*visit)(struct fetch_cursor *cursor, const struct record *record);

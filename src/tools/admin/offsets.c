@@ -22,12 +22,14 @@ struct offsets_search {
 struct client_call *offsets_request(struct admin *admin, const struct topics *topics, int32_t node,
                                     int64_t time, bool is_committed, int16_t *const *errors)
 {
+    enum { CONSUMER = -1, DEBUGGING_CONSUMER = -2 };
     struct list_offsets_request request = {
-        .replica_id = -1,
+        .replica_id = time == OFFSETS_LOG_END ? DEBUGGING_CONSUMER : CONSUMER,
         .isolation_level = is_committed,
         .topics = admin_items(admin, topics->n, list_offsets_request_topic),
         .timeout_ms = 10000,
     };
+    time = time == OFFSETS_LOG_END ? OFFSETS_LATEST : time;
     for (size_t i = 0; i < topics->n; i++) {
         const struct metadata_response_topic *topic = topics->items[i].metadata;
         struct list_offsets_request_topic *to = &request.topics[request.n_topics];

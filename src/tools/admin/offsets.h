@@ -11,6 +11,7 @@ enum {
     OFFSETS_NEWEST_RECORD = -3,
     OFFSETS_EARLIEST_LOCAL = -4,
     OFFSETS_LATEST_TIERED = -5,
+    OFFSETS_LOG_END = INT32_MIN, /* ours: the latest; in Kafka with the uncommitted records */
 };
 
 /* Returns an array for each topic, with the offset in each partition of the first record not older

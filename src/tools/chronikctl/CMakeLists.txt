@@ -52,6 +52,14 @@ chronik_layer(ctl
     commands/groups/groups.c
     commands/groups/queues.c
     commands/groups/transactions.c
+    commands/mirrors/mirror.c
+    commands/mirrors/mirror_fence.c
+    commands/mirrors/mirror_promote.c
+    commands/mirrors/mirror_source.c
+    commands/mirrors/mirror_start.c
+    commands/mirrors/mirror_status.c
+    commands/mirrors/mirror_survey.c
+    commands/mirrors/mirror_verify.c
     commands/records/bench.c
     commands/records/flags.c
     commands/records/record_json.c

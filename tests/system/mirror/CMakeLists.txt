@@ -2,3 +2,4 @@
 chronik_scenarios(mirror metadata_test $<TARGET_FILE:chronikd>)
 chronik_scenarios(mirror groups_test $<TARGET_FILE:chronikd>)
 chronik_scenarios(mirror records_test $<TARGET_FILE:chronikd>)
+chronik_scenarios(mirror commands_test $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>)

@@ -201,6 +201,9 @@ static void complete_names(struct completion *c, const struct command *command)
     case NAME_FILE: /* left to the shell */
     case NAME_URL:
     case NAME_MOUNT:
+    case NAME_MIRROR:
+    case NAME_MIRRORED:
+    case NAME_MIRRORED_GROUP:
     case NAME_STRAY:
     case NAME_FOLDER:
     case NAME_PARTITION:

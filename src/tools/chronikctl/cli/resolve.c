@@ -142,7 +142,8 @@ static void resolve_collect_candidates(struct resolver *r)
             c->parse.args.noun = command->noun;
             r->n -= args->n_names > 0 || wants_help;
         }
-        if (command->verb[0] != '\0' &&
+        /* Without the noun, "status", "start" and "pause" are about the cluster or a node. */
+        if (command->verb[0] != '\0' && strcmp(command->noun, "mirror") != 0 &&
             (c = resolve_try(
                  r, &(struct phrase){ command, text_of(command->verb), .implied = "" })) != NULL) {
             c->is_verb_only = true;

@@ -85,6 +85,16 @@ enum { ONLINE = 0, OFFLINE = COMMAND_OFFLINE, LISTS = COMMAND_LISTS };
     COLUMNS(COLUMN(NUMBER, "node", "node id"), COLUMN(TEXT, "duty", "chronik.duty"),               \
             COLUMN(NUMBER, "leaders", "partitions that it led before"),                            \
             COLUMN(NUMBER, "replicas", "partitions that it stored before"))
+#define MIRROR_COLUMNS                                                                             \
+    COLUMNS(COLUMN(TEXT, "topic", "name"),                                                         \
+            COLUMN(TEXT, "state",                                                                  \
+                   "waiting, mirroring, stale, paused, failed, draining, stopping, stopped"),      \
+            COLUMN(NUMBER, "lag", "offsets that are not committed here; unknown without contact"), \
+            COLUMN(TIME, "behind", "since the lag was 0"), COLUMN(BYTES, "rate_s", "copied"),      \
+            EXTRA(TEXT, "mirror", "name"), EXTRA(NUMBER, "partitions", "number"),                  \
+            EXTRA(NUMBER, "skipped", "offsets that the source deleted before they were copied"),   \
+            EXTRA(NUMBER, "late", "offsets of the source beyond the stop"),                        \
+            COLUMN(TEXT, "next", "step"))
 #define STRAY_COLUMNS                                                                              \
     COLUMNS(COLUMN(TEXT, "topic", "name"), COLUMN(NUMBER, "partition", "number"),                  \
             COLUMN(NUMBER, "node", "node id"), COLUMN(NUMBER, "start", "first offset"),            \

@@ -68,6 +68,9 @@ struct column {
     X(SHELL, "SHELL")                                                                              \
     X(URL, "URL")                                                                                  \
     X(MOUNT, "URL TOPIC")                                                                          \
+    X(MIRROR, "MIRROR")                                                                            \
+    X(MIRRORED, "MIRROR [TOPIC]")                                                                  \
+    X(MIRRORED_GROUP, "MIRROR [GROUP]")                                                            \
     X(STRAY, "STRAY")                                                                              \
     X(FOLDER, "DIR")                                                                               \
     X(FILE, "FILE")

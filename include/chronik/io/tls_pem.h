@@ -1,0 +1,17 @@
+/* Keystores and truststores as text, for settings that travel to another machine. */
+#ifndef CHRONIK_IO_TLS_PEM_H
+#define CHRONIK_IO_TLS_PEM_H
+
+#include <chronik/base/arena.h>
+#include <chronik/io/tls.h>
+
+/* Each is null if the settings name no such store. The key is not encrypted. */
+struct tls_pem {
+    struct text trusted, chain, key;
+};
+
+/* Reads the stores that the settings name, in any format that tls_client() takes. */
+bool tls_read_pem(const struct text values[TLS_SETTINGS], struct arena *arena,
+                  struct tls_pem *ret_pem, struct tls_problem *ret_problem);
+
+#endif

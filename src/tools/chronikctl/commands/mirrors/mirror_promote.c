@@ -1,0 +1,257 @@
+/* The planned cut-over of some topics:
+ *
+ *   1. They drain: producers here get a retriable error.
+ *   2. With --fence the source refuses producers.
+ *   3. The source has no open transaction, its ends stand still, and all its records are committed
+ *      here.
+ *   4. The topics stop together, so that no transaction among them is cut, and take writes.
+ *   5. The groups' offsets are copied once more.
+ *
+ * Each step can be repeated, so an interrupted command is run again. */
+#include "mirror.h"
+
+#include "tools/admin/offsets.h"
+
+enum {
+    PROMOTE_QUIET_MS = 2000,
+    PROMOTE_REFRESH_MS = 15000, /* more than the default of refresh.interval.ms */
+};
+
+struct promotion {
+    struct mirror_view view;
+    struct mirror_source *source; /* NULL: no fence */
+    struct fence fence;
+    int64_t began_ms;
+    int64_t ends, ends_ms; /* the sum of the source's ends, and since when it is known */
+};
+
+/* Returns false after reporting what no waiting would mend. */
+static bool promote_check(const struct mirror_view *view)
+{
+    struct ctl *ctl = view->ctl;
+    bool is_forced = args_has(&ctl->args, FLAG_FORCE);
+    if (view->mirror->is_paused) {
+        ctl_fail(ctl, CTL_FAILED, "the mirror is paused: chronikctl mirror resume %s", view->name);
+    }
+    for (size_t i = 0; i < view->n_topics; i++) {
+        const struct describe_mirrors_response_topic *topic = &view->topics[i];
+        struct mirror_progress progress = admin_mirror_progress(topic);
+        struct text doubt = TEXT_NULL;
+        for (int32_t k = 0; k < view->mirror->n_notes; k++) {
+            if (text_equal(view->mirror->notes[k].topic, topic->name)) {
+                doubt = view->mirror->notes[k].text;
+            }
+        }
+        if (progress.is_stale) {
+            doubt = text_of("it is stale, and may have keys that the source has deleted");
+        }
+        if (progress.fault != MIRROR_FAULT_NONE) {
+            ctl_fail(ctl, CTL_FAILED, "%.*s: %s: see chronikctl mirror status",
+                     TEXT_ARG(topic->name), mirror_fault_text(progress.fault));
+        } else if (doubt.len > 0 && !is_forced && topic->state < MIRROR_STOPPING) {
+            ctl_fail(ctl, CTL_FAILED, "%.*s: %.*s; --force promotes it all the same",
+                     TEXT_ARG(topic->name), TEXT_ARG(doubt));
+        }
+    }
+    return ctl->shell.code == CTL_OK;
+}
+
+/* Returns what the topic waits for, or NULL. A source end below ours is that of a new leader, whose
+ * high watermark may still rise beyond it. */
+static const char *promote_topic_awaits(const struct promotion *p,
+                                        const struct describe_mirrors_response_topic *topic)
+{
+    struct mirror_progress progress = admin_mirror_progress(topic);
+    if (progress.n_in[MIRROR_STAGE_WAITING] > 0) {
+        return "the source to stop mirroring it";
+    }
+    if (progress.lag < 0) {
+        return "contact with the source; if that is gone: chronikctl mirror failover";
+    }
+    if (p->view.answered_ms - p->ends_ms < PROMOTE_QUIET_MS) {
+        return p->source != NULL ? "the source's producers to stop; super users pass the fence"
+                                 : "the source's producers to stop";
+    }
+    if (progress.has_open_transaction) {
+        return "an open transaction at the source to end";
+    }
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        if (topic->partitions[i].high_watermark != topic->partitions[i].source_end) {
+            return "the copy to catch up";
+        }
+    }
+    if (!mirror_is_since(&p->view, progress.silent_ms, p->ends_ms + PROMOTE_QUIET_MS)) {
+        return "the source to confirm its ends";
+    }
+    return NULL;
+}
+
+/* The source shows new partitions at once, and Kafka also records that its followers lack, which
+ * producers with acks=1 take for written. Returns true if it has neither. */
+static bool promote_source_agrees(const struct promotion *p)
+{
+    struct admin *admin = &p->source->admin;
+    struct topics topics;
+    admin_reset(admin);
+    p->source->is_quiet = true;
+    bool agrees = topics_read(admin, p->view.selected, &topics);
+    int64_t **ends = agrees ? offsets_at(admin, &topics, OFFSETS_LOG_END, false) : NULL;
+    p->source->is_quiet = false;
+    for (size_t i = 0; agrees && i < p->view.n_topics; i++) {
+        const struct describe_mirrors_response_topic *ours = &p->view.topics[i];
+        const struct topic *theirs = topics_find(&topics, ours->name);
+        if (ours->state >= MIRROR_STOPPING) {
+            continue;
+        }
+        agrees = theirs != NULL && theirs->metadata->n_partitions == ours->n_partitions;
+        for (int32_t k = 0; agrees && k < ours->n_partitions; k++) {
+            agrees = ends[theirs - topics.items][k] == ours->partitions[k].high_watermark;
+        }
+    }
+    return agrees;
+}
+
+/* Step 3. Returns what is still awaited, or NULL. */
+static const char *promote_awaits(struct promotion *p)
+{
+    const struct mirror_view *view = &p->view;
+    int64_t ends = 0;
+    bool has_running = false;
+    for (size_t i = 0; i < view->n_topics; i++) {
+        const struct describe_mirrors_response_topic *topic = &view->topics[i];
+        for (int32_t k = 0; k < topic->n_partitions && topic->state < MIRROR_STOPPING; k++) {
+            ends += topic->partitions[k].source_end;
+            has_running = true;
+        }
+    }
+    if (ends != p->ends) {
+        p->ends = ends;
+        p->ends_ms = view->answered_ms;
+    }
+    for (size_t i = 0; i < view->n_topics; i++) {
+        const struct describe_mirrors_response_topic *topic = &view->topics[i];
+        const char *awaited =
+            topic->state < MIRROR_STOPPING ? promote_topic_awaits(p, topic) : NULL;
+        if (awaited != NULL) {
+            return arena_printf(&view->ctl->admin.arena, "%s (%.*s)", awaited,
+                                TEXT_ARG(topic->name))
+                .data;
+        }
+    }
+    if (has_running && p->source != NULL && !promote_source_agrees(p)) {
+        return "new partitions or unreplicated records of the source";
+    }
+    if (has_running && p->source == NULL &&
+        !mirror_is_since(view, view->mirror->discovered_ms, p->began_ms)) {
+        return "the controller to look for new partitions";
+    }
+    return NULL;
+}
+
+/* Steps 2 to 4. */
+static bool promote_drained(struct promotion *p)
+{
+    const char *awaited = "the source";
+    if (p->source != NULL && !fence_add(p->source, &p->fence)) {
+        return false;
+    }
+    while (awaited != NULL) {
+        if (!mirror_poll(&p->view, awaited) || !promote_check(&p->view)) {
+            return false;
+        }
+        awaited = promote_awaits(p);
+    }
+    return mirror_order(&p->view, MIRROR_PROMOTE);
+}
+
+/* A source that follows this cluster grows by our own records. They look like late writes until the
+ * controller's next look at the source takes the topic out of the mirror. */
+static bool promote_confirm_late_writes(struct mirror_view *view)
+{
+    int64_t seen_ms = view->answered_ms;
+    do {
+        int64_t late = 0;
+        for (size_t i = 0; i < view->n_topics; i++) {
+            late += admin_mirror_progress(&view->topics[i]).late;
+        }
+        if (late == 0 || view->asked_ms - seen_ms > PROMOTE_REFRESH_MS) {
+            return true;
+        }
+    } while (mirror_poll(view, "the controller to check new records at the source"));
+    return false;
+}
+
+static void promote_topics(struct promotion *p)
+{
+    struct mirror_view *view = &p->view;
+    struct ctl *ctl = view->ctl;
+    p->began_ms = view->asked_ms;
+    if (!promote_check(view) || !mirror_order(view, MIRROR_DRAIN)) {
+        return;
+    }
+    if (!promote_drained(p)) {
+        ctl_note(ctl, "the promotion is unfinished: repeat the command, or add --undo");
+        return;
+    }
+    int64_t stopped_ms = view->answered_ms;
+    if (!mirror_await_stop(view)) {
+        return;
+    }
+    ctl_note(ctl,
+             "the topics take writes here: restart their producers with this cluster's address");
+    while (view->n_topics > 0 && !mirror_is_since(view, view->mirror->groups_ms, stopped_ms)) {
+        if (view->asked_ms - stopped_ms > PROMOTE_REFRESH_MS) {
+            ctl_note(ctl, "before a group moves: chronikctl mirror groups %s GROUP --wait",
+                     view->name);
+            break;
+        }
+        if (!mirror_poll(view, "the groups' offsets")) {
+            return;
+        }
+    }
+    if (!promote_confirm_late_writes(view)) {
+        return;
+    }
+    ctl->shell.has_printed |= view->n_topics == 0; /* the note above stands for the table */
+    if (!mirror_put_topics(view)) {
+        ctl_fail(ctl, CTL_CHECK_FAILED, "a producer has written to the source after the promotion");
+    }
+    mirror_note_groups(view);
+}
+
+/* The controller refuses a topic that has stopped, whose fence then stays. */
+static void promote_undo(struct promotion *p)
+{
+    if (mirror_order(&p->view, MIRROR_RESUME) &&
+        (p->source == NULL || fence_remove(p->source, &p->fence)) &&
+        mirror_poll(&p->view, "the topics")) {
+        mirror_put_topics(&p->view);
+    }
+}
+
+/* Returns false if the login of --fence cannot do its part. */
+static bool promote_plan_fence(struct promotion *p)
+{
+    struct ctl *ctl = p->view.ctl;
+    struct topics topics;
+    p->source = mirror_source_open(ctl, args_value(&ctl->args, FLAG_FENCE), p->view.mirror);
+    if (p->source == NULL || !fence_plan(p->source, p->view.selected, &p->fence)) {
+        return false;
+    }
+    return args_has(&ctl->args, FLAG_UNDO) ||
+           (topics_read(&p->source->admin, p->view.selected, &topics) && ctl->shell.code == CTL_OK);
+}
+
+void run_mirror_promote(struct ctl *ctl)
+{
+    struct promotion p = { .ends = INT64_MIN };
+    if (mirror_open_named(ctl, &p.view) &&
+        (!args_has(&ctl->args, FLAG_FENCE) || promote_plan_fence(&p))) {
+        if (args_has(&ctl->args, FLAG_UNDO)) {
+            promote_undo(&p);
+        } else {
+            promote_topics(&p);
+        }
+    }
+    mirror_source_close(p.source);
+}

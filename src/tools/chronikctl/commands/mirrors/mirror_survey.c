@@ -1,0 +1,274 @@
+/* The checks before a mirror starts, made with the mirror's own login. A broker that cannot be
+ * reached or a missing right refuses the start; what is merely not copied is printed. */
+#include "mirror.h"
+
+#include <chronik/base/pattern.h>
+#include <chronik/meta/config.h>
+
+enum { SURVEY_BATCH = 500 }; /* topics in a request for settings */
+
+struct survey {
+    struct ctl *ctl;
+    struct mirror_source *source;
+    struct pattern *patterns[MIRROR_SETTINGS]; /* of the settings that are patterns */
+    struct topics theirs, ours;
+    const struct describe_mirrors_response *their_mirrors, *our_mirrors; /* may be NULL */
+    struct alter_mirrors_request *attach;
+};
+
+static bool survey_matches(const struct survey *s, enum mirror_setting setting, struct text name)
+{
+    return s->patterns[setting] != NULL && pattern_matches(s->patterns[setting], name);
+}
+
+/* ---- groups -----------------------------------------------------------------------------------*/
+
+/* Asks every broker, and so tries each advertised address. Returns the number of groups. */
+static int64_t survey_groups(const struct survey *s)
+{
+    struct admin *admin = &s->source->admin;
+    struct client_call **calls = admin_list_groups(admin, s->theirs.metadata);
+    int64_t n = 0;
+    for (int32_t i = 0; i < s->theirs.metadata->n_brokers; i++) {
+        const struct list_groups_response *listed = admin_response(admin, calls[i]);
+        if (listed == NULL || listed->n_groups == 0) {
+            continue;
+        }
+        struct describe_groups_request request = { .groups =
+                                                       admin_items(admin, listed->n_groups, text) };
+        for (int32_t k = 0; k < listed->n_groups; k++) {
+            struct text id = listed->groups[k].group_id;
+            if (text_is(listed->groups[k].group_type, "share")) {
+                ctl_note(s->ctl, "%.*s: a share group is not copied", TEXT_ARG(id));
+            } else if (survey_matches(s, MIRROR_GROUPS_INCLUDE, id) &&
+                       !survey_matches(s, MIRROR_GROUPS_EXCLUDE, id)) {
+                request.groups[request.n_groups++] = id;
+            }
+        }
+        n += request.n_groups;
+        const struct describe_groups_response *described = admin_try(
+            admin, admin_begin(admin, &wire_describe_groups, 0, calls[i]->node, &request));
+        for (int32_t k = 0; described != NULL && k < described->n_groups; k++) {
+            if (described->groups[k].error == KAFKA_GROUP_AUTHORIZATION_FAILED) {
+                ctl_fail(s->ctl, CTL_DENIED,
+                         "the login lacks Describe on the group %.*s: grant it at the source, or "
+                         "set groups.exclude",
+                         TEXT_ARG(described->groups[k].group_id));
+            }
+        }
+    }
+    return n;
+}
+
+/* ---- topics -----------------------------------------------------------------------------------*/
+
+static void survey_lacks(const struct survey *s, const char *right, struct text topic)
+{
+    ctl_fail(s->ctl, CTL_DENIED,
+             "the login lacks %s on the topic %.*s: grant it at the source, or narrow --topics",
+             right, TEXT_ARG(topic));
+}
+
+/* Kafka before 2.3 does not tell the rights; a missing one then shows in the mirror's status. */
+static void survey_read_rights(const struct survey *s)
+{
+    struct admin *admin = &s->source->admin;
+    const struct metadata_request request = { .n_topics = -1,
+                                              .include_topic_authorized_operations = true };
+    const struct metadata_response *response =
+        admin_try(admin, admin_begin(admin, &wire_metadata, 8, CLIENT_ANY, &request));
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        int32_t rights = response->topics[i].topic_authorized_operations;
+        if (rights > 0 && (rights & 1 << ACL_READ) == 0 &&
+            topics_find(&s->theirs, response->topics[i].name) != NULL) {
+            survey_lacks(s, "Read", response->topics[i].name);
+        }
+    }
+}
+
+/* Returns what becomes of the topic. It fails back if the source's is a copy of ours, unless ours
+ * has followed that one since: each attachment raises the first epoch. */
+static const char *survey_plan(const struct survey *s, const struct metadata_response_topic *topic)
+{
+    const struct topic *ours = topics_find(&s->ours, topic->name);
+    const struct describe_mirrors_response_topic *there, *here;
+    if (ours == NULL) {
+        return "copy";
+    }
+    there = admin_mirrored_topic(s->their_mirrors, topic->name);
+    here = admin_mirrored_topic(s->our_mirrors, topic->name);
+    if (here != NULL && here->state != MIRROR_STOPPED) {
+        return "skip: another mirror has it";
+    }
+    if (there == NULL || !uuid_equal(&there->source_topic_id, &ours->metadata->topic_id) ||
+        (here != NULL && here->first_epoch > there->first_epoch)) {
+        return "skip: the name is taken here";
+    }
+    struct alter_mirrors_request_topic *to = &s->attach->topics[s->attach->n_topics++];
+    to->name = topic->name;
+    to->source_topic_id = there->id;
+    to->source_epoch = there->first_epoch;
+    for (int32_t i = 0; i < there->n_partitions; i++) {
+        to->source_epoch = (int32_t)max_i64(to->source_epoch, there->partitions[i].leader_epoch);
+    }
+    return "fail back";
+}
+
+static void survey_put_topic(const struct survey *s, const struct topic *topic,
+                             const struct describe_configs_response *settings)
+{
+    struct output *output = &s->ctl->output;
+    struct buf omitted = { 0 };
+    for (int32_t i = 0; i < settings->n_results; i++) {
+        const struct describe_configs_response_result *result = &settings->results[i];
+        if (!text_is(result->resource_name, topic->name)) {
+            continue;
+        }
+        if (result->error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+            survey_lacks(s, "DescribeConfigs", result->resource_name);
+        }
+        for (int32_t k = 0; k < result->n_configs; k++) {
+            struct text name = result->configs[k].name;
+            if (result->configs[k].config_source == CONFIG_FROM_TOPIC &&
+                (!mirror_copies_setting(name) ||
+                 survey_matches(s, MIRROR_PROPERTIES_EXCLUDE, name))) {
+                buf_printf(&omitted, "%s%.*s", omitted.len > 0 ? ", " : "", TEXT_ARG(name));
+            }
+        }
+    }
+    output_text(output, text_of(topic->name));
+    output_number(output, topic->metadata->n_partitions);
+    output_number(output, topic_records(topic));
+    output_number(output, topic_size(topic));
+    output_text(output, text_of(survey_plan(s, topic->metadata)));
+    output_text(output, text_part((char *)omitted.data, omitted.len));
+    buf_release(&omitted);
+}
+
+static void survey_topics(struct survey *s)
+{
+    struct admin *admin = &s->source->admin;
+    size_t n = 0;
+    for (size_t i = 0; i < s->theirs.n; i++) {
+        const struct metadata_response_topic *topic = s->theirs.items[i].metadata;
+        if (!topic->is_internal && survey_matches(s, MIRROR_TOPICS_INCLUDE, topic->name) &&
+            !survey_matches(s, MIRROR_TOPICS_EXCLUDE, topic->name)) {
+            s->theirs.items[n++] = s->theirs.items[i];
+        }
+    }
+    s->theirs.n = n;
+    s->attach->topics = ctl_items(s->ctl, n, alter_mirrors_request_topic);
+    s->our_mirrors = admin_describe_mirrors(&s->ctl->admin, NULL);
+    s->source->is_quiet = true; /* only chronikd has mirrors */
+    s->their_mirrors = admin_describe_mirrors(admin, NULL);
+    s->source->is_quiet = false;
+    survey_read_rights(s);
+    topics_measure(admin, &s->theirs);
+    for (size_t at = 0; at < n; at += SURVEY_BATCH) {
+        const struct topics batch = { .items = s->theirs.items + at,
+                                      .n = min_u64(n - at, SURVEY_BATCH) };
+        const struct describe_configs_response *settings =
+            admin_describe_configs(admin, admin_topic_resources(admin, &batch), NULL, 0);
+        for (size_t i = 0; settings != NULL && i < batch.n; i++) {
+            survey_put_topic(s, &batch.items[i], settings);
+        }
+    }
+}
+
+/* ---- access rules -----------------------------------------------------------------------------*/
+
+static int survey_compare_names(const void *a, const void *b)
+{
+    return text_compare(*(const struct text *)a, *(const struct text *)b);
+}
+
+/* Prints the users among the principals that have no password here. */
+static void survey_users(const struct survey *s, struct text *principals, size_t n)
+{
+    struct admin *admin = &s->ctl->admin;
+    const struct describe_user_scram_credentials_response *users =
+        admin_try(admin, admin_begin_describe_users(admin, NULL, 0));
+    struct buf missing = { 0 };
+    qsort(principals, n, sizeof *principals, survey_compare_names);
+    for (size_t i = 0; users != NULL && i < n; i++) {
+        struct text user = principals[i];
+        bool is_missing = text_is(text_cut(&user, ':'), "User") && !text_is(user, "*") &&
+                          (i == 0 || !text_equal(principals[i], principals[i - 1]));
+        for (int32_t k = 0; is_missing && k < users->n_results; k++) {
+            is_missing = !text_equal(users->results[k].user, user);
+        }
+        if (is_missing) {
+            buf_printf(&missing, "%s%.*s", missing.len > 0 ? ", " : "", TEXT_ARG(user));
+        }
+    }
+    if (missing.len > 0) {
+        ctl_note(s->ctl,
+                 "users of the rules without a password here (chronikctl user create): %.*s",
+                 (int)missing.len, (char *)missing.data);
+    }
+    buf_release(&missing);
+}
+
+/* Returns the number of rules that are copied. */
+static size_t survey_rules(const struct survey *s)
+{
+    const struct acl_rule any = { .type = ACL_ANY_TYPE,
+                                  .pattern = ACL_ANY_PATTERN,
+                                  .operation = ACL_ANY_OPERATION,
+                                  .permission = ACL_ANY_PERMISSION };
+    const struct describe_acls_response *response = admin_describe_acls(&s->source->admin, &any);
+    struct text *principals = NULL;
+    size_t n = 0, cap = 0;
+    if (response != NULL && response->error == KAFKA_SECURITY_DISABLED) {
+        ctl_fail(s->ctl, CTL_FAILED, "the source has no authorizer: leave out --acls");
+    } else if (response != NULL && response->error != KAFKA_NONE) {
+        ctl_fail(s->ctl, CTL_DENIED,
+                 "the login lacks Describe on the cluster: grant it at the source, or leave out "
+                 "--acls");
+    }
+    for (int32_t i = 0; response != NULL && i < response->n_resources; i++) {
+        const struct describe_acls_response_resource *of = &response->resources[i];
+        bool is_copied = (of->resource_type == ACL_TOPIC || of->resource_type == ACL_GROUP ||
+                          of->resource_type == ACL_TRANSACTIONAL_ID) &&
+                         survey_matches(s, MIRROR_ACLS_INCLUDE, of->resource_name);
+        for (int32_t k = 0; is_copied && k < of->n_acls; k++) {
+            principals = mem_grow(principals, &cap, n + 1, sizeof *principals);
+            principals[n++] = of->acls[k].principal;
+        }
+    }
+    if (n > 0) {
+        survey_users(s, principals, n);
+    }
+    free(principals);
+    return n;
+}
+
+bool mirror_survey(struct mirror_source *source, const struct text settings[MIRROR_SETTINGS],
+                   struct alter_mirrors_request *attach)
+{
+    struct ctl *ctl = source->ctl;
+    struct survey s = { .ctl = ctl, .source = source, .attach = attach };
+    if (!topics_read_all(&source->admin, &s.theirs) || !topics_read_all(&ctl->admin, &s.ours)) {
+        return false;
+    }
+    for (enum mirror_setting i = MIRROR_TOPICS_INCLUDE; i <= MIRROR_PROPERTIES_EXCLUDE; i++) {
+        struct text list =
+            settings[i].data != NULL ? settings[i] : text_of(mirror_setting_default(i));
+        s.patterns[i] = list.len > 0 ? mirror_pattern_new(list) : NULL;
+    }
+    int64_t n_groups = survey_groups(&s);
+    if (ctl->shell.code != CTL_UNREACHABLE) {
+        survey_topics(&s);
+        ctl_flush(ctl);
+        size_t n_rules = s.patterns[MIRROR_ACLS_INCLUDE] != NULL ? survey_rules(&s) : 0;
+        ctl_note(ctl,
+                 "topics: %zu, groups: %lld, access rules: %zu. Those on which the login lacks "
+                 "Describe are hidden.\nNever copied: passwords, tokens, quotas, transactional ids "
+                 "and share groups.",
+                 s.theirs.n, (long long)n_groups, n_rules);
+    }
+    for (enum mirror_setting i = 0; i < MIRROR_SETTINGS; i++) {
+        pattern_free(s.patterns[i]);
+    }
+    return ctl->shell.code == CTL_OK;
+}

@@ -1,0 +1,213 @@
+/* Reads mirrored partitions from both clusters, and compares their records and transaction markers,
+ * one window of offsets after the other. In a compacted topic either side may lack a record. */
+#include "mirror.h"
+
+#include "tools/admin/fetch.h"
+
+#include <chronik/base/map.h>
+
+enum {
+    VERIFY_WINDOW = 1 << 18, /* records */
+    VERIFY_TRIES = 50,       /* a quota or a remote read gives empty responses for a while */
+    VERIFY_PAUSE_MS = 200,
+};
+
+struct verify_side {
+    struct fetch_cursor cursor;
+    struct admin *admin;
+    struct topics topics;
+    const struct topic *topic;
+    struct verify_record {
+        int64_t offset;
+        uint64_t digest;
+    } * records;
+    size_t n;
+};
+
+struct verification {
+    struct ctl *ctl;
+    struct verify_side here, there;
+    bool is_compacted;
+    int64_t n_compared;
+};
+
+static bool verify_visit(struct fetch_cursor *cursor, const struct record *record)
+{
+    struct verify_side *side = container_of(cursor, struct verify_side, cursor);
+    const struct bytes parts[] = { record->key, record->value, record->headers };
+    const int64_t head[] = { record->timestamp, cursor->batch->producer_id,
+                             cursor->batch->attributes & (BATCH_CONTROL | BATCH_TRANSACTIONAL),
+                             record->key.data != NULL, record->value.data != NULL };
+    uint64_t digest = hash_bytes(0, head, sizeof head);
+    if (side->n == VERIFY_WINDOW) {
+        return false;
+    }
+    for (size_t i = 0; i < countof(parts); i++) {
+        digest =
+            hash_bytes(digest, parts[i].len > 0 ? (const void *)parts[i].data : "", parts[i].len);
+    }
+    side->records[side->n++] = (struct verify_record){ record->offset, digest };
+    return true;
+}
+
+/* Reads until the window is full, or up to `end`. */
+static enum kafka_error verify_read(struct verify_side *side, int32_t partition, int64_t from,
+                                    int64_t end)
+{
+    struct fetch_cursor *cursor = &side->cursor;
+    *cursor = (struct fetch_cursor){
+        .next = from, .end = end, .visit = verify_visit, .with_markers = true
+    };
+    side->n = 0;
+    for (unsigned n_tries = 0; n_tries < VERIFY_TRIES;) {
+        int64_t before = cursor->next;
+        enum kafka_error error = fetch_range(side->admin, side->topic, partition, cursor);
+        if (error != KAFKA_NONE || cursor->is_stopped || cursor->next == end) {
+            return error;
+        }
+        n_tries = cursor->next > before ? 0 : n_tries + 1;
+        admin_sleep(side->admin, VERIFY_PAUSE_MS);
+    }
+    return KAFKA_REQUEST_TIMED_OUT;
+}
+
+/* Returns the first difference below `end`, or null. */
+static struct text verify_window(struct verification *v, int64_t end)
+{
+    for (size_t i = 0, k = 0;;) {
+        int64_t here = i < v->here.n ? v->here.records[i].offset : end;
+        int64_t there = k < v->there.n ? v->there.records[k].offset : end;
+        int64_t offset = min_i64(here, there);
+        const char *difference = NULL;
+        if (offset >= end) {
+            return TEXT_NULL;
+        }
+        if (here == there && v->here.records[i].digest != v->there.records[k].digest) {
+            difference = "differs";
+        } else if (here != there && !v->is_compacted) {
+            difference = here < there ? "is missing at the source" : "is missing here";
+        }
+        if (difference != NULL) {
+            return arena_printf(&v->ctl->admin.arena, "offset %lld %s", (long long)offset,
+                                difference);
+        }
+        v->n_compared += here == there;
+        i += here == offset;
+        k += there == offset;
+    }
+}
+
+/* Returns the first finding in that range, or null. */
+static struct text verify_range(struct verification *v, int32_t partition, int64_t from,
+                                int64_t end)
+{
+    struct text finding = TEXT_NULL;
+    while (from < end && finding.data == NULL) {
+        const char *side = "at the source";
+        enum kafka_error error = verify_read(&v->there, partition, from, end);
+        if (error == KAFKA_NONE) {
+            side = "here";
+            error = verify_read(&v->here, partition, from, v->there.cursor.next);
+        }
+        if (error != KAFKA_NONE) {
+            return arena_printf(&v->ctl->admin.arena, "it cannot be read %s: %s", side,
+                                kafka_error_text(error));
+        }
+        from = v->here.cursor.next;
+        finding = verify_window(v, from);
+    }
+    return finding;
+}
+
+static bool verify_partition(struct verification *v,
+                             const struct describe_mirrors_response_topic *topic, int32_t index)
+{
+    struct ctl *ctl = v->ctl;
+    int64_t mirrored_end = topic->partitions[index].mirrored_end;
+    struct partition_stats here = v->here.topic->stats[index], there = { .start = 0, .end = 0 };
+    if (index < v->there.topic->metadata->n_partitions) {
+        there = v->there.topic->stats[index];
+    }
+    int64_t start = max_i64(here.start, there.start);
+    int64_t end = mirrored_end >= 0 ? mirrored_end : here.end;
+    struct text finding = text_of("a leader does not respond");
+    v->n_compared = 0;
+    if (here.start >= 0 && here.end >= 0 && there.start >= 0 && there.end >= 0) {
+        finding = verify_range(v, index, start, min_i64(end, there.end));
+    }
+    if (finding.data == NULL && (there.end < end || (there.end > end && mirrored_end >= 0))) {
+        finding =
+            arena_printf(&ctl->admin.arena, "offsets %lld to %lld are only %s",
+                         (long long)min_i64(end, there.end), (long long)max_i64(end, there.end) - 1,
+                         there.end < end ? "here" : "at the source");
+    }
+    output_text(&ctl->output, topic->name);
+    output_number(&ctl->output, index);
+    output_text(&ctl->output, text_of(finding.data == NULL ? "ok" : "bad"));
+    output_number(&ctl->output, start);
+    output_number(&ctl->output, end);
+    output_number(&ctl->output, v->n_compared);
+    output_text(&ctl->output, finding);
+    return finding.data == NULL;
+}
+
+static bool verify_measure(struct verify_side *side, const char *topic)
+{
+    if (!topics_read(side->admin, (struct names){ .items = &topic, .n = 1 }, &side->topics) ||
+        side->topics.n != 1) {
+        return false;
+    }
+    side->topic = side->topics.items;
+    topics_measure(side->admin, &side->topics);
+    return true;
+}
+
+/* Our ends are read first, so that those of an intact source are no lower. */
+static bool verify_topic(struct verification *v,
+                         const struct describe_mirrors_response_topic *topic)
+{
+    struct admin *admin = &v->ctl->admin;
+    const char *name = arena_printf(&admin->arena, "%.*s", TEXT_ARG(topic->name)).data;
+    if (!verify_measure(&v->here, name) || !verify_measure(&v->there, name)) {
+        return false;
+    }
+    const struct text *policy = topics_setting(admin, &v->here.topics, "cleanup.policy");
+    bool is_equal = true;
+    v->is_compacted = policy != NULL && policy->len > 0 && !text_is(*policy, "delete");
+    for (int32_t i = 0; i < min_i64(topic->n_partitions, v->here.topic->metadata->n_partitions);
+         i++) {
+        is_equal &= verify_partition(v, topic, i);
+    }
+    if (v->there.topic->metadata->n_partitions > topic->n_partitions) {
+        ctl_note(v->ctl, "%s has more partitions at the source", name);
+        is_equal = false;
+    }
+    return is_equal;
+}
+
+void run_mirror_verify(struct ctl *ctl)
+{
+    struct mirror_view view;
+    if (!mirror_open(ctl, mirror_operands(ctl), &view)) {
+        return;
+    }
+    struct mirror_source *source =
+        mirror_source_open(ctl, args_value(&ctl->args, FLAG_SOURCE_CONFIG), view.mirror);
+    if (source == NULL) {
+        return;
+    }
+    struct verification v = {
+        .ctl = ctl,
+        .here = { .admin = &ctl->admin, .records = ctl_items(ctl, VERIFY_WINDOW, verify_record) },
+        .there = { .admin = &source->admin,
+                   .records = ctl_items(ctl, VERIFY_WINDOW, verify_record) },
+    };
+    bool is_equal = true;
+    for (size_t i = 0; i < view.n_topics; i++) {
+        is_equal &= verify_topic(&v, &view.topics[i]);
+    }
+    if (!is_equal) {
+        ctl_fail(ctl, CTL_CHECK_FAILED, "the copy is not shown to equal the source");
+    }
+    mirror_source_close(source);
+}
