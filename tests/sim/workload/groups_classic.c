@@ -105,7 +105,8 @@ static struct bytes take_keys(struct member *m, struct bytes in)
             unsigned key = history_find(group->history, topic, NULL, partition);
             if (key < group->n_keys) {
                 m->mine[key] = true;
-            } else {
+            } else if (!excused(EXEMPT_OLD_SUBSCRIPTION,
+                                m->instance[0] != 0 && group->habits.protocols == BOTH_PROTOCOLS)) {
                 world_fail("member %u of %s gets %.*s-%" PRId32 ", which it does not subscribe to",
                            m->number, group->id, TEXT_ARG(topic), partition);
             }
