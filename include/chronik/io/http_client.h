@@ -1,4 +1,4 @@
-/* An HTTP client with persistent connections, for object stores (libcurl).
+/* An HTTP client with persistent connections, for object stores and registries (libcurl).
  *
  * The library is loaded by the first http_client_new(), so a process without a client does not pay
  * for it. Transfers and their TLS run on one thread of the client's own. Redirects are not
@@ -14,6 +14,11 @@ struct http_client;
 struct http_client_options {
     const char *truststore; /* a PEM file with the trusted authorities; NULL: the system's */
     unsigned timeout_ms;    /* for connecting, and for a transfer that stalls */
+    bool keeps_priority;    /* the loop only waits, so transfers need not yield to it */
+
+    /* In PEM, or null: authorities in place of `truststore`, and the client's certificate. These
+     * need libcurl 7.77, and must outlive the client. */
+    struct text trusted, chain, key;
 };
 
 struct http_response {

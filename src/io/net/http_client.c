@@ -60,7 +60,9 @@ struct http_client {
     struct libcurl curl;
     CURLM *multi;
     char *truststore;
+    struct text trusted, chain, key;
     long timeout_ms;
+    int nice;
     uv_thread_t thread;
     uv_async_t has_finished;
     struct list running; /* the thread's own */
@@ -117,6 +119,15 @@ static size_t http_transfer_body(char *data, size_t size, size_t n, void *arg)
     return size * n;
 }
 
+static void http_transfer_set_pem(struct http_transfer *transfer, CURLoption option,
+                                  struct text pem)
+{
+    struct curl_blob blob = { (void *)pem.data, pem.len, CURL_BLOB_COPY };
+    if (pem.len > 0) {
+        transfer->client->curl.easy_setopt(transfer->easy, option, &blob);
+    }
+}
+
 static void http_transfer_begin(struct http_transfer *transfer)
 {
     struct http_client *client = transfer->client;
@@ -160,7 +171,10 @@ static void http_transfer_begin(struct http_transfer *transfer)
     curl->easy_setopt(easy, CURLOPT_TIMEOUT_MS, HTTP_TIMEOUTS_IN_ALL * client->timeout_ms);
     curl->easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, (long)HTTP_STALL_RATE);
     curl->easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (client->timeout_ms + 999) / 1000);
-    if (client->truststore != NULL) {
+    http_transfer_set_pem(transfer, CURLOPT_CAINFO_BLOB, client->trusted);
+    http_transfer_set_pem(transfer, CURLOPT_SSLCERT_BLOB, client->chain);
+    http_transfer_set_pem(transfer, CURLOPT_SSLKEY_BLOB, client->key);
+    if (client->truststore != NULL || client->trusted.len > 0) {
         curl->easy_setopt(easy, CURLOPT_CAINFO, client->truststore);
         curl->easy_setopt(easy, CURLOPT_CAPATH, (char *)NULL);
     }
@@ -205,7 +219,7 @@ static void http_client_run(void *arg)
 {
     struct http_client *client = arg;
     const struct libcurl *curl = &client->curl;
-    setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + HTTP_NICE); /* of this thread */
+    setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + client->nice); /* of this thread */
     while (true) {
         struct list submitted;
         int n;
@@ -305,7 +319,11 @@ int http_client_new(struct loop *loop, const struct http_client_options *options
     check(client->multi != NULL);
     client->curl.multi_setopt(client->multi, CURLMOPT_MAXCONNECTS, (long)HTTP_IDLE_CONNECTIONS);
     client->truststore = options->truststore != NULL ? mem_strdup(options->truststore) : NULL;
+    client->trusted = options->trusted;
+    client->chain = options->chain;
+    client->key = options->key;
     client->timeout_ms = options->timeout_ms;
+    client->nice = options->keeps_priority ? 0 : HTTP_NICE;
     list_init(&client->running);
     list_init(&client->submitted);
     list_init(&client->finished);

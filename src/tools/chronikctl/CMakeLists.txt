@@ -64,6 +64,10 @@ chronik_layer(ctl
     commands/records/flags.c
     commands/records/record_json.c
     commands/records/records.c
+    commands/schemas/inventory.c
+    commands/schemas/schema_copy.c
+    commands/schemas/schema_file.c
+    commands/schemas/subjects.c
     commands/security/access.c
     commands/security/authority.c
     commands/security/password.c

@@ -5,6 +5,7 @@
  *   about               [profile, brokers, user, version]
  *   names               [topic, partitions, replicas, offline, under-replicated, internal]
  *   groups              [group, state, type]
+ *   subjects            [subject] of the schema registry
  *   lags GROUP…         [group, lag, topics]; null: not known
  *   readers TOPIC       [group, state, lag] of the groups that have offsets of it
  *   times TOPIC TIME…   [time, [offset of each partition]]: of the first record from that time on,
@@ -18,6 +19,7 @@
 #include "tools/admin/groups.h"
 #include "tools/admin/requests.h"
 #include "tools/admin/offsets.h"
+#include "tools/shell/schemas/client.h"
 
 #include <chronik/base/json.h>
 #include <chronik/base/version.h>
@@ -199,6 +201,25 @@ static void query_readers(struct shell *shell, size_t n_words, char *const *word
     }
 }
 
+/* ---- schemas ----------------------------------------------------------------------------------*/
+
+static void query_subjects(struct shell *shell, size_t n_words, char *const *words)
+{
+    struct schema_client client;
+    const struct json_node *subjects =
+        schema_client_open(&client, shell) ? schema_get(&client, "/subjects") : NULL;
+    (void)n_words, (void)words;
+    for (size_t i = 0; subjects != NULL && i < subjects->n; i++) {
+        struct json_writer w = { .out = &shell->out };
+        json_begin_array(&w, NULL);
+        json_put_text(&w, NULL, subjects->items[i].text);
+        json_end_array(&w);
+        json_end_line(&w);
+    }
+    schema_client_report(&client);
+    schema_client_close(&client);
+}
+
 /* ---- places in time ---------------------------------------------------------------------------*/
 
 static void query_put_time(struct shell *shell, const struct metadata_response *metadata,
@@ -243,17 +264,12 @@ static void query_times(struct shell *shell, size_t n_words, char *const *words)
 /* ---- all of them ------------------------------------------------------------------------------*/
 
 static const struct query OWN_QUERIES[] = {
-    { "about", query_about },
-    { "names", query_names },
-    { "groups", query_groups },
-    { "lags", query_lags },
-    { "readers", query_readers },
-    { "times", query_times },
-    { "read", query_read },
-    { "send", query_send },
-    { "clients", query_clients },
-    { "pushed", query_pushed },
-    { "subscriptions", query_subscriptions },
+    { "about", query_about },         { "names", query_names },
+    { "groups", query_groups },       { "lags", query_lags },
+    { "readers", query_readers },     { "subjects", query_subjects },
+    { "times", query_times },         { "read", query_read },
+    { "send", query_send },           { "clients", query_clients },
+    { "pushed", query_pushed },       { "subscriptions", query_subscriptions },
     { "subscribe", query_subscribe },
 };
 

@@ -12,10 +12,12 @@
  * client/reader.h reads ahead, and each response here would wait for that fetch.
  *
  * k, v and header values are text, null, or {"x":"00ff"} if they are binary. `s` is the length of
- * the value, which is cut short unless `whole` is given. */
+ * the value, which is cut short unless `whole` is given. Data that the registry has a schema for is
+ * {"x":"00ff","json":"{…}","cut":false}, and is searched as that JSON. */
 #include "console.h"
 
 #include "tools/admin/fetch.h"
+#include "tools/shell/schemas/decoder.h"
 
 #include <chronik/base/json.h>
 #include <chronik/io/timer.h>
@@ -215,8 +217,23 @@ static void read_put_data(const struct reading *r, struct json_writer *w, const 
     }
 }
 
+static void read_put_decoded(const struct reading *r, struct json_writer *w, const char *name,
+                             struct bytes data, struct bytes decoded)
+{
+    if (decoded.data == data.data) {
+        read_put_data(r, w, name, data);
+        return;
+    }
+    json_begin_object(w, name);
+    json_put_hex(w, "x", bytes_part(data, 0, min_u64(data.len, r->shown)));
+    json_put_text(w, "json",
+                  text_head(text_part((const char *)decoded.data, decoded.len), r->shown));
+    json_put_bool(w, "cut", max_u64(data.len, decoded.len) > r->shown);
+    json_end_object(w);
+}
+
 static void read_put_record(const struct reading *r, const struct read_part *part,
-                            const struct record *record)
+                            const struct record *record, const struct record *decoded)
 {
     struct bytes headers = record->headers, key, value;
     struct json_writer w = { .out = &r->shell->out };
@@ -225,8 +242,8 @@ static void read_put_record(const struct reading *r, const struct read_part *par
     json_put_int(&w, "o", record->offset);
     json_put_int(&w, "t", record->timestamp);
     json_put_int(&w, "s", (int64_t)record->value.len);
-    read_put_data(r, &w, "k", record->key);
-    read_put_data(r, &w, "v", record->value);
+    read_put_decoded(r, &w, "k", record->key, decoded->key);
+    read_put_decoded(r, &w, "v", record->value, decoded->value);
     json_begin_array(&w, "h");
     while (record_header_next(&headers, &key, &value)) {
         json_begin_array(&w, NULL);
@@ -246,8 +263,9 @@ static bool read_visit(struct fetch_cursor *cursor, const struct record *record)
     if (r->rows_left == 0) {
         return false;
     }
-    if (read_is_wanted(r, record)) {
-        read_put_record(r, part, record);
+    const struct record decoded = decoder_apply(decoder_of(r->shell), r->topic, record);
+    if (read_is_wanted(r, &decoded)) {
+        read_put_record(r, part, record, &decoded);
         r->rows_left--;
     }
     return true;

@@ -14,4 +14,7 @@ chronik_layer(shell
     records/share_consume.c
     records/span.c
     records/write.c
-  USES chronik_admin)
+    schemas/client.c
+    schemas/decoder.c
+    schemas/document.c
+  USES chronik_admin chronik_registry)

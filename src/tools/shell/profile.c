@@ -211,9 +211,13 @@ static bool profile_load(struct shell *shell, const char *path, struct client_op
 
 struct text profile_setting(struct shell *shell, const char *name)
 {
+    return profile_setting_in(shell, shell->settings, name);
+}
+
+struct text profile_setting_in(struct shell *shell, struct text content, const char *name)
+{
     struct text why;
-    return profile_resolve(shell, shell->settings, profile_written(shell, shell->settings, name),
-                           &why);
+    return profile_resolve(shell, content, profile_written(shell, content, name), &why);
 }
 
 bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary)
@@ -235,6 +239,8 @@ bool profile_is_secret(struct text name)
 {
     char *terminated = text_dup(name);
     bool is = strcasestr(terminated, "password") != NULL ||
+              strcasestr(terminated, "auth.user.info") != NULL ||
+              strcasestr(terminated, "auth.token") != NULL ||
               strcasestr(terminated, "secret") != NULL || profile_is(name, "sasl.jaas.config") ||
               profile_is(name, "ssl.keystore.key") || profile_is(name, "ssl.key.pem");
     free(terminated);

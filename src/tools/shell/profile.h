@@ -30,6 +30,9 @@ bool profile_is_secret(struct text name);
 /* The value of any setting in the file that was read; null if it is not there. */
 struct text profile_setting(struct shell *shell, const char *name);
 
+/* Like profile_setting(), for the text of another file. */
+struct text profile_setting_in(struct shell *shell, struct text content, const char *name);
+
 /* Reads the brokers, the protocol and the user of a file. Returns false if it is unreadable. */
 struct profile_summary {
     struct text bootstrap, protocol, user; /* null: not set */

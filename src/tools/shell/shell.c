@@ -2,6 +2,7 @@
 #include "shell.h"
 
 #include "profile.h"
+#include "tools/shell/schemas/decoder.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -213,6 +214,7 @@ bool shell_connect(struct shell *shell, const struct cluster_choice *choice, int
         return false;
     }
     options.tls = shell->tls;
+    shell->timeout_ms = options.timeout_ms;
     if (admin_connect(shell->admin, &options) != 0) {
         shell_fail(shell, CTL_USAGE, "'%.*s' names no broker: it has to be HOST:PORT,...",
                    TEXT_ARG(options.bootstrap));
@@ -244,6 +246,7 @@ void shell_release(struct shell *shell)
     if (shell->interrupt.unfinished != NULL) {
         timer_cancel(&shell->interrupt.deadline);
     }
+    decoder_free(shell->decoder);
     admin_release(shell->admin);
     tls_unref(shell->tls);
     buf_release(&shell->out);

@@ -70,6 +70,8 @@ struct shell {
     bool reported_unreachable; /* "no broker can be reached" was printed */
     bool has_printed;
     struct shell_interrupt interrupt;
+    unsigned timeout_ms;            /* of a request */
+    struct schema_decoder *decoder; /* NULL until decoder_of() */
 
     /* From the profile. */
     const char *profile;  /* its name; NULL: none is used */

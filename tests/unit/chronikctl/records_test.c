@@ -10,7 +10,7 @@
 struct fixture {
     struct arena arena;
     struct buf headers, bytes, out, why;
-    struct format format;
+    struct record_format format;
     struct format_fields fields;
 };
 

@@ -210,6 +210,9 @@ static void complete_names(struct completion *c, const struct command *command)
     case NAME_MOVE:
     case NAME_LIMIT:
     case NAME_QUOTA:
+    case NAME_SUBJECT:
+    case NAME_SUBJECT_VERSION:
+    case NAME_SUBJECT_FILE:
     case NAME_TOKEN:
     case NAME_TRANSACTION:
     case NAME_USER:

@@ -58,7 +58,7 @@ static void manual_put_markdown_command(const struct command *command, struct bu
     command_put_name(command, out);
     if (command->name_kind != NAME_NONE) {
         buf_printf(out, is_optional ? " [%s%s]" : " %s%s", command_name_word(command),
-                   command->names_max > 1 ? "..." : "");
+                   command->names_max > 2 ? "..." : "");
     }
     buf_printf(out, "`** %s%s%s", command->brief, command->more[0] ? " " : "", command->more);
     for (const uint8_t *flag = command->flags; *flag != FLAG_NONE; flag++) {

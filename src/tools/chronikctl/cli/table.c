@@ -51,6 +51,10 @@ enum { ONLINE = 0, OFFLINE = COMMAND_OFFLINE, LISTS = COMMAND_LISTS };
         COLUMN(NUMBER, "archived", "total rejected, or at the delivery limit"),                    \
         COLUMN(NUMBER, "dlq", "total written to the dead-letter queue"),                           \
         COLUMN(NUMBER, "accepted", "total processed")
+#define VERSION_COLUMNS                                                                            \
+    COLUMN(TEXT, "subject", "name"), COLUMN(NUMBER, "version", "number"),                          \
+        COLUMN(NUMBER, "id", "of the schema, as in records"),                                      \
+        COLUMN(TEXT, "type", "AVRO, PROTOBUF or JSON")
 #define DEAD_LETTER_COLUMNS                                                                        \
     COLUMNS(COLUMN(TEXT, "topic", "of the original records; none if it is deleted"),               \
             COLUMN(NUMBER, "records", "count"),                                                    \
@@ -201,7 +205,7 @@ void command_put_usage(const struct command *command, struct buf *out)
     command_put_name(command, out);
     if (command->name_kind != NAME_NONE) {
         buf_printf(out, " %s%s%s%s", optional ? "[" : "", command_name_word(command),
-                   command->names_max > 1 ? "..." : "", optional ? "]" : "");
+                   command->names_max > 2 ? "..." : "", optional ? "]" : "");
     }
     buf_printf(out, " [flags]");
 }

@@ -55,6 +55,9 @@ struct column {
     X(GROUP, "GROUP")                                                                              \
     X(CLIENT, "CLIENT")                                                                            \
     X(TRANSACTION, "ID")                                                                           \
+    X(SUBJECT, "SUBJECT")                                                                          \
+    X(SUBJECT_VERSION, "SUBJECT [VERSION]")                                                        \
+    X(SUBJECT_FILE, "SUBJECT FILE")                                                                \
     X(TOKEN, "TOKEN")                                                                              \
     X(USER, "USER")                                                                                \
     X(RULE, "USER OPERATION TYPE NAME")                                                            \

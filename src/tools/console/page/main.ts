@@ -13,6 +13,7 @@ import { Page } from "./page";
 import { takeKey } from "./post";
 import { restore } from "./samples";
 import { brokerSettings } from "./settings";
+import { subject, subjects } from "./subjects";
 import { topic } from "./topic";
 import { topics } from "./topics";
 
@@ -59,6 +60,13 @@ const PLACES: Place[] = [
         title: "Access",
         icon: "M7 11V8a5 5 0 0 1 10 0v3M5 11h14v9H5zM12 15v2",
         open: access,
+    },
+    {
+        name: "schemas",
+        title: "Schemas",
+        icon: "M9 4H7v6l-3 2 3 2v6h2M15 4h2v6l3 2-3 2v6h-2",
+        open: subjects,
+        one: subject,
     },
 ];
 
@@ -196,7 +204,7 @@ function preferences(): HTMLElement {
 
 function help(): void {
     const keys: [string, string][] = [
-        ["1 \u2026 7", "the pages"],
+        ["1 \u2026 8", "the pages"],
         ["/", "filter or search"],
         ["j  k", "next row, row before"],
         ["[  ]", "tab before, next tab"],

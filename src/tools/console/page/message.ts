@@ -39,8 +39,11 @@ function schema(data: Data): number | null {
     return match ? parseInt(match[1], 16) : null;
 }
 
-/** Avro as JSON; null: its schema is not known, or is another one. */
+/** Decoded by the registry, or by a pasted Avro schema; null: no schema fits. */
 function json(data: Data): string | null {
+    if (typeof data === "object" && data?.json !== undefined) {
+        return data.json;
+    }
     const id = schema(data),
         known = id === null ? null : schemaOf(id);
     return known === null ? null : avro(known, fromHex((data as { x: string }).x).subarray(5));
@@ -60,7 +63,7 @@ function readable(data: Data, inLine: boolean): string | null {
 }
 
 export function text(data: Data): string {
-    return data === null ? "" : typeof data === "string" ? data : data.x;
+    return data === null ? "" : typeof data === "string" ? data : (data.json ?? data.x);
 }
 
 /** For a table: the beginning of it, in one line. */
@@ -151,7 +154,8 @@ function copy(what: string): void {
 /** All of it, below its line. */
 export function whole(topic: string, message: Message, format: Format): HTMLElement {
     const root = h("div", { class: "message" });
-    const id = schema(message.v);
+    const binary = typeof message.v === "object" ? message.v : null;
+    const id = binary?.json === undefined ? schema(message.v) : null;
     const shown = text(message.v).length / (typeof message.v === "string" ? 1 : 2);
     const link = withQuery(address("topics", topic, "messages"), {
         from: "offset",
@@ -163,7 +167,8 @@ export function whole(topic: string, message: Message, format: Format): HTMLElem
         const rows = await ask<Message>(["read", topic, range, "whole=1"]);
         root.replaceWith(whole(topic, rows.find((row) => row.o === message.o) ?? message, format));
     };
-    const isCut = message.v !== null && message.s > 2000 && shown < (message.s / 4) * 3;
+    const isCut =
+        binary?.cut ?? (message.v !== null && message.s > 2000 && shown < (message.s / 4) * 3);
     show(
         root,
         h(

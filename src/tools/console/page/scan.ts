@@ -3,7 +3,8 @@
 
 import { ask, Failure } from "./ask";
 
-export type Data = string | null | { x: string }; // text, null, or bytes in hexadecimal
+/** Text, null, or bytes in hexadecimal; those with `json` if the registry has their schema. */
+export type Data = string | null | { x: string; json?: string; cut?: boolean };
 
 export interface Message {
     p: number; // partition

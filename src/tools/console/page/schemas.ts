@@ -1,5 +1,5 @@
 // Schemas that the reader has pasted, by the ids that Confluent's serializers put in front of
-// values. The page may contact only its own program, so it asks no registry.
+// values. They serve clusters without a registry.
 
 import { Schema } from "./avro";
 import { button, h, show } from "./dom";

@@ -96,6 +96,11 @@ static bool consume_record(void *owner, const struct reader_partition *from,
                            const struct batch *batch, const struct record *record)
 {
     struct consume *c = owner;
+    struct record decoded;
+    if (c->decoder != NULL) {
+        decoded = decoder_apply(c->decoder, text_of(c->topics.items[from->topic].name), record);
+        record = &decoded;
+    }
     if (c->grep.len > 0 && !consume_has(record->value, c->grep) &&
         !consume_has(record->key, c->grep)) {
         return true;

@@ -4,6 +4,7 @@
 #define CHRONIK_TOOLS_SHELL_RECORDS_CONSUME_H
 
 #include "span.h"
+#include "tools/shell/schemas/decoder.h"
 #include "tools/shell/shell.h"
 
 #include <chronik/client/member.h>
@@ -28,6 +29,7 @@ struct consume {
     const char *instance; /* of a static member of it; NULL: it is none */
     unsigned session_ms;  /* of a member; 0: as usual */
     bool is_committed;
+    struct schema_decoder *decoder; /* applied before `grep` and `put`; may be NULL */
     size_t memory;
     bool is_terse;    /* prints no note when it has caught up */
     unsigned idle_ms; /* ends after this time without a record; 0: never */

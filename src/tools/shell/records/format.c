@@ -46,7 +46,7 @@ static const char *format_read_form(const char *at, struct format_part *part)
     return NULL;
 }
 
-static void format_end_text(struct format *format, struct arena *arena, struct buf *text)
+static void format_end_text(struct record_format *format, struct arena *arena, struct buf *text)
 {
     if (text->len > 0) {
         format->parts[format->n_parts++].text =
@@ -55,7 +55,8 @@ static void format_end_text(struct format *format, struct arena *arena, struct b
     }
 }
 
-bool format_read(struct format *format, const char *source, struct arena *arena, struct buf *why)
+bool format_read(struct record_format *format, const char *source, struct arena *arena,
+                 struct buf *why)
 {
     struct buf text = { 0 };
     const char *at = source;
@@ -102,8 +103,8 @@ bool format_read(struct format *format, const char *source, struct arena *arena,
 
 /* ---- printing ---------------------------------------------------------------------------------*/
 
-static void format_put_bytes(const struct format *format, enum format_form form, struct bytes bytes,
-                             struct buf *out)
+static void format_put_bytes(const struct record_format *format, enum format_form form,
+                             struct bytes bytes, struct buf *out)
 {
     if (bytes.data == NULL) {
         buf_put(out, format->null.data, format->null.len);
@@ -120,7 +121,8 @@ static void format_put_bytes(const struct format *format, enum format_form form,
     }
 }
 
-static void format_put_headers(const struct format *format, struct bytes headers, struct buf *out)
+static void format_put_headers(const struct record_format *format, struct bytes headers,
+                               struct buf *out)
 {
     struct bytes name, value;
     for (bool first = true; record_header_next(&headers, &name, &value); first = false) {
@@ -133,7 +135,7 @@ static void format_put_headers(const struct format *format, struct bytes headers
     }
 }
 
-void format_put(const struct format *format, struct text topic, int32_t partition,
+void format_put(const struct record_format *format, struct text topic, int32_t partition,
                 const struct record *record, struct buf *out)
 {
     for (size_t i = 0; i < format->n_parts; i++) {

@@ -23,7 +23,7 @@ struct format_part {
     struct text text;
 };
 
-struct format {
+struct record_format {
     struct format_part *parts;
     size_t n_parts;
     int end;          /* the byte that ends each record; -1: none does */
@@ -32,10 +32,11 @@ struct format {
 };
 
 /* Returns false if `why` gets a sentence. Parts live in the arena. */
-bool format_read(struct format *format, const char *source, struct arena *arena, struct buf *why);
+bool format_read(struct record_format *format, const char *source, struct arena *arena,
+                 struct buf *why);
 
 /* Appends the record. */
-void format_put(const struct format *format, struct text topic, int32_t partition,
+void format_put(const struct record_format *format, struct text topic, int32_t partition,
                 const struct record *record, struct buf *out);
 
 /* The fields of an input line; those that it lacks are null, or -1. */
@@ -49,10 +50,10 @@ struct format_fields {
 };
 
 /* Returns true if the format can parse input; otherwise `why` gets the reason. */
-bool format_is_readable(const struct format *format, struct buf *why);
+bool format_is_readable(const struct record_format *format, struct buf *why);
 
 /* Parses a line. Returns false, with a static reason in `*ret_why`, if it does not fit. */
-bool format_take(const struct format *format, struct text line, struct format_fields *fields,
+bool format_take(const struct record_format *format, struct text line, struct format_fields *fields,
                  const char **ret_why);
 
 /* Parses a list of headers: "name=value,…". */

@@ -5,7 +5,7 @@
 #include <chronik/base/base64.h>
 #include <chronik/base/hex.h>
 
-bool format_is_readable(const struct format *format, struct buf *why)
+bool format_is_readable(const struct record_format *format, struct buf *why)
 {
     for (size_t i = 0; i < format->n_parts; i++) {
         char field = format->parts[i].field;
@@ -48,7 +48,7 @@ void format_take_headers(struct text list, struct format_fields *fields)
 }
 
 /* Decoded bytes are appended to a buffer that may move, so their addresses are set at the end. */
-static bool format_take_bytes(const struct format *format, const struct format_part *part,
+static bool format_take_bytes(const struct record_format *format, const struct format_part *part,
                               struct text text, struct format_fields *fields, struct bytes *ret)
 {
     size_t from = fields->bytes->len;
@@ -63,7 +63,7 @@ static bool format_take_bytes(const struct format *format, const struct format_p
     return ok;
 }
 
-static bool format_take_field(const struct format *format, const struct format_part *part,
+static bool format_take_field(const struct record_format *format, const struct format_part *part,
                               struct text text, struct format_fields *fields, const char **ret_why)
 {
     int64_t n;
@@ -90,7 +90,7 @@ static bool format_take_field(const struct format *format, const struct format_p
     }
 }
 
-bool format_take(const struct format *format, struct text line, struct format_fields *fields,
+bool format_take(const struct record_format *format, struct text line, struct format_fields *fields,
                  const char **ret_why)
 {
     /* Room for all that is decoded: views of it stay where they are. */

@@ -226,7 +226,8 @@ static bool share_visit_record(struct fetch_cursor *cursor, const struct record 
     if (share_is_over(c)) {
         return false;
     }
-    c->put(c->arg, d->topic, d->partition, cursor->batch, record, &c->shell->out);
+    const struct record shown = c->decoder ? decoder_apply(c->decoder, d->topic, record) : *record;
+    c->put(c->arg, d->topic, d->partition, cursor->batch, &shown, &c->shell->out);
     c->n++;
     share_acknowledge_below(d, record->offset, CONSUME_GAP);
     share_acknowledge_below(d, record->offset + 1, d->consumer->ack_type);

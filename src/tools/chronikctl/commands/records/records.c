@@ -8,11 +8,11 @@
 
 /* ---- what both take ---------------------------------------------------------------------------*/
 
-static bool records_format(struct ctl *ctl, const char *without, struct format *ret)
+static bool records_format(struct ctl *ctl, const char *without, struct record_format *ret)
 {
     const char *given = args_value(&ctl->args, FLAG_FORMAT);
     struct buf why = { 0 };
-    *ret = (struct format){ .null = text_of(args_value(&ctl->args, FLAG_NULL)) };
+    *ret = (struct record_format){ .null = text_of(args_value(&ctl->args, FLAG_NULL)) };
     bool ok = format_read(ret, given != NULL ? given : without, &ctl->shell.line, &why);
     if (!ok) {
         ctl_fail(ctl, CTL_USAGE, "%.*s", (int)why.len, (char *)why.data);
@@ -70,11 +70,22 @@ static void records_put_json(void *arg, struct text topic, int32_t partition,
     record_json_put(topic, partition, record, out);
 }
 
+/* A pipe gets the bytes by default, since its reader may produce them again. */
+static bool records_choose_decoder(struct ctl *ctl, struct consume *consume)
+{
+    bool is_asked = args_has(&ctl->args, FLAG_DECODE);
+    bool has_layout = args_has(&ctl->args, FLAG_FORMAT) || args_has(&ctl->args, FLAG_JSON);
+    if (is_asked || (ctl->shell.platform->is_screen && !has_layout)) {
+        consume->decoder = decoder_of(&ctl->shell);
+    }
+    return !is_asked || decoder_connect(consume->decoder);
+}
+
 void run_consume(struct ctl *ctl)
 {
     const struct args *args = &ctl->args;
     const char *offset = args_value(args, FLAG_OFFSET), *until = args_value(args, FLAG_UNTIL);
-    struct format format;
+    struct record_format format;
     bool has_json = args_has(args, FLAG_JSON);
     struct consume consume = {
         .shell = &ctl->shell,
@@ -102,7 +113,8 @@ void run_consume(struct ctl *ctl)
                !span_read_end(text_of(until), loop_wall_ms(ctl->admin.loop), &consume.span)) {
         ctl_fail(ctl, CTL_USAGE, "--until %s: expected latest, never, 123, -1h or 2026-12-20T10:00",
                  until);
-    } else if (topics_read(&ctl->admin, ctl_names(ctl), &consume.topics)) {
+    } else if (records_choose_decoder(ctl, &consume) &&
+               topics_read(&ctl->admin, ctl_names(ctl), &consume.topics)) {
         uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
         consume_run(&consume);
         if (ctl->shell.platform->is_screen && consume.n > 0) {
@@ -120,7 +132,7 @@ void run_queue_consume(struct ctl *ctl)
     const char *word = args_value(args, FLAG_ACKNOWLEDGE), *idle = args_value(args, FLAG_IDLE);
     size_t ack = CONSUME_ACCEPT;
     int64_t idle_ms = 0;
-    struct format format;
+    struct record_format format;
     while (word != NULL && ack < countof(ACKS) && strcmp(word, ACKS[ack]) != 0) {
         ack++;
     }
@@ -139,7 +151,7 @@ void run_queue_consume(struct ctl *ctl)
         ctl_fail(ctl, CTL_USAGE, "--acknowledge takes accept, release or reject");
     } else if (consume.group == NULL) {
         ctl_fail(ctl, CTL_USAGE, "the share group is missing: --group GROUP");
-    } else if (records_format(ctl, "%v", &format) &&
+    } else if (records_format(ctl, "%v", &format) && records_choose_decoder(ctl, &consume) &&
                topics_read(&ctl->admin, ctl_names(ctl), &consume.topics)) {
         uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
         format.is_screen = ctl->shell.platform->is_screen;
@@ -181,7 +193,7 @@ void run_produce(struct ctl *ctl)
 {
     const struct args *args = &ctl->args;
     const char *key = args_value(args, FLAG_KEY);
-    struct format format;
+    struct record_format format;
     struct topics topics;
     bool is_made;
     struct buf why = { 0 };

@@ -1,0 +1,220 @@
+/* Reads a registry subject by subject, with only those calls that every product has. */
+#include "inventory.h"
+
+static int inventory_compare_versions(const void *a, const void *b)
+{
+    const struct inventory_version *x = a, *y = b;
+    int order = text_compare(x->subject, y->subject);
+    return order != 0 ? order : (x->version > y->version) - (x->version < y->version);
+}
+
+static int inventory_compare_scopes(const void *a, const void *b)
+{
+    const struct inventory_scope *x = a, *y = b;
+    return text_compare(x->subject, y->subject);
+}
+
+static void inventory_add(struct inventory *inventory, struct text subject,
+                          const struct json_node *document, bool is_deleted)
+{
+    const struct inventory_version version = {
+        .subject = subject,
+        .version = document_number(document, "version"),
+        .id = document_number(document, "id"),
+        .is_deleted = is_deleted,
+        .document = document,
+    };
+    buf_put(&inventory->version_memory, &version, sizeof version);
+    inventory->versions = (void *)inventory->version_memory.data;
+    inventory->n_versions++;
+}
+
+static void inventory_add_scope(struct inventory *inventory, struct inventory_scope scope)
+{
+    buf_put(&inventory->scope_memory, &scope, sizeof scope);
+    inventory->scopes = (void *)inventory->scope_memory.data;
+    inventory->n_scopes++;
+}
+
+static void inventory_sort(struct inventory *inventory)
+{
+    if (inventory->n_versions > 0) {
+        qsort(inventory->versions, inventory->n_versions, sizeof *inventory->versions,
+              inventory_compare_versions);
+    }
+    if (inventory->n_scopes > 0) {
+        qsort(inventory->scopes, inventory->n_scopes, sizeof *inventory->scopes,
+              inventory_compare_scopes);
+    }
+}
+
+void inventory_release(struct inventory *inventory)
+{
+    buf_release(&inventory->version_memory);
+    buf_release(&inventory->scope_memory);
+    *inventory = (struct inventory){ 0 };
+}
+
+const struct inventory_version *inventory_find(const struct inventory *inventory,
+                                               struct text subject, int32_t version)
+{
+    const struct inventory_version key = { .subject = subject, .version = version };
+    if (inventory->n_versions == 0) {
+        return NULL;
+    }
+    return bsearch(&key, inventory->versions, inventory->n_versions, sizeof key,
+                   inventory_compare_versions);
+}
+
+struct inventory_scope inventory_find_scope(const struct inventory *inventory, struct text subject)
+{
+    const struct inventory_scope key = { .subject = subject }, *found = NULL;
+    if (inventory->n_scopes > 0) {
+        found = bsearch(&key, inventory->scopes, inventory->n_scopes, sizeof key,
+                        inventory_compare_scopes);
+    }
+    return found != NULL ? *found : key;
+}
+
+/* ---- from a registry --------------------------------------------------------------------------*/
+
+bool inventory_read_subject(struct inventory *inventory, struct schema_client *client,
+                            struct text subject)
+{
+    const char *name = schema_escape(client, subject);
+    /* In this order, a version that is registered meanwhile does not look deleted. */
+    const struct json_node *all = schema_get(client, "/subjects/%s/versions?deleted=true", name);
+    if (all == NULL) {
+        return false;
+    }
+    const struct json_node *live = schema_get(client, "/subjects/%s/versions", name);
+    if (live == NULL && !schema_was_missing(client)) {
+        return false;
+    }
+    for (size_t i = 0; i < all->n; i++) {
+        struct text number = all->items[i].text;
+        bool is_live = false;
+        for (size_t k = 0; live != NULL && k < live->n && !is_live; k++) {
+            is_live = text_equal(live->items[k].text, number);
+        }
+        const struct json_node *document = schema_get(
+            client, "/subjects/%s/versions/%s?deleted=true", name, schema_escape(client, number));
+        if (document == NULL) {
+            return false;
+        }
+        inventory_add(inventory, subject, document, !is_live);
+    }
+    return true;
+}
+
+/* The mode of a registry or a context is left out: a source is often frozen for the copy. */
+static bool inventory_read_scope(struct inventory *inventory, struct schema_client *client,
+                                 struct text subject)
+{
+    struct inventory_scope scope = {
+        .subject = subject,
+        .config = schema_get(client, "%s", schema_scope(client, "config", subject)),
+    };
+    if (scope.config == NULL && !schema_was_missing(client)) {
+        return false;
+    }
+    if (subject.len > document_context(subject).len) {
+        scope.mode = json_tree_string(
+            schema_get(client, "%s", schema_scope(client, "mode", subject)), "mode");
+    }
+    inventory_add_scope(inventory, scope);
+    return client->code == CTL_OK || schema_was_missing(client);
+}
+
+bool inventory_read(struct inventory *inventory, struct schema_client *client)
+{
+    const struct json_node *subjects = schema_get(client, "/subjects?deleted=true");
+    struct text last = text_of("");
+    bool ok = subjects != NULL && inventory_read_scope(inventory, client, last);
+    for (size_t i = 0; ok && i < subjects->n; i++) {
+        struct text subject = subjects->items[i].text, context = document_context(subject);
+        if (context.len > 0 && !text_equal(context, last)) {
+            ok = inventory_read_scope(inventory, client, context);
+            last = context;
+        }
+        ok = ok && inventory_read_subject(inventory, client, subject) &&
+             inventory_read_scope(inventory, client, subject);
+    }
+    inventory_sort(inventory);
+    return ok;
+}
+
+/* ---- as JSON ----------------------------------------------------------------------------------*/
+
+bool inventory_load(struct inventory *inventory, const struct json_node *tree)
+{
+    const struct json_node *versions = json_tree_get(tree, "versions");
+    const struct json_node *scopes = json_tree_get(tree, "scopes");
+    if (versions == NULL || scopes == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < versions->n; i++) {
+        const struct json_node *item = &versions->items[i],
+                               *deleted = json_tree_get(item, "deleted");
+        inventory_add(inventory, json_tree_string(item, "subject"), item,
+                      deleted != NULL && text_is(deleted->text, "true"));
+    }
+    for (size_t i = 0; i < scopes->n; i++) {
+        const struct inventory_scope scope = {
+            .subject = json_tree_string(&scopes->items[i], "subject"),
+            .config = json_tree_get(&scopes->items[i], "config"),
+            .mode = json_tree_string(&scopes->items[i], "mode"),
+        };
+        if (scope.subject.data == NULL) {
+            return false;
+        }
+        inventory_add_scope(inventory, scope);
+    }
+    inventory_sort(inventory);
+    return true;
+}
+
+void inventory_put_members(const struct inventory_version *version, struct json_writer *w)
+{
+    static const char *const MEMBERS[] = { "version",  "id",      "schemaType", "references",
+                                           "metadata", "ruleSet", "schema" };
+    for (size_t i = 0; i < countof(MEMBERS); i++) {
+        const struct json_node *member = json_tree_get(version->document, MEMBERS[i]);
+        if (member != NULL) {
+            json_tree_put(w, MEMBERS[i], member);
+        }
+    }
+}
+
+void inventory_put(const struct inventory *inventory, struct buf *out)
+{
+    struct json_writer w = { .out = out };
+    json_begin_object(&w, NULL);
+    json_begin_array(&w, "versions");
+    for (size_t i = 0; i < inventory->n_versions; i++) {
+        json_break_line(&w, 2);
+        json_begin_object(&w, NULL);
+        json_put_text(&w, "subject", inventory->versions[i].subject);
+        inventory_put_members(&inventory->versions[i], &w);
+        json_put_bool(&w, "deleted", inventory->versions[i].is_deleted);
+        json_end_object(&w);
+    }
+    json_end_array(&w);
+    json_begin_array(&w, "scopes");
+    for (size_t i = 0; i < inventory->n_scopes; i++) {
+        const struct inventory_scope *scope = &inventory->scopes[i];
+        json_break_line(&w, 2);
+        json_begin_object(&w, NULL);
+        json_put_text(&w, "subject", scope->subject);
+        if (scope->config != NULL) {
+            json_tree_put(&w, "config", scope->config);
+        }
+        if (scope->mode.data != NULL) {
+            json_put_text(&w, "mode", scope->mode);
+        }
+        json_end_object(&w);
+    }
+    json_end_array(&w);
+    json_end_object(&w);
+    json_end_line(&w);
+}

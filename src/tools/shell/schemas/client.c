@@ -1,0 +1,330 @@
+/* Finds a registry, logs in, and makes one call at a time.
+ *
+ * An address that does not answer gives way to the next one. Basic authentication reveals the
+ * password, so Kafka's login goes only to the brokers' own listener over TLS, unless the profile
+ * asks for more. */
+#include "client.h"
+
+#include "tools/admin/requests.h"
+#include "tools/shell/profile.h"
+
+#include <chronik/base/base64.h>
+#include <chronik/io/http_client.h>
+#include <chronik/io/tls_pem.h>
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { SCHEMA_RESPONSE_MAX = 64 << 20 }; /* bytes */
+
+#define schema_fail(client, exit_code, ...)                                                        \
+    ((client)->code = (exit_code), buf_clear(&(client)->problem),                                  \
+     buf_printf(&(client)->problem, __VA_ARGS__))
+
+/* ---- opening ----------------------------------------------------------------------------------*/
+
+static void schema_discovery_failed(void *owner, const struct admin_error *error)
+{
+    struct schema_client *client = owner;
+    schema_fail(client, CTL_UNREACHABLE, "the brokers at %.*s cannot be asked for the registry: %s",
+                TEXT_ARG(client->shell->bootstrap),
+                error->call ? client_error_text(error->call->error)
+                            : kafka_error_text(error->error));
+}
+
+static void schema_client_init(struct schema_client *client, struct shell *shell)
+{
+    const struct client_options options = {
+        .name = ADMIN_CLIENT_NAME,
+        .bootstrap = shell->bootstrap,
+        .login = shell->login,
+        .tls = shell->tls,
+        .timeout_ms = shell->timeout_ms,
+    };
+    *client = (struct schema_client){ .shell = shell };
+    admin_init(&client->admin, schema_discovery_failed, client);
+    check(admin_connect(&client->admin, &options) == 0); /* the shell has the same options */
+}
+
+/* Returns the URL of a broker's listener, or null. */
+static struct text schema_ask_broker(struct schema_client *client, int32_t node, struct text host)
+{
+    struct admin *admin = &client->admin;
+    struct text key = text_of("chronik.registry.listener"), bound;
+    uint16_t port;
+    const struct describe_configs_response *response =
+        admin_describe_configs(admin, admin_node_resource(admin, RESOURCE_BROKER, node), &key, 1);
+    if (response == NULL || response->n_results != 1) {
+        return TEXT_NULL;
+    }
+    if (response->results->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
+        schema_fail(
+            client, CTL_DENIED,
+            "this user may not read the brokers' settings: set schema.registry.url in the profile");
+    }
+    if (response->results->n_configs != 1) {
+        return TEXT_NULL;
+    }
+    struct text rest = response->results->configs->value, scheme = text_cut(&rest, '/');
+    text_cut(&rest, '/');
+    if (rest.len == 0 || !text_to_host_port(text_cut(&rest, '/'), &bound, &port)) {
+        return TEXT_NULL;
+    }
+    bool is_any = bound.len == 0 || text_is(bound, "0.0.0.0") || text_is(bound, "::");
+    bool is_local =
+        text_is(bound, "localhost") || text_is(bound, "::1") || text_is(bound, "127.0.0.1");
+    if (!is_any && !is_local) { /* the broker's loopback need not be this machine's */
+        host = bound;
+    }
+    bool is_v6 = host.len > 0 && memchr(host.data, ':', host.len) != NULL;
+    return arena_printf(&admin->arena, is_v6 ? "%.*s//[%.*s]:%u" : "%.*s//%.*s:%u",
+                        TEXT_ARG(scheme), TEXT_ARG(host), port);
+}
+
+static struct text schema_discover(struct schema_client *client)
+{
+    const struct metadata_response *metadata = topics_read_brokers(&client->admin);
+    struct text url = TEXT_NULL;
+    for (int32_t i = 0; metadata != NULL && i < metadata->n_brokers && url.len == 0; i++) {
+        url = schema_ask_broker(client, metadata->brokers[i].node_id, metadata->brokers[i].host);
+    }
+    if (url.len == 0 && client->code == CTL_OK) {
+        schema_fail(client, CTL_FAILED,
+                    "the cluster has no schema registry: set chronik.registry.listener on its "
+                    "nodes, or schema.registry.url in the profile");
+    }
+    return url;
+}
+
+/* Confluent's clients take their settings with and without this prefix. */
+static struct text schema_setting(struct schema_client *client, struct text settings,
+                                  const char *name, bool may_be_bare)
+{
+    struct arena *arena = &client->admin.arena;
+    struct text value = profile_setting_in(client->shell, settings,
+                                           arena_printf(arena, "schema.registry.%s", name).data);
+    return value.len == 0 && may_be_bare ? profile_setting_in(client->shell, settings, name)
+                                         : value;
+}
+
+static void schema_set_headers(struct schema_client *client, struct text settings,
+                               bool inherits_login)
+{
+    const struct client_login *login = &client->shell->login;
+    struct arena *arena = &client->admin.arena;
+    struct text basic = schema_setting(client, settings, "basic.auth.user.info", true);
+    struct text token = schema_setting(client, settings, "bearer.auth.token", true);
+    struct buf line = { 0 };
+    if (basic.len == 0 && inherits_login && client->shell->has_login) {
+        basic = arena_printf(arena, "%.*s:%.*s", TEXT_ARG(login->user), TEXT_ARG(login->password));
+    }
+    buf_printf(&line, "Content-Type: application/vnd.schemaregistry.v1+json\n");
+    if (token.len > 0) {
+        buf_printf(&line, "Authorization: Bearer %.*s", TEXT_ARG(token));
+    } else if (basic.len > 0) {
+        buf_printf(&line, "Authorization: Basic ");
+        base64_encode(&line, bytes_of(basic.data, basic.len));
+    }
+    client->headers = arena_printf(arena, "%.*s", (int)line.len, (char *)line.data).data;
+    buf_release(&line);
+}
+
+static bool schema_set_urls(struct schema_client *client, struct text urls)
+{
+    client->urls = admin_items(&client->admin, urls.len, text);
+    while (urls.len > 0) {
+        struct text url = text_trim(text_cut(&urls, ','));
+        if (!text_starts_with(url, "http://") && !text_starts_with(url, "https://")) {
+            schema_fail(client, CTL_MISCONFIGURED,
+                        "a registry's URL begins with http:// or https://");
+            return false;
+        }
+        if (memchr(url.data, '@', url.len) != NULL) {
+            schema_fail(client, CTL_MISCONFIGURED,
+                        "a registry's URL takes no login: put basic.auth.user.info=USER:PASSWORD "
+                        "into a properties file");
+            return false;
+        }
+        url.len -= url.data[url.len - 1] == '/';
+        client->urls[client->n_urls++] = url;
+    }
+    return client->n_urls > 0;
+}
+
+/* `inherited`, which may be NULL, applies if the settings have no TLS for the registry. */
+static bool schema_start_http(struct schema_client *client, struct text settings,
+                              const struct text *inherited)
+{
+    struct text own[TLS_SETTINGS];
+    const struct text *values = inherited != NULL ? inherited : own;
+    struct tls_pem pem;
+    struct tls_problem problem;
+    for (unsigned i = 0; i < TLS_SETTINGS; i++) {
+        own[i] = schema_setting(client, settings, tls_setting_name(i), inherited == NULL);
+        values = own[i].len > 0 ? own : values;
+    }
+    if (!tls_read_pem(values, &client->admin.arena, &pem, &problem)) {
+        schema_fail(client, CTL_MISCONFIGURED, "%s: %s", tls_setting_name(problem.setting),
+                    problem.text);
+        return false;
+    }
+    const struct http_client_options options = {
+        .timeout_ms = client->shell->timeout_ms,
+        .keeps_priority = true,
+        .trusted = pem.trusted,
+        .chain = pem.chain,
+        .key = pem.key,
+    };
+    admin_disconnect(&client->admin);
+    buf_clear(&client->problem);
+    int error = http_client_new(client->admin.loop, &options, &client->problem, &client->http);
+    client->code = error == 0 ? CTL_OK : CTL_FAILED;
+    return error == 0;
+}
+
+bool schema_client_open(struct schema_client *client, struct shell *shell)
+{
+    schema_client_init(client, shell);
+    struct text urls = schema_setting(client, shell->settings, "url", false);
+    struct text source =
+        schema_setting(client, shell->settings, "basic.auth.credentials.source", true);
+    bool inherits_login = text_is(source, "SASL_INHERIT");
+    if (urls.len == 0) {
+        urls = schema_discover(client);
+        inherits_login |= text_starts_with(urls, "https:");
+    }
+    schema_set_headers(client, shell->settings, inherits_login);
+    return schema_set_urls(client, urls) &&
+           schema_start_http(client, shell->settings, shell->trust);
+}
+
+bool schema_client_open_at(struct schema_client *client, struct shell *shell, struct text urls,
+                           struct text settings)
+{
+    schema_client_init(client, shell);
+    schema_set_headers(client, settings, false);
+    return schema_set_urls(client, urls) && schema_start_http(client, settings, NULL);
+}
+
+void schema_client_close(struct schema_client *client)
+{
+    http_client_free(client->http);
+    admin_disconnect(&client->admin);
+    admin_sleep(&client->admin, 0); /* completes the closes */
+    admin_release(&client->admin);
+    arena_release(&client->arena);
+    buf_release(&client->problem);
+}
+
+void schema_client_report(struct schema_client *client)
+{
+    if (client->code != CTL_OK) {
+        shell_fail(client->shell, client->code, "%.*s", (int)client->problem.len,
+                   (char *)client->problem.data);
+        client->code = CTL_OK;
+    }
+}
+
+/* ---- calls ------------------------------------------------------------------------------------*/
+
+struct schema_exchange {
+    struct http_call call;
+    struct schema_client *client;
+    const struct json_node *response;
+};
+
+static void schema_responded(struct http_call *call, struct http_response *response)
+{
+    struct schema_exchange *exchange = container_of(call, struct schema_exchange, call);
+    struct schema_client *client = exchange->client;
+    struct text url = client->urls[client->current];
+    struct arena arena = { 0 }; /* the parser's limit is for one response */
+    struct format_work work;
+    format_work_init(&work, &arena);
+    buf_put_u8(&response->body, '\n');
+    struct text body =
+        arena_text(&arena, text_part((char *)response->body.data, response->body.len));
+    const struct json_node *tree = json_tree_parse(&work, body, false);
+    struct text message = json_tree_string(tree, "message");
+    arena_take(&client->arena, &arena);
+
+    client->status = response->error == 0 ? response->status : 0;
+    if (response->error != 0) {
+        schema_fail(client, CTL_FAILED, "the registry at %.*s: %s", TEXT_ARG(url),
+                    response->problem);
+    } else if (client->status == 200 && tree != NULL) {
+        client->code = CTL_OK;
+        exchange->response = tree;
+    } else if (client->status == 401) {
+        schema_fail(client, CTL_DENIED,
+                    "the registry at %.*s needs a valid login: put "
+                    "basic.auth.user.info=USER:PASSWORD into the properties file",
+                    TEXT_ARG(url));
+    } else if (message.len > 0) {
+        schema_fail(client, client->status == 403 ? CTL_DENIED : CTL_FAILED, "%.*s",
+                    TEXT_ARG(message));
+    } else {
+        schema_fail(client, CTL_FAILED, "%.*s does not answer like a schema registry (status %d)",
+                    TEXT_ARG(url), client->status);
+    }
+    loop_stop(client->admin.loop);
+}
+
+const struct json_node *schema_call(struct schema_client *client, const char *method,
+                                    const struct buf *body, const char *fmt, ...)
+{
+    struct schema_exchange exchange = {
+        .client = client,
+        .call = { .method = method,
+                  .headers = client->headers,
+                  .body = body != NULL ? buf_bytes(body) : bytes_of(NULL, 0),
+                  .max_bytes = SCHEMA_RESPONSE_MAX,
+                  .done = schema_responded },
+    };
+    char *path;
+    va_list args;
+    va_start(args, fmt);
+    check(vasprintf(&path, fmt, args) >= 0);
+    va_end(args);
+    /* Every other method may be repeated. */
+    size_t n_attempts = strcmp(method, "DELETE") == 0 ? 1 : client->n_urls;
+    for (size_t i = 0; i < n_attempts; i++) {
+        exchange.call.url =
+            arena_printf(&client->arena, "%.*s%s", TEXT_ARG(client->urls[client->current]), path)
+                .data;
+        http_client_send(client->http, &exchange.call);
+        loop_run(client->admin.loop);
+        if (client->status != 0) {
+            break;
+        }
+        client->current = (client->current + 1) % client->n_urls;
+    }
+    free(path);
+    return exchange.response;
+}
+
+bool schema_was_missing(struct schema_client *client)
+{
+    if (client->status == 404) {
+        client->code = CTL_OK;
+    }
+    return client->status == 404;
+}
+
+const char *schema_escape(struct schema_client *client, struct text text)
+{
+    char *escaped = arena_zalloc(&client->arena, 3 * text.len + 1), *to = escaped;
+    for (size_t i = 0; i < text.len; i++) {
+        unsigned char c = (unsigned char)text.data[i];
+        bool is_plain = (c < 128 && isalnum(c)) || c == '-' || c == '_' || c == '.';
+        to += snprintf(to, sizeof "%00", is_plain ? "%c" : "%%%02X", c);
+    }
+    return escaped;
+}
+
+const char *schema_scope(struct schema_client *client, const char *resource, struct text subject)
+{
+    return arena_printf(&client->arena, "/%s%s%s", resource, subject.len > 0 ? "/" : "",
+                        schema_escape(client, subject))
+        .data;
+}
