@@ -7,7 +7,7 @@
 
 enum { SURVEY_BATCH = 500 }; /* topics in a request for settings */
 
-struct survey {
+struct mirror_survey {
     struct ctl *ctl;
     struct mirror_source *source;
     struct pattern *patterns[MIRROR_SETTINGS]; /* of the settings that are patterns */
@@ -16,7 +16,8 @@ struct survey {
     struct alter_mirrors_request *attach;
 };
 
-static bool survey_matches(const struct survey *s, enum mirror_setting setting, struct text name)
+static bool survey_matches(const struct mirror_survey *s, enum mirror_setting setting,
+                           struct text name)
 {
     return s->patterns[setting] != NULL && pattern_matches(s->patterns[setting], name);
 }
@@ -24,7 +25,7 @@ static bool survey_matches(const struct survey *s, enum mirror_setting setting, 
 /* ---- groups -----------------------------------------------------------------------------------*/
 
 /* Asks every broker, and so tries each advertised address. Returns the number of groups. */
-static int64_t survey_groups(const struct survey *s)
+static int64_t survey_groups(const struct mirror_survey *s)
 {
     struct admin *admin = &s->source->admin;
     struct client_call **calls = admin_list_groups(admin, s->theirs.metadata);
@@ -62,7 +63,7 @@ static int64_t survey_groups(const struct survey *s)
 
 /* ---- topics -----------------------------------------------------------------------------------*/
 
-static void survey_lacks(const struct survey *s, const char *right, struct text topic)
+static void survey_lacks(const struct mirror_survey *s, const char *right, struct text topic)
 {
     ctl_fail(s->ctl, CTL_DENIED,
              "the login lacks %s on the topic %.*s: grant it at the source, or narrow --topics",
@@ -70,7 +71,7 @@ static void survey_lacks(const struct survey *s, const char *right, struct text 
 }
 
 /* Kafka before 2.3 does not tell the rights; a missing one then shows in the mirror's status. */
-static void survey_read_rights(const struct survey *s)
+static void survey_read_rights(const struct mirror_survey *s)
 {
     struct admin *admin = &s->source->admin;
     const struct metadata_request request = { .n_topics = -1,
@@ -88,7 +89,8 @@ static void survey_read_rights(const struct survey *s)
 
 /* Returns what becomes of the topic. It fails back if the source's is a copy of ours, unless ours
  * has followed that one since: each attachment raises the first epoch. */
-static const char *survey_plan(const struct survey *s, const struct metadata_response_topic *topic)
+static const char *survey_plan(const struct mirror_survey *s,
+                               const struct metadata_response_topic *topic)
 {
     const struct topic *ours = topics_find(&s->ours, topic->name);
     const struct describe_mirrors_response_topic *there, *here;
@@ -114,7 +116,7 @@ static const char *survey_plan(const struct survey *s, const struct metadata_res
     return "fail back";
 }
 
-static void survey_put_topic(const struct survey *s, const struct topic *topic,
+static void survey_put_topic(const struct mirror_survey *s, const struct topic *topic,
                              const struct describe_configs_response *settings)
 {
     struct output *output = &s->ctl->output;
@@ -145,7 +147,7 @@ static void survey_put_topic(const struct survey *s, const struct topic *topic,
     buf_release(&omitted);
 }
 
-static void survey_topics(struct survey *s)
+static void survey_topics(struct mirror_survey *s)
 {
     struct admin *admin = &s->source->admin;
     size_t n = 0;
@@ -183,7 +185,7 @@ static int survey_compare_names(const void *a, const void *b)
 }
 
 /* Prints the users among the principals that have no password here. */
-static void survey_users(const struct survey *s, struct text *principals, size_t n)
+static void survey_users(const struct mirror_survey *s, struct text *principals, size_t n)
 {
     struct admin *admin = &s->ctl->admin;
     const struct describe_user_scram_credentials_response *users =
@@ -210,7 +212,7 @@ static void survey_users(const struct survey *s, struct text *principals, size_t
 }
 
 /* Returns the number of rules that are copied. */
-static size_t survey_rules(const struct survey *s)
+static size_t survey_rules(const struct mirror_survey *s)
 {
     const struct acl_rule any = { .type = ACL_ANY_TYPE,
                                   .pattern = ACL_ANY_PATTERN,
@@ -247,7 +249,7 @@ bool mirror_survey(struct mirror_source *source, const struct text settings[MIRR
                    struct alter_mirrors_request *attach)
 {
     struct ctl *ctl = source->ctl;
-    struct survey s = { .ctl = ctl, .source = source, .attach = attach };
+    struct mirror_survey s = { .ctl = ctl, .source = source, .attach = attach };
     if (!topics_read_all(&source->admin, &s.theirs) || !topics_read_all(&ctl->admin, &s.ours)) {
         return false;
     }
