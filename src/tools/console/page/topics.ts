@@ -6,6 +6,7 @@ import { change } from "./change";
 import { button, h, show } from "./dom";
 import { bytes, number, short } from "./format";
 import { Column, empty, numbers, texts } from "./list";
+import { mirrors } from "./mirrors";
 import { address, badge, header, Page } from "./page";
 
 /** topic, partitions, replicas, offline, under-replicated, internal */
@@ -89,7 +90,21 @@ export function create(done: (name: string) => void): void {
     });
 }
 
-export function topics({ root, signal }: Page): void {
+function openMirrors(): void {
+    location.hash = address("topics") + "?mirrors";
+}
+
+export function topics(page: Page): void {
+    const { root, signal } = page;
+    if (page.query.has("mirrors")) {
+        mirrors(page);
+        return;
+    }
+    const toMirrors = h("span");
+    ask(["mirror", "list"], signal).then(
+        (rows) => show(toMirrors, rows.length > 0 && button("Mirrors", openMirrors)),
+        () => {}, // Apache Kafka has none
+    );
     const details = new Map<string, Measured>(),
         body = h("div");
     const add = (): void => create((name) => (location.hash = address("topics", name)));
@@ -123,7 +138,11 @@ export function topics({ root, signal }: Page): void {
     ];
     show(
         root,
-        header("Topics", button("Create topic", add, { class: "main", "data-key": "c" })),
+        header(
+            "Topics",
+            toMirrors,
+            button("Create topic", add, { class: "main", "data-key": "c" }),
+        ),
         body,
     );
     browse<Name>(body, signal, {
