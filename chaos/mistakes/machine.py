@@ -56,6 +56,12 @@ def unmount(target: str) -> None:
         raise OSError(ctypes.get_errno(), "cannot unmount", target)
 
 
+def is_used(directory: str) -> bool:
+    """A directory that a node has created and never used tells it nothing."""
+    return any(glob.glob(os.path.join(directory, name))
+               for name in ("raft", "chronik-history", "*/partition.metadata"))
+
+
 class Hardware(contextlib.ExitStack):
     """Makes ext4 disks, with their images in memory. Use as a context."""
 
@@ -143,10 +149,7 @@ class Machine(Chronikd):
         return self.mounted == self.disks and not self.frozen_disks() and not self.fillers()
 
     def sees_data(self) -> bool:
-        """A directory that a node has created and never used tells it nothing."""
-        return any(glob.glob(os.path.join(self.data(slot), name))
-                   for slot in self.slots() if slot in self.mounted
-                   for name in ("raft", "chronik-history", "*/partition.metadata"))
+        return any(is_used(self.data(slot)) for slot in self.slots() if slot in self.mounted)
 
     def directories(self) -> Iterator[tuple[int, str]]:
         """Yields all that may have records, mounted or not."""

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 
 from . import bucket_steps, disk_steps, remedies
 from .judge import Ledger, Violation
+from .machine import is_used
 from .sequence import ALL, METADATA, Layout, Sequence, Step, format_step
 from .site import Site
 
@@ -32,7 +33,7 @@ def run_blank(site: Site) -> None:
     disks or restores the backup; then the old records are owed as before."""
     main = site.main
     site.log("no node has a disk of the cluster")
-    has_disks = any(os.path.isdir(os.path.join(disk.path, "data"))
+    has_disks = any(is_used(os.path.join(disk.path, "data"))
                     for machine in main.machines for disk in machine.disks.values())
     has_backup = site.store and site.store.has_backup(main.id)
     ledger, main.ledger = main.ledger, Ledger()
@@ -55,6 +56,9 @@ def run_blank(site: Site) -> None:
         main.halt()
         main.ledger = ledger
         bucket_steps.take_over(site, bucket_steps.begin_restore(site, main.layout.nodes, "--take"))
+    else:
+        for machine in main.machines:
+            machine.metadata_home = machine.metadata_dir
 
 
 def remedy(site: Site, step: Step) -> None:

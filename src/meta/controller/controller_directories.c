@@ -208,6 +208,20 @@ static void registration_name_as_old(struct directory_registration *g)
     }
 }
 
+/* The cluster of a foreign directory may have had directories of its own at the other paths. */
+static void registration_name_hidden(struct directory_registration *g)
+{
+    for (size_t i = 0; i < g->n_open && g->before != NULL; i++) {
+        const struct image_directory *directory = image_directory(g->before, &g->open[i].id);
+        if (history_of_directory(g->c->image, directory, g->open[i].mark) != HISTORY_FOREIGN) {
+            registration_refuse(g, arena_printf(g->d->arena,
+                                                "the flag gives up what that cluster wrote to "
+                                                "%.*s, which may lie under the mount point",
+                                                TEXT_ARG(g->open[i].path)));
+        }
+    }
+}
+
 /* Returns true if the metadata knows the open directory at `at`, and lacks entries that it has
  * seen. That needs the operator's consent, as does any foreign directory. One that the metadata
  * does not know, as after a recovery of the voters, may be newer: its logs are reported anyway. */
@@ -226,6 +240,7 @@ static bool judge_ahead(struct directory_registration *g, size_t at)
     }
     if (relation == HISTORY_FOREIGN) {
         registration_refuse(g, arena_printf(g->d->arena, FOREIGN_DIRECTORY, TEXT_ARG(open->path)));
+        registration_name_hidden(g);
         return true;
     }
     if (is_known) {
