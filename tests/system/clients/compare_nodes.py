@@ -52,6 +52,12 @@ def look_at(clusters, node, messages):
     return sides
 
 
+def high_watermark(side, name):
+    response = side.ask("Fetch", 12, {"Topics": [{"Topic": name, "Partitions": [
+        {"Partition": 0, "FetchOffset": 0, "PartitionMaxBytes": 1000}]}]})
+    return response["Responses"][0]["Partitions"][0]["HighWatermark"]
+
+
 def compare_partition(c, name):
     """What reads one partition, or writes to it."""
     place = {"Name": name, "TopicId": "id:" + name}
@@ -136,6 +142,9 @@ def compare_nodes(c, clusters, messages):
     leaders = [Side(cluster[3], messages) for cluster in clusters]
     for side in leaders:
         prepare(side)
+    for side in look_at(clusters, 1, messages):
+        wait_until(lambda side=side: high_watermark(side, "two") > 0, 30,
+                   "the follower learns the high watermark")
     for node, c.prefix in ((1, "at a follower, "), (2, "at no replica, ")):
         c.sides = look_at(clusters, node, messages)
         compare_partition(c, "two")

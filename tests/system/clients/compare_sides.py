@@ -13,6 +13,7 @@ HIDDEN = {"Host", "Port", "ClusterId", "LogDir", "TotalBytes", "UsableBytes", "P
           "LastTimestamp", "ControllerId"}
 KEYS = ("Name", "TopicName", "Topic", "GroupId", "PartitionIndex", "Partition", "Index",
         "ResourceName", "NodeId", "BrokerId", "Key", "EntityType")
+OWN_SETTINGS = ("chronik.", "confluent.")  # Apache Kafka has none of them
 
 
 def batches(records):
@@ -67,6 +68,8 @@ class Side:
         """Path -> value; elements of arrays are named by what they are about."""
         if path.endswith("AbortedTransactions"):
             value = value or []  # clients take null for none
+        if path.endswith(".Configs") and value:
+            value = [item for item in value if not item["Name"].startswith(OWN_SETTINGS)]
         if isinstance(value, dict):
             return {key: item for name, inner in value.items() if name not in HIDDEN
                     for key, item in self.flat(inner, "%s.%s" % (path, name)).items()}
