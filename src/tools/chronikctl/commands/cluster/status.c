@@ -2,10 +2,11 @@
  *
  * Each check is a row. "bad" means that clients are affected, or would be after one more failure;
  * "note" is a warning. "Healthy" is a promise, so a node that sends no report is a fault. */
+#include "status.h"
+
 #include "tools/admin/groups.h"
 #include "page.h"
 #include "tools/shell/units.h"
-#include "tools/admin/cluster_view.h"
 #include "cluster.h"
 
 #include <chronik/meta/features.h>
@@ -17,28 +18,11 @@ enum {
     STATUS_NOTICE_MS = 1000, /* until --wait prints what it waits for */
     STATUS_REPEAT_MS = 10000,
     STATUS_ELECTION_MS = 3000, /* time for a starting node to find a majority */
-    STATUS_FENCED_MS = 500,    /* time for a node that is probably down to respond */
-    NAMED_MAX = 5,             /* partitions, before the others are only counted */
     DISK_FULL = 95,            /* % */
     SILENT_MS = 10000,         /* after which a voter counts as missing */
 };
 
-struct status {
-    struct ctl *ctl;
-    struct cluster_view view;
-    struct buf what, next; /* of the current check */
-    struct buf remedies;   /* printed below the table */
-    struct buf *fault;     /* gets the first bad check; may be NULL */
-    bool is_bad;
-    /* For each node of the view; empty if the node has sent none. */
-    struct describe_health_response *reports;
-    bool has_report;
-    struct buf reported; /* the checks of these that have a row, each between newlines */
-};
-
-enum status_state { STATUS_OK, STATUS_NOTE, STATUS_BAD };
-
-static enum status_state status_state_of(bool is_bad, bool is_noted)
+enum status_state status_state_of(bool is_bad, bool is_noted)
 {
     if (is_bad) {
         return STATUS_BAD;
@@ -59,8 +43,7 @@ static bool status_always_shows(const struct ctl *ctl, const char *check)
     return ctl->output.json || args_has(&ctl->args, FLAG_ALL);
 }
 
-/* Adds the row of a check, with the texts in `what` and `next`. */
-static void status_put(struct status *s, const char *check, enum status_state state, int64_t n)
+void status_put(struct status *s, const char *check, enum status_state state, int64_t n)
 {
     static const char *const STATES[] = { "ok", "note", "bad" };
     struct text next = text_part((char *)s->next.data, s->next.len);
@@ -88,10 +71,10 @@ static void status_put(struct status *s, const char *check, enum status_state st
 static void status_name(struct status *s, int64_t n_before, const struct topic *topic,
                         const struct metadata_response_partition *p)
 {
-    if (n_before < NAMED_MAX) {
+    if (n_before < STATUS_NAMED_MAX) {
         buf_printf(&s->what, "%s%s-%d", n_before > 0 ? ", " : ": ", topic->name,
                    p->partition_index);
-    } else if (n_before == NAMED_MAX) {
+    } else if (n_before == STATUS_NAMED_MAX) {
         buf_printf(&s->what, ", …");
     }
 }
@@ -529,198 +512,6 @@ static void status_check_level(struct status *s)
         buf_printf(&s->next, "raise the level when no node is to go back: chronikctl upgrade");
     }
     status_put(s, "level", may_rise ? STATUS_NOTE : STATUS_OK, may_rise);
-}
-
-/* The checks that every node with DescribeHealth makes, each with its text for no warning. The
- * responses name the others. */
-static const struct {
-    const char *check, *fine;
-} STATUS_WARNINGS[] = {
-    { "clocks", "the nodes agree" },
-    { "cluster-size", "one node, or at least three" },
-    { "disk-growth", "no disk fills up within a week" },
-    { "log-directories", "all are online" },
-    { "certificates", "none expires soon" },
-    { "tokens", "none expires soon" },
-    { "clients", "none floods the cluster with requests" },
-    { "copies", "no topic has a single copy where it could have more" },
-};
-
-static void status_count_directories(struct status *s)
-{
-    int64_t n_dirs = 0, n_nodes = 0;
-    for (size_t i = 0; i < s->view.n_nodes; i++) {
-        n_dirs += s->view.nodes[i].n_dirs;
-        n_nodes += s->view.nodes[i].n_dirs > 0;
-    }
-    if (n_dirs > n_nodes) {
-        buf_printf(&s->what, ": %lld on %lld node%s", (long long)n_dirs, (long long)n_nodes,
-                   n_nodes > 1 ? "s" : "");
-    }
-}
-
-/* Shows the node with the busiest event loop. Older releases do not tell their load. */
-static void status_put_load(struct status *s)
-{
-    const struct describe_health_response *most = NULL;
-    int32_t at = -1;
-    for (size_t i = 0; i < s->view.n_nodes; i++) {
-        const struct describe_health_response *health = &s->reports[i];
-        if (health->threads >= 0 && (most == NULL || health->loop_busy > most->loop_busy)) {
-            most = health;
-            at = s->view.nodes[i].id;
-        }
-    }
-    if (most == NULL) {
-        return;
-    }
-    buf_printf(&s->what, "loop %.0f %% busy", most->loop_busy * 100);
-    if (most->threads > 0) {
-        buf_printf(&s->what, ", %.1f of %d threads in use", most->threads_busy, most->threads);
-    }
-    if (s->view.n_nodes > 1) {
-        buf_printf(&s->what, " (node %d, the busiest)", at);
-    }
-    status_put(s, "load", STATUS_OK, 0);
-}
-
-/* Appends the faults, or the notes, that all nodes have for a check, after `n` others. Returns the
- * new count. A remedy that several nodes give is printed once. */
-static int64_t status_add_warnings(struct status *s, struct text check, bool faults, int64_t n)
-{
-    for (size_t i = 0; i < s->view.n_nodes; i++) {
-        for (int32_t k = 0; k < s->reports[i].n_warnings; k++) {
-            const struct describe_health_response_warning *w = &s->reports[i].warnings[k];
-            if (!text_equal(w->check, check) || w->is_fault != faults || n++ > NAMED_MAX) {
-                continue;
-            }
-            buf_printf(&s->what, n > NAMED_MAX ? "; …" : "%s%.*s", n > 1 ? "; " : "",
-                       TEXT_ARG(w->message));
-            if (n <= NAMED_MAX && w->remedy.len > 0 &&
-                (s->next.len == 0 ||
-                 memmem(s->next.data, s->next.len, w->remedy.data, w->remedy.len) == NULL)) {
-                buf_printf(&s->next, "%s%.*s", s->next.len > 0 ? "; " : "", TEXT_ARG(w->remedy));
-            }
-        }
-    }
-    return n;
-}
-
-/* Adds the row of a check that the nodes make, unless it has one. */
-static void status_put_reported(struct status *s, struct text check, struct text fine)
-{
-    struct text key = arena_printf(&s->ctl->admin.arena, "\n%.*s\n", TEXT_ARG(check));
-    if (s->reported.len > 0 &&
-        memmem(s->reported.data, s->reported.len, key.data, key.len) != NULL) {
-        return;
-    }
-    buf_printf(&s->reported, "%s", key.data);
-    int64_t n_faults = status_add_warnings(s, check, true, 0);
-    int64_t n = status_add_warnings(s, check, false, n_faults);
-    text_hide_controls(s->next.data, s->next.len, "");
-    if (n == 0) {
-        buf_printf(&s->what, "%.*s", TEXT_ARG(fine));
-    }
-    if (n == 0 && text_is(check, "log-directories")) {
-        status_count_directories(s);
-    }
-    status_put(s, arena_printf(&s->ctl->admin.arena, "%.*s", TEXT_ARG(check)).data,
-               status_state_of(n_faults > 0, n > 0), n);
-}
-
-/* Returns why the call has brought no report of a node that serves, or NULL. */
-static const char *status_report_failure(struct ctl *ctl, const struct client_call *call)
-{
-    if (call->error != 0) {
-        return client_error_text(call->error);
-    }
-    const struct describe_health_response *report = call->response;
-    if (report->error != KAFKA_NONE) {
-        return kafka_error_name(report->error);
-    }
-    if (report->waiting_for.len > 0) {
-        return arena_printf(&ctl->admin.arena, "it waits for %.*s", TEXT_ARG(report->waiting_for))
-            .data;
-    }
-    return NULL;
-}
-
-/* A fenced node may run, and know the reason. Returns NULL if the node cannot be asked. */
-static struct client_call *status_request_report(struct ctl *ctl, const struct cluster_view *view,
-                                                 const struct node_view *node)
-{
-    const struct describe_health_request request = { .probes = !node->is_offline };
-    if (!node->is_offline && node->error == 0 && node->level >= 0) {
-        return admin_begin(&ctl->admin, &wire_describe_health, 0, node->id, &request);
-    }
-    if (!node->is_offline || view->level < 0 || node->host.len == 0 ||
-        !client_add_node(ctl->admin.client, node->id, node->host, node->port)) {
-        return NULL;
-    }
-    struct client_call *call =
-        admin_begin(&ctl->admin, &wire_describe_health, 0, node->id, &request);
-    client_set_timeout(call, STATUS_FENCED_MS * NS_PER_MS);
-    return call;
-}
-
-/* Collects the nodes' reports, and adds a row if one is missing. Apache Kafka and older releases
- * have no DescribeHealth: then its checks are left out. */
-static void status_check_reports(struct status *s)
-{
-    struct client_call **calls =
-        arena_zalloc_array(&s->ctl->admin.arena, s->view.n_nodes, sizeof *calls);
-    int64_t n_missing = 0, n_denied = 0;
-    s->reports = ctl_items(s->ctl, s->view.n_nodes, describe_health_response);
-    for (size_t i = 0; i < s->view.n_nodes; i++) {
-        s->reports[i] = describe_health_response_default;
-        calls[i] = status_request_report(s->ctl, &s->view, &s->view.nodes[i]);
-    }
-    admin_wait(&s->ctl->admin);
-    for (size_t i = 0; i < s->view.n_nodes; i++) {
-        if (calls[i] == NULL || calls[i]->error == -EPROTONOSUPPORT) {
-            continue;
-        }
-        const struct describe_health_response *report = calls[i]->response;
-        const char *failure = status_report_failure(s->ctl, calls[i]);
-        if (failure == NULL) {
-            s->reports[i] = *report;
-            s->has_report = true;
-        } else if (calls[i]->error == 0 && report->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
-            n_denied++;
-            if (report->waiting_for.data != NULL && s->view.nodes[i].id == s->view.controller) {
-                s->view.controller = -1; /* Metadata has named this node in its place */
-            }
-        } else if (!s->view.nodes[i].is_offline) {
-            const char *separator = n_missing++ > 0 ? "; " : "";
-            int32_t id = s->view.nodes[i].id;
-            buf_printf(&s->what, "%snode %d has sent no report: %s", separator, id, failure);
-            buf_printf(&s->next, "%scheck whether node %d runs", separator, id);
-        }
-    }
-    if (n_missing > 0) {
-        status_put(s, "reports", STATUS_BAD, n_missing);
-    } else if (n_denied > 0) {
-        buf_printf(&s->what, "disks, logs and voters were not checked");
-        buf_printf(&s->next, "ask as a user that may describe the cluster");
-        status_put(s, "reports", STATUS_NOTE, n_denied);
-    }
-}
-
-static void status_check_warnings(struct status *s)
-{
-    status_put_load(s);
-    for (size_t i = 0; s->has_report && i < countof(STATUS_WARNINGS); i++) {
-        status_put_reported(s, text_of(STATUS_WARNINGS[i].check), text_of(STATUS_WARNINGS[i].fine));
-    }
-    for (size_t i = 0; i < s->view.n_nodes; i++) {
-        const struct describe_health_response *report = &s->reports[i];
-        for (int32_t k = 0; k < report->n_passes; k++) {
-            status_put_reported(s, report->passes[k].check, report->passes[k].message);
-        }
-        for (int32_t k = 0; k < report->n_warnings; k++) {
-            status_put_reported(s, report->warnings[k].check, text_of(""));
-        }
-    }
 }
 
 /* ---- the command ------------------------------------------------------------------------------*/

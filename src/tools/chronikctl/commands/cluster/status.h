@@ -1,0 +1,37 @@
+/* The table that chronikctl status builds, a row for each check. */
+#ifndef CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_CLUSTER_STATUS_H
+#define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_CLUSTER_STATUS_H
+
+#include "tools/admin/cluster_view.h"
+#include "tools/chronikctl/ctl.h"
+
+enum { STATUS_NAMED_MAX = 5 }; /* partitions or warnings, before the others are only counted */
+
+struct status {
+    struct ctl *ctl;
+    struct cluster_view view;
+    struct buf what, next; /* of the current check */
+    struct buf remedies;   /* printed below the table */
+    struct buf *fault;     /* gets the first bad check; may be NULL */
+    bool is_bad;
+    /* For each node of the view; empty if the node has sent none. */
+    struct describe_health_response *reports;
+    bool has_report;
+    struct buf reported; /* the checks of these that have a row, each between newlines */
+};
+
+enum status_state { STATUS_OK, STATUS_NOTE, STATUS_BAD };
+
+enum status_state status_state_of(bool is_bad, bool is_noted);
+
+/* Adds the row of a check, with the texts in `what` and `next`. */
+void status_put(struct status *s, const char *check, enum status_state state, int64_t n);
+
+/* Collects the nodes' reports, and adds a row if one is missing. Apache Kafka and older releases
+ * have no DescribeHealth: then its checks are left out. */
+void status_check_reports(struct status *s);
+
+/* Adds the rows of the collected reports. */
+void status_check_warnings(struct status *s);
+
+#endif
