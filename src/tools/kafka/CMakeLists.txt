@@ -5,6 +5,7 @@ chronik_layer(kafka
     api_versions.c
     client_metrics.c
     cluster.c
+    cluster_mirrors.c
     configs.c
     configs_clients.c
     console_consumer.c

@@ -8,7 +8,6 @@ static const struct {
     { "e2e-latency", "chronikctl bench latency measures that" },
     { "jmx", "nodes have their metrics on /metrics: chronikctl generate dashboards" },
     { "metadata-shell", "chronikctl log dump reads data directories" },
-    { "cluster-mirrors", "chronikctl mirror copies a cluster with the same offsets" },
     { "mirror-maker", "connect-mirror-maker.sh of Apache Kafka works with chronikd" },
     { "preferred-replica-election", "kafka-leader-election --election-type preferred" },
     { "replica-verification", "chronikctl partition list shows replicas that are not in sync" },

@@ -19,6 +19,7 @@ static const struct kafka_tool *const TOOLS[] = {
     &kafka_broker_api_versions,
     &kafka_client_metrics,
     &kafka_cluster,
+    &kafka_cluster_mirrors,
     &kafka_configs,
     &kafka_console_consumer,
     &kafka_console_producer,

@@ -156,11 +156,11 @@ const char *kafka_sentence(int16_t error);
 
 /* The tools. */
 extern const struct kafka_tool kafka_acls, kafka_broker_api_versions, kafka_client_metrics,
-    kafka_cluster, kafka_configs, kafka_console_consumer, kafka_console_producer,
-    kafka_console_share_consumer, kafka_consumer_groups, kafka_consumer_perf_test,
-    kafka_get_offsets, kafka_producer_perf_test, kafka_delegation_tokens, kafka_delete_records,
-    kafka_dump_log, kafka_features, kafka_groups, kafka_leader_election, kafka_log_dirs,
-    kafka_metadata_quorum, kafka_reassign_partitions, kafka_storage, kafka_topics,
+    kafka_cluster, kafka_cluster_mirrors, kafka_configs, kafka_console_consumer,
+    kafka_console_producer, kafka_console_share_consumer, kafka_consumer_groups,
+    kafka_consumer_perf_test, kafka_get_offsets, kafka_producer_perf_test, kafka_delegation_tokens,
+    kafka_delete_records, kafka_dump_log, kafka_features, kafka_groups, kafka_leader_election,
+    kafka_log_dirs, kafka_metadata_quorum, kafka_reassign_partitions, kafka_storage, kafka_topics,
     kafka_transactions;
 
 #endif

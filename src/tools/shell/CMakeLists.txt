@@ -1,5 +1,6 @@
 chronik_layer(shell
   SOURCES
+    mirror_login.c
     profile.c
     shell.c
     time_arg.c

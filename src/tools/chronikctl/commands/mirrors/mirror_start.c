@@ -1,11 +1,9 @@
-/* Creates a mirror, and changes its settings. Nodes read no files for a mirror: a client's
- * properties, with their stores and references, become plain settings here. */
+/* Creates a mirror, and changes its settings. */
 #include "mirror.h"
 
+#include "tools/shell/mirror_login.h"
 #include "tools/shell/profile.h"
 #include "tools/shell/units.h"
-
-#include <chronik/io/tls_pem.h>
 
 enum {
     START_WAIT_MS = 20000,
@@ -42,28 +40,8 @@ static void changes_take_source(struct mirror_changes *changes, struct mirror_so
             changes->is_given[i] = values[i].data != NULL;
         }
     }
-    values[MIRROR_BOOTSTRAP_SERVERS] = shell->bootstrap;
     values[MIRROR_SOURCE_CLUSTER_ID] = source->cluster_id;
-    values[MIRROR_SECURITY_PROTOCOL] = shell->protocol;
-    if (shell->has_login) {
-        values[MIRROR_SASL_MECHANISM] = text_of(sasl_mechanism_name(shell->login.mechanism));
-        values[MIRROR_SASL_USERNAME] = shell->login.user;
-        values[MIRROR_SASL_PASSWORD] = shell->login.password;
-    }
-    if (shell->login.is_token) {
-        ctl_fail(source->ctl, CTL_MISCONFIGURED,
-                 "a mirror cannot log in with a delegation token: give it a user");
-    }
-    struct tls_pem pem = { .key = TEXT_NULL };
-    struct tls_problem problem;
-    if (shell->tls != NULL && !tls_read_pem(shell->trust, &shell->line, &pem, &problem)) {
-        ctl_fail(source->ctl, CTL_MISCONFIGURED, "%s: %s", tls_setting_name(problem.setting),
-                 problem.text);
-    }
-    values[MIRROR_SSL_TRUSTED] = pem.trusted;
-    values[MIRROR_SSL_CHAIN] = pem.chain;
-    values[MIRROR_SSL_KEY] = pem.key;
-    values[MIRROR_SSL_ENDPOINT] = shell->trust[TLS_ENDPOINT_ALGORITHM];
+    mirror_login_of(shell, values);
 }
 
 static bool changes_take_flags(struct mirror_changes *changes, struct ctl *ctl)

@@ -1,0 +1,29 @@
+/* A shell's connection as the settings of a mirror. */
+#include "mirror_login.h"
+
+#include <chronik/io/tls_pem.h>
+
+void mirror_login_of(struct shell *shell, struct text values[MIRROR_SETTINGS])
+{
+    values[MIRROR_BOOTSTRAP_SERVERS] = shell->bootstrap;
+    values[MIRROR_SECURITY_PROTOCOL] = shell->protocol;
+    if (shell->has_login) {
+        values[MIRROR_SASL_MECHANISM] = text_of(sasl_mechanism_name(shell->login.mechanism));
+        values[MIRROR_SASL_USERNAME] = shell->login.user;
+        values[MIRROR_SASL_PASSWORD] = shell->login.password;
+    }
+    if (shell->login.is_token) {
+        shell_fail(shell, CTL_MISCONFIGURED,
+                   "a mirror cannot log in with a delegation token: give it a user");
+    }
+    struct tls_pem pem = { .key = TEXT_NULL };
+    struct tls_problem problem;
+    if (shell->tls != NULL && !tls_read_pem(shell->trust, &shell->line, &pem, &problem)) {
+        shell_fail(shell, CTL_MISCONFIGURED, "%s: %s", tls_setting_name(problem.setting),
+                   problem.text);
+    }
+    values[MIRROR_SSL_TRUSTED] = pem.trusted;
+    values[MIRROR_SSL_CHAIN] = pem.chain;
+    values[MIRROR_SSL_KEY] = pem.key;
+    values[MIRROR_SSL_ENDPOINT] = shell->trust[TLS_ENDPOINT_ALGORITHM];
+}
