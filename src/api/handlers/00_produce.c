@@ -180,6 +180,7 @@ static struct produce_state *produce_state_new(struct request *request)
             request_items(request, (size_t)to->n_partitions, produce_response_partition);
         for (int32_t p = 0; p < from->n_partitions; p++, part++) {
             part->whole = state;
+            part->produce.batch = &part->batch;
             part->reply = &to->partitions[p];
             part->reply->partition_index = from->partitions[p].partition_index;
             part->batch.raw = from->partitions[p].records.view;

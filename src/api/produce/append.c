@@ -6,7 +6,6 @@ static enum produce_outcome append_part(struct produce_state *state, struct prod
 {
     const struct request *request = state->request;
     struct topic_traffic *traffic = &part->topic->traffic;
-    part->produce.batch = &part->batch;
     part->produce.acks = state->in->acks;
     part->produce.done = done;
     part->produce.from_zero =
