@@ -39,7 +39,7 @@ void rest_delete_version(struct rest *rest)
             "The latest version may have been deleted: list the versions, and delete by number");
         return;
     }
-    if (rest->in->is_retry && live == NULL && is_permanent == (any == NULL)) {
+    if (rest->in->is_retry && (is_permanent ? any : live) == NULL) {
         json_put_int(&rest->out, NULL, rest->version);
         return;
     }
@@ -94,8 +94,7 @@ void rest_delete_subject(struct rest *rest)
     bool is_live = catalog_version(catalog, rest->subject, VERSION_LATEST, false) != NULL;
     int32_t watermark = 0;
 
-    if (!((is_retry && is_permanent) || rest_require_subject(rest, true)) ||
-        !rest_require_writable(rest)) {
+    if (!(is_retry || rest_require_subject(rest, true)) || !rest_require_writable(rest)) {
         return;
     }
     if (!is_live && !is_permanent && !is_retry) {

@@ -113,6 +113,8 @@ static void retried_deletes_succeed_and_delete_no_more(void **state)
     expect("DELETE /subjects/a", "[1]");
     expect("DELETE /subjects/a?permanent=true", "[1,2]");
     expect("DELETE /subjects/a?permanent=true", "[]");
+    expect("DELETE /subjects/a/versions/2", "2");
+    expect("DELETE /subjects/a", "[]");
 }
 
 static void references_resolve_and_protect_their_target(void **state)
