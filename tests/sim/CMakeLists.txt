@@ -2,6 +2,7 @@
 # include/chronik/io/*.h, which comes before the product's at link time, and malloc() of its own.
 add_library(sim_world OBJECT
   checkers/history.c
+  checkers/schema_model.c
   checkers/watch.c
   checkers/watch_base.c
   checkers/watch_end.c
@@ -71,13 +72,15 @@ add_executable(sim
   workload/producer.c
   workload/queue.c
   workload/rules.c
+  workload/schemas.c
   workload/tiering.c
   workload/topic_churn.c
   workload/topics.c
   workload/txns.c
   workload/txns_plain.c
   workload/txns_read.c
-  workload/upgrader.c)
+  workload/upgrader.c
+  workload/web_client.c)
 target_link_libraries(sim PRIVATE sim_world)
 target_compile_options(sim PRIVATE ${chronik_quickly})
 
@@ -116,6 +119,8 @@ chronik_run(sim/rules sim --seed 1000000 --seeds ${ruled})
 chronik_run(sim/drives sim --seed 500000 --seeds ${queued})
 chronik_run(sim/queue sim --seed 2000000 --seeds ${queued})
 chronik_run(sim/tiered sim --seed 3000000 --seeds ${tiered})
+chronik_run(sim/registry sim --seed 5000000 --seeds ${queued})
+set_tests_properties(sim/registry PROPERTIES LABELS "release;sanitized")
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)

@@ -75,6 +75,9 @@ static void be_born(struct life *life)
         client_init(&life->guest, client_machine("c2"), plan->n_nodes);
         watch_guest(life->watch, life->guest.machine);
     }
+    if (plan->has_registry) {
+        life->schemas = schemas_new(life);
+    }
     for (unsigned i = 0; i < plan->n_nodes; i++) {
         node_start(&life->nodes[i]);
     }
@@ -493,6 +496,9 @@ static void live(struct life *life)
             return;
         }
     }
+    if (plan->has_registry && !schemas_start(life)) {
+        return;
+    }
     begin_to_work(life);
     nemesis_start(life);
     if (plan->outlive_ns > 0) {
@@ -516,7 +522,9 @@ static void live(struct life *life)
         explain_churn(life);
         return;
     }
-    judge(life);
+    if (!plan->has_registry || schemas_finish(life)) {
+        judge(life);
+    }
 }
 
 static void print_trace(const struct life *life, uint64_t n)
@@ -563,6 +571,18 @@ static void draw_life(struct life_plan *plan, uint64_t seed)
     } while ((plan->has_queue && !suits_queue(plan)) || (has_bucket && !plan_draw_tiering(plan)));
 }
 
+/* The registry has the needs of share groups, and those of compacted topics (swarm_rare.c). */
+static void draw_life_with_registry(struct life_plan *plan, uint64_t seed)
+{
+    static const uint64_t KINDS[] = {
+        0, 0, 0, 0, LIFE_SEEDS_WITH_DRIVES, LIFE_SEEDS_WITH_RULES, LIFE_SEEDS_WITH_BUCKET
+    };
+    do {
+        draw_life(plan, KINDS[seed % countof(KINDS)]);
+    } while (!suits_queue(plan) || plan->scatter_ns > 0);
+    plan->has_registry = true;
+}
+
 void life_run(uint64_t seed, const struct life_options *options, struct life_result *ret_result)
 {
     struct life *life = mem_zalloc(sizeof *life);
@@ -571,7 +591,11 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
     life->world.verbose = options->verbose;
     life->world.detail = options->detail;
     life->world.hashes = options->hashes;
-    draw_life(&life->plan, seed);
+    if (seed >= LIFE_SEEDS_WITH_REGISTRY) {
+        draw_life_with_registry(&life->plan, seed);
+    } else {
+        draw_life(&life->plan, seed);
+    }
     const struct life_plan *plan = &life->plan;
     if (options->only != NULL && plan_is_of_kind(plan, options->only) == 0) {
         *ret_result = (struct life_result){ .ok = true, .skipped = true };

@@ -15,6 +15,7 @@
 #include "workload/topic_churn.h"
 #include "workload/queue.h"
 #include "workload/rules.h"
+#include "workload/schemas.h"
 #include "workload/tiering.h"
 #include "workload/txns.h"
 #include "workload/upgrader.h"
@@ -36,6 +37,9 @@ enum { LIFE_SEEDS_WITH_QUEUE = 2000000 };
 
 /* Seeds from here on have a bucket (tiering.h), and some of them drives, rules or a share group. */
 enum { LIFE_SEEDS_WITH_BUCKET = 3000000 };
+
+/* Seeds from here on have a schema registry (schemas.h), and some drives, rules or a bucket. */
+enum { LIFE_SEEDS_WITH_REGISTRY = 5000000 };
 
 /* Mean times between faults of nodes with several drives; 0: none. */
 struct drives_plan {
@@ -126,7 +130,7 @@ struct life_plan {
     int16_t old_level;   /* that the nodes know at first; LEVEL_MAX: this release from the start */
     uint64_t upgrade_ns; /* between steps of its upgrade */
     uint64_t rules_ns;   /* between changes of access rules; 0: there is no authorizer */
-    bool has_queue;
+    bool has_queue, has_registry;
     enum lasting lasting;
     bool repairs; /* an only copy is damaged at the end */
     struct drives_plan drives;
@@ -147,7 +151,8 @@ struct life {
     struct client client;
     struct client guest; /* on a machine of its own, if there are access rules */
     struct rules *rules;
-    struct queue *queue; /* NULL: there is none */
+    struct queue *queue;     /* NULL: there is none */
+    struct schemas *schemas; /* NULL: there is no registry */
     struct producer *producers[LIFE_PRODUCERS_MAX];
     struct consumer *consumer, *final;
     struct consumer *copies[NODES_MAX]; /* of tables; NULL: there are none */

@@ -96,6 +96,9 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
     if (p->log == NULL) {
         return;
     }
+    if (watch->schemas != NULL && strcmp(p->topic->name, SCHEMAS_TOPIC) == 0) {
+        schema_model_turn(watch->schemas, node, p);
+    }
     if (p->log->store->error != 0) { /* what it has means nothing, but what it said */
         r->durable_end = max_i64(r->durable_end, log_durable_end(p->log));
         return;
@@ -227,6 +230,11 @@ void watch_compaction(struct watch *watch, bool tables, bool aborted, bool offse
     watch->thins_tables = tables;
     watch->thins_aborted = aborted;
     watch->thins_offsets = offsets;
+}
+
+void watch_schemas(struct watch *watch, struct schema_model *model)
+{
+    watch->schemas = model;
 }
 
 void watch_forget_metadata(struct watch *watch)

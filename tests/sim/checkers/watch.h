@@ -98,6 +98,10 @@ void watch_retention(struct watch *watch);
 /* Where compaction takes records out of batches, so that replicas differ: in topics that are tables
  * (history.h), what was aborted of transactions (txns.h), committed offsets. */
 void watch_compaction(struct watch *watch, bool tables, bool aborted, bool offsets);
+
+/* Shows the replicas of _schemas to the model after each turn. */
+struct schema_model;
+void watch_schemas(struct watch *watch, struct schema_model *model);
 #define TXNS_TOPIC       "x"
 #define TXNS_CHURN_TOPIC "xx"
 

@@ -2,6 +2,7 @@
 #ifndef CHRONIK_TESTS_SIM_CHECKERS_WATCH_INTERNAL_H
 #define CHRONIK_TESTS_SIM_CHECKERS_WATCH_INTERNAL_H
 
+#include "schema_model.h"
 #include "watch.h"
 
 #include <chronik/meta/image.h>
@@ -132,6 +133,7 @@ struct watch {
     bool thins_tables, thins_aborted, thins_offsets; /* compaction takes records out of batches */
     bool only_retention;                             /* deletes records */
     struct guest *guest;                             /* NULL: nobody is denied anything */
+    struct schema_model *schemas;                    /* NULL: there is no registry */
 
     uint64_t delete_delay_ns; /* chronik.remote.delete.delay.ms; 0: there is no bucket */
     struct raft_seen raft[NODES_MAX];

@@ -76,6 +76,9 @@ int64_t batch_list_end(const struct batch_list *list)
  * tables every key is there once. */
 bool watch_is_thinned(const struct watch *watch, const struct log *log)
 {
+    if (strcmp(log->topic, SCHEMAS_TOPIC) == 0) {
+        return true;
+    }
     return strncmp(log->topic, "__", 2) == 0 ? watch->thins_offsets
            : log->topic[0] == TXNS_TOPIC[0]  ? watch->thins_aborted
                                              : watch->thins_tables;

@@ -148,8 +148,9 @@ void watch_producers(struct watched *w, const struct node *node, struct replica_
 void watch_coordinator(struct watched *w, const struct node *node, struct replica_seen *r,
                        const struct partition *p)
 {
-    const struct seen_batch *last =
-        p->topic->kind == TOPIC_KIND_INTERNAL ? last_batch(r, p->log) : NULL;
+    const struct seen_batch *last = p->topic->kind == TOPIC_KIND_INTERNAL || p->topic->has_machine
+                                        ? last_batch(r, p->log)
+                                        : NULL;
     if (last == NULL) {
         return;
     }
