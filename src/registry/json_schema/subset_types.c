@@ -276,6 +276,24 @@ static bool subset_writer_property(struct subset *s, const struct term *reader,
                            TEXT_ARG(name));
 }
 
+/* A pattern applies to listed properties too. subset_writer_property() covers those that the reader
+ * does not list. */
+static bool subset_new_pattern(struct subset *s, const struct term *reader,
+                               const struct term *writer, const struct member *pattern)
+{
+    const struct operand *writes = term_members(writer, KEYWORD_PROPERTIES);
+    bool fits = true;
+    for (size_t i = 0; i < writes->n && subset_goes_on(s, fits); i++) {
+        struct text name = writes->members[i].node->name;
+        if (subset_find(s, reader, KEYWORD_PROPERTIES, name) != NULL &&
+            subset_name_matches(s, pattern->node->name, name)) {
+            fits &=
+                subset_descend(s, KEYWORD_PROPERTIES, name, pattern->term, writes->members[i].term);
+        }
+    }
+    return fits;
+}
+
 /* A pattern that only one side has stands against the other's additional properties. */
 static bool subset_patterns(struct subset *s, const struct term *reader, const struct term *writer)
 {
@@ -286,6 +304,7 @@ static bool subset_patterns(struct subset *s, const struct term *reader, const s
     for (size_t i = 0; i < reads->n && subset_goes_on(s, fits); i++) {
         const struct member *r = &reads->members[i];
         const struct member *w = subset_find(s, writer, keyword, r->node->name);
+        fits &= w != NULL || subset_new_pattern(s, reader, writer, r);
         if (w != NULL || !s->is_lenient) {
             fits &= subset_descend(s, keyword, r->node->name, r->term,
                                    w != NULL ? w->term : subset_rest(s, writer));

@@ -124,7 +124,7 @@ static void proto_compare_kept(struct proto_diff *d, const struct proto_pair *pa
         proto_compare_field(d, field, written);
         /* The fields of a oneof are adjacent. */
         if (field->oneof != NULL && previous != NULL && previous->oneof == field->oneof &&
-            (written->oneof == NULL || previous_written->oneof == NULL)) {
+            (written->oneof == NULL || written->oneof != previous_written->oneof)) {
             PROTO_REASON(d,
                          written->oneof == previous_written->oneof
                              ? "MULTIPLE_FIELDS_MOVED_TO_ONEOF"

@@ -63,6 +63,8 @@ static void properties_follow_the_content_model(void **state)
         { "{'patternProperties':{'^n':" INTEGER "}}",
           "{'patternProperties':{'^n':" INTEGER "},'properties':{'n1':" NUMBER "}}", NULL,
           "TYPE_NARROWED" },
+        { CLOSED("'n':" STRING), "{'patternProperties':{'^n':" INTEGER "},'properties':{'n':{}}}",
+          "TYPE_CHANGED", "TYPE_CHANGED" },
         { "{'dependencies':{'a':['b','c']}}", OF_2020 "'dependentRequired':{'a':['b']}}", NULL,
           "DEPENDENCY_ARRAY_EXTENDED" },
         { OF_2020 "'unevaluatedProperties':false,'allOf':[" OPEN("'a':" STRING) "]}",

@@ -147,6 +147,8 @@ static void changes_have_their_verdicts(void **state)
           "MULTIPLE_FIELDS_MOVED_TO_ONEOF", NULL },
         { M3("M a = 1; oneof o { M b = 2; }"), M3("oneof o { M a = 1; M b = 2; }"),
           "FIELD_MOVED_TO_EXISTING_ONEOF", "ONEOF_FIELD_REMOVED" },
+        { M3("oneof p { M a = 1; } oneof o { M b = 2; }"), M3("oneof o { M a = 1; M b = 2; }"),
+          "FIELD_MOVED_TO_EXISTING_ONEOF", "ONEOF_FIELD_REMOVED" },
     };
     assert_changes(*state, changes, countof(changes));
 }
