@@ -66,6 +66,9 @@ void options_derive(struct options *o, const struct options_source *source);
  * from a lone voter. */
 void options_derive_endpoints(struct options *o, const char *hostname);
 
+/* Returns true if a certificate is the login that the listener demands. */
+bool options_requires_certificate(const struct options *o, const struct options_listener *l);
+
 /* Compares names of listeners or protocols, ignoring case. */
 bool options_same_name(struct text a, struct text b);
 

@@ -372,8 +372,9 @@ static void read_registry_listener(struct options *o)
     }
     e.name = text_of("REGISTRY");
     int mapped = endpoints_find_protocol(protocol_of(o, e.name, &name));
-    bool has_logins = false;
+    bool has_logins = false, has_certificates = false;
     for (unsigned i = 0; i < o->n_listeners; i++) {
+        has_certificates |= options_requires_certificate(o, &o->listeners[i]);
         has_logins |= options_wants_login(o->listeners[i].security);
     }
     if (name_taken(o, &e)) {
@@ -394,6 +395,14 @@ static void read_registry_listener(struct options *o)
         .is_registry = true,
         .borrows_logins = mapped >= 0 ? options_wants_login(mapped) : has_logins,
     };
+    if (has_certificates && !has_logins && mapped < 0 &&
+        !options_requires_certificate(o, &registry)) {
+        options_refuse(o, SETTING,
+                       "clients of other listeners need a certificate: use https:// with "
+                       "listener.name.registry.ssl.client.auth=required, or admit all clients with "
+                       "REGISTRY:%s in listener.security.protocol.map",
+                       has_tls ? "SSL" : "PLAINTEXT");
+    }
     if (registry.borrows_logins && !has_tls && !options_is_loopback(e.host)) {
         options_complain(o, DIAG_WARN, SETTING,
                          "others in the network can read passwords: use https://");

@@ -37,6 +37,14 @@ static const char *name_for(const struct options *o, const struct options_listen
     return setting;
 }
 
+bool options_requires_certificate(const struct options *o, const struct options_listener *l)
+{
+    const char *name = name_for(o, l, tls_setting_name(TLS_CLIENT_AUTH));
+    return l->security == IMAGE_SSL &&
+           options_same_name(text_of(config_set_get(&o->settings, text_of(name))),
+                             text_of("required"));
+}
+
 /* SASL clients need no certificate, so on SASL_SSL the general ssl.client.auth is ignored, as in
  * Apache Kafka. */
 static void waive_certificates(struct options *o, const struct options_listener *l,
