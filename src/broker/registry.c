@@ -11,6 +11,8 @@
 #include <chronik/coord/registry_client.h>
 #include <chronik/io/cidr.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/registry_record.h>
+#include <stdio.h>
 #include <strings.h>
 
 #define REGISTRY_MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
@@ -279,7 +281,7 @@ static void registry_policy_changed(void *arg, enum kafka_error error, const voi
 {
     struct broker *broker = arg;
     const struct meta_change_configs_response *response = answer;
-    broker->registry.policy_change = NULL;
+    broker->registry.change = NULL;
     if (error == KAFKA_NONE && response->resources[0].error == KAFKA_NONE) {
         diag_warn(broker->diag, DIAG_BROKER,
                   "_schemas now has cleanup.policy=compact, since retention would delete schemas");
@@ -288,33 +290,73 @@ static void registry_policy_changed(void *arg, enum kafka_error error, const voi
             broker->diag, DIAG_BROKER,
             "retention may delete schemas, and _schemas cannot get cleanup.policy=compact: %.*s",
             TEXT_ARG(response->resources[0].message));
-        timer_set_in(&broker->registry.policy_check, REGISTRY_COMPLAIN_S * NS_PER_S);
+        timer_set_in(&broker->registry.check, REGISTRY_COMPLAIN_S * NS_PER_S);
     }
 }
 
-/* Another program may have created the topic with the default policy. */
-static void registry_check_policy(struct timer *timer)
+static void registry_node_recorded(void *arg, enum kafka_error error, const void *answer)
 {
-    struct broker *broker = container_of(timer, struct broker, registry.policy_check);
-    struct text name = text_of(coord_machines[COORD_REGISTRY].topic->name);
-    timer_set_in(timer, NS_PER_S);
-    if (broker->state != BROKER_SERVING || broker->registry.policy_change != NULL) {
-        return;
-    }
-    const struct topic_replicas *topic = replicas_topic(&broker->replicas, name);
-    if (topic == NULL || !topic->config.log.delete_old ||
-        topic_kind_check(topic->kind, TOPIC_OP_WRITE) != KAFKA_NONE) {
-        return;
-    }
-    struct meta_change_configs_request_change change = { .name = text_of("cleanup.policy"),
-                                                         .value = text_of("compact") };
+    (void)error, (void)answer; /* the next check sees the outcome */
+    ((struct broker *)arg)->registry.change = NULL;
+}
+
+static void registry_set_config(struct broker *broker, enum image_resource type,
+                                const char *resource_name,
+                                struct meta_change_configs_request_change change, meta_done *done)
+{
     struct meta_change_configs_request_resource resource = {
-        .type = IMAGE_TOPIC, .name = name, .changes = &change, .n_changes = 1
+        .type = (int8_t)type, .name = text_of(resource_name), .changes = &change, .n_changes = 1
     };
     const struct meta_change_configs_request request = { .resources = &resource, .n_resources = 1 };
-    broker->registry.policy_change = meta_change_configs(
-        broker->meta, &request, loop_now_ns(broker->loop) + REGISTRY_QUERY_S * NS_PER_S,
-        registry_policy_changed, broker);
+    broker->registry.change =
+        meta_change_configs(broker->meta, &request,
+                            loop_now_ns(broker->loop) + REGISTRY_QUERY_S * NS_PER_S, done, broker);
+}
+
+/* The controller guards the topic once it knows of a listener. But another program may have created
+ * the topic with the default policy. */
+static void registry_check_metadata(struct timer *timer)
+{
+    struct broker *broker = container_of(timer, struct broker, registry.check);
+    if (broker->state != BROKER_SERVING) {
+        return;
+    }
+    const struct image *image = meta_image(broker->meta);
+    const struct image_configs *nodes =
+        image_configs(image, IMAGE_AGREED, text_of(REGISTRY_NODES_RESOURCE));
+    char id[sizeof "-2147483648"];
+    snprintf(id, sizeof id, "%d", (int)broker->node_id);
+    bool listens = broker->registry.http != NULL;
+    bool is_recorded = image_config(nodes, text_of(id)).data != NULL;
+    if (!listens && !is_recorded) {
+        return;
+    }
+    timer_set_in(timer, NS_PER_S);
+    if (broker->registry.change != NULL || image_level(image) < LEVEL_OF_REGISTRY) {
+        return;
+    }
+    const struct topic_replicas *topic =
+        replicas_topic(&broker->replicas, text_of(registry_topic.name));
+    if (listens != is_recorded) {
+        const struct meta_change_configs_request_change change = { .name = text_of(id),
+                                                                   .value = listens ? text_of("")
+                                                                                    : TEXT_NULL };
+        registry_set_config(broker, IMAGE_AGREED, REGISTRY_NODES_RESOURCE, change,
+                            registry_node_recorded);
+    } else if (topic != NULL && topic->config.log.delete_old &&
+               topic_kind_allows(topic->kind, TOPIC_OP_WRITE)) {
+        const struct meta_change_configs_request_change change = { .name =
+                                                                       text_of("cleanup.policy"),
+                                                                   .value = text_of("compact") };
+        registry_set_config(broker, IMAGE_TOPIC, registry_topic.name, change,
+                            registry_policy_changed);
+    }
+}
+
+void registry_listener_start(struct broker *broker)
+{
+    timer_init(&broker->registry.check, broker->loop, registry_check_metadata);
+    registry_check_metadata(&broker->registry.check);
 }
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
@@ -327,6 +369,10 @@ static bool registry_listener_permits(void *arg, const struct registry_access *a
     struct cidr host;
     if (cidr_parse(access->address, &host)) {
         memcpy(address.ip, host.ip, sizeof address.ip);
+    }
+    if (access->is_shared &&
+        auth_permits_any_producer(api, &client, access->name, access->operation)) {
+        return true;
     }
     if (!access->logs_denial) {
         return auth_permits(api, &client, access->type, access->name, access->operation);
@@ -368,8 +414,6 @@ void registry_listener_open(struct broker *broker)
     listener->http = http_server_new(broker->loop, &options);
     list_init(&listener->waiting);
     server_pass_to_http(broker->server, listener->options->name, listener->http);
-    timer_init(&listener->policy_check, broker->loop, registry_check_policy);
-    timer_set_in(&listener->policy_check, NS_PER_S);
     coord_wake(&broker->coord, COORD_REGISTRY);
     metrics_counter(&broker->metrics, METRIC, HELP, "status=\"2xx\"", &listener->successes_total);
     metrics_counter(&broker->metrics, METRIC, HELP, "status=\"4xx\"", &listener->refusals_total);
@@ -380,6 +424,11 @@ void registry_listener_open(struct broker *broker)
 void registry_listener_close(struct broker *broker)
 {
     struct registry_listener *listener = &broker->registry;
+    if (listener->change != NULL) {
+        meta_cancel(broker->meta, listener->change);
+        listener->change = NULL;
+    }
+    timer_cancel(&listener->check);
     if (listener->http == NULL) {
         return;
     }
@@ -390,10 +439,6 @@ void registry_listener_close(struct broker *broker)
         }
         exchange_end(x, NULL);
     }
-    if (listener->policy_change != NULL) {
-        meta_cancel(broker->meta, listener->policy_change);
-    }
-    timer_cancel(&listener->policy_check);
     http_close(listener->http);
     listener->http = NULL;
 }

@@ -71,12 +71,15 @@ chronik_layer(coord
     registry/client.c
     registry/contract.c
     registry/deletes.c
+    registry/empty.c
     registry/entry.c
+    registry/ledger.c
     registry/lists.c
     registry/reads.c
     registry/register.c
     registry/registry.c
     registry/rest.c
+    registry/rights.c
     registry/routes.c
     registry/settings.c
     registry/shape.c

@@ -9,6 +9,7 @@
 #include <chronik/coord/registry_client.h>
 #include <chronik/coord/share_fetch.h>
 #include <chronik/coord/transactions.h>
+#include <chronik/meta/features.h>
 #include <inttypes.h>
 
 enum { CREATE_TIMEOUT_S = 15 };
@@ -187,7 +188,8 @@ bool coord_creation(const struct coord *coord, struct text name, struct arena *a
         .name = text_of(spec->name),
         .partitions = spec->partitions != 0 ? (int32_t)config_number(&layers, spec->partitions) : 1,
         .replication = (int16_t)config_number(&layers, spec->replication),
-        .internal = machine->refusal == NULL,
+        .internal =
+            machine->refusal == NULL || image_level(meta_image(coord->meta)) >= LEVEL_OF_REGISTRY,
         .configs = arena_dup(arena, configs, sizeof configs),
         .n_configs = n,
     };
@@ -303,6 +305,13 @@ void coord_wake(struct coord *coord, enum coord_kind kind)
     }
 }
 
+void coord_follow_listeners(struct coord *coord)
+{
+    if (coord->meta != NULL && registry_listening_node(meta_image(coord->meta)) >= 0) {
+        coord_wake(coord, COORD_REGISTRY);
+    }
+}
+
 void coord_topic_deleted(struct coord *coord, const struct image_topic *deleted)
 {
     struct coord_topic *topic = topic_named(coord, deleted->name);
@@ -359,6 +368,7 @@ void coord_start(struct coord *coord, struct meta *meta)
     coord->calls.node_id = coord->replicas->node_id;
     producer_ids_start(&coord->producer_ids, meta);
     coord->shares = share_manager_new(coord);
+    coord_follow_listeners(coord);
     for (int kind = 0; kind < COORD_KINDS; kind++) {
         const struct image_topic *topic = coord_find_topic(coord, kind);
         if (topic != NULL) {
@@ -383,6 +393,7 @@ void coord_stop(struct coord *coord)
     }
     timer_cancel(&coord->load);
     share_persister_stop(&coord->persister);
+    empty_registry_free(coord);
     registry_queries_fail(coord);
     coord_calls_stop(&coord->calls);
     lag_times_release(&coord->lag_times);

@@ -31,7 +31,10 @@ static const struct state SHARD_STATES[] = {
         .name = "loading",
         .next = STATE(SHARD_ACTIVE) | STATE(SHARD_FAILED) | STATE(SHARD_IDLE),
     },
-    [SHARD_ACTIVE] = { .name = "active", .next = STATE(SHARD_DEPOSED) | STATE(SHARD_IDLE) },
+    [SHARD_ACTIVE] = {
+        .name = "active",
+        .next = STATE(SHARD_LOADING) | STATE(SHARD_DEPOSED) | STATE(SHARD_IDLE),
+    },
     [SHARD_DEPOSED] = { .name = "deposed", .next = STATE(SHARD_IDLE) },
     [SHARD_FAILED] = { .name = "failed", .next = STATE(SHARD_IDLE) },
 };
@@ -295,7 +298,8 @@ static enum kafka_error shard_check_batch(struct coord_shard *shard, const struc
     }
     if (record_iter_init(ret_records, batch, p->topic->config.max_message_bytes, &shard->scratch) !=
         0) {
-        return KAFKA_INVALID_RECORD;
+        *message = "uncompressed, the batch exceeds max.message.bytes: lower batch.size";
+        return KAFKA_MESSAGE_TOO_LARGE;
     }
     for (struct record_iter it = *ret_records; record_iter_next(&it, &from);) {
         all.records = mem_grow(all.records, &all.cap, all.n + 1, sizeof *all.records);
@@ -338,9 +342,17 @@ enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partit
 
 /* ---- loading ----------------------------------------------------------------------------------*/
 
-static void unload(struct coord_shard *shard)
+static void shard_fail_waits(struct coord_shard *shard)
 {
     struct coord_wait *wait;
+    while ((wait = first_wait(shard)) != NULL) {
+        shard_finish(wait, KAFKA_NOT_COORDINATOR);
+    }
+    timer_cancel(&shard->timeout);
+}
+
+static void unload(struct coord_shard *shard)
+{
     if (shard->state == SHARD_IDLE) {
         return;
     }
@@ -351,10 +363,7 @@ static void unload(struct coord_shard *shard)
         chain_release(&shard->read.batches);
     }
     timer_cancel(&shard->retry);
-    while ((wait = first_wait(shard)) != NULL) {
-        shard_finish(wait, KAFKA_NOT_COORDINATOR);
-    }
-    timer_cancel(&shard->timeout);
+    shard_fail_waits(shard);
     if (shard->machine != NULL) {
         machine_of(shard)->state_free(shard->machine);
         shard->machine = NULL;
@@ -369,6 +378,7 @@ static void shard_fail(struct coord_shard *shard, const char *what)
                "cannot load a coordinator's state: %s; its clients wait, and it is tried again "
                "topic=%s partition=%" PRId32 " offset=%" PRId64,
                what, machine_of(shard)->topic->name, p->index, shard->next);
+    shard_fail_waits(shard);
     machine_of(shard)->state_free(shard->machine);
     shard->machine = NULL;
     state_move(SHARD_STATES, &shard->state, SHARD_FAILED);
@@ -474,9 +484,7 @@ static void take_read(struct coord_shard *shard, size_t *left)
         shard_fail(shard, error != 0        ? strerror(-error)
                           : shard->is_newer ? "a newer release has written it; install that"
                                             : "a batch of it is damaged");
-    } else if (is_loaded(shard)) {
-        shard_loaded(shard);
-    } else if (shard->next < log_end(shard->watch.partition->log)) {
+    } else {
         load_more(shard);
     }
 }
@@ -509,7 +517,8 @@ static void shard_read_done(struct log_read *read, int error)
 static void load_more(struct coord_shard *shard)
 {
     struct log *log = shard->watch.partition->log;
-    if (shard->next >= log_end(log)) {
+    shard->is_at_end = shard->next >= log_end(log);
+    if (shard->is_at_end) {
         if (is_loaded(shard)) {
             shard_loaded(shard);
         }
@@ -592,8 +601,12 @@ static void shard_check_role(struct loop_task *task)
         shard->leader_epoch = shard->log.epoch = p->leader_epoch;
     }
     if (shard->state == SHARD_DEPOSED || !shard_leads(shard) ||
-        shard->leader_epoch != p->leader_epoch || shard_is_stale(shard)) {
+        shard->leader_epoch != p->leader_epoch || shard->next > log_end(p->log)) {
         shard_depose(shard);
+    } else if (shard_is_stale(shard)) { /* the load continues with the mirror's records */
+        state_move(SHARD_STATES, &shard->state, SHARD_LOADING);
+        shard->load_began_ns = loop_clock_ns(shard->log.loop);
+        shard->n_loaded = 0;
     }
     if (shard->state == SHARD_IDLE && shard_leads(shard)) {
         if (loop_is_spent(shard->log.loop)) {
@@ -603,8 +616,8 @@ static void shard_check_role(struct loop_task *task)
         shard_load(shard);
         loop_spend(shard->log.loop, shard->read.batches.len / LOAD_UNIT_BYTES);
     }
-    if (shard->state == SHARD_LOADING && is_loaded(shard)) {
-        shard_loaded(shard);
+    if (shard->state == SHARD_LOADING && shard->is_at_end) {
+        load_more(shard);
     }
     if (shard->state == SHARD_ACTIVE) {
         complete_waits(shard);
@@ -635,6 +648,7 @@ struct coord_shard *shard_new(struct coord_topic *topic, struct partition *parti
                                      .ops = &SHARD_LOG,
                                      .trusted_clock = coord->replicas->trusted_clock,
                                      .calls = &coord->calls,
+                                     .meta = coord->meta,
                                      .producer_ids = &coord->producer_ids,
                                      .persister = &coord->persister };
     shard->watch.changed = shard_partition_changed;

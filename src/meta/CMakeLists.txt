@@ -50,6 +50,7 @@ chronik_layer(meta
     controller/controller_partitions.c
     controller/controller_quotas.c
     controller/controller_reassign.c
+    controller/controller_registry.c
     controller/controller_remote.c
     controller/controller_restore.c
     controller/controller_tokens.c

@@ -1,10 +1,14 @@
 """Brokers with a schema registry, and its REST API by hand."""
 
 import base64
+import contextlib
 import http.client
 import json
+import tempfile
 
-from broker import free_ports
+import wire
+from broker import Chronikd, free_ports
+from cluster import Cluster
 
 
 def enable(broker, scheme="http"):
@@ -12,6 +16,53 @@ def enable(broker, scheme="http"):
     broker.registry_port = free_ports(1)[0]
     broker.registry_url = f"{scheme}://{broker.host}:{broker.registry_port}"
     broker.overrides["chronik.registry.listener"] = broker.registry_url
+
+
+def restart(broker, listens):
+    broker.stop()
+    broker.overrides.pop("chronik.registry.listener", None)
+    if listens:
+        enable(broker)
+    broker.start()
+
+
+class Site(contextlib.ExitStack):
+    """Nodes with the listener, which end with the test."""
+
+    def __init__(self, binary):
+        super().__init__()
+        self.binary = binary
+        self.work = self.enter_context(tempfile.TemporaryDirectory())
+
+    def node(self, scheme="http", settings=None):
+        """Not started."""
+        work = tempfile.mkdtemp(dir=self.work)
+        broker = Chronikd(work + "/data", work, self.binary, settings)
+        if scheme:
+            enable(broker, scheme)
+        self.callback(broker.kill)
+        return broker
+
+    def cluster(self, ids=(1, 2, 3), listening=None, settings=None):
+        cluster = Cluster(tempfile.mkdtemp(dir=self.work), self.binary, ids, settings)
+        for node in listening or ids:
+            enable(cluster[node])
+        self.callback(cluster.kill_all)
+        cluster.start()
+        return cluster
+
+
+def ask(broker, function, *arguments):
+    with wire.connect(broker.bootstrap) as connection:
+        return function(connection, *arguments)
+
+
+def write_version(broker, subject, schema_id, name):
+    """Produces a first version, as another registry does. The error code."""
+    key = {"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1}
+    value = {"subject": subject, "version": 1, "id": schema_id, "deleted": False} | record(name)
+    batch = wire.batch(json.dumps(value).encode(), key=json.dumps(key).encode())
+    return ask(broker, wire.produce, "_schemas", 0, batch)[0]
 
 
 def basic(user, password):

@@ -52,7 +52,7 @@ struct coord_machine {
     const char *(*refusal)(const void *state, const struct coord_batch *batch);
     /* Total, deterministic, no I/O. */
     void (*apply)(void *state, const struct coord_record *record);
-    /* All of the log is applied: timers start here. */
+    /* All of the log is applied: timers start here. Called again after a mirror has appended. */
     void (*loaded)(void *state);
     void (*topics_changed)(void *state); /* some were made or have grown; optional */
     void (*topic_deleted)(void *state, const struct image_topic *topic); /* optional */
@@ -90,6 +90,7 @@ struct coord {
     struct share_persister persister;
     struct share_manager *shares; /* the share partitions that this node leads */
     struct registry_authorizer registry_authorizer;
+    struct empty_registry *empty_registry; /* private: NULL until it is needed */
     struct coord_topic topics[COORD_KINDS];
     size_t n_partitions; /* private: of the cluster when machines were last told; 0: unknown */
     struct list registry_queries;               /* private: those under way */
@@ -111,6 +112,9 @@ void coord_start(struct coord *coord, struct meta *meta);
 
 /* Lets a machine that starts asleep follow its topic, from now or from coord_start() on. */
 void coord_wake(struct coord *coord, enum coord_kind kind);
+
+/* Wakes the registry if any node has its listener: the leader has to check other writers. */
+void coord_follow_listeners(struct coord *coord);
 
 /* A topic was made or has more partitions; one is deleted. */
 void coord_topic_changed(struct coord *coord, const struct image_topic *topic);

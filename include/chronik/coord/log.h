@@ -80,6 +80,7 @@ struct coord_work {
 };
 
 struct coord_calls;
+struct meta;
 struct producer_ids;
 struct share_persister;
 
@@ -93,6 +94,7 @@ struct coord_log {
     int32_t epoch;                       /* of the log's leader, since the state was loaded */
     int64_t restored_end;      /* the records below it are those of a cluster before a restore */
     struct coord_calls *calls; /* to other nodes */
+    struct meta *meta;         /* NULL: the log is in no partition */
     struct producer_ids *producer_ids;
     struct share_persister *persister;
 };

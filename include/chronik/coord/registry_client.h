@@ -9,7 +9,7 @@ enum { REGISTRY_QUERY_S = 10 };
 
 /* The caller embeds it, and sets the first three members. */
 struct registry_query {
-    /* One of the two, valid until `done`. Only a REST request creates the registry's topic. */
+    /* One of the two, valid until `done`. Only a write creates the registry's topic. */
     struct registry_rest_request *rest;
     const struct registry_verify_request *verify;
     /* Gets the response, or NULL after REGISTRY_QUERY_S. Never called by registry_query_start(). */
@@ -18,7 +18,8 @@ struct registry_query {
     struct list link;
     struct coord *coord;
     struct coord_call call;
-    struct coord_want want;
+    struct meta *meta;
+    struct meta_request *probe; /* asks the controller whether the topic exists; or NULL */
     struct timer timer;
     uint64_t deadline_ns;
 };

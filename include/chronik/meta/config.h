@@ -335,6 +335,7 @@ struct config_target {
     const struct image_configs *own;   /* what is set now; NULL: nothing */
     const struct config_layers *below; /* what it inherits from; its own layer is ignored */
     bool lacks_registry;               /* the cluster is below LEVEL_OF_REGISTRY */
+    bool holds_schemas;                /* the schema registry is using this topic */
     bool may_tier;                     /* a topic may get remote.storage.enable=true */
     const char *tiering_fault;         /* why it may not; NULL: the cluster has no bucket */
 };

@@ -168,3 +168,14 @@ bool auth_permits_or_logs(struct api *api, const struct auth_client *client,
     audit_log(api, client, request_name, &rule, type, name, operation);
     return false;
 }
+
+bool auth_permits_any_producer(const struct api *api, const struct auth_client *client,
+                               struct text topic, enum acl_operation operation)
+{
+    const struct acl_client subject = { client->user, client->address };
+    struct acl_rule denial;
+    return access_decide(api, client, ACL_TOPIC, topic, operation, &denial) ||
+           (denial.type == 0 &&
+            acl_allows_any(image_acl(meta_image(api->meta)), &api->authorizer.policy, &subject,
+                           ACL_TOPIC, ACL_WRITE));
+}

@@ -155,13 +155,6 @@ static enum kafka_error delete_topics_check_request(struct request *request, siz
     return KAFKA_NONE;
 }
 
-static bool delete_topics_is_registry(struct request *request, struct text name)
-{
-    struct config_layers config = api_config(request->api);
-    return text_is(name, coord_machines[COORD_REGISTRY].topic->name) &&
-           config_text(&config, SETTING_CHRONIK_REGISTRY_LISTENER).len > 0;
-}
-
 static void delete_topics_collect(struct delete_state *state)
 {
     struct request *request = state->request;
@@ -199,10 +192,6 @@ static void delete_topics_collect(struct delete_state *state)
             delete_topics_refuse(to, refused, message);
         } else if (targets[i].refused != KAFKA_NONE) {
             delete_topics_refuse(to, targets[i].refused, kafka_error_text(targets[i].refused));
-        } else if (delete_topics_is_registry(request, to->name)) {
-            delete_topics_refuse(to, KAFKA_POLICY_VIOLATION,
-                                 "The schema registry lives in this topic: remove "
-                                 "chronik.registry.listener from all nodes first.");
         } else if (repeats[i] == API_FIRST) {
             delete_topics_refuse(to, KAFKA_INVALID_REQUEST,
                                  "The topic comes twice in the request.");

@@ -88,7 +88,7 @@ static enum kafka_error delete_records_check_offset(const struct topic_replicas 
 {
     const struct log_config *config = &topic->config.log;
     int64_t offset = requested == -1 ? p->high_watermark : requested;
-    if (config->compact && !config->delete_old) {
+    if (topic->has_machine || (config->compact && !config->delete_old)) {
         return KAFKA_POLICY_VIOLATION;
     }
     if (offset < 0 || offset > p->high_watermark) {

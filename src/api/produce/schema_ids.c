@@ -194,9 +194,7 @@ static bool schemas_decide(struct api *api, const struct schema_use *use)
         schemas_apply(use, cached->verdict);
         return true;
     }
-    const struct image *image = meta_image(api->meta);
-    if (image_level(image) < LEVEL_OF_REGISTRY ||
-        image_topic(image, text_of(coord_machines[COORD_REGISTRY].topic->name)) == NULL) {
+    if (image_level(meta_image(api->meta)) < LEVEL_OF_REGISTRY) {
         schemas_apply(use, REGISTRY_ID_UNKNOWN);
         return true;
     }

@@ -95,6 +95,7 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
     fencing_start(broker);
     readiness_start(broker);
     backup_writer_start(broker);
+    registry_listener_start(broker);
     log_ends_report_soon(broker); /* partitions may have become undecided meanwhile */
 }
 
@@ -535,6 +536,9 @@ static void configs_changed(void *arg, enum image_resource type, struct text nam
         replicas_topic_config_changed(&broker->replicas, name);
     } else if (broker->replicas.started && configs_are_of_all_topics(broker, type, name)) {
         replicas_config_changed(&broker->replicas);
+    }
+    if (type == IMAGE_AGREED) {
+        coord_follow_listeners(&broker->coord);
     }
     if (type == IMAGE_BROKER) {
         struct config_layers config = api_config(&broker->api);

@@ -2,7 +2,8 @@
  *
  * Compaction brings two dangers. It compares the bytes of keys, and registries spell one key in
  * several ways: so a removal needs a tombstone for each spelling. And it forgets the ids of removed
- * versions: so the highest id gets a record of its own before its last version goes. */
+ * versions: so the highest id gets a record of its own before its last version goes, and
+ * every id is *retired* afterwards, by a record with its guid. */
 #include "catalog.h"
 
 #include <chronik/base/map.h>
@@ -20,8 +21,14 @@ struct key_spelling {
 struct id_counter {
     struct treap_node node;
     struct list suspect; /* a record with the highest id may be gone */
-    int32_t highest;
+    struct list unrecorded;
+    int32_t highest, recorded;
     char context[];
+};
+
+struct retiring_id {
+    struct treap_node node; /* by its counter's context, and the id */
+    struct uuid guid;
 };
 
 void catalog_init(struct catalog *catalog, uint64_t seed)
@@ -35,6 +42,8 @@ void catalog_init(struct catalog *catalog, uint64_t seed)
     treap_init(&catalog->referrers, seed);
     treap_init(&catalog->spellings, seed);
     treap_init(&catalog->counters, seed);
+    treap_init(&catalog->retiring, seed);
+    list_init(&catalog->unrecorded);
     list_init(&catalog->suspect_spellings);
     list_init(&catalog->suspect_counters);
 }
@@ -51,6 +60,9 @@ void catalog_release(struct catalog *catalog)
     }
     list_each (it, &catalog->counters.order) {
         free(container_of(it, struct id_counter, node.order));
+    }
+    list_each (it, &catalog->retiring.order) {
+        free(container_of(it, struct retiring_id, node.order));
     }
     arena_release(&catalog->scratch);
 }
@@ -197,6 +209,16 @@ struct entry *catalog_referrer(const struct catalog *catalog, const struct entry
     return NULL;
 }
 
+static size_t catalog_end_slot(struct text subject)
+{
+    return hash_bytes(0, subject.data, subject.len) % CATALOG_END_SLOTS;
+}
+
+int64_t catalog_subject_end(const struct catalog *catalog, struct text subject)
+{
+    return max_i64(catalog->subject_ends[catalog_end_slot(subject)], catalog->settings_end);
+}
+
 /* ---- ids --------------------------------------------------------------------------------------*/
 
 static struct id_counter *catalog_counter(const struct catalog *catalog, struct text context)
@@ -212,11 +234,53 @@ static struct id_counter *catalog_count_id(struct catalog *catalog, struct text 
         counter = mem_zalloc(sizeof *counter + context.len);
         context.data = memcpy(counter->context, context.data, context.len);
         list_init(&counter->suspect);
+        list_init(&counter->unrecorded);
         treap_insert(&catalog->counters, &counter->node, (struct treap_key){ .name = context });
         catalog->bytes += sizeof *counter + context.len;
     }
     counter->highest = (int32_t)max_i64(counter->highest, id);
+    if (counter->highest > counter->recorded && list_empty(&counter->unrecorded)) {
+        list_push_back(&catalog->unrecorded, &counter->unrecorded);
+    }
     return counter;
+}
+
+static void catalog_suspect(struct list *suspects, struct list *link)
+{
+    list_remove(link);
+    list_push_back(suspects, link);
+}
+
+int32_t catalog_note_recorded(struct catalog *catalog, struct text context, int32_t id)
+{
+    struct id_counter *counter = catalog_count_id(catalog, context, 0);
+    int32_t before = counter->highest;
+    counter->recorded = (int32_t)max_i64(counter->recorded, id);
+    list_remove(&counter->unrecorded); /* if it is still ahead, it queues behind the others */
+    catalog_count_id(catalog, context, id);
+    if (id > before) {
+        catalog_suspect(&catalog->suspect_counters, &counter->suspect);
+    }
+    return before;
+}
+
+int32_t catalog_recorded_id(const struct catalog *catalog, struct text context)
+{
+    const struct id_counter *counter = catalog_counter(catalog, context);
+    return counter != NULL ? counter->recorded : 0;
+}
+
+size_t catalog_unrecorded(const struct catalog *catalog, struct context_id *ids, size_t max)
+{
+    size_t n = 0;
+    list_each (it, &catalog->unrecorded) {
+        const struct id_counter *counter = container_of(it, struct id_counter, unrecorded);
+        if (n == max) {
+            break;
+        }
+        ids[n++] = (struct context_id){ counter->node.key.name, counter->highest };
+    }
+    return n;
 }
 
 /* Returns true if ids may be lost that the context has not skipped yet. */
@@ -231,7 +295,7 @@ int32_t catalog_highest_id(const struct catalog *catalog, struct text context)
     const struct id_counter *counter = catalog_counter(catalog, context);
     int64_t highest = counter != NULL ? counter->highest : 0;
     if (catalog_has_gap(catalog, context)) {
-        highest += CATALOG_ID_GAP;
+        highest += catalog->gap_ids;
     }
     return (int32_t)min_i64(highest, INT32_MAX);
 }
@@ -247,12 +311,6 @@ int32_t catalog_next_id(const struct catalog *catalog, struct text context,
 }
 
 /* ---- applying ---------------------------------------------------------------------------------*/
-
-static void catalog_suspect(struct list *suspects, struct list *link)
-{
-    list_remove(link);
-    list_push_back(suspects, link);
-}
 
 static int64_t catalog_key_number(struct entry_key key)
 {
@@ -305,6 +363,12 @@ static void catalog_insert(struct catalog *catalog, struct entry *entry)
     if (catalog_entry_has_id(entry)) {
         catalog_count_id(catalog, context, entry->id);
     }
+    struct treap_node *retiring = treap_find(&catalog->retiring, context, entry->id);
+    if (retiring != NULL &&
+        (entry->key.type == ENTRY_SCHEMA || entry->key.type == ENTRY_RETIRED_ID)) {
+        treap_remove(&catalog->retiring, retiring);
+        free(container_of(retiring, struct retiring_id, node));
+    }
     if (entry->key.type != ENTRY_SCHEMA) {
         return;
     }
@@ -316,6 +380,20 @@ static void catalog_insert(struct catalog *catalog, struct entry *entry)
         struct entry_reference *reference = &entry->references[i];
         treap_insert(&catalog->referrers, &reference->by_target,
                      (struct treap_key){ reference->subject, reference->version, entry->id });
+    }
+}
+
+/* Queues the id of a removed version for catalog_repair(), unless another version has it. */
+static void catalog_retire(struct catalog *catalog, const struct entry *version)
+{
+    struct text context =
+        catalog_count_id(catalog, subject_context(version->key.subject), 0)->node.key.name;
+    if (treap_find(&catalog->by_id, context, version->id) == NULL &&
+        catalog->retiring.n < CATALOG_RETIRED_MAX) {
+        struct retiring_id *retiring = mem_alloc(sizeof *retiring);
+        retiring->guid = version->contract.guid;
+        treap_insert(&catalog->retiring, &retiring->node,
+                     (struct treap_key){ context, version->id, 0 });
     }
 }
 
@@ -335,6 +413,7 @@ static void catalog_remove(struct catalog *catalog, struct entry *entry)
         for (size_t i = 0; i < entry->n_references; i++) {
             treap_remove(&catalog->referrers, &entry->references[i].by_target);
         }
+        catalog_retire(catalog, entry);
     }
     entry_unref(entry);
 }
@@ -344,7 +423,12 @@ static void catalog_replace(struct catalog *catalog, struct entry_key key, struc
                             const struct coord_record *record)
 {
     struct entry *old = catalog_find(catalog, key);
-    catalog->n_changes++;
+    if (key.type == ENTRY_SCHEMA || key.type == ENTRY_DELETE_SUBJECT) {
+        catalog->subject_ends[catalog_end_slot(key.subject)] = record->offset + 1;
+    } else if (key.type == ENTRY_CONFIG || key.type == ENTRY_MODE) {
+        catalog->settings_end = record->offset + 1;
+    }
+    catalog->n_changes += key.type != ENTRY_RETIRED_ID;
     catalog_track_spelling(catalog, key, record);
     if (old != NULL) {
         catalog_remove(catalog, old);
@@ -357,8 +441,8 @@ static void catalog_replace(struct catalog *catalog, struct entry_key key, struc
 void catalog_apply(struct catalog *catalog, const struct coord_record *record)
 {
     arena_reset(&catalog->scratch);
-    struct entry_key key = entry_key_parse(&catalog->scratch, record->key);
-    bool is_readable = key.type != ENTRY_UNKNOWN;
+    struct entry_key key = entry_key_parse(&catalog->scratch, record);
+    bool is_readable = key.type < ENTRY_TYPES;
     struct entry *entry = NULL;
 
     catalog->end = record->offset + 1;
@@ -376,7 +460,7 @@ void catalog_apply(struct catalog *catalog, const struct coord_record *record)
     if (catalog->n_skipped++ == 0) {
         catalog->first_skipped_offset = record->offset;
     }
-    if (key.type == ENTRY_SCHEMA) {
+    if (key.type == ENTRY_SCHEMA || key.type == ENTRY_MISPLACED) {
         struct id_counter *counter = catalog_count_id(catalog, subject_context(key.subject),
                                                       entry_salvage_id(record->value));
         catalog_suspect(&catalog->suspect_counters, &counter->suspect);
@@ -452,10 +536,52 @@ bool catalog_repair(struct catalog *catalog, struct coord_batch *batch)
             list_remove(it);
         }
     }
+    list_each (it, &catalog->retiring.order) {
+        const struct retiring_id *id = container_of(it, struct retiring_id, node.order);
+        if (++n > CATALOG_BATCH_MAX) {
+            return true;
+        }
+        entry_write_retired_id(batch, id->node.key.name, (int32_t)id->node.key.number, &id->guid);
+    }
+    size_t n_retired = catalog->entries[ENTRY_RETIRED_ID].n;
+    list_each (it, &catalog->entries[ENTRY_RETIRED_ID].order) {
+        if (n_retired-- <= CATALOG_RETIRED_MAX || ++n > CATALOG_BATCH_MAX) {
+            break;
+        }
+        catalog_erase(catalog, container_of(it, struct entry, by_key.order), batch);
+    }
     return n > 0;
 }
 
 /* ---- other writers ----------------------------------------------------------------------------*/
+
+static bool catalog_is_importing(const struct catalog *catalog, struct text scope)
+{
+    const struct entry *mode = catalog_get(catalog, ENTRY_MODE, scope);
+    return mode != NULL && text_is(mode->setting, "IMPORT");
+}
+
+/* Returns true if the new version's id was that of another schema. Other registries forget such ids
+ * when the log is compacted. */
+static bool catalog_reuses_id(const struct catalog *catalog, const struct entry *version)
+{
+    struct text context = subject_context(version->key.subject);
+    const struct treap_node *retiring = treap_find(&catalog->retiring, context, version->id);
+    const struct entry *former = catalog_by_id(catalog, context, version->id);
+    if (catalog_is_importing(catalog, context) ||
+        catalog_is_importing(catalog, version->key.subject)) {
+        return false;
+    }
+    if (retiring != NULL) {
+        return !uuid_equal(&container_of(retiring, struct retiring_id, node)->guid,
+                           &version->contract.guid);
+    }
+    if (former == NULL) {
+        former =
+            catalog_find(catalog, (struct entry_key){ ENTRY_RETIRED_ID, context, version->id });
+    }
+    return former != NULL && !uuid_equal(&former->contract.guid, &version->contract.guid);
+}
 
 /* Checks a new entry against those of the catalog whose keys are not in `erased`. */
 static const char *catalog_conflict(const struct catalog *catalog, const struct treap *erased,
@@ -473,18 +599,20 @@ static const char *catalog_conflict(const struct catalog *catalog, const struct 
         return NULL;
     }
     const struct entry *old = catalog_find(catalog, key);
-    if (old != NULL && treap_find(erased, key.subject, key.version) == NULL) {
+    if (old != NULL && treap_find(erased, key.subject, catalog_key_number(key)) == NULL) {
         bool is_same = old->id == entry->id && contract_equal(&old->contract, &entry->contract);
         return is_same ? NULL : "the schema registry has another schema or id for this version";
     }
     treap_each (node, &catalog->by_id, subject_context(key.subject), entry->id) {
         old = container_of(node, struct entry, by_id);
-        if (treap_find(erased, old->key.subject, old->key.version) == NULL) {
+        if (treap_find(erased, old->key.subject, catalog_key_number(old->key)) == NULL) {
             bool is_same = contract_equal(&old->contract, &entry->contract);
             return is_same ? NULL : "the schema registry has another schema with this id";
         }
     }
-    return NULL;
+    return catalog_reuses_id(catalog, entry)
+               ? "a deleted schema had this id: only IMPORT mode gives it to another one"
+               : NULL;
 }
 
 /* A record has to fit the catalog without the versions that its batch has erased so far, and what
@@ -503,14 +631,18 @@ const char *catalog_refusal(const struct catalog *catalog, const struct coord_ba
     treap_init(&none, catalog->seed);
     for (size_t i = 0; refusal == NULL && i < batch->n; i++) {
         const struct coord_record *record = &batch->records[i];
-        struct entry_key key = entry_key_parse(arena, record->key);
+        struct entry_key key = entry_key_parse(arena, record);
+        if (key.type == ENTRY_MISPLACED) {
+            refusal = "a record of Redpanda's registry counts only at its offset: use chronikctl "
+                      "schema copy";
+        }
         if (key.type >= ENTRY_TYPES) {
             continue;
         }
         struct entry *entry = record->value.data ? entry_parse(arena, key, record) : NULL;
         if (record->value.data == NULL) {
             treap_insert(&erased, arena_alloc(arena, sizeof(struct treap_node)),
-                         (struct treap_key){ key.subject, key.version, 0 });
+                         (struct treap_key){ key.subject, catalog_key_number(key), 0 });
         } else if (entry == NULL) {
             refusal = "the schema registry cannot read the record's value";
         } else if (catalog->bytes + added.bytes > CATALOG_BYTES_MAX) {

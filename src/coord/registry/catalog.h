@@ -7,9 +7,15 @@
 
 enum {
     CATALOG_BYTES_MAX =
-        256 << 20,           /* above it nothing is added; a log is loaded whatever its size */
-    CATALOG_BATCH_MAX = 200, /* tombstones in one turn of the loop */
-    CATALOG_ID_GAP = 100000, /* ids that are skipped where the log may have lost its end */
+        256 << 20,               /* above it nothing is added; a log is loaded whatever its size */
+    CATALOG_BATCH_MAX = 200,     /* tombstones in one turn of the loop */
+    CATALOG_RETIRED_MAX = 50000, /* above it the lowest retired ids are forgotten */
+    CATALOG_END_SLOTS = 1024,
+};
+
+struct context_id {
+    struct text context; /* lives as long as the catalog */
+    int32_t id;
 };
 
 struct catalog {
@@ -20,11 +26,16 @@ struct catalog {
     struct treap spellings;            /* the bytes of each key that has a value in the log */
     struct treap counters;             /* the highest id of each context */
     struct list suspect_spellings, suspect_counters; /* for catalog_repair() */
+    struct treap retiring;  /* ids without a version, which have no ENTRY_RETIRED_ID yet */
+    struct list unrecorded; /* counters that are ahead of the metadata */
     struct arena scratch;
     uint64_t seed;
     size_t bytes;
     int64_t end;        /* the offset after the last record */
     int64_t gap_offset; /* records may be lost just before this offset; -1: none are */
+    int32_t gap_ids;    /* that are skipped there */
+    int64_t subject_ends[CATALOG_END_SLOTS]; /* after the last change of a subject with that hash */
+    int64_t settings_end;                    /* after the last change of a config or a mode */
     uint64_t n_changes;
     uint64_t n_skipped; /* unreadable records */
     int64_t first_skipped_offset;
@@ -79,6 +90,18 @@ struct entry *catalog_referrer(const struct catalog *catalog, const struct entry
 
 /* Returns the highest id that the context may ever have given out. */
 int32_t catalog_highest_id(const struct catalog *catalog, struct text context);
+
+/* Returns an offset from which on no record has changed what the subject's versions are. */
+int64_t catalog_subject_end(const struct catalog *catalog, struct text subject);
+
+/* ---- the highest ids in the metadata ----------------------------------------------------------*/
+
+/* Notes that the metadata has the id. Returns the context's highest id before this call. */
+int32_t catalog_note_recorded(struct catalog *catalog, struct text context, int32_t id);
+int32_t catalog_recorded_id(const struct catalog *catalog, struct text context);
+
+/* Lists at most `max` highest ids that the metadata lacks, and returns their number. */
+size_t catalog_unrecorded(const struct catalog *catalog, struct context_id *ids, size_t max);
 
 /* ---- decisions: each adds records to the batch ------------------------------------------------*/
 

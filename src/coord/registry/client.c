@@ -1,6 +1,8 @@
 /* Finds the registry's leader, and repeats a call until it is answered. A call that is under way is
- * given up as soon as another node leads. */
+ * given up as soon as another node leads. Without a topic this node answers (empty.c). */
 #include <chronik/coord/registry_client.h>
+
+#include <chronik/meta/registry_record.h>
 
 enum { QUERY_POLL_MS = 20 };
 
@@ -26,9 +28,39 @@ static void query_answered(struct coord_call *call, const void *answer)
     }
 }
 
-static void query_topic_created(struct coord_want *want)
+static void query_call(struct registry_query *query, int32_t node)
 {
-    list_init(&want->link); /* the next poll finds the topic */
+    struct coord_calls *calls = &query->coord->calls;
+    if (query->rest != NULL) {
+        coord_call(calls, &query->call, node, &coord_registry_rest, query->rest);
+    } else {
+        coord_call(calls, &query->call, node, &coord_registry_verify, query->verify);
+    }
+}
+
+static void query_probed(void *arg, enum kafka_error error, const void *answer)
+{
+    struct registry_query *query = arg;
+    const struct meta_change_configs_response *response = answer;
+    query->probe = NULL;
+    if (error == KAFKA_NONE && list_empty(&query->call.link) &&
+        response->resources[0].error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        query_call(query, query->coord->calls.node_id);
+    }
+}
+
+/* This node's metadata may lag, so only the controller can say that the topic does not exist. */
+static void query_probe(struct registry_query *query)
+{
+    struct meta_change_configs_request_resource topic = { .type = IMAGE_TOPIC,
+                                                          .name = text_of(registry_topic.name) };
+    const struct meta_change_configs_request request = { .validate_only = true,
+                                                         .resources = &topic,
+                                                         .n_resources = 1 };
+    if (query->probe == NULL && image_topic(meta_image(query->meta), topic.name) == NULL) {
+        query->probe =
+            meta_change_configs(query->meta, &request, query->deadline_ns, query_probed, query);
+    }
 }
 
 static void query_poll(struct timer *timer)
@@ -48,12 +80,10 @@ static void query_poll(struct timer *timer)
         coord_call_cancel(&query->call);
         query_answered(&query->call, NULL);
     }
-    if (leader >= 0 && query->rest != NULL) {
-        coord_call(&coord->calls, &query->call, leader, &coord_registry_rest, query->rest);
-    } else if (leader >= 0) {
-        coord_call(&coord->calls, &query->call, leader, &coord_registry_verify, query->verify);
-    } else if (query->rest != NULL && list_empty(&query->want.link)) {
-        coord_topic_want(coord, COORD_REGISTRY, &query->want);
+    if (leader >= 0) {
+        query_call(query, leader);
+    } else {
+        query_probe(query);
     }
 }
 
@@ -65,9 +95,8 @@ void registry_query_start(struct coord *coord, struct registry_query *query)
     query->coord = coord;
     query->deadline_ns = loop_now_ns(coord->loop) + REGISTRY_QUERY_S * NS_PER_S;
     query->call.done = query_answered;
-    query->want.done = query_topic_created;
+    query->meta = coord->meta;
     list_init(&query->call.link);
-    list_init(&query->want.link);
     timer_init(&query->timer, coord->loop, query_poll);
     query_poll(&query->timer);
 }
@@ -76,7 +105,10 @@ void registry_query_cancel(struct registry_query *query)
 {
     timer_cancel(&query->timer);
     coord_call_cancel(&query->call);
-    list_remove(&query->want.link);
+    if (query->probe != NULL) {
+        meta_cancel(query->meta, query->probe);
+        query->probe = NULL;
+    }
     list_remove(&query->link);
 }
 

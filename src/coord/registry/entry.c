@@ -7,26 +7,27 @@
  *   DELETE_SUBJECT  subject, magic 0            subject, version
  *   CONTEXT         tenant, context, magic 0    tenant, context
  *   NOOP            highestIdOf, magic 0        id
+ *   NOOP            retiredIdOf, id, magic 0    guid, in base64
  *
- * The last one is ours: other registries skip every NOOP. Their own NOOPs, and CLEAR_SUBJECT, are
- * ignored. The subject of the default context's config and mode is null. */
+ * The last two are ours: other registries skip every NOOP. Their own NOOPs, and CLEAR_SUBJECT, are
+ * ignored. The subject of the default context's config and mode is null.
+ *
+ * Redpanda adds `seq` to its keys. A record at another offset has lost a race, and is skipped. */
 #include "entry.h"
 
 enum { ENTRY_STEPS_MAX = 200000 }; /* records are parsed on the loop */
 
 static const char *const ENTRY_KEYTYPES[] = {
-    [ENTRY_SCHEMA] = "SCHEMA",
-    [ENTRY_CONFIG] = "CONFIG",
-    [ENTRY_MODE] = "MODE",
-    [ENTRY_DELETE_SUBJECT] = "DELETE_SUBJECT",
-    [ENTRY_CONTEXT] = "CONTEXT",
-    [ENTRY_HIGHEST_ID] = "NOOP",
-    [ENTRY_IGNORED] = "CLEAR_SUBJECT",
+    [ENTRY_SCHEMA] = "SCHEMA",   [ENTRY_CONFIG] = "CONFIG",
+    [ENTRY_MODE] = "MODE",       [ENTRY_DELETE_SUBJECT] = "DELETE_SUBJECT",
+    [ENTRY_CONTEXT] = "CONTEXT", [ENTRY_HIGHEST_ID] = "NOOP",
+    [ENTRY_RETIRED_ID] = "NOOP", [ENTRY_IGNORED] = "CLEAR_SUBJECT",
 };
 
 static const struct shape ENTRY_KEY_FIELDS[] = {
     { .name = "keytype" },         { "subject", .fallback = "" }, { "version", .kind = SHAPE_INT },
-    { "context", .fallback = "" }, { .name = "highestIdOf" },     { 0 },
+    { "context", .fallback = "" }, { .name = "highestIdOf" },     { .name = "retiredIdOf" },
+    { "id", .kind = SHAPE_INT },   { "seq", .kind = SHAPE_INT },  { 0 },
 };
 
 static const struct shape ENTRY_VALUE_FIELDS[] = {
@@ -36,6 +37,7 @@ static const struct shape ENTRY_VALUE_FIELDS[] = {
     CONTRACT_FIELDS,
     { "deleted", .kind = SHAPE_BOOL },
     { .name = "mode" },
+    { .name = "guid" },
     { 0 },
 };
 
@@ -97,15 +99,19 @@ static const struct json_node *entry_document(struct arena *arena, const struct 
     return node != NULL ? shape_read(&work, fields, node) : NULL;
 }
 
-struct entry_key entry_key_parse(struct arena *arena, struct bytes key)
+struct entry_key entry_key_parse(struct arena *arena, const struct coord_record *record)
 {
-    const struct json_node *fields = entry_document(arena, ENTRY_KEY_FIELDS, key);
+    const struct json_node *fields = entry_document(arena, ENTRY_KEY_FIELDS, record->key);
     struct text keytype = json_tree_string(fields, "keytype");
     struct entry_key parsed = { .type = ENTRY_SCHEMA };
     while (parsed.type < ENTRY_UNKNOWN && !text_is(keytype, ENTRY_KEYTYPES[parsed.type])) {
         parsed.type++;
     }
-    if (parsed.type == ENTRY_HIGHEST_ID) {
+    if (parsed.type == ENTRY_HIGHEST_ID && json_tree_get(fields, "retiredIdOf") != NULL) {
+        parsed.type = ENTRY_RETIRED_ID;
+        parsed.subject = context_of_name(arena, json_tree_string(fields, "retiredIdOf"));
+        parsed.version = doc_int(fields, "id", 0);
+    } else if (parsed.type == ENTRY_HIGHEST_ID) {
         struct text name = json_tree_string(fields, "highestIdOf");
         parsed.subject = context_of_name(arena, name);
         parsed.type = name.data != NULL ? ENTRY_HIGHEST_ID : ENTRY_IGNORED;
@@ -121,6 +127,11 @@ struct entry_key entry_key_parse(struct arena *arena, struct bytes key)
     if (parsed.subject.len > 0 && (memchr(parsed.subject.data, 0, parsed.subject.len) != NULL ||
                                    subject_context(parsed.subject).len > SUBJECT_MAX)) {
         parsed.type = ENTRY_UNKNOWN;
+    }
+    int32_t seq = doc_int(fields, "seq", -1);
+    if (parsed.type < ENTRY_TYPES && seq >= 0 && seq != record->offset &&
+        record->value.data != NULL) {
+        parsed.type = ENTRY_MISPLACED;
     }
     return parsed;
 }
@@ -190,6 +201,9 @@ static bool entry_read_value(struct arena *arena, struct entry *entry,
     case ENTRY_HIGHEST_ID:
         entry->id = doc_int(value, "id", -1);
         return entry->id >= 0;
+    case ENTRY_RETIRED_ID:
+        entry->id = entry->key.version;
+        return uuid_parse(json_tree_string(value, "guid"), &entry->contract.guid);
     default:
         return true;
     }
@@ -246,6 +260,9 @@ static void entry_put_key(struct json_writer *w, struct entry_key key)
 {
     if (key.type == ENTRY_HIGHEST_ID) {
         json_put_text(w, "highestIdOf", context_name(key.subject));
+    } else if (key.type == ENTRY_RETIRED_ID) {
+        json_put_text(w, "retiredIdOf", context_name(key.subject));
+        json_put_int(w, "id", key.version);
     } else if (key.type == ENTRY_CONTEXT) {
         json_put_string(w, "tenant", "default");
         json_put_text(w, "context", context_name(key.subject));
@@ -343,5 +360,14 @@ void entry_write_highest_id(struct coord_batch *batch, struct text context, int3
 {
     struct json_writer w = entry_begin(batch, (struct entry_key){ ENTRY_HIGHEST_ID, context, 0 });
     json_put_int(&w, "id", id);
+    entry_end(batch, &w);
+}
+
+void entry_write_retired_id(struct coord_batch *batch, struct text context, int32_t id,
+                            const struct uuid *guid)
+{
+    struct json_writer w = entry_begin(batch, (struct entry_key){ ENTRY_RETIRED_ID, context, id });
+    char text[UUID_TEXT_LEN + 1];
+    json_put_string(&w, "guid", uuid_format(guid, text));
     entry_end(batch, &w);
 }

@@ -36,15 +36,17 @@ enum entry_type {
     ENTRY_DELETE_SUBJECT,
     ENTRY_CONTEXT,
     ENTRY_HIGHEST_ID,
+    ENTRY_RETIRED_ID, /* an id whose last version is removed */
     ENTRY_TYPES,
     ENTRY_IGNORED = ENTRY_TYPES, /* a known record that changes nothing */
     ENTRY_UNKNOWN,
+    ENTRY_MISPLACED, /* Redpanda's, and not at the offset that its key names */
 };
 
 struct entry_key {
     enum entry_type type;
     struct text subject; /* or a context */
-    int32_t version;     /* of ENTRY_SCHEMA; else 0 */
+    int32_t version;     /* of ENTRY_SCHEMA; the id of ENTRY_RETIRED_ID; else 0 */
 };
 
 enum { VERSION_LATEST = -1 };
@@ -67,12 +69,12 @@ struct entry {
     struct entry_key key;
     int64_t offset;
     size_t bytes;
-    int32_t id;        /* SCHEMA, HIGHEST_ID */
+    int32_t id;        /* SCHEMA, HIGHEST_ID, RETIRED_ID */
     int32_t watermark; /* DELETE_SUBJECT: the last version that it deletes */
     bool has_deleted_flag;
-    struct text setting; /* CONFIG: a canonical document; MODE: its name */
-    struct text alias;   /* CONFIG */
-    struct contract contract;
+    struct text setting;      /* CONFIG: a canonical document; MODE: its name */
+    struct text alias;        /* CONFIG */
+    struct contract contract; /* RETIRED_ID: only the guid */
     size_t n_references;
 
     /* The loop's. */
@@ -85,7 +87,7 @@ struct entry {
 };
 
 /* Parses a record's key into the arena. */
-struct entry_key entry_key_parse(struct arena *arena, struct bytes key);
+struct entry_key entry_key_parse(struct arena *arena, const struct coord_record *record);
 
 /* Reads one of the canonical references of a schema of that subject. */
 struct entry_reference entry_reference_of(struct arena *arena, struct text subject,
@@ -109,6 +111,8 @@ void entry_write_mode(struct coord_batch *batch, struct text subject, struct tex
 void entry_write_delete_subject(struct coord_batch *batch, struct text subject, int32_t watermark);
 void entry_write_context(struct coord_batch *batch, struct text context);
 void entry_write_highest_id(struct coord_batch *batch, struct text context, int32_t id);
+void entry_write_retired_id(struct coord_batch *batch, struct text context, int32_t id,
+                            const struct uuid *guid);
 void entry_write_tombstone(struct coord_batch *batch, struct bytes key);
 
 #endif

@@ -272,6 +272,7 @@ void rest_list_versions(struct rest *rest)
         .put = list_put_number,
     };
     if (rest_require_subject(rest, list_wants_deleted(rest))) {
+        rest->needs_end = catalog_subject_end(rest->catalog, rest->subject);
         list_respond(rest, &list);
     }
 }

@@ -258,6 +258,8 @@ static void show_entry(struct rest *rest, const struct entry *entry, enum show_f
     const struct show show = show_of(rest, entry, form);
     if (form == SHOW_SCHEMA && show.max_id < 0) {
         rest->needs_end = entry->offset + 1; /* consumers do not wait for others' writes */
+    } else if (form == SHOW_VERSION) {
+        rest->needs_end = catalog_subject_end(rest->catalog, entry->key.subject);
     }
     if (!rest_needs_parse(rest)) {
         show_put(rest, &show);

@@ -139,6 +139,8 @@ static bool register_assign(struct rest *rest, const struct candidate *c)
 static void register_respond(struct rest *rest)
 {
     const struct candidate *c = rest->state;
+    rest->given_id = rest->id;
+    rest->needs_end = catalog_subject_end(rest->catalog, rest->subject);
     if (rest->in->new_fields || c->goal == GOAL_RETAG || c->contract.metadata.data != NULL ||
         c->contract.rule_set.data != NULL) {
         rest_get_version(rest);
@@ -246,12 +248,12 @@ static bool register_resolve(struct rest *rest, struct candidate *c)
     for (size_t i = 0; i < list.n; i++) {
         struct entry_reference *to = &references[i];
         *to = entry_reference_of(arena, rest->subject, &list.items[i]);
-        if (!rest_require_right(rest, to->subject, ACL_DESCRIBE)) {
-            return false;
-        }
         bool with_deleted = to->version > 0 && (c->id >= 0 || c->goal == GOAL_LOOK_UP);
         const struct entry *target =
             catalog_version(rest->catalog, to->subject, to->version, with_deleted);
+        if (!rest_may_read(rest, target) && !rest_require_right(rest, to->subject, ACL_DESCRIBE)) {
+            return false;
+        }
         if (target == NULL) {
             return rest_fail(rest, REST_BAD_SCHEMA,
                              "Invalid schema: No schema reference found for subject \"%.*s\" and "

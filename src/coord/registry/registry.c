@@ -1,18 +1,12 @@
 /* The registry as a coordinator: its life, its topic, and the repairs that it writes by itself. */
 #include "rest.h"
 
+#include <chronik/base/crc32c.h>
 #include <chronik/meta/mirror.h>
 #include <inttypes.h>
 
 enum { REPAIR_DELAY_MS = 10, REPAIR_RETRY_MS = 1000 };
-
-const struct topic_spec registry_topic = {
-    .name = "_schemas",
-    .is_compacted = true,
-    .is_backed_up = true,
-    .replication = SETTING_OFFSETS_TOPIC_REPLICATION_FACTOR,
-    .segment_bytes = SETTING_OFFSETS_TOPIC_SEGMENT_BYTES,
-};
+enum { GAP_IDS_MIN = 100000, GAP_IDS_SPREAD = 1000000 };
 
 static const struct image_topic *registry_image_topic(struct registry *registry)
 {
@@ -35,14 +29,21 @@ const char *registry_write_fault(struct registry *registry, struct arena *arena)
     return topic_kind_message(topic_kind_of(topic), TOPIC_OP_WRITE, topic->name, arena);
 }
 
+/* Restored or mirrored topics may have ids even where no record of `_schemas` was copied. The gap's
+ * size depends on the cluster, so that two copies of one log continue with different ids. */
 void registry_find_gap(struct registry *registry)
 {
+    const struct image *image = coord_image(registry->log);
     const struct image_topic *topic = registry_image_topic(registry);
     const struct image_mirrored *mirrored = topic != NULL ? topic->partitions[0].mirror : NULL;
-    int64_t restored_end = registry->log->restored_end;
-    bool is_restored = restored_end > 0 || (topic != NULL && topic->n_restored_ends > 0);
-    registry->catalog.gap_offset =
-        max_i64(is_restored ? restored_end : -1, mirrored != NULL ? mirrored->mirrored_end : -1);
+    const char *cluster = image_cluster_id(image);
+    int64_t end =
+        max_i64(registry->log->restored_end, mirrored != NULL ? mirrored->mirrored_end : 0);
+    bool is_copy = end > 0 || mirrored != NULL || image_mirror_count(image) > 0 ||
+                   image_restore_stage(image) == IMAGE_RESTORED;
+    registry->catalog.gap_offset = is_copy ? end : -1;
+    registry->catalog.gap_ids =
+        GAP_IDS_MIN + (int32_t)(crc32c(0, cluster, strlen(cluster)) % GAP_IDS_SPREAD);
 }
 
 static void registry_repair(struct timer *timer)
@@ -61,6 +62,7 @@ static void registry_repair(struct timer *timer)
 static void registry_changed(struct registry *registry)
 {
     const struct catalog *catalog = &registry->catalog;
+    ledger_update(registry);
     if (!timer_is_set(&registry->repair)) {
         timer_set_in(&registry->repair, REPAIR_DELAY_MS * NS_PER_MS);
     }
@@ -83,6 +85,7 @@ void *registry_new(struct coord_log *log)
     for (int kind = 0; kind < LANES; kind++) {
         lane_init(&registry->lanes[kind], registry);
     }
+    ledger_init(registry);
     timer_init(&registry->repair, log->loop, registry_repair);
     return registry;
 }
@@ -93,6 +96,7 @@ void registry_free(void *state)
     for (int kind = 0; kind < LANES; kind++) {
         lane_release(&registry->lanes[kind]);
     }
+    ledger_release(registry);
     timer_cancel(&registry->repair);
     catalog_release(&registry->catalog);
     free(registry);
@@ -115,6 +119,9 @@ void registry_apply(void *state, const struct coord_record *record)
 void registry_loaded(void *state)
 {
     struct registry *registry = state;
+    if (!registry->is_loaded) {
+        ledger_compare(registry);
+    }
     registry->is_loaded = true;
     registry->committed_end = registry->catalog.end;
     registry_find_gap(registry);
@@ -131,6 +138,9 @@ void registry_answer(struct coord *coord, struct coord_asked *call)
     enum kafka_error error;
     coord_wake(coord, COORD_REGISTRY);
     struct registry *registry = coord_state_if_sure(coord, COORD_REGISTRY, text_of(""), &error);
+    if (registry == NULL && coord->meta != NULL && call->node == coord->calls.node_id) {
+        registry = empty_registry_of(coord);
+    }
     if (registry != NULL) {
         registry_serve(registry, &coord->registry_authorizer, call);
     } else {

@@ -3,10 +3,9 @@
 #define CHRONIK_COORD_REGISTRY_REGISTRY_H
 
 #include <chronik/coord/coord.h>
+#include <chronik/meta/registry_record.h>
 
 struct registry;
-
-extern const struct topic_spec registry_topic;
 
 /* `state` is a struct registry. */
 void *registry_new(struct coord_log *log);
@@ -22,6 +21,10 @@ void registry_answer(struct coord *coord, struct coord_asked *call);
 /* Answers such a call from that state, now or later. */
 void registry_serve(struct registry *registry, const struct registry_authorizer *authorizer,
                     struct coord_asked *call);
+
+/* Returns the state that answers while this node knows of no `_schemas`; else NULL. */
+struct registry *empty_registry_of(struct coord *coord);
+void empty_registry_free(struct coord *coord);
 
 void registry_state_metrics(struct coord *coord, struct metrics *metrics);
 

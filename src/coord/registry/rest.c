@@ -77,48 +77,6 @@ bool rest_require_room(struct rest *rest)
                      CATALOG_BYTES_MAX >> 20);
 }
 
-/* ---- rights -----------------------------------------------------------------------------------*/
-
-static struct registry_access rest_access(const struct rest *rest, struct text subject,
-                                          enum acl_operation operation)
-{
-    struct text topic = subject_local(subject);
-    const char *dash = memrchr(topic.data, '-', topic.len);
-    if (dash != NULL && dash > topic.data) {
-        struct text suffix = text_part(dash, (size_t)(topic.data + topic.len - dash));
-        topic.len -= text_is(suffix, "-key") || text_is(suffix, "-value") ? suffix.len : 0;
-    }
-    return (struct registry_access){
-        .user = rest->in->user,
-        .address = rest->in->address,
-        .type = topic.len > 0 ? ACL_TOPIC : ACL_CLUSTER,
-        .name = topic.len > 0 ? topic : text_of(ACL_CLUSTER_NAME),
-        .operation = operation,
-    };
-}
-
-static bool rest_permits(const struct rest *rest, const struct registry_access *access)
-{
-    return rest->authorizer->permits == NULL ||
-           rest->authorizer->permits(rest->authorizer->arg, access);
-}
-
-bool rest_may_see(const struct rest *rest, struct text subject)
-{
-    const struct registry_access access = rest_access(rest, subject, ACL_DESCRIBE);
-    return rest_permits(rest, &access);
-}
-
-bool rest_require_right(struct rest *rest, struct text subject, enum acl_operation operation)
-{
-    struct registry_access access = rest_access(rest, subject, operation);
-    access.logs_denial = true;
-    return rest_permits(rest, &access) ||
-           rest_fail(rest, REST_FORBIDDEN, "User %.*s is denied operation %s on %s %.*s",
-                     TEXT_ARG(access.user), acl_operation_word(operation),
-                     acl_type_word(access.type), TEXT_ARG(access.name));
-}
-
 /* ---- answering --------------------------------------------------------------------------------*/
 
 static void rest_free(struct rest *rest)
@@ -139,7 +97,7 @@ void rest_decline(struct coord_asked *call, enum kafka_error error)
     }
 }
 
-static void rest_abort(struct rest *rest)
+void rest_abort(struct rest *rest)
 {
     rest_decline(rest->call, rest->has_appended ? KAFKA_REQUEST_TIMED_OUT : KAFKA_NOT_COORDINATOR);
     rest->registry = NULL;
@@ -148,7 +106,7 @@ static void rest_abort(struct rest *rest)
     }
 }
 
-static void rest_respond(struct rest *rest)
+void rest_respond(struct rest *rest)
 {
     int status = rest->error >= 1000 ? (int)rest->error / 100 : (int)rest->error;
     const struct registry_rest_response response = {
@@ -174,7 +132,7 @@ static void rest_committed(struct coord_wait *wait, enum kafka_error error)
         return;
     }
     rest->registry->committed_end = max_i64(rest->registry->committed_end, rest->needs_end);
-    rest_respond(rest);
+    ledger_respond(rest);
 }
 
 static void rest_finish(struct rest *rest)

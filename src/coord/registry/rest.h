@@ -63,10 +63,22 @@ struct lane {
     struct loop_task task;
 };
 
+/* Copies the highest ids to the metadata, in rounds. */
+struct ledger {
+    struct timer start;
+    struct context_id ids[CATALOG_BATCH_MAX];
+    size_t n_ids; /* 0: no round is under way */
+    int64_t end;  /* of the log, when the round began */
+    struct coord_wait wait;
+    struct meta_request *request;
+    struct list waiting; /* requests */
+};
+
 struct registry {
     struct coord_log *log;
     struct catalog catalog;
     struct lane lanes[LANES];
+    struct ledger ledger;
     int64_t committed_end; /* records below it are known to be committed */
     bool is_loaded, has_logged_skip;
     struct timer repair;
@@ -108,8 +120,10 @@ struct rest {
     struct view view;
     void *state; /* the handler's, in the arena */
     struct coord_batch batch;
+    size_t n_referrers; /* that rest_may_read() has visited */
     bool has_appended;
     int64_t needs_end; /* the response depends only on records below it; 0: on all */
+    int32_t given_id;  /* the response waits until the metadata has it; 0: none */
     struct coord_wait wait;
 
     /* The response. */
@@ -130,6 +144,10 @@ void lane_release(struct lane *lane);
 /* Answers a call with an error that its sender retries. */
 void rest_decline(struct coord_asked *call, enum kafka_error error);
 
+/* End a request that is in no list: with its response, or with an error that its sender retries. */
+void rest_respond(struct rest *rest);
+void rest_abort(struct rest *rest);
+
 /* Replaces the response with an error, which ends the request. Returns false. */
 bool rest_fail(struct rest *rest, enum rest_error error, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -138,11 +156,7 @@ bool rest_fail(struct rest *rest, enum rest_error error, const char *fmt, ...)
  * request's arena, view, parameters, state and response, but not the registry or its catalog. */
 void rest_offload(struct rest *rest, rest_step *work, rest_step *next);
 
-/* Returns true if the client may know of the subject. */
-bool rest_may_see(const struct rest *rest, struct text subject);
-
-/* Each of these returns true, or fails the request. A right on a context is the cluster's. */
-bool rest_require_right(struct rest *rest, struct text subject, enum acl_operation operation);
+/* Returns true, or fails the request. */
 bool rest_require_room(struct rest *rest);
 
 /* Return the body as a tree, and the canonical form of that; NULL if the request has failed. */
@@ -152,6 +166,31 @@ const struct json_node *rest_read(struct rest *rest, const struct shape *fields,
 
 /* As doc_parse(), at the cost of the turn's budget. */
 const struct json_node *rest_document(struct rest *rest, struct arena *arena, struct text printed);
+
+/* ---- rights.c ---------------------------------------------------------------------------------*/
+
+/* Returns true if the client may know of the subject. */
+bool rest_may_see(const struct rest *rest, struct text subject);
+
+/* Returns true if the client may read the version, or one that refers to it. Accepts NULL. */
+bool rest_may_read(struct rest *rest, const struct entry *version);
+
+/* Returns true, or fails the request. A right on a context is the cluster's. */
+bool rest_require_right(struct rest *rest, struct text subject, enum acl_operation operation);
+
+/* ---- ledger.c ---------------------------------------------------------------------------------*/
+
+void ledger_init(struct registry *registry);
+void ledger_release(struct registry *registry);
+
+/* After a load: raises the catalog's highest ids to those of the metadata. */
+void ledger_compare(struct registry *registry);
+
+/* Call when the catalog has changed. */
+void ledger_update(struct registry *registry);
+
+/* Calls rest_respond() once the metadata has the id that the request has given. */
+void ledger_respond(struct rest *rest);
 
 /* ---- registry.c -------------------------------------------------------------------------------*/
 
@@ -203,7 +242,7 @@ bool rest_require_writable(struct rest *rest);
 bool rest_require_valid_rules(struct rest *rest, const struct json_node *rule_set);
 
 rest_step rest_get_config, rest_put_config, rest_delete_config;
-rest_step rest_get_mode, rest_put_mode, rest_delete_mode;
+rest_step rest_get_mode, rest_put_mode, rest_delete_mode, rest_put_max_id;
 
 /* ---- lists.c, deletes.c, register.c, verify.c -------------------------------------------------*/
 

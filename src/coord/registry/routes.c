@@ -58,6 +58,7 @@ static const struct rest_route {
     { "GET",    "mode/{scope}",        rest_get_mode,       LANE_READ,  ACL_DESCRIBE },
     { "PUT",    "mode/{scope}",        rest_put_mode,       LANE_WRITE, ACL_ALTER_CONFIGS },
     { "DELETE", "mode/{scope}",        rest_delete_mode,    LANE_WRITE, ACL_ALTER_CONFIGS },
+    { "PUT",    "schemas/ids",         rest_put_max_id,     LANE_WRITE, ACL_ALTER_CONFIGS },
     { "GET",    "contexts",            rest_list_contexts,  LANE_READ,  0 },
     { "DELETE", "contexts/{context}",  rest_delete_context, LANE_WRITE, ACL_ALTER_CONFIGS },
     { "GET",    "v1/metadata/id",      rest_get_cluster,    LANE_READ,  0 },
@@ -214,6 +215,14 @@ static bool route_subject_is_valid(struct text subject, bool is_scope)
            (is_scope || (local.len > 0 && !text_starts_with(subject, CONTEXT_GLOBAL)));
 }
 
+/* Returns true if the request is for a version by its number, which the client may read. */
+static bool route_reads_reference(struct rest *rest)
+{
+    rest_step *handler = rest->route->handler;
+    return (handler == rest_get_version || handler == rest_get_version_text) && rest->version > 0 &&
+           rest_may_read(rest, catalog_version(rest->catalog, rest->subject, rest->version, true));
+}
+
 /* The first step of every request. Subjects of an older registry may have invalid names: those can
  * be read and deleted. */
 static void route_start(struct rest *rest)
@@ -229,7 +238,8 @@ static void route_start(struct rest *rest)
                   "The specified subject '%.*s' is not valid: it needs 1 to %d bytes without "
                   "control characters, and __GLOBAL and __EMPTY are reserved",
                   TEXT_ARG(text_head(rest->subject, 100)), SUBJECT_MAX);
-    } else if (route->right == 0 || rest_require_right(rest, rest->subject, route->right)) {
+    } else if (route->right == 0 || route_reads_reference(rest) ||
+               rest_require_right(rest, rest->subject, route->right)) {
         route->handler(rest);
     }
 }

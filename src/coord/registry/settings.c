@@ -259,3 +259,27 @@ void rest_delete_mode(struct rest *rest)
         catalog_erase(rest->catalog, own, &rest->batch);
     }
 }
+
+/* ---- ids --------------------------------------------------------------------------------------*/
+
+/* Not in Confluent's API: raises the context's highest id, since another registry has given it. */
+void rest_put_max_id(struct rest *rest)
+{
+    static const struct shape FIELDS[] = { { "maxId", .kind = SHAPE_INT }, { 0 } };
+    if (!settings_require_small(rest, rest->in->body.len) || !rest_require_room(rest)) {
+        return;
+    }
+    int32_t id = doc_int(rest_read(rest, FIELDS, rest_body(rest)), "maxId", -1);
+    int32_t highest = catalog_highest_id(rest->catalog, rest->subject);
+    if (id < 0) {
+        rest_fail(rest, REST_BAD_REQUEST, "Invalid request body: it needs the number maxId");
+        return;
+    }
+    if (id > highest) {
+        entry_write_highest_id(&rest->batch, rest->subject, id);
+        rest->given_id = highest = id;
+    }
+    json_begin_object(&rest->out, NULL);
+    json_put_int(&rest->out, "maxId", highest);
+    json_end_object(&rest->out);
+}

@@ -214,6 +214,13 @@ static enum kafka_error check_log_settings(struct alter *a, const struct config_
                       "A subject.name.strategy is TopicNameStrategy, RecordNameStrategy or "
                       "TopicRecordNameStrategy: other classes cannot be loaded.");
     }
+    /* A tiered topic cannot be compacted, and has to be able to end its tiering. */
+    if (a->target->holds_schemas && config.log.delete_old &&
+        !config_set_is_tiered(a->target->own)) {
+        return REFUSE(a, KAFKA_INVALID_CONFIG,
+                      "The schema registry lives in this topic, and retention would delete "
+                      "schemas: it needs cleanup.policy=compact.");
+    }
     if (a->target->lacks_registry &&
         (config.key_schemas.is_checked || config.value_schemas.is_checked)) {
         return REFUSE(

@@ -232,6 +232,15 @@ void decision_encode(const struct decision *d, uint64_t base, struct buf *to);
 bool decide_topic_op(struct decision *d, const struct image_topic *topic, enum topic_op op,
                      int16_t *error, struct text *message);
 
+/* Like decide_topic_op(), for deleting or growing a topic that the schema registry may be using. */
+bool decide_registry_allows(const struct controller *c, struct decision *d,
+                            const struct image_topic *topic, int16_t *error, struct text *message);
+
+/* Returns true, and decides it, if the item changes the registry's record (registry_record.h). */
+bool controller_take_registry_record(const struct controller *c, struct decision *d,
+                                     const struct meta_change_configs_request_resource *in,
+                                     int32_t item);
+
 /* The client whose quota a request is charged to. */
 #define MUTATIONS_OF(request)                                                                      \
     ((struct mutations){ .user = (request)->user,                                                  \

@@ -12,6 +12,7 @@
 #include <chronik/meta/client_metrics.h>
 #include <chronik/meta/defaults.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/registry_record.h>
 
 static const char MIN_ISR[] = "min.insync.replicas";
 
@@ -27,6 +28,7 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
     case IMAGE_TOPIC:
         target->scope = CONFIG_TOPIC;
         target->lacks_registry = d->level < LEVEL_OF_REGISTRY;
+        target->holds_schemas = registry_guards_topic(c->image, asked->name);
         controller_offer_tiering(c, d, target);
         if (image_topic(c->image, asked->name) == NULL) {
             REFUSE_ITEM(d, out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
@@ -174,6 +176,7 @@ static void change_resource(struct controller *c, struct decision *d,
         return;
     }
     if (controller_take_bucket_order(c, d, request, item, out) ||
+        controller_take_registry_record(c, d, asked, item) ||
         !decide_configs_find_target(c, d, asked, &target, out)) {
         return;
     }

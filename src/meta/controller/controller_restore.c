@@ -11,7 +11,7 @@
 #include "placement.h"
 
 #include <chronik/meta/defaults.h>
-#include <chronik/meta/topic_kind.h>
+#include <chronik/meta/registry_record.h>
 
 /* The old cluster has given out fewer producer ids since its backup. */
 static const int64_t RESTORE_PRODUCER_IDS_APART = (int64_t)1 << 40;
@@ -248,6 +248,8 @@ enum decide_result decide_restore(struct controller *c, const void *in, struct d
     const struct command_set_restore done = { .stage = IMAGE_RESTORED };
     r.backup = backup;
     restore_resource(&r, IMAGE_AGREED, text_of(DEFAULTS_RESOURCE), defaults_of_backup(backup));
+    restore_resource(&r, IMAGE_AGREED, text_of(REGISTRY_IDS_RESOURCE),
+                     image_configs(backup, IMAGE_AGREED, text_of(REGISTRY_IDS_RESOURCE)));
     restore_configs(&r, IMAGE_BROKER);
     restore_configs(&r, IMAGE_GROUP);
     restore_configs(&r, IMAGE_CLIENT_METRICS);

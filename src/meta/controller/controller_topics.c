@@ -9,7 +9,7 @@
 #include "topic_name.h"
 
 #include <chronik/meta/duty.h>
-#include <chronik/meta/topic_kind.h>
+#include <chronik/meta/registry_record.h>
 
 #include <inttypes.h>
 
@@ -302,7 +302,9 @@ static void create_topic(struct creation *k, int32_t item,
     const struct image_topic *deleted = NULL;
     struct command_create_partitions_made made = {
         .name = topic->name,
-        .internal = topic->internal || topic_name_is_internal(topic->name),
+        /* The registry's topic is placed like an internal one, but clients may write to it. */
+        .internal = (topic->internal && !text_is(topic->name, registry_topic.name)) ||
+                    topic_name_is_internal(topic->name),
         .by_default = topic->n_assignments == 0 && (topic->internal || topic->replication == -1),
     };
     uint8_t random[16];
@@ -417,7 +419,8 @@ static void decide_delete_topic(struct controller *c, struct decision *d,
     }
     out->id = found->id;
     out->name = arena_text(d->arena, text_of(found->name));
-    if (!decide_topic_op(d, found, TOPIC_OP_DELETE, &out->error, &out->message)) {
+    if (!decide_topic_op(d, found, TOPIC_OP_DELETE, &out->error, &out->message) ||
+        !decide_registry_allows(c, d, found, &out->error, &out->message)) {
         return;
     }
     if (!controller_may_mutate(c, d, found->n_partitions)) {
@@ -535,7 +538,8 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
                     "This server does not host this topic.");
         return;
     }
-    if (!decide_topic_op(d, now, TOPIC_OP_GROW, &out->error, &out->message)) {
+    if (!decide_topic_op(d, now, TOPIC_OP_GROW, &out->error, &out->message) ||
+        !decide_registry_allows(c, d, now, &out->error, &out->message)) {
         return;
     }
     struct command_create_partitions_partition *partitions =

@@ -8,7 +8,7 @@
 
 #include "move_brokers.h"
 
-#include <chronik/meta/topic_kind.h>
+#include <chronik/meta/registry_record.h>
 
 /* A partition that needs a move. */
 struct need {
@@ -114,9 +114,11 @@ static int32_t wanted_replicas(const struct planner *p, const struct image_topic
     if (!topic->by_default) {
         return 0;
     }
-    const struct topic_spec *internal = internal_topic(text_of(topic->name));
-    int32_t wanted = internal != NULL ? (int32_t)config_number(&p->layers, internal->replication)
-                                      : p->c->default_replication;
+    struct text name = text_of(topic->name);
+    const struct topic_spec *spec =
+        text_is(name, registry_topic.name) ? &registry_topic : internal_topic(name);
+    int32_t wanted = spec != NULL ? (int32_t)config_number(&p->layers, spec->replication)
+                                  : p->c->default_replication;
     return (size_t)wanted <= p->brokers.n ? wanted : 0;
 }
 

@@ -261,6 +261,54 @@ static void rights_follow_the_topic(void **state)
     expect_error("PUT /mode {'mode':'READONLY'}", 40301);
 }
 
+static void references_are_read_with_their_referrer(void **state)
+{
+#define ORDER "'schema':'[`R`]','references':[{'name':'L','subject':'l','version':1}]"
+    struct registry_fixture *fx = *state;
+    expect(ADD("r", RECORD("")), "{'id':1}");
+    expect(ADD("r", RECORD(OPTIONAL_A)), "{'id':2}");
+    expect(ADD("l", LIST_OF_R "," REFERS_TO_R("1")), "{'id':3}");
+    expect(ADD("orders-value", ORDER), "{'id':4}");
+    fx->authorizer.permits = may_produce_orders;
+    expect("GET /subjects/r/versions/1?deleted=true", "*'id':1,*");
+    expect(ADD("orders-value", ORDER), "{'id':4}");
+    expect_error("GET /subjects/r/versions/2", 40301);
+    expect_error("GET /subjects/r/versions/3", 40301);
+    expect_error("DELETE /subjects/r/versions/1", 40301);
+    expect_error("PUT /schemas/ids {'maxId':9}", 40301);
+}
+
+static void highest_id_only_rises(void **state)
+{
+    expect("PUT /schemas/ids {'maxId':9}", "{'maxId':9}");
+    expect("PUT /schemas/ids {'maxId':5}", "{'maxId':9}");
+    expect_error("PUT /schemas/ids {}", 400);
+    expect(ADD("a", TYPE("int")), "{'id':10}");
+    expect("PUT /contexts/.x/schemas/ids {'maxId':2147483647}", "*");
+    expect_error(ADD(":.x:a", TYPE("int")), 42205);
+}
+
+static void wrong_default_is_imported_and_found(void **state)
+{
+#define WRONG_DEFAULT RECORD("{`name`:`a`,`type`:`int`,`default`:null}")
+    expect("PUT /mode {'mode':'IMPORT'}", "*");
+    expect(ADD("a", WRONG_DEFAULT ",'id':4"), "{'id':4}");
+    expect("POST /subjects/a {" WRONG_DEFAULT "}", "*'id':4,*");
+}
+
+static void references_have_a_limit(void **state)
+{
+    struct buf list = { 0 };
+    expect(ADD("r", RECORD("")), "{'id':1}");
+    for (int i = 0; i <= 1000; i++) {
+        buf_printf(&list, "{'name':'R%d','subject':'r','version':1},", i);
+    }
+    expect_response(registry_send(*state, ADD("a", LIST_OF_R ",'references':[%.*s]"),
+                                  (int)list.len - 1, (char *)list.data),
+                    "{'error_code':42201*1000 references*");
+    buf_release(&list);
+}
+
 static void produced_ids_are_verified_by_strategy(void **state)
 {
     struct registry_verify_request_schema schema = { .topic = text_of("t"), .id = 1 };
@@ -293,6 +341,7 @@ static void bad_input_is_refused(void **state)
     expect(ADD("a", "'schema':'\\n{'"), "{'error_code':42201*line 2*");
     expect_error(ADD("a", RECORD("{`name`:`a`,`type`:`int`,`default`:[]}")), 42201);
     expect_error(ADD("a%0A", TYPE("int")), 42208);
+    expect_error(ADD("__EMPTY", TYPE("int")), 42208);
     expect_error(ADD("__GLOBAL", TYPE("int")), 42208);
     expect_response(registry_send(*state, ADD("%01025d", TYPE("int")), 0), "{'error_code':42208*");
     expect_response(registry_send(*state, ADD("a", TYPE("int") PROPERTY("p", "%070000d")), 0),
@@ -326,6 +375,10 @@ int main(void)
         registry_test(groups_and_reserved_names_affect_compatibility),
         registry_test(tags_make_a_new_version),
         registry_test(rights_follow_the_topic),
+        registry_test(references_are_read_with_their_referrer),
+        registry_test(highest_id_only_rises),
+        registry_test(wrong_default_is_imported_and_found),
+        registry_test(references_have_a_limit),
         registry_test(produced_ids_are_verified_by_strategy),
         registry_test(subjects_may_have_slashes),
         registry_test(bad_input_is_refused),

@@ -188,6 +188,7 @@ static struct coord_batch batch_of(struct registry_fixture *fx, const char *line
     batch.records = arena_zalloc_array(arena, n, sizeof *batch.records);
     for (struct text rest = text_of(lines); rest.len > 0; batch.n++) {
         struct text line = text_cut(&rest, '\n');
+        batch.records[batch.n].offset = (int64_t)(fx->base.n_records + batch.n);
         batch.records[batch.n].key = with_double_quotes(arena, text_cut(&line, ' '));
         batch.records[batch.n].value = with_double_quotes(arena, line);
     }

@@ -239,6 +239,45 @@ static void other_writers_cannot_change_an_id(void **state)
     expect("GET /subjects/a/versions/1/schema", "'long'");
 }
 
+static void other_writers_cannot_reuse_a_deleted_id(void **state)
+{
+    struct registry_fixture *fx = *state;
+    expect(ADD("a", "int"), "{'id':1}");
+    assert_non_null(registry_produce(fx, KEY("a", "1") "\n" KEY("b", "1") VALUE("1", "long")));
+    assert_null(registry_produce(fx, KEY("a", "1")));
+    assert_non_null(registry_produce(fx, KEY("b", "1") VALUE("1", "long")));
+    fixture_run_until(&fx->base, is_repaired, fx);
+    registry_compact(fx);
+    assert_non_null(registry_produce(fx, KEY("b", "1") VALUE("1", "long")));
+    assert_null(registry_produce(fx, KEY("b", "1") VALUE("1", "int") KEY("b", "1")));
+    expect("PUT /mode {'mode':'IMPORT'}", "*");
+    assert_null(registry_produce(fx, KEY("b", "1") VALUE("1", "long")));
+}
+
+static void redpandas_records_count_only_at_their_offset(void **state)
+{
+#define SEQ_KEY(node) "{'keytype':'SCHEMA','subject':'a','version':1,'seq':0,'node':" node "}"
+    registry_inherit(*state, SEQ_KEY("1") VALUE("1", "int") SEQ_KEY("2") VALUE("1", "long"));
+    expect("GET /schemas/ids/1/schema", "'int'");
+    assert_non_null(registry_produce(*state, SEQ_KEY("3") VALUE("1", "int")));
+}
+
+static void uncommitted_write_delays_no_other_subject(void **state)
+{
+    struct registry_fixture *fx = *state;
+    expect(ADD("a", "int"), "{'id':1}");
+    expect(ADD("b", "int"), "{'id':1}");
+    fx->base.commits_at_once = false;
+    registry_send(fx, "DELETE /subjects/b");
+    fixture_run_until(&fx->base, awaits_commit, fx);
+    struct registry_exchange *read = registry_send(fx, "GET /subjects/b/versions?deletedOnly=true");
+    expect("GET /subjects/a/versions/latest", "*'id':1,*");
+    expect("GET /subjects/a/versions", "[1]");
+    expect("POST /subjects/a {'schema':'`int`'}", "*'id':1,*");
+    expect(ADD("a", "int"), "{'id':1}");
+    assert_false(read->is_done);
+}
+
 static void comparison_is_repeated_after_another_writer(void **state)
 {
     struct registry_exchange *write = registry_send(*state, ADD("a", "int"));
@@ -284,6 +323,9 @@ int main(void)
         registry_test(old_log_is_taken_over),
         registry_test(unparsable_predecessor_refuses_the_comparison),
         registry_test(other_writers_cannot_change_an_id),
+        registry_test(other_writers_cannot_reuse_a_deleted_id),
+        registry_test(redpandas_records_count_only_at_their_offset),
+        registry_test(uncommitted_write_delays_no_other_subject),
         registry_test(comparison_is_repeated_after_another_writer),
         registry_test(long_lists_and_deletes_take_several_turns),
     };

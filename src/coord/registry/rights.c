@@ -1,0 +1,78 @@
+/* A subject has the ACLs of its topic. Two additions spare serializers further ACLs: a schema may
+ * be read with all that it refers to, and every producer may register Protobuf's imports. */
+#include "rest.h"
+
+enum { RIGHTS_REFERRERS_MAX = 5000 }; /* that one request visits */
+
+/* Removes the suffix and returns true, if the name has it after something else. */
+static bool rights_cut_suffix(struct text *name, const char *suffix)
+{
+    size_t len = strlen(suffix);
+    bool has_suffix = name->len > len && memcmp(name->data + name->len - len, suffix, len) == 0;
+    name->len -= has_suffix ? len : 0;
+    return has_suffix;
+}
+
+static struct registry_access rest_access(const struct rest *rest, struct text subject,
+                                          enum acl_operation operation)
+{
+    struct text topic = subject_local(subject), path = topic;
+    bool is_import = rights_cut_suffix(&path, ".proto");
+    if (!rights_cut_suffix(&topic, "-key")) {
+        rights_cut_suffix(&topic, "-value");
+    }
+    return (struct registry_access){
+        .user = rest->in->user,
+        .address = rest->in->address,
+        .type = topic.len > 0 ? ACL_TOPIC : ACL_CLUSTER,
+        .name = topic.len > 0 ? topic : text_of(ACL_CLUSTER_NAME),
+        .operation = operation,
+        .is_shared = is_import && (operation == ACL_WRITE || operation == ACL_DESCRIBE),
+    };
+}
+
+static bool rest_permits(const struct rest *rest, const struct registry_access *access)
+{
+    return rest->authorizer->permits == NULL ||
+           rest->authorizer->permits(rest->authorizer->arg, access);
+}
+
+bool rest_may_see(const struct rest *rest, struct text subject)
+{
+    const struct registry_access access = rest_access(rest, subject, ACL_DESCRIBE);
+    return rest_permits(rest, &access);
+}
+
+bool rest_require_right(struct rest *rest, struct text subject, enum acl_operation operation)
+{
+    struct registry_access access = rest_access(rest, subject, operation);
+    access.logs_denial = true;
+    return rest_permits(rest, &access) ||
+           rest_fail(rest, REST_FORBIDDEN, "User %.*s is denied operation %s on %s %.*s",
+                     TEXT_ARG(access.user), acl_operation_word(operation),
+                     acl_type_word(access.type), TEXT_ARG(access.name));
+}
+
+/* Searches breadth first. A version may be queued twice, which the limit bounds. */
+bool rest_may_read(struct rest *rest, const struct entry *version)
+{
+    if (version == NULL || rest_may_see(rest, version->key.subject)) {
+        return version != NULL;
+    }
+    const struct entry **queue = mem_alloc(RIGHTS_REFERRERS_MAX * sizeof *queue);
+    size_t n = 1;
+    bool is_found = false;
+    queue[0] = version;
+    for (size_t i = 0; i < n && !is_found; i++) {
+        treap_each (node, &rest->catalog->referrers, queue[i]->key.subject, queue[i]->key.version) {
+            if (is_found || ++rest->n_referrers >= RIGHTS_REFERRERS_MAX) {
+                break;
+            }
+            queue[n] = container_of(node, struct entry_reference, by_target)->owner;
+            is_found = rest_may_see(rest, queue[n++]->key.subject);
+        }
+    }
+    loop_spend(rest->registry->log->loop, n);
+    free(queue);
+    return is_found;
+}
