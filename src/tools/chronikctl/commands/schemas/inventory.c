@@ -126,6 +126,29 @@ static bool inventory_read_scope(struct inventory *inventory, struct schema_clie
     return client->code == CTL_OK || schema_was_missing(client);
 }
 
+/* A permanently deleted schema may have had a higher id than all that are listed. */
+static bool inventory_read_max_ids(struct inventory *inventory, struct schema_client *client)
+{
+    for (size_t i = 0; i < inventory->n_versions; i++) {
+        const struct inventory_version *v = &inventory->versions[i];
+        const struct inventory_scope key = { .subject = document_context(v->subject) };
+        struct inventory_scope *scope = bsearch(&key, inventory->scopes, inventory->n_scopes,
+                                                sizeof key, inventory_compare_scopes);
+        check(scope != NULL);
+        if (scope->max_id <= 0) {
+            const struct json_node *found =
+                schema_get(client, "/schemas/ids/%d?fetchMaxId=true&subject=%s", v->id,
+                           schema_escape(client, v->subject));
+            if (found == NULL && !schema_was_missing(client)) {
+                return false;
+            }
+            scope->max_id = document_number(found, "maxId");
+        }
+        scope->max_id = (int32_t)max_i64(scope->max_id, v->id);
+    }
+    return true;
+}
+
 bool inventory_read(struct inventory *inventory, struct schema_client *client)
 {
     const struct json_node *subjects = schema_get(client, "/subjects?deleted=true");
@@ -141,7 +164,7 @@ bool inventory_read(struct inventory *inventory, struct schema_client *client)
              inventory_read_scope(inventory, client, subject);
     }
     inventory_sort(inventory);
-    return ok;
+    return ok && inventory_read_max_ids(inventory, client);
 }
 
 /* ---- as JSON ----------------------------------------------------------------------------------*/
@@ -164,6 +187,7 @@ bool inventory_load(struct inventory *inventory, const struct json_node *tree)
             .subject = json_tree_string(&scopes->items[i], "subject"),
             .config = json_tree_get(&scopes->items[i], "config"),
             .mode = json_tree_string(&scopes->items[i], "mode"),
+            .max_id = document_number(&scopes->items[i], "maxId"),
         };
         if (scope.subject.data == NULL) {
             return false;
@@ -211,6 +235,9 @@ void inventory_put(const struct inventory *inventory, struct buf *out)
         }
         if (scope->mode.data != NULL) {
             json_put_text(&w, "mode", scope->mode);
+        }
+        if (scope->max_id > 0) {
+            json_put_int(&w, "maxId", scope->max_id);
         }
         json_end_object(&w);
     }

@@ -2,7 +2,7 @@
  * export`:
  *
  *     {"versions":[{"subject":…,"version":…,"id":…,"schema":…,"deleted":false},…],
- *      "scopes":[{"subject":…,"config":{…},"mode":…},…]} */
+ *      "scopes":[{"subject":…,"config":{…},"mode":…,"maxId":…},…]} */
 #ifndef CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_SCHEMAS_INVENTORY_H
 #define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_SCHEMAS_INVENTORY_H
 
@@ -21,6 +21,7 @@ struct inventory_scope {
     struct text subject;
     const struct json_node *config; /* may be NULL */
     struct text mode;               /* may be null */
+    int32_t max_id; /* the highest id that a context has given; not positive if unknown */
 };
 
 /* Starts zeroed. Texts and documents belong to the client or the tree that they came from. */

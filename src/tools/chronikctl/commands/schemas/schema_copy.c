@@ -1,7 +1,7 @@
 /* chronikctl schema copy:
  *
- *     read both sides -> refuse conflicts -> confirm -> IMPORT mode -> versions, references first
- *     -> configs and modes -> read the target again, and compare
+ *     read both sides -> refuse conflicts -> confirm -> reserve the ids -> IMPORT mode
+ *     -> versions, references first -> configs and modes -> read the target again, and compare
  *
  * Only what differs is written, so a second run continues an interrupted one. The source is never
  * changed, and nothing in the target is erased. */
@@ -302,6 +302,26 @@ static bool copy_write_version(struct schema_copy *copy, const struct inventory_
     return ok;
 }
 
+/* Keeps the target from giving the source's ids to new schemas. Other products lack this call. */
+static bool copy_reserve_ids(struct schema_copy *copy)
+{
+    struct schema_client *client = &copy->client;
+    bool ok = true;
+    for (size_t i = 0; ok && i < copy->source.n_scopes; i++) {
+        const struct inventory_scope *scope = &copy->source.scopes[i];
+        if (scope->max_id > inventory_find_scope(&copy->target, scope->subject).max_id) {
+            struct buf body = { 0 };
+            buf_printf(&body, "{\"maxId\":%d}", scope->max_id);
+            const char *context =
+                scope->subject.len > 0 ? schema_scope(client, "contexts", scope->subject) : "";
+            ok = schema_call(client, "PUT", &body, "%s/schemas/ids", context) != NULL ||
+                 schema_was_missing(client);
+            buf_release(&body);
+        }
+    }
+    return ok;
+}
+
 static bool copy_write(struct schema_copy *copy)
 {
     struct schema_client *client = &copy->client;
@@ -383,7 +403,7 @@ static void copy_run(struct schema_copy *copy)
             return;
         }
         ctl_flush(ctl);
-        bool ok = copy_write(copy);
+        bool ok = copy_reserve_ids(copy) && copy_write(copy);
         inventory_release(&copy->target);
         if (!ok || !inventory_read(&copy->target, &copy->client)) {
             return;

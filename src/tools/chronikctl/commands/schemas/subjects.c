@@ -39,12 +39,22 @@ static void subjects_put(struct ctl *ctl, const struct json_node *document, stru
     output_text(&ctl->output, more);
 }
 
-static void subjects_put_version(struct ctl *ctl, const struct inventory_version *version)
-{
-    subjects_put(ctl, version->document, text_of(version->is_deleted ? "deleted" : "live"));
-}
-
 /* ---- reading ----------------------------------------------------------------------------------*/
+
+/* An inherited log may give one id several texts. Only one of them is found by that id. */
+static void subjects_put_listed(struct ctl *ctl, struct schema_client *client,
+                                const struct json_node *document, const char *state)
+{
+    struct text context = document_context(json_tree_string(document, "subject"));
+    const struct json_node *holder =
+        schema_get(client, "/schemas/ids/%d%s%s", document_number(document, "id"),
+                   context.len > 0 ? "?subject=" : "", schema_escape(client, context));
+    bool conflicts = holder != NULL && !text_equal(json_tree_string(holder, "schema"),
+                                                   json_tree_string(document, "schema"));
+    schema_was_missing(client);
+    subjects_put(ctl, document,
+                 arena_printf(&client->arena, "%s%s", state, conflicts ? ", id conflict" : ""));
+}
 
 static void subjects_list(struct ctl *ctl, struct schema_client *client)
 {
@@ -63,13 +73,14 @@ static void subjects_list(struct ctl *ctl, struct schema_client *client)
             const struct json_node *latest =
                 schema_get(client, "/subjects/%s/versions/latest", schema_escape(client, subject));
             if (latest != NULL) {
-                subjects_put(ctl, latest, text_of("live"));
+                subjects_put_listed(ctl, client, latest, "live");
             }
         }
         schema_was_missing(client); /* deleted meanwhile */
     }
-    for (size_t i = 0; i < all.n_versions; i++) {
-        subjects_put_version(ctl, &all.versions[i]);
+    for (size_t i = 0; i < all.n_versions && client->code == CTL_OK; i++) {
+        subjects_put_listed(ctl, client, all.versions[i].document,
+                            all.versions[i].is_deleted ? "deleted" : "live");
     }
     inventory_release(&all);
 }
