@@ -3,6 +3,7 @@
 #include "subset.h"
 
 #include <chronik/base/pattern.h>
+#include <ctype.h>
 #include <float.h>
 
 static const struct operand NO_MEMBERS;
@@ -183,6 +184,13 @@ static bool subset_contains(struct subset *s, const struct term *reader, const s
     return subset_descend(s, KEYWORD_CONTAINS, TEXT_NULL, r, w);
 }
 
+/* Returns true if the items that match "contains" are exempt from unevaluatedItems. */
+static bool term_exempts_contained(const struct term *term)
+{
+    return term->operands[KEYWORD_CONTAINS] != NULL && term->operands[KEYWORD_ITEMS] == NULL &&
+           term->operands[KEYWORD_UNEVALUATED_ITEMS] != NULL;
+}
+
 static bool subset_array(struct subset *s, const struct term *reader, const struct term *writer)
 {
     size_t n = max_u64(term_members(reader, KEYWORD_PREFIX_ITEMS)->n,
@@ -195,6 +203,17 @@ static bool subset_array(struct subset *s, const struct term *reader, const stru
         fits = subset_mismatch(s, "UNIQUE_ITEMS_ADDED", "demands unique items");
     }
     fits &= subset_rests(s, reader, writer);
+    if (term_exempts_contained(writer)) {
+        const struct operand *reads = term_members(reader, KEYWORD_PREFIX_ITEMS);
+        const struct term *contained = term_subschema(writer, KEYWORD_CONTAINS);
+        for (size_t i = term_members(writer, KEYWORD_PREFIX_ITEMS)->n;
+             i < reads->n && subset_goes_on(s, fits); i++) {
+            fits &=
+                subset_descend(s, KEYWORD_CONTAINS, TEXT_NULL, reads->members[i].term, contained);
+        }
+        fits &= term_exempts_contained(reader) ||
+                subset_descend(s, KEYWORD_CONTAINS, TEXT_NULL, subset_rest(s, reader), contained);
+    }
     return subset_contains(s, reader, writer) && fits;
 }
 
@@ -276,8 +295,31 @@ static bool subset_writer_property(struct subset *s, const struct term *reader,
                            TEXT_ARG(name));
 }
 
-/* A pattern applies to listed properties too. subset_writer_property() covers those that the reader
- * does not list. */
+/* Returns a text with which every match begins; it may be empty. */
+static struct text subset_pattern_prefix(struct text pattern)
+{
+    size_t end = 1;
+    if (!text_starts_with(pattern, "^") || memchr(pattern.data, '|', pattern.len) != NULL) {
+        return text_of("");
+    }
+    while (end < pattern.len && (isalnum((uint8_t)pattern.data[end]) || pattern.data[end] == '_' ||
+                                 pattern.data[end] == '-')) {
+        end++;
+    }
+    bool ends_optional = end > 1 && end < pattern.len && strchr("?*{", pattern.data[end]) != NULL;
+    return text_part(pattern.data + 1, end - 1 - ends_optional);
+}
+
+static bool subset_patterns_may_overlap(struct subset *s, struct text a, struct text b)
+{
+    format_spend(s->pairs.work, (a.len + b.len) / 32);
+    a = subset_pattern_prefix(a);
+    b = subset_pattern_prefix(b);
+    return memcmp(a.data, b.data, min_u64(a.len, b.len)) == 0;
+}
+
+/* A pattern also applies to listed properties, and to names that match another pattern.
+ * subset_writer_property() covers the properties that the reader does not list. */
 static bool subset_new_pattern(struct subset *s, const struct term *reader,
                                const struct term *writer, const struct member *pattern)
 {
@@ -289,6 +331,13 @@ static bool subset_new_pattern(struct subset *s, const struct term *reader,
             subset_name_matches(s, pattern->node->name, name)) {
             fits &=
                 subset_descend(s, KEYWORD_PROPERTIES, name, pattern->term, writes->members[i].term);
+        }
+    }
+    writes = term_members(writer, KEYWORD_PATTERN_PROPERTIES);
+    for (size_t i = 0; i < writes->n && !s->is_lenient && subset_goes_on(s, fits); i++) {
+        if (subset_patterns_may_overlap(s, pattern->node->name, writes->members[i].node->name)) {
+            fits &= subset_descend(s, KEYWORD_PATTERN_PROPERTIES, pattern->node->name,
+                                   pattern->term, writes->members[i].term);
         }
     }
     return fits;

@@ -1,12 +1,13 @@
 /* JSON Schemas. */
 #include "formats.h"
 
-#define STRING       "{'type':'string'}"
-#define INTEGER      "{'type':'integer'}"
-#define NUMBER       "{'type':'number'}"
-#define OPEN(list)   "{'properties':{" list "}}"
-#define CLOSED(list) "{'additionalProperties':false,'properties':{" list "}}"
-#define OF_2020      "{'$schema':'https://json-schema.org/draft/2020-12/schema',"
+#define STRING         "{'type':'string'}"
+#define INTEGER        "{'type':'integer'}"
+#define NUMBER         "{'type':'number'}"
+#define OPEN(list)     "{'properties':{" list "}}"
+#define CLOSED(list)   "{'additionalProperties':false,'properties':{" list "}}"
+#define PATTERNS(list) "{'additionalProperties':false,'patternProperties':{" list "}}"
+#define OF_2020        "{'$schema':'https://json-schema.org/draft/2020-12/schema',"
 
 static void texts_keep_their_numbers(void **state)
 {
@@ -65,6 +66,10 @@ static void properties_follow_the_content_model(void **state)
           "TYPE_NARROWED" },
         { CLOSED("'n':" STRING), "{'patternProperties':{'^n':" INTEGER "},'properties':{'n':{}}}",
           "TYPE_CHANGED", "TYPE_CHANGED" },
+        { PATTERNS("'^a':{}"), PATTERNS("'^a':{},'^b':" STRING), NULL, "TYPE_CHANGED" },
+        { PATTERNS("'^a':{}"), PATTERNS("'^a':{},'^b?':" STRING), "TYPE_CHANGED", "TYPE_CHANGED" },
+        { OF_2020 "'unevaluatedItems':false,'contains':" STRING "}",
+          OF_2020 "'unevaluatedItems':false}", "TYPE_CHANGED", "MIN_CONTAINS_ADDED" },
         { "{'dependencies':{'a':['b','c']}}", OF_2020 "'dependentRequired':{'a':['b']}}", NULL,
           "DEPENDENCY_ARRAY_EXTENDED" },
         { OF_2020 "'unevaluatedProperties':false,'allOf':[" OPEN("'a':" STRING) "]}",
