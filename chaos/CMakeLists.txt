@@ -33,5 +33,8 @@ chronik_run(chaos/operator_remedies ${chaos_operator} --work ${CMAKE_CURRENT_BIN
             --replay "bucket=plain back-up-bucket mount-topic restore older-bucket:stop=kill")
 set_tests_properties(chaos/operator chaos/operator_replays chaos/operator_remedies
                      PROPERTIES SKIP_RETURN_CODE 2 LABELS release)
+chronik_run(chaos/operator_mirrors ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/mirrors
+            --mirror --seed 1 --seeds 4 --jobs 4)
+set_tests_properties(chaos/operator_mirrors PROPERTIES LABELS release)
 chronik_run(chaos/queue ${CMAKE_CURRENT_SOURCE_DIR}/queue --binary $<TARGET_FILE:chronikd>
             --records 8000 --consumers 3 --seeds 1 --kill-s 1)

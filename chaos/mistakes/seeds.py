@@ -9,11 +9,16 @@ import shutil
 import signal
 import sys
 from dataclasses import replace
+from types import ModuleType
 
 from broker import Failed
 
-from . import trial
+from . import mirror_trial, trial
 from .sequence import Sequence, shrink
+
+
+def trial_for(has_mirror: int) -> ModuleType:
+    return mirror_trial if has_mirror else trial
 
 
 def parse_sequence(text: str) -> Sequence:
@@ -21,10 +26,11 @@ def parse_sequence(text: str) -> Sequence:
         sequence = Sequence.parse(text)
     except (TypeError, ValueError) as error:
         raise argparse.ArgumentTypeError(str(error)) from error
+    kinds = trial_for(sequence.layout.mirror).KINDS
     for step in sequence.steps:
-        if step.name not in trial.KINDS:
+        if step.name not in kinds:
             raise argparse.ArgumentTypeError("no step %s; there are %s" % (
-                step.name, ", ".join(trial.KINDS)))
+                step.name, ", ".join(kinds)))
     return sequence
 
 
@@ -32,6 +38,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("operators' mistakes")
     group.add_argument("--operator", action="store_true",
                        help="draw mistakes, and follow the printed remedies (needs root)")
+    group.add_argument("--mirror", action="store_true",
+                       help="draw them for two clusters that mirror each other")
     group.add_argument("--seeds", type=int, default=1, metavar="N", help="from --seed on")
     group.add_argument("--replay", type=parse_sequence, action="append", metavar="SEQUENCE",
                        help="run this sequence instead of a seed's; may be repeated")
@@ -49,7 +57,7 @@ def run_one(options: argparse.Namespace, job: tuple[str, Sequence]) -> tuple[boo
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # thaws and unmounts on the way out
     name, sequence = job
     work = os.path.join(options.work, name)
-    failure = trial.run(options, sequence, work)
+    failure = trial_for(sequence.layout.mirror).run(options, sequence, work)
     if failure is None:
         if not options.replay:
             shutil.rmtree(work)
@@ -61,7 +69,7 @@ def run_one(options: argparse.Namespace, job: tuple[str, Sequence]) -> tuple[boo
     def fails(candidate: Sequence) -> bool:
         nonlocal violation, kept
         path = "%s.%d" % (work, next(numbers))
-        found = trial.run(options, candidate, path)
+        found = trial_for(sequence.layout.mirror).run(options, candidate, path)
         if found is None or found[0].kind != violation.kind:
             shutil.rmtree(path)
             return False
@@ -82,7 +90,7 @@ def run(options: argparse.Namespace, _: object) -> str:
         jobs = [("replay-%d" % i, sequence) for i, sequence in enumerate(options.replay, 1)]
     else:
         first = int(options.seed)
-        jobs = [("seed-%d" % seed, trial.draw(str(seed)))
+        jobs = [("seed-%d" % seed, trial_for(options.mirror).draw(str(seed)))
                 for seed in range(first, first + options.seeds)]
     n_failed = 0
     with multiprocessing.Pool(min(options.jobs, len(jobs)), maxtasksperchild=1) as pool:

@@ -25,6 +25,7 @@ class Layout:
     bucket: str = "none"
     pinned: int = 0  # 1: the settings have cluster.id
     aged: int = 0  # 1: records are 30 days old, and the settings turn retention off
+    mirror: int = 0  # 1: two clusters, with the steps of mirror_trial.py
 
 
 @dataclass(frozen=True)
@@ -80,7 +81,7 @@ class Sequence:
         """Yields it without one step, and then with one field of the layout at its default."""
         for i in range(len(self.steps)):
             yield replace(self, steps=self.steps[:i] + self.steps[i + 1:])
-        for field in changed_fields(self.layout):
+        for field in changed_fields(replace(self.layout, mirror=0)):
             yield replace(self, layout=replace(self.layout, **{field.name: field.default}))
 
 
