@@ -7,7 +7,6 @@
 enum {
     DISCOVERY_TIMEOUT_MS = 30000,
     DISCOVERY_RETRY_MS = 100,
-    DISCOVERY_WAITING_MS = 1000, /* between rounds while a topic waits for the source's stop */
     DISCOVERY_RESPONSE_MAX = 64 << 20, /* bytes in memory */
     DISCOVERY_NOTES_MAX = 100,
 };
@@ -90,7 +89,7 @@ void discovery_describe(const struct mirror *m, struct arena *arena,
     if (d == NULL) {
         return;
     }
-    to->discovered_ms = describe_age_ms(m->all, d->finished_ns);
+    to->discovered_ms = describe_age_ms(m->all, d->complete_ns);
     to->notes = arena_alloc_array(arena, d->notes.n, sizeof *to->notes);
     for (size_t i = 0; i < d->notes.n; i++) {
         to->notes[to->n_notes++] = (struct describe_mirrors_response_note){
@@ -131,11 +130,9 @@ void discovery_finish(struct discovery *d)
     config_set_release(&d->notes);
     d->notes = d->new_notes;
     d->new_notes = (struct image_configs){ 0 };
-    d->finished_ns = loop_now_ns(m->all->loop);
+    d->complete_ns = d->round_ns;
     d->retry_ms = 0;
-    timer_set_in(&d->timer,
-                 ms_to_ns(d->topics.has_waiting ? min_i64(m->refresh_ms, DISCOVERY_WAITING_MS)
-                                                : m->refresh_ms));
+    timer_set_in(&d->timer, mirror_interval_ns(m, m->refresh_ms));
     discovery_clear(d);
 }
 
@@ -143,12 +140,13 @@ void discovery_retry(struct discovery *d)
 {
     d->retry_ms = min_i64(max_i64(2 * d->retry_ms, DISCOVERY_RETRY_MS), d->mirror->refresh_ms);
     discovery_clear(d);
-    timer_set_in(&d->timer, ms_to_ns(d->retry_ms));
+    timer_set_in(&d->timer, mirror_interval_ns(d->mirror, d->retry_ms));
 }
 
 static void discovery_begin(struct timer *timer)
 {
     struct discovery *d = container_of(timer, struct discovery, timer);
+    d->round_ns = loop_now_ns(d->mirror->all->loop);
     if (d->client == NULL) {
         d->client = mirror_client_new(d->mirror, DISCOVERY_TIMEOUT_MS);
     }
@@ -174,6 +172,13 @@ void discovery_follow(struct mirror *m)
         loop_task_init(&d->task, discovery_continue);
         timer_init(&d->timer, m->all->loop, discovery_begin);
         timer_set_in(&d->timer, 0);
+    }
+}
+
+void discovery_wake(struct mirror *m)
+{
+    if (m->discovery != NULL && timer_is_set(&m->discovery->timer)) {
+        timer_set_in(&m->discovery->timer, 0);
     }
 }
 

@@ -23,7 +23,7 @@ struct discovery_topics {
     const struct metadata_response_topic *batch[DISCOVERY_BATCH];
     int32_t n_batch;
     struct meta_mirror_topics_request proposal;
-    bool has_running, has_waiting; /* among the mirror's topics */
+    bool has_running, has_lost; /* among the mirror's topics; lost: by the source, or in part */
 };
 
 struct discovery_rules {
@@ -51,7 +51,7 @@ struct discovery {
     struct discovery_rules rules;
 
     struct image_configs notes, new_notes; /* by topic: of the last whole round, and of this one */
-    uint64_t finished_ns;
+    uint64_t complete_ns, round_ns;        /* the starts of those rounds */
     int64_t retry_ms;
 };
 

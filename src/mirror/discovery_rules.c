@@ -2,7 +2,8 @@
  *
  * Rules that deny are added first and removed last, so that no state in between allows more than
  * the source does. Rules on a topic of this cluster's own are left alone, and all are once the last
- * topic has stopped: what happens to the source afterwards must not lock clients out here. */
+ * topic has stopped: what happens to the source afterwards must not lock clients out here. A
+ * source that has lost topics or records may have lost rules too, so none is removed then. */
 #include "discovery.h"
 
 static void rules_add_missing(struct discovery *d);
@@ -66,7 +67,11 @@ static void rules_remove(struct discovery *d)
             }
         }
     }
-    if (request.n_removed > 0) {
+    if (request.n_removed > 0 && d->topics.has_lost) {
+        discovery_note(d, text_of(""),
+                       "access rules that the source lacks stay here while a topic has failed");
+        discovery_finish(d);
+    } else if (request.n_removed > 0) {
         discovery_propose(d, META_MIRROR_RULES, &request, discovery_finish);
     } else {
         discovery_finish(d);

@@ -7,6 +7,8 @@
  * Then the mirror's topics that the source has not listed get a fault. None is ever deleted. */
 #include "discovery.h"
 
+#include <errno.h>
+
 struct listed_topic {
     struct map_node node;
     struct text name;
@@ -101,9 +103,13 @@ static void topics_find_missing(struct discovery *d)
         free(t->last_checked);
         t->last_checked = mem_strdup(topic->name);
         if (mirror_has_topic(d->mirror->name, topic)) {
-            t->has_running |= topic->mirror_state < MIRROR_STOPPING;
-            if (topics_is_followed(topic) && topic->mirror_fault == MIRROR_FAULT_NONE &&
-                !topics_is_listed(d, text_of(topic->name))) {
+            bool is_listed = topics_is_listed(d, text_of(topic->name));
+            if (topic->mirror_state < MIRROR_STOPPING) {
+                t->has_running = true;
+                t->has_lost |= !is_listed || topic->mirror_fault != MIRROR_FAULT_NONE ||
+                               mirror_stage_count(topic, MIRROR_STAGE_FAILED) > 0;
+            }
+            if (!is_listed && topic->mirror_fault == MIRROR_FAULT_NONE) {
                 t->proposal.topics[t->proposal.n_topics++] =
                     (struct meta_mirror_topics_request_topic){
                         .name = arena_text(&d->scratch, text_of(topic->name)),
@@ -163,6 +169,27 @@ static bool topics_compare_setting(struct discovery *d, const struct config_laye
     return true;
 }
 
+/* Returns false, after a note, if the source leaves out a setting whose default here deletes. */
+static bool topics_shows_setting(struct discovery *d,
+                                 const struct describe_configs_response_result *from,
+                                 enum topic_setting setting)
+{
+    struct text name = text_of(config_topic_setting(setting)->name);
+    for (int32_t i = 0; i < from->n_configs; i++) {
+        if (text_equal(from->configs[i].name, name) && from->configs[i].value.data != NULL) {
+            return true;
+        }
+    }
+    if (mirror_matches(d->mirror, MIRROR_PROPERTIES_EXCLUDE, name)) {
+        return true;
+    }
+    discovery_note(d, from->resource_name,
+                   "the source does not show the topic's %s: to use this cluster's default, add "
+                   "the name to topic.properties.exclude",
+                   name.data);
+    return false;
+}
+
 /* Returns false if the topic's settings are not known well enough to create it. */
 static bool topics_compare_settings(struct discovery *d, const struct image_topic *topic,
                                     struct meta_mirror_topics_request_topic *to)
@@ -184,7 +211,8 @@ static bool topics_compare_settings(struct discovery *d, const struct image_topi
     }
     struct config_layers layers =
         config_layers_of(discovery_image(d), replicas->node_id, replicas->file);
-    bool is_known = true;
+    bool is_known = topics_shows_setting(d, from, TOPIC_SETTING_CLEANUP_POLICY) &&
+                    topics_shows_setting(d, from, TOPIC_SETTING_RETENTION_MS);
     layers.topic = topic != NULL ? &topic->configs : NULL;
     to->configs = arena_alloc_array(&d->scratch, (size_t)from->n_configs, sizeof *to->configs);
     for (int32_t i = 0; i < from->n_configs; i++) {
@@ -198,12 +226,14 @@ static bool topics_compare_settings(struct discovery *d, const struct image_topi
     return is_known;
 }
 
-/* Without ids a new topic shows only by fewer partitions, or by its records. */
+/* Without ids a new topic shows only by fewer partitions, or by its records. A stopped one
+ * may have grown here, and its records are no longer compared. */
 static bool topics_is_recreated(const struct image_topic *topic,
                                 const struct metadata_response_topic *from)
 {
     if (uuid_is_zero(&topic->source_topic_id) || uuid_is_zero(&from->topic_id)) {
-        return from->n_partitions < topic->n_partitions;
+        return topic->mirror_state < MIRROR_STOPPING ? from->n_partitions < topic->n_partitions
+                                                     : topic->mirror_fault != MIRROR_FAULT_NONE;
     }
     return !uuid_equal(&topic->source_topic_id, &from->topic_id);
 }
@@ -223,15 +253,23 @@ static void topics_compare_one(struct discovery *d, const struct metadata_respon
             to.source_epoch = (int32_t)max_i64(to.source_epoch, from->partitions[i].leader_epoch);
         }
         differs = topics_compare_settings(d, NULL, &to);
-    } else if (!topics_is_followed(topic)) {
-        differs = false;
     } else if (topics_is_recreated(topic, from)) {
         to.fault = MIRROR_FAULT_SOURCE_RECREATED;
         differs = topic->mirror_fault != to.fault;
+    } else if (!topics_is_followed(topic)) {
+        differs = topic->mirror_fault != MIRROR_FAULT_NONE;
     } else {
         topics_compare_settings(d, topic, &to);
         differs =
             to.n_configs > 0 || to.partitions > n_here || topic->mirror_fault != MIRROR_FAULT_NONE;
+    }
+    if (topic != NULL && topic->mirror_state >= MIRROR_STOPPING &&
+        (to.fault != MIRROR_FAULT_NONE || to.partitions > n_here)) {
+        discovery_note(
+            d, from->name,
+            "%s, whose records are not copied: stop its producers, and send them again here",
+            to.fault != MIRROR_FAULT_NONE ? mirror_fault_text(to.fault)
+                                          : "the source has more partitions");
     }
     if (differs) {
         d->topics.proposal.topics[d->topics.proposal.n_topics++] = to;
@@ -256,6 +294,10 @@ static void topics_compare_batch(struct discovery *d)
 
 static void topics_ask_settings(struct discovery *d)
 {
+    if (d->topics.n_batch == 0) {
+        topics_next_batch(d);
+        return;
+    }
     struct describe_configs_request *request = arena_zalloc(&d->scratch, sizeof *request);
     size_t n_defs;
     const struct config_def *defs = config_table(CONFIG_TOPIC, &n_defs);
@@ -323,37 +365,97 @@ static void topics_add_forks(const struct image_topic *topic,
          i++) {
         const struct image_partition *p = &topic->partitions[i];
         const struct describe_mirrors_response_partition *theirs = &copy->partitions[i];
+        int64_t fork = mirror_common_end(theirs->mirrored_end, theirs->fork);
         if (p->mirror->stage == MIRROR_STAGE_WAITING && theirs->stage == MIRROR_STAGE_STOPPED &&
-            theirs->mirrored_end != p->mirror->fork) {
+            fork != p->mirror->fork) {
             to->reports[to->n_reports++] = (struct meta_report_mirrored_request_report){
                 .topic_id = topic->id,
                 .partition = i,
                 .leader_epoch = p->leader_epoch,
                 .event = MIRROR_EVENT_FORKED,
-                .value = theirs->mirrored_end,
+                .value = fork,
             };
         }
     }
 }
 
+/* Returns true if the source's topic still follows this cluster. */
+static bool topics_follows_us(const struct discovery *d,
+                              const struct describe_mirrors_response_topic *copy)
+{
+    const struct describe_mirrors_response *response = d->call.response;
+    for (int32_t i = 0; i < min_i64(response->n_mirrors, MIRRORS_MAX); i++) {
+        const struct describe_mirrors_response_mirror *theirs = &response->mirrors[i];
+        if (copy->state >= MIRROR_STOPPING || !text_equal(theirs->name, copy->mirror)) {
+            continue;
+        }
+        for (int32_t k = 0; k < min_i64(theirs->n_settings, MIRROR_SETTINGS); k++) {
+            if (text_is(theirs->settings[k].name, mirror_setting_name(MIRROR_SOURCE_CLUSTER_ID))) {
+                return text_is(theirs->settings[k].value, image_cluster_id(discovery_image(d)));
+            }
+        }
+    }
+    return false;
+}
+
+/* Returns true if a topic that the mirror does not have is to be created. `copy`: NULL unless the
+ * source shows that it has mirrored its topic. */
+static bool topics_is_new(struct discovery *d, const struct metadata_response_topic *from,
+                          const struct describe_mirrors_response_topic *copy)
+{
+    const struct image_topic *topic = image_topic(discovery_image(d), from->name);
+    bool is_original =
+        topic != NULL && copy != NULL && uuid_equal(&copy->source_topic_id, &topic->id);
+    if (copy != NULL && topics_follows_us(d, copy)) {
+        if (!is_original) {
+            discovery_note(d, from->name,
+                           "the topic is not copied: it is the source's copy of one that this "
+                           "cluster no longer has; fail over there first");
+        }
+    } else if (topic == NULL) {
+        return true;
+    } else if (topic->mirror != NULL && topic->mirror_state != MIRROR_STOPPED) {
+        discovery_note(d, from->name, "the topic is not copied: it belongs to the mirror %s",
+                       topic->mirror);
+    } else if (is_original && copy->first_epoch > topic->first_epoch) {
+        discovery_note(d, from->name,
+                       "the topic is not copied, and takes writes in both clusters; to fail back: "
+                       "chronikctl mirror start %s --topics %s",
+                       d->mirror->name, topic->name);
+    } else {
+        discovery_note(d, from->name,
+                       "the topic is not copied: this cluster has one of that name; add the name "
+                       "to topics.exclude, or delete that one if its records are not needed");
+    }
+    return false;
+}
+
 static void topics_take_mirrors(struct discovery *d)
 {
     const struct describe_mirrors_response *response = d->call.response;
+    if (d->call.error != 0 && d->call.error != -EPROTONOSUPPORT) {
+        discovery_retry(d);
+        return;
+    }
     bool is_known = d->call.error == 0 && response->error == KAFKA_NONE &&
                     response->n_topics <= DISCOVERY_BATCH;
     struct meta_report_mirrored_request request = { 0 };
+    int32_t n_kept = 0;
     request.reports = arena_alloc_array(&d->scratch, META_BATCH_MAX, sizeof *request.reports);
     for (int32_t i = 0; i < d->topics.n_batch; i++) {
         struct text name = d->topics.batch[i]->name;
         const struct image_topic *topic = topics_ours(d, name);
         const struct describe_mirrors_response_topic *copy = NULL;
-        if (topic == NULL || mirror_stage_count(topic, MIRROR_STAGE_WAITING) == 0) {
-            continue;
-        }
         for (int32_t k = 0; is_known && k < response->n_topics; k++) {
             if (text_equal(response->topics[k].name, name)) {
                 copy = &response->topics[k];
             }
+        }
+        if (topic != NULL || topics_is_new(d, d->topics.batch[i], copy)) {
+            d->topics.batch[n_kept++] = d->topics.batch[i];
+        }
+        if (topic == NULL || mirror_stage_count(topic, MIRROR_STAGE_WAITING) == 0) {
+            continue;
         }
         if (copy == NULL || topics_original(d, copy) == NULL) {
             discovery_note(d, name,
@@ -366,6 +468,7 @@ static void topics_take_mirrors(struct discovery *d)
         }
         topics_add_forks(topic, copy, &request);
     }
+    d->topics.n_batch = n_kept;
     if (request.n_reports > 0) {
         discovery_propose(d, META_REPORT_MIRRORED, &request, topics_detach_reversed);
     } else if (is_known) {
@@ -381,11 +484,10 @@ static void topics_ask_mirrors(struct discovery *d)
     request->topics = arena_alloc_array(&d->scratch, DISCOVERY_BATCH, sizeof *request->topics);
     for (int32_t i = 0; i < d->topics.n_batch; i++) {
         const struct image_topic *topic = topics_ours(d, d->topics.batch[i]->name);
-        bool waits = topic != NULL && mirror_stage_count(topic, MIRROR_STAGE_WAITING) > 0;
-        if (waits || (topic != NULL && topic->mirror_state == MIRROR_STOPPED)) {
+        if (topic == NULL || topic->mirror_state == MIRROR_STOPPED ||
+            mirror_stage_count(topic, MIRROR_STAGE_WAITING) > 0) {
             request->topics[request->n_topics++] = d->topics.batch[i]->name;
         }
-        d->topics.has_waiting |= waits;
     }
     if (request->n_topics > 0) {
         discovery_call(d, &wire_describe_mirrors, request, topics_take_mirrors);
@@ -411,23 +513,11 @@ static bool topics_is_wanted(struct discovery *d, const struct metadata_response
         mirror_excludes(mirror_metadata(m), from->name)) {
         return false;
     }
-    if (topic == NULL) {
-        if (from->n_partitions > IMAGE_PARTITIONS_MAX) {
-            discovery_note(d, from->name, "the topic is not copied: it has more than %d partitions",
-                           IMAGE_PARTITIONS_MAX);
-        }
-        return from->n_partitions <= IMAGE_PARTITIONS_MAX;
+    if (from->n_partitions > IMAGE_PARTITIONS_MAX) {
+        discovery_note(d, from->name, "the topic is not copied: it has more than %d partitions",
+                       IMAGE_PARTITIONS_MAX);
     }
-    if (topic->mirror != NULL && topic->mirror_state != MIRROR_STOPPED) {
-        discovery_note(d, from->name, "the topic is not copied: it belongs to the mirror %s",
-                       topic->mirror);
-    } else if (topic->mirror_state == MIRROR_NONE ||
-               !uuid_equal(&topic->source_topic_id, &from->topic_id)) {
-        discovery_note(d, from->name,
-                       "the topic is not copied: this cluster has one of that name; delete that, "
-                       "or add the name to topics.exclude");
-    }
-    return false;
+    return from->n_partitions <= IMAGE_PARTITIONS_MAX;
 }
 
 /* A batch of several topics fits into one page of DescribeMirrors, and into one decision. */
@@ -469,6 +559,11 @@ static void topics_gather(struct discovery *d)
 static void topics_listed(struct discovery *d)
 {
     const struct metadata_response *listing = d->call.response;
+    if (d->call.error == -EMSGSIZE) { /* no round ends, and other requests succeed */
+        config_set_put(&d->notes, text_of(""),
+                       text_of("the source's list of topics is too large: give the mirror's login "
+                               "Describe on fewer"));
+    }
     /* A Kafka broker that has just started lists nothing. */
     if (d->call.error != 0 || listing->error != KAFKA_NONE || listing->n_brokers == 0) {
         discovery_retry(d);

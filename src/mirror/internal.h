@@ -52,6 +52,10 @@ const struct image_mirror *mirror_metadata(const struct mirror *m);
 /* Returns true if one of the setting's patterns matches the name. */
 bool mirror_matches(const struct mirror *m, enum mirror_setting setting, struct text name);
 
+/* Returns the time until the next look at the source: `usual_ms`, or less while a promotion or a
+ * failback waits for it. */
+uint64_t mirror_interval_ns(const struct mirror *m, int64_t usual_ms);
+
 /* Returns the bytes per second that this node may copy for all mirrors together. */
 int64_t mirrors_throttled_rate(const struct mirrors *all);
 
@@ -70,9 +74,10 @@ int64_t describe_age_ms(const struct mirrors *all, uint64_t then_ns);
 
 struct describe_mirrors_response_mirror;
 
-/* Returns NULL for a locked mirror; the other two functions take that. */
+/* Returns NULL for a locked mirror; the other functions take that. */
 struct offset_sync *offset_sync_new(struct mirror *m);
 void offset_sync_free(struct offset_sync *sync);
+void offset_sync_wake(struct offset_sync *sync); /* begins a round, unless one runs */
 void offset_sync_describe(const struct offset_sync *sync, struct arena *arena,
                           struct describe_mirrors_response_mirror *to);
 
@@ -81,6 +86,7 @@ void offset_sync_describe(const struct offset_sync *sync, struct arena *arena,
 /* Starts or stops discovery: it runs on the controller's node, unless the mirror is paused. */
 void discovery_follow(struct mirror *m);
 void discovery_stop(struct mirror *m);
+void discovery_wake(struct mirror *m); /* begins a round, unless one runs */
 
 struct describe_mirrors_response_mirror;
 void discovery_describe(const struct mirror *m, struct arena *arena,

@@ -6,6 +6,8 @@
 #include <chronik/coord/coord.h>
 #include <chronik/io/crypto.h>
 
+enum { MIRROR_URGENT_MS = 500 };
+
 struct mirror *mirrors_find(const struct mirrors *all, const char *name)
 {
     list_each (it, &all->running) {
@@ -30,6 +32,24 @@ bool mirror_matches(const struct mirror *m, enum mirror_setting setting, struct 
     }
     loop_spend(m->all->loop, pattern_cost(pattern, name.len) / 1000);
     return pattern_matches(pattern, name);
+}
+
+static bool mirror_is_urgent(const struct image_topic *topic)
+{
+    return topic->mirror_state == MIRROR_DRAINING || topic->mirror_state == MIRROR_STOPPING ||
+           mirror_stage_count(topic, MIRROR_STAGE_WAITING) > 0;
+}
+
+uint64_t mirror_interval_ns(const struct mirror *m, int64_t usual_ms)
+{
+    const struct image *image = meta_image(m->all->meta);
+    for (size_t i = 0; i < image_topic_count(image); i++) {
+        const struct image_topic *topic = image_topic_at(image, i);
+        if (mirror_has_topic(m->name, topic) && mirror_is_urgent(topic)) {
+            return ms_to_ns(min_i64(usual_ms, MIRROR_URGENT_MS));
+        }
+    }
+    return ms_to_ns(usual_ms);
 }
 
 int64_t mirrors_throttled_rate(const struct mirrors *all)
@@ -142,6 +162,11 @@ void mirrors_partition_changed(struct mirrors *all, const struct image_topic *to
     struct partition *p = replicas_partition(all->replicas, &topic->id, index);
     if (p != NULL) {
         copiers_follow(all->copiers, p);
+    }
+    struct mirror *m = index == 0 ? mirrors_find(all, topic->mirror) : NULL;
+    if (m != NULL && mirror_is_urgent(topic)) {
+        discovery_wake(m);
+        offset_sync_wake(m->offsets);
     }
 }
 

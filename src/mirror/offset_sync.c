@@ -90,7 +90,7 @@ static void sync_end_round(struct offset_sync *sync)
     }
     arena_release(&sync->arena);
     copied_ends_release(&sync->ends);
-    timer_set_in(&sync->timer, ms_to_ns(sync->mirror->refresh_ms / 2));
+    timer_set_in(&sync->timer, mirror_interval_ns(sync->mirror, sync->mirror->refresh_ms / 2));
 }
 
 /* ---- copying ----------------------------------------------------------------------------------*/
@@ -107,7 +107,21 @@ static int64_t sync_limit(const struct offset_sync *sync, const struct image_top
     if (mirrored->stage == MIRROR_STAGE_WAITING) {
         return -1;
     }
-    return mirrored->fault != MIRROR_FAULT_NONE ? min_i64(end, mirrored->fork) : end;
+    return mirror_common_end(end, mirrored->fork);
+}
+
+/* Returns the highest limit that the partition will ever have: no group waits for more. */
+static int64_t sync_final_limit(const struct image_topic *topic, int32_t partition)
+{
+    if (topic->mirror_state != MIRROR_STOPPED) {
+        return INT64_MAX;
+    }
+    if (topic->mirror_fault != MIRROR_FAULT_NONE || partition < 0 ||
+        partition >= topic->n_partitions) {
+        return -1;
+    }
+    const struct image_mirrored *mirrored = topic->partitions[partition].mirror;
+    return mirror_common_end(mirrored->mirrored_end, mirrored->fork);
 }
 
 /* Fills `offsets` with those that can be copied, and returns their number. */
@@ -129,7 +143,8 @@ static size_t slot_cap_topic(struct sync_slot *slot, const struct offset_fetch_r
     for (int32_t i = 0; i < from->n_partitions; i++) {
         const struct offset_fetch_response_partition *p = &from->partitions[i];
         int64_t limit = sync_limit(slot->sync, topic, p->partition_index);
-        if (p->error != KAFKA_NONE || p->committed_offset > limit) {
+        if (p->error != KAFKA_NONE ||
+            min_i64(p->committed_offset, sync_final_limit(topic, p->partition_index)) > limit) {
             slot->state = MIRROR_GROUP_AHEAD;
         }
         if (p->error == KAFKA_NONE && p->committed_offset >= 0 && limit >= 0) {
@@ -156,8 +171,9 @@ static void slot_finish(struct coord_wait *wait, enum kafka_error error)
         group->state = MIRROR_GROUP_AHEAD;
         sync->is_complete = false;
     }
-    if (group->has_members && group->state != MIRROR_GROUP_MOVED) {
-        group->state = MIRROR_GROUP_ACTIVE;
+    if (group->has_members && group->state != MIRROR_GROUP_SPLIT) {
+        group->state =
+            group->state == MIRROR_GROUP_MOVED ? MIRROR_GROUP_SPLIT : MIRROR_GROUP_ACTIVE;
     }
     slot->group = NULL;
     arena_release(&slot->arena);
@@ -168,7 +184,7 @@ static enum kafka_error slot_commit(struct sync_slot *slot, struct groups *group
 {
     const struct offset_fetch_response *response = slot->call.response;
     size_t n_listed = 0, n = 0;
-    bool has_moved = false;
+    bool has_moved, is_behind;
     for (int32_t t = 0; t < response->n_topics; t++) {
         n_listed += (size_t)response->topics[t].n_partitions;
     }
@@ -178,8 +194,11 @@ static enum kafka_error slot_commit(struct sync_slot *slot, struct groups *group
     for (int32_t t = 0; t < response->n_topics; t++) {
         n += slot_cap_topic(slot, &response->topics[t], offsets + n);
     }
-    enum kafka_error error = groups_copy_offsets(groups, slot->group->id, offsets, n, &has_moved);
-    if (has_moved) {
+    enum kafka_error error =
+        groups_copy_offsets(groups, slot->group->id, offsets, n, &has_moved, &is_behind);
+    if (is_behind) {
+        slot->state = MIRROR_GROUP_SPLIT;
+    } else if (has_moved) {
         slot->state = MIRROR_GROUP_MOVED;
     }
     free(offsets);
@@ -406,6 +425,13 @@ struct offset_sync *offset_sync_new(struct mirror *m)
     timer_init(&sync->timer, m->all->loop, sync_begin_round);
     timer_set_in(&sync->timer, 0);
     return sync;
+}
+
+void offset_sync_wake(struct offset_sync *sync)
+{
+    if (sync != NULL && sync->phase == SYNC_IDLE) {
+        timer_set_in(&sync->timer, 0);
+    }
 }
 
 void offset_sync_free(struct offset_sync *sync)

@@ -70,9 +70,10 @@ static bool status_of_topic(const struct mirrors *all, const struct image_topic 
             continue;
         }
         s->lag = s->behind_ms = -1;
-        if (p.mirrored_end >= 0 && p.source_end > p.mirrored_end) {
+        int64_t common_end = mirror_common_end(p.mirrored_end, p.fork);
+        if (common_end >= 0 && p.source_end > common_end) {
             s->n_in[MIRROR_IS_LATE]++;
-            s->late = status_total(s->late, p.source_end - p.mirrored_end);
+            s->late = status_total(s->late, p.source_end - common_end);
         }
     }
     return leads;

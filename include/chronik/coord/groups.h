@@ -108,9 +108,11 @@ enum kafka_error groups_commit(struct groups *groups, const struct group_commit 
 
 /* Like groups_commit(), for offsets of mirrored topics from their source; changes the array. None
  * enters a group with members, or replaces what a client has committed here since the topic is
- * mirrored (R5). `*ret_has_moved`: that has kept all of them out. */
+ * mirrored (R5). `*ret_has_moved`: that has kept all of them out. `*ret_is_behind`: it has
+ * kept out one that is higher than the group's. */
 enum kafka_error groups_copy_offsets(struct groups *groups, struct text group_id,
-                                     struct group_offset *offsets, size_t n, bool *ret_has_moved);
+                                     struct group_offset *offsets, size_t n, bool *ret_has_moved,
+                                     bool *ret_is_behind);
 
 /* Checks the member that an OffsetFetch names, if any: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH. */
 enum kafka_error groups_check_fetch(const struct groups *groups, struct text group_id,

@@ -55,6 +55,7 @@ enum mirror_group_state {
     MIRROR_GROUP_ACTIVE, /* it has members there */
     MIRROR_GROUP_AHEAD,  /* some of its offsets are not copied yet */
     MIRROR_GROUP_MOVED,  /* it has members here, or has committed here in all its partitions */
+    MIRROR_GROUP_SPLIT,  /* it has consumed here, and has members or later offsets there */
 };
 
 /* What AlterMirrors does. The first three concern the mirror, the others its topics. */
@@ -119,6 +120,13 @@ struct image_mirrored {
     int64_t caught_up_ms; /* of a compacted topic; 0: never */
     int64_t skipped;      /* offsets that the source deleted before they were copied */
 };
+
+/* Returns the offset from which on a partition that has ended lacks the source's records. A log
+ * that failed over after a fork has others in their place. */
+static inline int64_t mirror_common_end(int64_t mirrored_end, int64_t fork)
+{
+    return fork >= 0 ? min_i64(fork, mirrored_end) : mirrored_end;
+}
 
 /* Mirrors, sorted by name. */
 size_t image_mirror_count(const struct image *image);

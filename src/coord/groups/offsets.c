@@ -251,20 +251,25 @@ void offset_put_again(struct coord_batch *batch, struct text group_id, struct te
                     c->expires_ms >= 0 ? OFFSET_WITH_EXPIRY : OFFSET_PLAIN, &value);
 }
 
-/* Returns 0 unless a mirror watches the topic. */
-static int32_t offset_mirror_epoch(const struct groups *groups, struct text name)
+/* Returns 0 unless a mirror watches the topic. A partition that waits to fail back is no copy yet:
+ * its groups are about to leave, and their offsets will come from the source. */
+static int32_t offset_mirror_epoch(const struct groups *groups, const struct group_offset *offset)
 {
     const struct image *image = coord_image(groups->log);
     const struct image_topic *topic =
-        image_mirror_count(image) > 0 ? image_topic(image, name) : NULL;
-    return topic != NULL && topic->mirror != NULL ? topic->first_epoch : 0;
+        image_mirror_count(image) > 0 ? image_topic(image, offset->topic) : NULL;
+    if (topic == NULL || topic->mirror == NULL) {
+        return 0;
+    }
+    const struct image_partition *p = image_partition(image, &topic->id, offset->partition);
+    return p != NULL && p->mirror->stage == MIRROR_STAGE_WAITING ? 0 : topic->first_epoch;
 }
 
 static void put_commit(const struct groups *groups, struct coord_batch *batch,
                        const struct group_commit *commit, const struct group_offset *offset,
                        int64_t now_ms)
 {
-    int32_t own_epoch = commit->is_copy ? 0 : offset_mirror_epoch(groups, offset->topic);
+    int32_t own_epoch = commit->is_copy ? 0 : offset_mirror_epoch(groups, offset);
     bool expires = commit->retention_ms >= 0 && own_epoch == 0; /* that version has no tags */
     const struct offset_commit_key key = { .group = commit->group_id,
                                            .topic = offset->topic,
@@ -389,7 +394,8 @@ static bool offset_is_current(const struct groups *groups, const struct committe
 }
 
 enum kafka_error groups_copy_offsets(struct groups *groups, struct text group_id,
-                                     struct group_offset *offsets, size_t n, bool *ret_has_moved)
+                                     struct group_offset *offsets, size_t n, bool *ret_has_moved,
+                                     bool *ret_is_behind)
 {
     const struct group *group = groups_find(groups, group_id);
     struct group_commit commit = { .group_id = group_id,
@@ -398,25 +404,25 @@ enum kafka_error groups_copy_offsets(struct groups *groups, struct text group_id
                                    .is_copy = true,
                                    .retention_ms = -1,
                                    .offsets = offsets };
+    bool has_members = group != NULL && group->kind->n_members(group) > 0;
     size_t n_own = 0;
 
-    if (group != NULL && group->kind->n_members(group) > 0) {
-        *ret_has_moved = true;
-        return KAFKA_NONE;
-    }
+    *ret_is_behind = false;
     for (size_t i = 0; i < n; i++) {
         const struct group_offset *offset = &offsets[i];
         const struct offset_topic *topic = group ? offsets_find_topic(group, offset->topic) : NULL;
         const struct committed *c = find_offset(group, topic, offset->partition);
-        if ((c != NULL && c->own_epoch == offset_mirror_epoch(groups, offset->topic) &&
+        if (has_members ||
+            (c != NULL && c->own_epoch == offset_mirror_epoch(groups, offset) &&
              !offset_is_stale(image_topic(coord_image(groups->log), offset->topic), c)) ||
             (group != NULL && pending_has(group, offset->topic, offset->partition))) {
             n_own++;
+            *ret_is_behind |= c == NULL || c->offset < offset->offset;
         } else if (!offset_is_current(groups, c, offset)) {
             offsets[commit.n++] = *offset;
         }
     }
-    *ret_has_moved = n > 0 && n_own == n;
+    *ret_has_moved = has_members || (n > 0 && n_own == n);
     if (commit.n == 0) {
         return KAFKA_NONE;
     }

@@ -126,15 +126,13 @@ static void finding_configure(const struct finding *f, const struct image_topic 
 /* A draining topic still grows, or its promotion would leave partitions behind. */
 static void finding_update(struct finding *f, const struct image_topic *topic)
 {
-    if (topic->mirror_state != MIRROR_ACTIVE && topic->mirror_state != MIRROR_DRAINING) {
-        return;
-    }
+    bool follows = topic->mirror_state == MIRROR_ACTIVE || topic->mirror_state == MIRROR_DRAINING;
     if (f->source->fault != topic->mirror_fault) {
         struct command_set_topic_mirror command = mirror_topic_command(topic);
         command.mirror_fault = f->source->fault;
         decision_add_part(f->d, COMMAND_SET_TOPIC_MIRROR, f->item, &command);
     }
-    if (f->source->fault != MIRROR_FAULT_NONE ||
+    if (!follows || f->source->fault != MIRROR_FAULT_NONE ||
         mirror_stage_count(topic, MIRROR_STAGE_WAITING) > 0) {
         return;
     }

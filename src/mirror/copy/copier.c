@@ -87,6 +87,11 @@ void copier_describe(struct copier *c, struct describe_mirrors_response_partitio
         to->silent_ms = describe_age_ms(all, c->heard_ns);
         to->behind_ms = lags ? describe_age_ms(all, c->synced_ns) : 0;
     }
+    /* Such an epoch shows that the source has failed back (R4): its new records are ours. */
+    if (to->stage == MIRROR_STAGE_STOPPED &&
+        c->source_epoch >= copier_topic(c)->first_epoch + MIRROR_EPOCH_GAP) {
+        to->source_end = -1;
+    }
 }
 
 /* ---- reports ----------------------------------------------------------------------------------*/

@@ -219,6 +219,8 @@ struct mirror_progress admin_mirror_progress(const struct describe_mirrors_respo
         }
         sum.skipped += p->skipped;
         sum.late += admin_late_writes(p);
+        sum.is_rewound |= p->stage == MIRROR_STAGE_STOPPED && p->source_end >= 0 &&
+                          p->source_end < mirror_common_end(p->mirrored_end, p->fork);
         if (!runs) {
             continue;
         }

@@ -36,15 +36,17 @@ struct mirror_progress {
     int32_t n_in[MIRROR_STAGES];
     int8_t fault; /* of the topic or of a partition, until it stops */
     bool is_stale, has_open_transaction;
+    bool is_rewound;     /* the source has lost records since the stop, which hides late writes */
     struct text problem; /* of a partition; null: none */
 };
 
 struct mirror_progress admin_mirror_progress(const struct describe_mirrors_response_topic *topic);
 
-/* Returns the number of offsets that the source has beyond a stopped partition's mirrored end. */
+/* Returns the number of offsets that the source has and a stopped partition lacks. */
 static inline int64_t admin_late_writes(const struct describe_mirrors_response_partition *p)
 {
-    return p->stage == MIRROR_STAGE_STOPPED ? max_i64(p->source_end - p->mirrored_end, 0) : 0;
+    int64_t common_end = mirror_common_end(p->mirrored_end, p->fork);
+    return p->stage == MIRROR_STAGE_STOPPED ? max_i64(p->source_end - common_end, 0) : 0;
 }
 
 #endif

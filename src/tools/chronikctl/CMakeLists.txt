@@ -54,6 +54,7 @@ chronik_layer(ctl
     commands/groups/queues.c
     commands/groups/transactions.c
     commands/mirrors/mirror.c
+    commands/mirrors/mirror_delete.c
     commands/mirrors/mirror_fence.c
     commands/mirrors/mirror_promote.c
     commands/mirrors/mirror_source.c

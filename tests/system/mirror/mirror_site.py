@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 
+import groups
 import wire
 from broker import ROOT, Chronikd, Failed, Skipped, free_ports, wait_until
 from certificates import Authority
@@ -29,6 +30,11 @@ def ask(broker, function, *arguments):
 
 def write_error(broker, topic, value=b"probe"):
     return ask(broker, wire.produce, topic, 0, wire.batch(value))[0]
+
+
+def commit(broker, group, topic, offset):
+    ask(broker, groups.find_coordinator, group)
+    wait_until(lambda: ask(broker, groups.commit, group, topic, 0, offset) == 0, 10, "a commit")
 
 
 class Site(contextlib.ExitStack):
@@ -119,6 +125,20 @@ class Site(contextlib.ExitStack):
             return [row for row in self.rows(broker, "mirror status", None)
                     if row.items() >= {"topic": topic, **wanted}.items()]
         return wait_until(found, 15, "%s has %s" % (topic, wanted), 0.2)[0]
+
+
+def mirrored_pair(site, source=None):
+    source, here = source or site.node("source"), site.node("here")
+    site.write(source, "orders", "abc")
+    site.run(here, "mirror start old --from %s %s" % (source.bootstrap, QUICK))
+    site.run(here, "mirror status old --wait")
+    return source, here
+
+
+def await_words(site, broker, words):
+    """The rest of the line of `mirror status` that has them."""
+    return wait_until(lambda: re.search(words + "(.*)", site.run(broker, "mirror status", None)),
+                      20, "status says " + words, 0.2)[1]
 
 
 def main(scenarios):

@@ -5,7 +5,6 @@ enum {
     MIRROR_POLL_MS = 100,
     MIRROR_NOTE_MS = 5000,
     MIRROR_STOP_MS = 30000,
-    MIRROR_FORK_MS = 15000,
     MIRROR_CUTS_MAX = 1000, /* of a topic, in one AlterMirrors */
 };
 
@@ -14,7 +13,7 @@ static int64_t mirror_clock_ms(const struct ctl *ctl)
     return (int64_t)(loop_clock_ns(ctl->admin.loop) / NS_PER_MS);
 }
 
-static bool mirror_read(struct mirror_view *view)
+bool mirror_read(struct mirror_view *view)
 {
     struct ctl *ctl = view->ctl;
     view->asked_ms = mirror_clock_ms(ctl);
@@ -81,6 +80,15 @@ bool mirror_open(struct ctl *ctl, struct names topics, struct mirror_view *view)
 struct names mirror_operands(const struct ctl *ctl)
 {
     return (struct names){ .items = ctl->args.names + 1, .n = ctl->args.n_names - 1 };
+}
+
+bool mirror_check_running(const struct mirror_view *view)
+{
+    if (view->mirror->is_paused) {
+        ctl_fail(view->ctl, CTL_FAILED, "the mirror is paused: chronikctl mirror resume %s",
+                 view->name);
+    }
+    return !view->mirror->is_paused;
 }
 
 bool mirror_open_named(struct ctl *ctl, struct mirror_view *view)
@@ -206,6 +214,11 @@ void run_mirror_failover(struct ctl *ctl)
         output_number(&ctl->output, progress.last_lag);
         output_number(&ctl->output, progress.silent_ms);
     }
+    if (view.mirror->problem.len == 0 && view.mirror->silent_ms >= 0 &&
+        view.mirror->silent_ms < MIRROR_LOOK_MS) {
+        ctl_note(ctl,
+                 "the source still responds: stop its producers, or both clusters take writes");
+    }
     if (ctl_confirm(ctl, "stop copying these topics, and go on without what is not here yet") &&
         mirror_order(&view, MIRROR_FAILOVER) && mirror_await_stop(&view)) {
         ctl_note(ctl, "the topics take writes here: restart their clients with this cluster's "
@@ -270,7 +283,7 @@ void run_mirror_recover(struct ctl *ctl)
     if (!mirror_open(ctl, mirror_operands(ctl), &view)) {
         return;
     }
-    int64_t until_ms = view.asked_ms + MIRROR_FORK_MS;
+    int64_t until_ms = view.asked_ms + MIRROR_LOOK_MS;
     while (recover_is_early(&view) && view.asked_ms < until_ms) {
         if (!mirror_poll(&view, "the offsets at which the source stopped mirroring")) {
             return;
@@ -292,21 +305,12 @@ void run_mirror_recover(struct ctl *ctl)
     ctl_flush(ctl);
     if (!args_has(&ctl->args, FLAG_DISCARD)) {
         ctl_note(ctl, "only this cluster has these records. --discard sets them aside and follows "
-                      "the source; chronikctl mirror failover keeps them and stops copying");
+                      "the source; chronikctl mirror failover keeps them and stops copying; "
+                      "chronikctl mirror resume compares again, if the source has got them back");
     } else if (admin_alter_mirror(&ctl->admin, &request) != NULL) {
-        ctl_note(ctl, "the leaders set these records aside: see chronikctl stray list");
-    }
-}
-
-void run_mirror_delete(struct ctl *ctl)
-{
-    struct mirror_view view;
-    if (!mirror_open(ctl, mirror_operands(ctl), &view)) {
-        return;
-    }
-    mirror_note_groups(&view);
-    if (ctl_confirm(ctl, "delete the mirror %s, and copy no more offsets of groups", view.name) &&
-        mirror_order(&view, MIRROR_DELETE)) {
-        ctl_note(ctl, "the mirror %s is deleted; its topics stay", view.name);
+        ctl_note(
+            ctl,
+            "the leaders set these records aside: see chronikctl stray list. A group that has read "
+            "them here skips those that replace them, until chronikctl group seek moves it back");
     }
 }

@@ -9,6 +9,8 @@
 
 /* ---- mirror.c: the mirror of the command line -------------------------------------------------*/
 
+enum { MIRROR_LOOK_MS = 15000 }; /* more than the default of refresh.interval.ms */
+
 struct mirror_view {
     struct ctl *ctl;
     const char *name;
@@ -29,6 +31,12 @@ bool mirror_open(struct ctl *ctl, struct names topics, struct mirror_view *view)
 
 /* The names after the mirror's. */
 struct names mirror_operands(const struct ctl *ctl);
+
+/* Reads the mirror again at once. */
+bool mirror_read(struct mirror_view *view);
+
+/* Returns false, after reporting it, if the mirror is paused. */
+bool mirror_check_running(const struct mirror_view *view);
 
 /* Opens the topics of a command that needs them named, or --all. */
 bool mirror_open_named(struct ctl *ctl, struct mirror_view *view);
@@ -53,6 +61,10 @@ bool mirror_await_stop(struct mirror_view *view);
 
 /* Adds a row of MIRROR_COLUMNS for each topic. Returns false if one needs an operator. */
 bool mirror_put_topics(const struct mirror_view *view);
+
+/* Prints what discovery cannot copy of the selected topics; without a selection, of all that the
+ * source has. Returns false if records are among that. */
+bool mirror_note_findings(const struct mirror_view *view);
 
 /* Prints the groups of the topics that cannot move yet. */
 void mirror_note_groups(const struct mirror_view *view);

@@ -12,16 +12,12 @@
 
 #include "tools/admin/offsets.h"
 
-enum {
-    PROMOTE_QUIET_MS = 2000,
-    PROMOTE_REFRESH_MS = 15000, /* more than the default of refresh.interval.ms */
-};
+enum { PROMOTE_QUIET_MS = 2000 };
 
 struct promotion {
     struct mirror_view view;
     struct mirror_source *source; /* NULL: no fence */
     struct fence fence;
-    int64_t began_ms;
     int64_t ends, ends_ms; /* the sum of the source's ends, and since when it is known */
 };
 
@@ -30,9 +26,7 @@ static bool promote_check(const struct mirror_view *view)
 {
     struct ctl *ctl = view->ctl;
     bool is_forced = args_has(&ctl->args, FLAG_FORCE);
-    if (view->mirror->is_paused) {
-        ctl_fail(ctl, CTL_FAILED, "the mirror is paused: chronikctl mirror resume %s", view->name);
-    }
+    mirror_check_running(view);
     for (size_t i = 0; i < view->n_topics; i++) {
         const struct describe_mirrors_response_topic *topic = &view->topics[i];
         struct mirror_progress progress = admin_mirror_progress(topic);
@@ -142,7 +136,7 @@ static const char *promote_awaits(struct promotion *p)
         return "new partitions or unreplicated records of the source";
     }
     if (has_running && p->source == NULL &&
-        !mirror_is_since(view, view->mirror->discovered_ms, p->began_ms)) {
+        !mirror_is_since(view, view->mirror->discovered_ms, p->ends_ms)) {
         return "the controller to look for new partitions";
     }
     return NULL;
@@ -164,28 +158,32 @@ static bool promote_drained(struct promotion *p)
     return mirror_order(&p->view, MIRROR_PROMOTE);
 }
 
-/* A source that follows this cluster grows by our own records. They look like late writes until the
- * controller's next look at the source takes the topic out of the mirror. */
-static bool promote_confirm_late_writes(struct mirror_view *view)
+/* With --all the result covers the whole source, which may have more topics by now. */
+static void promote_put_result(struct mirror_view *view)
 {
-    int64_t seen_ms = view->answered_ms;
-    do {
-        int64_t late = 0;
-        for (size_t i = 0; i < view->n_topics; i++) {
-            late += admin_mirror_progress(&view->topics[i]).late;
+    struct ctl *ctl = view->ctl;
+    if (args_has(&ctl->args, FLAG_ALL)) {
+        view->selected.n = 0;
+        if (!mirror_read(view)) {
+            return;
         }
-        if (late == 0 || view->asked_ms - seen_ms > PROMOTE_REFRESH_MS) {
-            return true;
-        }
-    } while (mirror_poll(view, "the controller to check new records at the source"));
-    return false;
+    }
+    ctl->shell.has_printed |= view->n_topics == 0; /* the last note stands for the table */
+    bool is_complete = mirror_put_topics(view);
+    is_complete &= mirror_note_findings(view);
+    for (size_t i = 0; i < view->n_topics; i++) {
+        is_complete &= view->topics[i].state >= MIRROR_STOPPING;
+    }
+    mirror_note_groups(view);
+    if (!is_complete) {
+        ctl_fail(ctl, CTL_CHECK_FAILED, "the source has records or topics that are not taken over");
+    }
 }
 
 static void promote_topics(struct promotion *p)
 {
     struct mirror_view *view = &p->view;
     struct ctl *ctl = view->ctl;
-    p->began_ms = view->asked_ms;
     if (!promote_check(view) || !mirror_order(view, MIRROR_DRAIN)) {
         return;
     }
@@ -200,7 +198,7 @@ static void promote_topics(struct promotion *p)
     ctl_note(ctl,
              "the topics take writes here: restart their producers with this cluster's address");
     while (view->n_topics > 0 && !mirror_is_since(view, view->mirror->groups_ms, stopped_ms)) {
-        if (view->asked_ms - stopped_ms > PROMOTE_REFRESH_MS) {
+        if (view->asked_ms - stopped_ms > MIRROR_LOOK_MS) {
             ctl_note(ctl, "before a group moves: chronikctl mirror groups %s GROUP --wait",
                      view->name);
             break;
@@ -209,14 +207,7 @@ static void promote_topics(struct promotion *p)
             return;
         }
     }
-    if (!promote_confirm_late_writes(view)) {
-        return;
-    }
-    ctl->shell.has_printed |= view->n_topics == 0; /* the note above stands for the table */
-    if (!mirror_put_topics(view)) {
-        ctl_fail(ctl, CTL_CHECK_FAILED, "a producer has written to the source after the promotion");
-    }
-    mirror_note_groups(view);
+    promote_put_result(view);
 }
 
 /* The controller refuses a topic that has stopped, whose fence then stays. */
@@ -226,6 +217,9 @@ static void promote_undo(struct promotion *p)
         (p->source == NULL || fence_remove(p->source, &p->fence)) &&
         mirror_poll(&p->view, "the topics")) {
         mirror_put_topics(&p->view);
+        if (p->source == NULL) {
+            ctl_note(p->view.ctl, "a fence at the source stays, unless you add --fence");
+        }
     }
 }
 

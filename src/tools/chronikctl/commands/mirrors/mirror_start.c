@@ -149,7 +149,34 @@ static bool start_confirm(struct ctl *ctl, const struct alter_mirrors_request *a
     if (attach->n_topics == 0) {
         return !args_has(&ctl->args, FLAG_PLAN);
     }
-    return ctl_confirm(ctl, "make the topics that fail back read-only here");
+    return ctl_confirm(ctl, "make the topics that fail back or switch over read-only here");
+}
+
+/* Topics fail back one by one, and a first start may have ended before it attached them. So a
+ * mirror that exists takes more of them; its settings stay. */
+static void start_again(struct ctl *ctl, struct mirror_changes *changes,
+                        const struct describe_mirrors_response_mirror *mirror)
+{
+    struct alter_mirrors_request attach = { .mirror = mirror->name, .action = MIRROR_ATTACH };
+    struct mirror_source *source =
+        mirror_source_open(ctl, args_value(&ctl->args, FLAG_SOURCE_CONFIG), mirror);
+    for (enum mirror_setting i = 0; i < MIRROR_SETTINGS; i++) {
+        if (!changes->is_given[i]) {
+            changes->values[i] = admin_mirror_setting(mirror, i);
+        }
+    }
+    if (source != NULL && mirror_survey(source, changes->values, &attach)) {
+        if (attach.n_topics == 0) {
+            ctl_fail(ctl, CTL_FAILED,
+                     "there is a mirror %.*s already: chronikctl mirror alter changes it",
+                     TEXT_ARG(mirror->name));
+        } else if (start_confirm(ctl, &attach) &&
+                   admin_alter_mirror(&ctl->admin, &attach) != NULL) {
+            ctl_note(ctl, "the mirror keeps its settings; next: chronikctl mirror status %.*s",
+                     TEXT_ARG(mirror->name));
+        }
+    }
+    mirror_source_close(source);
 }
 
 void run_mirror_start(struct ctl *ctl)
@@ -157,8 +184,16 @@ void run_mirror_start(struct ctl *ctl)
     struct mirror_changes changes = { .is_given = { false } };
     struct alter_mirrors_request attach = { .mirror = text_of(ctl->args.names[0]),
                                             .action = MIRROR_ATTACH };
-    if (!changes_take_flags(&changes, ctl)) {
+    const struct describe_mirrors_response *all;
+    if (!changes_take_flags(&changes, ctl) ||
+        (all = admin_describe_mirrors(&ctl->admin, NULL)) == NULL) {
         return;
+    }
+    for (int32_t i = 0; i < all->n_mirrors; i++) {
+        if (text_equal(all->mirrors[i].name, attach.mirror)) {
+            start_again(ctl, &changes, &all->mirrors[i]);
+            return;
+        }
     }
     struct mirror_source *source =
         mirror_source_open(ctl, args_value(&ctl->args, FLAG_SOURCE_CONFIG), NULL);

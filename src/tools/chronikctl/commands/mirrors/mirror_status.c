@@ -15,15 +15,15 @@ static void advise_late_writes(const struct describe_mirrors_response_topic *top
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         const struct describe_mirrors_response_partition *p = &topic->partitions[i];
         if (admin_late_writes(p) > 0 && n++ < MIRROR_NAMED_MAX) {
-            buf_printf(out, " partition %d, offsets %lld to %lld;", i, (long long)p->mirrored_end,
+            buf_printf(out, " partition %d, offsets %lld to %lld;", i,
+                       (long long)mirror_common_end(p->mirrored_end, p->fork),
                        (long long)p->source_end - 1);
         }
     }
     if (n > MIRROR_NAMED_MAX) {
         buf_printf(out, " %u more partitions (chronikctl mirror verify);", n - MIRROR_NAMED_MAX);
     }
-    buf_printf(out, " unless it has just begun to mirror this topic, stop its producers, and send "
-                    "those records again here");
+    buf_printf(out, " stop its producers, and send those records again here");
 }
 
 /* Returns the topic's state, and appends the next step. */
@@ -47,6 +47,9 @@ static const char *advise_topic(const struct mirror_view *view,
         buf_printf(out, "%s: ", mirror_fault_text(progress->fault));
     } else if (progress->late > 0) {
         advise_late_writes(topic, out);
+    } else if (progress->is_rewound) {
+        buf_printf(out, "the source has lost records, and may have others in their place: ");
+        verb = "verify";
     } else if (topic->state == MIRROR_STOPPED) {
         buf_printf(out, "none: it takes writes here");
     } else if (topic->state == MIRROR_STOPPING) {
@@ -57,9 +60,16 @@ static const char *advise_topic(const struct mirror_view *view,
         verb = "resume";
     } else if (progress->n_in[MIRROR_STAGE_WAITING] > 0) {
         state = "waiting";
-        buf_printf(out, "promote it at the source, which then takes the writes");
+        buf_printf(
+            out,
+            "promote it at the source, which then takes the writes; to take them here again: ");
+        verb = "failover";
     } else if (problem.len > 0) {
         buf_put(out, problem.data, problem.len);
+        if (view->mirror->problem.len > 0) {
+            buf_printf(out, "; if the source is gone for good: ");
+            verb = "failover";
+        }
     } else if (progress->is_stale) {
         state = "stale";
         buf_printf(out, "it may have keys that the source has deleted: copy it anew, or promote it "
@@ -88,6 +98,10 @@ bool mirror_put_topics(const struct mirror_view *view)
         if (!text_is(topic->mirror, view->name)) {
             continue;
         }
+        if (progress.problem.len > 0 && view->mirror->problem.len > 0) {
+            progress.lag = progress.behind_ms =
+                -1; /* the last figures are from before the outage */
+        }
         buf_clear(&next);
         output_text(output, topic->name);
         output_text(output, text_of(advise_topic(view, topic, &progress, &next)));
@@ -99,7 +113,8 @@ bool mirror_put_topics(const struct mirror_view *view)
         output_number(output, progress.skipped);
         output_number(output, progress.late);
         output_text(output, text_part((char *)next.data, next.len));
-        is_well &= progress.fault == MIRROR_FAULT_NONE && progress.late == 0;
+        is_well &=
+            progress.fault == MIRROR_FAULT_NONE && progress.late == 0 && !progress.is_rewound;
         if (progress.skipped > 0) {
             ctl_note(view->ctl, "%.*s: the source deleted %lld offsets before they were copied",
                      TEXT_ARG(topic->name), (long long)progress.skipped);
@@ -115,13 +130,22 @@ static bool mirror_await_copy(struct mirror_view *view)
     int64_t began_ms = view->asked_ms, target = -1;
     do {
         int64_t copied = 0, lag = 0;
-        bool is_known = view->mirror->is_paused || view->selected.n > 0 ||
-                        mirror_is_since(view, view->mirror->discovered_ms, began_ms);
+        if (!mirror_check_running(view)) {
+            return false;
+        }
+        bool is_known =
+            view->selected.n > 0 || mirror_is_since(view, view->mirror->discovered_ms, began_ms);
         for (size_t i = 0; i < view->n_topics; i++) {
             struct mirror_progress progress = admin_mirror_progress(&view->topics[i]);
             int8_t state = view->topics[i].state;
             if (progress.fault != MIRROR_FAULT_NONE) {
                 return true;
+            }
+            if (state == MIRROR_PAUSED) {
+                ctl_fail(view->ctl, CTL_FAILED,
+                         "a topic is paused: chronikctl mirror resume %s %.*s", view->name,
+                         TEXT_ARG(view->topics[i].name));
+                return false;
             }
             if (state == MIRROR_ACTIVE || state == MIRROR_DRAINING) {
                 is_known &= mirror_is_since(view, progress.silent_ms, began_ms);
@@ -139,18 +163,36 @@ static bool mirror_await_copy(struct mirror_view *view)
     return false;
 }
 
-static void mirror_note_findings(const struct mirror_view *view)
+bool mirror_note_findings(const struct mirror_view *view)
 {
+    const struct describe_mirrors_response selected = { .topics = view->topics,
+                                                        .n_topics = (int32_t)view->n_topics };
     const struct describe_mirrors_response_mirror *mirror = view->mirror;
+    bool is_complete = true;
     if (mirror->problem.len > 0) {
         ctl_note(view->ctl, "%s: the source: %.*s", view->name, TEXT_ARG(mirror->problem));
     }
     for (int32_t i = 0; i < mirror->n_notes; i++) {
         const struct describe_mirrors_response_note *note = &mirror->notes[i];
+        const struct describe_mirrors_response_topic *topic =
+            admin_mirrored_topic(&selected, note->topic);
+        if (topic == NULL && view->selected.n > 0) {
+            continue;
+        }
+        is_complete &= note->topic.len == 0 || (topic != NULL && topic->state < MIRROR_STOPPING &&
+                                                text_is(topic->mirror, view->name));
         struct text subject = note->topic.len > 0 ? note->topic : mirror->name;
         ctl_note(view->ctl, "%.*s: %.*s", TEXT_ARG(subject), TEXT_ARG(note->text));
     }
+    return is_complete;
+}
+
+static bool mirror_put_status(const struct mirror_view *view)
+{
+    bool is_well = mirror_put_topics(view);
+    is_well &= mirror_note_findings(view);
     mirror_note_groups(view);
+    return is_well;
 }
 
 void run_mirror_status(struct ctl *ctl)
@@ -159,8 +201,7 @@ void run_mirror_status(struct ctl *ctl)
     bool waits = args_has(&ctl->args, FLAG_WAIT), is_well = true;
     if (ctl->args.n_names > 0) {
         if (mirror_open(ctl, mirror_operands(ctl), &view) && (!waits || mirror_await_copy(&view))) {
-            is_well = mirror_put_topics(&view);
-            mirror_note_findings(&view);
+            is_well = mirror_put_status(&view);
         }
     } else if (waits) {
         ctl_fail(ctl, CTL_USAGE, "--wait needs the name of a mirror");
@@ -175,12 +216,12 @@ void run_mirror_status(struct ctl *ctl)
                 .topics = all->topics,
                 .n_topics = (size_t)all->n_topics,
             };
-            is_well &= mirror_put_topics(&view);
-            mirror_note_findings(&view);
+            is_well &= mirror_put_status(&view);
         }
     }
     if (!is_well) {
-        ctl_fail(ctl, CTL_CHECK_FAILED, "a topic has failed, or has late writes at the source");
+        ctl_fail(ctl, CTL_CHECK_FAILED,
+                 "a topic has failed, is not copied, or has late writes at the source");
     }
 }
 
@@ -193,6 +234,8 @@ static const struct mirror_group_words {
     [MIRROR_GROUP_ACTIVE] = { "active", "stop its consumers at the source" },
     [MIRROR_GROUP_AHEAD] = { "ahead", "wait: it has read records that are not here" },
     [MIRROR_GROUP_MOVED] = { "moved", "none: it consumes here" },
+    [MIRROR_GROUP_SPLIT] = { "split", "it has consumed in both clusters: stop it in one. To go on "
+                                      "at the source's offsets, delete the group here" },
 };
 
 static bool mirror_group_may_move(const struct describe_mirrors_response_group *group)
@@ -245,7 +288,8 @@ static const char *mirror_groups_awaited(const struct mirror_view *view, int64_t
         if (!mirror_group_is_named(names, group->name)) {
             continue;
         }
-        if (!mirror_group_may_move(group) || !mirror_is_since(view, group->synced_ms, since_ms)) {
+        bool is_settled = mirror_group_may_move(group) || group->state == MIRROR_GROUP_SPLIT;
+        if (!is_settled || !mirror_is_since(view, group->synced_ms, since_ms)) {
             const char *part =
                 group->state == MIRROR_GROUP_ACTIVE ? "consumers to stop" : "offsets";
             return arena_printf(&view->ctl->admin.arena, "%.*s's %s", TEXT_ARG(group->name), part)
@@ -275,7 +319,7 @@ void run_mirror_groups(struct ctl *ctl)
     int64_t began_ms = view.asked_ms;
     while (args_has(&ctl->args, FLAG_WAIT) &&
            (awaited = mirror_groups_awaited(&view, began_ms)) != NULL) {
-        if (!mirror_poll(&view, awaited)) {
+        if (!mirror_check_running(&view) || !mirror_poll(&view, awaited)) {
             return;
         }
     }
@@ -292,6 +336,10 @@ void run_mirror_groups(struct ctl *ctl)
             output_number(&ctl->output, groups[i].n_topics);
             output_number(&ctl->output, groups[i].synced_ms);
             output_text(&ctl->output, text_of(MIRROR_GROUP_WORDS[state].next));
+            if (state == MIRROR_GROUP_SPLIT && args_has(&ctl->args, FLAG_WAIT)) {
+                ctl_fail(ctl, CTL_CHECK_FAILED, "%.*s: its offsets at the source are not copied",
+                         TEXT_ARG(groups[i].name));
+            }
         }
     }
     for (size_t k = 0; k < names.n; k++) {

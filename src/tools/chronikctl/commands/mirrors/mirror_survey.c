@@ -87,6 +87,19 @@ static void survey_read_rights(const struct mirror_survey *s)
     }
 }
 
+static bool survey_follows_us(const struct mirror_survey *s,
+                              const struct describe_mirrors_response_topic *there)
+{
+    for (int32_t i = 0; there->state < MIRROR_STOPPING && i < s->their_mirrors->n_mirrors; i++) {
+        const struct describe_mirrors_response_mirror *mirror = &s->their_mirrors->mirrors[i];
+        if (text_equal(mirror->name, there->mirror)) {
+            return text_equal(admin_mirror_setting(mirror, MIRROR_SOURCE_CLUSTER_ID),
+                              s->ours.metadata->cluster_id);
+        }
+    }
+    return false;
+}
+
 /* Returns what becomes of the topic. It fails back if the source's is a copy of ours, unless ours
  * has followed that one since: each attachment raises the first epoch. */
 static const char *survey_plan(const struct mirror_survey *s,
@@ -94,13 +107,16 @@ static const char *survey_plan(const struct mirror_survey *s,
 {
     const struct topic *ours = topics_find(&s->ours, topic->name);
     const struct describe_mirrors_response_topic *there, *here;
+    there = admin_mirrored_topic(s->their_mirrors, topic->name);
+    here = admin_mirrored_topic(s->our_mirrors, topic->name);
+    if (there != NULL && ours == NULL && survey_follows_us(s, there)) {
+        return "skip: fail over there first";
+    }
     if (ours == NULL) {
         return "copy";
     }
-    there = admin_mirrored_topic(s->their_mirrors, topic->name);
-    here = admin_mirrored_topic(s->our_mirrors, topic->name);
     if (here != NULL && here->state != MIRROR_STOPPED) {
-        return "skip: another mirror has it";
+        return "skip: a mirror has it";
     }
     if (there == NULL || !uuid_equal(&there->source_topic_id, &ours->metadata->topic_id) ||
         (here != NULL && here->first_epoch > there->first_epoch)) {
@@ -113,7 +129,7 @@ static const char *survey_plan(const struct mirror_survey *s,
     for (int32_t i = 0; i < there->n_partitions; i++) {
         to->source_epoch = (int32_t)max_i64(to->source_epoch, there->partitions[i].leader_epoch);
     }
-    return "fail back";
+    return there->state < MIRROR_STOPPING ? "switch over" : "fail back";
 }
 
 static void survey_put_topic(const struct mirror_survey *s, const struct topic *topic,
@@ -173,6 +189,69 @@ static void survey_topics(struct mirror_survey *s)
             admin_describe_configs(admin, admin_topic_resources(admin, &batch), NULL, 0);
         for (size_t i = 0; settings != NULL && i < batch.n; i++) {
             survey_put_topic(s, &batch.items[i], settings);
+        }
+    }
+}
+
+/* ---- failing back -----------------------------------------------------------------------------*/
+
+/* Compares two values of a limit of retention, or of cleanup.policy. */
+static bool survey_keeps_less(struct text theirs, struct text ours)
+{
+    int64_t their_limit, our_limit;
+    if (!text_to_i64(theirs, &their_limit) || !text_to_i64(ours, &our_limit)) {
+        return !text_equal(theirs, ours);
+    }
+    return their_limit >= 0 && (our_limit < 0 || their_limit < our_limit);
+}
+
+static void survey_compare_setting(const struct mirror_survey *s, const struct topics *theirs,
+                                   const struct topics *ours, const char *name)
+{
+    const struct text *there = topics_setting(&s->source->admin, theirs, name);
+    const struct text *here = topics_setting(&s->ctl->admin, ours, name);
+    for (size_t i = 0; there != NULL && here != NULL && i < ours->n; i++) {
+        if (survey_keeps_less(there[i], here[i])) {
+            ctl_fail(s->ctl, CTL_CHECK_FAILED,
+                     "%s: %s is %.*s at the source, and would delete records that %.*s keeps here: "
+                     "change it there, or add --force",
+                     ours->items[i].name, name, TEXT_ARG(there[i]), TEXT_ARG(here[i]));
+        }
+    }
+}
+
+/* A topic that fails back gets the source's log start and settings. Refuses if that would delete
+ * records of its own. */
+static void survey_failback(const struct mirror_survey *s)
+{
+    size_t n = (size_t)s->attach->n_topics;
+    const struct topics theirs = { s->theirs.metadata, ctl_items(s->ctl, n, topic), n };
+    const struct topics ours = { s->ours.metadata, ctl_items(s->ctl, n, topic), n };
+    for (size_t i = 0; i < n; i++) {
+        theirs.items[i] = *topics_find(&s->theirs, s->attach->topics[i].name);
+        ours.items[i] = *topics_find(&s->ours, s->attach->topics[i].name);
+    }
+    survey_compare_setting(s, &theirs, &ours, "cleanup.policy");
+    survey_compare_setting(s, &theirs, &ours, "retention.ms");
+    survey_compare_setting(s, &theirs, &ours, "retention.bytes");
+    topics_measure(&s->ctl->admin, &ours);
+    for (size_t i = 0; i < n; i++) {
+        const struct topic *there = &theirs.items[i], *here = &ours.items[i];
+        for (int32_t k = 0;
+             k < min_i64(there->metadata->n_partitions, here->metadata->n_partitions); k++) {
+            int64_t start = here->stats[k].start;
+            int64_t below = min_i64(there->stats[k].start, here->stats[k].end);
+            if (start < 0 || below < 0) {
+                ctl_fail(
+                    s->ctl, CTL_FAILED,
+                    "%s-%d lacks a leader in one of the clusters: try again, or narrow --topics",
+                    here->name, k);
+            } else if (start < below) {
+                ctl_fail(s->ctl, CTL_CHECK_FAILED,
+                         "%s-%d: the source has deleted offsets %lld to %lld, which are still "
+                         "here; --force deletes them here too",
+                         here->name, k, (long long)start, (long long)below - 1);
+            }
         }
     }
 }
@@ -262,6 +341,9 @@ bool mirror_survey(struct mirror_source *source, const struct text settings[MIRR
     if (ctl->shell.code != CTL_UNREACHABLE) {
         survey_topics(&s);
         ctl_flush(ctl);
+        if (attach->n_topics > 0 && !args_has(&ctl->args, FLAG_FORCE)) {
+            survey_failback(&s);
+        }
         size_t n_rules = s.patterns[MIRROR_ACLS_INCLUDE] != NULL ? survey_rules(&s) : 0;
         ctl_note(ctl,
                  "topics: %zu, groups: %lld, access rules: %zu. Those on which the login lacks "

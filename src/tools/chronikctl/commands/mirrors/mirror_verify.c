@@ -141,14 +141,22 @@ static bool verify_partition(struct verification *v,
                          (long long)min_i64(end, there.end), (long long)max_i64(end, there.end) - 1,
                          there.end < end ? "here" : "at the source");
     }
+    bool is_equal = finding.data == NULL;
+    if (is_equal && there.end > end) {
+        finding = arena_printf(&ctl->admin.arena, "offsets %lld to %lld are not copied yet",
+                               (long long)end, (long long)there.end - 1);
+    } else if (is_equal && there.start < start) {
+        finding = arena_printf(&ctl->admin.arena, "offsets %lld to %lld were deleted here",
+                               (long long)there.start, (long long)start - 1);
+    }
     output_text(&ctl->output, topic->name);
     output_number(&ctl->output, index);
-    output_text(&ctl->output, text_of(finding.data == NULL ? "ok" : "bad"));
+    output_text(&ctl->output, text_of(is_equal ? "ok" : "bad"));
     output_number(&ctl->output, start);
     output_number(&ctl->output, end);
     output_number(&ctl->output, v->n_compared);
     output_text(&ctl->output, finding);
-    return finding.data == NULL;
+    return is_equal;
 }
 
 static bool verify_measure(struct verify_side *side, const char *topic)
@@ -202,7 +210,7 @@ void run_mirror_verify(struct ctl *ctl)
         .there = { .admin = &source->admin,
                    .records = ctl_items(ctl, VERIFY_WINDOW, verify_record) },
     };
-    bool is_equal = true;
+    bool is_equal = mirror_note_findings(&view);
     for (size_t i = 0; i < view.n_topics; i++) {
         is_equal &= verify_topic(&v, &view.topics[i]);
     }
