@@ -82,6 +82,7 @@ const struct coord_machine coord_machines[COORD_KINDS] = {
         .state_new = registry_new,
         .state_free = registry_free,
         .refusal = registry_refusal,
+        .parse = registry_parse,
         .apply = registry_apply,
         .loaded = registry_loaded,
         .hash = registry_hash,

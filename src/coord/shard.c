@@ -12,6 +12,7 @@
 #include "shard.h"
 
 #include <chronik/base/states.h>
+#include <chronik/io/job.h>
 #include <chronik/replica/remote.h>
 #include <chronik/storage/producers.h>
 #include <errno.h>
@@ -21,6 +22,7 @@ enum {
     LOAD_BYTES = 1 << 20,
     LOAD_UNIT_BYTES = 256, /* for loop_spend(): a read from the log's tail copies small batches */
     LOAD_RECORDS = 300,    /* of a turn of the loop: about a million instructions' worth */
+    LOAD_JOB_BYTES = 128 << 10, /* a larger value is parsed in a job */
     RETRY_S = 5,
     INFLATED_MAX = 256 << 20,
 };
@@ -285,38 +287,61 @@ static struct coord_record shard_record_of(const struct batch *batch, const stru
 
 /* ---- clients' batches -------------------------------------------------------------------------*/
 
+coord_parser *coord_parser_of(const struct coord *coord, const struct partition *p)
+{
+    const struct coord_shard *shard = coord_shard_of(coord, p);
+    return shard != NULL ? machine_of(shard)->parse : NULL;
+}
+
+const void **coord_parse_batch(coord_parser *parse, const struct batch *batch, size_t max_bytes,
+                               struct arena *arena)
+{
+    struct codec_scratch scratch = { 0 };
+    struct record_iter it;
+    struct record from;
+    const void **parsed = NULL;
+    if (record_iter_init(&it, batch, max_bytes, &scratch) == 0) {
+        parsed = arena_alloc_array(arena, (size_t)batch->count, sizeof *parsed);
+        for (size_t i = 0; record_iter_next(&it, &from); i++) {
+            const struct coord_record record = shard_record_of(batch, &from);
+            parsed[i] = parse(arena, &record);
+        }
+    }
+    codec_scratch_release(&scratch);
+    return parsed;
+}
+
 /* Opens the batch, as it would lie at the log's end, and has the machine check its records. That
  * runs on the loop, so max.message.bytes limits the inflated size too. */
 static enum kafka_error shard_check_batch(struct coord_shard *shard, const struct batch *batch,
-                                          struct record_iter *ret_records, const char **message)
+                                          const void **parsed, struct coord_batch *all,
+                                          const char **message)
 {
-    struct coord_batch all = { 0 };
+    struct record_iter it;
     const struct partition *p = shard->watch.partition;
     struct record from;
     if (machine_of(shard)->refusal == NULL) {
         return topic_kind_check(TOPIC_KIND_INTERNAL, TOPIC_OP_WRITE);
     }
-    if (record_iter_init(ret_records, batch, p->topic->config.max_message_bytes, &shard->scratch) !=
-        0) {
+    if (record_iter_init(&it, batch, p->topic->config.max_message_bytes, &shard->scratch) != 0) {
         *message = "uncompressed, the batch exceeds max.message.bytes: lower batch.size";
         return KAFKA_MESSAGE_TOO_LARGE;
     }
-    for (struct record_iter it = *ret_records; record_iter_next(&it, &from);) {
-        all.records = mem_grow(all.records, &all.cap, all.n + 1, sizeof *all.records);
-        all.records[all.n++] = shard_record_of(batch, &from);
+    for (; record_iter_next(&it, &from); all->n++) {
+        all->records = mem_grow(all->records, &all->cap, all->n + 1, sizeof *all->records);
+        all->records[all->n] = shard_record_of(batch, &from);
+        all->records[all->n].parsed = parsed != NULL ? parsed[all->n] : NULL;
     }
-    *message = machine_of(shard)->refusal(shard->machine, &all);
-    coord_batch_release(&all);
+    *message = machine_of(shard)->refusal(shard->machine, all);
     return *message != NULL ? KAFKA_INVALID_RECORD : KAFKA_NONE;
 }
 
 enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partition *p,
-                                              struct produce *produce)
+                                              struct produce *produce, const void **parsed)
 {
     struct coord_shard *shard = coord_shard_of(coord, p);
     struct batch batch = *produce->batch;
-    struct record_iter records;
-    struct record from;
+    struct coord_batch all = { 0 };
     produce->message = NULL;
     if (shard == NULL || shard_check(shard) != KAFKA_NONE) {
         produce->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -327,20 +352,67 @@ enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partit
         return partition_produce(p, produce); /* the original was accepted and applied */
     }
     batch.base_offset = log_end(p->log);
-    produce->error = shard_check_batch(shard, &batch, &records, &produce->message);
-    if (produce->error != KAFKA_NONE) {
-        return PRODUCE_DONE;
-    }
-    enum produce_outcome outcome = partition_produce(p, produce);
+    produce->error = shard_check_batch(shard, &batch, parsed, &all, &produce->message);
+    enum produce_outcome outcome =
+        produce->error == KAFKA_NONE ? partition_produce(p, produce) : PRODUCE_DONE;
     bool is_appended = log_end(p->log) > batch.base_offset;
-    while (is_appended && record_iter_next(&records, &from)) {
-        const struct coord_record record = shard_record_of(&batch, &from);
-        shard_apply(shard, &record);
+    for (size_t i = 0; is_appended && i < all.n; i++) {
+        shard_apply(shard, &all.records[i]);
     }
+    coord_batch_release(&all);
     return outcome;
 }
 
 /* ---- loading ----------------------------------------------------------------------------------*/
+
+/* A copy of a large record, while a job parses it. */
+struct shard_parse {
+    struct job job;
+    struct coord_shard *shard; /* NULL: unloaded meanwhile */
+    coord_parser *parser;
+    struct coord_record record;
+    struct arena arena;
+};
+
+static void shard_queue_piece(struct coord_shard *shard)
+{
+    struct coord *coord = shard->topic->coord;
+    list_push_back(&coord->pieces, &shard->piece);
+    if (!timer_is_set(&coord->load)) {
+        timer_set_in(&coord->load, 0);
+    }
+}
+
+static void shard_parse_run(struct job *job)
+{
+    struct shard_parse *parse = container_of(job, struct shard_parse, job);
+    parse->record.parsed = parse->parser(&parse->arena, &parse->record);
+}
+
+static void shard_parse_done(struct job *job)
+{
+    struct shard_parse *parse = container_of(job, struct shard_parse, job);
+    struct coord_shard *shard = parse->shard;
+    if (shard != NULL) {
+        check(shard->state == SHARD_LOADING && shard->parse == parse);
+        shard->parse = NULL;
+        shard_apply(shard, &parse->record);
+        shard_queue_piece(shard);
+    }
+    arena_release(&parse->arena);
+    free(parse);
+}
+
+static void shard_parse_start(struct coord_shard *shard, const struct coord_record *record)
+{
+    struct shard_parse *parse = shard->parse = mem_alloc(sizeof *parse);
+    *parse = (struct shard_parse){ .shard = shard,
+                                   .parser = machine_of(shard)->parse,
+                                   .record = *record };
+    parse->record.key.data = arena_dup(&parse->arena, record->key.data, record->key.len);
+    parse->record.value.data = arena_dup(&parse->arena, record->value.data, record->value.len);
+    job_start(shard->log.loop, &parse->job, shard_parse_run, shard_parse_done);
+}
 
 static void shard_fail_waits(struct coord_shard *shard)
 {
@@ -358,9 +430,13 @@ static void unload(struct coord_shard *shard)
     }
     state_move(SHARD_STATES, &shard->state, SHARD_IDLE); /* no more appends */
     log_read_cancel(&shard->read);
-    if (!list_empty(&shard->piece)) {
+    if (!list_empty(&shard->piece) || shard->parse != NULL) {
         list_remove(&shard->piece);
         chain_release(&shard->read.batches);
+    }
+    if (shard->parse != NULL) {
+        shard->parse->shard = NULL;
+        shard->parse = NULL;
     }
     timer_cancel(&shard->retry);
     shard_fail_waits(shard);
@@ -403,8 +479,13 @@ static bool apply_batch(struct coord_shard *shard, const struct batch *batch, si
             shard->is_newer = true;
             return false;
         }
-        shard_apply(shard, &record);
         shard->n_loaded++;
+        if (machine_of(shard)->parse != NULL && from.value.len > LOAD_JOB_BYTES) {
+            shard_parse_start(shard, &record);
+            *left = 0;
+            break;
+        }
+        shard_apply(shard, &record);
         size_t unit = machine_of(shard)->load_unit_bytes;
         *left -= min_u64(*left, 1 + (unit != 0 ? from.value.len / unit : 0));
     }
@@ -472,6 +553,9 @@ static void take_read(struct coord_shard *shard, size_t *left)
             shard->n_applied = 0;
         }
     }
+    if (shard->parse != NULL) {
+        return;
+    }
     if (ok && shard->slice < read->batches.n) {
         list_push_front(&shard->topic->coord->pieces, &shard->piece);
         return;
@@ -505,13 +589,9 @@ void shards_load(struct timer *timer)
 static void shard_read_done(struct log_read *read, int error)
 {
     struct coord_shard *shard = read->arg;
-    struct coord *coord = shard->topic->coord;
     shard->read_error = error;
     shard->slice = shard->n_applied = 0;
-    list_push_back(&coord->pieces, &shard->piece);
-    if (!timer_is_set(&coord->load)) {
-        timer_set_in(&coord->load, 0);
-    }
+    shard_queue_piece(shard);
 }
 
 static void load_more(struct coord_shard *shard)

@@ -29,8 +29,9 @@ struct coord_shard {
 
     struct timer retry; /* retries after a failure */
     struct log_read read;
-    struct list piece; /* in coord->pieces: what was read waits to be applied */
-    bool is_at_end;    /* a load has read everything, and waits for the high watermark */
+    struct list piece;         /* in coord->pieces: what was read waits to be applied */
+    bool is_at_end;            /* a load has read everything, and waits for the high watermark */
+    struct shard_parse *parse; /* the piece waits for this job instead; or NULL */
     int read_error;
     size_t slice, n_applied; /* progress: bytes of that slice */
     int64_t next;            /* offset to be applied next */

@@ -50,6 +50,7 @@ struct coord_machine {
     /* Returns why a client may not produce the records, or NULL if it may. Without this function
      * clients may not write, and the topic is internal. */
     const char *(*refusal)(const void *state, const struct coord_batch *batch);
+    coord_parser *parse; /* optional */
     /* Total, deterministic, no I/O. */
     void (*apply)(void *state, const struct coord_record *record);
     /* All of the log is applied: timers start here. Called again after a mirror has appended. */
@@ -120,16 +121,25 @@ void coord_follow_listeners(struct coord *coord);
 void coord_topic_changed(struct coord *coord, const struct image_topic *topic);
 void coord_topic_deleted(struct coord *coord, const struct image_topic *topic);
 
+/* Returns the parser of the machine that lives in the partition, or NULL. */
+coord_parser *coord_parser_of(const struct coord *coord, const struct partition *p);
+
+/* Returns the parser's result for each record of a valid batch; NULL if that inflates to more than
+ * `max_bytes`. For jobs. */
+const void **coord_parse_batch(coord_parser *parse, const struct batch *batch, size_t max_bytes,
+                               struct arena *arena);
+
 /* The slow path of coord_produce(). */
 enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partition *p,
-                                              struct produce *produce);
+                                              struct produce *produce, const void **parsed);
 
 /* As partition_produce(). If a machine lives in the partition, it has to accept every record
- * (INVALID_RECORD), and applies them; while it loads, the error is retriable. */
+ * (INVALID_RECORD), and applies them; while it loads, the error is retriable. `parsed` is the
+ * result of coord_parse_batch(), or NULL. */
 static inline enum produce_outcome coord_produce(struct coord *coord, struct partition *p,
-                                                 struct produce *produce)
+                                                 struct produce *produce, const void **parsed)
 {
-    return p->topic->has_machine ? coord_produce_to_machine(coord, p, produce)
+    return p->topic->has_machine ? coord_produce_to_machine(coord, p, produce, parsed)
                                  : partition_produce(p, produce);
 }
 

@@ -32,7 +32,12 @@ struct coord_record {
     bool control;       /* the marker that ends a transaction */
     struct bytes key;
     struct bytes value; /* data NULL: a tombstone */
+    const void *parsed; /* by the machine's coord_parser; NULL: not yet */
 };
+
+/* Does the slow part of applying a record, in a job. The result lies wholly in the arena, or is
+ * NULL. */
+typedef const void *coord_parser(struct arena *arena, const struct coord_record *record);
 
 /* Records to be appended together. Views live in the batch's arena, or as long as the caller says.
  * Zero-initialised is empty and valid. */

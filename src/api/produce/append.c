@@ -11,7 +11,7 @@ static enum produce_outcome append_part(struct produce_state *state, struct prod
     part->produce.from_zero =
         request->header.api_version >= 12 && (part->batch.attributes & BATCH_TRANSACTIONAL) != 0;
     enum produce_outcome outcome =
-        coord_produce(request->api->coord, part->partition, &part->produce);
+        coord_produce(request->api->coord, part->partition, &part->produce, part->parsed);
     if (outcome == PRODUCE_DONE) {
         part->error = part->produce.error;
         part->message = part->produce.message;

@@ -45,6 +45,8 @@ struct produce_part {
     struct batch_fault *faults; /* single records that are refused; NULL: none */
     size_t n_faults;
     struct part_schemas *schemas; /* NULL: its topic checks none */
+    coord_parser *parser;         /* of the machine in its partition; NULL: none */
+    const void **parsed;          /* its results */
 };
 
 struct produce_state {
@@ -56,6 +58,8 @@ struct produce_state {
     unsigned stage;    /* see 00_produce.c */
     bool failed;       /* a part had an error */
     bool has_schemas;  /* of a part, which are still to be checked */
+    bool has_parser;   /* of one part at most, which bounds `parsed` */
+    struct arena parsed;
     struct job job;
     struct list link; /* in api->no_room, or api->yields */
     struct txn_ask verify;

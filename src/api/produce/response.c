@@ -126,6 +126,9 @@ void produce_respond(struct produce_state *state)
             free(part->faults);
         }
     }
+    if (state->has_parser) {
+        arena_release(&state->parsed);
+    }
     if (state->in->acks != 0) {
         request_reply(state->request);
     } else { /* a closed connection is the only way to report an error */

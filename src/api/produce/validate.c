@@ -74,6 +74,10 @@ void produce_parse(struct produce_state *state)
         if (config->key_schemas.is_checked || config->value_schemas.is_checked) {
             produce_want_schemas(part);
         }
+        if (part->topic->has_machine && !state->has_parser) {
+            part->parser = coord_parser_of(request->api->coord, part->partition);
+            state->has_parser = part->parser != NULL;
+        }
         part->codec = config->codec;
         part->recompress = !config->keep_codec && batch_codec(&part->batch) != config->codec;
     }
@@ -136,8 +140,8 @@ static bool validate_on_loop(struct loop_share *used, struct produce_part *part)
     bool compressed = batch_codec(&part->batch) != CODEC_NONE;
     size_t max = part->rules.max_inflated, left = LOOP_INFLATED - used->inflated;
 
-    if (part->recompress || part->batch.count > LOOP_RECORDS - used->records ||
-        (compressed && left == 0)) {
+    if (part->recompress || part->parser != NULL ||
+        part->batch.count > LOOP_RECORDS - used->records || (compressed && left == 0)) {
         return false;
     }
     used->records += (int32_t)max_i64(part->batch.count, 0);
@@ -158,7 +162,7 @@ static bool produce_may_offload(const struct produce_state *state)
 {
     size_t bytes = 0;
     for (const struct produce_part *part = state->parts; part < state->parts_end; part++) {
-        if (part->error != KAFKA_NONE || part->recompress ||
+        if (part->error != KAFKA_NONE || part->recompress || part->parser != NULL ||
             batch_codec(&part->batch) != CODEC_NONE) {
             return false;
         }
@@ -175,6 +179,10 @@ static void validate_in_job(struct job *job)
         if (part->in_job) {
             validate(part, &scratch);
             produce_find_faults(part, &scratch);
+        }
+        if (part->parser != NULL && part->error == KAFKA_NONE) {
+            part->parsed = coord_parse_batch(part->parser, &part->batch, part->rules.max_bytes,
+                                             &state->parsed);
         }
     }
     codec_scratch_release(&scratch);

@@ -105,7 +105,12 @@ struct contract contract_of(struct arena *arena, const struct json_node *documen
 bool contract_equal(const struct contract *a, const struct contract *b)
 {
     return uuid_equal(&a->guid, &b->guid) && a->text_hash == b->text_hash &&
-           text_equal(a->type, b->type) && text_equal(a->references, b->references) &&
+           contract_equal_but_text(a, b);
+}
+
+bool contract_equal_but_text(const struct contract *a, const struct contract *b)
+{
+    return text_equal(a->type, b->type) && text_equal(a->references, b->references) &&
            text_equal(a->metadata, b->metadata) && text_equal(a->rule_set, b->rule_set);
 }
 

@@ -34,11 +34,12 @@ struct contract {
 struct contract contract_of(struct arena *arena, const struct json_node *document);
 
 bool contract_equal(const struct contract *a, const struct contract *b);
+bool contract_equal_but_text(const struct contract *a, const struct contract *b);
 
 /* Returns the schema's text, without its escapes. */
 struct text contract_text(struct arena *arena, const struct contract *contract);
 
-/* Writes the parts as members. */
+/* Writes the parts as members, the text last. */
 void contract_put(struct json_writer *w, const struct contract *contract);
 
 /* Returns a property of the metadata, or a null text. */

@@ -15,7 +15,7 @@
  * Redpanda adds `seq` to its keys. A record at another offset has lost a race, and is skipped. */
 #include "entry.h"
 
-enum { ENTRY_STEPS_MAX = 200000 }; /* records are parsed on the loop */
+enum { ENTRY_STEPS_MAX = 200000 }; /* a record may be parsed on the loop */
 
 static const char *const ENTRY_KEYTYPES[] = {
     [ENTRY_SCHEMA] = "SCHEMA",   [ENTRY_CONFIG] = "CONFIG",
@@ -209,28 +209,65 @@ static bool entry_read_value(struct arena *arena, struct entry *entry,
     }
 }
 
-struct entry *entry_parse(struct arena *scratch, struct entry_key key,
-                          const struct coord_record *record)
+static size_t entry_head_bytes(size_t n_references)
+{
+    return sizeof(struct entry) + n_references * sizeof(struct entry_reference);
+}
+
+/* Returns an entry whose texts are views, or NULL if the value is unreadable. */
+static struct entry *entry_draft(struct arena *arena, struct entry_key key, struct bytes json)
 {
     const struct shape *fields = key.type == ENTRY_CONFIG ? config_fields : ENTRY_VALUE_FIELDS;
-    const struct json_node *value = entry_document(scratch, fields, record->value);
+    const struct json_node *value = entry_document(arena, fields, json);
     const struct json_node *references = doc_list(value, "references");
-    size_t head = sizeof(struct entry) + references->n * sizeof(struct entry_reference);
-    struct entry *draft = arena_zalloc(scratch, head);
+    struct entry *draft = arena_zalloc(arena, entry_head_bytes(references->n));
     draft->key = key;
-    draft->offset = record->offset;
-    draft->refs = 1;
     if (value == NULL || references->n > FORMAT_IMPORTS_MAX ||
-        !entry_read_value(scratch, draft, value)) {
+        !entry_read_value(arena, draft, value)) {
         return NULL;
     }
     for (size_t i = 0; i < references->n; i++) {
         draft->references[draft->n_references++] =
-            entry_reference_of(scratch, key.subject, &references->items[i]);
+            entry_reference_of(arena, key.subject, &references->items[i]);
     }
-    draft->bytes = entry_move_texts(draft, NULL, head);
-    struct entry *entry = memcpy(mem_alloc(draft->bytes), draft, head);
-    entry_move_texts(entry, (char *)entry, head);
+    draft->bytes = entry_move_texts(draft, NULL, entry_head_bytes(references->n));
+    return draft;
+}
+
+/* `to` has room for `from->bytes`. */
+static struct entry *entry_copy(void *to, const struct entry *from)
+{
+    size_t head = entry_head_bytes(from->n_references);
+    check(entry_move_texts(memcpy(to, from, head), to, head) == from->bytes);
+    return to;
+}
+
+struct entry *entry_parse(struct arena *scratch, struct entry_key key,
+                          const struct coord_record *record)
+{
+    const struct entry *draft =
+        record->parsed != NULL ? record->parsed : entry_draft(scratch, key, record->value);
+    if (draft == NULL) {
+        return NULL;
+    }
+    struct entry *entry = entry_copy(mem_alloc(draft->bytes), draft);
+    entry->offset = record->offset;
+    entry->refs = 1;
+    return entry;
+}
+
+struct entry *entry_parse_ahead(struct arena *arena, const struct coord_record *record)
+{
+    struct arena scratch = { 0 };
+    struct entry_key key = entry_key_parse(&scratch, record);
+    struct entry *entry = NULL;
+    if (key.type < ENTRY_TYPES && record->value.data != NULL) {
+        entry = entry_draft(&scratch, key, record->value);
+    }
+    if (entry != NULL) {
+        entry = entry_copy(arena_alloc(arena, entry->bytes), entry);
+    }
+    arena_release(&scratch);
     return entry;
 }
 
@@ -314,14 +351,34 @@ static void entry_end(struct coord_batch *batch, struct json_writer *w)
     buf_release(w->out);
 }
 
+/* Unescaping and hashing a large text takes milliseconds, and the contract has the results. So the
+ * record is written and parsed with an empty text, which is replaced afterwards. */
 void entry_write_schema(struct coord_batch *batch, struct entry_key key, int32_t id,
                         const struct contract *contract, bool is_deleted)
 {
+    struct contract blank = *contract;
+    blank.quoted = text_of("\"\"");
     struct json_writer w = entry_begin(batch, key);
     json_put_int(&w, "id", id);
-    contract_put(&w, contract);
+    contract_put(&w, &blank);
+    size_t text_end = w.out->len, more = contract->quoted.len - blank.quoted.len;
     json_put_bool(&w, "deleted", is_deleted);
     entry_end(batch, &w);
+
+    struct coord_record *record = &batch->records[batch->n - 1];
+    struct entry *entry = entry_parse_ahead(&batch->arena, record);
+    if (entry != NULL && contract_equal_but_text(&entry->contract, contract)) {
+        entry->contract = *contract;
+        entry->bytes += more;
+        record->parsed = entry;
+    }
+
+    uint8_t *value = arena_alloc(&batch->arena, record->value.len + more);
+    uint8_t *to = mempcpy(value, record->value.data, text_end - blank.quoted.len);
+    to = mempcpy(to, contract->quoted.data, contract->quoted.len);
+    memcpy(to, record->value.data + text_end, record->value.len - text_end);
+    record->value = bytes_of(value, record->value.len + more);
+    batch->bytes += more;
 }
 
 void entry_write_config(struct coord_batch *batch, struct text subject,

@@ -97,12 +97,15 @@ struct entry_reference entry_reference_of(struct arena *arena, struct text subje
 struct entry *entry_parse(struct arena *scratch, struct entry_key key,
                           const struct coord_record *record);
 
+/* Returns a value for `record->parsed`, which entry_parse() then only copies; or NULL. */
+struct entry *entry_parse_ahead(struct arena *arena, const struct coord_record *record);
+
 /* Returns the id in an unreadable value, if it stands before the damage; else 0. */
 int32_t entry_salvage_id(struct bytes value);
 
 void entry_unref(struct entry *entry);
 
-/* Add a record to the batch. */
+/* Add a record to the batch. The texts of a contract must stay until that is applied. */
 void entry_write_schema(struct coord_batch *batch, struct entry_key key, int32_t id,
                         const struct contract *contract, bool is_deleted);
 void entry_write_config(struct coord_batch *batch, struct text subject,

@@ -1,5 +1,5 @@
 /* Requests for one schema. A stored text is copied into the response on the loop; another format,
- * or the schema's tags, take a job. */
+ * the text without its escapes, or the schema's tags, take a job. */
 #include "rest.h"
 
 #include <chronik/base/hex.h>
@@ -223,7 +223,8 @@ static void show_in_job(struct rest *rest)
     struct show *show = rest->state;
     struct format_work work;
     format_work_init(&work, &rest->arena);
-    const struct format_schema *schema = view_parse_entry(&rest->view, &work, show->entry);
+    const struct format_schema *schema =
+        rest_needs_parse(rest) ? view_parse_entry(&rest->view, &work, show->entry) : NULL;
     if (show_style(rest) != FORMAT_CANONICAL) {
         show->text = view_print(&work, schema, show_style(rest));
     }
@@ -261,7 +262,7 @@ static void show_entry(struct rest *rest, const struct entry *entry, enum show_f
     } else if (form == SHOW_VERSION) {
         rest->needs_end = catalog_subject_end(rest->catalog, entry->key.subject);
     }
-    if (!rest_needs_parse(rest)) {
+    if (!rest_needs_parse(rest) && form != SHOW_TEXT) {
         show_put(rest, &show);
         return;
     }

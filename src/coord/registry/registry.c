@@ -107,6 +107,11 @@ const char *registry_refusal(const void *state, const struct coord_batch *batch)
     return catalog_refusal(&((const struct registry *)state)->catalog, batch);
 }
 
+const void *registry_parse(struct arena *arena, const struct coord_record *record)
+{
+    return entry_parse_ahead(arena, record);
+}
+
 void registry_apply(void *state, const struct coord_record *record)
 {
     struct registry *registry = state;

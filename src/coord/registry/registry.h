@@ -11,6 +11,7 @@ struct registry;
 void *registry_new(struct coord_log *log);
 void registry_free(void *state);
 const char *registry_refusal(const void *state, const struct coord_batch *batch);
+const void *registry_parse(struct arena *arena, const struct coord_record *record);
 void registry_apply(void *state, const struct coord_record *record);
 void registry_loaded(void *state);
 uint64_t registry_hash(const void *state);

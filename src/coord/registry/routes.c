@@ -17,7 +17,7 @@ static const struct rest_route {
 } REST_ROUTES[] = {
     /* clang-format off */
     { "GET",    "schemas/ids/{id}",                     rest_get_id,           LANE_READ,  0 },
-    { "GET",    "schemas/ids/{id}/schema",              rest_get_id_text,      LANE_READ,  0 },
+    { "GET",    "schemas/ids/{id}/schema",              rest_get_id_text,      LANE_PARSE, 0 },
     { "GET",    "schemas/ids/{id}/subjects",            rest_list_id_subjects, LANE_READ,  0 },
     { "GET",    "schemas/ids/{id}/versions",            rest_list_id_versions, LANE_READ,  0 },
     { "GET",    "schemas/guids/{guid}",                 rest_get_guid,         LANE_READ,  0 },
@@ -36,7 +36,7 @@ static const struct rest_route {
     { "DELETE", "subjects/{subject}/versions/{version}",
                 rest_delete_version,     LANE_WRITE, ACL_DELETE },
     { "GET",    "subjects/{subject}/versions/{version}/schema",
-                rest_get_version_text,   LANE_READ,  ACL_DESCRIBE },
+                rest_get_version_text,   LANE_PARSE, ACL_DESCRIBE },
     { "GET",    "subjects/{subject}/versions/{version}/referencedby",
                 rest_list_referrers,     LANE_READ,  ACL_DESCRIBE },
     { "POST",   "subjects/{subject}/versions/{version}/tags",

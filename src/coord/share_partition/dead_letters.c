@@ -426,7 +426,7 @@ void dead_letters_asked(struct coord *coord, struct coord_asked *asked)
                !batch_crc_ok(&append->batch)) {
         produce->error = KAFKA_CORRUPT_MESSAGE;
     } else {
-        enum produce_outcome outcome = coord_produce(coord, p, produce);
+        enum produce_outcome outcome = coord_produce(coord, p, produce, NULL);
         if (outcome == PRODUCE_WAITS) {
             return;
         }

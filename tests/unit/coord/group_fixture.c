@@ -26,6 +26,7 @@ static enum kafka_error append(struct coord_log *log, const struct coord_batch *
         record->value = keep(record->value);
         record->offset = (int64_t)fx->n_records++;
         struct coord_record copy = *record;
+        record->parsed = NULL;
         coord_machines[fx->kind].apply(fx->machine, &copy);
     }
     if (fx->commits_at_once) {

@@ -151,7 +151,7 @@ static enum kafka_error produce_keys(struct coord *coord, struct partition *p, i
                           bytes_of(NULL, 0), 0);
     }
     assert_int_equal(batch_parse(batch_builder_finish(&builder), &batch), KAFKA_NONE);
-    assert_int_equal(coord_produce(coord, p, &produce), PRODUCE_DONE);
+    assert_int_equal(coord_produce(coord, p, &produce, NULL), PRODUCE_DONE);
     batch_builder_release(&builder);
     return produce.error;
 }
