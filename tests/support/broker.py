@@ -314,6 +314,7 @@ class Kafka(Broker):
     name = "kafka"
     start_seconds = 60
     stop_code = 143  # as Java ends on SIGTERM
+    jvm = ["java", "-Xmx512m", "-cp"]
 
     def __init__(self, directory, work, overrides=None):
         super().__init__(directory, work)
@@ -342,7 +343,7 @@ class Kafka(Broker):
                   "controller.quorum.bootstrap.servers": "127.0.0.1:%d" % self.controller_port})
 
     def java(self, main, *arguments):
-        return ["java", "-Xmx512m", "-cp", self.classpath, main, *arguments]
+        return [*self.jvm, self.classpath, main, *arguments]
 
     def prepare(self):
         if os.path.exists(os.path.join(self.directory, "meta.properties")):

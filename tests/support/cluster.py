@@ -32,6 +32,10 @@ class Cluster:
     def __getitem__(self, node):
         return self.nodes[node]
 
+    @property
+    def bootstrap(self):
+        return ",".join(broker.bootstrap for broker in self.nodes.values())
+
     def start(self, order=None):
         """Starts all, or those given, in that order, and waits until they serve."""
         order = list(order or self.nodes)

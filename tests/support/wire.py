@@ -6,6 +6,7 @@ import struct
 import time
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+LATEST, EARLIEST = -1, -2
 
 
 def connect(bootstrap):
@@ -55,9 +56,16 @@ def try_fetch(connection, topic, partition, offset, max_bytes=64 << 20):
     return error, answer[at + 4:at + 4 + max(length, 0)]
 
 
-def raw_batches(connection, topic, partition):
+def list_offset(connection, topic, partition, time_ms=LATEST):
+    """ListOffsets v1."""
+    body = struct.pack(">ii", -1, 1) + string(topic) + struct.pack(">iiq", 1, partition, time_ms)
+    error, _, offset = struct.unpack(">hqq", request(connection, 2, 1, body)[-18:])
+    assert error == 0, "list offsets: error %d" % error
+    return offset
+
+
+def raw_batches(connection, topic, partition, offset=0):
     """Every batch of a partition: first offset, and bytes."""
-    offset = 0
     while data := fetch(connection, topic, partition, offset):
         while len(data) >= 61:
             base, length = struct.unpack(">qi", data[:12])

@@ -7,3 +7,6 @@ chronik_scenarios(mirror script_test $<TARGET_FILE:chronikd> $<TARGET_FILE:chron
 chronik_scenarios(mirror limits_test $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>)
 chronik_scenarios(mirror mistakes_test $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>)
 chronik_scenarios(mirror kafka_test $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>)
+chronik_run(mirror/cut_over_under_load ${CMAKE_CURRENT_SOURCE_DIR}/load_test
+            $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>)
+set_tests_properties(mirror/cut_over_under_load PROPERTIES PROCESSORS 6) # four JVMs

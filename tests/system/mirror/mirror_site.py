@@ -20,6 +20,7 @@ FAILED, MISUSED, CHECK_FAILED, UNREACHED, DENIED, MISCONFIGURED = 1, 2, 3, 69, 7
 NOT_ENOUGH_REPLICAS, TOPIC_AUTHORIZATION_FAILED, POLICY_VIOLATION = 19, 29, 44
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 QUICK = "refresh.interval.ms=200"
+JAVA = ["java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp"]
 MANUAL = pathlib.Path(ROOT, "docs/operate/mirroring.md")
 
 
