@@ -248,6 +248,9 @@ static void topics_compare_one(struct discovery *d, const struct metadata_respon
         .partitions = (int32_t)min_i64(from->n_partitions, n_here + META_BATCH_MAX),
     };
     bool differs;
+    if (topic == NULL && image_topic(discovery_image(d), from->name) != NULL) {
+        return; /* it has left the mirror during this round */
+    }
     if (topic == NULL) {
         for (int32_t i = 0; i < from->n_partitions; i++) {
             to.source_epoch = (int32_t)max_i64(to.source_epoch, from->partitions[i].leader_epoch);
