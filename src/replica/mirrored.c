@@ -147,6 +147,8 @@ int mirrored_append(struct partition *p, struct bytes batches)
 }
 
 struct abort_markers {
+    struct remote_partition *remote;
+    int error;
     struct batch_builder builder;
     struct buf batches;
     int64_t now_ms, n_open, max;
@@ -158,11 +160,17 @@ static void mirrored_add_abort(void *arg, const struct producer_state *state)
     if (state->txn_first_offset < 0 || markers->n_open++ >= markers->max) {
         return;
     }
+    bool is_committed = false;
+    if (remote_txn_outcome(markers->remote, state, &is_committed) == -EAGAIN) {
+        markers->error = -EREMOTE;
+        return;
+    }
     batch_builder_reset(&markers->builder);
     markers->builder.producer_id = state->producer_id;
     markers->builder.producer_epoch = state->epoch;
-    struct bytes marker = batch_build_marker(
-        &markers->builder, false, (int32_t)max_i64(state->coordinator_epoch, 0), markers->now_ms);
+    struct bytes marker =
+        batch_build_marker(&markers->builder, is_committed,
+                           (int32_t)max_i64(state->coordinator_epoch, 0), markers->now_ms);
     buf_put(&markers->batches, marker.data, marker.len);
 }
 
@@ -172,11 +180,13 @@ int mirrored_abort(struct partition *p, int64_t below)
     if (error != 0) {
         return error;
     }
-    struct abort_markers markers = { .now_ms = loop_wall_ms(p->replicas->loop),
+    struct abort_markers markers = { .remote = p->remote,
+                                     .now_ms = loop_wall_ms(p->replicas->loop),
                                      .max = min_i64(below - log_end(p->log), ABORTS_MAX) };
     batch_builder_init(&markers.builder);
     producers_each(log_producers(p->log), mirrored_add_abort, &markers);
-    if (markers.batches.len > 0) {
+    error = markers.error;
+    if (error == 0 && markers.batches.len > 0) {
         error = mirrored_write(p, buf_bytes(&markers.batches), APPEND_ASSIGN);
     }
     batch_builder_release(&markers.builder);
@@ -216,19 +226,56 @@ bool mirrored_may_be_cut(const struct partition *p)
                          mirrored_pending_cut(p) >= 0);
 }
 
+/* Without compaction, the holes of a source mean nothing. */
+int64_t mirrored_compacted_end(const struct partition *p)
+{
+    return p->topic->config.log.compact ? log_compaction_reach(p->log)
+                                        : log_compacted_offset(p->log);
+}
+
 bool mirrored_is_cuttable(const struct partition *p, int64_t offset)
 {
     const struct image_remote *range = remote_range(p->remote);
-    return offset >= log_local_start(p->log) && offset >= log_compacted_offset(p->log) &&
+    return offset >= log_local_start(p->log) && offset >= mirrored_compacted_end(p) &&
            (range == NULL || offset >= range->end);
+}
+
+/* R7, where no refusal was possible: the order rests on the report of a leader that had compacted
+ * less; or the cut has removed the marker of a transaction that compaction took for ended. */
+static bool mirrored_is_spoiled(const struct partition *p, int64_t cut)
+{
+    if (log_end(p->log) > cut) {
+        return cut < mirrored_compacted_end(p);
+    }
+    size_t n_open;
+    struct producer_txn *open = producers_txns(log_producers(p->log), &n_open);
+    bool is_spoiled = n_open > 0 && open[0].first < mirrored_compacted_end(p);
+    free(open);
+    return is_spoiled;
 }
 
 int64_t mirrored_pending_cut(const struct partition *p)
 {
     const struct image_mirrored *m = mirrored_metadata(p);
-    bool is_pending = m != NULL && m->cut >= 0 && log_end(p->log) > m->cut &&
-                      mirrored_predates(p->log, m->cut_epoch);
-    return is_pending ? m->cut : -1;
+    if (m == NULL || m->cut < 0 || !mirrored_predates(p->log, m->cut_epoch)) {
+        return -1;
+    }
+    bool may_copy_anew = p->role == PARTITION_BECOMING && p->recovering &&
+                         partition_metadata(p)->n_isr == 1 && m->stage == MIRROR_STAGE_COPYING &&
+                         mirrored_topic(p)->mirror_state < MIRROR_STOPPING;
+    if (may_copy_anew && mirrored_is_spoiled(p, m->cut)) {
+        return log_local_start(p->log);
+    }
+    return log_end(p->log) > m->cut ? m->cut : -1;
+}
+
+int mirrored_truncate(struct partition *p, int64_t offset, void (*done)(void *arg, int error),
+                      void *arg)
+{
+    if (p->was_mirrored) {
+        log_producers(p->log); /* a truncation rebuilds the table only if the log has one */
+    }
+    return log_truncate(p->log, offset, done, arg);
 }
 
 static void mirrored_cut_copied(struct discard *copy, int error)
@@ -254,7 +301,7 @@ static void mirrored_cut_step(struct timer *timer)
         if (log_keep_suffix(p->log, cut->offset, &cut->copy) == -EINPROGRESS) {
             return;
         }
-    } else if (!log_is_truncating(p->log) && log_truncate(p->log, cut->offset, NULL, NULL) == 0) {
+    } else if (!log_is_truncating(p->log) && mirrored_truncate(p, cut->offset, NULL, NULL) == 0) {
         mirrored_cut_stop(p);
         partition_truncated(p);
         return;

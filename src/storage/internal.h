@@ -104,6 +104,7 @@ struct log {
      * none */
     int64_t snapshot, snapshot_before;
     int64_t compacted; /* below this offset each key has at most one record */
+    int64_t reach;     /* log_compaction_reach(), if that is higher */
     bool touched;      /* it may have changed since its row was last encoded */
     bool idle;         /* the base of the checkpoints has its row */
     bool has_dir;

@@ -30,6 +30,7 @@ void mirrored_epoch_end(const struct partition *p, int32_t epoch, int32_t *ret_e
  *   -EPERM   the replica does not lead, or the partition is in another stage
  *   -EBUSY   too few replicas are in sync (R3)
  *   -ENOMEM  open transactions have used up the memory for producers
+ *   -EREMOTE the bucket has yet to tell how a transaction has ended
  *   -EAGAIN  too much of the log is uncommitted, or more work is left: call again */
 
 /* Checks whether `len` bytes of the source could be appended now. */
@@ -38,7 +39,8 @@ int mirrored_check_append(const struct partition *p, uint64_t len);
 /* Appends valid batches at their own offsets, in this leader's epoch. */
 int mirrored_append(struct partition *p, struct bytes batches);
 
-/* Aborts the open transactions, as far as their markers fit below that offset. */
+/* Aborts the open transactions, as far as their markers fit below that offset. One that the
+ * bucket shows as committed has only lost its marker, and is committed again. */
 int mirrored_abort(struct partition *p, int64_t below);
 
 /* Aborts the open transactions, and appends the reset record. */
@@ -49,14 +51,22 @@ int mirrored_seal(struct partition *p);
 /* Returns true while an operator may order a cut. Compaction and uploads rest meanwhile. */
 bool mirrored_may_be_cut(const struct partition *p);
 
+/* Returns the offset below which records may have displaced earlier ones. */
+int64_t mirrored_compacted_end(const struct partition *p);
+
 /* Returns true if a cut at `offset` would leave the log as it was when it ended there (R7). */
 bool mirrored_is_cuttable(const struct partition *p, int64_t offset);
 
-/* Returns the offset of a cut that was ordered and that this log has yet to make, or -1. */
+/* Returns the offset of a cut that was ordered and that this log has yet to make, or -1. For a new
+ * leader whose compaction has relied on what the cut removes, it is the log's start. */
 int64_t mirrored_pending_cut(const struct partition *p);
 
-/* Makes that cut on a replica that is becoming the leader, after a copy of the records to a stray
- * directory, and then advances the partition. Both calls may be repeated. */
+/* Like log_truncate(), for any replica: removing a reset brings back the producers before it. */
+int mirrored_truncate(struct partition *p, int64_t offset, void (*done)(void *arg, int error),
+                      void *arg);
+
+/* Makes the pending cut on a replica that is becoming the leader, after a copy of the records to
+ * a stray directory, and then advances the partition. Both calls may be repeated. */
 void mirrored_cut_start(struct partition *p);
 void mirrored_cut_stop(struct partition *p);
 

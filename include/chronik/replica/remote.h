@@ -62,6 +62,12 @@ void remote_close_log(struct remote_partition *rp);
 /* Returns the remote range; NULL unless tiering is on. Accepts NULL. */
 const struct image_remote *remote_range(const struct remote_partition *rp);
 
+/* Tells how a transaction has ended that is open in the leader's log. -ENOENT: it has no batch in
+ * the bucket, or `rp` is NULL. -EAGAIN: the bucket has not answered yet. */
+struct producer_state;
+int remote_txn_outcome(struct remote_partition *rp, const struct producer_state *state,
+                       bool *ret_is_committed);
+
 /* Returns true if the log has the end of the remote range, so that it may lead (rule T7). Otherwise
  * restarts the log there, and then advances the partition. */
 bool remote_may_lead(struct remote_partition *rp);

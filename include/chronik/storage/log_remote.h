@@ -48,6 +48,14 @@ int log_find_local(struct log *log, struct log_find *find);
 /* Returns the offset up to which compaction has come; it has removed nothing from there on. */
 int64_t log_compacted_offset(const struct log *log);
 
+/* Returns an offset from which on no record has displaced an earlier one, so that a truncation
+ * there loses no key. It also covers interrupted compactions, and what log_note_compaction() was
+ * told. A restart may raise it to the log's end. */
+int64_t log_compaction_reach(const struct log *log);
+
+/* Call before appending batches of another log, which may be compacted up to `reach`. */
+void log_note_compaction(struct log *log, struct bytes batches, int64_t reach);
+
 /* Returns a lower bound of the bytes from `offset` to the end. */
 uint64_t log_bytes_from(const struct log *log, int64_t offset);
 

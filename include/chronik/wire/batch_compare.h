@@ -19,4 +19,10 @@ int batches_compare(struct bytes a, struct bytes b, size_t max_inflated,
 /* Takes the first batch off `*batches`. Returns false if no whole batch is left. */
 bool batches_next(struct bytes *batches, struct batch *ret_batch);
 
+/* Returns true if some offset from `next` up to the batch's last has no record. */
+static inline bool batch_leaves_hole(const struct batch *b, int64_t next)
+{
+    return b->base_offset > next || b->count <= b->last_offset_delta;
+}
+
 #endif

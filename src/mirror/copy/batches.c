@@ -119,7 +119,7 @@ struct source_run source_batches_check(struct bytes batches, int64_t position, i
         if (run.fault != NULL) {
             break;
         }
-        run.has_hole |= b.base_offset > run.end || b.count <= b.last_offset_delta;
+        run.has_hole |= batch_leaves_hole(&b, run.end);
         run.base = run.len == 0 ? b.base_offset : run.base;
         run.end = batch_last_offset(&b) + 1;
         run.len += b.raw.len;

@@ -216,6 +216,8 @@ const char *intake_error_text(int error)
         return "the disk is full";
     case -ENOMEM:
         return "the source has too many open transactions: raise chronik.memory.bytes";
+    case -EREMOTE:
+        return "the bucket is needed to end a transaction whose marker was lost";
     case -EFBIG:
         return "a batch of the source is larger than the journal can hold";
     default:

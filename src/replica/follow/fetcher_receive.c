@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <chronik/replica/mirrored.h>
+#include <chronik/storage/log_remote.h>
 #include <inttypes.h>
 
 /* ---- records ----------------------------------------------------------------------------------*/
@@ -100,6 +101,9 @@ static bool handle_records(struct partition *p, const struct fetch_response_part
             p->topic->name, p->index, log_end(p->log), p->leader);
         fetcher_request_later(p, REPAIR_MS);
         return false;
+    }
+    if (p->topic->config.log.compact) {
+        log_note_compaction(p->log, records, from->high_watermark);
     }
     return append_fetched(p, records);
 }

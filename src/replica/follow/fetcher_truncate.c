@@ -5,7 +5,7 @@
  * operator. */
 #include "fetcher_internal.h"
 
-#include <chronik/storage/log_remote.h>
+#include <chronik/replica/mirrored.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -66,7 +66,7 @@ void fetcher_truncate(struct partition *p, int64_t offset)
     truncation->partition = p;
     p->following.streaming = false;
     p->following.truncation = truncation;
-    if (log_truncate(p->log, offset, truncated, truncation) != 0) {
+    if (mirrored_truncate(p, offset, truncated, truncation) != 0) {
         p->following.truncation = NULL;
         free(truncation);
         fetcher_request_later(p, REPAIR_MS);
@@ -98,7 +98,8 @@ void fetcher_cancel_truncation(struct partition *p)
 static void keep_and_truncate(struct partition *p, int64_t offset)
 {
     struct discard *discard = &p->following.discard;
-    bool is_spoiled = p->was_mirrored && offset < log_compacted_offset(p->log); /* R7 */
+    bool is_spoiled =
+        p->was_mirrored && log_local_start(p->log) < mirrored_compacted_end(p); /* R7 */
     if ((offset <= log_local_start(p->log) || is_spoiled) &&
         partition_refetch(p, DISCARD_DIVERGED, "an unclean election has replaced its history")) {
         return;

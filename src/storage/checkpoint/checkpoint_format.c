@@ -24,7 +24,8 @@
  *        others are those of log_txns_flags()),
  *    topic (uint16 length, bytes), damage (the same; empty: none),
  *    log start, end, high watermark, last snapshot, the one before, first offset that was not
- *        compacted: int64 each,
+ *        compacted: int64 each. The last has its bits inverted if later records have displaced
+ *        earlier ones too; releases that do not know this compact the log from its start,
  *    epochs: uint32 count, then epoch int32, start offset int64 each,
  *    segments: uint32 count, then each
  *        base, bytes, first timestamp, largest timestamp, its offset, last timestamp in the time
@@ -186,10 +187,12 @@ void image_add(struct buf *out, const struct log *log)
     buf_put_be32(out, (dir ? LOG_HAS_DIR : 0) | producers.flags | log_txns_flags(log));
     checkpoint_format_put_text(out, log->topic);
     checkpoint_format_put_text(out, log->damage_persists ? log->damage : NULL);
-    const int64_t offsets[] = {
-        log->start,    log->end, log->high_watermark, producers.snapshot, producers.snapshot_before,
-        log->compacted
-    };
+    const int64_t offsets[] = { log->start,
+                                log->end,
+                                log->high_watermark,
+                                producers.snapshot,
+                                producers.snapshot_before,
+                                log->reach > log->compacted ? ~log->compacted : log->compacted };
     image_put_numbers(out, offsets, countof(offsets));
     buf_put_be32(out, (uint32_t)log->epochs.n);
     for (size_t i = 0; i < log->epochs.n; i++) {
@@ -469,6 +472,10 @@ static bool read_log(struct bytes *rest, uint16_t version, struct store *store,
     log->snapshot = (int64_t)load_be64(at + 24);
     log->snapshot_before = (int64_t)load_be64(at + 32);
     log->compacted = version > 1 ? (int64_t)load_be64(at + 40) : 0;
+    if (log->compacted < 0) {
+        log->compacted = ~log->compacted;
+        log->reach = log->end;
+    }
     log_txns_take_flags(log, flags);
     return topic_name_ok(text_of(log->topic)) && partition >= 0 && log->start >= 0 &&
            log->start <= log->high_watermark && log->high_watermark <= log->end &&

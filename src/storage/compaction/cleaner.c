@@ -190,6 +190,7 @@ static void cleaner_install(struct cleaner *cleaner)
     run->plan = NULL;
     run->out = NULL;
     log_segment_of(cleaner->log, first->base, &at);
+    cleaner->log->reach = max_i64(cleaner->log->reach, run->compaction.known);
     log_replace(cleaner->log, at, (uint32_t)(run->to - run->from), plan, file);
     log_txns_forget(log_txns(cleaner->log), plan->base,
                     min_i64(run->files[run->to - 1].end, run->compaction.known));

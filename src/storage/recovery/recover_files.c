@@ -183,6 +183,7 @@ void recover_replace(struct log *log, const struct journal_record *record)
     while (from + n < log->n_segments && log->segments[from + n]->base < record->offset) {
         n++;
     }
+    log->reach = log->end; /* only segments that the checkpoint covers are compacted */
     log_take_segments(log, from, n);
     segment->swapping = true;
     segment->closed = from < log->n_segments;
@@ -282,6 +283,7 @@ int recover_truncate(struct recovery *r, struct log *log, int64_t offset)
     log_take_segments(log, keep, n_gone);
     log->end = log->durable_end = offset;
     log->high_watermark = min_i64(log->high_watermark, offset);
+    log->compacted = min_i64(log->compacted, offset);
     epochs_truncate(&log->epochs, offset);
 
     struct segment *last = log_last_segment(log);

@@ -2,6 +2,7 @@
 #include "recover.h"
 #include "storage/transactions/log_txns.h"
 
+#include <chronik/wire/batch_compare.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -90,6 +91,9 @@ bool recovery_add_log(struct recovery *r, struct log *log)
 
 void recovery_add_batch(const struct recovery *r, struct log *log, const struct batch *b)
 {
+    if (batch_leaves_hole(b, log->end) || (log->reach > 0 && log->reach == log->end)) {
+        log->reach = batch_last_offset(b) + 1;
+    }
     segment_add(log_last_segment(log), &log->config, b, batch_last_offset(b), r->now_ms);
     log_apply_txn(log, b);
     log_apply_batch(log, b, r->now_ms);

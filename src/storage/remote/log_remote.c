@@ -4,6 +4,8 @@
 #include "storage/transactions/log_txns.h"
 #include "storage/truncate/log_op_job.h"
 
+#include <chronik/wire/batch_compare.h>
+
 void log_set_remote(struct log *log, struct log_remote *remote)
 {
     log->remote = remote;
@@ -18,6 +20,23 @@ void log_forget_remote_aborted(struct log *log)
 int64_t log_compacted_offset(const struct log *log)
 {
     return log->compacted;
+}
+
+int64_t log_compaction_reach(const struct log *log)
+{
+    return max_i64(log->compacted, log->reach);
+}
+
+void log_note_compaction(struct log *log, struct bytes batches, int64_t reach)
+{
+    struct batch b;
+    for (int64_t next = log->end; reach > log->reach && batches_next(&batches, &b);
+         next = batch_last_offset(&b) + 1) {
+        if (batch_leaves_hole(&b, next)) {
+            log->reach = reach;
+            log_touch(log);
+        }
+    }
 }
 
 uint64_t log_bytes_from(const struct log *log, int64_t offset)

@@ -478,6 +478,7 @@ int log_truncate(struct log *log, int64_t offset, void (*done)(void *arg, int er
     log->durable_end = min_i64(log->durable_end, offset);
     log->high_watermark = min_i64(log->high_watermark, offset);
     log->compacted = min_i64(log->compacted, offset);
+    log->reach = offset > log->start ? log->reach : 0;
     return 0;
 }
 

@@ -11,6 +11,7 @@
 #include "replica/remote/internal.h"
 
 #include <chronik/storage/producers.h>
+#include <errno.h>
 #include <inttypes.h>
 
 static int64_t restart_offset(const struct remote_partition *rp)
@@ -220,19 +221,38 @@ static void lost_markers_add(void *arg, const struct producer_state *state)
     }
 }
 
-static void lost_marker_write(struct remote_partition *rp, const struct producer_state *state,
-                              const struct remote_index *index)
+/* The index of the last segment has the transaction if it was aborted. */
+int remote_txn_outcome(struct remote_partition *rp, const struct producer_state *state,
+                       bool *ret_is_committed)
+{
+    if (rp == NULL || rp->log == NULL || rp->range.manifest == 0 ||
+        state->txn_first_offset >= rp->range.end) {
+        return -ENOENT;
+    }
+    const struct manifest *manifest = remote_readable_manifest(rp);
+    struct remote_block *block;
+    if (manifest == NULL ||
+        cache_index(rp, &manifest->segments[manifest->n_segments - 1], &block) != 0) {
+        return -EAGAIN;
+    }
+    *ret_is_committed = true;
+    for (uint32_t i = 0; i < block->index.n_aborted; i++) {
+        struct aborted_txn txn = remote_index_aborted(&block->index, i);
+        *ret_is_committed &= txn.producer_id != state->producer_id || txn.last < rp->range.end;
+    }
+    return 0;
+}
+
+static void lost_marker_write(struct remote_partition *rp, const struct producer_state *state)
 {
     struct produce produce = { 0 };
     struct txn_marker marker = {
         .producer_id = state->producer_id,
         .epoch = state->epoch,
-        .committed = true,
         .coordinator_epoch = (int32_t)max_i64(state->coordinator_epoch, 0),
     };
-    for (uint32_t i = 0; i < index->n_aborted; i++) {
-        struct aborted_txn txn = remote_index_aborted(index, i);
-        marker.committed &= txn.producer_id != marker.producer_id || txn.last < rp->range.end;
+    if (remote_txn_outcome(rp, state, &marker.committed) != 0) {
+        return;
     }
     int64_t end = log_end(rp->log);
     if (partition_end_txn(rp->partition, &marker, &produce) == PRODUCE_WAITS) {
@@ -249,12 +269,10 @@ static void lost_marker_write(struct remote_partition *rp, const struct producer
 }
 
 /* A transaction with batches in the bucket has ended (rule T2). If it is open in the leader's log,
- * then its marker was lost with the disks, and its coordinator will not send another. The index of
- * the last segment has it if it was aborted. */
+ * then its marker was lost with the disks, and its coordinator will not send another. */
 void restart_end_txns(struct remote_partition *rp)
 {
     struct lost_markers lost = { .below = rp->range.end };
-    struct remote_block *block;
     size_t n_open;
     if (rp->range.manifest == 0 || log_is_searching_txns(rp->log)) {
         return;
@@ -264,12 +282,8 @@ void restart_end_txns(struct remote_partition *rp)
         producers_each(log_producers(rp->log), lost_markers_add, &lost);
     }
     free(open);
-    const struct manifest *manifest = lost.n > 0 ? remote_readable_manifest(rp) : NULL;
-    if (manifest != NULL &&
-        cache_index(rp, &manifest->segments[manifest->n_segments - 1], &block) == 0) {
-        for (size_t i = 0; i < lost.n; i++) {
-            lost_marker_write(rp, &lost.states[i], &block->index);
-        }
+    for (size_t i = 0; i < lost.n; i++) {
+        lost_marker_write(rp, &lost.states[i]);
     }
     free(lost.states);
 }
