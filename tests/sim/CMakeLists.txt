@@ -56,6 +56,15 @@ add_executable(sim
   faults/nemesis_rival.c
   faults/nemesis_rot.c
   faults/nemesis_voters.c
+  mirror/ledger.c
+  mirror/ledger_rules.c
+  mirror/pair.c
+  mirror/pair_faults.c
+  mirror/pair_group.c
+  mirror/pair_operator.c
+  mirror/pair_reader.c
+  mirror/pair_writers.c
+  mirror/script.c
   workload/consumer.c
   workload/deleter.c
   workload/drainer.c
@@ -121,11 +130,12 @@ chronik_run(sim/queue sim --seed 2000000 --seeds ${queued})
 chronik_run(sim/tiered sim --seed 3000000 --seeds ${tiered})
 chronik_run(sim/registry sim --seed 5000000 --seeds ${queued})
 set_tests_properties(sim/registry PROPERTIES LABELS "release;sanitized")
+chronik_run(sim/mirror sim --seed 6000000 --seeds ${tiered})
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)
 set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/drives sim/queue sim/tiered
-  PROPERTIES LABELS "release;sanitized")
+  sim/mirror PROPERTIES LABELS "release;sanitized")
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first
 set_tests_properties(sim/lives PROPERTIES PROCESSORS 2 TIMEOUT 3600)
 chronik_check(sim $<TARGET_FILE:sim> --seed 1 --seeds 60 DEPENDS sim)

@@ -2,17 +2,18 @@
 #include "life.h"
 
 #include "faults/nemesis.h"
+#include "mirror/pair.h"
 
 #include <chronik/meta/features.h>
 #include <stdio.h>
 
 /* ---- birth ------------------------------------------------------------------------------------*/
 
-static char *peers_of(const struct life_plan *plan)
+static char *peers_of(const struct life_plan *plan, char cluster)
 {
     struct buf text = { 0 };
     for (unsigned i = 0; i < plan->n_voters; i++) {
-        buf_printf(&text, "%s%u@n%u:%d", i == 0 ? "" : ",", i + 1, i + 1, NODE_PEER_PORT);
+        buf_printf(&text, "%s%u@%c%u:%d", i == 0 ? "" : ",", i + 1, cluster, i + 1, NODE_PEER_PORT);
     }
     buf_put_u8(&text, 0);
     return (char *)text.data;
@@ -29,16 +30,16 @@ static char *members_of(unsigned n)
     return (char *)text.data;
 }
 
-static void be_born(struct life *life)
+void life_add_nodes(struct life *life, char cluster)
 {
     const struct life_plan *plan = &life->plan;
-    char *peers = plan->n_voters > 1 ? peers_of(plan) : NULL;
-    network_open(&life->network, 100000);
+    char *peers = plan->n_voters > 1 ? peers_of(plan, cluster) : NULL;
     history_init(&life->history);
     life->nodes = mem_zalloc_array(plan->n_nodes, sizeof *life->nodes);
     for (unsigned i = 0; i < plan->n_nodes; i++) {
         bool votes = i < plan->n_voters;
-        node_init(&life->nodes[i], (int32_t)i + 1, votes ? peers : NULL, plan->drive_bytes);
+        node_init(&life->nodes[i], cluster, (int32_t)i + 1, votes ? peers : NULL,
+                  plan->drive_bytes);
         if (!votes) {
             node_joins(&life->nodes[i], members_of(i));
         }
@@ -47,6 +48,13 @@ static void be_born(struct life *life)
     for (unsigned i = 0; i < plan->n_nodes; i++) {
         life->nodes[i].watch = life->watch;
     }
+}
+
+static void be_born(struct life *life)
+{
+    const struct life_plan *plan = &life->plan;
+    network_open(&life->network, 100000);
+    life_add_nodes(life, 'n');
     if (plan->rest_ns > 0) {
         watch_retention(life->watch);
     }
@@ -591,21 +599,26 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
     life->world.verbose = options->verbose;
     life->world.detail = options->detail;
     life->world.hashes = options->hashes;
-    if (seed >= LIFE_SEEDS_WITH_REGISTRY) {
-        draw_life_with_registry(&life->plan, seed);
-    } else {
+    bool is_pair = seed >= LIFE_SEEDS_WITH_MIRROR;
+    if (seed < LIFE_SEEDS_WITH_REGISTRY) {
         draw_life(&life->plan, seed);
+    } else if (!is_pair) {
+        draw_life_with_registry(&life->plan, seed);
     }
     const struct life_plan *plan = &life->plan;
-    if (options->only != NULL && plan_is_of_kind(plan, options->only) == 0) {
+    if (options->only != NULL && (is_pair || plan_is_of_kind(plan, options->only) == 0)) {
         *ret_result = (struct life_result){ .ok = true, .skipped = true };
         world = NULL;
         memory_drop(NULL);
         return;
     }
-    describe(&life->plan);
-    be_born(life);
-    live(life);
+    if (is_pair) {
+        pair_live(life);
+    } else {
+        describe(&life->plan);
+        be_born(life);
+        live(life);
+    }
     note("the end: %s", life->world.failed ? "a promise was broken" : "all promises were kept");
     for (unsigned i = 0; i < life->plan.n_nodes && life->world.failed; i++) {
         node_explain(&life->nodes[i]);

@@ -41,6 +41,9 @@ enum { LIFE_SEEDS_WITH_BUCKET = 3000000 };
 /* Seeds from here on have a schema registry (schemas.h), and some drives, rules or a bucket. */
 enum { LIFE_SEEDS_WITH_REGISTRY = 5000000 };
 
+/* Seeds from here on have two clusters, which mirror each other (mirror/pair.h). */
+enum { LIFE_SEEDS_WITH_MIRROR = 6000000 };
+
 /* Mean times between faults of nodes with several drives; 0: none. */
 struct drives_plan {
     bool several;
@@ -196,6 +199,9 @@ struct life_options {
 };
 
 void life_run(uint64_t seed, const struct life_options *options, struct life_result *ret_result);
+
+/* Makes the plan's nodes and their watch; `cluster` is as for node_init(). */
+void life_add_nodes(struct life *life, char cluster);
 
 /* Returns 1 if the plan is of the kind with that name, 0 if not, and -1 for an unknown name. */
 int plan_is_of_kind(const struct life_plan *plan, const char *name);

@@ -116,6 +116,9 @@ static void look_at_partition(struct watch *watch, struct node *node, struct par
     watch_check_retention(watch, w, node, p);
     watch_check_deletion(watch, w, node, p);
     watch_check_new_state(watch, w, node);
+    if (watch->observe != NULL) {
+        watch->observe(watch->observer, p);
+    }
 }
 
 /* What a failed sync should have made durable is lost, and the next one says nothing of it: the
@@ -267,6 +270,13 @@ void watch_one_cluster(struct watch *watch)
 void watch_allow_loss(struct watch *watch)
 {
     watch->allows_loss = true;
+}
+
+void watch_mirrors(struct watch *watch, void (*observe)(void *arg, const struct partition *p),
+                   void *arg)
+{
+    watch->observe = observe;
+    watch->observer = arg;
 }
 
 struct watch *watch_new(struct node *nodes, unsigned n_nodes, struct history *history)

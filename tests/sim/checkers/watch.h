@@ -114,6 +114,10 @@ void watch_one_cluster(struct watch *watch);
 /* The topics of the history may have unclean elections. */
 void watch_allow_loss(struct watch *watch);
 
+/* Topics may be mirrored. `observe` gets each replica after each turn of its node. */
+void watch_mirrors(struct watch *watch, void (*observe)(void *arg, const struct partition *p),
+                   void *arg);
+
 /* Returns what the object store calls, with the watch as its argument (watch_remote.c). */
 const struct bucket_events *watch_bucket(struct watch *watch, uint64_t delete_delay_ns);
 

@@ -135,6 +135,9 @@ struct watch {
     struct guest *guest;                             /* NULL: nobody is denied anything */
     struct schema_model *schemas;                    /* NULL: there is no registry */
 
+    void (*observe)(void *arg, const struct partition *p); /* NULL: there are no mirrors */
+    void *observer;
+
     uint64_t delete_delay_ns; /* chronik.remote.delete.delay.ms; 0: there is no bucket */
     struct raft_seen raft[NODES_MAX];
     struct raft_history *histories;

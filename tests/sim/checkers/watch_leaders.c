@@ -1,6 +1,7 @@
 /* The watch over leaders: there is one in each epoch, and it has all that is committed. */
 #include "watch_internal.h"
 
+#include <chronik/meta/mirror.h>
 #include <inttypes.h>
 
 #include "storage/internal.h"
@@ -168,6 +169,11 @@ void watch_follow_role(struct watch *watch, struct watched *w, const struct node
         return;
     }
     int32_t epoch = p->leader_epoch % IMAGE_EPOCH_ADOPTED_MAX; /* from where legacy ones begin */
+    if (p->was_mirrored) { /* the gap would make the tables by epoch large */
+        enum { NARROW_GAP = 256 };
+        check(epoch % MIRROR_EPOCH_GAP < NARROW_GAP);
+        epoch = epoch / MIRROR_EPOCH_GAP * NARROW_GAP + epoch % MIRROR_EPOCH_GAP;
+    }
     if (r->leads_epoch != epoch) {
         r->leads_epoch = epoch;
         r->high_watermark = -1;

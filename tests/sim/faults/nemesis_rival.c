@@ -23,7 +23,7 @@ static const char *established_cluster(const struct life *life)
 static struct node *rival_new(const struct life *life, const char *cluster_id)
 {
     struct node *node = mem_zalloc(sizeof *node);
-    node_init(node, NODES_MAX + 1, NULL, life->plan.drive_bytes);
+    node_init(node, 'n', NODES_MAX + 1, NULL, life->plan.drive_bytes);
     node->machine.is_rival = true;
     node->level = LEVEL_MAX;
     node_set(node, "chronik.admin.listener=");

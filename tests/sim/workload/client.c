@@ -52,7 +52,7 @@ struct machine *client_machine(const char *name)
 
 void client_init(struct client *client, struct machine *machine, unsigned n_nodes)
 {
-    *client = (struct client){ .machine = machine, .n_nodes = n_nodes };
+    *client = (struct client){ .machine = machine, .cluster = 'n', .n_nodes = n_nodes };
 }
 
 static void be_patient(struct client_link *link)
@@ -171,7 +171,7 @@ static struct client_link *link_to(struct client *client, unsigned node)
     link->node = node;
     list_init(&link->calls);
     timer_init(&link->patience, client->machine->loop, ready_timed_out);
-    snprintf(host, sizeof host, "n%u", node + 1);
+    snprintf(host, sizeof host, "%c%u", client->cluster, node + 1);
     link->stream = stream_connect(client->machine->loop, host, NODE_CLIENT_PORT, &HANDLER, link);
     network_mark(link->stream, client);
     return link;

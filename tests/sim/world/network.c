@@ -68,6 +68,23 @@ static void set_arrival(struct side *side)
     }
 }
 
+/* Most changes hit a number and leave the message decodable. Length and correlation id stay. */
+static void segment_garble(struct segment *segment)
+{
+    enum { SPARED = 8 };
+    static const uint8_t EDGES[] = { 0, 1, 0x7f, 0x80, 0xff };
+    for (uint64_t n = between(1, 2); n > 0 && segment->len > SPARED; n--) {
+        size_t at = between(SPARED, segment->len - 1);
+        if (chance(40)) {
+            segment->data[at] += (uint8_t)(chance(50) ? 1 : -1);
+        } else if (chance(70)) {
+            segment->data[at] = EDGES[between(0, countof(EDGES) - 1)];
+        } else {
+            memset(segment->data + at, 0xff, min_u64(segment->len - at, 2u << between(0, 2)));
+        }
+    }
+}
+
 void side_send(struct side *side, enum segment_kind kind, const struct slice *slices, size_t n,
                size_t len)
 {
@@ -80,8 +97,11 @@ void side_send(struct side *side, enum segment_kind kind, const struct slice *sl
         memcpy(segment->data + at, slices[i].bytes.data, part);
         at += part;
     }
-    segment->at_ns =
-        max_u64(side->last_ns, world->now_ns + travel_ns(path_between(side, other_side(side))));
+    const struct path *path = path_between(side, other_side(side));
+    if (path->garbles > 0 && side == &side->connection->sides[1] && chance(path->garbles)) {
+        segment_garble(segment);
+    }
+    segment->at_ns = max_u64(side->last_ns, world->now_ns + travel_ns(path));
     side->last_ns = segment->at_ns;
     side->in_flight += len;
     list_push_back(&side->sent, &segment->link);
@@ -269,6 +289,9 @@ struct side *network_dial(struct machine *from, struct machine *to, uint16_t por
     struct memory *was = memory_enter(NULL);
     struct connection *c = mem_zalloc(sizeof *c);
     struct machine *machines[2] = { from, to };
+    if (network->paths[from->index][to->index].forbidden) {
+        world_fail("network: %s connects to %s, which its settings forbid", from->name, to->name);
+    }
     for (unsigned i = 0; i < 2; i++) {
         struct side *side = &c->sides[i];
         side->connection = c;

@@ -15,6 +15,8 @@
 
 struct path {
     bool cut;
+    unsigned garbles;          /* percent of the responses to clients that get wrong bytes */
+    bool forbidden;            /* dialling fails the life */
     uint64_t latency_ns;       /* typical */
     uint64_t clogged_until_ns; /* nothing arrives before */
 };

@@ -32,6 +32,9 @@ static void make_more_happen(const struct node *node)
             store->config.base_logs = store->config.volume_files = store->files.n_max = node->many;
             store->config.checkpoint_max_ns = NS_PER_S;
         }
+        if (node->checkpoint_ns > 0) {
+            store->config.checkpoint_max_ns = node->checkpoint_ns;
+        }
         if (node->direct_bytes > 0) {
             store->config.direct_bytes = node->direct_bytes;
         }
@@ -59,11 +62,11 @@ static void turned(struct machine *machine)
     }
 }
 
-void node_init(struct node *node, int32_t id, const char *peers, uint64_t drive_bytes)
+void node_init(struct node *node, char cluster, int32_t id, const char *peers, uint64_t drive_bytes)
 {
     char name[16];
     *node = (struct node){ .id = id, .n_drives = 1, .n_drives_max = 1 };
-    snprintf(name, sizeof name, "n%d", (int)id);
+    snprintf(name, sizeof name, "%c%d", cluster, (int)id);
     machine_init(&node->machine, name, drive_bytes);
     node->machine.program = node;
     node->machine.ended = ended;

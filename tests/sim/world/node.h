@@ -36,11 +36,13 @@ struct node {
     uint64_t tail_bytes;             /* chronik.tail.bytes */
     unsigned many;                   /* so many logs or files count as many; 0: as in the broker */
     unsigned journal_depth;          /* 0: tuned */
+    uint64_t checkpoint_ns;          /* from a change to its checkpoint; 0: as in the broker */
     struct watch *watch;             /* NULL: none */
 };
 
-/* `others`: what --peers says, NULL: alone. */
-void node_init(struct node *node, int32_t id, const char *peers, uint64_t drive_bytes);
+/* Its machine is named by the letter `cluster` and the id. `peers`: of --peers; NULL: alone. */
+void node_init(struct node *node, char cluster, int32_t id, const char *peers,
+               uint64_t drive_bytes);
 void node_release(struct node *node);
 
 /* Gives it that many log directories: /data, /disk1 and /disk2. */

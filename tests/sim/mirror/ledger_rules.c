@@ -1,0 +1,255 @@
+/* The rules of docs/develop/mirroring.md that are checked after each turn.
+ *
+ * An appended record is a copy if the other site has committed the same one at that offset. Any
+ * other is the site's own. The stage may change within a turn, so an append has to fit the stage
+ * before the turn, or the one after it. */
+#include "ledger.h"
+
+#include <chronik/base/states.h>
+#include <chronik/wire/batch_compare.h>
+
+#include "../world/stored.h"
+
+static bool ledger_is_unclean(const struct ledger *ledger)
+{
+    return ledger->site->pair->plan.kind == PAIR_UNCLEAN;
+}
+
+/* ---- appends ----------------------------------------------------------------------------------*/
+
+/* Takes the offsets up to `end` as a hole, which `source` must be able to explain. */
+static void ledger_take_hole(struct ledger *ledger, struct branch *branch,
+                             const struct branch *source, int64_t end)
+{
+    while (branch->end < end) {
+        struct ledger_entry entry = { 0 };
+        if (source == NULL || branch->end >= source->end) {
+            ledger_fail(ledger, "R1", branch->end, "the log passes the source's end");
+        } else if (!ledger_may_lack(ledger->other, source, branch->end)) {
+            ledger_fail(ledger, "R1", branch->end, "a record that the source has is skipped");
+        } else {
+            entry = source->entries[branch->end];
+            entry.is_superseded |= branch_last_of_key(source, branch->end) > branch->end;
+        }
+        entry.is_copy = entry.is_absent = true;
+        branch_add(branch, &entry);
+    }
+}
+
+static void ledger_check_copy(struct ledger *ledger, struct branch *branch,
+                              const struct branch *source, int64_t offset)
+{
+    int64_t last = branch->end - 1;
+    if (last >= ledger_deleted(ledger) &&
+        branch->entries[last].hash != source->entries[last].hash) {
+        ledger_fail(ledger, "R1", offset, "a record of another history is appended");
+    }
+    if (branch->epoch < source->epoch + MIRROR_EPOCH_GAP / 2) {
+        ledger_fail(ledger, "R4", offset, "the leader epoch is not far above the source's");
+    }
+    ledger_take_hole(ledger, branch, source, offset);
+}
+
+/* Returns true if the site has committed a reset of its own after the last copy. */
+static bool ledger_is_sealed(const struct ledger *ledger, const struct branch *branch)
+{
+    for (int64_t i = branch->end - 1; i >= 0; i--) {
+        const struct ledger_entry *entry = &branch->entries[i];
+        if (entry->is_copy || entry->kind == ENTRY_RESET) {
+            return !entry->is_copy && branch_find(ledger->newest, i, entry->hash) != NULL;
+        }
+    }
+    return true;
+}
+
+static void ledger_check_own(const struct ledger *ledger, const struct branch *branch,
+                             enum entry_kind kind, uint32_t stages)
+{
+    bool seals = (stages & STATE(MIRROR_STAGE_SEALING)) != 0;
+    bool waits = (stages & STATE(MIRROR_STAGE_WAITING)) != 0;
+    if (kind == ENTRY_RESET && seals) {
+        for (int64_t i = ledger_deleted(ledger); i < branch->end; i++) {
+            const struct ledger_entry *entry = &branch->entries[i];
+            if (entry->in_txn && !entry->is_absent && branch_marker_of(branch, i) == branch->end) {
+                ledger_fail(ledger, "R6", i, "the seal leaves a transaction open");
+            }
+        }
+    } else if ((kind == ENTRY_ABORT && (seals || waits || branch->end < ledger_deleted(ledger))) ||
+               (kind == ENTRY_COMMIT && waits)) {
+        return;
+    } else if (!(stages & STATE(MIRROR_STAGE_STOPPED))) {
+        ledger_fail(ledger, "R2", branch->end, "the source has not committed this record");
+    } else if (!ledger_is_sealed(ledger, branch)) {
+        ledger_fail(ledger, "R6", branch->end, "a producer writes before a reset is committed");
+    }
+}
+
+static void ledger_take_batch(struct ledger *ledger, struct branch *branch, const struct batch *b,
+                              uint32_t stages)
+{
+    struct codec_scratch scratch = { 0 };
+    struct record_iter it;
+    struct record record;
+    if (b->leader_epoch != branch->epoch) {
+        ledger_fail(ledger, "R4", b->base_offset, "the batch does not have its leader's epoch");
+    }
+    check(record_iter_init(&it, b, MIB(1), &scratch) == 0);
+    while (record_iter_next(&it, &record)) {
+        struct ledger_entry entry = ledger_entry_of(b, &record);
+        const struct branch *source = branch_find(ledger->other->newest, record.offset, entry.hash);
+        entry.is_copy = source != NULL && (stages & STATE(MIRROR_STAGE_COPYING));
+        if (entry.is_copy) {
+            ledger_check_copy(ledger, branch, source, record.offset);
+        } else {
+            ledger_check_own(ledger, branch, entry.kind, stages);
+        }
+        branch_add(branch, &entry);
+    }
+    ledger_take_hole(ledger, branch, ledger->other->newest, batch_last_offset(b) + 1);
+    codec_scratch_release(&scratch);
+}
+
+static void ledger_take_appends(struct ledger *ledger, struct branch *branch, struct log *log,
+                                uint32_t stages)
+{
+    struct log_read read = { .offset = max_i64(branch->end, log_memory_start(log)),
+                             .below = INT64_MAX,
+                             .max_bytes = MIB(64) };
+    struct buf all = { 0 };
+    struct batch b;
+    check(log_read(log, &read) == 0);
+    chain_copy(&read.batches, buf_reserve(&all, read.batches.len));
+    for (struct bytes rest = bytes_of(all.data, read.batches.len); batches_next(&rest, &b);) {
+        detail("%s appends %lld to %lld of partition %d: %d records, producer %lld, attributes %#x",
+               ledger->site->name, (long long)b.base_offset, (long long)batch_last_offset(&b),
+               ledger->partition, b.count, (long long)b.producer_id, (unsigned)b.attributes);
+        ledger_take_batch(ledger, branch, &b, stages);
+    }
+    chain_release(&read.batches);
+    buf_release(&all);
+}
+
+/* ---- new leaders ------------------------------------------------------------------------------*/
+
+struct stray_search {
+    int64_t offset;
+    bool is_found;
+};
+
+static void stray_search_visit(void *arg, const struct stored_batch *found)
+{
+    struct stray_search *search = arg;
+    search->is_found |= found->batch.base_offset <= search->offset &&
+                        search->offset <= batch_last_offset(&found->batch);
+}
+
+static bool ledger_has_stray(const struct ledger *ledger, int64_t offset)
+{
+    const struct life *life = &ledger->site->life;
+    struct stray_search search = { .offset = offset };
+    char *prefix = mem_sprintf(PAIR_TOPIC "-%d.", ledger->partition);
+    for (unsigned i = 0; i < life->plan.n_nodes; i++) {
+        const struct names *dirs = &drive_find(&life->nodes[i].machine.drive, drive_dir(0))->names;
+        for (size_t k = 0; k < dirs->n; k++) {
+            if (text_starts_with(text_of(dirs->items[k].text), prefix)) {
+                each_stored_batch(&dirs->items[k], stray_search_visit, &search);
+            }
+        }
+    }
+    free(prefix);
+    return search.is_found;
+}
+
+/* A leader lacks committed records only after a cut, which has kept them. */
+static void ledger_check_dropped(const struct ledger *ledger, const struct branch *branch)
+{
+    const struct branch *before = branch->older;
+    bool copies_anew = ledger->site->pair->plan.kind == PAIR_COMPACTED && branch->end == 0;
+    for (int64_t i = branch->end; before != NULL && i < before->committed; i++) {
+        if (ledger_may_lack(ledger, before, i) ||
+            excused(EXEMPT_UNCLEAN_ELECTION, ledger_is_unclean(ledger))) {
+            continue;
+        }
+        if (ledger->cut < 0 || (i < ledger->cut && !copies_anew)) {
+            ledger_fail(ledger, "R7", i, "a committed record is removed without an order");
+        } else if (!ledger_has_stray(ledger, i)) {
+            ledger_fail(ledger, "R7", i, "no stray log has a record that was cut");
+        }
+    }
+}
+
+static struct branch *ledger_take_leader(struct ledger *ledger, const struct partition *p,
+                                         const struct image_mirrored *m)
+{
+    int64_t end = p->epoch_start;
+    bool has_records = log_local_start(p->log) < end;
+    int32_t epoch = has_records ? log_epoch_at(p->log, end - 1) : p->leader_epoch;
+    struct branch *branch = ledger_fork(ledger, p->leader_epoch, ledger_branch(ledger, epoch), end);
+    if (m != NULL && m->cut >= 0 && end > m->cut && epoch < m->cut_epoch) {
+        ledger_fail(ledger, "R7", m->cut, "a leader has not made the cut");
+    }
+    ledger_check_dropped(ledger, branch);
+    return branch;
+}
+
+/* ---- stages -----------------------------------------------------------------------------------*/
+
+static void ledger_check_mirrored_end(const struct ledger *ledger, const struct branch *branch,
+                                      int64_t end)
+{
+    if (ledger_is_unclean(ledger)) {
+        return; /* a leader may have yet to correct it */
+    }
+    if (end > branch->end ||
+        (end > 0 && branch_find(ledger->newest, end - 1, branch->entries[end - 1].hash) == NULL)) {
+        ledger_fail(ledger, "R3", end, "the mirrored end is not committed");
+    } else if (end > ledger_deleted(ledger) &&
+               branch_find(ledger->other->newest, end - 1, branch->entries[end - 1].hash) == NULL) {
+        ledger_fail(ledger, "R6", end, "the mirrored end includes the seal");
+    } else if (end < branch->end && branch->entries[end].is_copy) {
+        ledger_fail(ledger, "R6", end, "copies follow the mirrored end");
+    }
+}
+
+void ledger_observe(void *site, const struct partition *p)
+{
+    const struct image_partition *state =
+        strcmp(p->topic->name, PAIR_TOPIC) == 0 ? partition_metadata(p) : NULL;
+    if (state == NULL) {
+        return;
+    }
+    struct ledger *ledger = ((struct site *)site)->ledgers[p->index];
+    const struct image_mirrored *m = state->mirror;
+    int stage = m != NULL ? m->stage : MIRROR_STAGE_STOPPED;
+    int64_t start = log_start_offset(p->log);
+    ledger->was_stale |= m != NULL && m->is_stale;
+    if (stage == MIRROR_STAGE_STOPPED && ledger->site->pair->plan.kind == PAIR_EXPIRING) {
+        ledger->deleted = max_i64(ledger->deleted, start);
+    } else if (start > ledger_deleted(ledger)) {
+        ledger_fail(ledger, "R7", start, "the log starts above the source's");
+    }
+    if (stage == MIRROR_STAGE_FAILED && !ledger_is_unclean(ledger)) {
+        ledger_fail(ledger, "R1", m->fork, "the partition fails, although the source is sound");
+    }
+    if (p->role != PARTITION_LEADER) {
+        return;
+    }
+    struct branch *branch = ledger_branch(ledger, p->leader_epoch);
+    if (branch == NULL || branch->epoch != p->leader_epoch) {
+        branch = ledger_take_leader(ledger, p, m);
+        branch->stage = stage;
+    }
+    if (branch->end < log_end(p->log)) {
+        ledger_take_appends(ledger, branch, p->log, STATE(branch->stage) | STATE(stage));
+    }
+    if (branch->end != log_end(p->log)) {
+        ledger_fail(ledger, "R3", branch->end, "a leader's log does not end with its last append");
+        return;
+    }
+    branch->committed = p->high_watermark;
+    ledger->committed = max_i64(ledger->committed, p->high_watermark);
+    if (m != NULL && stage != branch->stage && stage >= MIRROR_STAGE_SEALING) {
+        ledger_check_mirrored_end(ledger, branch, m->mirrored_end);
+    }
+    branch->stage = stage;
+}

@@ -1,0 +1,133 @@
+"""Planted bugs of mirrors, for tests/sim/mutants. The rules are in docs/develop/mirroring.md."""
+
+LIVES = "6000000-6000999"
+COPIER = "src/mirror/copy/copier.c"
+INTAKE = "src/mirror/copy/intake.c"
+MIRRORED = "src/replica/mirrored.c"
+OFFSETS = "src/mirror/offset_sync.c"
+CONNECTION = "src/client/connection.c"
+
+PLACES = {
+    "no-comparison-after-a-reconnect (R1)": (
+        "src/mirror/copy/compare.c",
+        "log_end(compare_log(c)) - 1, compare_floor(c));",
+        "log_end(compare_log(c)), (c->phase = COPY_STREAMING, compare_floor(c)));",
+    ),
+    "an-empty-response-moves-the-position (R1)": (
+        INTAKE,
+        "        intake_finish(in);\n",
+        "        if (in->from->records.view.len == 0 && c->source_end > c->position) {\n"
+        "            lane_seek(c, c->source_end);\n"
+        "        }\n"
+        "        intake_finish(in);\n",
+    ),
+    "a-local-marker-is-appended (R2)": (
+        MIRRORED,
+        "        return !mirrored_is_read_only(p);",
+        "        return true;",
+    ),
+    "promote-by-the-log-end (R3)": (
+        "src/mirror/describe.c",
+        "to->high_watermark = p->high_watermark;",
+        "to->high_watermark = log_end(p->log);",
+    ),
+    "a-stop-does-not-wait-for-followers (R3)": (
+        COPIER,
+        "p->high_watermark < end ||",
+        "(c->sealed_end > 0 && p->high_watermark < end) ||",
+    ),
+    "the-epoch-of-the-source-is-kept (R4)": (
+        MIRRORED,
+        "mirrored_write(p, batches, APPEND_IMPORT)",
+        "mirrored_write(p, batches, APPEND_COPY)",
+    ),
+    "foreign-epochs-get-the-usual-answer (R4)": (
+        MIRRORED,
+        "epoch >= topic->first_epoch",
+        "epoch >= 0",
+    ),
+    "an-offset-is-not-capped (R5)": (
+        OFFSETS,
+        "min_i64(p->committed_offset, limit)",
+        "p->committed_offset",
+    ),
+    "a-local-commit-is-overwritten (R5)": (
+        "src/coord/groups/offsets.c",
+        "committed->own_epoch = value->own_epoch;",
+        "committed->own_epoch = 0;",
+    ),
+    "no-reset (R6)": (
+        MIRRORED,
+        "error = mirrored_write(p, reset, APPEND_ASSIGN);",
+        "(void)reset;",
+    ),
+    "followers-ignore-the-reset (R6)": (
+        "src/storage/append.c",
+        "        } else if (append->mode == APPEND_IMPORT) {\n            b.",
+        "        } else if (append->mode == APPEND_COPY && batch_is_reset(&b)) {\n"
+        "            b.attributes = 0;\n"
+        "        } else if (append->mode == APPEND_IMPORT) {\n            b.",
+    ),
+    "no-aborts (R6)": (
+        MIRRORED,
+        "mirrored_abort(p, INT64_MAX)",
+        "mirrored_check_leader(p)",
+    ),
+    "writable-before-the-reset-is-committed (R6)": (
+        COPIER,
+        "p->high_watermark < end ||",
+        "(c->sealed_end == 0 && p->high_watermark < end) ||",
+    ),
+    "the-mirrored-end-includes-the-markers (R6)": (
+        "src/meta/controller/controller_mirror_partitions.c",
+        "m->sealed_end = r->value;",
+        "m->sealed_end = m->mirrored_end = r->value;",
+    ),
+    "a-truncated-reset-stays-in-effect (R6)": (
+        MIRRORED,
+        "        log_producers(p->log); /*",
+        "        /*",
+    ),
+    "local-retention-runs (R7)": (
+        "src/replica/partition.c",
+        "config.delete_old &= !mirrored_is_read_only(p);",
+        "",
+    ),
+    "a-cut-behind-compaction (R7)": (
+        MIRRORED,
+        "? log_compaction_reach(p->log)",
+        "? 0",
+    ),
+    "a-cut-reopens-a-compacted-transaction (R7)": (
+        MIRRORED,
+        "n_open > 0 && open[0].first < mirrored_compacted_end(p)",
+        "false",
+    ),
+    "a-new-leader-forgets-the-cut (R7)": (
+        MIRRORED,
+        "m->cut < 0 ||",
+        "m->cut < 0 || p->leader_epoch > m->cut_epoch ||",
+    ),
+    "a-hole-never-makes-stale (R8)": (
+        INTAKE,
+        "c->is_stale = true;",
+        "",
+    ),
+    "the-cluster-id-is-not-checked (R9)": (
+        CONNECTION,
+        "!text_is(response->cluster_id, client->guard.cluster_id)",
+        "false",
+    ),
+    "the-fence-is-copied (access)": (
+        "src/mirror/discovery_rules.c",
+        "!rules_is_fence(d, rule) &&",
+        "rules_is_fence(d, rule) ||",
+    ),
+    "advertised-addresses-are-not-checked (access)": (
+        CONNECTION,
+        "return guard->allows == NULL ||",
+        "return guard->allows == NULL || ((struct connection *)owner)->node->id >= 0 ||",
+    ),
+}
+
+MUTANTS = {"mirror-" + name: (*place, LIVES) for name, place in PLACES.items()}
