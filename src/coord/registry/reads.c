@@ -222,7 +222,8 @@ static void show_in_job(struct rest *rest)
 {
     struct show *show = rest->state;
     struct format_work work;
-    format_work_init(&work, &rest->arena);
+    struct arena parsed = { 0 }; /* may be large, so the job frees it */
+    format_work_init(&work, &parsed);
     const struct format_schema *schema =
         rest_needs_parse(rest) ? view_parse_entry(&rest->view, &work, show->entry) : NULL;
     if (show_style(rest) != FORMAT_CANONICAL) {
@@ -237,6 +238,7 @@ static void show_in_job(struct rest *rest)
     } else {
         show_put(rest, show);
     }
+    arena_release(&parsed);
 }
 
 static struct show show_of(struct rest *rest, const struct entry *entry, enum show_form form)
