@@ -11,7 +11,8 @@ enum { SCHEMAS_KEY, CHECKED_KEY }; /* in `topics` */
 enum {
     SCHEMAS_OPEN_MAX = 30,
     SCHEMAS_PRODUCE_VERSION = 9,
-    SCHEMAS_LINGER_S = 75, /* longer than a leader remembers a valid id */
+    SCHEMAS_LINGER_S = 75,     /* longer than a leader remembers a valid id */
+    SCHEMAS_LINGER_EVERY = 25, /* lives */
 };
 
 struct schemas {
@@ -320,29 +321,40 @@ bool schemas_start(struct life *life)
     return true;
 }
 
-bool schemas_finish(struct life *life)
+static bool schemas_read_ids(struct schemas *s)
 {
-    struct schemas *s = life->schemas;
-    unsigned n_nodes = s->client.n_nodes;
-    check(n_nodes > 0);
-    for (unsigned node = 0; node < n_nodes; node++) {
-        const struct schema_version first = { s->n_subjects++, .schema = schemas_draw_new(s) };
-        schemas_call(s, node, 0, (struct schema_request){ SCHEMA_REGISTER, .of = first });
-    }
-    schemas_await(s, "schemas registered");
-    if (chance(4)) {
-        world_run(world->now_ns + SCHEMAS_LINGER_S * NS_PER_S);
-    }
-    for (unsigned i = 0; i < (unsigned)s->n_subjects * n_nodes; i++) {
-        const struct schema_request list = { SCHEMA_LIST_VERSIONS, .of.subject = (int)(i / n_nodes),
-                                             .deleted_too = chance(50) };
-        schemas_call(s, i % n_nodes, i * NS_PER_MS, list);
-    }
     for (int id = schema_model_next(s->model, 0).id; id > 0; id--) {
-        unsigned node = (unsigned)id % n_nodes;
+        unsigned node = (unsigned)id % s->client.n_nodes;
         uint64_t delay_ns = (uint64_t)id * NS_PER_MS;
         schemas_call(s, node, delay_ns, (struct schema_request){ SCHEMA_GET_ID, .of.id = id });
         schemas_call(s, node, delay_ns, (struct schema_request){ SCHEMA_VALIDATE, .of.id = id });
     }
     return schemas_await(s, "schemas read");
+}
+
+bool schemas_finish(struct life *life)
+{
+    struct schemas *s = life->schemas;
+    unsigned n_nodes = s->client.n_nodes;
+    for (unsigned node = 0; node < n_nodes; node++) {
+        const struct schema_version first = { s->n_subjects++, .schema = schemas_draw_new(s) };
+        schemas_call(s, node, 0, (struct schema_request){ SCHEMA_REGISTER, .of = first });
+    }
+    schemas_await(s, "schemas registered");
+    for (unsigned i = 0; i < (unsigned)s->n_subjects * n_nodes; i++) {
+        const struct schema_request list = { SCHEMA_LIST_VERSIONS, .of.subject = (int)(i / n_nodes),
+                                             .deleted_too = chance(50) };
+        schemas_call(s, i % n_nodes, i * NS_PER_MS, list);
+    }
+    if (!schemas_read_ids(s) || life->seed % SCHEMAS_LINGER_EVERY != 1) {
+        return !world->failed;
+    }
+    for (int step = 0; step < 2; step++) {
+        schemas_call(s, 0, 0,
+                     (struct schema_request){ SCHEMA_DELETE_SUBJECT, .of.number = 1,
+                                              .deleted_too = step > 0 });
+        schemas_await(s, "the checked subject deleted");
+    }
+    world_run(world->now_ns + SCHEMAS_LINGER_S * NS_PER_S);
+    return schemas_read_ids(s);
 }

@@ -136,6 +136,18 @@ static void users_of_the_metadata_log_in_with_each_mechanism(void **state)
     }
 }
 
+static void a_remembered_password_ends_with_its_change(void **state)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        struct client client;
+        set_user(*state, "rotated", SASL_SCRAM_256, i == 0 ? USER_PASSWORD : "another one");
+        client_open(&client, *state);
+        assert_error(log_in_plain(&client, "rotated", USER_PASSWORD),
+                     i == 0 ? KAFKA_NONE : KAFKA_SASL_AUTHENTICATION_FAILED);
+        client_close(&client);
+    }
+}
+
 static uint64_t now_ms(void)
 {
     struct timespec now;
@@ -506,6 +518,7 @@ int main(void)
         cmocka_unit_test(users_of_the_settings_log_in_with_plain),
         cmocka_unit_test(messages_without_header_are_understood),
         cmocka_unit_test(users_of_the_metadata_log_in_with_each_mechanism),
+        cmocka_unit_test(a_remembered_password_ends_with_its_change),
         cmocka_unit_test(wrong_users_and_passwords_are_refused_alike),
         cmocka_unit_test(other_mechanisms_are_refused_with_a_list),
         cmocka_unit_test(a_deleted_user_is_logged_out),

@@ -1,0 +1,68 @@
+"""The planted bugs of the schema registry, in the form of those in tests/sim/mutants."""
+
+LIVES = "5000000-5000099"
+CATALOG = "src/coord/registry/catalog.c"
+
+MUTANTS = {
+    "registry-answers-before-the-commit (G3)": (
+        "src/coord/registry/rest.c",
+        "    if (rest->needs_end <= rest->registry->committed_end ||",
+        "    if (rest->needs_end <= rest->catalog->end ||",
+        LIVES,
+    ),
+    "registry-counts-only-ids-in-use (G2)": (
+        CATALOG,
+        "    return highest < INT32_MAX ? highest + 1 : -1;",
+        "    return highest + (highest == 0 || catalog_by_id(catalog, context, highest) != NULL);",
+        LIVES,
+    ),
+    "registry-erases-one-spelling (G4)": (
+        CATALOG,
+        "        if (bytes_equal(spelling->bytes, record->key)) {",
+        "        if (own == NULL) {",
+        LIVES,
+    ),
+    "registry-skips-a-delete-without-its-registration (G4)": (
+        CATALOG,
+        "    if (entry != NULL) {\n        catalog_insert",
+        "    if (entry != NULL && (old != NULL || !entry->has_deleted_flag ||\n"
+        "                          record->parsed != NULL)) {\n        catalog_insert",
+        LIVES,
+    ),
+    "registry-compares-only-before-another-writer (G1)": (
+        "src/coord/registry/register.c",
+        "    if (c->catalog_changes != rest->catalog->n_changes) {",
+        "    if (c->catalog_changes > rest->catalog->n_changes) {",
+        LIVES,
+    ),
+    "registry-lets-another-writer-take-an-id (G1)": (
+        CATALOG,
+        'is_same ? NULL : "the schema registry has another schema with this id"',
+        'is_same || entry->id > 0 ? NULL : ""',
+        LIVES,
+    ),
+    "registry-reports-a-repeated-delete-as-missing (retries)": (
+        "src/coord/registry/client.c",
+        "query->rest->is_retry = true;",
+        "query->rest->is_retry = false;",
+        LIVES,
+    ),
+    "registry-hides-a-soft-deleted-id (G3)": (
+        "src/coord/registry/reads.c",
+        "        if (contract_equal(&found->contract, &holder->contract) &&",
+        "        if (!catalog_is_deleted(rest->catalog, holder) &&",
+        LIVES,
+    ),
+    "registry-verdict-never-expires (validation)": (
+        "src/api/produce/schema_ids.c",
+        "    VERDICT_VALID_S = 60,",
+        "    VERDICT_VALID_S = 1 << 30,",
+        LIVES,
+    ),
+    "registry-password-outlives-its-change (logins)": (
+        "src/api/auth/password.c",
+        "bytes_of(plain->credential.stored_key, sizeof plain->credential.stored_key),",
+        "bytes_of(attempt->client.user.data, attempt->client.user.len),",
+        "api-login_test",
+    ),
+}
