@@ -65,9 +65,13 @@ static void ledger_recorded(void *arg, enum kafka_error error, const void *answe
     const struct meta_change_configs_response *response = answer;
     struct registry *registry = arg;
     registry->ledger.request = NULL;
+    if (error == KAFKA_NONE) {
+        error = response->resources[0].error;
+    }
+    /* A controller of an older release keeps no ids; the next id after its upgrade covers them. */
+    bool ok = error == KAFKA_NONE || error == KAFKA_INVALID_REQUEST;
     /* A later leader may have loaded before the metadata had these ids. */
-    ledger_end_round(registry, error == KAFKA_NONE && response->resources[0].error == KAFKA_NONE &&
-                                   coord_is_active(registry->log));
+    ledger_end_round(registry, ok && coord_is_active(registry->log));
 }
 
 static void ledger_committed(struct coord_wait *wait, enum kafka_error error)
