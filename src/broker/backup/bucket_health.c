@@ -22,15 +22,16 @@ static void bucket_note_adopted(struct health_report *report)
     if (topics.n_items == 0) {
         return;
     }
-    health_note(report,
-                arena_printf(report->arena,
-                             "the bucket may have older records of topics that have lost their "
-                             "settings: %s",
-                             health_names_text(report->arena, &topics)),
-                health_names_remedy(
-                    report->arena, &topics,
-                    "read them again, for the topics that were tiered: chronikctl topic alter",
-                    "--setting remote.storage.enable=true --yes"));
+    health_note(
+        report,
+        arena_printf(report->arena,
+                     "the bucket may have older records of topics that have lost their "
+                     "settings: %s",
+                     health_names_text(report->arena, &topics)),
+        health_names_remedy(report->arena, &topics,
+                            "check that chronik.remote names the bucket that they had. Then read "
+                            "them again, for the topics that were tiered: chronikctl topic alter",
+                            "--setting remote.storage.enable=true --yes"));
 }
 
 void bucket_check_health(struct health_report *report)

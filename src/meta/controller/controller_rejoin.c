@@ -75,10 +75,11 @@ bool controller_is_last_copy(const struct controller *c, const struct image_part
 
 /* The partitions that lose data with a broker's directory. */
 struct disk_loss {
-    struct partition_names alone;   /* no other replica is complete; the next two divide these */
-    struct partition_names older;   /* other replicas have an older copy */
-    struct partition_names empty;   /* there is no other replica */
-    struct partition_names unknown; /* undecided: the lost disk may have had the newest records */
+    struct partition_names alone;     /* no other replica is complete; the next two divide these */
+    struct partition_names older;     /* other replicas have an older copy */
+    struct partition_names empty;     /* there is no other replica */
+    struct partition_names unknown;   /* undecided: the lost disk may have had the newest records */
+    struct partition_names elsewhere; /* like `alone`, in the broker's other directories */
 };
 
 enum { NAMED_MAX = 10 };
@@ -129,10 +130,14 @@ static void weigh_loss(const struct controller *c, const struct image_broker *b,
             const struct image_partition *p = &topic->partitions[i];
             const struct image_directory *own = image_replica_directory(b, p);
             bool is_elsewhere = b->n_directories > 1 && own != NULL && !text_is(path, own->path);
-            if (!image_has(p->replicas, p->n_replicas, broker) || is_elsewhere) {
+            if (!image_has(p->replicas, p->n_replicas, broker)) {
                 continue;
             }
-            if (controller_is_last_copy(c, p, broker)) {
+            if (is_elsewhere) {
+                if (controller_is_last_copy(c, p, broker)) {
+                    partition_names_add(&loss->elsewhere, topic, i, text_of(""), arena);
+                }
+            } else if (controller_is_last_copy(c, p, broker)) {
                 struct text copies = other_copies(c, p, broker, arena);
                 partition_names_add(&loss->alone, topic, i, text_of(""), arena);
                 partition_names_add(copies.len > 0 ? &loss->older : &loss->empty, topic, i, copies,
@@ -146,7 +151,7 @@ static void weigh_loss(const struct controller *c, const struct image_broker *b,
 
 static struct text explain_loss(const struct disk_loss *loss, struct arena *arena)
 {
-    struct text older = text_of(""), empty = text_of("");
+    struct text older = text_of(""), empty = text_of(""), elsewhere = text_of("");
     if (loss->older.n > 0) {
         older = arena_printf(arena, ". %zu would go on with an older copy (%.*s)", loss->older.n,
                              TEXT_ARG(partition_names_text(&loss->older, arena)));
@@ -155,7 +160,14 @@ static struct text explain_loss(const struct disk_loss *loss, struct arena *aren
         empty = arena_printf(arena, ". %zu would begin empty (%.*s)", loss->empty.n,
                              TEXT_ARG(partition_names_text(&loss->empty, arena)));
     }
-    return arena_printf(arena, "%.*s%.*s", TEXT_ARG(older), TEXT_ARG(empty));
+    if (loss->elsewhere.n > 0) {
+        elsewhere = arena_printf(arena,
+                                 ". First mount the disks that remain, and set log.dirs and "
+                                 "metadata.log.dir as they were, or the flag also gives up %.*s",
+                                 TEXT_ARG(partition_names_text(&loss->elsewhere, arena)));
+    }
+    return arena_printf(arena, "%.*s%.*s%.*s", TEXT_ARG(older), TEXT_ARG(empty),
+                        TEXT_ARG(elsewhere));
 }
 
 /* ---- the decision -----------------------------------------------------------------------------*/
