@@ -1,5 +1,5 @@
 /* Mode e2e: from the moment at which a record is due at the producer until a consumer that waits
- * for it has it. One connection sends a record at a time in an open loop with acks=all, the other
+ * for it has it. One connection sends a batch at a time in an open loop with acks=all, the other
  * one polls the same partition. Records arrive in the order in which they were sent: the offset
  * says which one it is. */
 #include "loadgen.h"
@@ -86,10 +86,12 @@ static uint64_t send_due(struct e2e *e, uint64_t begin)
         if (due > now_ns()) {
             return due;
         }
-        if (e->n_sent - e->n_seen >= RING) {
+        if (e->n_sent - e->n_seen + (uint64_t)e->options->records > RING) {
             fail("e2e: the consumer is %d records behind", RING);
         }
-        e->due[e->n_sent++ % RING] = due;
+        for (int64_t i = 0; i < e->options->records; i++) {
+            e->due[e->n_sent++ % RING] = due;
+        }
         template_put(&e->template, e->producer.correlation++, &e->next_id, &e->producer.out);
         poller_flush(&e->poller, &e->producer);
     }
@@ -107,7 +109,8 @@ static void open_both(struct e2e *e)
     topics_leaders(&e->producer, o, &leader);
     conn_close(&e->producer);
     conn_open(&e->producer, &leader);
-    conn_open(&e->consumer, &leader);
+    at = o->copy != NULL ? client_address(o->copy) : leader;
+    conn_open(&e->consumer, &at);
     e->producer.owner = e->consumer.owner = e;
     poller_add(&e->poller, &e->producer);
     poller_add(&e->poller, &e->consumer);

@@ -33,6 +33,7 @@ static void set(struct options *o, const char *name, const char *value)
 {
     const struct setting settings[] = {
         { .name = "connect", .text = &o->connect },
+        { .name = "copy", .text = &o->copy },
         { .name = "topic", .text = &o->topic },
         { .name = "log", .text = &o->log },
         { .name = "pid-file", .text = &o->pid_file },

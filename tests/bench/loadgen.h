@@ -9,6 +9,7 @@
 struct options {
     const char *mode;
     const char *connect; /* host:port */
+    const char *copy;    /* e2e: the consumer reads from this broker instead; NULL: the leader */
     const char *topic;
     const char *log;       /* first: where the output of the command goes */
     const char *pid_file;  /* first: where its process id is written at once; NULL: nowhere */
