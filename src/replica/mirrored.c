@@ -116,6 +116,21 @@ static int mirrored_write(struct partition *p, struct bytes batches, enum append
     return error;
 }
 
+/* Eviction spares open transactions, and no coordinator limits those of a source. */
+static bool mirrored_has_too_many_txns(const struct partition *p)
+{
+    if (log_last_stable_offset(p->log, p->high_watermark) == log_end(p->log)) {
+        return false; /* an idle partition needs no producer state */
+    }
+    const struct producers *producers = log_producers(p->log);
+    size_t n_open = 0;
+    if (producers_count(producers) > PRODUCERS_FEW && producers->owner.account != NULL &&
+        !account_admits(producers->owner.account, 0, true)) {
+        free(producers_txns(producers, &n_open));
+    }
+    return n_open > PRODUCERS_FEW;
+}
+
 int mirrored_check_append(const struct partition *p, uint64_t len)
 {
     int error = mirrored_check_leader(p);
@@ -125,15 +140,8 @@ int mirrored_check_append(const struct partition *p, uint64_t len)
     if (!mirror_is_copying(mirrored_topic(p), partition_metadata(p))) {
         return -EPERM;
     }
-    /* Eviction spares open transactions, and no coordinator limits those of a source. */
-    const struct producers *producers = log_producers(p->log);
-    if (producers_count(producers) > PRODUCERS_FEW && producers->owner.account != NULL &&
-        !account_admits(producers->owner.account, 0, true)) {
-        size_t n_open;
-        free(producers_txns(producers, &n_open));
-        if (n_open > PRODUCERS_FEW) {
-            return -ENOMEM;
-        }
+    if (mirrored_has_too_many_txns(p)) {
+        return -ENOMEM;
     }
     bool is_ahead = p->high_watermark < log_end(p->log) &&
                     log_bytes_from(p->log, p->high_watermark) + len > UNCOMMITTED_MAX;
