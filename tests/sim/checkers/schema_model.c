@@ -186,13 +186,18 @@ static const char *model_check_id(const struct schema_model *model, struct schem
     if (old != NULL && old->is.id != v.id) {
         return "the version has another id";
     }
-    if (holder != NULL) {
-        return holder->is.schema != v.schema ? "the id has another text" : NULL;
+    for (size_t i = 0; i < model->n_rows; i++) {
+        if (model->rows[i].is.id == v.id && model->rows[i].is.schema != v.schema) {
+            return "the id has had another text";
+        }
     }
-    if (v.id <= model->highest_id && !excused(EXEMPT_FOREIGN_ID, is_foreign)) {
+    if (holder != NULL || is_foreign) {
+        return NULL;
+    }
+    if (v.id <= model->highest_id) {
         return "the id is given twice";
     }
-    if (!is_foreign && model_schema(model, model->end, ANY, v.schema, true) != NULL) {
+    if (model_schema(model, model->end, ANY, v.schema, true) != NULL) {
         return "the schema has an id already";
     }
     return NULL;
