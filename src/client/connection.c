@@ -453,6 +453,9 @@ static struct connection *connection_open(struct node *node)
     uint64_t open_ns = OPEN_MS * NS_PER_MS;
     if (client->guard.cluster_id != NULL) { /* a call has the time to try another node */
         open_ns = min_u64(GUARDED_OPEN_MS * NS_PER_MS, client->timeout_ns / 2);
+    } else if (client->tls != NULL && client->n_nodes == 1) {
+        /* There is no other node to try, and a busy JVM takes seconds for its first handshake. */
+        open_ns = max_u64(open_ns, client->timeout_ns / 5);
     }
     timer_set_in(&c->opening, open_ns);
     c->stream = stream_connect_if(client->loop, node->known.host, node->known.port, &HANDLER, c,
