@@ -200,7 +200,8 @@ static void register_answer_look_up(struct rest *rest)
         return;
     }
     const struct entry *found = c->match->entry;
-    if (catalog_version(rest->catalog, rest->subject, found->key.version, true) != found) {
+    bool with_deleted = rest_flag(rest, "deleted");
+    if (catalog_version(rest->catalog, rest->subject, found->key.version, with_deleted) != found) {
         register_prepare(rest);
         return;
     }
