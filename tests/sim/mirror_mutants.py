@@ -126,7 +126,7 @@ PLACES = {
     "advertised-addresses-are-not-checked (access)": (
         CONNECTION,
         "return guard->allows == NULL ||",
-        "return guard->allows == NULL || ((struct connection *)owner)->node->id >= 0 ||",
+        "return guard->allows == NULL || ((struct connection *)owner)->node->known.id >= 0 ||",
     ),
 }
 

@@ -68,13 +68,12 @@ static void lag_fill_ends(const struct coord *coord, const struct uuid *topic_id
 }
 
 /* The caller's metadata may not show yet that a partition has stopped, and takes writes. */
-static void group_page_cap_mirrored(const struct coord *coord, const struct topic_replicas *topic,
-                                    int64_t *ends)
+static void group_page_cap_mirrored(const struct topic_replicas *topic, int64_t *ends)
 {
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         const struct image_partition *state =
-            image_partition(meta_image(coord->meta), &topic->id, i);
-        if (ends[i] < 0 || state == NULL || state->mirror == NULL ||
+            ends[i] >= 0 ? partition_metadata(topic_partition(topic, i)) : NULL;
+        if (state == NULL || state->mirror == NULL ||
             !partition_offsets_available(topic_partition(topic, i), false)) {
             ends[i] = -1;
         } else if (state->mirror->mirrored_end >= 0) {
@@ -98,7 +97,7 @@ void group_page_answer(struct coord *coord, struct coord_asked *asked)
         memset(answer.topics[t].ends, -1, (size_t)n * sizeof *answer.topics[t].ends);
         lag_fill_ends(coord, &in->topics[t], n, answer.topics[t].ends);
         if (in->mirrored && topic != NULL) {
-            group_page_cap_mirrored(coord, topic, answer.topics[t].ends);
+            group_page_cap_mirrored(topic, answer.topics[t].ends);
         }
     }
     coord_answer(asked, &answer);

@@ -98,6 +98,11 @@ int64_t ledger_deleted(const struct ledger *ledger)
     return max_i64(ledger->deleted, ledger->other->deleted);
 }
 
+bool ledger_excuses_stale(const struct ledger *ledger)
+{
+    return excused(EXEMPT_STALE_MIRROR, ledger->was_stale || ledger->other->was_stale);
+}
+
 bool ledger_may_lack(const struct ledger *ledger, const struct branch *branch, int64_t offset)
 {
     const struct ledger_entry *entry = &branch->entries[offset];
@@ -106,7 +111,7 @@ bool ledger_may_lack(const struct ledger *ledger, const struct branch *branch, i
     }
     return ledger->site->pair->plan.kind == PAIR_COMPACTED &&
            (entry->kind != ENTRY_VALUE || !branch_is_visible(branch, offset) ||
-            branch_last_of_key(branch, offset) > offset);
+            branch_last_of_key(branch, offset) > offset || ledger_excuses_stale(ledger));
 }
 
 void ledger_fail(const struct ledger *ledger, const char *rule, int64_t offset, const char *what)

@@ -73,6 +73,9 @@ int64_t branch_last_of_key(const struct branch *branch, int64_t offset);
 /* Returns the offset below which retention may have deleted records, on either site. */
 int64_t ledger_deleted(const struct ledger *ledger);
 
+/* A stale partition may have missed tombstones and markers, and so may its copies. */
+bool ledger_excuses_stale(const struct ledger *ledger);
+
 /* Returns true if a log of that branch may lack the record. */
 bool ledger_may_lack(const struct ledger *ledger, const struct branch *branch, int64_t offset);
 

@@ -118,7 +118,7 @@ static void admin_attach(struct script *s, struct site *site)
             (int32_t)max_i64(details.source_epoch, source->partitions[i].leader_epoch);
     }
     while (!admin_order(s, site, MIRROR_ATTACH, &details) ||
-           admin_await_topic(s, site)->mirror_state >= MIRROR_STOPPING) {
+           admin_await_topic(s, site)->mirror_state != MIRROR_ACTIVE) {
         script_wait(s, "the topic to be attached");
     }
 }

@@ -11,12 +11,6 @@ struct replica_reading {
     bool *is_read; /* by offset */
 };
 
-/* A stale partition may have missed tombstones and markers, and so may its copies. */
-static bool reading_is_stale(const struct replica_reading *r)
-{
-    return excused(EXEMPT_STALE_MIRROR, r->ledger->was_stale || r->ledger->other->was_stale);
-}
-
 /* Returns true if the response names an aborted transaction that the batch belongs to. */
 static bool reading_is_aborted(const struct replica_reading *r,
                                const struct fetch_response_partition *from, const struct batch *b)
@@ -54,7 +48,7 @@ static void reading_take(struct replica_reading *r, const struct fetch_response_
             } else if (entry.in_txn &&
                        reading_is_aborted(r, from, &b) ==
                            branch_is_visible(r->branch, record.offset) &&
-                       !reading_is_stale(r)) {
+                       !ledger_excuses_stale(r->ledger)) {
                 ledger_fail(r->ledger, "R1", record.offset, "a transaction has another outcome");
             }
             r->is_read[record.offset] = true;
@@ -92,7 +86,7 @@ static void reading_judge(const struct replica_reading *r)
 {
     for (int64_t i = ledger_deleted(r->ledger); i < r->end; i++) {
         if (!r->is_read[i]) {
-            if (!ledger_may_lack(r->ledger, r->branch, i) && !reading_is_stale(r)) {
+            if (!ledger_may_lack(r->ledger, r->branch, i)) {
                 ledger_fail(r->ledger, "R7", i, "a replica lacks a record");
             }
         } else if (r->branch->entries[i].kind == ENTRY_VALUE && branch_is_visible(r->branch, i)) {
@@ -104,7 +98,7 @@ static void reading_judge(const struct replica_reading *r)
             }
             if (!is_replaced &&
                 !excused(EXEMPT_FAILOVER_COMPACTED, r->branch->entries[last].is_superseded) &&
-                !reading_is_stale(r)) {
+                !ledger_excuses_stale(r->ledger)) {
                 ledger_fail(r->ledger, "R8", i, "a replica has a key that was deleted");
             }
         }
