@@ -277,6 +277,12 @@ int64_t mirrored_pending_cut(const struct partition *p)
     return log_end(p->log) > m->cut ? m->cut : -1;
 }
 
+bool mirrored_ends_at_cut(const struct partition *p)
+{
+    const struct image_mirrored *m = mirrored_metadata(p);
+    return m != NULL && log_end(p->log) == m->cut && !p->topic->config.log.compact;
+}
+
 int mirrored_truncate(struct partition *p, int64_t offset, void (*done)(void *arg, int error),
                       void *arg)
 {

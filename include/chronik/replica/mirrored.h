@@ -61,6 +61,9 @@ bool mirrored_is_cuttable(const struct partition *p, int64_t offset);
  * leader whose compaction has relied on what the cut removes, it is the log's start. */
 int64_t mirrored_pending_cut(const struct partition *p);
 
+/* Returns true if the log ends where it was cut, and its topic is not compacted. */
+bool mirrored_ends_at_cut(const struct partition *p);
+
 /* Like log_truncate(), for any replica: removing a reset brings back the producers before it. */
 int mirrored_truncate(struct partition *p, int64_t offset, void (*done)(void *arg, int error),
                       void *arg);

@@ -139,17 +139,19 @@ void fetcher_truncate_checked(struct partition *p, int64_t offset)
 
 /* Returns true if the logs only seem to diverge, because the leader's log is a copy of a compacted
  * one and lacks the epochs without remaining records. This replica's committed records match the
- * leader's if that log is long enough. */
-static bool epochs_are_compacted(const struct partition *p, int64_t divergence, int64_t leader_end)
+ * leader's if that log is long enough, and no unclean election but a cut has changed it. */
+static bool epochs_are_compacted(const struct partition *p, int32_t epoch, int64_t divergence,
+                                 int64_t leader_end)
 {
-    return partition_may_have_holes(p) && !p->recovering && divergence < p->high_watermark &&
+    bool is_clean = !p->recovering || (epoch < 0 && mirrored_ends_at_cut(p));
+    return partition_may_have_holes(p) && is_clean && divergence < p->high_watermark &&
            leader_end >= p->high_watermark;
 }
 
 void fetcher_diverged(struct partition *p, int32_t epoch, int64_t end)
 {
     int64_t offset = divergence_offset(p, epoch, end);
-    if (epochs_are_compacted(p, offset, end)) {
+    if (epochs_are_compacted(p, epoch, offset, end)) {
         p->following.same_end = p->high_watermark;
         p->following.same_epoch = epoch;
         p->following.same_for = p->leader_epoch;

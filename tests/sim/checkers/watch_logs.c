@@ -309,6 +309,9 @@ void watch_follow_log(struct watch *watch, const struct node *node, struct watch
     }
     r->end = log_end(log);
     r->durable_end = min_i64(log_durable_end(log), r->end - r->cut_short);
+    if (watch->observe != NULL && p->following.discard.op != NULL && p->following.fetcher == NULL) {
+        r->durable_end = 0; /* the log is being set aside, which a stop may finish unseen */
+    }
     if (batch_list_end(&r->mirror) < log_end(log)) {
         int64_t from = max_i64(batch_list_end(&r->mirror), log_local_start(log));
         read_tail(watch, log, max_i64(from, tail_start(&log->tail)), take_new, &taking);

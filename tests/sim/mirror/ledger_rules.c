@@ -231,6 +231,11 @@ void ledger_observe(void *site, const struct partition *p)
     if (stage == MIRROR_STAGE_FAILED && !ledger_is_unclean(ledger)) {
         ledger_fail(ledger, "R1", m->fork, "the partition fails, although the source is sound");
     }
+    bool refetches = p->following.discard.op != NULL && p->following.fetcher == NULL;
+    if (refetches && ledger->site->pair->plan.kind == PAIR_PLAIN && m != NULL &&
+        log_end(p->log) == m->cut && p->high_watermark > 0) {
+        ledger_fail(ledger, "R7", m->cut, "a follower that has made the cut drops its whole log");
+    }
     if (p->role != PARTITION_LEADER) {
         return;
     }
