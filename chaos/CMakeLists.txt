@@ -30,6 +30,7 @@ chronik_run(chaos/operator_remedies ${chaos_operator} --work ${CMAKE_CURRENT_BIN
             --replay "nodes=3,disks=2,pinned=1 unmount:node=0,stop=outage give-up"
             --replay "disks=2 swap:disk=2 mount-late:disk=2"
             --replay "disks=2,pinned=1 unmount give-up restart put-back"
+            --replay "metadata=1,bucket=plain replace:disk=9 swap-bucket"
             --replay "nodes=1 flip-bit:variant=1 fill give-up"
             --replay "bucket=plain back-up-bucket mount-topic restore older-bucket:stop=kill")
 set_tests_properties(chaos/operator chaos/operator_replays chaos/operator_remedies
