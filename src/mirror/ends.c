@@ -74,12 +74,25 @@ void copied_ends_request(struct copied_ends *ends, const struct mirror *m)
     }
 }
 
-int64_t copied_ends_get(const struct copied_ends *ends, const struct uuid *topic, int32_t partition)
+static struct topic_ends *ends_find(const struct copied_ends *ends, const struct uuid *topic)
 {
     const struct uuid *found =
         bsearch(topic, ends->topics, ends->n_topics, sizeof *topic, ends_compare_ids);
-    const struct topic_ends *of = found != NULL ? &ends->of[found - ends->topics] : NULL;
+    return found != NULL ? &ends->of[found - ends->topics] : NULL;
+}
+
+int64_t copied_ends_get(const struct copied_ends *ends, const struct uuid *topic, int32_t partition)
+{
+    const struct topic_ends *of = ends_find(ends, topic);
     return of != NULL && partition >= 0 && partition < of->n ? of->ends[partition] : -1;
+}
+
+void copied_ends_forget(struct copied_ends *ends, const struct uuid *topic)
+{
+    struct topic_ends *of = ends_find(ends, topic);
+    if (of != NULL) {
+        of->n = 0;
+    }
 }
 
 void copied_ends_release(struct copied_ends *ends)

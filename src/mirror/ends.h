@@ -25,4 +25,7 @@ int64_t copied_ends_get(const struct copied_ends *ends, const struct uuid *topic
 /* Forgets the ends, and cancels a request. */
 void copied_ends_release(struct copied_ends *ends);
 
+/* Makes all ends of the topic unknown. */
+void copied_ends_forget(struct copied_ends *ends, const struct uuid *topic);
+
 #endif

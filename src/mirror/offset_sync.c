@@ -1,8 +1,9 @@
 /* Copies the offsets of the source's groups that this node coordinates (R5).
  *
- * A round lists the groups of each source broker, asks our leaders how far they have copied, and
- * then reads and commits the offsets of a few groups at a time. Members are listed before offsets
- * are read, so the offsets of a group without members are its last.
+ * A round lists the groups of each source broker, asks our leaders how far they have copied,
+ * checks the topics' ids at the source, and then reads and commits the offsets of a few groups at a
+ * time. Members are listed before offsets are read, so those of a group without members are its
+ * last.
  *
  * What can go wrong: any request. The group is then not ready, and the next round tries again. */
 #include "ends.h"
@@ -17,17 +18,18 @@ enum {
     SYNC_BROKERS_MAX = 1024,
     SYNC_GROUPS_MAX = 100000,
     SYNC_DESCRIBED_MAX = 10000,
-    SYNC_LIST_BYTES = 32 << 20, /* of responses in memory */
+    SYNC_LIST_BYTES = 64 << 20, /* of responses in memory */
     SYNC_OFFSETS_BYTES = 4 << 20,
     SYNC_FETCH_VERSION = 7, /* the last for a single group; the first with require_stable */
 };
 
-enum sync_phase { SYNC_IDLE, SYNC_LISTING, SYNC_CAPPING, SYNC_COPYING };
+enum sync_phase { SYNC_IDLE, SYNC_LISTING, SYNC_CAPPING, SYNC_CHECKING, SYNC_COPYING };
 
 static const struct state ROUND_PHASES[] = {
     [SYNC_IDLE] = { .name = "idle", .next = STATE(SYNC_LISTING), .initial = true },
     [SYNC_LISTING] = { .name = "listing", .next = STATE(SYNC_CAPPING) | STATE(SYNC_IDLE) },
-    [SYNC_CAPPING] = { .name = "capping", .next = STATE(SYNC_COPYING) },
+    [SYNC_CAPPING] = { .name = "capping", .next = STATE(SYNC_CHECKING) },
+    [SYNC_CHECKING] = { .name = "checking", .next = STATE(SYNC_COPYING) | STATE(SYNC_IDLE) },
     [SYNC_COPYING] = { .name = "copying", .next = STATE(SYNC_IDLE) },
 };
 
@@ -271,14 +273,6 @@ static void sync_copy(struct offset_sync *sync)
     }
 }
 
-static void sync_got_ends(struct copied_ends *ends)
-{
-    struct offset_sync *sync = container_of(ends, struct offset_sync, ends);
-    state_move(ROUND_PHASES, &sync->phase, SYNC_COPYING);
-    sync->next = map_first(&sync->groups);
-    loop_defer(sync->mirror->all->loop, LOOP_NEXT, &sync->task);
-}
-
 /* ---- listing ----------------------------------------------------------------------------------*/
 
 static bool sync_group_is(const struct map_node *node, const void *id)
@@ -337,6 +331,9 @@ static void sync_ask(struct offset_sync *sync, const struct wire_api *api, const
     sync->call = (struct client_call){
         .api = api, .request = request, .node = node, .arena = &sync->arena, .done = sync_responded
     };
+    if (api == &wire_metadata) {
+        sync->call.min_version = 4; /* earlier ones create missing topics */
+    }
     client_begin(sync->client, &sync->call);
 }
 
@@ -372,15 +369,64 @@ static void sync_list(struct offset_sync *sync)
     }
 }
 
+/* ---- checking ---------------------------------------------------------------------------------*/
+
+static void sync_got_ends(struct copied_ends *ends)
+{
+    struct offset_sync *sync = container_of(ends, struct offset_sync, ends);
+    const struct image *image = meta_image(sync->mirror->all->meta);
+    struct metadata_request *request = arena_zalloc_array(&ends->arena, 1, sizeof *request);
+    request->topics = arena_zalloc_array(&ends->arena, ends->n_topics, sizeof *request->topics);
+    for (size_t i = 0; i < ends->n_topics; i++) {
+        const struct image_topic *topic = image_topic_by_id(image, &ends->topics[i]);
+        if (topic != NULL) {
+            request->topics[request->n_topics++].name =
+                arena_text(&ends->arena, text_of(topic->name));
+        }
+    }
+    state_move(ROUND_PHASES, &sync->phase, SYNC_CHECKING);
+    sync_ask(sync, &wire_metadata, request, CLIENT_ANY);
+}
+
+/* Offsets come by the topic's name, and discovery may not have noticed yet that another topic has
+ * taken that name. */
+static void sync_check_topics(struct offset_sync *sync)
+{
+    const struct metadata_response *response = sync->call.response;
+    const struct mirrors *all = sync->mirror->all;
+    if (sync->call.error != 0) {
+        sync->is_complete = false;
+        sync_end_round(sync);
+        return;
+    }
+    for (int32_t i = 0; i < response->n_topics && (size_t)i < sync->ends.n_topics; i++) {
+        const struct metadata_response_topic *theirs = &response->topics[i];
+        const struct image_topic *ours = image_topic(meta_image(all->meta), theirs->name);
+        if (ours == NULL) {
+            continue;
+        }
+        bool has_ids = !uuid_is_zero(&theirs->topic_id) && !uuid_is_zero(&ours->source_topic_id);
+        if (theirs->error != KAFKA_NONE ||
+            (has_ids && !uuid_equal(&theirs->topic_id, &ours->source_topic_id))) {
+            copied_ends_forget(&sync->ends, &ours->id);
+        }
+    }
+    state_move(ROUND_PHASES, &sync->phase, SYNC_COPYING);
+    sync->next = map_first(&sync->groups);
+    loop_defer(all->loop, LOOP_NEXT, &sync->task);
+}
+
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
 static void sync_advance(struct loop_task *task)
 {
     struct offset_sync *sync = container_of(task, struct offset_sync, task);
-    check(sync->phase == SYNC_LISTING || sync->phase == SYNC_COPYING);
     if (sync->phase == SYNC_LISTING) {
         sync_list(sync);
+    } else if (sync->phase == SYNC_CHECKING) {
+        sync_check_topics(sync);
     } else {
+        check(sync->phase == SYNC_COPYING);
         sync_copy(sync);
     }
 }

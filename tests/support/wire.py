@@ -166,6 +166,15 @@ def create_topic(connection, name, partitions, replication=-1, configs=None, tim
     return create_topics(connection, [name], partitions, replication, configs, timeout_ms)[0]
 
 
+def delete_topic(connection, name):
+    """DeleteTopics v1: the error."""
+    body = struct.pack(">i", 1) + string(name) + struct.pack(">i", 5000)
+    answer = Reader(request(connection, 20, 1, body))
+    answer.take("ii")
+    answer.string()
+    return answer.take("h")
+
+
 def delete_records(connection, topic, partition, offset):
     """DeleteRecords v0: error and log start."""
     body = struct.pack(">i", 1) + string(topic)
