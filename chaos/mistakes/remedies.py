@@ -178,6 +178,16 @@ def use_other_directory(remedy: Remedy) -> bool:
     return True
 
 
+def choose_cluster(remedy: Remedy) -> bool:
+    """The operator knows the id of the right one. That excuses no record."""
+    foreign = [(machine, slot) for machine, slot in remedy.named_slots()
+               if "%s (%s)" % (machine.data(slot), remedy.cluster.id) not in remedy.message.text]
+    for machine, slot in foreign:
+        machine.halt(True)
+        machine.install(slot)
+    return bool(foreign)
+
+
 def move_raft_aside(remedy: Remedy) -> bool:
     cluster, machine, path = remedy.cluster, remedy.machines()[0], remedy.match[1]
     others = [other for other in cluster.machines if other is not machine]
@@ -237,6 +247,7 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"restart (the )?node", restart_nodes),
     (r"mounted\?|mount (the|its) disk", mount_disks),
     (r"or another --data-dir|use empty ones for", use_other_directory),
+    (r"choose one cluster", choose_cluster),
     (r"stop this node and move (\S+) aside", move_raft_aside),
     (r"most (of them|voters) are lost for good", recover_voters),
     (r"(bring|put) (it|that|that one) back|bring back its disk", bring_back),

@@ -21,6 +21,24 @@ struct store_identity directories_identity(const struct broker *broker)
     return all;
 }
 
+static void identity_report_two_clusters(struct broker *broker)
+{
+    struct buf list = { 0 };
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        const struct store *store = broker->stores.items[i];
+        const char *cluster_id = store_identity(store)->cluster_id;
+        if (cluster_id[0] != '\0') {
+            buf_printf(&list, "%s%s (%s)", list.len > 0 ? ", " : "", store_path(store), cluster_id);
+        }
+    }
+    diag_error(broker->diag, DIAG_BROKER,
+               "a directory belongs to another cluster than the rest, as when a node has started "
+               "without its disks: %.*s. Are the right disks mounted? If so, choose one cluster, "
+               "and move the other one's directories aside; they may have records",
+               (int)list.len, (char *)list.data);
+    buf_release(&list);
+}
+
 /* Returns true if the directory fits the settings, and the directories before it. */
 static bool identity_matches(struct broker *broker, const struct store *store)
 {
@@ -33,6 +51,8 @@ static bool identity_matches(struct broker *broker, const struct store *store)
                    "the directory belongs to another node; use --node-id %" PRId32
                    " or another --data-dir data=%s node.id=%" PRId32,
                    own->node_id, store_path(store), broker->node_id);
+    } else if (own->cluster_id[0] != '\0' && strcmp(all.cluster_id, own->cluster_id) != 0) {
+        identity_report_two_clusters(broker);
     } else if (own->cluster_id[0] != '\0' && strcmp(cluster_id, own->cluster_id) != 0) {
         diag_error(broker->diag, DIAG_BROKER,
                    "the directory belongs to another cluster; use its cluster.id or another "
