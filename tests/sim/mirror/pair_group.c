@@ -125,8 +125,14 @@ static void group_await_offset(struct pair_group *g, unsigned era)
     while (!group_is_ready(g, era, stopped_ns) || !group_fetch(g, era, &there)) {
         group_back_off(g, era, "its offset to be copied");
     }
-    if (there.offset != g->offset && !g->is_unsure) {
-        ledger_fail(pair_home(g->script.pair, era)->ledgers[0], "R5", there.offset,
+    struct site *site = pair_home(g->script.pair, era);
+    while (site_topic(site) == NULL) {
+        script_wait(&g->script, "the topic");
+    }
+    /* The group may have read late writes, which are not copied. */
+    int64_t end = site_topic(site)->partitions[0].mirror->mirrored_end;
+    if (there.offset != (end >= 0 ? min_i64(g->offset, end) : g->offset) && !g->is_unsure) {
+        ledger_fail(site->ledgers[0], "R5", there.offset,
                     "a group that is ready has another offset at the source");
     }
 }
