@@ -25,6 +25,16 @@ static void stray_names_add(struct stray_names *names, const struct health_repor
     }
 }
 
+static bool strays_may_be_unseen(const struct image *image)
+{
+    for (size_t i = 0; i < image_broker_count(image); i++) {
+        if (image_broker_at(image, i)->fenced) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void health_check_strays(struct health_report *report)
 {
     const struct stores *stores = &report->broker->stores;
@@ -50,7 +60,10 @@ void health_check_strays(struct health_report *report)
     }
     struct text remedy =
         text_of("list them, as a user with Describe on their topics: chronikctl stray list");
-    if (names.n > 0) {
+    if (names.n > 0 && strays_may_be_unseen(report->image)) {
+        remedy =
+            text_of("wait for the offline nodes, which may have more; then: chronikctl stray list");
+    } else if (names.n > 0) {
         remedy = arena_printf(arena, "bring them back as topics: chronikctl stray restore%s%s",
                               dashes, words);
     }
