@@ -155,8 +155,8 @@ def drill(site: Site, step: Step) -> None:
 
 
 def restore_twice(site: Site, _: Step) -> None:
-    """Two machines get the same command, without --peers. The one that the bucket does not name as
-    the owner is cleaned up and thrown away."""
+    """Two machines get the same command, without --peers. One is cleaned up and thrown away: the
+    one that does not serve, or else the one that the bucket does not name as the owner."""
     if has_backup(site):
         site.main.halt()
         both = [begin_restore(site, 1, "--take") for _ in range(2)]
@@ -165,7 +165,7 @@ def restore_twice(site: Site, _: Step) -> None:
         for cluster in both:
             cluster.start()
         owner = store_of(site).objects.get(site.main.id + "/owner", b"").decode()
-        both.sort(key=lambda one: bool(one.serving()) and one.ctl("cluster", "id").stdout in owner)
+        both.sort(key=lambda one: [one.ctl("cluster", "id").stdout in owner for _ in one.serving()])
         delete_topics(both[0])
         both[0].scrap()
         take_over(site, both[1])
