@@ -53,6 +53,9 @@ struct log *stores_find(const struct stores *stores, const struct uuid *topic_id
 size_t stores_accept_moves(const struct stores *stores)
 {
     size_t n = 0;
+    if (stores->n == 1) {
+        return 0;
+    }
     for (size_t i = 0; i < stores->n; i++) {
         map_each (node, &stores->items[i]->logs) {
             struct log *from = container_of(node, struct log, node);

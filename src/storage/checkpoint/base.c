@@ -56,6 +56,8 @@ static bool base_accepts(const struct log *log)
 
 /* ---- encoding ---------------------------------------------------------------------------------*/
 
+enum { BASE_ROW_BYTES = 256 }; /* enough for a log with one segment */
+
 static void base_encode_slice(struct loop_task *task)
 {
     struct store *store = container_of(task, struct store, checkpoints.base.slice);
@@ -109,6 +111,7 @@ void base_renew(struct store *store)
     list_splice_back(&base->unvisited, &base->idle);
     list_splice_back(&base->unvisited, &base->active);
     image_begin(&base->image);
+    buf_reserve(&base->image, store->logs.n * BASE_ROW_BYTES); /* growing copies it in one turn */
     loop_defer(store->loop, LOOP_NEXT, &base->slice);
 }
 
