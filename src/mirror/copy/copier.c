@@ -281,8 +281,8 @@ static void copiers_tick(struct timer *timer)
     struct copiers *copiers = container_of(timer, struct copiers, tick);
     list_each (it, &copiers->members) {
         struct copier *c = container_of(it, struct copier, member);
-        c->bytes_per_s = c->bytes - c->bytes_at_tick;
-        c->bytes_at_tick = c->bytes;
+        c->bytes_per_s = (uint32_t)c->bytes - c->bytes_at_tick;
+        c->bytes_at_tick = (uint32_t)c->bytes;
         copier_wake(c);
     }
     if (!list_empty(&copiers->members)) {

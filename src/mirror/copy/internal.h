@@ -81,7 +81,8 @@ struct copier {
     uint64_t goal_ns;   /* when that was valid; 0: no goal */
     uint64_t synced_ns; /* all that the source had then is committed here */
     int64_t caught_up_ms;
-    int64_t bytes, bytes_at_tick, bytes_per_s;
+    int64_t bytes;
+    uint32_t bytes_at_tick, bytes_per_s; /* modulo 2^32 */
 };
 
 struct router {
