@@ -300,6 +300,7 @@ static void intake_finish(struct intake *in)
     }
     if (was_behind && piece.records > 0) {
         throttle_charge_copy(&c->copiers->pace, c->watch.partition, THROTTLE_FOLLOWER, &piece);
+        c->copiers->pace_rate = store_copy_rate(log_store(c->watch.partition->log));
     }
     c->is_behind &= lag > 0;
     intake_end(in);

@@ -32,6 +32,7 @@ struct copiers {
     struct throttle quota;       /* mirror.replication.throttled.rate */
     int64_t rate;                /* that setting, when the quota was last charged */
     struct throttle pace;        /* of the disks, for partitions that are far behind */
+    uint64_t pace_rate;          /* bytes a second, when that was last charged */
     unsigned n_lanes;
 };
 
@@ -128,6 +129,7 @@ struct lane {
     struct timer timer;
     uint64_t heard_ns;    /* when the last response that is done with came */
     uint64_t received_ns; /* the current one */
+    uint64_t sent_ns;     /* the last request */
     uint64_t paused_ns;   /* no request before this */
 
     struct client *client;

@@ -14,6 +14,7 @@
 enum {
     RESPONSES_MAX = 64 << 20, /* bytes of records that the lanes of a node ask for at a time */
     RESPONSE_BYTES = 8 << 20,
+    PACED_BYTES_MIN = 256 << 10,
     RESPONSE_BYTES_MIN = 16 << 10,
     FRAME_BYTES_MAX = 108 << 20, /* a first batch comes whole; Kafka takes requests of 100 MiB */
     SOURCE_THROTTLE_MAX_MS = 60000,
@@ -229,6 +230,15 @@ static uint64_t lane_due_ns(const struct lane *lane)
     return lane->kind == LANE_SLOW ? max_u64(due_ns, copiers->pace.until_ns) : due_ns;
 }
 
+/* Local writes wait behind a response, so it is only as large as the disks' pace needs: worth two
+ * round trips. */
+static uint64_t lane_paced_bytes(const struct lane *lane)
+{
+    uint64_t bytes_per_us = lane->router->mirror->all->copiers->pace_rate / 1000000;
+    uint64_t trip_us = min_u64(lane->received_ns - lane->sent_ns, NS_PER_S) / 1000;
+    return max_u64(2 * trip_us * bytes_per_us, PACED_BYTES_MIN);
+}
+
 /* Under a rate limit, the responses of all lanes are worth a quarter of a second. */
 static uint64_t lane_max_bytes(const struct lane *lane)
 {
@@ -236,6 +246,9 @@ static uint64_t lane_max_bytes(const struct lane *lane)
     uint64_t rate =
         min_u64(lane_rate(m->throttled_rate), lane_rate(mirrors_throttled_rate(m->all)));
     uint64_t share = min_u64(rate / 4, RESPONSES_MAX) / m->all->copiers->n_lanes;
+    if (lane->kind == LANE_SLOW) {
+        share = min_u64(share, lane_paced_bytes(lane));
+    }
     return max_u64(min_u64(share, RESPONSE_BYTES), RESPONSE_BYTES_MIN);
 }
 
@@ -263,6 +276,7 @@ static void lane_work(struct loop_task *task)
         lane_request_fetch(lane, lane_max_bytes(lane));
     }
     lane->is_asking = true;
+    lane->sent_ns = loop_now_ns(lane_loop(lane));
     client_begin(lane->client, &lane->call);
 }
 
