@@ -215,7 +215,7 @@ int main(void)
     world_open(mem_zalloc(sizeof *world), 1);
     network_open(mem_zalloc(sizeof *network), 100000);
     host = client_machine("c1");
-    node_init(&node, 1, NULL, MIB(64));
+    node_init(&node, 'n', 1, NULL, MIB(64));
     node_set(&node, "chronik.admin.listener=0.0.0.0:%d", PORT);
     node_start(&node);
 
