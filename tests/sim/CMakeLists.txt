@@ -131,11 +131,13 @@ chronik_run(sim/tiered sim --seed 3000000 --seeds ${tiered})
 chronik_run(sim/registry sim --seed 5000000 --seeds ${queued})
 set_tests_properties(sim/registry PROPERTIES LABELS "release;sanitized")
 chronik_run(sim/mirror sim --seed 6000000 --seeds ${tiered})
+chronik_run(sim/stray_beside_swap sim --seed 6102030)
+chronik_run(sim/stray_on_full_disk sim --seed 6104992)
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)
 set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/drives sim/queue sim/tiered
-  sim/mirror PROPERTIES LABELS "release;sanitized")
+  sim/mirror sim/stray_beside_swap sim/stray_on_full_disk PROPERTIES LABELS "release;sanitized")
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first
 set_tests_properties(sim/lives PROPERTIES PROCESSORS 2 TIMEOUT 3600)
 chronik_check(sim $<TARGET_FILE:sim> --seed 1 --seeds 60 DEPENDS sim)

@@ -190,6 +190,10 @@ void recover_swap_indexes(struct log *log);
 /* Removes files that no longer belong to the log. */
 int recover_remove_leftovers(const struct log *log);
 
+/* Removes the output of a compaction that the journal does not have. In a copy of the directory it
+ * would hide the segments that it was to replace. */
+int recover_remove_swaps(const struct log *log);
+
 /* Truncates the log at `offset`, in memory and in the files. */
 int recover_truncate(struct recovery *r, struct log *log, int64_t offset);
 

@@ -267,6 +267,22 @@ int recover_remove_leftovers(const struct log *log)
     return error == -ENOENT ? 0 : error;
 }
 
+int recover_remove_swaps(const struct log *log)
+{
+    int error = 0;
+    for (uint32_t i = 0; i + 1 < log->n_segments && error == 0; i++) {
+        char *dir = log_dir_path(log);
+        char *swap = log_file_in(dir, LOG_FILE_SEGMENT, LOG_FILE_SWAP, log->segments[i]->base);
+        if (file_exists(swap)) {
+            error = file_remove(swap);
+            error = error == 0 ? dir_sync(dir) : error;
+        }
+        free(swap);
+        free(dir);
+    }
+    return error;
+}
+
 /* ---- truncation -------------------------------------------------------------------------------*/
 
 int recover_truncate(struct recovery *r, struct log *log, int64_t offset)

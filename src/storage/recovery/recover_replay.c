@@ -216,7 +216,8 @@ static int prepare_log(struct recovery *r, struct log *log)
     if (rl == NULL) {
         log_load_txns(log);
         bool damaged = r->damage != NULL || log->damage != NULL;
-        return recover_files(r, log, INT64_MIN, damaged ? REST_COUNTS : 0);
+        int error = recover_files(r, log, INT64_MIN, damaged ? REST_COUNTS : 0);
+        return error == 0 && !damaged && log->damage == NULL ? recover_remove_swaps(log) : error;
     }
     bool was_synced = log->has_dir, foreign = false;
     if (!was_synced &&

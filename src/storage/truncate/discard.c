@@ -101,7 +101,9 @@ static void discard_ran(struct job *job)
     op->running = false;
     op->ready = op->error == 0;
     store_job_end(store);
-    if (op->error != 0 && !file_error_is_full(op->error)) {
+    if (file_error_is_full(op->error)) {
+        store_changed(store); /* an idle store would have none */
+    } else if (op->error != 0) {
         store_fail(store, op->error, "keep the files of a log");
     }
     store->discards.changed |= op->ready;
