@@ -55,7 +55,7 @@ void lone_broker_init(struct lone_broker *lone)
 {
     world_open(&lone->world, 1);
     network_open(&lone->network, 100000);
-    node_init(&lone->node, 1, NULL, MIB(64));
+    node_init(&lone->node, 'n', 1, NULL, MIB(64));
     lone->machine = client_machine("c1");
     client_init(&lone->client, lone->machine, 1);
 }

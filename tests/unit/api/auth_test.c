@@ -87,7 +87,7 @@ int main(void)
     struct node node;
     world_open(mem_zalloc(sizeof *world), 1);
     network_open(mem_zalloc(sizeof *network), 100000);
-    node_init(&node, 1, NULL, MIB(64));
+    node_init(&node, 'n', 1, NULL, MIB(64));
     node_set(&node,
              "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     node_set(&node, "super.users=User:alice");

@@ -172,7 +172,7 @@ int main(void)
 {
     world_open(mem_zalloc(sizeof(struct world)), 1);
     network_open(mem_zalloc(sizeof(struct network)), 100000);
-    node_init(&node, 1, NULL, MIB(64));
+    node_init(&node, 'n', 1, NULL, MIB(64));
     node_set(&node, "transaction.state.log.num.partitions=1");
     /* 2^55 s are 0 ns in 64 bits. */
     node_set(&node, "leader.imbalance.check.interval.seconds=%lld", 1LL << 55);

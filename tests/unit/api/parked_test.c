@@ -325,7 +325,7 @@ int main(void)
     struct client producer, admin;
     world_open(life, 1);
     network_open(wires, 100000);
-    node_init(&node, 1, NULL, MIB(64));
+    node_init(&node, 'n', 1, NULL, MIB(64));
     node_set(&node, "authorizer.class.name="
                     "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     node_set(&node, "allow.everyone.if.no.acl.found=true");

@@ -592,7 +592,7 @@ int main(void)
     struct client client, other;
     world_open(life, 1);
     network_open(wires, 100000);
-    node_init(&node, 1, NULL, MIB(64));
+    node_init(&node, 'n', 1, NULL, MIB(64));
     node_set(&node, "authorizer.class.name="
                     "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     node_set(&node, "allow.everyone.if.no.acl.found=true");
@@ -619,7 +619,7 @@ int main(void)
     a_batch_outlives_its_partition(&node, &client, "between", false);
     pipelined_requests_take_many_turns(&node, &other);
 
-    node_init(&unready, 2, "2@n2:9093,3@n3:9093,4@n4:9093", MIB(64));
+    node_init(&unready, 'n', 2, "2@n2:9093,3@n3:9093,4@n4:9093", MIB(64));
     node_set(&unready, "chronik.cluster.secret=s");
     unready.machine.manners.budget = 1;
     node_start(&unready);

@@ -23,8 +23,8 @@ enum { VOTERS = 3 };
 static void cluster_start(struct node *nodes, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
-        node_init(&nodes[i], (int32_t)i + 1, i < VOTERS ? "1@n1:9093,2@n2:9093,3@n3:9093" : NULL,
-                  MIB(64));
+        node_init(&nodes[i], 'n', (int32_t)i + 1,
+                  i < VOTERS ? "1@n1:9093,2@n2:9093,3@n3:9093" : NULL, MIB(64));
         nodes[i].level = LEVEL_MAX;
         node_set(&nodes[i], "chronik.cluster.secret=s");
         node_set(&nodes[i], "chronik.voter.replace.ms=1000");
