@@ -243,10 +243,13 @@ void watch_check_retention(const struct watch *watch, struct watched *w, const s
 {
     const struct log *log = p->log;
     int64_t start = log_start_offset(log), now_ms = sound_wall_ms() + 1000;
-    if (!watch->only_retention || start <= w->deleted || may_begin_late(w, node, p)) {
+    if (!watch->only_retention || start <= w->deleted) {
         return;
     }
     if (start > w->committed_end) {
+        if (may_begin_late(w, node, p)) {
+            return;
+        }
         world_fail("retention: %s on n%" PRId32 " begins at %" PRId64 ", committed is %" PRId64,
                    w->name, node->id, start, w->committed_end);
     }
@@ -255,6 +258,9 @@ void watch_check_retention(const struct watch *watch, struct watched *w, const s
          !is_pruned && i < w->committed.n && w->committed.items[i].last < start; i++) {
         int64_t age_ms = now_ms - w->committed.items[i].timestamp;
         if (log->config.retention_ms < 0 || age_ms <= log->config.retention_ms) {
+            if (may_begin_late(w, node, p)) {
+                return;
+            }
             world_fail("retention: %s on n%" PRId32 " begins at %" PRId64 "; offset %" PRId64
                        " is %.1f hours old, and is kept for %.1f",
                        w->name, node->id, start, w->committed.items[i].base,
