@@ -96,7 +96,8 @@ static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
     list_each (link, &cleaner->store->used_logs) {
         struct log *log = container_of(link, struct log, used_link);
         if (!log->config.compact || log->clean_round == cleaner->round || log->damage != NULL ||
-            log->repairing || !list_empty(&log->ops) || !cleaner_has_all(log)) {
+            log->repairing || !list_empty(&log->ops) || !cleaner_has_all(log) ||
+            discards_work_on(log)) {
             continue;
         }
         struct cleanable cleanable = cleaner_check(log, now_ms);
@@ -125,6 +126,7 @@ static void cleaner_drop_run(struct cleaner *cleaner)
     cleaner->segments = NULL;
     cleaner->run = NULL;
     cleaner->log = NULL;
+    discards_wake(cleaner->store);
 }
 
 static void slice_done(struct job *job);
@@ -166,8 +168,8 @@ static bool cleaner_is_valid(const struct cleaner *cleaner)
     bool same = store_takes_changes(cleaner->store) && !cleaner->store->space.full &&
                 !log->deleted && log->truncation == NULL && log->config.compact &&
                 log->purge_limit >= run->compaction.config.purge_limit;
-    same =
-        same && !log->repairing && cleaner_has_all(log) && log->prepend_lsn == cleaner->prepend_lsn;
+    same = same && !log->repairing && !discards_work_on(log) && cleaner_has_all(log) &&
+           log->prepend_lsn == cleaner->prepend_lsn;
     for (size_t i = run->from; i < run->n_files && same; i++) {
         same = !cleaner->segments[i]->removed && cleaner->segments[i]->lsn <= cleaner->lsn;
     }

@@ -13,7 +13,7 @@ void cleaner_metrics(struct store *store, const char *labels, struct metrics *me
 /* Returns true until a compaction of the log has ended, and has removed its partial output. */
 bool cleaner_works_on(const struct log *log);
 
-/* Aborts the current compaction and starts no other. */
+/* Aborts the current compaction, unless its job is running. */
 void cleaner_stop(struct store *store);
 void cleaner_free(struct store *store);
 

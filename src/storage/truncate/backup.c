@@ -152,6 +152,12 @@ void backup_add(const struct log *log, const char *dir, const struct backup_rang
 
 /* ---- copies -----------------------------------------------------------------------------------*/
 
+/* Returns true if the error shows that there is nothing to copy, unlike a lack of descriptors. */
+static bool backup_is_unreadable(int error)
+{
+    return error == -ENOENT || error == -EIO;
+}
+
 /* Copies as much as can be read. */
 static int backup_copy_file(const char *from_path, const char *to_path)
 {
@@ -159,10 +165,11 @@ static int backup_copy_file(const char *from_path, const char *to_path)
     struct buf piece = { 0 };
     uint64_t at = 0;
     int64_t got = 1;
-    if (file_open(from_path, FILE_READ, &from) != 0) {
-        return 0;
+    int error = file_open(from_path, FILE_READ, &from);
+    if (error != 0) {
+        return backup_is_unreadable(error) ? 0 : error;
     }
-    int error = file_open(to_path, FILE_WRITE | FILE_CREATE | FILE_TRUNCATE, &to);
+    error = file_open(to_path, FILE_WRITE | FILE_CREATE | FILE_TRUNCATE, &to);
     while (error == 0 && got > 0) {
         buf_clear(&piece);
         got = file_read_at(from, buf_reserve(&piece, MIB(1)), MIB(1), at);
@@ -176,23 +183,31 @@ static int backup_copy_file(const char *from_path, const char *to_path)
     return error;
 }
 
+/* Goes from the last segment back to the one with the offset. A .swap file is output that a
+ * compaction has abandoned: the segments that it was to replace are copied. */
 int backup_copy(const char *dir, const char *to_dir, const struct uuid *topic_id, int64_t offset)
 {
-    struct found_segment *found;
-    size_t n, i = 0;
-    scan_directory(dir, &found, &n);
-    int error = log_dir_make(to_dir, topic_id, to_dir);
-    while (i + 1 < n && found[i + 1].base <= offset) {
-        i++;
+    struct dir_entry *entries = NULL;
+    size_t n = 0;
+    int64_t base = INT64_MAX;
+    int error = dir_list(dir, &entries, &n);
+    if (error == 0 || backup_is_unreadable(error)) {
+        error = log_dir_make(to_dir, topic_id, to_dir);
     }
-    for (; i < n && error == 0; i++) {
-        char *from = log_file_in(dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, found[i].base);
-        char *to = log_file_in(to_dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, found[i].base);
+    for (size_t i = n; i > 0 && base > offset && error == 0; i--) {
+        struct log_file_name name;
+        if (!log_file_parse(text_of(entries[i - 1].name), &name) || name.kind != LOG_FILE_SEGMENT ||
+            name.state != LOG_FILE_LIVE) {
+            continue;
+        }
+        base = name.offset;
+        char *from = log_file_in(dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, base);
+        char *to = log_file_in(to_dir, LOG_FILE_SEGMENT, LOG_FILE_LIVE, base);
         error = backup_copy_file(from, to);
         free(from);
         free(to);
     }
-    free(found);
+    dir_list_free(entries, n);
     return error == 0 ? log_dir_sync(to_dir) : error;
 }
 

@@ -140,7 +140,9 @@ void discards_work(struct store *store)
             discard_finish(op, -EIO);
         } else if (op->ready && op->copies) {
             discard_finish(op, 0);
-        } else if (!discard_is_saved(op->log)) {
+        } else if (op->copies && cleaner_works_on(op->log)) {
+            cleaner_stop(store); /* it would replace files while they are being copied */
+        } else if (!discard_is_saved(op->log) || (op->copies && !list_empty(&op->log->ops))) {
             checkpoint_request(store);
         } else if (!op->ready) {
             op->running = true;
@@ -164,6 +166,24 @@ bool discards_hold_name(const struct log *log)
         }
     }
     return false;
+}
+
+bool discards_work_on(const struct log *log)
+{
+    list_each (link, &log->store->discards.waiting) {
+        if (container_of(link, struct discard_op, link)->log == log) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void discards_wake(struct store *store)
+{
+    if (!list_empty(&store->discards.waiting)) {
+        store->discards.changed = true;
+        store_defer_work(store);
+    }
 }
 
 bool discards_write_to(const struct store *store, const char *dir)
@@ -190,8 +210,7 @@ static struct discard_op *discard_begin(struct log *log, struct discard *discard
     discard->dir = op->dir;
     list_push_back(&store->discards.waiting, &op->link);
     store->discards.n_running++;
-    store->discards.changed = true;
-    store_defer_work(store);
+    discards_wake(store);
     return op;
 }
 

@@ -22,6 +22,12 @@ void discards_work(struct store *store);
  * The store's `room` follows when that ends. */
 bool discards_hold_name(const struct log *log);
 
+/* Returns true if the log's files are being copied or set aside. It is not compacted meanwhile. */
+bool discards_work_on(const struct log *log);
+
+/* Called when the cleaner has left a log, for which a copy may wait. */
+void discards_wake(struct store *store);
+
 /* Returns true if files are being copied to that directory. */
 bool discards_write_to(const struct store *store, const char *dir);
 

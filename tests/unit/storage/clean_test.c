@@ -407,6 +407,51 @@ static void only_what_is_committed_and_old_enough_is_compacted(void **state)
     fixture_close(fx);
 }
 
+struct copy {
+    struct discard discard;
+    struct fixture *fx;
+};
+
+static void copied(struct discard *discard, int error)
+{
+    struct fixture *fx = container_of(discard, struct copy, discard)->fx;
+    assert_false(cleaner_works_on(fx->log));
+    fixture_done(fx, error);
+}
+
+static void a_log_is_not_compacted_while_it_is_copied(void **state)
+{
+    struct fixture *fx = *state;
+    const struct store_cleaning slowly = {
+        .keys_bytes = MIB(1), .keys_load = 0.9, .buffer_bytes = 10000, .bytes_per_s = 1
+    };
+    struct copy copy = { .discard = { .reason = DISCARD_DIVERGED, .done = copied }, .fx = fx };
+    fx->config.checkpoint_idle_ns = NS_PER_MS;
+    fixture_open(fx);
+    fill(fx, UPDATES);
+    log_set_high_watermark(fx->log, UPDATES);
+    while (!cleaner_works_on(fx->log)) {
+        store_clean(fx->store, &slowly);
+        fixture_run_ms(fx, 5);
+    }
+    assert_int_equal(log_keep_suffix(fx->log, 0, &copy.discard), -EINPROGRESS);
+    fixture_run_done(fx);
+    assert_int_equal(fx->done_error, 0);
+
+    char *stray = fixture_find_stray(fx);
+    for (uint32_t i = 0; i < fx->log->n_segments; i++) {
+        const struct segment *segment = fx->log->segments[i];
+        char *name = log_file_in(stray, LOG_FILE_SEGMENT, LOG_FILE_LIVE, segment->base);
+        struct buf content = fixture_load(fx, name);
+        assert_true(content.len >= segment->bytes);
+        buf_release(&content);
+        free(name);
+    }
+    free(stray);
+    compact_all(fx);
+    fixture_close(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -418,6 +463,7 @@ int main(void)
         BOTH_BACKENDS(a_crash_at_any_time_loses_nothing),
         BOTH_BACKENDS(an_offset_that_has_rotted_is_damage),
         BOTH_BACKENDS(only_what_is_committed_and_old_enough_is_compacted),
+        BOTH_BACKENDS(a_log_is_not_compacted_while_it_is_copied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
