@@ -691,6 +691,29 @@ static void a_killed_coordinator_comes_back_with_members_and_offsets(void **stat
     client_close(&client);
 }
 
+static void a_member_that_has_left_is_gone_after_a_kill(void **state)
+{
+    struct daemon *daemon = *state;
+    struct client client;
+    client_open(&client, daemon);
+    struct join_group_response *me = become_member(&client, 9, "left");
+    sync_alone(&client, 5, "left", me);
+    assert_error(leave(&client, 5, "left", me->member_id), KAFKA_NONE);
+    daemon_kill(daemon);
+    client_close(&client);
+    daemon_start(daemon, GROUP_SETTINGS);
+    client_open(&client, daemon);
+    find(&client, "left");
+    struct describe_groups_response_group *group;
+    do {
+        group = describe(&client, 6, "left");
+    } while (group->error == KAFKA_NOT_COORDINATOR ||
+             group->error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_int_equal(group->n_members, 0);
+    assert_text(group->group_state, "Empty");
+    client_close(&client);
+}
+
 /* Commits `n` times all partitions of a topic, in one request each; the last offset is n - 1. */
 static void commit_often(struct client *client, const char *group, const char *name, int32_t n)
 {
@@ -772,6 +795,7 @@ int main(void)
         cmocka_unit_test(groups_are_listed_simple_ones_among_them),
         cmocka_unit_test(groups_and_offsets_are_deleted),
         cmocka_unit_test(a_killed_coordinator_comes_back_with_members_and_offsets),
+        cmocka_unit_test(a_member_that_has_left_is_gone_after_a_kill),
         cmocka_unit_test(while_it_loads_a_coordinator_says_so_and_the_broker_serves),
     };
     return cmocka_run_group_tests(tests, start_daemon_for_groups, stop_daemon);
