@@ -117,6 +117,7 @@ struct log {
     /* The members above are all that a checkpoint reads of a quiet log: it prefetches them. */
     struct log_config config;
     int64_t first;             /* the log start offset; `start` is the local start */
+    int64_t recovered_end;     /* its end when the store was opened */
     struct log_remote *remote; /* NULL: the log has no remote tier */
     struct journal_owner owner;
     void (*moved)(void *arg);

@@ -152,6 +152,7 @@ static void install_recovered_state(struct store *store, struct recovery *r)
     }
     map_each (node, &store->logs) {
         struct log *log = container_of(node, struct log, node);
+        log->recovered_end = log->end;
         log->suspect &= log->damage == NULL;
         store->n_damaged += log->damage != NULL || log->suspect;
         store->recovery.damaged_logs += log->damage != NULL;

@@ -131,3 +131,9 @@ PLACES = {
 }
 
 MUTANTS = {"mirror-" + name: (*place, LIVES) for name, place in PLACES.items()}
+MUTANTS["mirror-compacts-by-an-uncommitted-marker (R7)"] = (
+    "src/storage/store.c",
+    "log->recovered_end = log->end;",
+    "",
+    "storage-clean_test",
+)

@@ -51,7 +51,16 @@ static bool cleaner_has_all(const struct log *log)
     return log->first >= log->start && log->prepending == NULL;
 }
 
-/* `decided` is the last stable offset. */
+/* After a restart the last stable offset takes all markers for committed. A coordinator would write
+ * a lost one again, but the failover of a mirror aborts its transaction. */
+static int64_t cleaner_decided_end(struct log *log)
+{
+    if (log->producers != NULL && log->high_watermark < min_i64(log->recovered_end, log->end)) {
+        return log->start;
+    }
+    return log_last_stable_offset(log, log->high_watermark);
+}
+
 static bool may_compact(const struct log *log, uint32_t i, int64_t decided, int64_t now_ms)
 {
     const struct segment *segment = log->segments[i];
@@ -64,7 +73,7 @@ static bool may_compact(const struct log *log, uint32_t i, int64_t decided, int6
 static struct cleanable cleaner_check(struct log *log, int64_t now_ms)
 {
     struct cleanable cleanable = { .dirty = log->compacted };
-    int64_t decided = log_last_stable_offset(log, log->high_watermark);
+    int64_t decided = cleaner_decided_end(log);
     if (cleanable.dirty < log->start || cleanable.dirty > log->end) {
         cleanable.dirty = log->start;
     }

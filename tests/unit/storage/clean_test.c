@@ -452,6 +452,53 @@ static void a_log_is_not_compacted_while_it_is_copied(void **state)
     fixture_close(fx);
 }
 
+static void put_in_txn(struct fixture *fx, bool is_marker)
+{
+    const uint64_t key = 0;
+    struct batch_builder b;
+    struct log_append append = { .leader_epoch = 1, .mode = APPEND_ASSIGN, .log_append_ms = -1 };
+    batch_builder_init(&b);
+    b.producer_id = 7;
+    b.producer_epoch = 0;
+    if (is_marker) {
+        append.batches = batch_build_marker(&b, true, 0, fx->now_ms);
+    } else {
+        b.attributes = BATCH_TRANSACTIONAL;
+        b.base_sequence = 0;
+        batch_builder_add(&b, fx->now_ms, bytes_of(&key, sizeof key), bytes_of(&key, sizeof key),
+                          bytes_of(NULL, 0), 0);
+        append.batches = batch_builder_finish(&b);
+    }
+    assert_int_equal(log_append(fx->log, &append), 0);
+    batch_builder_release(&b);
+}
+
+static void an_uncommitted_marker_decides_nothing_after_a_restart(void **state)
+{
+    const struct store_cleaning cleaning = {
+        .keys_bytes = MIB(1), .keys_load = 0.9, .buffer_bytes = MIB(1), .bytes_per_s = 1e12
+    };
+    struct fixture *fx = *state;
+    fx->config.checkpoint_idle_ns = NS_PER_MS;
+    fixture_open(fx);
+    fill(fx, 1);
+    put_in_txn(fx, false);
+    fill(fx, UPDATES);
+    put_in_txn(fx, true);
+    fixture_close(fx);
+    fixture_open(fx);
+    log_configure(fx->log, &SMALL);
+    log_set_high_watermark(fx->log, log_end(fx->log) - 1);
+    for (unsigned i = 0; i < 40; i++) {
+        store_clean(fx->store, &cleaning);
+        fixture_run_ms(fx, 5);
+    }
+    assert_int_equal(fx->log->reach, 0);
+    compact(fx);
+    assert_true(fx->log->reach > 1);
+    fixture_close(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -464,6 +511,7 @@ int main(void)
         BOTH_BACKENDS(an_offset_that_has_rotted_is_damage),
         BOTH_BACKENDS(only_what_is_committed_and_old_enough_is_compacted),
         BOTH_BACKENDS(a_log_is_not_compacted_while_it_is_copied),
+        BOTH_BACKENDS(an_uncommitted_marker_decides_nothing_after_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
