@@ -66,8 +66,9 @@ void branch_add(struct branch *branch, const struct ledger_entry *entry)
 int64_t branch_marker_of(const struct branch *branch, int64_t offset)
 {
     int64_t producer = branch->entries[offset].producer;
-    while (offset < branch->end && (branch->entries[offset].kind < ENTRY_COMMIT ||
-                                    branch->entries[offset].producer != producer)) {
+    while (offset < branch->end && branch->entries[offset].kind != ENTRY_RESET &&
+           (branch->entries[offset].kind < ENTRY_COMMIT ||
+            branch->entries[offset].producer != producer)) {
         offset++;
     }
     return offset;
@@ -98,9 +99,24 @@ int64_t ledger_deleted(const struct ledger *ledger)
     return max_i64(ledger->deleted, ledger->other->deleted);
 }
 
-bool ledger_excuses_stale(const struct ledger *ledger)
+bool branch_has_missed_marker(const struct branch *branch, int64_t offset)
 {
-    return excused(EXEMPT_STALE_MIRROR, ledger->was_stale || ledger->other->was_stale);
+    const struct ledger_entry *entry = &branch->entries[offset];
+    int64_t marker =
+        entry->in_txn && !entry->is_missed ? branch_marker_of(branch, offset) : branch->end;
+    return marker < branch->end && branch->entries[marker].is_missed;
+}
+
+/* Returns true if that holds for the record, or for a later one with its key. */
+static bool branch_key_is_in_doubt(const struct branch *branch, int64_t offset)
+{
+    for (int64_t i = offset; i < branch->end; i++) {
+        if (branch->entries[i].key == branch->entries[offset].key &&
+            branch_has_missed_marker(branch, i)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool ledger_may_lack(const struct ledger *ledger, const struct branch *branch, int64_t offset)
@@ -111,7 +127,8 @@ bool ledger_may_lack(const struct ledger *ledger, const struct branch *branch, i
     }
     return ledger->site->pair->plan.kind == PAIR_COMPACTED &&
            (entry->kind != ENTRY_VALUE || !branch_is_visible(branch, offset) ||
-            branch_last_of_key(branch, offset) > offset || ledger_excuses_stale(ledger));
+            branch_last_of_key(branch, offset) > offset ||
+            excused(EXEMPT_STALE_MIRROR, branch_key_is_in_doubt(branch, offset)));
 }
 
 void ledger_fail(const struct ledger *ledger, const char *rule, int64_t offset, const char *what)

@@ -25,6 +25,7 @@ struct ledger_entry {
     bool is_copy;       /* of the other site's */
     bool is_absent;     /* the other site had removed it before it could be copied */
     bool is_superseded; /* by a later record there, which a failover may have lost since */
+    bool is_missed;     /* absent, and the partition that skipped it was reported as stale */
 };
 
 struct branch {
@@ -33,7 +34,8 @@ struct branch {
     struct ledger_entry *entries; /* by offset */
     size_t cap;
     int64_t end, committed;
-    int stage; /* enum mirror_stage, after the leader's last turn */
+    int stage;     /* enum mirror_stage, after the leader's last turn */
+    bool is_stale; /* in the leader's metadata */
 };
 
 struct ledger {
@@ -44,7 +46,6 @@ struct ledger {
     int64_t committed;     /* the highest high watermark */
     int64_t deleted;       /* the highest log start of a replica that took writes */
     int64_t cut;           /* the last that the operator has ordered; -1: none */
-    bool was_stale;
 };
 
 struct ledger_entry ledger_entry_of(const struct batch *b, const struct record *record);
@@ -61,7 +62,8 @@ const struct branch *branch_find(const struct branch *from, int64_t offset, uint
 
 void branch_add(struct branch *branch, const struct ledger_entry *entry);
 
-/* Returns the offset of the marker that ends the record's transaction, or the branch's end. */
+/* Returns the offset of the marker that ends the record's transaction; else that of the next
+ * reset, after which its producer id is another producer's; or the branch's end. */
 int64_t branch_marker_of(const struct branch *branch, int64_t offset);
 
 /* Returns true for a record that read_committed consumers get. */
@@ -73,8 +75,8 @@ int64_t branch_last_of_key(const struct branch *branch, int64_t offset);
 /* Returns the offset below which retention may have deleted records, on either site. */
 int64_t ledger_deleted(const struct ledger *ledger);
 
-/* A stale partition may have missed tombstones and markers, and so may its copies. */
-bool ledger_excuses_stale(const struct ledger *ledger);
+/* Returns true if a stale partition has copied the record, but missed its transaction's marker. */
+bool branch_has_missed_marker(const struct branch *branch, int64_t offset);
 
 /* Returns true if a log of that branch may lack the record. */
 bool ledger_may_lack(const struct ledger *ledger, const struct branch *branch, int64_t offset);

@@ -32,6 +32,7 @@ static void ledger_take_hole(struct ledger *ledger, struct branch *branch,
             entry.is_superseded |= branch_last_of_key(source, branch->end) > branch->end;
         }
         entry.is_copy = entry.is_absent = true;
+        entry.is_missed |= branch->is_stale;
         branch_add(branch, &entry);
     }
 }
@@ -44,7 +45,8 @@ static void ledger_check_copy(struct ledger *ledger, struct branch *branch,
         branch->entries[last].hash != source->entries[last].hash) {
         ledger_fail(ledger, "R1", offset, "a record of another history is appended");
     }
-    if (branch->epoch < source->epoch + MIRROR_EPOCH_GAP / 2) {
+    /* A deposed leader may still fetch after the failback; it commits nothing. */
+    if (branch == ledger->newest && branch->epoch < source->epoch + MIRROR_EPOCH_GAP / 2) {
         ledger_fail(ledger, "R4", offset, "the leader epoch is not far above the source's");
     }
     ledger_take_hole(ledger, branch, source, offset);
@@ -222,7 +224,6 @@ void ledger_observe(void *site, const struct partition *p)
     const struct image_mirrored *m = state->mirror;
     int stage = m != NULL ? m->stage : MIRROR_STAGE_STOPPED;
     int64_t start = log_start_offset(p->log);
-    ledger->was_stale |= m != NULL && m->is_stale;
     if (stage == MIRROR_STAGE_STOPPED && ledger->site->pair->plan.kind == PAIR_EXPIRING) {
         ledger->deleted = max_i64(ledger->deleted, start);
     } else if (start > ledger_deleted(ledger)) {
@@ -244,6 +245,7 @@ void ledger_observe(void *site, const struct partition *p)
         branch = ledger_take_leader(ledger, p, m);
         branch->stage = stage;
     }
+    branch->is_stale = m != NULL && m->is_stale;
     if (branch->end < log_end(p->log)) {
         ledger_take_appends(ledger, branch, p->log, STATE(branch->stage) | STATE(stage));
     }
