@@ -17,4 +17,5 @@ chronik_layer(mirror
     copy/lane.c
     copy/lane_request.c
     copy/router.c
+    copy/seal.c
   USES chronik_coord chronik_client_calls)

@@ -231,11 +231,12 @@ static bool topics_compare_settings(struct discovery *d, const struct image_topi
 static bool topics_is_recreated(const struct image_topic *topic,
                                 const struct metadata_response_topic *from)
 {
-    if (uuid_is_zero(&topic->source_topic_id) || uuid_is_zero(&from->topic_id)) {
+    enum source_identity identity = mirror_identify(topic, &from->topic_id);
+    if (identity == SOURCE_TOPIC_UNKNOWN) {
         return topic->mirror_state < MIRROR_STOPPING ? from->n_partitions < topic->n_partitions
                                                      : topic->mirror_fault != MIRROR_FAULT_NONE;
     }
-    return !uuid_equal(&topic->source_topic_id, &from->topic_id);
+    return identity == SOURCE_TOPIC_OTHER;
 }
 
 static void topics_compare_one(struct discovery *d, const struct metadata_response_topic *from)

@@ -52,6 +52,12 @@ const struct image_mirror *mirror_metadata(const struct mirror *m);
 /* Returns true if one of the setting's patterns matches the name. */
 bool mirror_matches(const struct mirror *m, enum mirror_setting setting, struct text name);
 
+enum source_identity { SOURCE_TOPIC_SAME, SOURCE_TOPIC_OTHER, SOURCE_TOPIC_UNKNOWN };
+
+/* Tells whether the source's topic with this id is the one that `topic` copies. Old sources have no
+ * ids. */
+enum source_identity mirror_identify(const struct image_topic *topic, const struct uuid *id);
+
 /* Returns the time until the next look at the source: `usual_ms`, or less while a promotion or a
  * failback waits for it. */
 uint64_t mirror_interval_ns(const struct mirror *m, int64_t usual_ms);

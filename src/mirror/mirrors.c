@@ -24,6 +24,14 @@ const struct image_mirror *mirror_metadata(const struct mirror *m)
     return image_mirror(meta_image(m->all->meta), text_of(m->name));
 }
 
+enum source_identity mirror_identify(const struct image_topic *topic, const struct uuid *id)
+{
+    if (uuid_is_zero(&topic->source_topic_id) || uuid_is_zero(id)) {
+        return SOURCE_TOPIC_UNKNOWN;
+    }
+    return uuid_equal(&topic->source_topic_id, id) ? SOURCE_TOPIC_SAME : SOURCE_TOPIC_OTHER;
+}
+
 bool mirror_matches(const struct mirror *m, enum mirror_setting setting, struct text name)
 {
     const struct pattern *pattern = m->patterns[setting];

@@ -405,9 +405,8 @@ static void sync_check_topics(struct offset_sync *sync)
         if (ours == NULL) {
             continue;
         }
-        bool has_ids = !uuid_is_zero(&theirs->topic_id) && !uuid_is_zero(&ours->source_topic_id);
         if (theirs->error != KAFKA_NONE ||
-            (has_ids && !uuid_equal(&theirs->topic_id, &ours->source_topic_id))) {
+            mirror_identify(ours, &theirs->topic_id) == SOURCE_TOPIC_OTHER) {
             copied_ends_forget(&sync->ends, &ours->id);
         }
     }

@@ -19,6 +19,8 @@ enum {
     CUT_RETRY_MS = 1000,
 };
 
+_Static_assert((int)MIRROR_EPOCH_GAP >= (int)RESET_EPOCH_MIN, "recovery finds resets by epoch");
+
 /* Returns NULL if the partition was never mirrored. */
 static const struct image_mirrored *mirrored_metadata(const struct partition *p)
 {
@@ -202,6 +204,32 @@ int mirrored_abort(struct partition *p, int64_t below)
     return error == 0 && markers.n_open > markers.max && log_end(p->log) < below ? -EAGAIN : error;
 }
 
+static uint64_t mirrored_origin(const struct partition *p)
+{
+    return load_be64(p->topic->id.bytes) + (uint64_t)mirrored_topic(p)->first_epoch;
+}
+
+bool mirrored_is_own_reset(const struct partition *p, const struct batch *b)
+{
+    return batch_is_reset_of(b, mirrored_origin(p));
+}
+
+int mirrored_confirm_seal(struct partition *p)
+{
+    int error = mirrored_check_leader(p);
+    if (error != 0) {
+        return error;
+    }
+    struct batch_builder builder;
+    batch_builder_init(&builder);
+    builder.producer_id = MIRROR_PRODUCER_IDS_FROM - 1; /* no producer gets it */
+    builder.producer_epoch = 0;
+    struct bytes marker = batch_build_marker(&builder, false, 0, loop_wall_ms(p->replicas->loop));
+    error = mirrored_write(p, marker, APPEND_ASSIGN);
+    batch_builder_release(&builder);
+    return error;
+}
+
 int mirrored_seal(struct partition *p)
 {
     check(mirrored_metadata(p)->stage == MIRROR_STAGE_SEALING); /* R6 */
@@ -211,7 +239,8 @@ int mirrored_seal(struct partition *p)
     }
     struct batch_builder builder;
     batch_builder_init(&builder);
-    struct bytes reset = batch_build_reset(&builder, loop_wall_ms(p->replicas->loop));
+    struct bytes reset =
+        batch_build_reset(&builder, mirrored_origin(p), loop_wall_ms(p->replicas->loop));
     error = mirrored_write(p, reset, APPEND_ASSIGN);
     batch_builder_release(&builder);
     return error;

@@ -69,7 +69,7 @@ enum mirror_action {
     MIRROR_PROMOTE,
     MIRROR_FAILOVER,
     MIRROR_ATTACH,  /* makes a topic of this cluster follow the source's copy of it */
-    MIRROR_DETACH,  /* undoes that while the topic waits; or ends the watch over a stopped one */
+    MIRROR_DETACH,  /* ends the watch over a stopped topic */
     MIRROR_CUT,     /* moves the records from the fork on to a stray directory */
     MIRROR_INCLUDE, /* copies a topic again that was deleted here */
     MIRROR_ACTIONS,
@@ -86,6 +86,9 @@ enum mirror_event {
     MIRROR_EVENT_STALE,     /* none */
     MIRROR_EVENT_SKIPPED,   /* the count of all offsets skipped so far */
 };
+
+#define MIRROR_STALE_TEXT                                                                          \
+    "may have keys that the source has deleted, or records that it has aborted"
 
 /* Words and a sentence for operators; "unknown" for any other number. */
 const char *mirror_state_word(int state);

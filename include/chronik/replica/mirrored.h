@@ -46,6 +46,13 @@ int mirrored_abort(struct partition *p, int64_t below);
 /* Aborts the open transactions, and appends the reset record. */
 int mirrored_seal(struct partition *p);
 
+/* Returns true for a reset that this cluster has written since the topic last began to copy. */
+bool mirrored_is_own_reset(const struct partition *p, const struct batch *b);
+
+/* For a log that has such a reset: appends a record without effect, since the metadata knows a seal
+ * by its leader epoch. */
+int mirrored_confirm_seal(struct partition *p);
+
 /* ---- cutting ----------------------------------------------------------------------------------*/
 
 /* Returns true while an operator may order a cut. Compaction and uploads rest meanwhile. */

@@ -209,9 +209,14 @@ struct bytes batch_builder_finish(struct batch_builder *b);
 struct bytes batch_build_marker(struct batch_builder *b, bool committed, int32_t coordinator_epoch,
                                 int64_t timestamp);
 
+/* No reset has a lower leader epoch (R4 of mirrors), so a log whose epochs are lower has none. */
+enum { RESET_EPOCH_MIN = 1 << 20 };
+
 /* Adds a producer reset to an empty builder, and finishes: the control record with which a mirrored
- * log forgets the producers of the other cluster (KIP-1279). Consumers skip it. */
-struct bytes batch_build_reset(struct batch_builder *b, int64_t timestamp);
+ * log forgets the producers of the other cluster (KIP-1279). Consumers skip it. Its value is a
+ * version and `origin`, which tells it from the resets that the log has copied. */
+struct bytes batch_build_reset(struct batch_builder *b, uint64_t origin, int64_t timestamp);
+bool batch_is_reset_of(const struct batch *b, uint64_t origin);
 bool batch_is_reset(const struct batch *b);
 
 /* Appends a batch that covers offsets but has no records, producer or time; see batch_stamp(). */

@@ -33,7 +33,7 @@ static const char *mirrors_topic_note(const struct mirror_status *s, struct aren
         return arena_printf(arena, "is not being copied: %s", s->problem).data;
     }
     if (s->n_in[MIRROR_IS_STALE] > 0) {
-        return "is stale: it may have keys that the source has deleted";
+        return "is stale: it " MIRROR_STALE_TEXT;
     }
     if (s->behind_ms > MIRRORS_BEHIND_MS) {
         return arena_printf(arena, "is %s behind",

@@ -84,8 +84,7 @@ static const char *order_promotion_fault(const struct image_topic *topic, bool f
             return "it has not begun to follow the source";
         }
         if (p->is_stale && !force) {
-            return "it is stale, and may have keys that the source has deleted (--force accepts "
-                   "that)";
+            return "it is stale, and " MIRROR_STALE_TEXT " (--force accepts that)";
         }
     }
     return NULL;
@@ -96,11 +95,12 @@ static bool order_topic_waits(const struct image_topic *topic)
     return mirror_stage_count(topic, MIRROR_STAGE_WAITING) == topic->n_partitions;
 }
 
-/* A topic that waits has only records of its own, so it needs no seal. */
+/* A topic that waits has only records of its own, so it needs no seal. Only a failover or the
+ * mirror's deletion makes it writable: discovery may have sent MIRROR_DETACH before the attach. */
 static void order_detach(const struct mirror_order *o, const struct image_topic *topic)
 {
     struct command_set_topic_mirror command = mirror_topic_command(topic);
-    if (order_topic_waits(topic)) {
+    if (order_topic_waits(topic) && o->request->action != MIRROR_DETACH) {
         command = (struct command_set_topic_mirror){ .topic_id = topic->id,
                                                      .mirror_state = MIRROR_STOPPED,
                                                      .stage = MIRROR_STAGE_STOPPED };

@@ -41,6 +41,13 @@ void copier_fail(struct copier *c, enum mirror_fault fault, int64_t fork)
 
 /* ---- the lag ----------------------------------------------------------------------------------*/
 
+static void copier_set_goal(struct copier *c)
+{
+    c->goal = c->source_end;
+    c->goal_ns = c->heard_ns;
+    c->goal_asked_ns = c->asked_ns;
+}
+
 /* Under load the high watermark is never at the source's end. So the lag in time is the age of the
  * last end that it has reached. */
 static void copier_track_lag(struct copier *c)
@@ -51,24 +58,24 @@ static void copier_track_lag(struct copier *c)
         return;
     }
     c->heard_ns = max_u64(c->heard_ns, c->lane->heard_ns); /* a session omits what is unchanged */
+    c->asked_ns = max_u64(c->asked_ns, c->lane->asked_ns);
     if (c->goal_ns == 0 || committed >= c->source_end) {
-        c->goal = c->source_end;
-        c->goal_ns = c->heard_ns;
+        copier_set_goal(c);
     }
     if (committed >= c->goal) {
         c->synced_ns = c->goal_ns;
-        c->caught_up_ms = loop_wall_ms(loop) - describe_age_ms(c->copiers->all, c->synced_ns);
-        c->goal = c->source_end;
-        c->goal_ns = c->heard_ns;
+        c->caught_up_ms = loop_wall_ms(loop) - describe_age_ms(c->copiers->all, c->goal_asked_ns);
+        copier_set_goal(c);
     }
 }
 
-void copier_heard(struct copier *c, int64_t end, int64_t stable_end, uint64_t at_ns)
+void copier_heard(struct copier *c, int64_t end, int64_t stable_end)
 {
     copier_track_lag(c);
     c->source_end = end;
     c->source_stable_end = stable_end;
-    c->heard_ns = at_ns;
+    c->heard_ns = lane_valid_ns(c->lane);
+    c->asked_ns = c->lane->sent_ns;
     c->is_answered = true;
     copier_track_lag(c);
 }
@@ -86,6 +93,9 @@ void copier_describe(struct copier *c, struct describe_mirrors_response_partitio
         to->source_stable_end = c->source_stable_end;
         to->silent_ms = describe_age_ms(all, c->heard_ns);
         to->behind_ms = lags ? describe_age_ms(all, c->synced_ns) : 0;
+    }
+    if (to->stage == MIRROR_STAGE_STOPPED && to->source_end <= c->markers_end) {
+        to->source_end = min_i64(to->source_end, to->mirrored_end);
     }
     /* Such an epoch shows that the source has failed back (R4): its new records are ours. */
     if (to->stage == MIRROR_STAGE_STOPPED &&
@@ -194,6 +204,7 @@ static void copiers_report(struct copiers *copiers)
 static void copier_free(struct copier *c)
 {
     router_remove(c);
+    seal_forget(c);
     if (c->watch.partition != NULL) {
         c->watch.partition->copier = NULL;
     }
@@ -248,12 +259,8 @@ static void copier_step(struct copier *c)
         start > log_start_offset(p->log)) {
         partition_delete_records(p, start);
     }
-    if (m->stage == MIRROR_STAGE_SEALING && c->sealed_end == 0 &&
-        log_end(p->log) >= m->mirrored_end) {
-        int error = mirrored_seal(p);
-        c->sealed_end = error == 0 ? log_end(p->log) : 0;
-        c->problem = error == 0 ? NULL : intake_error_text(error);
-        loop_spend(c->copiers->all->loop, 10);
+    if (m->stage == MIRROR_STAGE_SEALING) {
+        seal_step(c, m);
     }
     if (copier_report(c, topic, &report) && list_empty(&c->queue)) {
         list_push_back(&c->copiers->reporting, &c->queue);
@@ -345,7 +352,7 @@ void copiers_follow(struct copiers *copiers, struct partition *p)
         p->copier->fault = MIRROR_FAULT_NONE;
     }
     if (m->stage != MIRROR_STAGE_SEALING) {
-        p->copier->sealed_end = 0;
+        seal_forget(p->copier);
     }
     copier_changed(&p->copier->watch);
 }

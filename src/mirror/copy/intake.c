@@ -110,7 +110,7 @@ static void intake_converted(struct job *base)
 static void intake_heard(struct intake *in)
 {
     struct copier *c = in->copier;
-    copier_heard(c, in->from->high_watermark, in->from->last_stable_offset, c->lane->received_ns);
+    copier_heard(c, in->from->high_watermark, in->from->last_stable_offset);
     copier_wake(c);
 }
 
@@ -226,22 +226,24 @@ const char *intake_error_text(int error)
 }
 
 /* R8. Returns true until the metadata says that the partition is stale. A log that fails back was
- * last complete when the other cluster sealed its own, whose markers come first. */
+ * last complete when the other cluster sealed its own, whose markers come first. Any other log
+ * without a known time counts as long away. */
 static bool intake_awaits_stale(struct intake *in)
 {
     struct copier *c = in->copier;
     const struct partition *p = c->watch.partition;
     int64_t now_ms = loop_wall_ms(intake_loop(in));
     struct batch first;
-    if (!p->topic->config.log.compact) {
-        return false;
-    }
     if (log_start_offset(p->log) == log_end(p->log)) {
-        c->caught_up_ms = now_ms;
+        c->caught_up_ms = now_ms - describe_age_ms(c->copiers->all, c->lane->sent_ns);
     } else if (c->caught_up_ms == 0) {
-        bool is_seal =
-            batch_parse(in->rest, &first) == KAFKA_NONE && (first.attributes & BATCH_CONTROL) != 0;
-        c->caught_up_ms = is_seal ? min_i64(max_i64(first.max_timestamp, 1), now_ms) : now_ms;
+        bool is_seal = batch_parse(in->rest, &first) == KAFKA_NONE &&
+                       (first.attributes & BATCH_CONTROL) != 0 &&
+                       first.base_offset == log_end(p->log);
+        c->caught_up_ms = is_seal ? min_i64(max_i64(first.max_timestamp, 1), now_ms) : 1;
+    }
+    if (!p->topic->config.log.compact || log_start_offset(p->log) == log_end(p->log)) {
+        return false;
     }
     if (!c->is_stale && (in->run.has_hole || c->position > log_end(p->log)) &&
         now_ms - c->caught_up_ms > p->topic->config.log.delete_retention_ms) {
@@ -353,9 +355,32 @@ static bool intake_append(struct intake *in)
 
 /* ---- the steps --------------------------------------------------------------------------------*/
 
+/* Takes what the source has after the mirrored end. */
+static void intake_inspect(struct copier *c, const struct fetch_response_partition *from)
+{
+    bool has_old;
+    struct bytes rest = source_batches_trim(from->records.view, &has_old);
+    struct source_run run = source_batches_check(rest, c->position, INT64_MAX, SLICE_BYTES);
+    struct batch b;
+    loop_spend(c->copiers->all->loop, run.len / INTAKE_UNIT_BYTES);
+    c->has_late_writes =
+        from->error == KAFKA_OFFSET_OUT_OF_RANGE || run.has_hole || run.fault != NULL;
+    for (rest.len = run.len; batches_next(&rest, &b);) {
+        c->has_late_writes |= (b.attributes & BATCH_CONTROL) == 0;
+    }
+    if (!c->has_late_writes) {
+        c->markers_end = run.end;
+    }
+    lane_join(c, c->lane->broker);
+}
+
 void intake_begin(struct intake *in, struct copier *c, const struct fetch_response_partition *from)
 {
     bool has_old;
+    if (c->phase == COPY_WATCHING) {
+        intake_inspect(c, from);
+        return;
+    }
     if (from->error == KAFKA_OFFSET_OUT_OF_RANGE) {
         c->is_out_of_range = true;
         lane_join(c, c->lane->broker);

@@ -18,7 +18,10 @@
 #include <chronik/wire/api.h>
 #include <chronik/wire/batch_compare.h>
 
-enum { COPY_TIMEOUT_MS = 30000 }; /* of a request to the source */
+enum {
+    COPY_TIMEOUT_MS = 30000, /* of a request to the source */
+    FETCH_WAIT_MS = 500,
+};
 
 /* The copiers of a node. */
 struct copiers {
@@ -44,7 +47,7 @@ enum copy_phase {
     COPY_STREAMING, /* what follows the log: the comparison holds */
     COPY_RECEDING,  /* the logs differ: ever earlier batches, until one is common */
     COPY_SCANNING,  /* the batches from there on, until one differs */
-    COPY_WATCHING,  /* only its end */
+    COPY_WATCHING,  /* only its end, and whether records follow the mirrored end */
 };
 
 struct copier {
@@ -68,12 +71,16 @@ struct copier {
     bool is_behind;       /* far, so that it takes the slow lane */
     bool is_out_of_range; /* the source's log start has to tell on which side */
     bool is_stale;        /* R8 */
+    bool has_late_writes; /* more than markers follow the mirrored end at the source */
+    bool has_inspected;   /* what follows there, since its end was last taken */
     const char *problem;  /* static, or NULL */
     uint64_t retry_ns;
 
     int64_t position;   /* of the next fetch; with a fault, the fork or -1 */
     int64_t held_start; /* the log start follows the source's only above this; -1: not known yet */
-    int64_t sealed_end; /* after this leader's reset record; 0: none */
+    int64_t sealed_end; /* after this leader's seal; 0: none */
+    struct seal_search *search;
+    int64_t markers_end; /* from the mirrored end up to here the source has only markers */
     int64_t skipped;
 
     int64_t source_start, source_end, source_stable_end;
@@ -81,6 +88,9 @@ struct copier {
     int64_t goal;       /* an earlier end of the source, which is not committed here yet */
     uint64_t goal_ns;   /* when that was valid; 0: no goal */
     uint64_t synced_ns; /* all that the source had then is committed here */
+    /* A response may be any time on its way, so R8 goes by the requests behind `heard_ns` and
+     * `goal_ns`. */
+    uint64_t asked_ns, goal_asked_ns;
     int64_t caught_up_ms;
     int64_t bytes;
     uint32_t bytes_at_tick, bytes_per_s; /* modulo 2^32 */
@@ -127,8 +137,9 @@ struct lane {
     struct list changed; /* those whose position has not been sent */
     struct loop_task work;
     struct timer timer;
-    uint64_t heard_ns;    /* when the last response that is done with came */
-    uint64_t received_ns; /* the current one */
+    uint64_t heard_ns;    /* when the last response that is done with was valid */
+    uint64_t asked_ns;    /* when its request was sent */
+    uint64_t received_ns; /* the current response */
     uint64_t sent_ns;     /* the last request */
     uint64_t paused_ns;   /* no request before this */
 
@@ -151,11 +162,17 @@ struct lane {
 const struct image_topic *copier_topic(const struct copier *c);
 void copier_wake(struct copier *c);
 
-/* Takes note of the source's ends. */
-void copier_heard(struct copier *c, int64_t end, int64_t stable_end, uint64_t at_ns);
+/* Takes note of the source's ends, from the current response of the copier's lane. */
+void copier_heard(struct copier *c, int64_t end, int64_t stable_end);
 
 /* Ends the copying, and has the fault reported. */
 void copier_fail(struct copier *c, enum mirror_fault fault, int64_t fork);
+
+/* ---- seal.c -----------------------------------------------------------------------------------*/
+
+/* Works towards `sealed_end`, in the stage of sealing. */
+void seal_step(struct copier *c, const struct image_mirrored *m);
+void seal_forget(struct copier *c);
 
 /* ---- router.c ---------------------------------------------------------------------------------*/
 
@@ -175,6 +192,10 @@ void lane_wake(struct lane *lane);
 
 /* Sets the position of the next fetch. Responses do not count for the copier until then. */
 void lane_seek(struct copier *c, int64_t position);
+
+/* Returns when the current response was valid. The source holds a fetch only for FETCH_WAIT_MS; any
+ * further time has passed on the way, or while this process stood still. */
+uint64_t lane_valid_ns(const struct lane *lane);
 
 /* The lane must be empty. */
 void lane_free(struct lane *lane);

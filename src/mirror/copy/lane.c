@@ -22,6 +22,8 @@ enum {
     LANE_IDLE_S = 30,   /* until an empty lane closes */
 };
 
+static void lane_enter(struct copier *c, int32_t broker, enum lane_kind kind);
+
 static struct loop *lane_loop(const struct lane *lane)
 {
     return lane->router->mirror->all->loop;
@@ -77,6 +79,32 @@ static void lane_fail(struct lane *lane, const char *problem)
     lane_free(lane);
 }
 
+uint64_t lane_valid_ns(const struct lane *lane)
+{
+    return min_u64(lane->received_ns, lane->sent_ns + FETCH_WAIT_MS * NS_PER_MS);
+}
+
+/* A transaction that wrote nothing to the partition still ends with a marker, which is no late
+ * write. So one fetch inspects new offsets before they are reported. If the seal has aborted
+ * transactions, their markers do count. */
+static void lane_take_end(struct copier *c, int64_t end)
+{
+    const struct image_mirrored *m = partition_metadata(c->watch.partition)->mirror;
+    int64_t from = max_i64(m->mirrored_end, c->markers_end);
+    if (m->stage == MIRROR_STAGE_STOPPED && m->sealed_end == m->mirrored_end + 1 && m->fork < 0 &&
+        end > from && !c->has_late_writes && !c->has_inspected) {
+        c->has_inspected = true;
+        lane_enter(c, c->lane->broker, LANE_LIVE);
+        lane_seek(c, from);
+        return;
+    }
+    c->has_inspected = false;
+    c->problem = c->n_failures > 0 ? NULL : c->problem;
+    c->n_failures = 0;
+    copier_heard(c, end, -1);
+    router_wait(c, ms_to_ns(c->router->mirror->refresh_ms / 2));
+}
+
 static void lane_take_offset(struct copier *c, const struct list_offsets_response_partition *from)
 {
     if (from->error != KAFKA_NONE) {
@@ -84,10 +112,7 @@ static void lane_take_offset(struct copier *c, const struct list_offsets_respons
     } else if (from->offset < 0 || from->offset > SOURCE_OFFSET_MAX) {
         router_retry(c, "the source names an invalid offset");
     } else if (c->phase == COPY_WATCHING) {
-        c->problem = c->n_failures > 0 ? NULL : c->problem;
-        c->n_failures = 0;
-        copier_heard(c, from->offset, -1, c->lane->received_ns);
-        router_wait(c, ms_to_ns(c->router->mirror->refresh_ms / 2));
+        lane_take_end(c, from->offset);
     } else {
         compare_out_of_range(c, from->offset);
     }
@@ -175,7 +200,8 @@ static bool lane_take_partitions(struct lane *lane)
         }
     }
     lane->response = NULL;
-    lane->heard_ns = lane->received_ns;
+    lane->heard_ns = lane_valid_ns(lane);
+    lane->asked_ns = lane->sent_ns;
     arena_release(&lane->arena);
     return true;
 }
@@ -334,18 +360,23 @@ void lane_seek(struct copier *c, int64_t position)
     list_push_back(&c->lane->changed, &c->link);
 }
 
-void lane_join(struct copier *c, int32_t broker)
+static void lane_enter(struct copier *c, int32_t broker, enum lane_kind kind)
 {
     const struct lane_key key = { c->key, c->watch.partition->index };
+    lane_leave(c);
+    c->lane = lane_get(c->router, broker, kind);
+    map_insert(&c->lane->copiers, &c->node, lane_hash(c->lane, &key));
+    lane_wake(c->lane);
+}
+
+void lane_join(struct copier *c, int32_t broker)
+{
     enum lane_kind kind = c->is_behind ? LANE_SLOW : LANE_LIVE;
     if (c->phase == COPY_WATCHING || c->is_out_of_range) {
         kind = LANE_OFFSETS;
     }
-    lane_leave(c);
-    c->lane = lane_get(c->router, broker, kind);
-    map_insert(&c->lane->copiers, &c->node, lane_hash(c->lane, &key));
+    lane_enter(c, broker, kind);
     lane_seek(c, kind == LANE_OFFSETS ? c->position : compare_restart(c));
-    lane_wake(c->lane);
 }
 
 void lane_leave(struct copier *c)

@@ -2,7 +2,6 @@
 #include "internal.h"
 
 enum {
-    FETCH_WAIT_MS = 500,
     LIVE_PARTITION_BYTES = 1 << 20,
     SLOW_PARTITION_BYTES = 4 << 20,
     LOG_START_VERSION = 5, /* of Fetch */

@@ -119,8 +119,7 @@ static void router_take_topic(struct router *router, const struct metadata_respo
             continue;
         }
         struct copier *c = p->copier;
-        bool has_ids = !uuid_is_zero(&from->topic_id) && c->has_source_id;
-        if (has_ids && !uuid_equal(&from->topic_id, &c->key)) {
+        if (mirror_identify(copier_topic(c), &from->topic_id) == SOURCE_TOPIC_OTHER) {
             router_retry(c, mirror_fault_text(MIRROR_FAULT_SOURCE_RECREATED));
         } else {
             router_place(c, state->leader_id,

@@ -102,7 +102,8 @@ static bool handle_records(struct partition *p, const struct fetch_response_part
         fetcher_request_later(p, REPAIR_MS);
         return false;
     }
-    if (p->topic->config.log.compact) {
+    /* Any topic may fail back later (R7). An in-sync follower is ahead of all compaction. */
+    if (p->topic->config.log.compact && log_end(p->log) < from->high_watermark) {
         log_note_compaction(p->log, records, from->high_watermark);
     }
     return append_fetched(p, records);

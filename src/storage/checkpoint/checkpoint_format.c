@@ -473,7 +473,7 @@ static bool read_log(struct bytes *rest, uint16_t version, struct store *store,
     log->snapshot_before = (int64_t)load_be64(at + 32);
     log->compacted = version > 1 ? (int64_t)load_be64(at + 40) : 0;
     if (log->compacted < 0) {
-        log->compacted = ~log->compacted;
+        log->compacted = min_i64(~log->compacted, log->end); /* older releases do not lower it */
         log->reach = log->end;
     }
     log_txns_take_flags(log, flags);

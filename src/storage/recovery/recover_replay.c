@@ -113,11 +113,9 @@ static bool summarize_record(void *arg, const struct journal_record *record, uin
         free(rl->topic);
         rl->topic = text_dup(text_part((const char *)record->payload.data, record->payload.len));
     }
-    /* The checkpoint has no producers after a reset, and a truncation may bring them back. Only
-     * mirrored logs have resets, and their leader epochs are high (R4). */
-    enum { MIRRORED_EPOCH_MIN = 1 << 20 };
+    /* The checkpoint has no producers after a reset, and a truncation may bring them back. */
     if (record->kind == JOURNAL_TRUNCATE && rl->log != NULL &&
-        epochs_last(&rl->log->epochs) >= MIRRORED_EPOCH_MIN) {
+        epochs_last(&rl->log->epochs) >= RESET_EPOCH_MIN) {
         log_producers(rl->log);
     }
     if (record->kind == JOURNAL_REPLACE && r->has_checkpoint && rl->log != NULL) {

@@ -145,25 +145,38 @@ struct bytes batch_build_marker(struct batch_builder *b, bool committed, int32_t
 static const uint8_t RESET_KEY[] = { 0, 0, 0, 7 }; /* version, type */
 
 /* Value {version 0}. */
-struct bytes batch_build_reset(struct batch_builder *b, int64_t timestamp)
+struct bytes batch_build_reset(struct batch_builder *b, uint64_t origin, int64_t timestamp)
 {
-    const uint8_t value[2] = { 0 };
+    uint8_t value[2 + sizeof origin] = { 0 };
+    store_be64(value + 2, origin);
     b->attributes = BATCH_CONTROL;
     batch_builder_add(b, timestamp, bytes_of(RESET_KEY, sizeof RESET_KEY),
                       bytes_of(value, sizeof value), bytes_of(NULL, 0), 0);
     return batch_builder_finish(b);
 }
 
-bool batch_is_reset(const struct batch *b)
+static bool batch_read_reset(const struct batch *b, struct record *record)
 {
     if ((b->attributes & BATCH_CONTROL) == 0 || batch_codec(b) != CODEC_NONE) {
         return false;
     }
     struct codec_scratch unused = { 0 };
     struct record_iter it;
+    return record_iter_init(&it, b, b->raw.len, &unused) == 0 && record_iter_next(&it, record) &&
+           bytes_equal(record->key, bytes_of(RESET_KEY, sizeof RESET_KEY));
+}
+
+bool batch_is_reset(const struct batch *b)
+{
     struct record record;
-    return record_iter_init(&it, b, b->raw.len, &unused) == 0 && record_iter_next(&it, &record) &&
-           bytes_equal(record.key, bytes_of(RESET_KEY, sizeof RESET_KEY));
+    return batch_read_reset(b, &record);
+}
+
+bool batch_is_reset_of(const struct batch *b, uint64_t origin)
+{
+    struct record record;
+    return batch_read_reset(b, &record) && record.value.len == 2 + sizeof origin &&
+           load_be64(record.value.data + 2) == origin;
 }
 
 void batch_put_empty(int32_t last_offset_delta, struct buf *out)

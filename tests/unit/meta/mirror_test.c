@@ -228,7 +228,8 @@ static void attached_topic_waits_for_its_fork(void **state)
     apply_topic(t.image, "t", 1, 2, (const int32_t[]){ 1, 2 }, 2);
     assert_int_equal(discover(&t, "t", 2, 0), KAFKA_TOPIC_ALREADY_EXISTS);
     assert_int_equal(order(&t, MIRROR_ATTACH, "t"), KAFKA_NONE);
-    assert_int_equal(order(&t, MIRROR_DETACH, "t"), KAFKA_NONE);
+    assert_int_equal(order(&t, MIRROR_DETACH, "t"), KAFKA_POLICY_VIOLATION);
+    assert_int_equal(order(&t, MIRROR_FAILOVER, "t"), KAFKA_NONE);
     assert_int_equal(topic_kind_of(topic_t(&t)), TOPIC_KIND_ORDINARY);
     assert_int_equal(order(&t, MIRROR_ATTACH, "t"), KAFKA_NONE);
     report(&t, 1, MIRROR_EVENT_JOINED, 0);
@@ -239,7 +240,7 @@ static void attached_topic_waits_for_its_fork(void **state)
     report(&t, 0, MIRROR_EVENT_FAILED, -1);
     report(&t, 1, MIRROR_EVENT_JOINED, 0);
     assert_int_equal(mirrored(&t, 0)->stage, MIRROR_STAGE_WAITING);
-    assert_int_equal(order(&t, MIRROR_DETACH, "t"), KAFKA_POLICY_VIOLATION);
+    assert_int_equal(order(&t, MIRROR_DELETE, NULL), KAFKA_POLICY_VIOLATION);
     assert_int_equal(order_at(&t, MIRROR_CUT, "t", 5, false), KAFKA_NONE);
     for (int32_t i = 0; i < 2; i++) {
         assert_int_equal(mirrored(&t, i)->stage, MIRROR_STAGE_COPYING);

@@ -216,7 +216,7 @@ static void a_reset_drops_all_producers_and_earlier_seeds(void **state)
 
     batch_builder_init(&builder);
     builder.base_offset = 1;
-    assert_int_equal(batch_parse(batch_build_reset(&builder, 0), &reset), KAFKA_NONE);
+    assert_int_equal(batch_parse(batch_build_reset(&builder, 0, 0), &reset), KAFKA_NONE);
     producers_apply(&producers, &reset, 0);
     producers_fill_below(&producers, &seed, 1);
     assert_true(decide(&producers, data(7, 0, 0, 1)).unknown);

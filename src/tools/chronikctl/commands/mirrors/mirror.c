@@ -39,6 +39,25 @@ bool mirror_read(struct mirror_view *view)
     return true;
 }
 
+/* Returns true, after a note, if the pattern selects topics that have stopped and left their
+ * mirror, and none of the source's that is not copied. */
+static bool mirror_has_released(const struct mirror_view *view, const char *pattern)
+{
+    bool is_known = view->mirror->discovered_ms >= 0, is_found = false;
+    for (int32_t i = 0; i < view->mirror->n_notes; i++) {
+        is_known &= !name_matches(pattern, false, view->mirror->notes[i].topic);
+    }
+    const struct describe_mirrors_response *all =
+        is_known ? admin_describe_mirrors(&view->ctl->admin, NULL) : NULL;
+    for (int32_t i = 0; all != NULL && i < all->n_topics; i++) {
+        if (all->topics[i].mirror.len == 0 && name_matches(pattern, false, all->topics[i].name)) {
+            ctl_note(view->ctl, "%.*s takes writes here already", TEXT_ARG(all->topics[i].name));
+            is_found = true;
+        }
+    }
+    return is_found;
+}
+
 static bool mirror_select(struct mirror_view *view, struct names wanted)
 {
     struct ctl *ctl = view->ctl;
@@ -60,13 +79,14 @@ static bool mirror_select(struct mirror_view *view, struct names wanted)
     view->selected = (struct names){ .items = names, .n = n };
     view->n_topics = n;
     for (size_t k = 0; k < wanted.n; k++) {
-        if (!is_found[k]) {
+        if (!is_found[k] && !(view->is_taking_over && mirror_has_released(view, wanted.items[k]))) {
             ctl_fail(ctl, CTL_FAILED, "the mirror %s has no topic %s: see chronikctl mirror status",
                      view->name, wanted.items[k]);
             return false;
         }
     }
-    return true;
+    ctl->shell.has_printed |= n == 0; /* the notes stand for the table */
+    return n > 0;
 }
 
 bool mirror_open(struct ctl *ctl, struct names topics, struct mirror_view *view)
@@ -99,7 +119,11 @@ bool mirror_open_named(struct ctl *ctl, struct mirror_view *view)
         ctl_fail(ctl, CTL_USAGE, "after the mirror, give either topics or --all");
         return false;
     }
-    return mirror_open(ctl, topics.n > 0 ? topics : (struct names){ .items = &ALL, .n = 1 }, view);
+    if (!mirror_open(ctl, (struct names){ .n = 0 }, view)) {
+        return false;
+    }
+    view->is_taking_over = !args_has(&ctl->args, FLAG_UNDO);
+    return mirror_select(view, topics.n > 0 ? topics : (struct names){ .items = &ALL, .n = 1 });
 }
 
 bool mirror_poll(struct mirror_view *view, const char *awaited)
@@ -213,6 +237,9 @@ void run_mirror_failover(struct ctl *ctl)
         output_text(&ctl->output, view.topics[i].name);
         output_number(&ctl->output, progress.last_lag);
         output_number(&ctl->output, progress.silent_ms);
+        if (progress.is_stale) {
+            ctl_note(ctl, "%.*s is stale, and " MIRROR_STALE_TEXT, TEXT_ARG(view.topics[i].name));
+        }
     }
     if (view.mirror->problem.len == 0 && view.mirror->silent_ms >= 0 &&
         view.mirror->silent_ms < MIRROR_LOOK_MS) {

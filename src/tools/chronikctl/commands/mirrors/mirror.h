@@ -23,6 +23,7 @@ struct mirror_view {
     int64_t asked_ms, answered_ms; /* the nodes responded between these times */
 
     int64_t noted_ms;
+    bool is_taking_over; /* a topic that has left the mirror counts as done */
 };
 
 /* Reads the mirror with the topics that these names or patterns select. Without any it has all,
@@ -38,7 +39,8 @@ bool mirror_read(struct mirror_view *view);
 /* Returns false, after reporting it, if the mirror is paused. */
 bool mirror_check_running(const struct mirror_view *view);
 
-/* Opens the topics of a command that needs them named, or --all. */
+/* Opens the topics of a command that needs them named, or --all. Also returns false, after a
+ * note, if all have been taken over and have left the mirror. */
 bool mirror_open_named(struct ctl *ctl, struct mirror_view *view);
 
 /* Waits a moment, drops all responses, and reads the mirror again. Now and then it prints what is

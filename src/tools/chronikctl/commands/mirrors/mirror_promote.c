@@ -37,7 +37,7 @@ static bool promote_check(const struct mirror_view *view)
             }
         }
         if (progress.is_stale) {
-            doubt = text_of("it is stale, and may have keys that the source has deleted");
+            doubt = text_of("it is stale, and " MIRROR_STALE_TEXT);
         }
         if (progress.fault != MIRROR_FAULT_NONE) {
             ctl_fail(ctl, CTL_FAILED, "%.*s: %s: see chronikctl mirror status",

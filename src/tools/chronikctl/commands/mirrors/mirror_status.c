@@ -72,7 +72,7 @@ static const char *advise_topic(const struct mirror_view *view,
         }
     } else if (progress->is_stale) {
         state = "stale";
-        buf_printf(out, "it may have keys that the source has deleted: copy it anew, or promote it "
+        buf_printf(out, "it " MIRROR_STALE_TEXT ": copy it anew, or promote it "
                         "with --force");
     } else if (progress->lag < 0) {
         buf_printf(out, "wait for the source");

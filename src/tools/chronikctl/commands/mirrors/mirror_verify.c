@@ -21,7 +21,7 @@ struct verify_side {
         int64_t offset;
         uint64_t digest;
     } * records;
-    size_t n;
+    size_t n, n_markers;
 };
 
 struct verification {
@@ -46,6 +46,7 @@ static bool verify_visit(struct fetch_cursor *cursor, const struct record *recor
         digest =
             hash_bytes(digest, parts[i].len > 0 ? (const void *)parts[i].data : "", parts[i].len);
     }
+    side->n_markers += (cursor->batch->attributes & BATCH_CONTROL) != 0;
     side->records[side->n++] = (struct verify_record){ record->offset, digest };
     return true;
 }
@@ -58,7 +59,7 @@ static enum kafka_error verify_read(struct verify_side *side, int32_t partition,
     *cursor = (struct fetch_cursor){
         .next = from, .end = end, .visit = verify_visit, .with_markers = true
     };
-    side->n = 0;
+    side->n = side->n_markers = 0;
     for (unsigned n_tries = 0; n_tries < VERIFY_TRIES;) {
         int64_t before = cursor->next;
         enum kafka_error error = fetch_range(side->admin, side->topic, partition, cursor);
@@ -69,6 +70,13 @@ static enum kafka_error verify_read(struct verify_side *side, int32_t partition,
         admin_sleep(side->admin, VERIFY_PAUSE_MS);
     }
     return KAFKA_REQUEST_TIMED_OUT;
+}
+
+static bool verify_has_only_markers(struct verify_side *side, int32_t partition, int64_t from,
+                                    int64_t end)
+{
+    return verify_read(side, partition, from, end) == KAFKA_NONE &&
+           (int64_t)side->n_markers == end - from;
 }
 
 /* Returns the first difference below `end`, or null. */
@@ -134,6 +142,10 @@ static bool verify_partition(struct verification *v,
     v->n_compared = 0;
     if (here.start >= 0 && here.end >= 0 && there.start >= 0 && there.end >= 0) {
         finding = verify_range(v, index, start, min_i64(end, there.end));
+    }
+    if (there.end > end && end == topic->partitions[index].source_end && mirrored_end >= 0 &&
+        verify_has_only_markers(&v->there, index, end, there.end)) {
+        there.end = end;
     }
     if (finding.data == NULL && (there.end < end || (there.end > end && mirrored_end >= 0))) {
         finding =
