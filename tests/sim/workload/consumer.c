@@ -22,7 +22,7 @@ struct reader {
     struct consumer *consumer;
     unsigned node;
     bool asking;
-    int32_t *epochs; /* of each key, in the fetch under way */
+    struct fetch_request_partition *asked; /* for each key, in the fetch under way */
     struct timer again;
 };
 
@@ -254,8 +254,9 @@ static void answered(void *arg, const void *response)
             const struct fetch_response_partition *from = &in->topics[t].partitions[p];
             unsigned k = history_find(c->history, in->topics[t].name, &in->topics[t].topic_id,
                                       from->partition_index);
-            if (k < c->history->n_keys) {
-                take_partition(c, reader->node, k, reader->epochs[k], from);
+            /* Like real clients, it drops the response if it has gone back meanwhile. */
+            if (k < c->history->n_keys && reader->asked[k].fetch_offset <= c->positions[k].next) {
+                take_partition(c, reader->node, k, reader->asked[k].current_leader_epoch, from);
             }
         }
     }
@@ -288,9 +289,10 @@ static void ask(struct timer *timer)
         *p = fetch_request_partition_default;
         p->partition_index = c->history->keys[k].partition;
         p->fetch_offset = c->positions[k].next;
-        p->current_leader_epoch = reader->epochs[k] = c->leaders.epochs[k];
+        p->current_leader_epoch = c->leaders.epochs[k];
         p->last_fetched_epoch = c->positions[k].epoch;
         p->partition_max_bytes = (int32_t)between(1, c->name == READS_AT_THE_END ? 200000 : 20000);
+        reader->asked[k] = *p;
         topics[request.n_topics++] = (struct fetch_request_topic){
             .name = text_of(c->history->keys[k].topic),
             .topic_id = c->history->keys[k].id,
@@ -348,7 +350,7 @@ struct consumer *consumer_new(struct client *client, struct history *history,
     for (unsigned i = 0; i < client->n_nodes; i++) {
         c->readers[i].consumer = c;
         c->readers[i].node = i;
-        c->readers[i].epochs = mem_zalloc_array(history->n_keys, sizeof(int32_t));
+        c->readers[i].asked = mem_zalloc_array(history->n_keys, sizeof *c->readers[i].asked);
         timer_init(&c->readers[i].again, client->machine->loop, ask);
     }
     leaders_refresh(&c->leaders);
