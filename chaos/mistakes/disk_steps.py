@@ -134,6 +134,8 @@ def older_copy(site: Site, step: Step) -> None:
     with site.destroying():
         for machine, slot in each_slot(machines, step):
             copy_directory(backup_path(machine, slot), machine.data(slot))
+            if step.disk == ALL and machines == site.main.machines:
+                machine.hidden_backups.add(machine.under_mount(slot))  # no node remembers it
 
 
 def leave_copy(site: Site, step: Step) -> None:
