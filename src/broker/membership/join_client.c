@@ -132,9 +132,17 @@ static void join_client_refused(struct broker *broker, int16_t error, struct tex
 static void join_client_saved(void *arg, int error)
 {
     struct broker *broker = arg;
+    struct join_client *a = broker->membership.join_client;
     if (broker->state != BROKER_JOINING) {
         return;
     }
+    if (a != NULL && file_error_is_full(error)) {
+        free(a->message);
+        a->message = mem_sprintf("the disk of %s is full; free space", broker->options->data_dir);
+        timer_set_in(&a->again, NS_PER_S);
+        return;
+    }
+    join_client_stop(broker);
     if (error != 0) {
         broker_fail_write(broker, error);
         return;
@@ -156,7 +164,6 @@ static void join_client_voters_saved(struct broker *broker, int error)
     }
     char *cluster_id = a->message;
     a->message = NULL;
-    join_client_stop(broker);
     store_set_identity(broker->store, cluster_id, broker->node_id, join_client_saved, broker);
     free(cluster_id);
 }

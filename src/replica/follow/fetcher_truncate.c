@@ -118,10 +118,24 @@ static void keep_and_truncate(struct partition *p, int64_t offset)
               discard->dir, p->topic->name, p->index, offset, log_end(p->log));
 }
 
+/* Returns true if a reassignment is adding this replica. Its log may be left from an earlier
+ * assignment, and have missed an unclean election that the other replicas have completed. */
+static bool is_being_added(const struct partition *p)
+{
+    const struct image_partition *state = partition_metadata(p);
+    int32_t self = p->replicas->node_id;
+    return state != NULL && image_has(state->adding, state->n_adding, self) &&
+           !image_has(state->isr, state->n_isr, self) && !image_has(state->elr, state->n_elr, self);
+}
+
 void fetcher_truncate_checked(struct partition *p, int64_t offset)
 {
     /* The high watermark is saved with a delay, so more may be committed. */
     if (offset < log_end(p->log) && (p->recovering || p->replicas->returned)) {
+        keep_and_truncate(p, offset);
+        return;
+    }
+    if (offset < p->high_watermark && is_being_added(p)) {
         keep_and_truncate(p, offset);
         return;
     }
@@ -143,7 +157,8 @@ void fetcher_truncate_checked(struct partition *p, int64_t offset)
 static bool epochs_are_compacted(const struct partition *p, int32_t epoch, int64_t divergence,
                                  int64_t leader_end)
 {
-    bool is_clean = !p->recovering || (epoch < 0 && mirrored_ends_at_cut(p));
+    bool is_clean =
+        (!p->recovering && !is_being_added(p)) || (epoch < 0 && mirrored_ends_at_cut(p));
     return partition_may_have_holes(p) && is_clean && divergence < p->high_watermark &&
            leader_end >= p->high_watermark;
 }

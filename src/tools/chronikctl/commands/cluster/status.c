@@ -108,8 +108,7 @@ static bool status_note_duty(struct status *s, const struct node_view *node, int
     return true;
 }
 
-/* Without a controller, a node that is down keeps its leaderships. */
-static void status_name_led(struct status *s, int32_t node)
+void status_name_led(struct status *s, int32_t node)
 {
     int64_t n = 0;
     for (size_t i = 0; i < s->view.topics.n; i++) {

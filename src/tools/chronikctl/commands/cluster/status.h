@@ -27,6 +27,10 @@ enum status_state status_state_of(bool is_bad, bool is_noted);
 /* Adds the row of a check, with the texts in `what` and `next`. */
 void status_put(struct status *s, const char *check, enum status_state state, int64_t n);
 
+/* Appends the partitions that a node leads to `what`. Without a controller, a node that does not
+ * serve keeps its leaderships. */
+void status_name_led(struct status *s, int32_t node);
+
 /* Collects the nodes' reports, and adds a row if one is missing. Apache Kafka and older releases
  * have no DescribeHealth: then its checks are left out. */
 void status_check_reports(struct status *s);

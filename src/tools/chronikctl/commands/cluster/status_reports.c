@@ -166,6 +166,7 @@ void status_check_reports(struct status *s)
             const char *separator = n_missing++ > 0 ? "; " : "";
             int32_t id = s->view.nodes[i].id;
             buf_printf(&s->what, "%snode %d has sent no report: %s", separator, id, failure);
+            status_name_led(s, id);
             buf_printf(&s->next, "%scheck whether node %d runs", separator, id);
         }
     }
