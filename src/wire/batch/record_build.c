@@ -144,7 +144,6 @@ struct bytes batch_build_marker(struct batch_builder *b, bool committed, int32_t
 
 static const uint8_t RESET_KEY[] = { 0, 0, 0, 7 }; /* version, type */
 
-/* Value {version 0}. */
 struct bytes batch_build_reset(struct batch_builder *b, uint64_t origin, int64_t timestamp)
 {
     uint8_t value[2 + sizeof origin] = { 0 };
