@@ -33,6 +33,7 @@ chronik_run(chaos/operator_remedies ${chaos_operator} --work ${CMAKE_CURRENT_BIN
             --replay "disks=2,pinned=1 unmount give-up restart put-back"
             --replay "metadata=1,bucket=plain replace:disk=9 swap-bucket"
             --replay "nodes=1 flip-bit:variant=1 fill give-up"
+            --replay "disks=2,bucket=plain,pinned=1 leave-copy swap:variant=3 unmount give-up"
             --replay "bucket=plain back-up-bucket mount-topic restore older-bucket:stop=kill")
 set_tests_properties(chaos/operator chaos/operator_replays chaos/operator_remedies
                      PROPERTIES SKIP_RETURN_CODE 2 LABELS release)

@@ -59,11 +59,10 @@ static bool identity_matches(struct broker *broker, const struct store *store)
                    "--data-dir data=%s cluster.id=%s directory=%s",
                    store_path(store), cluster_id, own->cluster_id);
     } else if (twin != store) {
-        diag_error(
-            broker->diag, DIAG_BROKER,
-            "%s and %s have the same directory.id, so one is a copy of the other: remove the "
-            "copy from log.dirs, or empty it",
-            store_path(twin), store_path(store));
+        diag_error(broker->diag, DIAG_BROKER,
+                   "%s and %s have the same directory.id, so one is a copy of the other: are the "
+                   "right disks mounted? If so, remove the copy from log.dirs, or empty it",
+                   store_path(twin), store_path(store));
     } else {
         return true;
     }

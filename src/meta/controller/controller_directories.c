@@ -278,6 +278,46 @@ static void registration_name_offline(struct directory_registration *g,
     }
 }
 
+/* Returns true if the broker has a complete copy, and the other ones are on brokers that are
+ * down. */
+static bool may_become_last_copy(const struct controller *c, const struct image_partition *p,
+                                 int32_t broker)
+{
+    for (unsigned i = 0; i < p->n_isr; i++) {
+        if (p->isr[i] != broker && broker_usable(c->image, p->isr[i])) {
+            return false;
+        }
+    }
+    return (image_has(p->isr, p->n_isr, broker) || image_has(p->elr, p->n_elr, broker)) &&
+           !controller_is_last_copy(c, p, broker);
+}
+
+/* Several brokers may be refused at once, and all be restarted with the flag. The last one then
+ * gives up a copy that was not the last when it was refused. */
+static void registration_name_at_risk(struct directory_registration *g,
+                                      const enum directory_fate *fates)
+{
+    struct arena *arena = g->d->arena;
+    struct partition_names names = { 0 };
+    for (size_t t = 0; t < image_topic_count(g->c->image); t++) {
+        const struct image_topic *topic = image_topic_at(g->c->image, t);
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            const struct image_partition *p = &topic->partitions[i];
+            const struct image_directory *own = image_replica_directory(g->before, p);
+            if (own != NULL && fates[own - g->before->directories] == DIRECTORY_LOST &&
+                may_become_last_copy(g->c, p, g->before->id)) {
+                partition_names_add(&names, topic, i, text_of(""), arena);
+            }
+        }
+    }
+    if (names.n > 0) {
+        registration_refuse(g, arena_printf(arena,
+                                            "no running node has %.*s: they are lost if the other "
+                                            "nodes give up their copies too",
+                                            TEXT_ARG(partition_names_text(&names, arena))));
+    }
+}
+
 static void command_add_directory(struct command_register_broker *command,
                                   const struct meta_register_broker_request_further *directory)
 {
@@ -356,6 +396,7 @@ controller_register_directories(const struct controller *c,
     }
     if (r->error != KAFKA_NONE && before != NULL) {
         registration_name_offline(&g, fates);
+        registration_name_at_risk(&g, fates);
     }
     if (g.several) {
         command_list_directories(command, &g, fates);
