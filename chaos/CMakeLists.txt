@@ -25,6 +25,7 @@ chronik_run(chaos/operator_replays ${chaos_operator} --work ${CMAKE_CURRENT_BINA
             --replay "nodes=1 flip-bit put-back fill:disk=0 give-up"
             --replay "disks=2 replace unmount:disk=2"
             --replay "nodes=3,disks=2 replace remove:disk=2"
+            --replay "nodes=3,disks=3,bucket=plain remove:node=0,disk=3 give-up"
             --replay "disks=2 replace:disk=2" --replay "bucket=locked,aged=1 restore:variant=1")
 chronik_run(chaos/operator_remedies ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/remedies
             --replay "nodes=3 back-up start-empty older-copy"
