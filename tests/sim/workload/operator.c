@@ -127,16 +127,10 @@ static void limited(void *arg, const void *response)
     }
 }
 
-/* Clients wait now and then, and all the same everything is read in time when the life ends. */
-static void limit(struct operator* operator)
+static void set_quota(struct operator* operator, const char * entity_type,
+                      struct alter_client_quotas_request_op op)
 {
-    static const char *const KEYS[] = { "producer_byte_rate", "consumer_byte_rate" };
-    static const double RATES[] = { 3e5, 1e6 };
-    struct alter_client_quotas_request_entity entity = { .entity_type = text_of(
-                                                             chance(50) ? "user" : "client-id") };
-    struct alter_client_quotas_request_op op = { .key = text_of(KEYS[between(0, 1)]),
-                                                 .value = RATES[between(0, 1)],
-                                                 .remove = chance(40) };
+    struct alter_client_quotas_request_entity entity = { .entity_type = text_of(entity_type) };
     struct alter_client_quotas_request_entry entry = {
         .entities = &entity, .n_entities = 1, .ops = &op, .n_ops = 1
     };
@@ -144,6 +138,30 @@ static void limit(struct operator* operator)
     note("each %s gets %s=%g", entity.entity_type.data, op.key.data, op.remove ? 0 : op.value);
     client_ask(&operator->client, some_node(operator), &wire_alter_client_quotas, QUOTAS_VERSION,
                &request, 1200 * NS_PER_MS, limited, operator);
+}
+
+static const char *const QUOTA_KEYS[] = { "producer_byte_rate", "consumer_byte_rate" };
+
+static void limit(struct operator* operator)
+{
+    static const double RATES[] = { 3e5, 1e6 };
+    const char *entity_type = chance(50) ? "user" : "client-id";
+    struct alter_client_quotas_request_op op = { .key = text_of(QUOTA_KEYS[between(0, 1)]),
+                                                 .value = RATES[between(0, 1)],
+                                                 .remove = chance(40) };
+    set_quota(operator, entity_type, op);
+}
+
+/* Clients may have more left to do than their quotas allow before the life must end. */
+static void remove_quotas(struct timer *timer)
+{
+    struct operator* operator= container_of(timer, struct operator, next);
+    for (size_t i = 0; i < countof(QUOTA_KEYS); i++) {
+        const struct alter_client_quotas_request_op op = { .key = text_of(QUOTA_KEYS[i]),
+                                                           .remove = true };
+        set_quota(operator, "user", op);
+        set_quota(operator, "client-id", op);
+    }
 }
 
 static void elect(struct operator* operator)
@@ -196,4 +214,6 @@ struct operator* operator_new(struct client *client, const struct history *histo
 void operator_stop(struct operator* operator)
 {
     timer_cancel(&operator->next);
+    timer_init(&operator->next, operator->client.machine->loop, remove_quotas);
+    timer_set_in(&operator->next, 20 * NS_PER_S);
 }
