@@ -21,7 +21,8 @@ struct operator* operator_new(struct client *client, const struct history *histo
 void operator_set(struct client *client, unsigned node, const char *topic, const char *name,
                   const char *value);
 
-/* No new requests, except that quotas are removed after 20 s. What is under way may still be done. */
+/* No new requests, except that quotas are removed after 20 s. What is under way may still be
+ * done. */
 void operator_stop(struct operator* operator);
 
 #endif
