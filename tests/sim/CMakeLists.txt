@@ -133,6 +133,8 @@ set_tests_properties(sim/registry PROPERTIES LABELS "release;sanitized")
 chronik_run(sim/mirror sim --seed 6000000 --seeds ${tiered})
 chronik_run(sim/stray_beside_swap sim --seed 6102030)
 chronik_run(sim/stray_on_full_disk sim --seed 6104992)
+chronik_run(sim/broken_handshakes sim --seed 149959)
+set_tests_properties(sim/broken_handshakes PROPERTIES LABELS release)
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)

@@ -149,6 +149,7 @@ void peers_note_level(struct peers *peers, int32_t node_id, int16_t level)
     struct peer *peer = peers_find(peers, node_id);
     if (peer != NULL) {
         peer->level = level;
+        peer->has_told_level = true;
     }
 }
 
@@ -178,7 +179,8 @@ static unsigned dial_backoff_ms(struct dial *dial, const struct peer_link *link,
     bool mode_changed = dial_uses_tls(dial) != link->encrypted;
     bool tls_mismatch = mode_changed || error == -EPROTO,
          again = tls_mismatch && dial->tls_mismatch;
-    bool is_old = peer_lacks_tls(link, error) && level >= 0 && level < LEVEL_OF_KEYS;
+    bool is_old =
+        peer_lacks_tls(link, error) && dial->peer->has_told_level && level < LEVEL_OF_KEYS;
     dial->tls_mismatch = tls_mismatch;
     if (mode_changed && !again) {
         return 0;
@@ -222,6 +224,7 @@ void dialer_link_closed(struct peers *peers, struct peer_link *link, int error, 
         peers->handler->unreachable(peers->arg, link->peer, dial->starting);
     }
     if (peer_lacks_tls(link, error) && !peers_require_tls(peers)) {
+        dial->peer->has_told_level &= dial->peer->level < LEVEL_OF_KEYS;
         dial->peer->level = 0;
     }
     timer_set_in(&dial->retry, dial_backoff_ms(dial, link, error, was_open) * NS_PER_MS);

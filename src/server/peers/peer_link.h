@@ -180,6 +180,7 @@ struct peer {
     int16_t level;                   /* the level that its release seems to support; -1: unknown */
     unsigned n_old_release_refusals; /* counts up to a small limit */
     struct last_refusal last_refusal;
+    bool has_told_level; /* otherwise `level` is a guess from a broken TLS handshake */
 };
 
 struct peers {
