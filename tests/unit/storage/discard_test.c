@@ -285,6 +285,35 @@ static void what_is_left_to_the_operator_stays(void **state)
     free(stray);
 }
 
+/* Whoever opens a copy with a .swap file takes it for a finished compaction. */
+static void a_copy_leaves_out_an_abandoned_compaction(void **state)
+{
+    struct fixture *fx = *state;
+    struct going going = { .discard = { .reason = DISCARD_DIVERGED, .done = has_gone }, .fx = fx };
+    fixture_open(fx);
+    fill(fx, 0, 100);
+    fixture_close(fx);
+    fixture_open(fx);
+    char *second = log_file_in("t-0", LOG_FILE_SEGMENT, LOG_FILE_LIVE, fx->log->segments[1]->base);
+    struct buf output = fixture_load(fx, second);
+    fixture_save(fx, "t-0/00000000000000000000.log.swap", &output);
+    assert_int_equal(log_keep_suffix(fx->log, 0, &going.discard), -EINPROGRESS);
+    fixture_run_done(fx);
+    assert_int_equal(fx->done_error, 0);
+
+    char *stray = fixture_find_stray(fx);
+    char *first = log_file_in(stray, LOG_FILE_SEGMENT, LOG_FILE_LIVE, 0);
+    struct buf content = fixture_load(fx, first);
+    assert_int_equal(count_segments(fx, stray), fx->log->n_segments);
+    assert_true(content.len >= fx->log->segments[0]->bytes);
+    fixture_close(fx);
+    buf_release(&content);
+    buf_release(&output);
+    free(second);
+    free(first);
+    free(stray);
+}
+
 /* Before committed records are cut. */
 static void the_end_of_a_log_is_copied_for_the_operator(void **state)
 {
@@ -313,6 +342,7 @@ int main(void)
         BOTH_BACKENDS(a_damaged_batch_does_not_hide_what_is_kept_behind_it),
         BOTH_BACKENDS(segments_that_the_new_log_has_passed_go),
         BOTH_BACKENDS(what_is_left_to_the_operator_stays),
+        BOTH_BACKENDS(a_copy_leaves_out_an_abandoned_compaction),
         BOTH_BACKENDS(the_end_of_a_log_is_copied_for_the_operator),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
