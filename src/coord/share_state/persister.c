@@ -12,7 +12,7 @@
 #include <chronik/meta/features.h>
 #include <chronik/meta/topic_kind.h>
 
-enum { RETRY_MIN_MS = 5, RETRY_MAX_MS = 100 };
+enum { RETRY_MIN_MS = 5, RETRY_MAX_MS = 100, RETRY_UNITS = 40 };
 
 STATE_BATCH_LAYOUT(struct share_persist_request_batch);
 STATE_BATCH_LAYOUT(struct share_persist_response_batch);
@@ -180,7 +180,10 @@ static void persist_retry(struct timer *timer)
         persist_finish(p, p->is_committed ? KAFKA_NONE : KAFKA_COORDINATOR_NOT_AVAILABLE);
     } else if (!list_empty(&p->call.link) && p->call.node == persist_route(p)) {
         timer_set_in(timer, ms_to_ns(RETRY_MAX_MS));
+    } else if (loop_is_spent(timer->loop)) {
+        timer_set_in(timer, NS_PER_MS); /* all calls that wait for one coordinator retry at once */
     } else {
+        loop_spend(timer->loop, RETRY_UNITS);
         coord_call_cancel(&p->call);
         persist_send(p);
     }
