@@ -27,6 +27,8 @@ int broker_new_bucket(struct loop *loop, const struct options *from, struct diag
         .truststore = tiering_setting(&config, SETTING_CHRONIK_REMOTE_TRUSTSTORE, &arena),
         .access_key = tiering_setting(&config, SETTING_CHRONIK_REMOTE_ACCESS_KEY, &arena),
         .secret_key = tiering_setting(&config, SETTING_CHRONIK_REMOTE_SECRET_KEY, &arena),
+        .account_key = tiering_setting(&config, SETTING_CHRONIK_REMOTE_AZURE_ACCOUNT_KEY, &arena),
+        .sas_token = tiering_setting(&config, SETTING_CHRONIK_REMOTE_AZURE_SAS_TOKEN, &arena),
         .credentials = tiering_setting(&config, SETTING_CHRONIK_REMOTE_CREDENTIALS, &arena),
         .credentials_endpoint =
             tiering_setting(&config, SETTING_CHRONIK_REMOTE_CREDENTIALS_ENDPOINT, &arena),
@@ -41,6 +43,13 @@ int broker_new_bucket(struct loop *loop, const struct options *from, struct diag
         diag_error(diag, DIAG_BROKER, "chronik.remote: %.*s", (int)why.len, (char *)why.data);
         buf_release(&why);
         return EXIT_CONFIG;
+    }
+    /* No error: a node serves without its bucket, and its clock may be wrong. */
+    struct bucket_status status = bucket_status(*ret_bucket);
+    if (status.sas_expiry_ms > 0 && status.sas_expiry_ms < status.now_ms) {
+        diag_warn(diag, DIAG_BROKER,
+                  "the SAS for chronik.remote has expired, by this machine's clock: put a new one "
+                  "into chronik.remote.azure.sas.token or AZURE_STORAGE_SAS_TOKEN");
     }
     return 0;
 }

@@ -1,4 +1,4 @@
-/* The queues of a bucket, and the repetition of requests. s3.c and folder.c carry them out.
+/* The queues of a bucket, and the repetition of requests. cloud.c and folder.c carry them out.
  *
  * An operation waits in its queue, runs, and may back off and wait again. The caller's request only
  * points to it, so that a cancelled operation can run to its end without the caller's memory. */
@@ -147,7 +147,7 @@ static void bucket_dispatch(struct loop_task *task)
             list_push_back(&bucket->started, link);
             queue->n_running++;
             op->is_running = true;
-            (bucket->http != NULL ? s3_start : folder_start)(op);
+            (bucket->http != NULL ? cloud_start : folder_start)(op);
         }
     }
     bucket_drop_ref(bucket);
@@ -271,7 +271,7 @@ int bucket_open(struct loop *loop, const struct bucket_options *options, struct 
         buf_printf(why, "the bucket's URL is not valid: %s", fault);
         error = -EINVAL;
     } else if (url->scheme != BUCKET_FILE) {
-        error = s3_open(bucket, options, why);
+        error = cloud_open(bucket, options, why);
     }
     if (error != 0) {
         bucket_close(bucket);
@@ -313,14 +313,21 @@ void bucket_close(struct bucket *bucket)
 
 struct bucket_status bucket_status(const struct bucket *bucket)
 {
+    int64_t sas_expiry_ms = bucket->credentials.sas_expiry_ms;
+    uint64_t expires_ns = bucket->credentials.expires_ns;
+    if (sas_expiry_ms > 0) {
+        int64_t left_ms = max_i64(sas_expiry_ms - cloud_now_ms(bucket), 0);
+        expires_ns = loop_now_ns(bucket->loop) + ms_to_ns(left_ms);
+    }
     return (struct bucket_status){
         .checksum = bucket->checksum,
         .credentials = credentials_describe(&bucket->credentials),
         .region = bucket->region,
-        .configured_region = bucket->http != NULL ? bucket->configured_region : bucket->region,
+        .configured_region = bucket->api == &S3_API ? bucket->configured_region : "",
         .clock_offset_ms = bucket->clock_offset_ms,
         .now_ms = loop_wall_ms(bucket->loop),
-        .expires_ns = bucket->credentials.expires_ns,
+        .expires_ns = expires_ns,
+        .sas_expiry_ms = sas_expiry_ms,
         .is_exposed = bucket_url_is_exposed(&bucket->url),
     };
 }

@@ -4,6 +4,8 @@
  *     web identity   read the token file, POST AssumeRoleWithWebIdentity to STS    XML
  *     container      read the token file if there is one, GET the endpoint         JSON
  *     instance       PUT for a session token, GET the role, GET its keys (IMDSv2)  JSON
+ *     workload id.   read the token file, POST it to Microsoft Entra ID            JSON
+ *     managed id.    GET a token from Azure's instance metadata                    JSON
  *
  * The first request after half of the keys' lifetime begins a renewal, so an idle bucket sends
  * nothing. The old keys stay in use while renewals fail. Token files are read anew each time.
@@ -22,6 +24,7 @@
 
 enum {
     CREDENTIALS_RESPONSE_MAX = 64 << 10, /* bytes; also of a token file */
+    CREDENTIALS_MESSAGE_MAX = 400,       /* bytes that are quoted of a refusal */
     CREDENTIALS_RETRY_MS = 5000,
     CREDENTIALS_PROFILE_MS = 5000,
     CREDENTIALS_LIFETIME_MIN_MS = 2000, /* for keys that are issued as expired */
@@ -65,6 +68,8 @@ const char *credentials_describe(const struct credentials *credentials)
         [CREDENTIALS_WEB_IDENTITY] = "a web identity",
         [CREDENTIALS_CONTAINER] = "the container's endpoint",
         [CREDENTIALS_INSTANCE] = "the instance metadata",
+        [CREDENTIALS_WORKLOAD_IDENTITY] = "a workload identity",
+        [CREDENTIALS_MANAGED_IDENTITY] = "a managed identity",
     };
     return WORDS[credentials->source];
 }
@@ -79,6 +84,7 @@ static void credentials_clear_keys(struct credentials_keys *keys)
     free(keys->access);
     free(keys->secret);
     free(keys->token);
+    free(keys->sas);
     *keys = (struct credentials_keys){ 0 };
 }
 
@@ -92,14 +98,47 @@ static bool credentials_set_keys(struct credentials *credentials, const char *ac
         return false;
     }
     credentials_clear_keys(&credentials->keys);
-    credentials->keys = (struct credentials_keys){ mem_strdup(access), mem_strdup(secret),
-                                                   has_token ? mem_strdup(token) : NULL };
+    credentials->keys = (struct credentials_keys){
+        .access = mem_strdup(access),
+        .secret = mem_strdup(secret),
+        .token = has_token ? mem_strdup(token) : NULL,
+    };
     credentials->generation++;
     return true;
 }
 
+static void credentials_set_lifetime(struct credentials *credentials, int64_t left_ms)
+{
+    uint64_t left_ns = ms_to_ns(max_i64(left_ms, CREDENTIALS_LIFETIME_MIN_MS));
+    credentials->renew_ns = loop_now_ns(credentials->loop) + left_ns / 2;
+    credentials->expires_ns = loop_now_ns(credentials->loop) + left_ns;
+}
+
+/* Takes an access token of OAuth (RFC 6749, 5.1). The instance metadata quotes its numbers. */
+static bool credentials_accept_bearer(struct credentials *credentials, struct text body)
+{
+    json_t *json = body.len > 0 ? json_loadb(body.data, body.len, 0, NULL) : NULL;
+    const char *token = json_string_value(json_object_get(json, "access_token"));
+    const json_t *lifetime = json_object_get(json, "expires_in");
+    int64_t left_s = json_integer_value(lifetime);
+    bool ok =
+        http_value_is_valid(text_of(token)) &&
+        (json_is_integer(lifetime) || text_to_i64(text_of(json_string_value(lifetime)), &left_s));
+    if (ok) {
+        credentials_clear_keys(&credentials->keys);
+        credentials->keys.token = mem_strdup(token);
+        credentials->generation++;
+        credentials_set_lifetime(credentials, min_i64(max_i64(left_s, 0), INT32_MAX) * 1000);
+    }
+    json_decref(json);
+    return ok;
+}
+
 bool credentials_accept(struct credentials *credentials, const struct http_response *response)
 {
+    if (credentials->source >= CREDENTIALS_WORKLOAD_IDENTITY) {
+        return credentials_accept_bearer(credentials, http_body_text(response));
+    }
     bool is_xml = credentials->source == CREDENTIALS_WEB_IDENTITY;
     const char *fields[] = { "AccessKeyId", "SecretAccessKey", is_xml ? "SessionToken" : "Token",
                              "Expiration" };
@@ -118,9 +157,7 @@ bool credentials_accept(struct credentials *credentials, const struct http_respo
     if (ok) {
         int64_t date_ms = http_response_date(response);
         int64_t left_ms = expires_ms - (date_ms >= 0 ? date_ms : loop_wall_ms(credentials->loop));
-        uint64_t left_ns = ms_to_ns(max_i64(left_ms, CREDENTIALS_LIFETIME_MIN_MS));
-        credentials->renew_ns = loop_now_ns(credentials->loop) + left_ns / 2;
-        credentials->expires_ns = loop_now_ns(credentials->loop) + left_ns;
+        credentials_set_lifetime(credentials, left_ms);
     }
     return ok;
 }
@@ -166,6 +203,29 @@ static void credentials_send(struct credentials_fetch *fetch, const char *method
     http_client_send(fetch->credentials->http, &fetch->call);
 }
 
+/* Describes an error of OAuth (RFC 6749, 5.2), unless its text repeats the token that was sent. */
+static const char *credentials_describe_refusal(struct credentials_fetch *fetch, int status,
+                                                struct text body)
+{
+    json_t *json = body.len > 0 ? json_loadb(body.data, body.len, 0, NULL) : NULL;
+    struct text words = text_of(json_string_value(json_object_get(json, "error_description")));
+    struct text sent = text_trim(text_part((char *)fetch->token.data, fetch->token.len));
+    struct text quote = text_of("");
+    if (words.len > 0 &&
+        (sent.len == 0 || memmem(words.data, words.len, sent.data, sent.len) == NULL)) {
+        words = text_head(text_cut_line(&words), CREDENTIALS_MESSAGE_MAX);
+        quote = arena_printf(&fetch->arena, "; the service says \"%.*s\"", TEXT_ARG(words));
+    }
+    json_decref(json);
+    const char *remedy = fetch->token_file != NULL
+                             ? "check AZURE_CLIENT_ID, AZURE_TENANT_ID and the federated credential"
+                             : "assign an identity to this machine, and name it in AZURE_CLIENT_ID";
+    if (status == 429 || status >= 500) {
+        remedy = "try again later";
+    }
+    return arena_printf(&fetch->arena, "status %d: %s%s", status, remedy, quote.data).data;
+}
+
 static void credentials_responded(struct http_call *call, struct http_response *response)
 {
     static const char ROLES[] = "/latest/meta-data/iam/security-credentials/";
@@ -176,6 +236,9 @@ static void credentials_responded(struct http_call *call, struct http_response *
 
     if (response->error != 0) {
         credentials_fetch_end(fetch, response->problem);
+    } else if (response->status != 200 &&
+               fetch->credentials->source >= CREDENTIALS_WORKLOAD_IDENTITY) {
+        credentials_fetch_end(fetch, credentials_describe_refusal(fetch, response->status, body));
     } else if (response->status != 200) {
         struct text code = text_head(xml_find(body, "Code"), 64);
         credentials_fetch_end(fetch, arena_printf(arena, "status %d%s%.*s: check the role",
@@ -242,13 +305,9 @@ static void credentials_ask(struct job *job)
         credentials_fetch_end(fetch, arena_printf(arena, "%s: %s", fetch->token_file, why).data);
     } else if (credentials->source == CREDENTIALS_PROFILE) {
         credentials_take_profile(fetch);
-    } else if (credentials->source == CREDENTIALS_WEB_IDENTITY) {
+    } else if (credentials->form != NULL) {
         struct buf form = { 0 };
-        buf_printf(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleSessionName=");
-        http_put_escaped(&form, text_of(credentials->session));
-        buf_printf(&form, "&RoleArn=");
-        http_put_escaped(&form, text_of(credentials->role));
-        buf_printf(&form, "&WebIdentityToken=");
+        buf_printf(&form, "%s", credentials->form);
         http_put_escaped(&form, token);
         credentials_send(fetch, "POST", "", "content-type:application/x-www-form-urlencoded\n",
                          bytes_of(arena_dup(arena, form.data, form.len), form.len));
@@ -256,6 +315,8 @@ static void credentials_ask(struct job *job)
     } else if (credentials->source == CREDENTIALS_CONTAINER) {
         struct text header = arena_printf(arena, "authorization:%.*s\n", TEXT_ARG(token));
         credentials_send(fetch, "GET", "", token.len > 0 ? header.data : "", bytes_of(NULL, 0));
+    } else if (credentials->source == CREDENTIALS_MANAGED_IDENTITY) {
+        credentials_send(fetch, "GET", "", "metadata:true\n", bytes_of(NULL, 0));
     } else {
         credentials_send(fetch, "PUT", "/latest/api/token",
                          "x-aws-ec2-metadata-token-ttl-seconds:300\n", bytes_of(NULL, 0));
@@ -316,22 +377,28 @@ static const char *credentials_take_fixed(struct credentials *credentials,
 }
 
 /* Returns false unless there are both a role and a token file. */
-static bool credentials_choose_identity(struct credentials *credentials, struct s3_env *env,
+static bool credentials_choose_identity(struct credentials *credentials, struct cloud_env *env,
                                         const char *region)
 {
     struct arena *arena = &credentials->strings;
-    const char *role = s3_env_find(env, NULL, "AWS_ROLE_ARN", AWS_KEY_ROLE);
-    const char *file = s3_env_find(env, NULL, "AWS_WEB_IDENTITY_TOKEN_FILE", AWS_KEY_TOKEN_FILE);
-    const char *session = s3_env_get(env, NULL, "AWS_ROLE_SESSION_NAME");
+    const char *role = cloud_env_find(env, NULL, "AWS_ROLE_ARN", AWS_KEY_ROLE);
+    const char *file = cloud_env_find(env, NULL, "AWS_WEB_IDENTITY_TOKEN_FILE", AWS_KEY_TOKEN_FILE);
+    const char *session = cloud_env_get(env, NULL, "AWS_ROLE_SESSION_NAME");
     if (role == NULL || file == NULL) {
         return false;
     }
     credentials->source = CREDENTIALS_WEB_IDENTITY;
-    credentials->role = credentials_copy(arena, role);
     credentials->token_file = credentials_copy(arena, file);
-    credentials->session = session != NULL ? credentials_copy(arena, session) : "chronikd";
+    struct buf form = { 0 };
+    buf_printf(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleSessionName=");
+    http_put_escaped(&form, text_of(session != NULL ? session : "chronikd"));
+    buf_printf(&form, "&RoleArn=");
+    http_put_escaped(&form, text_of(role));
+    buf_printf(&form, "&WebIdentityToken=");
+    credentials->form = arena_printf(arena, "%.*s", (int)form.len, (char *)form.data).data;
+    buf_release(&form);
     credentials->endpoint =
-        s3_env_get(env, env->options->credentials_endpoint, "AWS_ENDPOINT_URL_STS");
+        cloud_env_get(env, env->options->credentials_endpoint, "AWS_ENDPOINT_URL_STS");
     if (credentials->endpoint == NULL) {
         credentials->endpoint =
             arena_printf(arena, "https://sts.%s.%s", region, aws_domain(region)).data;
@@ -340,21 +407,21 @@ static bool credentials_choose_identity(struct credentials *credentials, struct 
 }
 
 /* Returns what is wrong, or NULL. */
-static const char *credentials_choose(struct credentials *credentials, struct s3_env *env,
+static const char *credentials_choose(struct credentials *credentials, struct cloud_env *env,
                                       const char *region)
 {
     static const char *const SETTINGS[3] = { "chronik.remote.access.key",
                                              "chronik.remote.secret.key", "" };
     static const char *const VARIABLES[3] = { "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
                                               "AWS_SESSION_TOKEN" };
-    const char *keys[3] = { s3_env_get(env, env->options->access_key, NULL),
-                            s3_env_get(env, env->options->secret_key, NULL) };
+    const char *keys[3] = { cloud_env_get(env, env->options->access_key, NULL),
+                            cloud_env_get(env, env->options->secret_key, NULL) };
     if (keys[0] != NULL || keys[1] != NULL) {
         credentials->source = CREDENTIALS_SETTINGS;
         return credentials_take_fixed(credentials, SETTINGS, keys);
     }
     for (size_t i = 0; i < countof(keys); i++) {
-        keys[i] = s3_env_get(env, NULL, VARIABLES[i]);
+        keys[i] = cloud_env_get(env, NULL, VARIABLES[i]);
     }
     if (keys[0] != NULL || keys[1] != NULL) {
         credentials->source = CREDENTIALS_ENVIRONMENT;
@@ -369,20 +436,21 @@ static const char *credentials_choose(struct credentials *credentials, struct s3
     return NULL;
 }
 
-static const char *credentials_choose_container(struct credentials *credentials, struct s3_env *env)
+static const char *credentials_choose_container(struct credentials *credentials,
+                                                struct cloud_env *env)
 {
-    const char *path = s3_env_get(env, NULL, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
-    const char *token = s3_env_get(env, NULL, "AWS_CONTAINER_AUTHORIZATION_TOKEN");
+    const char *path = cloud_env_get(env, NULL, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+    const char *token = cloud_env_get(env, NULL, "AWS_CONTAINER_AUTHORIZATION_TOKEN");
     credentials->source = CREDENTIALS_CONTAINER;
-    credentials->endpoint =
-        s3_env_get(env, env->options->credentials_endpoint, "AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    credentials->endpoint = cloud_env_get(env, env->options->credentials_endpoint,
+                                          "AWS_CONTAINER_CREDENTIALS_FULL_URI");
     if (credentials->endpoint == NULL && path != NULL && path[0] == '/') {
         credentials->endpoint =
             arena_printf(&credentials->strings, "http://169.254.170.2%s", path).data;
     }
     credentials->authorization = credentials_copy(&credentials->strings, token);
     credentials->token_file = credentials_copy(
-        &credentials->strings, s3_env_get(env, NULL, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"));
+        &credentials->strings, cloud_env_get(env, NULL, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"));
     if (token != NULL && !http_value_is_valid(text_of(token))) {
         return "AWS_CONTAINER_AUTHORIZATION_TOKEN may have only printable characters";
     }
@@ -392,17 +460,25 @@ static const char *credentials_choose_container(struct credentials *credentials,
                  "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI, which ECS and EKS set";
 }
 
-int credentials_init(struct credentials *credentials, struct s3_env *env, const char *region,
+const char *credentials_check_endpoint(struct text url)
+{
+    bool is_url = text_starts_with(url, "http://") || text_starts_with(url, "https://");
+    return is_url && http_value_is_valid(url)
+               ? NULL
+               : "the endpoint for credentials has to begin with http:// or https://";
+}
+
+int credentials_init(struct credentials *credentials, struct cloud_env *env, const char *region,
                      struct buf *why)
 {
-    const char *kind = s3_env_get(env, env->options->credentials, NULL), *fault = NULL;
+    const char *kind = cloud_env_get(env, env->options->credentials, NULL), *fault = NULL;
     if (kind == NULL || strcmp(kind, "auto") == 0) {
         fault = credentials_choose(credentials, env, region);
     } else if (strcmp(kind, "container") == 0) {
         fault = credentials_choose_container(credentials, env);
     } else if (strcmp(kind, "instance") == 0) {
-        const char *endpoint = s3_env_get(env, env->options->credentials_endpoint,
-                                          "AWS_EC2_METADATA_SERVICE_ENDPOINT");
+        const char *endpoint = cloud_env_get(env, env->options->credentials_endpoint,
+                                             "AWS_EC2_METADATA_SERVICE_ENDPOINT");
         credentials->source = CREDENTIALS_INSTANCE;
         credentials->endpoint = endpoint != NULL ? endpoint : "http://169.254.169.254";
     } else if (strcmp(kind, "none") != 0) {
@@ -410,11 +486,7 @@ int credentials_init(struct credentials *credentials, struct s3_env *env, const 
     }
     struct text endpoint = text_of(credentials->endpoint);
     if (fault == NULL && endpoint.len > 0) {
-        bool is_url =
-            text_starts_with(endpoint, "http://") || text_starts_with(endpoint, "https://");
-        fault = is_url && http_value_is_valid(endpoint)
-                    ? NULL
-                    : "the endpoint for credentials has to begin with http:// or https://";
+        fault = credentials_check_endpoint(endpoint);
         endpoint.len -=
             credentials->source == CREDENTIALS_INSTANCE && endpoint.data[endpoint.len - 1] == '/';
         credentials->endpoint =

@@ -2,7 +2,7 @@
 #ifndef CHRONIK_SRC_BUCKET_CREDENTIALS_H
 #define CHRONIK_SRC_BUCKET_CREDENTIALS_H
 
-#include "s3_env.h"
+#include "cloud_env.h"
 
 #include <chronik/io/http_client.h>
 #include <chronik/io/job.h>
@@ -15,11 +15,16 @@ enum credentials_source {
     CREDENTIALS_WEB_IDENTITY,
     CREDENTIALS_CONTAINER,
     CREDENTIALS_INSTANCE,
+    CREDENTIALS_WORKLOAD_IDENTITY, /* this one and the following are Azure's */
+    CREDENTIALS_MANAGED_IDENTITY,
 };
 
+/* NULL: there is none. Azure has just one of `secret`, `token` and `sas`. */
 struct credentials_keys {
-    char *access, *secret; /* NULL: there are none */
-    char *token;           /* or NULL */
+    char *access;
+    char *secret; /* of Azure: the account key, in base64 */
+    char *token;  /* of a session; of Azure: a bearer token */
+    char *sas;    /* a shared access signature, as a query */
 };
 
 struct credentials_fetch;
@@ -32,19 +37,21 @@ struct credentials {
 
     enum credentials_source source;
     struct credentials_keys keys;
-    unsigned generation; /* counts the sets of keys */
-    char *problem;       /* why the last fetch failed, or NULL */
+    unsigned generation;                 /* counts the sets of keys */
+    char *problem;                       /* why the last fetch failed, or NULL */
+    int64_t sas_start_ms, sas_expiry_ms; /* Unix time; 0: not stated */
 
     /* Of keys that are renewed: */
     struct arena strings;
-    const char *endpoint, *role, *session, *token_file, *authorization;
+    const char *endpoint, *token_file, *authorization;
+    const char *form; /* is posted with the content of the token file at its end; or NULL */
     struct aws_profile_source profile;
     struct credentials_fetch *fetch; /* in progress, or NULL */
     uint64_t renew_ns, expires_ns;
 };
 
-/* Chooses the source, and sends nothing. Returns 0, or -EINVAL with a message in `why`. */
-int credentials_init(struct credentials *credentials, struct s3_env *env, const char *region,
+/* Chooses the source for S3, and sends nothing. Returns 0, or -EINVAL with a message in `why`. */
+int credentials_init(struct credentials *credentials, struct cloud_env *env, const char *region,
                      struct buf *why);
 
 /* Free the HTTP client first. A zeroed struct is fine. */
@@ -62,6 +69,12 @@ const char *credentials_describe(const struct credentials *credentials);
 
 /* Takes the keys from the last response of a fetch. Returns false if it has none. */
 bool credentials_accept(struct credentials *credentials, const struct http_response *response);
+
+/* Returns what is wrong with the URL of a service for credentials, or NULL. */
+const char *credentials_check_endpoint(struct text url);
+
+/* Like credentials_init(), for Azure. Returns what is wrong, or NULL. */
+const char *azure_credentials_init(struct credentials *credentials, struct cloud_env *env);
 
 static inline const char *aws_domain(const char *region)
 {

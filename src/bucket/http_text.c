@@ -33,6 +33,35 @@ int64_t http_response_date(const struct http_response *response)
     return date.len > 0 ? http_parse_time(date, "%a, %d %b %Y %H:%M:%S GMT") : -1;
 }
 
+const char *http_format_date(int64_t unix_ms, struct arena *arena)
+{
+    static const char DAYS[][4] = { "Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat" };
+    static const char MONTHS[][4] = { "Jan", "Feb", "Mar", "Apr", "May", "Jun",
+                                      "Jul", "Aug", "Sep", "Oct", "Nov", "Dec" };
+    time_t seconds = unix_ms / 1000;
+    struct tm t = { 0 };
+    gmtime_r(&seconds, &t);
+    struct text date =
+        arena_printf(arena, "%s, %02d %s %d %02d:%02d:%02d GMT", DAYS[t.tm_wday], t.tm_mday,
+                     MONTHS[t.tm_mon], t.tm_year + 1900, t.tm_hour, t.tm_min, t.tm_sec);
+    return date.data;
+}
+
+void http_put_unescaped(struct buf *out, struct text text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        const char *at = text.data + i;
+        if (*at == '%' && text.len - i > 2 && isxdigit((unsigned char)at[1]) &&
+            isxdigit((unsigned char)at[2])) {
+            const char digits[] = { at[1], at[2], '\0' };
+            buf_put_u8(out, (uint8_t)strtol(digits, NULL, 16));
+            i += 2;
+        } else {
+            buf_put_u8(out, (uint8_t)*at);
+        }
+    }
+}
+
 void http_put_escaped(struct buf *out, struct text text)
 {
     for (size_t i = 0; i < text.len; i++) {

@@ -2,6 +2,7 @@
 #ifndef CHRONIK_SRC_BUCKET_HTTP_TEXT_H
 #define CHRONIK_SRC_BUCKET_HTTP_TEXT_H
 
+#include <chronik/base/arena.h>
 #include <chronik/io/http_client.h>
 
 static inline struct text http_body_text(const struct http_response *response)
@@ -18,6 +19,12 @@ int64_t http_parse_time(struct text text, const char *format);
 
 /* Returns the time of the header Date, or -1. */
 int64_t http_response_date(const struct http_response *response);
+
+/* Returns the time in the form of the header Date, as a string in the arena. */
+const char *http_format_date(int64_t unix_ms, struct arena *arena);
+
+/* Appends the text with its percent-encoded bytes decoded. A '+' stays. */
+void http_put_unescaped(struct buf *out, struct text text);
 
 /* Appends the text with all but the unreserved characters of RFC 3986 percent-encoded. */
 void http_put_escaped(struct buf *out, struct text text);

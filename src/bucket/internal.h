@@ -1,4 +1,4 @@
-/* Private to the bucket layer: the bucket, its operations, and the two backends. */
+/* Private to the bucket layer: the bucket, its operations, and the backends. */
 #ifndef CHRONIK_SRC_BUCKET_INTERNAL_H
 #define CHRONIK_SRC_BUCKET_INTERNAL_H
 
@@ -26,13 +26,31 @@ struct bucket_queue {
 
 enum { REGION_MAX = 63 }; /* bytes */
 
-struct s3_header {
+struct cloud_header {
     const char *name;
     const char *value;  /* NULL: the header is not sent */
     bool is_for_writes; /* it is sent with a PUT only */
 };
 
-enum { S3_POLICY_HEADERS_MAX = 10 };
+enum { CLOUD_POLICY_HEADERS_MAX = 10 };
+
+/* What differs between the APIs of S3 and Azure. cloud*.c have what they share. */
+struct cloud_api {
+    /* Sets the bucket's address and credentials. Returns false with a message in `why`. */
+    bool (*configure)(struct bucket *bucket, struct cloud_env *env, struct buf *why);
+
+    /* Signs the request, and ends with cloud_send(). */
+    void (*send)(struct bucket_op *op);
+
+    /* Set the result from a response, which is not trusted: one with a status 2xx, or another. */
+    enum bucket_verdict (*succeeded)(struct bucket_op *op, struct http_response *response);
+    enum bucket_verdict (*refused)(struct bucket_op *op, const struct http_response *response);
+
+    enum bucket_checksum best_checksum;
+    struct cloud_header policy_headers[CLOUD_POLICY_HEADERS_MAX]; /* those that may be configured */
+};
+
+extern const struct cloud_api S3_API, AZURE_API;
 
 struct bucket {
     struct loop *loop;
@@ -47,16 +65,25 @@ struct bucket {
     bool is_closed;
 
     /* Not for directories: */
+    const struct cloud_api *api;
     struct http_client *http;
     struct credentials credentials;
+    int64_t clock_offset_ms;
+    struct cloud_header headers[CLOUD_POLICY_HEADERS_MAX];
+    struct text ignored[CLOUD_FAILURES]; /* for the end of a message: variables without effect */
+
+    /* Of S3: */
     char region[REGION_MAX + 1];
     const char *configured_region;
-    int64_t clock_offset_ms;
     bool is_in_host;     /* the bucket's name is in the host's name, and not in the path */
     bool may_be_in_host; /* if the store demands it */
-    struct s3_header headers[S3_POLICY_HEADERS_MAX];
+    bool signs_bodies;
     bool writes_tags;
-    struct text ignored[S3_FAILURES]; /* for the end of a message: variables without effect */
+
+    /* Of Azure: */
+    const char *origin, *path; /* of the container: "https://HOST", "[/ACCOUNT]/CONTAINER" */
+    bool has_written;
+    bool keeps_versions; /* as the response to the last write has shown */
 };
 
 struct bucket_op {
@@ -84,16 +111,19 @@ struct bucket_op {
      * false if the result is the last. NULL for other operations. */
     bool (*next_step)(struct bucket_op *op);
 
-    /* s3.c */
+    /* Not for directories: */
     struct http_call call;
     const char *digest; /* the body's checksum in base64; NULL: not computed yet */
     char payload_hash[65];
     bool is_reading_back;
     const char *denial;       /* the message of a signed GET that got AccessDenied; or NULL */
-    unsigned corrected;       /* enum s3_correction: each is made once */
+    unsigned corrected;       /* enum cloud_correction: each is made once */
     int64_t signed_offset_ms; /* what the last request was signed with */
     const char *signed_region;
     unsigned signed_generation;
+    struct bucket_object *listed; /* BUCKET_PAGE of them, or NULL */
+    size_t n_listed;
+    unsigned n_short_pages; /* of Azure: those that were joined */
 
     struct arena arena; /* strings of the request and the result */
     struct buf data;
@@ -117,14 +147,91 @@ void bucket_op_fail(struct bucket_op *op, int error, const char *fmt, ...)
 /* A backend calls this once for each start. It may free the operation. */
 void bucket_op_attempted(struct bucket_op *op, enum bucket_verdict verdict);
 
-/* ---- the backends -----------------------------------------------------------------------------*/
+/* ---- folder.c ---------------------------------------------------------------------------------*/
 
-int s3_open(struct bucket *bucket, const struct bucket_options *options, struct buf *why);
-void s3_start(struct bucket_op *op);
+void folder_start(struct bucket_op *op);
 
-/* Fills in and signs `op->call`. */
-void s3_build(struct bucket_op *op);
+/* ---- cloud_open.c, cloud.c --------------------------------------------------------------------*/
 
+int cloud_open(struct bucket *bucket, const struct bucket_options *options, struct buf *why);
+void cloud_start(struct bucket_op *op);
+
+/* Returns the kind of the current request: a write that is being read back is a GET. */
+static inline enum bucket_op_kind cloud_kind(const struct bucket_op *op)
+{
+    return op->is_reading_back ? OP_GET : op->kind;
+}
+
+#define CLOUD_CONTENT_TYPE "application/octet-stream"
+
+const char *cloud_method(const struct bucket_op *op);
+
+/* Returns the value of the header Range, or NULL. */
+const char *cloud_range(struct bucket_op *op);
+
+/* Returns the store's time, as far as it is known: Unix time. */
+int64_t cloud_now_ms(const struct bucket *bucket);
+
+/* Appends lines "name:value\n" for those of `own` and of the bucket's headers that go with the
+ * request, sorted by name as signatures need them. */
+void cloud_put_headers(struct bucket_op *op, const struct cloud_header *own, size_t n_own,
+                       struct buf *out);
+
+/* `url` has to be in the operation's arena. Releases `headers`. */
+void cloud_send(struct bucket_op *op, const char *url, struct buf *headers);
+
+/* ---- cloud_response.c -------------------------------------------------------------------------*/
+
+enum {
+    CLOUD_CODE_MAX = 64,     /* bytes that are quoted of the store's error code */
+    CLOUD_MESSAGE_MAX = 400, /* and of its message */
+};
+
+enum cloud_correction {
+    CORRECTED_CLOCK = 1,
+    CORRECTED_REGION = 2,
+    CORRECTED_CREDENTIALS = 4,
+    CORRECTED_ADDRESSING = 8,
+};
+
+struct cloud_error {
+    const char *code;
+    int error;
+    unsigned correction; /* enum cloud_correction: the one that may help, or 0 */
+    const char *remedy;
+};
+
+#define CLOUD_DAMAGED "the data was damaged on its way to the store"
+
+/* Sets the result from the response, which is not trusted. Corrects the bucket's clock, region,
+ * addressing and credentials if the response calls for it. */
+enum bucket_verdict cloud_interpret(struct bucket_op *op, struct http_response *response);
+
+/* Takes a successful response to a GET, PUT or DELETE of an object. */
+enum bucket_verdict cloud_take_object(struct bucket_op *op, struct http_response *response);
+
+/* Adds an entry of a list to `op->listed`, unless it is another program's. Returns false if the
+ * list cannot have such an entry. */
+bool cloud_take_entry(struct bucket_op *op, struct text key, struct text size);
+
+/* Returns the token in that XML content, or NULL if it would not continue the list. */
+const char *cloud_take_token(struct bucket_op *op, struct text content);
+
+/* Classifies a refusal by its status alone. `remedy` is for one that is not transient. */
+struct cloud_error cloud_classify(int status, const char *remedy);
+
+/* Returns true if the clock or the credentials were wrong, and a repetition gets them right. */
+bool cloud_correct(struct bucket_op *op, unsigned correction);
+
+/* Sets the result from a refusal. `words` are the store's message, or "". */
+enum bucket_verdict cloud_fail(struct bucket_op *op, int status, struct text code,
+                               const char *words, struct cloud_error kind);
+
+/* ---- S3 ---------------------------------------------------------------------------------------*/
+
+void s3_send(struct bucket_op *op);
+enum bucket_verdict s3_succeeded(struct bucket_op *op, struct http_response *response);
+enum bucket_verdict s3_refused(struct bucket_op *op, const struct http_response *response);
 bool s3_region_is_valid(struct text region);
 
 /* Returns true for a storage class whose objects cannot be read before they are restored. */
@@ -133,12 +240,9 @@ static inline bool s3_is_archive_class(struct text name)
     return text_is(name, "GLACIER") || text_is(name, "DEEP_ARCHIVE");
 }
 
-void folder_start(struct bucket_op *op);
+/* ---- Azure ------------------------------------------------------------------------------------*/
 
-/* ---- s3_response.c ----------------------------------------------------------------------------*/
-
-/* Sets the result from the response, which is not trusted. Corrects the bucket's clock, region,
- * addressing and credentials if the response calls for it. */
-enum bucket_verdict s3_interpret(struct bucket_op *op, struct http_response *response);
+enum bucket_verdict azure_succeeded(struct bucket_op *op, struct http_response *response);
+enum bucket_verdict azure_refused(struct bucket_op *op, const struct http_response *response);
 
 #endif

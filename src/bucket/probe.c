@@ -69,6 +69,6 @@ void bucket_probe(struct bucket *bucket, struct bucket_request *req, const char 
     struct bucket_op *op = bucket_submit(bucket, req, OP_PUT, key, done);
     op->key = arena_printf(&op->arena, "%s-0", op->key).data;
     op->body.bytes = bytes_of(CONTENT, sizeof CONTENT - 1);
-    op->checksum = bucket->http != NULL ? BUCKET_CRC32C : BUCKET_READ_BACK;
+    op->checksum = bucket->api != NULL ? bucket->api->best_checksum : BUCKET_READ_BACK;
     op->next_step = probe_next_step;
 }

@@ -1,4 +1,4 @@
-/* A scanner for the XML of S3 and STS. It finds elements by name, in linear time and without
+/* A scanner for the XML of S3, STS and Azure. It finds elements by name, in linear time and without
  * memory. It knows no document types, so no entity expands; and no element of these APIs contains
  * another one of its own name. */
 #ifndef CHRONIK_SRC_BUCKET_XML_H

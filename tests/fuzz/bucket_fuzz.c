@@ -1,4 +1,4 @@
-/* Responses of an object store and of services for credentials, and URLs of buckets. The input is a
+/* Responses of S3, of Azure and of services for credentials, and URLs of buckets. The input is a
  * byte for the request, a byte for the status, the headers, an empty line, and the body.
  *
  * Nothing crashes; a result has no more than was requested, and only valid keys; an error has a
@@ -19,17 +19,26 @@ static void fuzz_response(struct loop *loop, uint8_t request, struct http_respon
                             .len = 3,
                             .body.bytes = bytes_of("01234", 5),
                             .signed_region = "us-east-1" };
-    op.is_reading_back = op.kind == OP_PUT && (request & 8) != 0;
     bucket.credentials = (struct credentials){
         .loop = loop,
         .source = request & 32 ? CREDENTIALS_WEB_IDENTITY : CREDENTIALS_CONTAINER,
     };
+    bucket.api = &S3_API;
+    if (request & 64) {
+        bucket.api = &AZURE_API;
+        bucket.credentials.source = CREDENTIALS_WORKLOAD_IDENTITY;
+        op.kind = (request & 7) % OP_LIFECYCLE;
+        if (response->status == 206 && (op.kind == OP_PUT || op.kind == OP_DELETE)) {
+            response->status = op.kind == OP_PUT ? 201 : 202;
+        }
+    }
+    op.is_reading_back = op.kind == OP_PUT && (request & 8) != 0;
     if (credentials_accept(&bucket.credentials, response)) {
         const struct credentials_keys *keys = &bucket.credentials.keys;
-        check(strpbrk(keys->access, "\r\n") == NULL);
+        check(keys->access == NULL || strpbrk(keys->access, "\r\n") == NULL);
         check(keys->token == NULL || strpbrk(keys->token, "\r\n") == NULL);
     }
-    s3_interpret(&op, response);
+    cloud_interpret(&op, response);
     check(op.data.len <= op.len && op.result.n_objects <= BUCKET_PAGE);
     check(op.result.error == 0 || strpbrk(op.result.message, "\n\033") == NULL);
     check(strpbrk(bucket.region, "./@:\n") == NULL);
@@ -40,6 +49,20 @@ static void fuzz_response(struct loop *loop, uint8_t request, struct http_respon
     credentials_release(&bucket.credentials);
     buf_release(&op.data);
     arena_release(&op.arena);
+}
+
+/* The whole input as a shared access signature: what is accepted is fit for a URL. */
+static void fuzz_sas(struct text input)
+{
+    char *token = text_dup(input);
+    const struct bucket_options options = { .sas_token = token };
+    struct cloud_env env = { .options = &options };
+    struct credentials credentials = { 0 };
+    azure_credentials_init(&credentials, &env);
+    check(credentials.keys.sas == NULL || strpbrk(credentials.keys.sas, " #?\r\n") == NULL);
+    credentials_release(&credentials);
+    cloud_env_release(&env);
+    free(token);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -54,6 +77,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check(url.name.len > 0 && (url.prefix.len == 0 || bucket_key_is_valid(url.prefix)));
         (void)bucket_url_is_exposed(&url);
     }
+    fuzz_sas(text_part((const char *)data, size));
     check(loop != NULL || loop_new(LOOP_THREADS, &loop) == 0);
 
     /* The buffers are exactly as long as their data, so that a read past the end is noticed. */

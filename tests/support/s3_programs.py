@@ -25,6 +25,8 @@ class Store(Broker):
 
     start_seconds = 60
     program = ""
+    client_settings = {"chronik.remote.access.key": ACCESS_KEY,
+                       "chronik.remote.secret.key": SECRET_KEY}
 
     def __init__(self, work, authority=None):
         super().__init__(os.path.join(work, self.name), work)

@@ -26,7 +26,7 @@ BUCKET = "records"
 class Refusal(Exception):
     def __init__(self, status, code, more=""):
         super().__init__(code)
-        self.status = status
+        self.status, self.code = status, code
         self.body = ("<?xml version=\"1.0\"?>\n<Error><Code>%s</Code><Message>as the test says"
                      "</Message>%s</Error>" % (code, more)).encode()
 
@@ -34,6 +34,7 @@ class Refusal(Exception):
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
+    bucket = key = kind = ""  # set by the store
 
     def log_message(self, *_):
         pass
@@ -51,18 +52,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.plain_path, _, self.raw_query = self.path.partition("?")
         self.query = dict(urllib.parse.parse_qsl(self.raw_query, keep_blank_values=True))
-        self.bucket, _, self.key = self.plain_path[1:].partition("/")
-        label, self.in_host, _ = self.headers["Host"].partition(".localhost")
-        if self.in_host:
-            self.bucket, self.key = label, self.plain_path[1:]
-        self.kind = ("LIST" if "list-type" in self.query else
-                     next(iter(self.query), self.command).upper())
+        store.locate(self)
         store.requests.append((self.kind, self.key))
         try:
             if not (store.intercept and store.intercept(self)):
                 self.reply(*store.answer(self))
         except Refusal as refusal:
-            self.reply(refusal.status, refusal.body)
+            self.reply(*store.refuse(refusal))
 
     do_GET = do_PUT = do_POST = do_DELETE = serve
 
@@ -75,6 +71,8 @@ class Listener(http.server.ThreadingHTTPServer):
 
 
 class S3Server:
+    write_denial = "403 AccessDenied: allow s3:PutObject"
+
     def __init__(self, certificate=None, port=None, objects=None):
         self.objects = {} if objects is None else objects
         self.requests = []     # (kind, key)
@@ -117,6 +115,18 @@ class S3Server:
 
     def count(self, kind):
         return sum(1 for other, _ in self.requests if other == kind)
+
+    def locate(self, request):
+        """Sets the request's bucket, key and kind."""
+        request.bucket, _, request.key = request.plain_path[1:].partition("/")
+        label, request.in_host, _ = request.headers["Host"].partition(".localhost")
+        if request.in_host:
+            request.bucket, request.key = label, request.plain_path[1:]
+        request.kind = ("LIST" if "list-type" in request.query else
+                        next(iter(request.query), request.command).upper())
+
+    def refuse(self, refusal):
+        return refusal.status, refusal.body
 
     # ---- temporary credentials ----
 

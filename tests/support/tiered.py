@@ -10,6 +10,8 @@ import struct
 import subprocess
 import time
 
+import azure_server
+import azurite
 import s3_server
 import wire
 from broker import Failed, Skipped, wait_until
@@ -33,6 +35,8 @@ SETTINGS = {
 DROPPED = {"remote.storage.enable": "true", "internal.segment.bytes": "32768",
            "local.retention.bytes": "0", "min.insync.replicas": "1"}
 KEPT = {**DROPPED, "local.retention.bytes": "-2"}
+STORES = {"s3": lambda _: s3_server.S3Server(), "azure": lambda _: azure_server.AzureServer(),
+          "azurite": azurite.AzuriteProxy}
 
 
 def same(found, wanted, what="it"):
@@ -58,6 +62,9 @@ class Tiered(Cluster):
     """Tests use the topic "t", and of it partition 0 unless they say otherwise."""
 
     def __init__(self, options, url, ids=(1,), settings=None):
+        if url.startswith("azure"):
+            settings = {"chronik.remote.azure.account.key": azure_server.ACCOUNT_KEY,
+                        **(settings or {})}
         super().__init__(options.work, options.binary, ids,
                          {"chronik.remote": url, **SETTINGS, **(settings or {})})
         self.program = options.ctl
@@ -71,6 +78,7 @@ class Tiered(Cluster):
             [self.program, *words[:end], "--json", *words[end:]],
             text=True, capture_output=True, check=False,
             timeout=300, env={"CHRONIK_BROKERS": brokers, "HOME": self[1].work,
+                              "AZURE_STORAGE_KEY": azure_server.ACCOUNT_KEY,
                               "AWS_ACCESS_KEY_ID": s3_server.ACCESS_KEY,
                               "AWS_SECRET_ACCESS_KEY": s3_server.SECRET_KEY})
         same(done.returncode, code, "the exit code of %s (%s)" % (words, done.stdout + done.stderr))
@@ -223,7 +231,7 @@ class Case:
     """One scenario's store and cluster."""
 
     def __init__(self, options):
-        self.options, self.cluster, self.store = options, None, s3_server.S3Server()
+        self.options, self.cluster, self.store = options, None, STORES[options.store](options.work)
         self.clusters = []  # all that have to stop at the end
         self.store.crc32c = "ignored"  # too slow in Python
 
@@ -249,6 +257,14 @@ class Case:
         self.store.intercept = refuse
 
 
+def only_with(store):
+    """Marks a scenario that needs this one of STORES."""
+    def mark(scenario):
+        scenario.store = store
+        return scenario
+    return mark
+
+
 def passes(scenario, options, kind):
     options = argparse.Namespace(**{**vars(options),
                                     "work": os.path.join(options.work, scenario.__name__)})
@@ -272,7 +288,7 @@ def passes(scenario, options, kind):
     return True
 
 
-def main(scenarios, doc, kind=Case):
+def main(scenarios, doc, kind=Case, store="s3"):
     release = pathlib.Path(__file__).resolve().parents[2] / "build/release/src"
     parser = argparse.ArgumentParser(description=doc.split("\n", maxsplit=1)[0])
     parser.add_argument("names", nargs="*")
@@ -280,7 +296,9 @@ def main(scenarios, doc, kind=Case):
     parser.add_argument("--binary", type=os.path.abspath, default=release / "chronikd/chronikd")
     parser.add_argument("--ctl", type=os.path.abspath, default=release / "chronikctl/chronikctl")
     parser.add_argument("--work", type=os.path.abspath, default="/tmp/remote-test")
+    parser.add_argument("--store", choices=STORES, default=store)
     options = parser.parse_args()
+    scenarios = [s for s in scenarios if getattr(s, "store", options.store) == options.store]
     wanted = [s for s in scenarios if not options.names or s.__name__ in options.names]
     if options.list:
         print("\n".join(s.__name__ for s in scenarios))

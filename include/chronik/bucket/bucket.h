@@ -1,4 +1,4 @@
-/* A bucket of an object store with the API of S3, or a directory that serves as one.
+/* A bucket of S3, a container of Azure Blob Storage, or a directory that serves as one.
  *
  * Requests are asynchronous. Each completes exactly once unless it is cancelled, and never inside
  * the call that begins it. Requests may complete in any order. The number in flight is limited, for
@@ -22,11 +22,13 @@ struct bucket_options {
     const char *url;
     const char *region;     /* else $AWS_REGION, $AWS_DEFAULT_REGION, the profile's, us-east-1 */
     const char *truststore; /* a PEM file with the trusted authorities; else the system's */
-    const char *access_key, *secret_key;
+    const char *access_key, *secret_key; /* of S3 */
+    const char *account_key, *sas_token; /* of Azure */
 
-    /* "auto", the default: the keys above, else those of the environment, else a web identity, else
-     * those of a profile in ~/.aws, else none. "container" and "instance" ask the metadata service
-     * of that kind, which is never asked otherwise. "none": requests are not signed. */
+    /* "auto", the default: the keys above, else those of the environment, else a web or workload
+     * identity, else those of a profile in ~/.aws, else none. "container" and "instance" ask the
+     * metadata service of that kind, which is never asked otherwise. "none": requests are not
+     * signed. */
     const char *credentials;
     const char *credentials_endpoint; /* the URL of that service, instead of the usual one */
     bool is_anonymous;                /* requests go to the same store, and are not signed */
@@ -110,7 +112,8 @@ void bucket_list(struct bucket *bucket, struct bucket_request *req, const char *
 void bucket_delete(struct bucket *bucket, struct bucket_request *req, const char *key,
                    bucket_done *done);
 
-/* Read the bucket's lifecycle rules, and its versioning. */
+/* Read the bucket's lifecycle rules, and its versioning. Azure shows no rules, and its versioning
+ * only after a write: -EPROTO. */
 void bucket_get_lifecycle(struct bucket *bucket, struct bucket_request *req, bucket_done *done);
 void bucket_get_versioning(struct bucket *bucket, struct bucket_request *req, bucket_done *done);
 
@@ -132,16 +135,19 @@ enum bucket_checksum {
     BUCKET_READ_BACK, /* none: the end of each object is read back. So it is before a probe */
 };
 
+enum { BUCKET_CLOCK_SLACK_MS = 60000 }; /* a smaller offset cannot be the cause of a refusal */
+
 /* Strings are valid until the caller returns to the loop. */
 struct bucket_status {
     enum bucket_checksum checksum;
     const char *credentials;       /* their source, in words; NULL: requests are not signed */
-    const char *region;            /* in use */
+    const char *region;            /* in use; "" unless the store has the API of S3 */
     const char *configured_region; /* differs if the store has named another one */
     int64_t clock_offset_ms;       /* the store's clock minus this machine's */
     int64_t now_ms;                /* this machine's clock */
     uint64_t expires_ns;           /* of temporary credentials, by loop_now_ns(); else 0 */
-    bool is_exposed;               /* see bucket_url_is_exposed() */
+    int64_t sas_expiry_ms; /* Unix time; 0 without a shared access signature that states it */
+    bool is_exposed;       /* see bucket_url_is_exposed() */
 };
 
 struct bucket_status bucket_status(const struct bucket *bucket);

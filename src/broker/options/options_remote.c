@@ -14,6 +14,14 @@ static void options_translate_plugin(struct options *o)
                     "for tiered storage in that bucket write chronik.remote=%s/%s",
                     endpoint != NULL && strchr(endpoint, '@') == NULL ? endpoint : "s3:/", bucket);
     }
+    const char *account = options_given_value(o, "rsm.config.storage.azure.account.name");
+    const char *container = options_given_value(o, "rsm.config.storage.azure.container.name");
+    if (container != NULL) {
+        options_log(o, DIAG_WARN,
+                    "rsm.config.storage.azure.* are settings of a plugin, whose objects are not "
+                    "read; for tiered storage in that container write chronik.remote=azure://%s/%s",
+                    account != NULL ? account : "ACCOUNT", container);
+    }
 }
 
 void options_check_remote(struct options *o)

@@ -161,6 +161,11 @@ static void storage_probed(struct bucket_request *req, const struct bucket_resul
         diag_warn(diag, DIAG_REPLICA,
                   "the bucket is in another region: set chronik.remote.region=%s", status.region);
     }
+    if (llabs(status.clock_offset_ms) > BUCKET_CLOCK_SLACK_MS) {
+        diag_warn(diag, DIAG_REPLICA, "this machine is %lld s %s the bucket's store: set its clock",
+                  llabs(status.clock_offset_ms) / 1000,
+                  status.clock_offset_ms > 0 ? "behind" : "ahead of");
+    }
     owner_step(storage, true);
 }
 

@@ -11,7 +11,7 @@ enum {
     TRIAL_OBJECT_LEN = 256 << 10, /* bytes */
     TRIAL_RANGE_AT = 1000,
     TRIAL_RANGE_LEN = 3000,
-    TRIAL_CLOCK_SLACK_MS = 60000,
+    TRIAL_SAS_NOTICE_H = 7 * 24,
 };
 
 struct trial {
@@ -208,7 +208,11 @@ static void trial_connection(struct trial *trial)
     } else {
         trial_row(trial, "connection", "ok", "the bucket exists");
     }
-    if (status.credentials != NULL) {
+    int64_t left_h = (status.sas_expiry_ms - status.now_ms - status.clock_offset_ms) / 3600000;
+    if (status.sas_expiry_ms > 0 && left_h < TRIAL_SAS_NOTICE_H) {
+        trial_row(trial, "credentials", "note",
+                  "the SAS expires within %" PRId64 " h: make one that lasts longer", left_h + 1);
+    } else if (status.credentials != NULL) {
         trial_row(trial, "credentials", "ok", "from %s", status.credentials);
     } else {
         trial_row(trial, "credentials", "note", "none: requests are not signed");
@@ -216,10 +220,10 @@ static void trial_connection(struct trial *trial)
     if (strcmp(status.region, status.configured_region) != 0) {
         trial_row(trial, "region", "note", "the bucket is in %s, not in %s: set AWS_REGION=%s",
                   status.region, status.configured_region, status.region);
-    } else {
+    } else if (status.region[0] != '\0') {
         trial_row(trial, "region", "ok", "%s", status.region);
     }
-    if (llabs(status.clock_offset_ms) > TRIAL_CLOCK_SLACK_MS) {
+    if (llabs(status.clock_offset_ms) > BUCKET_CLOCK_SLACK_MS) {
         trial_row(trial, "clock", "note", "this machine is %lld s %s the store: set its clock",
                   llabs(status.clock_offset_ms) / 1000,
                   status.clock_offset_ms > 0 ? "behind" : "ahead of");
