@@ -37,6 +37,11 @@ chronik_layer(io
     net/stream.c
     signature.c
     tls/certificate.c
+    tls/store.c
+    tls/store_cipher.c
+    tls/store_jks.c
+    tls/store_pem.c
+    tls/store_pkcs12.c
     tls/tls.c
     tls/tls_keys.c
     tls/tls_link.c

@@ -133,7 +133,7 @@ static void fuzz_pem(struct text pem)
     }
     tls_store_release(&store);
     if (tls_read_keystore(values, &store, &problem)) {
-        check(store.key != NULL && sk_X509_num(store.certificates) > 0);
+        check(store.n_keys == 1 && sk_X509_num(store.keys[0].chain) > 0);
     }
     tls_store_release(&store);
 }

@@ -10,8 +10,10 @@ struct tls_pem {
     struct text trusted, chain, key;
 };
 
-/* Reads the stores that the settings name, in any format that tls_client() takes. */
-bool tls_read_pem(const struct text values[TLS_SETTINGS], struct arena *arena,
-                  struct tls_pem *ret_pem, struct tls_problem *ret_problem);
+/* Reads the stores that the settings name, in any format that tls_client() takes. `client` is
+ * NULL, or a context made from these settings. Of several keys, the one is taken that it has last
+ * presented, or else the preferred one. */
+bool tls_read_pem(const struct text values[TLS_SETTINGS], const struct tls *client,
+                  struct arena *arena, struct tls_pem *ret_pem, struct tls_problem *ret_problem);
 
 #endif

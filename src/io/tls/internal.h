@@ -16,10 +16,25 @@ struct ticket_key {
     int64_t made_s; /* when it was created */
 };
 
+struct tls_key {
+    EVP_PKEY *key;
+    STACK_OF(X509) * chain; /* the key's certificate comes first */
+    uint32_t hash;          /* of its alias */
+};
+
+/* The content of a keystore or truststore. */
+struct tls_store {
+    struct tls_key *keys; /* in the order of preference, grouped by algorithm */
+    size_t n_keys, cap;
+    STACK_OF(X509) * certificates;
+};
+
 struct tls {
     SSL_CTX *ctx;
     BIO_METHOD *bio;          /* for the streams of this context */
     struct name_rules *rules; /* server side: principal mapping */
+    struct tls_store keystore;
+    _Atomic size_t chosen_key; /* client side: the key of the latest handshake */
     uint32_t refs;
     enum lane lane;                   /* where its handshakes run */
     bool anonymous;                   /* certificates are not verified */
@@ -39,13 +54,7 @@ bool tls_refuse(struct tls_problem *problem, enum tls_setting setting, const cha
 
 /* ---- keys and certificates (tls_keys.c) -------------------------------------------------------*/
 
-/* The content of a keystore or truststore. */
-struct tls_store {
-    EVP_PKEY *key; /* NULL: none */
-    STACK_OF(X509) * certificates;
-};
-
-/* Reads the key and its certificate chain, leaf first. */
+/* Reads at least one key. The caller releases the store, also after a failure. */
 bool tls_read_keystore(const struct text values[TLS_SETTINGS], struct tls_store *ret_store,
                        struct tls_problem *problem);
 

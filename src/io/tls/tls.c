@@ -122,34 +122,75 @@ static bool set_suites(SSL_CTX *ctx, struct text list, struct tls_problem *probl
 
 /* ---- keys and trust ---------------------------------------------------------------------------*/
 
-static bool use_key(SSL_CTX *ctx, const struct text values[TLS_SETTINGS], struct tls_store *store,
+/* Returns true if a listener presents this key: it has one for each algorithm. */
+static bool tls_presents_key(const struct tls *tls, size_t i)
+{
+    const struct tls_key *keys = tls->keystore.keys;
+    int algorithm = EVP_PKEY_get_base_id(keys[i].key);
+    return i == 0 ||
+           (algorithm != EVP_PKEY_get_base_id(keys[i - 1].key) && algorithm != EVP_PKEY_DSA);
+}
+
+static bool use_key(SSL_CTX *ctx, const struct text values[TLS_SETTINGS], const struct tls_key *key,
                     struct tls_problem *problem)
 {
     enum tls_setting from =
         values[TLS_KEYSTORE_LOCATION].len > 0 ? TLS_KEYSTORE_LOCATION : TLS_KEYSTORE_CHAIN;
-    X509 *own = sk_X509_shift(store->certificates);
+    STACK_OF(X509) *chain = sk_X509_dup(key->chain);
+    X509 *own = sk_X509_shift(chain);
     ERR_clear_error();
     bool ok = SSL_CTX_use_certificate(ctx, own) == 1 &&
-              SSL_CTX_use_PrivateKey(ctx, store->key) == 1 &&
-              SSL_CTX_set1_chain(ctx, store->certificates) == 1;
+              SSL_CTX_use_PrivateKey(ctx, key->key) == 1 && SSL_CTX_set1_chain(ctx, chain) == 1;
     if (!ok) {
         tls_refuse(
             problem, from,
             "this machine's security level %d refuses the key of %d bits, or a signature: %s; "
             "make a new one with at least 2048 bits (RSA) or 256 (EC), signed with SHA-256",
-            SSL_CTX_get_security_level(ctx), EVP_PKEY_get_bits(store->key),
+            SSL_CTX_get_security_level(ctx), EVP_PKEY_get_bits(key->key),
             ERR_reason_error_string(ERR_peek_error()));
     }
-    X509_free(own);
+    sk_X509_free(chain);
     return ok;
 }
 
-static bool set_keys(SSL_CTX *ctx, const struct text values[TLS_SETTINGS],
+static bool set_keys(struct tls *tls, const struct text values[TLS_SETTINGS],
                      struct tls_problem *problem)
 {
-    struct tls_store store = { 0 };
-    bool ok = tls_read_keystore(values, &store, problem) && use_key(ctx, values, &store, problem);
-    tls_store_release(&store);
+    bool ok = tls_read_keystore(values, &tls->keystore, problem);
+    for (size_t i = tls->keystore.n_keys; ok && i-- > 0;) { /* the last one set is the default */
+        ok =
+            !tls_presents_key(tls, i) || use_key(tls->ctx, values, &tls->keystore.keys[i], problem);
+    }
+    return ok;
+}
+
+/* Returns the first key with one of the authorities above it, or else the very first. */
+static size_t tls_find_key(const struct tls_store *store, const STACK_OF(X509_NAME) * authorities)
+{
+    for (size_t i = 0; i < store->n_keys; i++) {
+        for (int j = 0; j < sk_X509_num(store->keys[i].chain); j++) {
+            const X509_NAME *issuer = X509_get_issuer_name(sk_X509_value(store->keys[i].chain, j));
+            for (int k = 0; k < sk_X509_NAME_num(authorities); k++) {
+                if (X509_NAME_cmp(issuer, sk_X509_NAME_value(authorities, k)) == 0) {
+                    return i;
+                }
+            }
+        }
+    }
+    return 0;
+}
+
+/* Runs in the handshake of a client with several keys, when the server asks for a certificate. */
+static int tls_choose_key(SSL *ssl, void *arg)
+{
+    struct tls *tls = arg;
+    size_t i = tls_find_key(&tls->keystore, SSL_get0_peer_CA_list(ssl));
+    STACK_OF(X509) *chain = sk_X509_dup(tls->keystore.keys[i].chain);
+    X509 *own = sk_X509_shift(chain);
+    SSL_certs_clear(ssl);
+    int ok = SSL_use_cert_and_key(ssl, own, tls->keystore.keys[i].key, chain, 1);
+    sk_X509_free(chain);
+    tls->chosen_key = i;
     return ok;
 }
 
@@ -228,9 +269,8 @@ struct tls *tls_server(const struct text values[TLS_SETTINGS], struct tls_proble
         tls->rules = name_rules_read(values[TLS_PRINCIPAL_RULES], ret_problem);
     }
     bool has_key = tls_names_keystore(values);
-    if (tls != NULL &&
-        !(tls->rules != NULL && (!has_key || set_keys(tls->ctx, values, ret_problem)) &&
-          set_client_auth(tls->ctx, values, ret_problem))) {
+    if (tls != NULL && !(tls->rules != NULL && (!has_key || set_keys(tls, values, ret_problem)) &&
+                         set_client_auth(tls->ctx, values, ret_problem))) {
         tls_unref(tls);
         tls = NULL;
     }
@@ -274,9 +314,12 @@ struct tls *tls_client(const struct text values[TLS_SETTINGS], struct tls_proble
     bool some = false;
     bool has_key = tls_names_keystore(values);
     if (tls == NULL || !set_trust(tls->ctx, values, &some, ret_problem) ||
-        (has_key && !set_keys(tls->ctx, values, ret_problem))) {
+        (has_key && !set_keys(tls, values, ret_problem))) {
         tls_unref(tls);
         return NULL;
+    }
+    if (tls->keystore.n_keys > 1) {
+        SSL_CTX_set_cert_cb(tls->ctx, tls_choose_key, tls);
     }
     if (!some) {
         tls_trust_system(tls->ctx);
@@ -298,6 +341,7 @@ void tls_unref(struct tls *tls)
     if (tls != NULL && --tls->refs == 0) {
         SSL_CTX_free(tls->ctx);
         BIO_meth_free(tls->bio);
+        tls_store_release(&tls->keystore);
         name_rules_free(tls->rules);
         OPENSSL_cleanse(tls->ticket_keys, sizeof tls->ticket_keys);
         free(tls);
@@ -312,21 +356,6 @@ static int64_t seconds_of(const ASN1_TIME *time)
     return ASN1_TIME_to_tm(time, &parts) == 1 ? (int64_t)timegm(&parts) : INT64_MAX;
 }
 
-/* The certificate of the chain that expires first. */
-static X509 *first_to_expire(const struct tls *tls)
-{
-    STACK_OF(X509) *chain = NULL;
-    X509 *first = SSL_CTX_get0_certificate(tls->ctx);
-    SSL_CTX_get0_chain_certs(tls->ctx, &chain);
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        X509 *other = sk_X509_value(chain, i);
-        first = seconds_of(X509_get0_notAfter(other)) < seconds_of(X509_get0_notAfter(first))
-                    ? other
-                    : first;
-    }
-    return first;
-}
-
 bool tls_has_certificate(const struct tls *tls)
 {
     return SSL_CTX_get0_certificate(tls->ctx) != NULL;
@@ -334,7 +363,15 @@ bool tls_has_certificate(const struct tls *tls)
 
 int64_t tls_expiry(const struct tls *tls)
 {
-    return tls_has_certificate(tls) ? seconds_of(X509_get0_notAfter(first_to_expire(tls))) : 0;
+    int64_t first_s = tls_has_certificate(tls) ? INT64_MAX : 0;
+    for (size_t i = 0; i < tls->keystore.n_keys; i++) {
+        const STACK_OF(X509) *chain = tls->keystore.keys[i].chain;
+        for (int j = 0; j < sk_X509_num(chain) && tls_presents_key(tls, i); j++) {
+            int64_t end_s = seconds_of(X509_get0_notAfter(sk_X509_value(chain, j)));
+            first_s = end_s < first_s ? end_s : first_s;
+        }
+    }
+    return first_s;
 }
 
 struct tls_date tls_expiry_date(const struct tls *tls)
@@ -397,11 +434,14 @@ static void put_subjects(X509 *certificate, struct buf *out)
     GENERAL_NAMES_free(names);
 }
 
-void tls_examine(const struct tls *tls, const char *host, struct buf *out)
+static void examine_key(const struct tls_key *key, const char *host, struct buf *out)
 {
-    X509 *own = SSL_CTX_get0_certificate(tls->ctx);
+    X509 *own = sk_X509_value(key->chain, 0);
     ASN1_OCTET_STRING *address = a2i_IPADDRESS(host);
-    examine_dates(tls, out);
+    if (EVP_PKEY_is_a(key->key, "DSA")) {
+        buf_printf(out, "the key is DSA, the default of old keytools, and no handshake works with "
+                        "it: make a new one with -keyalg RSA or EC\n");
+    }
     if (X509_check_purpose(own, X509_PURPOSE_SSL_SERVER, 0) != 1) {
         buf_printf(out, "the certificate is not for servers: clients refuse it; its extended key "
                         "usage must have serverAuth\n");
@@ -416,4 +456,14 @@ void tls_examine(const struct tls *tls, const char *host, struct buf *out)
                    host, address != NULL ? "IP" : "DNS", host);
     }
     ASN1_OCTET_STRING_free(address);
+}
+
+void tls_examine(const struct tls *tls, const char *host, struct buf *out)
+{
+    examine_dates(tls, out);
+    for (size_t i = 0; i < tls->keystore.n_keys; i++) {
+        if (tls_presents_key(tls, i)) {
+            examine_key(&tls->keystore.keys[i], host, out);
+        }
+    }
 }

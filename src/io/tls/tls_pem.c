@@ -5,16 +5,17 @@
 
 #include <openssl/pem.h>
 
-static struct text pem_write(struct tls_store store, struct arena *arena)
+static struct text pem_write(const EVP_PKEY *key, const STACK_OF(X509) * certificates,
+                             struct arena *arena)
 {
     BIO *bio = BIO_new(BIO_s_secmem());
     char *data;
     check(bio != NULL);
-    if (store.key != NULL) {
-        PEM_write_bio_PrivateKey(bio, store.key, NULL, NULL, 0, NULL, NULL);
+    if (key != NULL) {
+        PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL);
     }
-    for (int i = 0; i < sk_X509_num(store.certificates); i++) {
-        PEM_write_bio_X509(bio, sk_X509_value(store.certificates, i));
+    for (int i = 0; i < sk_X509_num(certificates); i++) {
+        PEM_write_bio_X509(bio, sk_X509_value(certificates, i));
     }
     long len = BIO_get_mem_data(bio, &data);
     struct text pem = len > 0 ? arena_text(arena, text_part(data, (size_t)len)) : TEXT_NULL;
@@ -22,17 +23,23 @@ static struct text pem_write(struct tls_store store, struct arena *arena)
     return pem;
 }
 
-bool tls_read_pem(const struct text values[TLS_SETTINGS], struct arena *arena,
-                  struct tls_pem *ret_pem, struct tls_problem *ret_problem)
+bool tls_read_pem(const struct text values[TLS_SETTINGS], const struct tls *client,
+                  struct arena *arena, struct tls_pem *ret_pem, struct tls_problem *ret_problem)
 {
     struct tls_store trust = { 0 }, keys = { 0 };
-    bool ok = tls_read_truststore(values, &trust, ret_problem) &&
-              (!tls_names_keystore(values) || tls_read_keystore(values, &keys, ret_problem));
+    const struct tls_key *key = NULL;
+    bool ok = tls_read_truststore(values, &trust, ret_problem);
+    if (client != NULL && client->keystore.n_keys > 0) {
+        key = &client->keystore.keys[client->chosen_key];
+    } else if (ok && tls_names_keystore(values)) {
+        ok = tls_read_keystore(values, &keys, ret_problem);
+        key = keys.keys;
+    }
     if (ok) {
         *ret_pem = (struct tls_pem){
-            .trusted = pem_write((struct tls_store){ .certificates = trust.certificates }, arena),
-            .chain = pem_write((struct tls_store){ .certificates = keys.certificates }, arena),
-            .key = pem_write((struct tls_store){ .key = keys.key }, arena),
+            .trusted = pem_write(NULL, trust.certificates, arena),
+            .chain = key != NULL ? pem_write(NULL, key->chain, arena) : TEXT_NULL,
+            .key = key != NULL ? pem_write(key->key, NULL, arena) : TEXT_NULL,
         };
     }
     tls_store_release(&trust);

@@ -18,9 +18,15 @@ void mirror_login_of(struct shell *shell, struct text values[MIRROR_SETTINGS])
     }
     struct tls_pem pem = { .key = TEXT_NULL };
     struct tls_problem problem;
-    if (shell->tls != NULL && !tls_read_pem(shell->trust, &shell->line, &pem, &problem)) {
+    if (shell->tls != NULL &&
+        !tls_read_pem(shell->trust, shell->tls, &shell->line, &pem, &problem)) {
         shell_fail(shell, CTL_MISCONFIGURED, "%s: %s", tls_setting_name(problem.setting),
                    problem.text);
+    }
+    if (pem.trusted.len > MIRROR_VALUE_MAX) {
+        shell_fail(shell, CTL_MISCONFIGURED,
+                   "the truststore has over 32 KiB of certificates, too many for a mirror: name "
+                   "one with only the source's authority, or none if that is a public one");
     }
     values[MIRROR_SSL_TRUSTED] = pem.trusted;
     values[MIRROR_SSL_CHAIN] = pem.chain;

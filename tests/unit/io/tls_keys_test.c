@@ -232,14 +232,6 @@ static void the_key_of_another_certificate(void **state)
     refused(keys, TLS_KEYSTORE_LOCATION, "belongs to none of the certificates");
 }
 
-static void stores_that_only_java_reads(void **state)
-{
-    struct keys *keys = *state;
-    buf_put_be32(&keys->content, 0xfeedfeed);
-    save(keys, TLS_KEYSTORE_LOCATION);
-    refused(keys, TLS_KEYSTORE_LOCATION, "keytool -importkeystore -srckeystore");
-}
-
 static void files_without_what_is_needed(void **state)
 {
     struct keys *keys = *state;
@@ -254,7 +246,7 @@ static void files_without_what_is_needed(void **state)
         { "-----BEGIN EC PARAMETERS-----\nQUJD\n-----END EC PARAMETERS-----\n", "no PRIVATE KEY" },
         { "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n"
           "QUJD\n-----END RSA PRIVATE KEY-----\n",
-          "openssl pkcs8 -topk8" },
+          "key is damaged" },
         { "0123", "neither PEM nor a PKCS12" },
     };
     for (unsigned i = 0; i < countof(BAD); i++) {
@@ -392,7 +384,6 @@ int main(void)
         KEYS_TEST(text_instead_of_a_file),
         KEYS_TEST(a_store_in_pkcs12),
         KEYS_TEST(the_key_of_another_certificate),
-        KEYS_TEST(stores_that_only_java_reads),
         KEYS_TEST(files_without_what_is_needed),
         KEYS_TEST(keys_that_are_too_short),
         KEYS_TEST(words_that_mean_nothing),

@@ -163,7 +163,8 @@ static bool schema_start_http(struct schema_client *client, struct text settings
         own[i] = schema_setting(client, settings, tls_setting_name(i), inherited == NULL);
         values = own[i].len > 0 ? own : values;
     }
-    if (!tls_read_pem(values, &client->admin.arena, &pem, &problem)) {
+    const struct tls *used = values == client->shell->trust ? client->shell->tls : NULL;
+    if (!tls_read_pem(values, used, &client->admin.arena, &pem, &problem)) {
         schema_fail(client, CTL_MISCONFIGURED, "%s: %s", tls_setting_name(problem.setting),
                     problem.text);
         return false;

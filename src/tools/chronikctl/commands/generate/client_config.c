@@ -11,15 +11,15 @@
 #include "tools/chronikctl/commands/security/password.h"
 #include "tools/admin/requests.h"
 
-#include <chronik/base/encoding.h>
 #include <chronik/base/pem.h>
 #include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
+#include <chronik/io/tls_pem.h>
 #include <chronik/meta/config.h>
 #include <chronik/sasl/client_file.h>
 #include <strings.h>
 
-enum { SERVERS_MAX = 5, TRUSTED_MAX = 1 << 20 /* bytes */ };
+enum { SERVERS_MAX = 5 };
 
 /* ---- the brokers ------------------------------------------------------------------------------*/
 
@@ -207,47 +207,23 @@ static void client_config_find_listener(struct ctl *ctl, const char *name, struc
 
 /* ---- trust ------------------------------------------------------------------------------------*/
 
-/* Appends the CA certificates of --command-config. Returns false, after reporting it, if they are
- * not in PEM. */
-static bool client_config_given(struct ctl *ctl, struct text *ret_pem)
-{
-    struct text location = ctl->shell.trust[TLS_TRUSTSTORE_LOCATION];
-    struct buf content = { 0 };
-    *ret_pem = ctl->shell.trust[TLS_TRUSTSTORE_CERTIFICATES];
-    if (location.len == 0) {
-        return true;
-    }
-    char *path = text_dup(location);
-    int error = file_load(path, TRUSTED_MAX, &content);
-    encoding_to_utf8(&content);
-    *ret_pem = arena_text(&ctl->admin.arena, text_part((char *)content.data, content.len));
-    bool is_pem = error == 0 && memmem(content.data, content.len, "-----BEGIN ", 11) != NULL;
-    if (!is_pem) {
-        ctl_fail(ctl, CTL_FAILED,
-                 "%s is no PEM, which clients of every kind read; convert it, and name that: "
-                 "openssl pkcs12 -in %s -nokeys -out NEW.pem",
-                 path, path);
-    }
-    buf_release(&content);
-    free(path);
-    return is_pem;
-}
-
 static bool client_config_find_trust(struct ctl *ctl, struct client_file *file)
 {
-    struct text given;
+    struct tls_pem given;
+    struct tls_problem problem;
     if (args_has(&ctl->args, FLAG_LISTENER)) {
         return true; /* the brokers' settings were all that is needed */
     }
     if (ctl->shell.tls == NULL) {
         return true;
     }
-    if (!client_config_given(ctl, &given)) {
+    if (!tls_read_pem(ctl->shell.trust, ctl->shell.tls, &ctl->shell.line, &given, &problem)) {
+        ctl_fail(ctl, CTL_MISCONFIGURED, "%s: %s", tls_setting_name(problem.setting), problem.text);
         return false;
     }
-    if (given.len > 0) {
+    if (given.trusted.len > 0) {
         struct text own = authorities_read(ctl);
-        file->trusted = pem_share_certificate(given, own) ? own : given;
+        file->trusted = pem_share_certificate(given.trusted, own) ? own : given.trusted;
     }
     return true;
 }
