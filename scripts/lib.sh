@@ -21,7 +21,7 @@ LINT_PACKAGES=(clang-format clang-tidy shellcheck flake8 mypy codespell node-typ
 TEST_PACKAGES=(
     "${LINT_PACKAGES[@]}"
     kcat python3-kafka python3-lz4 python3-snappy python3-zstandard strace dpkg-dev file e2fsprogs
-    mount libfaketime clang lld python3-yaml valgrind
+    mount libfaketime clang lld python3-yaml valgrind busybox
     libmicrohttpd-dev # for the earlier releases that upgrade tests build
 )
 

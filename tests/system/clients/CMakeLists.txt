@@ -59,3 +59,8 @@ client_test(dump_log ${CMAKE_CURRENT_SOURCE_DIR}/dump_log --optional
             --binary $<TARGET_FILE:chronikd> --load $<TARGET_FILE:crash_load>)
 chronik_run(clients/serializers ${CMAKE_CURRENT_SOURCE_DIR}/serializers_test
             $<TARGET_FILE:chronikd>)
+if(NOT CHRONIK_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+  chronik_run(clients/testcontainers ${CMAKE_CURRENT_SOURCE_DIR}/testcontainers_test
+              --build ${CMAKE_BINARY_DIR})
+  set_tests_properties(clients/testcontainers PROPERTIES RESOURCE_LOCK packages)
+endif()

@@ -13,4 +13,7 @@ foreach(part ${parts})
 endforeach()
 if(NOT CHRONIK_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   chronik_run(packaging/release ${CMAKE_CURRENT_SOURCE_DIR}/release_test)
+  chronik_run(packaging/container ${CMAKE_CURRENT_SOURCE_DIR}/container_test
+              $<TARGET_FILE:chronikd>)
+  set_tests_properties(packaging/deb PROPERTIES RESOURCE_LOCK packages)
 endif()
