@@ -56,6 +56,7 @@ def sas(permissions="rwdl", start_s=-7200, end_s=30 * 86400):
 
 class AzureServer(S3Server):
     write_denial = "403 AuthorizationPermissionMismatch: give the identity the role"
+    throttling = "503 ServerBusy"
 
     def __init__(self):
         super().__init__()

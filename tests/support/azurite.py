@@ -9,6 +9,9 @@ import os
 import shutil
 import ssl
 import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 from azure_server import ACCOUNT, ACCOUNT_KEY, VERSION, AzureServer, shared_key
 from broker import Broker, Failed, Skipped, free_ports
@@ -47,7 +50,9 @@ class Azurite(Broker):
         self.url = "azure+https://127.0.0.1:%d/%s/%s" % (self.port, ACCOUNT, BUCKET)
         authority = Authority(self.directory, "authority")
         self.certificate = authority.certify("azurite")
-        self.tls = ssl.create_default_context(cafile=authority.certificate)
+        tls = ssl.create_default_context(cafile=authority.certificate)
+        self.connection = http.client.HTTPSConnection("127.0.0.1", self.port, context=tls)
+        self.lock, self.sent_at = threading.Lock(), 0
         self.client_settings = {"chronik.remote.truststore": authority.certificate}
 
     def command(self):
@@ -58,14 +63,13 @@ class Azurite(Broker):
 
     def send(self, method, target, headers, body):
         """Returns the status, the body and the headers."""
-        connection = http.client.HTTPSConnection("127.0.0.1", self.port, context=self.tls,
-                                                 timeout=60)
-        try:
-            connection.request(method, target, body or None, headers)
-            response = connection.getresponse()
+        with self.lock:
+            if time.monotonic() > self.sent_at + 1:  # Azurite closes it after five idle seconds
+                self.connection.close()
+            self.sent_at = time.monotonic()
+            self.connection.request(method, target, body or None, headers)
+            response = self.connection.getresponse()
             return response.status, response.read(), dict(response.getheaders())
-        finally:
-            connection.close()
 
     def request(self, method, path, body=b"", more=None):
         """Sends a signed request for something in the container, which has to succeed."""
@@ -79,6 +83,7 @@ class Azurite(Broker):
 
     def start(self):
         super().start()
+        self.connection.close()  # the next request connects anew
         self.request("PUT", "?restype=container")
 
 
@@ -93,27 +98,33 @@ class AzuriteProxy(AzureServer):
         except (Failed, OSError):
             self.azurite.kill()
             raise
+        self.queue = ThreadPoolExecutor(1)
         super().__init__()
 
     def __exit__(self, *_):
         super().__exit__()
         self.azurite.kill()
 
+    def drain(self):
+        self.queue.submit(lambda: None).result()
+
     def answer_for_blobs(self, request):
-        with self.lock:
-            objects = self.objects
-            before, self.stored = self.stored, objects.copy()
-            for key in before.keys() - self.stored.keys():
-                self.azurite.request("DELETE", "/" + key)
-            for key, data in self.stored.items():
-                if before.get(key) != data:
-                    self.azurite.request("PUT", "/" + key, data, {"x-ms-blob-type": "BlockBlob"})
-            status, body, headers = self.azurite.send(request.command, request.path,
-                                                      dict(request.headers), request.body)
-            for view in (objects, self.stored):
-                if status == 201:
-                    view[request.key] = request.body
-                elif status == 202:
-                    view.pop(request.key, None)
+        return self.queue.submit(self.forward, request).result()
+
+    def forward(self, request):
+        objects = self.objects
+        before, self.stored = self.stored, objects.copy()
+        for key in before.keys() - self.stored.keys():
+            self.azurite.request("DELETE", "/" + key)
+        for key, data in self.stored.items():
+            if before.get(key) != data:
+                self.azurite.request("PUT", "/" + key, data, {"x-ms-blob-type": "BlockBlob"})
+        status, body, headers = self.azurite.send(request.command, request.path,
+                                                  dict(request.headers), request.body)
+        for view in (objects, self.stored):
+            if status == 201:
+                view[request.key] = request.body
+            elif status == 202:
+                view.pop(request.key, None)
         return status, body, {name: to for name, to in headers.items()
                               if name.lower().startswith(("x-ms-", "content-range"))}

@@ -75,6 +75,7 @@ def wait_for_record(case, content):
 def lose(case, cluster, *login):
     back_up(case, cluster, *login)
     cluster.kill_all()
+    case.store.drain()
 
 
 def restore(case, old, *flags, ids=(1,), settings=None):

@@ -72,6 +72,7 @@ class Listener(http.server.ThreadingHTTPServer):
 
 class S3Server:
     write_denial = "403 AccessDenied: allow s3:PutObject"
+    throttling = "503 SlowDown"
 
     def __init__(self, certificate=None, port=None, objects=None):
         self.objects = {} if objects is None else objects
@@ -115,6 +116,9 @@ class S3Server:
 
     def count(self, kind):
         return sum(1 for other, _ in self.requests if other == kind)
+
+    def drain(self):
+        """Waits for the requests that are queued. This server queues none."""
 
     def locate(self, request):
         """Sets the request's bucket, key and kind."""
