@@ -14,7 +14,7 @@ BUILD_PACKAGES=(
     gcc g++ libc6-dev make cmake ninja-build pkg-config python3 libuv1-dev liburing-dev libraft-dev
     libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libisal-dev libxxhash-dev
     libssl-dev libpcre2-dev libjansson-dev libcmocka-dev librdkafka-dev
-    libcurl4-openssl-dev esbuild
+    libcurl4-openssl-dev libkrb5-dev esbuild
 )
 RUN_PACKAGES=(kcat)
 LINT_PACKAGES=(clang-format clang-tidy shellcheck flake8 mypy codespell node-typescript)
@@ -22,6 +22,7 @@ TEST_PACKAGES=(
     "${LINT_PACKAGES[@]}"
     kcat python3-kafka python3-lz4 python3-snappy python3-zstandard strace dpkg-dev file e2fsprogs
     mount libfaketime clang lld python3-yaml valgrind busybox
+    krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit
     libmicrohttpd-dev # for the earlier releases that upgrade tests build
 )
 

@@ -92,6 +92,7 @@ chronik_layer(api
     handlers/loggers.c
     handlers/sasl.c
     handlers/sasl_bearer.c
+    handlers/sasl_gssapi.c
     handlers/sasl_token.c
     handlers/share_ack.c
     handlers/telemetry.c

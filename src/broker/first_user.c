@@ -44,7 +44,7 @@ static void first_user_print(struct first_user *user, const struct options_liste
                              uint16_t port)
 {
     const struct image *image = meta_image(user->broker->meta);
-    bool is_plain = l->mechanisms == 1u << SASL_PLAIN;
+    bool is_plain = (l->mechanisms & SASL_BY_PASSWORD) == 1u << SASL_PLAIN;
     bool is_v6 = strchr(l->advertised_host, ':') != NULL;
     char *servers = mem_sprintf(is_v6 ? "[%s]:%u" : "%s:%u", l->advertised_host, port);
     struct buf trusted = { 0 };
@@ -78,10 +78,10 @@ static void first_user_generate(struct first_user *user, const struct options_li
     user->name = mem_strdup("admin");
     user->password = text_dup(text_part((char *)word, len));
     user->path = mem_sprintf("%s/admin.properties", broker->options->data_dir);
-    user->credential.mechanism =
-        (l->mechanisms & 1u << SASL_SCRAM_512) != 0 || l->mechanisms == 1u << SASL_PLAIN
-            ? SASL_SCRAM_512
-            : SASL_SCRAM_256;
+    user->credential.mechanism = (l->mechanisms & 1u << SASL_SCRAM_512) != 0 ||
+                                         (l->mechanisms & SASL_BY_PASSWORD) == 1u << SASL_PLAIN
+                                     ? SASL_SCRAM_512
+                                     : SASL_SCRAM_256;
     first_user_print(user, l, port);
 }
 
@@ -181,7 +181,7 @@ static int first_user_listener(const struct options *options)
         if (l->passwords.n > 0 && options->first_user.name == NULL) {
             return -1;
         }
-        bool has_users = (l->mechanisms & ~(1u << SASL_OAUTHBEARER)) != 0;
+        bool has_users = (l->mechanisms & SASL_BY_PASSWORD) != 0;
         found = found < 0 && has_users ? (int)i : found;
     }
     return found;

@@ -403,7 +403,7 @@ void registry_listener_open(struct broker *broker)
         return;
     }
     for (const struct login_rules *r = broker->login_rules; r < broker->login_rules + last; r++) {
-        if (listener->passwords == NULL && (r->mechanisms & ~(1u << SASL_OAUTHBEARER)) != 0) {
+        if (listener->passwords == NULL && (r->mechanisms & SASL_BY_PASSWORD) != 0) {
             listener->passwords = r;
         }
         if (listener->tokens == NULL && r->issuer != NULL) {

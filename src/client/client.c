@@ -399,6 +399,17 @@ const struct client_node *client_node_at(const struct client *client, size_t i)
     return i < client->n_nodes ? &client->nodes[i]->known : NULL;
 }
 
+const char *client_kerberos_problem(const struct client *client)
+{
+    for (size_t i = 0; i < client->n_nodes; i++) {
+        const struct client_node *node = &client->nodes[i]->known;
+        if (node->error == -ENOKEY && node->problem != NULL) {
+            return node->problem;
+        }
+    }
+    return client_error_text(-ENOKEY);
+}
+
 const char *client_error_text(int error)
 {
     switch (error) {
@@ -414,6 +425,8 @@ const char *client_error_text(int error)
         return "connection lost";
     case -EMSGSIZE:
         return "the answer is too large";
+    case -ENOKEY:
+        return "the Kerberos login failed";
     case -ENXIO:
         return "unknown node";
     case -EPROTO:

@@ -10,6 +10,7 @@
  * ends the connection, and client.c decides about its calls. */
 #include "internal.h"
 
+#include <chronik/io/kerberos.h>
 #include <chronik/io/dial.h>
 #include <chronik/io/job.h>
 #include <chronik/wire/counter.h>
@@ -20,6 +21,7 @@
 enum {
     OPEN_MS = 2000,
     GUARDED_OPEN_MS = 10000, /* the other cluster may be far away */
+    KERBEROS_MS = 15000,     /* for a login; the library tries the next KDC after up to 10 s */
     HELLO_MAX = 262144,      /* bytes in memory of the response to ApiVersions */
 };
 
@@ -34,8 +36,10 @@ struct connection {
     struct sasl_handshake_request handshake;
     struct sasl_authenticate_request message;
     struct client_login_state login_state;
-    struct login_job *job; /* uses `login_state` and `arena`; NULL: none */
-    bool is_open;          /* all that is done */
+    struct login_job *job;              /* uses `login_state` and `arena`; NULL: none */
+    struct kerberos_exchange *kerberos; /* NULL: none, or its last token is sent */
+    bool awaits_kerberos;               /* a step of it is in flight */
+    bool is_open;                       /* all that is done */
     bool is_connected, is_dropped;
     int16_t min[WIRE_KEY_SLOTS],
         max[WIRE_KEY_SLOTS];      /* versions; max -1: the broker does not have it */
@@ -104,6 +108,12 @@ static void connection_send_call(struct connection *c, struct client_call *call)
 }
 
 /* ---- the beginning ----------------------------------------------------------------------------*/
+
+static void connection_set_problem(struct connection *c, const char *problem)
+{
+    free(c->node->known.problem);
+    c->node->known.problem = mem_strdup(problem);
+}
 
 static void connection_read_versions(struct connection *c,
                                      const struct api_versions_response *response)
@@ -195,6 +205,45 @@ static void connection_ran_login(struct job *job)
     free(j);
 }
 
+static void connection_ran_kerberos(void *arg, const struct kerberos_result *result)
+{
+    struct connection *c = arg;
+    c->awaits_kerberos = false;
+    if (result->status == KERBEROS_FAILED) {
+        char *problem = mem_sprintf("Kerberos: %.*s", TEXT_ARG(result->why));
+        connection_set_problem(c, problem);
+        free(problem);
+        connection_drop(c, -ENOKEY);
+        return;
+    }
+    if (result->status == KERBEROS_COMPLETE) {
+        kerberos_exchange_close(c->kerberos);
+        c->kerberos = NULL;
+    }
+    connection_send_sasl(c, text_part((const char *)result->token.data, result->token.len));
+}
+
+static void connection_step_kerberos(struct connection *c, struct bytes token)
+{
+    c->awaits_kerberos = true;
+    kerberos_exchange_step(c->kerberos, token, connection_ran_kerberos, c);
+}
+
+static void connection_on_gssapi(struct connection *c,
+                                 const struct sasl_authenticate_response *response)
+{
+    if (response->error != KAFKA_NONE) {
+        kerberos_forget_tickets(c->node->client->login.kerberos);
+        connection_set_problem(c,
+                               "Kerberos: the broker refuses the ticket; its log has the reason");
+        connection_drop(c, -ENOKEY);
+    } else if (c->kerberos != NULL) {
+        connection_step_kerberos(c, response->auth_bytes);
+    } else {
+        connection_logged_in(c);
+    }
+}
+
 static void connection_on_sasl(struct connection *c, const struct sasl_authenticate_response *said)
 {
     const struct client *client = c->node->client;
@@ -220,10 +269,17 @@ static void connection_on_setup(struct connection *c)
     struct text message;
     if (c->hello.api == &wire_metadata) {
         connection_on_metadata(c, c->hello.response);
+    } else if (c->hello.api == &wire_sasl_authenticate && login->kerberos != NULL) {
+        connection_on_gssapi(c, c->hello.response);
     } else if (c->hello.api == &wire_sasl_authenticate) {
         connection_on_sasl(c, c->hello.response);
     } else if (c->hello.api == &wire_sasl_handshake && agreed->error != KAFKA_NONE) {
         connection_drop(c, -EOPNOTSUPP);
+    } else if (c->hello.api == &wire_sasl_handshake && login->kerberos != NULL) {
+        timer_set_in(&c->opening, KERBEROS_MS * NS_PER_MS);
+        c->kerberos =
+            kerberos_exchange_open(c->node->client->loop, login->kerberos, c->node->known.host);
+        connection_step_kerberos(c, bytes_of(NULL, 0));
     } else if (c->hello.api == &wire_sasl_handshake) {
         client_login_begin(&c->login_state, login, c->node->client->loop, &message);
         connection_send_sasl(c, message);
@@ -298,12 +354,6 @@ static void connection_frame_arrived(struct connection *c)
     }
 }
 
-static void connection_set_problem(struct connection *c, const char *problem)
-{
-    free(c->node->known.problem);
-    c->node->known.problem = mem_strdup(problem);
-}
-
 /* Allocates the frame once its length has arrived. */
 static void connection_begin_frame(struct connection *c)
 {
@@ -367,6 +417,12 @@ void connection_drop(struct connection *c, int error)
     if (c->is_dropped) {
         return;
     }
+    if (c->awaits_kerberos && error != -ECANCELED) { /* the broker may have timed out first */
+        connection_set_problem(c, "Kerberos: no ticket came in time; check that the KDC runs, and "
+                                  "its address in krb5.conf");
+        error = -ENOKEY;
+    }
+    kerberos_exchange_close(c->kerberos);
     c->is_dropped = true;
     c->node->connection = NULL;
     c->node->known.error = error;
@@ -486,10 +542,14 @@ const struct client_call *connection_oldest_call(struct connection *c, const cha
     if (c == NULL) {
         return NULL;
     }
-    *ret_state = c->is_open                       ? "connected; no response yet to "
-                 : c->is_connected                ? "connected; no response yet"
-                 : stream_is_resolving(c->stream) ? "looking up its name"
-                                                  : "connecting";
+    if (c->is_open) {
+        *ret_state = "connected; no response yet to ";
+    } else if (c->is_connected) {
+        *ret_state =
+            c->awaits_kerberos ? "asking the KDC for a ticket" : "connected; no response yet";
+    } else {
+        *ret_state = stream_is_resolving(c->stream) ? "looking up its name" : "connecting";
+    }
     list_each (it, &c->calls) {
         if (it != &c->hello.link) {
             return container_of(it, struct client_call, link);

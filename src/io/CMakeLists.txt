@@ -2,6 +2,7 @@ pkg_check_modules(UV REQUIRED libuv)
 pkg_check_modules(URING REQUIRED liburing)
 pkg_check_modules(PCRE REQUIRED libpcre2-8)
 pkg_check_modules(CURL REQUIRED libcurl>=7.87) # its header only: net/http_client.c loads it
+pkg_check_modules(KRB5 REQUIRED krb5-gssapi>=1.18) # likewise: kerberos/library.c
 
 chronik_layer(io
   SOURCES
@@ -19,6 +20,12 @@ chronik_layer(io
     disk/ring.c
     disk/page_cache.c
     disk/volume.c
+    kerberos/exchange.c
+    kerberos/gssapi.c
+    kerberos/identity.c
+    kerberos/keytab.c
+    kerberos/library.c
+    kerberos/rules.c
     loop/job.c
     loop/loop.c
     loop/offload.c

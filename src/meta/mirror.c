@@ -112,7 +112,15 @@ static const char *mirror_check_mechanism(struct text value)
 {
     enum sasl_mechanism mechanism;
     bool valid = sasl_mechanism_find(value, &mechanism) && mechanism != SASL_OAUTHBEARER;
-    return valid ? NULL : "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512";
+    return valid ? NULL : "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or GSSAPI";
+}
+
+static const char *mirror_check_service(struct text value)
+{
+    bool valid = value.len > 0 && value.len <= UINT8_MAX &&
+                 memchr(value.data, '@', value.len) == NULL &&
+                 memchr(value.data, '/', value.len) == NULL;
+    return valid ? NULL : "the first part of the brokers' principals, such as kafka";
 }
 
 static const char *mirror_check_pem(struct text value)
@@ -159,6 +167,8 @@ static const struct mirror_setting_row {
     [MIRROR_SASL_MECHANISM] = { "sasl.mechanism", "SCRAM-SHA-256", mirror_check_mechanism, false },
     [MIRROR_SASL_USERNAME] = { "sasl.username", "", NULL, false },
     [MIRROR_SASL_PASSWORD] = { "sasl.password", "", NULL, true },
+    [MIRROR_KERBEROS_SERVICE] = { "sasl.kerberos.service.name", "kafka", mirror_check_service,
+                                  false },
     [MIRROR_SSL_TRUSTED] = { "ssl.truststore.certificates", "", mirror_check_pem, false },
     [MIRROR_SSL_CHAIN] = { "ssl.keystore.certificate.chain", "", mirror_check_pem, false },
     [MIRROR_SSL_KEY] = { "ssl.keystore.key", "", mirror_check_pem, true },

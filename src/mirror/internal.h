@@ -29,8 +29,9 @@ struct mirror {
     char *settings[MIRROR_SETTINGS];           /* with defaults and secrets; never NULL */
     struct pattern *patterns[MIRROR_SETTINGS]; /* of the settings that are patterns */
     int64_t throttled_rate, refresh_ms;
-    struct tls *tls; /* NULL until a client needs it */
-    bool is_locked;  /* this node cannot open the secrets, or read the settings */
+    struct tls *tls;           /* NULL until a client needs it */
+    struct kerberos *kerberos; /* likewise */
+    bool is_locked;            /* this node cannot open the secrets, or read the settings */
 
     char *problem; /* why the source cannot be used; NULL: it can */
     struct diag_limit problem_log;

@@ -3,6 +3,7 @@
 
 #include "mirror/copy/copy.h"
 
+#include <chronik/io/kerberos.h>
 #include <chronik/coord/coord.h>
 #include <chronik/io/crypto.h>
 
@@ -126,6 +127,7 @@ static void mirror_stop(struct mirror *m)
     offset_sync_free(m->offsets);
     tls_unref(m->tls);
     copiers_disconnect(m);
+    kerberos_unref(m->kerberos);
     for (enum mirror_setting i = 0; i < MIRROR_SETTINGS; i++) {
         mirror_free_secret(m->settings[i]);
         pattern_free(m->patterns[i]);

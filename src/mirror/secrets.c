@@ -94,7 +94,7 @@ static bool secrets_depend_on(enum mirror_setting setting)
 {
     return setting == MIRROR_BOOTSTRAP_SERVERS || setting == MIRROR_SECURITY_PROTOCOL ||
            setting == MIRROR_SASL_MECHANISM || setting == MIRROR_SSL_TRUSTED ||
-           setting == MIRROR_SSL_ENDPOINT;
+           setting == MIRROR_SSL_ENDPOINT || setting == MIRROR_KERBEROS_SERVICE;
 }
 
 /* Applies the request's settings to `values`. Returns NULL, or why they are refused. */

@@ -1,6 +1,7 @@
 /* Clients of a mirror's source, and what their connections say about it. */
 #include "internal.h"
 
+#include <chronik/io/kerberos.h>
 #include <chronik/io/cidr.h>
 #include <errno.h>
 
@@ -31,7 +32,8 @@ static const char *source_error_text(const struct client_node *node, int error)
     if (error == -EPERM) {
         return "its address is link-local, or outside of chronik.mirror.networks";
     }
-    if (node->problem != NULL && (error == -EPROTO || error == -EPROTONOSUPPORT)) {
+    if (node->problem != NULL &&
+        (error == -EPROTO || error == -EPROTONOSUPPORT || error == -ENOKEY)) {
         return node->problem;
     }
     return client_error_text(error);
@@ -69,6 +71,19 @@ static bool source_load_tls(struct mirror *m)
     return m->tls != NULL;
 }
 
+/* The keys are in the settings: a mirror names no file, and cannot use the node's credentials. */
+static struct kerberos *source_kerberos(struct mirror *m)
+{
+    if (m->kerberos == NULL) {
+        m->kerberos = kerberos_new(&(struct kerberos_options){
+            .principal = text_of(m->settings[MIRROR_SASL_USERNAME]),
+            .keys = text_of(m->settings[MIRROR_SASL_PASSWORD]),
+            .service = text_of(m->settings[MIRROR_KERBEROS_SERVICE]),
+        });
+    }
+    return m->kerberos;
+}
+
 struct client *mirror_client_new(struct mirror *m, unsigned timeout_ms)
 {
     const char *protocol = m->settings[MIRROR_SECURITY_PROTOCOL];
@@ -91,6 +106,7 @@ struct client *mirror_client_new(struct mirror *m, unsigned timeout_ms)
                             &options.login.mechanism)) {
         options.login.user = text_of(m->settings[MIRROR_SASL_USERNAME]);
         options.login.password = text_of(m->settings[MIRROR_SASL_PASSWORD]);
+        options.login.kerberos = options.login.mechanism == SASL_GSSAPI ? source_kerberos(m) : NULL;
     }
     if (client_new(m->all->loop, &options, &client) != 0) {
         source_set_problem(m, mem_strdup("bootstrap.servers is no list of HOST:PORT"));

@@ -3,6 +3,9 @@
  * Java is strict about bare words, the last semicolon and quotes around the whole. What is plainly
  * meant is accepted; an error names the column and what was expected there. */
 #include <chronik/sasl/jaas.h>
+
+#include <chronik/base/encoding.h>
+#include <chronik/io/file.h>
 #include <strings.h>
 
 struct jaas_reader {
@@ -248,4 +251,25 @@ struct text jaas_find_entry(struct text file, const char *section, const char *m
         r.at += jaas_peek(&r, 0) == ';';
     }
     return TEXT_NULL;
+}
+
+int jaas_load_file(const char *path, struct arena *arena, struct text *ret_file)
+{
+    struct buf content = { 0 };
+    int error = file_load(path, MIB(1), &content);
+    if (error == 0) {
+        encoding_to_utf8(&content);
+        *ret_file = arena_text(arena, text_part((char *)content.data, content.len));
+    }
+    buf_release(&content);
+    return error;
+}
+
+struct text jaas_java_property(const char *java_options, const char *name)
+{
+    char *flag = mem_sprintf("-D%s=", name);
+    const char *at = java_options != NULL ? strstr(java_options, flag) : NULL;
+    size_t skip = strlen(flag);
+    free(flag);
+    return at != NULL ? text_part(at + skip, strcspn(at + skip, " \t\r\n")) : TEXT_NULL;
 }

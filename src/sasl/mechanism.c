@@ -7,6 +7,7 @@ static const char *const MECHANISM_NAMES[SASL_MECHANISM_COUNT] = {
     [SASL_SCRAM_256] = "SCRAM-SHA-256",
     [SASL_SCRAM_512] = "SCRAM-SHA-512",
     [SASL_OAUTHBEARER] = "OAUTHBEARER",
+    [SASL_GSSAPI] = "GSSAPI",
 };
 
 const char *sasl_mechanism_name(enum sasl_mechanism mechanism)

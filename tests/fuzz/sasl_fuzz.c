@@ -273,7 +273,7 @@ static void one_step(struct fuzz *f)
     struct machine *was = machine_enter(f->lone.machine);
     switch (step % 8) {
     case 0:
-        agree(f, input_byte(&f->in) % SASL_MECHANISM_COUNT, step & 16);
+        agree(f, input_byte(&f->in) % SASL_GSSAPI, step & 16); /* that one needs a KDC */
         break;
     case 1:
     case 2:

@@ -25,6 +25,7 @@ set(chronik_sanitized_tests
   daemon/dump_log
   daemon/network_threads
   daemon/signals
+  kerberos/replayed_and_damaged_tokens_are_refused
   monitoring/page
   remote/a_new_replica_copies_only_what_the_bucket_lacks
   remote/check

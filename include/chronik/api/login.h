@@ -3,8 +3,8 @@
  *
  *     ApiVersions                  may come first
  *     SaslHandshake                selects a mechanism
- *     SaslAuthenticate, once or    carries the mechanism's messages; after handshake version 0
- *     twice                        these are raw: no Kafka header in either direction
+ *     SaslAuthenticate, up to      carries the mechanism's messages; after handshake version 0
+ *     three times                  these are raw: no Kafka header in either direction
  *     everything else              after a successful login
  *
  * Sources: KIP-43, KIP-152; KIP-368 for session expiry. */
@@ -21,6 +21,7 @@ struct login_rules {
     unsigned mechanisms;                   /* set of 1 << enum sasl_mechanism */
     const struct image_configs *passwords; /* PLAIN users of the settings, besides the metadata's */
     struct issuer *issuer;                 /* issuer of OAuth tokens; NULL: none */
+    struct kerberos *kerberos;             /* NULL without GSSAPI */
     int64_t session_ms;                    /* time until re-authentication; 0: never */
 };
 
@@ -43,10 +44,11 @@ struct login {
     const struct login_rules *rules; /* NULL: the listener does not use SASL */
     enum login_state state;
     enum sasl_mechanism mechanism;
-    bool raw_sasl;             /* SASL messages have no Kafka header */
-    bool is_refused;           /* OAUTHBEARER: the client must acknowledge the failure */
-    struct scram_login *scram; /* the exchange in progress */
-    char *user;                /* from SASL or a certificate; NULL: not authenticated */
+    bool raw_sasl;                      /* SASL messages have no Kafka header */
+    bool is_refused;                    /* OAUTHBEARER: the client must acknowledge the failure */
+    struct scram_login *scram;          /* the exchange in progress */
+    struct kerberos_exchange *kerberos; /* likewise */
+    char *user;                         /* from SASL or a certificate; NULL: not authenticated */
     enum login_source source;
     char *token;      /* id of the delegation token; NULL: none was used */
     char *software;   /* as reported by the client: "librdkafka 2.0.2"; or NULL */

@@ -81,6 +81,7 @@ struct options_listener {
     unsigned mechanisms;            /* set of 1 << enum sasl_mechanism */
     struct image_configs passwords; /* of PLAIN, by user */
     struct issuer_config issuer;    /* of OAuth tokens; its `place` is NULL if there is none */
+    struct kerberos *kerberos;      /* NULL without GSSAPI */
     int64_t session_ms;             /* 0: no reauthentication */
 };
 
@@ -136,6 +137,7 @@ struct options {
     bool follows;          /* the data directory belongs to an observer */
     char *secret;          /* of the cluster; NULL: none */
     char *previous_secret; /* the old secret, which some nodes may still have; NULL: none */
+    char *jaas_file;       /* the path in KAFKA_OPTS, or NULL */
     struct options_user first_user;
     char *admin_host; /* NULL: no HTTP listener */
     uint16_t admin_port;

@@ -31,7 +31,8 @@ struct client;
 struct client_login {
     struct text user, password; /* user null: it does not log in */
     enum sasl_mechanism mechanism;
-    bool is_token; /* the user is a delegation token */
+    bool is_token;             /* the user is a delegation token */
+    struct kerberos *kerberos; /* for GSSAPI, whose failures are -ENOKEY; else NULL */
 };
 
 struct client_node;
@@ -82,7 +83,7 @@ struct client_node {
     char *host;
     uint16_t port;
     int error;     /* how the last connection to it ended, -errno; 0: none has failed */
-    char *problem; /* a sentence about a TLS failure or a wrong port; NULL: none */
+    char *problem; /* a sentence about TLS, Kerberos or a wrong port; NULL: none */
 };
 
 /* Appends "host:port". */
@@ -91,6 +92,9 @@ void client_node_put_address(const struct client_node *node, struct buf *out);
 /* The known addresses, bootstrap addresses first. They are valid as long as the client; beyond
  * 1,024, unused ones are overwritten. */
 const struct client_node *client_node_at(const struct client *client, size_t i); /* NULL: no more */
+
+/* Returns the cause and the remedy for a call that has ended with -ENOKEY. */
+const char *client_kerberos_problem(const struct client *client);
 
 /* Adds a node that Metadata leaves out, such as a fenced one. Returns false if another node has
  * that address. */

@@ -174,9 +174,10 @@ enum mirror_setting {
     MIRROR_BOOTSTRAP_SERVERS,  /* bootstrap.servers; required */
     MIRROR_SOURCE_CLUSTER_ID,  /* source.cluster.id; required, and never changes */
     MIRROR_SECURITY_PROTOCOL,  /* security.protocol */
-    MIRROR_SASL_MECHANISM,     /* sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 */
-    MIRROR_SASL_USERNAME,      /* sasl.username */
-    MIRROR_SASL_PASSWORD,      /* sasl.password; secret */
+    MIRROR_SASL_MECHANISM,     /* sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI */
+    MIRROR_SASL_USERNAME,      /* sasl.username; for GSSAPI the principal */
+    MIRROR_SASL_PASSWORD,      /* sasl.password; secret. For GSSAPI the keys (io/kerberos.h) */
+    MIRROR_KERBEROS_SERVICE,   /* sasl.kerberos.service.name */
     MIRROR_SSL_TRUSTED,        /* ssl.truststore.certificates */
     MIRROR_SSL_CHAIN,          /* ssl.keystore.certificate.chain */
     MIRROR_SSL_KEY,            /* ssl.keystore.key; secret */

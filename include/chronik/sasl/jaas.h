@@ -8,6 +8,10 @@
 
 #include <chronik/base/arena.h>
 
+#define JAAS_KERBEROS           "Krb5LoginModule"
+#define JAAS_FILE_PROPERTY      "java.security.auth.login.config"
+#define JAAS_KRB5_CONF_PROPERTY "java.security.krb5.conf"
+
 struct jaas_option {
     struct text name, value;
 };
@@ -30,5 +34,11 @@ struct text jaas_option(const struct jaas *jaas, const char *name);
  * -Djava.security.auth.login.config. Returns it as a line for jaas_read(), a view of `file`, or
  * null. */
 struct text jaas_find_entry(struct text file, const char *section, const char *module);
+
+/* Reads such a file into the arena, as UTF-8. It blocks. Returns 0 or -errno. */
+int jaas_load_file(const char *path, struct arena *arena, struct text *ret_file);
+
+/* Returns the value of -Dname=value among Java's options, which may be NULL; or null. */
+struct text jaas_java_property(const char *java_options, const char *name);
 
 #endif

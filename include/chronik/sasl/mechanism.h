@@ -5,8 +5,11 @@
 #include <chronik/base/arena.h>
 
 /* SCRAM's numbers are those of AlterUserScramCredentials. */
-enum sasl_mechanism { SASL_PLAIN, SASL_SCRAM_256, SASL_SCRAM_512, SASL_OAUTHBEARER };
-enum { SASL_MECHANISM_COUNT = 4 };
+enum sasl_mechanism { SASL_PLAIN, SASL_SCRAM_256, SASL_SCRAM_512, SASL_OAUTHBEARER, SASL_GSSAPI };
+enum { SASL_MECHANISM_COUNT = 5 };
+
+/* The set of mechanisms that check a user's password. */
+enum { SASL_BY_PASSWORD = 1 << SASL_PLAIN | 1 << SASL_SCRAM_256 | 1 << SASL_SCRAM_512 };
 
 /* "SCRAM-SHA-256" */
 const char *sasl_mechanism_name(enum sasl_mechanism mechanism);

@@ -1,6 +1,8 @@
 /* The state of a connection's login. The transitions are in handlers/sasl.c. */
 #include <chronik/api/login.h>
 
+#include <chronik/io/kerberos.h>
+
 void login_init(struct login *login, const struct login_rules *rules)
 {
     *login = (struct login){ .rules = rules, .state = rules != NULL ? LOGIN_NEW : LOGIN_DONE };
@@ -12,10 +14,12 @@ void login_release(struct login *login)
         scram_login_release(login->scram);
         free(login->scram);
     }
+    kerberos_exchange_close(login->kerberos);
     free(login->user);
     free(login->token);
     free(login->software);
     login->scram = NULL;
+    login->kerberos = NULL;
     login->token = login->software = NULL;
     login->user = NULL;
 }

@@ -1,8 +1,8 @@
 /* SaslHandshake and SaslAuthenticate (keys 17 and 36): client logins (api/login.h).
  *
  * SCRAM costs the loop a few microseconds (sasl/scram.h). PLAIN sends the password itself, which
- * api/auth checks. OAUTHBEARER is in sasl_bearer.c, SCRAM with a delegation token in
- * sasl_token.c.
+ * api/auth checks. OAUTHBEARER is in sasl_bearer.c, GSSAPI in sasl_gssapi.c, SCRAM with a
+ * delegation token in sasl_token.c.
  *
  * An attacker learns nothing from a failure: whatever is wrong, the response is the same, is
  * delayed, and takes as many messages; unknown users get a challenge like any other. The reason for
@@ -74,9 +74,13 @@ void sasl_answer_refusal(struct attempt *attempt)
     sasl_wipe_message(request);
     request->api->logins.refused_total++;
     out->error = KAFKA_SASL_AUTHENTICATION_FAILED;
-    out->error_message = text_of(request->login->mechanism == SASL_OAUTHBEARER
-                                     ? "Authentication failed: the token is not accepted."
-                                     : "Authentication failed: invalid user or password.");
+    if (request->login->mechanism == SASL_OAUTHBEARER) {
+        out->error_message = text_of("Authentication failed: the token is not accepted.");
+    } else if (request->login->mechanism == SASL_GSSAPI) {
+        out->error_message = text_of("Authentication failed: the ticket is not accepted.");
+    } else {
+        out->error_message = text_of("Authentication failed: invalid user or password.");
+    }
     request->state = attempt;
     request->cancel = sasl_cancel;
     timer_init(&attempt->delay, request->api->loop, sasl_refused);
@@ -260,6 +264,8 @@ void handle_sasl_authenticate(struct request *request)
         plain_take(attempt, in->auth_bytes);
     } else if (login->mechanism == SASL_OAUTHBEARER) {
         bearer_take(attempt, in->auth_bytes);
+    } else if (login->mechanism == SASL_GSSAPI) {
+        gssapi_take(attempt, in->auth_bytes);
     } else if (login->scram == NULL) {
         scram_begin(attempt, in->auth_bytes);
     } else {

@@ -9,6 +9,7 @@ struct attempt {
     struct request *request;
     struct auth_attempt auth;
     struct text authzid; /* OAUTHBEARER: the authorization identity; null: the token's user */
+    struct kerberos_exchange *kerberos; /* GSSAPI: during its step */
     struct timer delay;
 };
 
@@ -37,5 +38,8 @@ void token_take(struct attempt *attempt, bool proved);
 
 /* Handles a message of OAUTHBEARER (sasl_bearer.c). */
 void bearer_take(struct attempt *attempt, struct bytes message);
+
+/* Handles a message of GSSAPI (sasl_gssapi.c). */
+void gssapi_take(struct attempt *attempt, struct bytes message);
 
 #endif

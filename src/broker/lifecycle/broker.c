@@ -218,6 +218,7 @@ static int listen_all(struct broker *broker)
         struct login_rules *rules = &broker->login_rules[i];
         *rules = (struct login_rules){ .mechanisms = l->mechanisms,
                                        .passwords = &l->passwords,
+                                       .kerberos = l->kerberos,
                                        .session_ms = l->session_ms };
         if (l->issuer.place != NULL) {
             rules->issuer = issuer_new(broker->loop, broker->diag, &l->issuer);

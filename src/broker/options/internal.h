@@ -95,6 +95,15 @@ struct text options_of_listener(const struct options *o, const struct options_li
                                 const char *between, enum broker_setting setting,
                                 const char **ret_name);
 
+/* Like options_of_listener(), but the listener's setting without `between` counts, too. */
+struct text options_of_mechanism(const struct options *o, const struct options_listener *l,
+                                 const char *between, enum broker_setting setting,
+                                 const char **ret_name);
+
+/* Opens a listener's keytab; `jaas` is its parsed sasl.jaas.config. Without a keytab, the listener
+ * offers its other mechanisms only. */
+void options_derive_kerberos(struct options *o, struct options_listener *l, struct jaas jaas);
+
 /* Reads a listener's OAuth issuer; `jaas` is the parsed value of the setting `jaas_name`. */
 void options_derive_tokens(struct options *o, struct options_listener *l, const char *jaas_name,
                            const struct jaas *jaas);

@@ -6,6 +6,7 @@
  * line fails at once with EXIT_USAGE; invalid settings are gathered, and fail with EXIT_CONFIG. */
 #include "internal.h"
 
+#include <chronik/io/kerberos.h>
 #include <chronik/base/version.h>
 #include <chronik/io/tls.h>
 #include <chronik/meta/features.h>
@@ -350,6 +351,7 @@ static void release_listener(struct options_listener *l)
     config_set_release(&l->passwords);
     tls_unref(l->issuer.tls);
     free(l->issuer.place);
+    kerberos_unref(l->kerberos);
     tls_unref(l->tls);
     free(l->tls_values);
 }
@@ -390,6 +392,7 @@ void options_release(struct options *o)
     free(o->raft_dir);
     free(o->secret);
     free(o->previous_secret);
+    free(o->jaas_file);
     free(o->first_user.name);
     free(o->first_user.password);
     free(o->admin_host);

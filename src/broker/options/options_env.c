@@ -2,6 +2,7 @@
  * the container image of Apache Kafka. */
 #include "internal.h"
 
+#include <chronik/io/kerberos.h>
 #include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
 #include <chronik/sasl/jaas.h>
@@ -201,32 +202,30 @@ static void read_cluster_id(struct options *o, const char *where, struct text na
 }
 
 /* Apache Kafka's scripts pass a JAAS file to Java. Its PLAIN users apply unless sasl.jaas.config is
- * set. */
+ * set. options_kerberos.c reads its entries for Kerberos. */
 static void read_jaas_file(struct options *o, char *const *env)
 {
-    enum { JAAS_BYTES_MAX = 1 << 20 };
-    static const char FLAG[] = "-Djava.security.auth.login.config=", WHERE[] = "KAFKA_OPTS";
+    static const char WHERE[] = "KAFKA_OPTS";
     const char *given = options_env(env, WHERE);
-    const char *flag = given != NULL ? strstr(given, FLAG) : NULL;
-    if (flag == NULL || options_given_value(o, "sasl.jaas.config") != NULL) {
+    struct text path = jaas_java_property(given, JAAS_FILE_PROPERTY), file = text_of("");
+    kerberos_set_config(jaas_java_property(given, JAAS_KRB5_CONF_PROPERTY));
+    o->jaas_file = path.data != NULL ? text_dup(path) : NULL;
+    if (o->jaas_file == NULL || options_given_value(o, "sasl.jaas.config") != NULL) {
         return;
     }
-    struct text rest = text_of(flag + sizeof FLAG - 1);
-    char *path = text_dup(text_cut(&rest, ' '));
-    struct buf content = { 0 };
-    int error = file_load(path, JAAS_BYTES_MAX, &content);
-    encoding_to_utf8(&content);
-    struct text entry = jaas_find_entry(text_part((char *)content.data, content.len), "KafkaServer",
-                                        "PlainLoginModule");
+    struct arena arena = { 0 };
+    int error = jaas_load_file(o->jaas_file, &arena, &file);
+    struct text entry = jaas_find_entry(file, "KafkaServer", "PlainLoginModule");
     if (entry.data != NULL) {
         options_give(o, WHERE, text_of("sasl.jaas.config"), entry, false);
-    } else {
-        options_log(o, DIAG_WARN, "%s names %s, which adds no users of PLAIN: %s", WHERE, path,
+    } else if (file.len == 0 ||
+               memmem(file.data, file.len, JAAS_KERBEROS, strlen(JAAS_KERBEROS)) == NULL) {
+        options_log(o, DIAG_WARN, "%s names %s, which adds no users of PLAIN: %s", WHERE,
+                    o->jaas_file,
                     error != 0 ? strerror(-error)
                                : "there is no PlainLoginModule in its section KafkaServer");
     }
-    buf_release(&content);
-    free(path);
+    arena_release(&arena);
 }
 
 void options_read_env(struct options *o, char *const *env)

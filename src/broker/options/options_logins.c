@@ -27,6 +27,20 @@ struct text options_of_listener(const struct options *o, const struct options_li
     return value;
 }
 
+struct text options_of_mechanism(const struct options *o, const struct options_listener *l,
+                                 const char *between, enum broker_setting setting,
+                                 const char **ret_name)
+{
+    struct text value = options_of_listener(o, l, "", setting, ret_name);
+    const char *name = *ret_name;
+    struct text own = options_of_listener(o, l, between, setting, ret_name);
+    if (strcmp(*ret_name, config_broker_setting(setting)->name) == 0) {
+        *ret_name = name;
+        return value;
+    }
+    return own;
+}
+
 static void read_mechanisms(struct options *o, struct options_listener *l)
 {
     const char *name;
@@ -37,10 +51,11 @@ static void read_mechanisms(struct options *o, struct options_listener *l)
         if (sasl_mechanism_find(word, &mechanism)) {
             l->mechanisms |= 1u << mechanism;
         } else {
-            options_refuse(o, name,
-                           "listener %s cannot offer %.*s: use SCRAM-SHA-512, SCRAM-SHA-256, PLAIN "
-                           "or OAUTHBEARER, there and in its clients",
-                           l->name, TEXT_ARG(word));
+            options_refuse(
+                o, name,
+                "listener %s cannot offer %.*s: use SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, "
+                "OAUTHBEARER or GSSAPI, there and in its clients",
+                l->name, TEXT_ARG(word));
         }
     }
     if (l->mechanisms == 0 && !options_failed(o)) {
@@ -77,6 +92,7 @@ static void read_jaas(struct options *o, struct options_listener *l, enum sasl_m
         [SASL_SCRAM_256] = { "scram-sha-256.", "ScramLoginModule" },
         [SASL_SCRAM_512] = { "scram-sha-512.", "ScramLoginModule" },
         [SASL_OAUTHBEARER] = { "oauthbearer.", "OAuthBearerLoginModule" },
+        [SASL_GSSAPI] = { "gssapi.", JAAS_KERBEROS },
     };
     const char *name, *needed = KINDS[mechanism].needed;
     struct text line = options_of_listener(o, l, KINDS[mechanism].between, SETTING_SASL_JAAS_CONFIG,
@@ -86,7 +102,7 @@ static void read_jaas(struct options *o, struct options_listener *l, enum sasl_m
     struct arena arena;
     struct jaas jaas = { .n_options = 0 };
     arena_init(&arena, 0);
-    if (line.len > 0 && (!is_for_all || mechanism == SASL_PLAIN)) {
+    if (line.len > 0 && (!is_for_all || mechanism == SASL_PLAIN || mechanism == SASL_GSSAPI)) {
         if (!jaas_read(line, &arena, &jaas, &why)) {
             options_refuse(o, name, "%.*s", TEXT_ARG(why));
         } else if (!text_is(jaas.module, needed)) {
@@ -100,6 +116,8 @@ static void read_jaas(struct options *o, struct options_listener *l, enum sasl_m
     }
     if (mechanism == SASL_OAUTHBEARER) {
         options_derive_tokens(o, l, name, &jaas);
+    } else if (mechanism == SASL_GSSAPI) {
+        options_derive_kerberos(o, l, jaas);
     }
     arena_release(&arena);
 }

@@ -14,14 +14,7 @@
 static struct text token_get(const struct options *o, const struct options_listener *l,
                              enum broker_setting setting, const char **ret_name)
 {
-    struct text value = options_of_listener(o, l, "", setting, ret_name);
-    const char *name = *ret_name;
-    struct text own = options_of_listener(o, l, BETWEEN, setting, ret_name);
-    if (strcmp(*ret_name, config_broker_setting(setting)->name) == 0) {
-        *ret_name = name;
-        return value;
-    }
-    return own;
+    return options_of_mechanism(o, l, BETWEEN, setting, ret_name);
 }
 
 static uint64_t token_get_ns(const struct options *o, const struct options_listener *l,

@@ -48,7 +48,8 @@ static bool is_of_listeners(struct text setting)
 {
     return text_starts_with(setting, "ssl.") || text_is(setting, "sasl.enabled.mechanisms") ||
            text_is(setting, "sasl.jaas.config") || text_is(setting, "connections.max.reauth.ms") ||
-           text_starts_with(setting, "sasl.oauthbearer.");
+           text_starts_with(setting, "sasl.oauthbearer.") ||
+           text_starts_with(setting, "sasl.kerberos.");
 }
 
 const struct config_def *config_of_listener(struct text name)

@@ -282,12 +282,13 @@ void conn_take_frame(struct conn *conn, struct bytes frame, struct blob *blob)
 
 /* ---- replies ----------------------------------------------------------------------------------*/
 
-/* A failure has no message: the connection closes. */
+/* A failure has no message: the connection closes. Nor has the success of GSSAPI. */
 static void conn_encode_raw_sasl(const struct request *request, struct chain *to)
 {
     const struct sasl_authenticate_response *reply = request->reply;
     uint8_t prefix[FRAME_PREFIX];
-    if (reply->error == KAFKA_NONE) {
+    bool is_silent = request->login->mechanism == SASL_GSSAPI && reply->auth_bytes.len == 0;
+    if (reply->error == KAFKA_NONE && !is_silent) {
         store_be32(prefix, (uint32_t)reply->auth_bytes.len);
         chain_put(to, prefix, sizeof prefix);
         chain_put(to, reply->auth_bytes.data, reply->auth_bytes.len);

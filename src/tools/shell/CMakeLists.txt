@@ -2,6 +2,7 @@ chronik_layer(shell
   SOURCES
     mirror_login.c
     profile.c
+    profile_kerberos.c
     shell.c
     time_arg.c
     units.c

@@ -1,7 +1,25 @@
 /* A shell's connection as the settings of a mirror. */
 #include "mirror_login.h"
 
+#include <chronik/io/crypto.h>
+#include <chronik/io/kerberos.h>
 #include <chronik/io/tls_pem.h>
+
+/* The nodes get the keys of this one principal, and not the keytab's path. */
+static void mirror_login_of_kerberos(struct shell *shell, struct text values[MIRROR_SETTINGS])
+{
+    struct buf keys = { 0 };
+    if (!kerberos_export_keys(shell->login.kerberos, &keys)) {
+        shell_fail(shell, CTL_MISCONFIGURED,
+                   "a mirror cannot log in with a ticket cache: give it a keytab");
+        return;
+    }
+    values[MIRROR_SASL_PASSWORD] = arena_text(&shell->line, text_part((char *)keys.data, keys.len));
+    values[MIRROR_KERBEROS_SERVICE] =
+        arena_text(&shell->line, text_of(kerberos_service(shell->login.kerberos)));
+    crypto_wipe(keys.data, keys.len);
+    buf_release(&keys);
+}
 
 void mirror_login_of(struct shell *shell, struct text values[MIRROR_SETTINGS])
 {
@@ -11,6 +29,9 @@ void mirror_login_of(struct shell *shell, struct text values[MIRROR_SETTINGS])
         values[MIRROR_SASL_MECHANISM] = text_of(sasl_mechanism_name(shell->login.mechanism));
         values[MIRROR_SASL_USERNAME] = shell->login.user;
         values[MIRROR_SASL_PASSWORD] = shell->login.password;
+    }
+    if (shell->login.kerberos != NULL) {
+        mirror_login_of_kerberos(shell, values);
     }
     if (shell->login.is_token) {
         shell_fail(shell, CTL_MISCONFIGURED,

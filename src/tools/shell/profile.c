@@ -130,8 +130,19 @@ static struct text profile_find_login(struct shell *shell, struct profile *p,
     if (p->mechanism.data == NULL && text_is(jaas.module, "PlainLoginModule")) {
         p->mechanism = text_of("PLAIN");
     }
+    bool names_kerberos = text_is(jaas.module, JAAS_KERBEROS) ||
+                          profile_written(shell, p->all, "sasl.kerberos.service.name").len > 0;
+    if (p->mechanism.data == NULL && names_kerberos) {
+        p->mechanism = text_of("GSSAPI"); /* the default of Kafka's clients */
+    }
     if (!sasl_mechanism_find(p->mechanism, &to->mechanism) || to->mechanism == SASL_OAUTHBEARER) {
-        return text_of("sasl.mechanism has to be SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN");
+        return text_of("sasl.mechanism has to be SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or GSSAPI");
+    }
+    if (to->mechanism == SASL_GSSAPI) {
+        return to->password.len > 0
+                   ? text_of(
+                         "sasl.mechanism=GSSAPI takes a keytab or a ticket cache, not a password")
+                   : profile_open_kerberos(shell, p->all, jaas, to);
     }
     if (to->user.len == 0 || to->password.len == 0) {
         return text_of("user or password is missing: sasl.jaas.config=... username=\"NAME\" "
@@ -223,13 +234,15 @@ struct text profile_setting_in(struct shell *shell, struct text content, const c
 bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary)
 {
     struct profile profile = { .bootstrap = TEXT_NULL };
-    struct client_login login = { .user = TEXT_NULL };
+    struct jaas jaas;
+    struct text why;
     if (profile_load_file(shell, path, &profile) != 0) {
         return false;
     }
-    if (profile.user.len == 0 && profile.jaas.len > 0) {
-        profile_find_login(shell, &profile, &login);
-        profile.user = login.user;
+    if (profile.user.len == 0 && profile.jaas.len > 0 &&
+        jaas_read(profile.jaas, &shell->line, &jaas, &why)) {
+        profile.user =
+            jaas_option(&jaas, text_is(jaas.module, JAAS_KERBEROS) ? "principal" : "username");
     }
     *ret_summary = (struct profile_summary){ profile.bootstrap, profile.protocol, profile.user };
     return true;

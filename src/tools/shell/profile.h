@@ -6,6 +6,8 @@
 
 #include "shell.h"
 
+#include <chronik/sasl/jaas.h>
+
 enum { PROFILE_MAX = 1 << 20 }; /* bytes */
 
 #define PROFILE_SUFFIX ".properties"
@@ -38,5 +40,10 @@ struct profile_summary {
     struct text bootstrap, protocol, user; /* null: not set */
 };
 bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary);
+
+/* Fills in a GSSAPI login from a file's content and its parsed sasl.jaas.config. Returns null, or
+ * the fault. */
+struct text profile_open_kerberos(struct shell *shell, struct text content, struct jaas jaas,
+                                  struct client_login *to);
 
 #endif

@@ -4,6 +4,7 @@
 #include "profile.h"
 #include "tools/shell/schemas/decoder.h"
 
+#include <chronik/io/kerberos.h>
 #include <errno.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -124,6 +125,10 @@ static void shell_fail_call(struct shell *shell, const struct client_call *call)
         shell_fail(shell, CTL_FAILED,
                    "%s: the change may have been made: check before you repeat it",
                    client_error_text(call->error));
+    } else if (call->error == -ENOKEY) {
+        shell_fail(
+            shell, CTL_DENIED, "%s",
+            client_kerberos_problem(call->client != NULL ? call->client : shell->admin->client));
     } else if (call->node >= 0) {
         shell_fail(shell, CTL_FAILED, "node %d: %s; chronikctl status says more", call->node,
                    client_error_text(call->error));
@@ -249,6 +254,7 @@ void shell_release(struct shell *shell)
     decoder_free(shell->decoder);
     admin_release(shell->admin);
     tls_unref(shell->tls);
+    kerberos_unref(shell->login.kerberos);
     buf_release(&shell->out);
     arena_release(&shell->line);
 }

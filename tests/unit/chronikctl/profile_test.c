@@ -126,7 +126,7 @@ static void unsupported_client_settings_are_refused(void **state)
     static const char *const BAD[] = {
         "bootstrap.servers=a:1\nsecurity.protocol=SASL_SSL\n",
         "bootstrap.servers=a:1\nsecurity.protocol=SASL_PLAINTEXT\n",
-        "bootstrap.servers=a:1\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\n",
+        "bootstrap.servers=a:1\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=NTLM\n",
         "bootstrap.servers=a:1\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n",
         "bootstrap.servers=a:1\nsecurity.protocol=SASL_PLAINTEXT\nsasl.jaas.config=A b;\n",
         "bootstrap.servers=a:1\nsecurity.protocol=SSL\nssl.truststore.location=/nowhere\n",

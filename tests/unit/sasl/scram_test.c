@@ -319,7 +319,7 @@ static void mechanisms_have_names(void **state)
         assert_true(sasl_mechanism_find(text_of(sasl_mechanism_name(i)), &m));
         assert_int_equal(m, i);
     }
-    assert_false(sasl_mechanism_find(text_of("GSSAPI"), &m));
+    assert_false(sasl_mechanism_find(text_of("NTLM"), &m));
     assert_false(sasl_mechanism_find(TEXT_NULL, &m));
 }
 

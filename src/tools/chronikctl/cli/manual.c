@@ -13,7 +13,8 @@ static const struct {
       "`$CHRONIK_PROFILE`, else those of the profile in use, else `localhost:9092`. One that runs "
       "is enough. The file is the properties file of any Kafka client: with "
       "`security.protocol=SSL` its `ssl.truststore` and `ssl.keystore` count. With "
-      "`SASL_PLAINTEXT` or `SASL_SSL` it logs in, by SCRAM or PLAIN. A profile is such a file, "
+      "`SASL_PLAINTEXT` or `SASL_SSL` it logs in, by SCRAM, PLAIN or GSSAPI. A profile is such a "
+      "file, "
       "too: "
       "`~/.config/chronikctl/NAME.properties`." },
     { "Words",

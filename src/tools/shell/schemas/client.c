@@ -115,7 +115,7 @@ static void schema_set_headers(struct schema_client *client, struct text setting
     struct text basic = schema_setting(client, settings, "basic.auth.user.info", true);
     struct text token = schema_setting(client, settings, "bearer.auth.token", true);
     struct buf line = { 0 };
-    if (basic.len == 0 && inherits_login && client->shell->has_login) {
+    if (basic.len == 0 && inherits_login && login->password.len > 0) {
         basic = arena_printf(arena, "%.*s:%.*s", TEXT_ARG(login->user), TEXT_ARG(login->password));
     }
     buf_printf(&line, "Content-Type: application/vnd.schemaregistry.v1+json\n");

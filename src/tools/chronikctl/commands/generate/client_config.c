@@ -249,6 +249,12 @@ static bool client_config_find_user(struct ctl *ctl, struct client_file *file)
         ctl_fail(ctl, CTL_USAGE, "clients log in on that listener: name the user with --user");
         return false;
     }
+    if (ctl->shell.login.kerberos != NULL && (user == NULL || file->mechanism == SASL_GSSAPI)) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "a Kerberos login has no password to write: name a user of SCRAM or PLAIN with "
+                 "--user, and its listener with --listener");
+        return false;
+    }
     file->user = user != NULL ? text_of(user) : ctl->shell.login.user;
     file->password = path != NULL   ? password_read(ctl, "password", path)
                      : user != NULL ? password_ask(ctl, user)

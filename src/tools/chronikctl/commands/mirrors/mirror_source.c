@@ -24,6 +24,11 @@ static void source_fail_call(struct mirror_source *source, const struct client_c
                  client_error_text(call->error));
         return;
     }
+    if (call->error == -ENOKEY) {
+        ctl_fail(source->ctl, CTL_DENIED, "the source: %s",
+                 client_kerberos_problem(source->admin.client));
+        return;
+    }
     if (call->error == -EROFS) {
         ctl_fail(source->ctl, CTL_DENIED, "the source's file says chronikctl.read.only=true");
         return;

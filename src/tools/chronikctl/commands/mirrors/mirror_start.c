@@ -42,6 +42,8 @@ static void changes_take_source(struct mirror_changes *changes, struct mirror_so
     }
     values[MIRROR_SOURCE_CLUSTER_ID] = source->cluster_id;
     mirror_login_of(shell, values);
+    /* Nodes without Kerberos refuse this name, even to unset it. */
+    changes->is_given[MIRROR_KERBEROS_SERVICE] = shell->login.kerberos != NULL;
 }
 
 static bool changes_take_flags(struct mirror_changes *changes, struct ctl *ctl)
