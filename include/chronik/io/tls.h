@@ -16,7 +16,7 @@ enum tls_setting {
     TLS_KEYSTORE_LOCATION, /* file with key and chain; or the next two, as PEM text */
     TLS_KEYSTORE_KEY,
     TLS_KEYSTORE_CHAIN,
-    TLS_KEYSTORE_PASSWORD, /* for a PKCS12 file */
+    TLS_KEYSTORE_PASSWORD, /* for a JKS or PKCS12 file */
     TLS_KEY_PASSWORD,
     TLS_TRUSTSTORE_LOCATION, /* file with trusted certificates; or the next, as PEM text */
     TLS_TRUSTSTORE_CERTIFICATES,
@@ -49,7 +49,7 @@ struct tls_problem {
  * and shared by any number of streams. */
 struct tls;
 
-/* Creates a server context, reading the files that the settings name (PEM, PKCS12). Unset `values`
+/* Creates a server context, reading the files that the settings name. Unset `values`
  * are null or empty. Without a keystore the context has no certificate, and every handshake fails.
  * Returns a reference, or NULL with `*ret_problem`. */
 struct tls *tls_server(const struct text values[TLS_SETTINGS], struct tls_problem *ret_problem);
