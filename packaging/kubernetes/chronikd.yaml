@@ -3,11 +3,75 @@
 #     kubectl create secret generic chronikd --from-literal=cluster="$(openssl rand -base64 32)"
 #     kubectl apply -f packaging/kubernetes/chronikd.yaml
 #
+# Once the cluster runs, keep its id (kubectl exec chronikd-0 -- chronikctl cluster id):
+#
+#     kubectl patch secret chronikd -p '{"stringData": {"id": "ID"}}'
+#
 # `scripts/package image` makes the image: put it where your nodes find it, and its name below.
-# Clients in the same cluster use chronikd:9092, and need no login. For encryption, logins and access
-# rules add CHRONIKD_SECURE=true to the variables below, and write SASL_SSL in place of PLAINTEXT.
-# docs/operate/service.md has more.
+# Clients in the same cluster use chronikd:9092, and need no login. For encryption, logins and ACLs
+# add CHRONIKD_SECURE=true to the variables below, and write SASL_SSL in place of PLAINTEXT.
+# This file is rendered from the Helm chart: see docs/operate/kubernetes.md.
 
+# Clients reach only their own ports, and Prometheus the metrics.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: chronikd
+spec:
+  podSelector:
+    matchLabels: {app: chronikd}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 9092}]
+    - from:
+        - podSelector:
+            matchLabels: {app: chronikd}
+    - ports: [{port: 9644}]
+      from:
+        - podSelector:
+            matchLabels: {app: chronikd-preflight}
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: "monitoring"}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: chronikd
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: chronikd}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: chronikd-bin
+data:
+  shrink: |
+    #!/bin/sh
+    # Drains and removes the nodes of all pods but the first REPLICAS. It may be run again.
+    set -euf
+    replicas=${1:-} name=${POD%-*}
+    if ! [ "$replicas" -ge 3 ] 2>/dev/null || [ "$INDEX" -ge "$replicas" ]; then
+        echo "usage, in $name-0: $0 REPLICAS (3 or more)" >&2
+        exit 2
+    fi
+    nodes=$(chronikctl node list --no-headers --columns id,state,address)
+    if echo "$nodes" | grep -E 'offline|unreachable' >&2; then
+        echo "start these nodes first, or remove a lost one: chronikctl node delete ID" >&2
+        exit 1
+    fi
+    set --
+    for node in $(echo "$nodes" | sed -nE "s/^ *([0-9]+) .* $name-([0-9]+)\.$name\..*/\1:\2/p"); do
+        [ "${node#*:}" -lt "$replicas" ] || set -- "$@" "${node%:*}"
+    done
+    if [ $# -gt 0 ]; then
+        chronikctl drain "$@" --wait
+        chronikctl voter exclude "$@" --wait
+        chronikctl node delete "$@" --yes
+    fi
+    echo "Now set replicas to $replicas. Then delete the volume claims of the pods that are gone."
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,96 +87,113 @@ spec:
     - {name: nodes, port: 9093}
     - {name: http, port: 9644}
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: chronikd
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: chronikd}
----
-# Clients reach the port for clients only; Prometheus is taken to be in the namespace "monitoring".
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: chronikd
-spec:
-  podSelector:
-    matchLabels: {app: chronikd}
-  policyTypes: [Ingress]
-  ingress:
-    - ports: [{port: 9092}]
-    - ports: [{port: 9093}, {port: 9644}]
-      from:
-        - podSelector:
-            matchLabels: {app: chronikd}
-    - ports: [{port: 9644}]
-      from:
-        - namespaceSelector:
-            matchLabels: {kubernetes.io/metadata.name: monitoring}
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: chronikd
+  annotations:
+    chronikd/storage: disks=1 size=20Gi className=
 spec:
   serviceName: chronikd
   replicas: 3
-  # All at once: none is ready before two of them run. Updates still go node by node.
+  # All at once: none is ready alone. Updates still go node by node.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: chronikd}
   template:
     metadata:
-      labels: {app: chronikd}
+      labels:
+        app: chronikd
       annotations:
-        prometheus.io/scrape: "true"
         prometheus.io/port: "9644"
+        prometheus.io/scrape: "true"
     spec:
       # A clean stop hands leaderships over, and takes up to 30 s.
       terminationGracePeriodSeconds: 60
       enableServiceLinks: false # variables that would look like settings
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 9092
         fsGroup: 9092
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsNonRoot: true
+        runAsUser: 9092
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
+          topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app: chronikd}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app: chronikd}
       containers:
         - name: chronikd
-          image: chronikd
+          image: "chronikd:latest"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          command:
+            - sh
+            - -c
+            - |
+              #!/bin/sh
+              # Starts the node of a pod.
+              set -euf
+              # Pods 0 to 2 found the cluster. The others join it and get an id from it, since the id of a
+              # removed node is never used again.
+              if [ "$INDEX" -ge 3 ]; then
+                  seeds=$(echo "$CHRONIKD_CONTROLLER_QUORUM_VOTERS" | sed 's/[0-9]@//g')
+                  export CHRONIKD_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS="$seeds"
+                  unset CHRONIKD_NODE_ID CHRONIKD_CONTROLLER_QUORUM_VOTERS
+              fi
+              if [ -n "${FIRST_NODE_PORT:-}" ]; then
+                  CHRONIKD_ADVERTISED_LISTENERS=$CHRONIKD_ADVERTISED_LISTENERS:$((FIRST_NODE_PORT + INDEX))
+              fi
+              # The profile of chronikctl in this pod.
+              if [ -n "${ADMIN_PROPERTIES:-}" ]; then
+                  mkdir -p "$XDG_CONFIG_HOME/chronikctl"
+                  echo "$ADMIN_PROPERTIES" >"$XDG_CONFIG_HOME/chronikctl/$CHRONIK_PROFILE.properties"
+              fi
+              flags=$(cat "/etc/chronikd/flags/$POD" 2>/dev/null) || true
+              # shellcheck disable=SC2086 # several words
+              exec chronikd "$@" $flags
+            - start
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: NAMESPACE
-              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: INDEX
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             - name: CHRONIKD_NODE_ID
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             # The zone, from Kubernetes 1.35 on; before that, no rack.
             - name: CHRONIKD_BROKER_RACK
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: CHRONIKD_CLUSTER_SECRET
-              valueFrom: {secretKeyRef: {name: chronikd, key: cluster}}
-            # Nodes that lose their disks begin no other cluster when they know this one's id. Keep
-            # it once the cluster runs (kubectl exec chronikd-0 -- chronikctl cluster id):
-            #     kubectl patch secret chronikd -p '{"stringData": {"id": "ID"}}'
+              valueFrom: {secretKeyRef: {name: "chronikd", key: cluster}}
+            # Nodes that lose their disks begin no other cluster when they know this one's id.
             - name: CHRONIKD_CLUSTER_ID
-              valueFrom: {secretKeyRef: {name: chronikd, key: id, optional: true}}
-            - name: CHRONIKD_CONTROLLER_QUORUM_VOTERS
-              value: >-
-                0@chronikd-0.chronikd.$(NAMESPACE).svc:9093,
-                1@chronikd-1.chronikd.$(NAMESPACE).svc:9093,
-                2@chronikd-2.chronikd.$(NAMESPACE).svc:9093
+              valueFrom: {secretKeyRef: {name: "chronikd", key: id, optional: true}}
+            - name: CHRONIKD_CLUSTER_SECRET_PREVIOUS
+              valueFrom: {secretKeyRef: {name: "chronikd", key: previous, optional: true}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: CHRONIKD_ADVERTISED_LISTENERS
-              value: PLAINTEXT://$(POD).chronikd.$(NAMESPACE).svc:9092
+              value: "PLAINTEXT://$(POD).chronikd.$(NAMESPACE).svc:9092"
+            - name: CHRONIKD_CONTROLLER_QUORUM_VOTERS
+              value: "0@chronikd-0.chronikd.$(NAMESPACE).svc:9093, 1@chronikd-1.chronikd.$(NAMESPACE).svc:9093, 2@chronikd-2.chronikd.$(NAMESPACE).svc:9093"
+            - name: CHRONIKD_LISTENERS
+              value: "PLAINTEXT://:9092,CONTROLLER://:9093"
+            - name: CHRONIKD_LOG_DIRS
+              value: "/var/lib/chronikd"
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: nodes, containerPort: 9093}
@@ -132,16 +213,23 @@ spec:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
             timeoutSeconds: 2
-          # A quarter of the memory limit is for requests and the newest records.
+          terminationMessagePolicy: FallbackToLogsOnError
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
-            limits: {memory: 2Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
           volumeMounts:
             - {name: data, mountPath: /var/lib/chronikd}
+            - {name: bin, mountPath: /etc/chronikd/bin}
+            - {name: flags, mountPath: /etc/chronikd/flags}
+            - {name: run, mountPath: /run/chronikd}
+      volumes:
+        - {name: bin, configMap: {name: chronikd-bin, defaultMode: 365}} # r-xr-xr-x
+        # Flags for single pods, by their names, such as --accept-loss.
+        - {name: flags, configMap: {name: chronikd-flags, optional: true}}
+        - {name: run, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
   volumeClaimTemplates:
     - metadata:
         name: data

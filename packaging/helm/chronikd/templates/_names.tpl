@@ -1,0 +1,27 @@
+{{- define "chronikd.name" -}}
+{{- $suffix := contains "chronikd" .Release.Name | ternary "" "-chronikd" -}}
+{{ .Values.fullnameOverride | default (print .Release.Name $suffix) }}
+{{- end }}
+
+{{- define "chronikd.secretName" -}}
+{{ .Values.existingSecret | default (include "chronikd.name" .) }}
+{{- end }}
+
+{{- define "chronikd.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end }}
+
+{{/* The suffix of a disk's volume and directory, by its number: "", "1", "2". */}}
+{{- define "chronikd.diskSuffix" -}}
+{{ if . }}{{ . }}{{ end }}
+{{- end }}
+
+{{/* The values that a stateful set cannot change. */}}
+{{- define "chronikd.storage" -}}
+{{ with .Values.storage }}disks={{ .disks }} size={{ .size }} className={{ .className }}{{ end }}
+{{- end }}
+
+{{/* 16 bytes in base64: the last character has only two bits. */}}
+{{- define "chronikd.newClusterId" -}}
+{{ randAlphaNum 21 }}A
+{{- end }}

@@ -1,0 +1,6 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "chronikd.name" . }}-bin
+data:
+  shrink: | {{- .Files.Get "scripts/shrink" | trim | nindent 4 }}

@@ -1,0 +1,101 @@
+# The manual's page is docs/operate/kubernetes.md.
+
+# Nodes: three or more.
+replicas: 3
+
+image:
+  repository: chronikd
+  tag: "" # the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of secrets
+
+# Clients use TLS, log in, and need ACLs. Links between nodes are always encrypted.
+secure: true
+
+# The name of your own secret, with the keys cluster, password and id. Without one, the first
+# install makes a secret.
+existingSecret: ""
+
+storage:
+  disks: 1 # volumes of each node
+  size: 20Gi # of each volume
+  className: "" # the cluster's default
+
+# A quarter of the memory limit is for requests and the newest records. A CPU limit causes elections.
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 2Gi}
+
+# "preferred", or "required": a pod then waits until the scheduler can meet the rule.
+spread:
+  zones: preferred # the same number of nodes in each zone
+  machines: preferred # one node on a machine
+
+# A second listener, EXTERNAL, with a service for each node.
+external:
+  enabled: false
+  type: LoadBalancer # or NodePort; or ClusterIP, behind a gateway of your own
+  # The name that clients use, such as kafka-{index}.example.com; {index} is the pod's number.
+  # With NodePort the default is the address of the pod's machine.
+  host: ""
+  port: 9094
+  firstNodePort: 30094 # with NodePort: pod N has this port plus N
+  annotations: {} # of each service; values may have {index}
+  sourceRanges: [] # the networks that a load balancer admits
+  tlsSecret: "" # a secret with tls.key and tls.crt, in place of the cluster's own certificates
+
+# For tiered storage and backups.
+bucket:
+  url: "" # as chronik.remote: s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX
+  region: ""
+  # A secret whose keys become variables: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,
+  # AZURE_STORAGE_KEY, or AZURE_STORAGE_SAS_TOKEN.
+  credentialsSecret: ""
+  restore: false # empty volumes begin with the bucket's backup, and replace its cluster
+
+# The schema registry, on port 8081.
+registry:
+  enabled: false
+
+prometheus:
+  namespace: monitoring # the network policy admits it to the metrics
+  # The rest needs the Prometheus Operator.
+  podMonitor: false
+  rules: "" # by --set-file: the output of `chronikctl generate alerts --job NAME`
+  labels: {} # by which Prometheus selects these two
+
+networkPolicy:
+  enabled: true
+  clients: [] # the peers that may use the internal listener and the registry; by default all
+
+# For a workload identity. The pods get no token for the API of Kubernetes.
+serviceAccount:
+  create: false
+  name: ""
+  annotations: {}
+
+# A job before each install, upgrade and rollback. It refuses wrong settings, and the removal of
+# pods whose nodes are still members.
+preflight: true
+
+# Broker settings, such as `num.partitions: 6`.
+config: {}
+
+# The name of all objects. By default the release's, with "-chronikd" unless it has that word.
+fullnameOverride: ""
+
+# These go into the pods as they are.
+env: []
+volumes: []
+volumeMounts: []
+podLabels: {}
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 9092
+  fsGroup: 9092
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
