@@ -19,7 +19,9 @@ var (
 )
 
 func produceAndConsume(ctx context.Context, brokers []string) error {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.AllowAutoTopicCreation())
+	// By default the client asks for a new topic again only after five seconds.
+	producer, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.AllowAutoTopicCreation(),
+		kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
 		return err
 	}

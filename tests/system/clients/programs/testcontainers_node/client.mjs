@@ -32,6 +32,7 @@ async function kraft() {
 }
 
 async function use(container, port = 9093, login = {}) {
+  container.withLogConsumer((log) => log.pipe(process.stderr)); // a failed container is removed
   const kafka = await container.withExposedPorts(9092, 9644).start();
   await produceAndConsume(`${kafka.getHost()}:${kafka.getMappedPort(port)}`, login);
   await kafka.stop();
