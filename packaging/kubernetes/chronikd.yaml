@@ -51,9 +51,9 @@ data:
     #!/bin/sh
     # Drains and removes the nodes of all pods but the first REPLICAS. It may be run again.
     set -euf
-    replicas=${1:-} name=${POD%-*}
+    replicas=${1:-} flag=${2:-} name=${POD%-*}
     if ! [ "$replicas" -ge 3 ] 2>/dev/null || [ "$INDEX" -ge "$replicas" ]; then
-        echo "usage, in $name-0: $0 REPLICAS (3 or more)" >&2
+        echo "usage, in $name-0: $0 REPLICAS [--any-rack], with 3 or more replicas" >&2
         exit 2
     fi
     nodes=$(chronikctl node list --no-headers --columns id,state,address)
@@ -66,7 +66,7 @@ data:
         [ "${node#*:}" -lt "$replicas" ] || set -- "$@" "${node%:*}"
     done
     if [ $# -gt 0 ]; then
-        chronikctl drain "$@" --wait
+        chronikctl drain "$@" --wait ${flag:+"$flag"}
         chronikctl voter exclude "$@" --wait
         chronikctl node delete "$@" --yes
     fi

@@ -82,6 +82,7 @@ preflight: true
 config: {}
 
 # The name of all objects. By default the release's, with "-chronikd" unless it has that word.
+# Another name is another cluster, with other volumes.
 fullnameOverride: ""
 
 # These go into the pods as they are.

@@ -16,9 +16,11 @@ spec:
     matchLabels: {app: {{ $name }}}
   template:
     metadata:
-      labels: {{- merge (dict "app" $name) .Values.podLabels | toYaml | nindent 8 }}
+      {{- $labels := .Values.podLabels | default dict }}
+      labels: {{- merge (dict "app" $name) $labels | toYaml | nindent 8 }}
       {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644" }}
-      annotations: {{- merge dict .Values.podAnnotations $scrape | toYaml | nindent 8 }}
+      {{- $annotations := .Values.podAnnotations | default dict }}
+      annotations: {{- merge dict $annotations $scrape | toYaml | nindent 8 }}
     spec:
       # A clean stop hands leaderships over, and takes up to 30 s.
       terminationGracePeriodSeconds: 60
