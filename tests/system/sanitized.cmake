@@ -26,6 +26,7 @@ set(chronik_sanitized_tests
   daemon/network_threads
   daemon/signals
   kerberos/replayed_and_damaged_tokens_are_refused
+  kerberos/tools_log_in_and_acls_see_the_mapped_name
   monitoring/page
   remote/a_new_replica_copies_only_what_the_bucket_lacks
   remote/check

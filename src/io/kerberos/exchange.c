@@ -1,14 +1,11 @@
 /* Hands the steps of exchanges to their identity's thread, and the results back to the loop.
  *
- * The thread starts with the first step. An exchange that is closed during a step keeps the loop
- * alive for a moment, so that the library's destructors do not run under a busy thread at exit. A
- * step that takes longer waits for a KDC or a file: the thread then frees the exchange, and with
- * the last one the identity. */
+ * The thread starts with the first step. A step may wait for a KDC or a file long after its
+ * exchange was closed: the thread then frees the exchange, and with the last one the identity. */
 #include "internal.h"
 
 #include "io/internal.h"
-
-enum { EXCHANGE_GRACE_MS = 500 };
+#include <unistd.h>
 
 static void exchange_destroy(struct kerberos_exchange *x)
 {
@@ -103,9 +100,17 @@ void kerberos_unref(struct kerberos *k)
 
 /* ---- closing ----------------------------------------------------------------------------------*/
 
-static void exchange_timer_closed(uv_handle_t *handle)
+/* The library's destructors would free what an abandoned step may still use. */
+static void kerberos_skip_destructors(int status, void *arg)
 {
-    struct kerberos_exchange *x = container_of(handle, struct kerberos_exchange, grace);
+    (void)arg;
+    fflush(NULL);
+    _exit(status);
+}
+
+static void exchange_handle_closed(uv_handle_t *handle)
+{
+    struct kerberos_exchange *x = container_of(handle, struct kerberos_exchange, has_run);
     struct kerberos *k = x->k;
     uv_mutex_lock(&k->lock);
     bool is_running = x->is_running;
@@ -116,37 +121,20 @@ static void exchange_timer_closed(uv_handle_t *handle)
     }
 }
 
-static void exchange_async_closed(uv_handle_t *handle)
-{
-    struct kerberos_exchange *x = container_of(handle, struct kerberos_exchange, has_run);
-    uv_close((uv_handle_t *)&x->grace, exchange_timer_closed);
-}
-
-static void exchange_leave_loop(uv_timer_t *grace)
-{
-    struct kerberos_exchange *x = container_of(grace, struct kerberos_exchange, grace);
-    uv_mutex_lock(&x->k->lock);
-    x->is_closing = true;
-    uv_mutex_unlock(&x->k->lock);
-    uv_timer_stop(&x->grace);
-    uv_close((uv_handle_t *)&x->has_run, exchange_async_closed);
-}
-
 void kerberos_exchange_close(struct kerberos_exchange *x)
 {
     if (x == NULL) {
         return;
     }
-    x->done = NULL;
-    uv_mutex_lock(&x->k->lock);
-    bool is_running = x->is_running;
+    struct kerberos *k = x->k;
+    uv_mutex_lock(&k->lock);
+    x->is_closing = true;
     list_remove(&x->link);
-    uv_mutex_unlock(&x->k->lock);
-    if (is_running) {
-        uv_timer_start(&x->grace, exchange_leave_loop, EXCHANGE_GRACE_MS, 0);
-    } else {
-        exchange_leave_loop(&x->grace);
+    if (x->is_running && !k->skips_destructors) {
+        k->skips_destructors = on_exit(kerberos_skip_destructors, NULL) == 0;
     }
+    uv_mutex_unlock(&k->lock);
+    uv_close((uv_handle_t *)&x->has_run, exchange_handle_closed);
 }
 
 /* ---- steps ------------------------------------------------------------------------------------*/
@@ -161,10 +149,6 @@ static void exchange_deliver(uv_async_t *has_run)
 {
     struct kerberos_exchange *x = container_of(has_run, struct kerberos_exchange, has_run);
     void (*done)(void *arg, const struct kerberos_result *result) = x->done;
-    if (done == NULL) {
-        exchange_leave_loop(&x->grace);
-        return;
-    }
     loop_woke(loop_of(has_run->loop));
     uv_mutex_lock(&x->k->lock);
     check(!x->is_running);
@@ -193,7 +177,6 @@ struct kerberos_exchange *kerberos_exchange_open(struct loop *loop, struct kerbe
     x->stage = host != NULL ? GSSAPI_NOTHING : GSSAPI_TICKET;
     list_init(&x->link);
     check(uv_async_init(&loop->uv, &x->has_run, exchange_deliver) == 0);
-    check(uv_timer_init(&loop->uv, &x->grace) == 0);
     return x;
 }
 

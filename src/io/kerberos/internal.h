@@ -100,7 +100,7 @@ struct kerberos {
     struct list queue; /* exchanges with a step to run */
     uv_cond_t has_work;
     pthread_t thread;
-    bool has_thread, is_stopping, is_detached;
+    bool has_thread, is_stopping, is_detached, skips_destructors;
 };
 
 /* Gets the credentials for one login. For a client with keys, this may ask the KDC. */
@@ -143,7 +143,6 @@ struct kerberos_exchange {
     void (*done)(void *arg, const struct kerberos_result *result); /* NULL: no step is awaited */
     void *arg;
     uv_async_t has_run;
-    uv_timer_t grace;
 
     /* Under the identity's lock. */
     struct list link;
