@@ -9,6 +9,7 @@ import http.server
 import itertools
 import os
 import re
+import shutil
 import ssl
 import subprocess
 import threading
@@ -219,13 +220,14 @@ class Kubelet:
                            "--ulimit=nofile=4096:4096", "--ulimit=nproc=1024:1024", *arguments)
 
     def load(self, image):
-        for self.runtime in ("crun", "runc"):
-            subprocess.run(self.podman("load", "-i", image), capture_output=True)
+        for self.runtime in filter(shutil.which, ("crun", "runc")):
+            run(*self.podman("load", "-i", image))
             done = subprocess.run(self.podman_run("--network=host", "chronikd", "--version"),
                                   capture_output=True, text=True)
             if done.returncode not in (125, 126):
                 return
-        raise Skipped("podman starts no container here: " + done.stderr)
+            print("%s: %s" % (self.runtime, done.stderr.strip()))
+        raise Skipped("podman starts no container here")
 
     def serve_logs(self):
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
