@@ -32,9 +32,11 @@ void compaction_init(struct compaction *c, const struct compaction_config *confi
                      const struct producers *producers, struct aborted_txn *aborted,
                      size_t n_aborted)
 {
-    *c = (struct compaction){
-        .config = *config, .known = dirty, .aborted = aborted, .n_aborted = n_aborted
-    };
+    *c = (struct compaction){ .config = *config,
+                              .dirty = dirty,
+                              .known = dirty,
+                              .aborted = aborted,
+                              .n_aborted = n_aborted };
     offset_map_init(&c->keys, config->n_keys_max, config->load, config->seed);
     txns_init(&c->seen);
     if (n_aborted > 1) {
@@ -158,13 +160,20 @@ struct choice {
     bool purges; /* an expired tombstone or marker is dropped */
 };
 
+/* Returns the delete horizon, or -1. One that came with a copied batch does not count: this log has
+ * served the deleted records until now, and their readers have yet to reach the tombstone. */
+static int64_t own_horizon(const struct compaction *c, const struct batch *b)
+{
+    return b->base_offset < c->dirty || batch_marks_purge(b) ? batch_delete_horizon(b) : -1;
+}
+
 static struct choice compaction_choose(struct compaction *c, const struct batch *b,
                                        struct record_iter it, bool marker_goes)
 {
     struct choice choice = { 0 };
     struct record record;
     bool control = is_control_batch(b), aborted = is_aborted(c, b);
-    int64_t horizon = batch_delete_horizon(b);
+    int64_t horizon = own_horizon(c, b);
     bool over =
         horizon >= 0 && horizon <= c->config.now_ms && batch_last_offset(b) < c->config.purge_limit;
     for (; record_iter_next(&it, &record); choice.n++) {
@@ -175,7 +184,7 @@ static struct choice compaction_choose(struct compaction *c, const struct batch 
         choice.sets_horizon |= timed && keep;
         choice.purges |= timed && over;
     }
-    choice.sets_horizon &= batch_delete_horizon(b) < 0;
+    choice.sets_horizon &= horizon < 0;
     return choice;
 }
 

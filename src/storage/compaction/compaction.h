@@ -42,6 +42,7 @@ struct compaction_config {
 struct compaction {
     struct compaction_config config;
     struct offset_map keys;
+    int64_t dirty;               /* where the log's last compaction ended */
     int64_t known;               /* `keys` covers the offsets from `dirty` up to here */
     struct aborted_txn *aborted; /* by producer */
     size_t n_aborted;

@@ -376,6 +376,30 @@ static void random_logs(void **state)
     }
 }
 
+/* A replica that catches up copies a tombstone whose horizon the leader has set long ago. Its
+ * readers can see the deleted record until it compacts, and need their time from then on. */
+static void a_copied_tombstone_gets_a_new_horizon(void **state)
+{
+    struct world w = { .now_ms = 1000000, .purge_limit = INT64_MAX };
+    struct batch_builder builder;
+    (void)state;
+    prng_init(&w.prng, 1);
+    producers_init(&w.producers, 1);
+    batch_builder_init(&builder);
+    batch_builder_add(&builder, 0, bytes_of("k", 1), bytes_of(NULL, 0), bytes_of(NULL, 0), 0);
+    append(&w, batch_builder_finish(&builder));
+    compact(&w); /* by the leader: the replica's `dirty` stays */
+    w.now_ms += RETENTION_MS;
+    for (unsigned i = 0; i <= 2; i++, w.now_ms += RETENTION_MS / 2) {
+        w.dirty = compact(&w);
+        learn_forgotten(&w);
+        assert_int_equal(w.purged, i < 2 ? 0 : 1);
+    }
+    batch_builder_release(&builder);
+    producers_release(&w.producers);
+    buf_release(&w.log);
+}
+
 /* ---- one producer -----------------------------------------------------------------------------*/
 
 /* All have the same key. */
@@ -450,6 +474,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_logs),
+        cmocka_unit_test(a_copied_tombstone_gets_a_new_horizon),
         cmocka_unit_test(a_producer_is_known_when_its_last_batches_are_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
