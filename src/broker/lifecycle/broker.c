@@ -90,6 +90,9 @@ static void watchdog_explain_join(const struct broker *broker, struct buf *to)
             buf_printf(to, "%s %s", i > 1 ? "," : ". It also accepts an older copy in place of",
                        broker->options->data_dirs[i]);
         }
+    } else if (broker->membership.rejoins) {
+        buf_printf(to, ". The cluster knows this node with other directories: are its disks "
+                       "mounted?");
     }
 }
 

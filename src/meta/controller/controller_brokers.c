@@ -130,8 +130,9 @@ static bool may_register(struct controller *c, const struct meta_register_broker
     if (cluster_id[0] != '\0' && request->cluster_id.len > 0 &&
         !text_is(request->cluster_id, cluster_id)) {
         REFUSE_ITEM(d, r, KAFKA_INCONSISTENT_CLUSTER_ID,
-                    "the log directories belong to cluster %.*s, and this is cluster %s: start the "
-                    "node with other directories, or with empty ones",
+                    "the log directories belong to cluster %.*s, and this is cluster %s: are the "
+                    "right disks mounted? That includes metadata.log.dir. If so, start the node "
+                    "with other directories, or with empty ones",
                     TEXT_ARG(request->cluster_id), cluster_id);
         return false;
     }
