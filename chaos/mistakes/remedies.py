@@ -202,7 +202,8 @@ def recover_voters(remedy: Remedy) -> bool:
     """The manual's steps, only if the other voters have lost the disks with which they served."""
     cluster = remedy.cluster
     survivors = [machine for machine in cluster.machines
-                 if machine.metadata_disk() is machine.served_from]
+                 if machine.metadata_disk() is machine.served_from and
+                 not machine.readiness().startswith("asking to join")]
     is_repaired = all(machine.is_writable() for machine in cluster.machines)
     if (len(survivors), len(cluster.machines)) != (1, 3) or not is_repaired or cluster.serving():
         return False

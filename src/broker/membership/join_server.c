@@ -83,6 +83,9 @@ int join_server_receive(struct join_server *join_server, struct bytes frame)
                                                      .node_host = request.host,
                                                      .node_port = request.port,
                                                      .mark = request.mark };
+        if (request.node_id == broker->membership.foreign_voter) {
+            broker->membership.has_foreign_voter = false; /* it has abandoned its own cluster */
+        }
         join_server->asked =
             meta_admit_node(broker->meta, &ask, loop_now_ns(broker->loop) + CONTROLLER_S * NS_PER_S,
                             join_server_decided, join_server);
