@@ -19,6 +19,7 @@ add_library(sim_world OBJECT
   io/io_disk.c
   io/io_file.c
   io/io_job.c
+  io/io_kerberos.c
   io/io_loop.c
   io/io_net.c
   io/io_process.c
