@@ -1,8 +1,9 @@
 /* Clients of a mirror's source, and what their connections say about it. */
 #include "internal.h"
 
-#include <chronik/io/kerberos.h>
 #include <chronik/io/cidr.h>
+#include <chronik/io/kerberos.h>
+#include <chronik/io/tls_pem.h>
 #include <errno.h>
 
 enum { SOURCE_LOG_MS = 60000 };
@@ -33,7 +34,7 @@ static const char *source_error_text(const struct client_node *node, int error)
         return "its address is link-local, or outside of chronik.mirror.networks";
     }
     if (node->problem != NULL &&
-        (error == -EPROTO || error == -EPROTONOSUPPORT || error == -ENOKEY)) {
+        (error == -EPROTO || error == -EPROTONOSUPPORT || error == -ENOKEY || error == -ENOLINK)) {
         return node->problem;
     }
     return client_error_text(error);
@@ -53,8 +54,10 @@ static void source_on_contact(void *arg, const struct client_node *node, int err
     m->problem = NULL;
 }
 
+/* The key is decrypted on the loop. OpenSSL encrypts with 2,048 iterations, Java with 10,000. */
 static bool source_load_tls(struct mirror *m)
 {
+    enum { KEY_ITERATIONS_MAX = 50000 };
     const struct text values[TLS_SETTINGS] = {
         [TLS_TRUSTSTORE_CERTIFICATES] = text_of(m->settings[MIRROR_SSL_TRUSTED]),
         [TLS_KEYSTORE_CHAIN] = text_of(m->settings[MIRROR_SSL_CHAIN]),
@@ -63,7 +66,9 @@ static bool source_load_tls(struct mirror *m)
         [TLS_ENDPOINT_ALGORITHM] = text_of(m->settings[MIRROR_SSL_ENDPOINT]),
     };
     struct tls_problem problem;
-    m->tls = tls_client(values, &problem);
+    if (tls_check_pem_key(values, KEY_ITERATIONS_MAX, &problem)) {
+        m->tls = tls_client(values, &problem);
+    }
     if (m->tls == NULL) {
         source_set_problem(m,
                            mem_sprintf("%s: %s", tls_setting_name(problem.setting), problem.text));

@@ -39,7 +39,7 @@ static void fuzz_store(enum tls_setting as, struct bytes input)
         fuzz_mend_digest(&content);
     }
     store_reader_init(&reader, values, as, &store, &problem);
-    reader.iterations_left = ITERATIONS_MAX;
+    reader.iterations_max = ITERATIONS_MAX;
     bool ok = store_read(&reader, &content);
     check(ok == (problem.text[0] == '\0'));
     check(store.n_keys <= (as == TLS_KEYSTORE_LOCATION ? STORE_KEYS_MAX : 0));

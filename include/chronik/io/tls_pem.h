@@ -16,4 +16,9 @@ struct tls_pem {
 bool tls_read_pem(const struct text values[TLS_SETTINGS], const struct tls *client,
                   struct arena *arena, struct tls_pem *ret_pem, struct tls_problem *ret_problem);
 
+/* Checks that the key in the settings' PEM text opens within so many iterations of key derivation,
+ * and spends no more than those. */
+bool tls_check_pem_key(const struct text values[TLS_SETTINGS], int iterations_max,
+                       struct tls_problem *ret_problem);
+
 #endif

@@ -24,8 +24,9 @@ struct tls_key {
 
 /* The content of a keystore or truststore. */
 struct tls_store {
-    struct tls_key *keys; /* in the order of preference, grouped by algorithm */
+    struct tls_key *keys; /* in the order of preference */
     size_t n_keys, cap;
+    bool is_in_file_order; /* else the keys are grouped by algorithm */
     STACK_OF(X509) * certificates;
 };
 

@@ -46,7 +46,7 @@ void store_reader_init(struct store_reader *reader, const struct text values[TLS
         .wants_keys = wants_keys,
         .password = values[password_from],
         .key_password = values[TLS_KEY_PASSWORD],
-        .iterations_left = STORE_ITERATIONS_MAX,
+        .iterations_max = STORE_ITERATIONS_MAX,
     };
     if (reader->password.len > 0) {
         store_add_password(&reader->of_store, reader->password, &reader->converted[0]);
@@ -70,13 +70,13 @@ void store_reader_release(struct store_reader *reader)
 
 bool store_spend(struct store_reader *reader, int64_t iterations)
 {
-    if (iterations < 1 || iterations > reader->iterations_left) {
+    if (iterations < 1 || iterations > reader->iterations_max - reader->iterations_spent) {
         return tls_refuse(reader->problem, reader->from,
                           "its encryption is damaged, or takes more than %d iterations in all: "
                           "export it again, with fewer",
-                          STORE_ITERATIONS_MAX);
+                          reader->iterations_max);
     }
-    reader->iterations_left -= iterations;
+    reader->iterations_spent += (int)iterations;
     return true;
 }
 
@@ -206,8 +206,10 @@ void store_arrange_keys(struct tls_store *store)
             continue;
         }
         size_t at = n++; /* an insertion sort, since equal ranks must keep the file's order */
-        for (; at > 0 && store_rank(&store->keys[at - 1], n_all) > store_rank(&key, n_all); at--) {
+        while (!store->is_in_file_order && at > 0 &&
+               store_rank(&store->keys[at - 1], n_all) > store_rank(&key, n_all)) {
             store->keys[at] = store->keys[at - 1];
+            at--;
         }
         store->keys[at] = key;
     }

@@ -25,7 +25,7 @@ struct store_reader {
     struct text password, key_password;   /* as configured */
     struct passwords of_store, of_keys;
     struct buf converted[2]; /* holds the passwords that were converted to UTF-8 */
-    int64_t iterations_left;
+    int iterations_max, iterations_spent;
 };
 
 /* ---- all formats (store.c) --------------------------------------------------------------------*/

@@ -2,7 +2,10 @@
  * certificates, under one MAC.
  *
  * OpenSSL's PKCS12_parse() would not do: it returns one key, takes one password, and has no old
- * ciphers. */
+ * ciphers.
+ *
+ * The first key is the preferred one, as in OpenSSL and in chronikd 1.0.0. With Java's order, an
+ * upgrade could change a listener's certificate or a client's principal. */
 #include "store.h"
 
 #include <openssl/pkcs12.h>
@@ -118,6 +121,7 @@ bool store_read_pkcs12(struct store_reader *reader, struct bytes content)
     PKCS12 *pkcs12 = d2i_PKCS12(NULL, &content.data, (long)content.len);
     STACK_OF(PKCS7) *safes = pkcs12 != NULL ? PKCS12_unpack_authsafes(pkcs12) : NULL;
     bool ok = safes != NULL ? pkcs12_verify(reader, pkcs12) : pkcs12_refuse_damage(reader);
+    reader->store->is_in_file_order = true;
     for (int i = 0; ok && i < sk_PKCS7_num(safes); i++) {
         PKCS7 *safe = sk_PKCS7_value(safes, i);
         STACK_OF(PKCS12_SAFEBAG) *bags = NULL;

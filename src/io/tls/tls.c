@@ -122,13 +122,14 @@ static bool set_suites(SSL_CTX *ctx, struct text list, struct tls_problem *probl
 
 /* ---- keys and trust ---------------------------------------------------------------------------*/
 
-/* Returns true if a listener presents this key: it has one for each algorithm. */
+/* Returns true if a listener presents this key: the first, and of JKS one for each algorithm. */
 static bool tls_presents_key(const struct tls *tls, size_t i)
 {
     const struct tls_key *keys = tls->keystore.keys;
     int algorithm = EVP_PKEY_get_base_id(keys[i].key);
     return i == 0 ||
-           (algorithm != EVP_PKEY_get_base_id(keys[i - 1].key) && algorithm != EVP_PKEY_DSA);
+           (!tls->keystore.is_in_file_order && algorithm != EVP_PKEY_get_base_id(keys[i - 1].key) &&
+            algorithm != EVP_PKEY_DSA);
 }
 
 static bool use_key(SSL_CTX *ctx, const struct text values[TLS_SETTINGS], const struct tls_key *key,
@@ -461,6 +462,12 @@ static void examine_key(const struct tls_key *key, const char *host, struct buf 
 void tls_examine(const struct tls *tls, const char *host, struct buf *out)
 {
     examine_dates(tls, out);
+    if (tls->keystore.is_in_file_order && tls->keystore.n_keys > 1) {
+        buf_printf(out,
+                   "the first of the PKCS12 store's %zu keys is presented, where Kafka may choose "
+                   "another: delete the unused ones\n",
+                   tls->keystore.n_keys);
+    }
     for (size_t i = 0; i < tls->keystore.n_keys; i++) {
         if (tls_presents_key(tls, i)) {
             examine_key(&tls->keystore.keys[i], host, out);

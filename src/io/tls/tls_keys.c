@@ -7,6 +7,7 @@
 #include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
 #include <chronik/io/process.h>
+#include <chronik/io/tls_pem.h>
 
 enum { STORE_MAX = 1 << 20 }; /* bytes */
 
@@ -114,6 +115,20 @@ bool tls_read_keystore(const struct text values[TLS_SETTINGS], struct tls_store 
              complete_keystore(TLS_KEYSTORE_LOCATION, TLS_KEYSTORE_LOCATION, ret_store, problem);
     }
     store_reader_release(&reader);
+    return ok;
+}
+
+bool tls_check_pem_key(const struct text values[TLS_SETTINGS], int iterations_max,
+                       struct tls_problem *ret_problem)
+{
+    struct store_reader reader;
+    struct tls_store store;
+    store_reader_init(&reader, values, TLS_KEYSTORE_LOCATION, &store, ret_problem);
+    reader.iterations_max = iterations_max;
+    bool ok = load_text(&reader, values, TLS_KEYSTORE_KEY) &&
+              load_text(&reader, values, TLS_KEYSTORE_CHAIN);
+    store_reader_release(&reader);
+    tls_store_release(&store);
     return ok;
 }
 

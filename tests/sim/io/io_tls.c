@@ -3,6 +3,7 @@
  * release that speaks none takes for nonsense. Now and then a handshake fails.
  *
  * Clients speak without TLS: settings that ask for it are refused. */
+#include <chronik/io/tls_pem.h>
 #include <errno.h>
 #include <stdio.h>
 
@@ -37,6 +38,14 @@ struct tls *tls_client(const struct text values[TLS_SETTINGS], struct tls_proble
 {
     (void)values;
     return refuse(ret_problem);
+}
+
+bool tls_check_pem_key(const struct text values[TLS_SETTINGS], int iterations_max,
+                       struct tls_problem *ret_problem)
+{
+    (void)values, (void)iterations_max;
+    refuse(ret_problem);
+    return false;
 }
 
 struct tls *tls_node(void)

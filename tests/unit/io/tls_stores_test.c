@@ -84,7 +84,8 @@ static void keystores_open(void **state)
         { STORE("unicode.jks"), "pässwört", "鍵-🔑-secret", AUDIT },
         { STORE("unicode.jks"), "p\xe4ssw\xf6rt", "鍵-🔑-secret", AUDIT },
         { STORE("several.jks"), PASSWORD, NULL, SEVERAL },
-        { STORE("several.p12"), PASSWORD, "unused", SEVERAL },
+        { STORE("several.p12"), PASSWORD, "unused",
+          "audit middle root;partner middle root;shop;app middle root;" },
     };
     (void)state;
     expect_files(TLS_KEYSTORE_LOCATION, ATTEMPTS, countof(ATTEMPTS));
