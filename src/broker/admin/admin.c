@@ -40,6 +40,9 @@ static const char *admin_not_ready_reason(const struct broker *broker, bool has_
     if (broker->fencing.no_controller) {
         return "fenced: no contact with the controller";
     }
+    if (broker->first_user != NULL) {
+        return "creating the first user";
+    }
     return has_listener ? NULL : "waiting for a certificate: no client can connect";
 }
 
