@@ -427,6 +427,8 @@ const char *client_error_text(int error)
         return "the answer is too large";
     case -ENOKEY:
         return "the Kerberos login failed";
+    case -ENOLINK:
+        return "the Kerberos KDC cannot be reached";
     case -ENXIO:
         return "unknown node";
     case -EPROTO:

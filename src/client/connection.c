@@ -213,7 +213,7 @@ static void connection_ran_kerberos(void *arg, const struct kerberos_result *res
         char *problem = mem_sprintf("Kerberos: %.*s", TEXT_ARG(result->why));
         connection_set_problem(c, problem);
         free(problem);
-        connection_drop(c, -ENOKEY);
+        connection_drop(c, result->is_transient ? -ENOLINK : -ENOKEY);
         return;
     }
     if (result->status == KERBEROS_COMPLETE) {
@@ -420,7 +420,7 @@ void connection_drop(struct connection *c, int error)
     if (c->awaits_kerberos && error != -ECANCELED) { /* the broker may have timed out first */
         connection_set_problem(c, "Kerberos: no ticket came in time; check that the KDC runs, and "
                                   "its address in krb5.conf");
-        error = -ENOKEY;
+        error = -ENOLINK;
     }
     kerberos_exchange_close(c->kerberos);
     c->is_dropped = true;

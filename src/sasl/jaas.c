@@ -268,8 +268,11 @@ int jaas_load_file(const char *path, struct arena *arena, struct text *ret_file)
 struct text jaas_java_property(const char *java_options, const char *name)
 {
     char *flag = mem_sprintf("-D%s=", name);
-    const char *at = java_options != NULL ? strstr(java_options, flag) : NULL;
-    size_t skip = strlen(flag);
+    struct text value = TEXT_NULL;
+    for (const char *at = java_options; at != NULL && (at = strstr(at, flag)) != NULL;) {
+        at += strlen(flag);
+        value = text_part(at, strcspn(at, " \t\r\n")); /* the last one counts, as in Java */
+    }
     free(flag);
-    return at != NULL ? text_part(at + skip, strcspn(at + skip, " \t\r\n")) : TEXT_NULL;
+    return value;
 }

@@ -32,7 +32,7 @@ struct client_login {
     struct text user, password; /* user null: it does not log in */
     enum sasl_mechanism mechanism;
     bool is_token;             /* the user is a delegation token */
-    struct kerberos *kerberos; /* for GSSAPI, whose failures are -ENOKEY; else NULL */
+    struct kerberos *kerberos; /* GSSAPI only; it fails with -ENOKEY, or -ENOLINK without a KDC */
 };
 
 struct client_node;

@@ -80,6 +80,7 @@ enum kerberos_status {
 /* The views are valid during the callback, even if that closes the exchange. */
 struct kerberos_result {
     enum kerberos_status status;
+    bool is_transient; /* a client has failed for lack of a KDC, or with a ticket that it renews */
     struct bytes token;
     struct text user;           /* a listener's client; empty until it is known */
     struct text why;            /* of a failure, with its remedy */

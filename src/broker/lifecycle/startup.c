@@ -25,7 +25,7 @@ static void log_serving(struct broker *broker)
     bool needs_file = false;
     for (unsigned i = 0; i < broker->options->n_listeners; i++) {
         const struct options_listener *l = &broker->options->listeners[i];
-        needs_file = needs_file || l->mechanisms != 0;
+        needs_file = needs_file || (l->mechanisms & SASL_BY_PASSWORD) != 0;
         diag_info(broker->diag, DIAG_BROKER, "listening name=%s at=%s:%u advertised=%s:%u tls=%s",
                   l->name, l->host[0] ? l->host : "*", broker->ports[i], l->advertised_host,
                   l->advertised_port ? l->advertised_port : broker->ports[i],

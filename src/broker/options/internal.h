@@ -104,6 +104,9 @@ struct text options_of_mechanism(const struct options *o, const struct options_l
  * offers its other mechanisms only. */
 void options_derive_kerberos(struct options *o, struct options_listener *l, struct jaas jaas);
 
+/* For a listener without sasl.enabled.mechanisms, where Kafka would offer GSSAPI. */
+void options_warn_of_unused_keytab(struct options *o, const struct options_listener *l);
+
 /* Reads a listener's OAuth issuer; `jaas` is the parsed value of the setting `jaas_name`. */
 void options_derive_tokens(struct options *o, struct options_listener *l, const char *jaas_name,
                            const struct jaas *jaas);

@@ -78,6 +78,22 @@ static void kerberos_open_listener(struct options *o, struct options_listener *l
     buf_release(&why);
 }
 
+void options_warn_of_unused_keytab(struct options *o, const struct options_listener *l)
+{
+    const char *name;
+    struct arena arena = { 0 };
+    struct text line = options_of_listener(o, l, "gssapi.", SETTING_SASL_JAAS_CONFIG, &name);
+    bool is_in_line =
+        line.len > 0 && memmem(line.data, line.len, JAAS_KERBEROS, strlen(JAAS_KERBEROS)) != NULL;
+    if (is_in_line || kerberos_entry_in_file(o, l->name, &arena).data != NULL) {
+        options_log(o, DIAG_WARN,
+                    "listener %s has a " JAAS_KERBEROS ", but offers SCRAM by default, unlike "
+                    "Kafka: for Kerberos set sasl.enabled.mechanisms=GSSAPI",
+                    l->name);
+    }
+    arena_release(&arena);
+}
+
 void options_derive_kerberos(struct options *o, struct options_listener *l, struct jaas jaas)
 {
     struct arena arena = { 0 };

@@ -58,6 +58,10 @@ static void read_mechanisms(struct options *o, struct options_listener *l)
                 l->name, TEXT_ARG(word));
         }
     }
+    if (!text_starts_with(text_of(name), "listener.name.") &&
+        !options_is_set(o, SETTING_SASL_ENABLED_MECHANISMS)) {
+        options_warn_of_unused_keytab(o, l);
+    }
     if (l->mechanisms == 0 && !options_failed(o)) {
         options_refuse(o, name, "listener %s needs one: add SCRAM-SHA-512", l->name);
     }

@@ -156,6 +156,7 @@ static void exchange_deliver(uv_async_t *has_run)
 
     const struct kerberos_result result = {
         .status = x->status,
+        .is_transient = x->is_transient,
         .token = x->out.len > 0 ? buf_bytes(&x->out) : bytes_of("", 0),
         .user = text_of(x->user != NULL ? x->user : ""),
         .why = exchange_printable(&x->why),

@@ -68,6 +68,12 @@ static bool gssapi_check_layers(struct kerberos_exchange *x)
 
 /* ---- a client ---------------------------------------------------------------------------------*/
 
+static bool gssapi_kdc_is_down(krb5_error_code code)
+{
+    return code == KRB5_KDC_UNREACH || code == KRB5_REALM_CANT_RESOLVE ||
+           code == KRB5KDC_ERR_SVC_UNAVAILABLE;
+}
+
 /* Makes the ticket's token, which may ask the KDC; or checks the broker's proof. */
 static bool gssapi_initiate(struct kerberos_exchange *x)
 {
@@ -76,6 +82,7 @@ static bool gssapi_initiate(struct kerberos_exchange *x)
     bool is_first = x->context == GSS_C_NO_CONTEXT;
     gss_cred_id_t credentials = GSS_C_NO_CREDENTIAL;
     if (is_first && !gssapi_acquire(x, &credentials)) {
+        x->is_transient = gssapi_kdc_is_down(x->k->acquire_code);
         return false;
     }
     gss_buffer_desc text = { strlen(x->target), x->target };
@@ -91,10 +98,15 @@ static bool gssapi_initiate(struct kerberos_exchange *x)
     }
     bool ok = major == (is_first ? GSS_S_CONTINUE_NEEDED : GSS_S_COMPLETE);
     if (!ok) {
+        /* When the library cannot replace an expired ticket, it reports only the expiry. */
+        krb5_error_code code = (krb5_error_code)minor;
+        bool is_expired = code == KRB5KRB_AP_ERR_TKT_EXPIRED ||
+                          GSS_ROUTINE_ERROR(major) == GSS_S_CREDENTIALS_EXPIRED;
+        x->is_transient = gssapi_kdc_is_down(code) || (is_expired && x->k->has_keys);
         libkrb5_fail_gss(x->k, major, minor, &x->why);
-    }
-    if (!ok && (krb5_error_code)minor != KRB5_KDC_UNREACH) {
-        kerberos_forget_tickets(x->k);
+        if (!gssapi_kdc_is_down(code)) {
+            kerberos_forget_tickets(x->k);
+        }
     }
     gssapi_put_token(x, &out);
     lib->gss_release_name(&minor, &target);

@@ -202,7 +202,7 @@ void kerberos_forget_tickets(struct kerberos *k)
     atomic_store(&k->tickets_are_stale, true);
 }
 
-static bool kerberos_acquire_from(const struct kerberos *k, gss_key_value_element_desc *places,
+static bool kerberos_acquire_from(struct kerberos *k, gss_key_value_element_desc *places,
                                   unsigned n_places, struct buf *why,
                                   gss_cred_id_t *ret_credentials)
 {
@@ -219,6 +219,7 @@ static bool kerberos_acquire_from(const struct kerberos *k, gss_key_value_elemen
                                            ret_credentials, NULL, NULL);
     }
     bool ok = major == GSS_S_COMPLETE || libkrb5_fail_gss(k, major, minor, why);
+    k->acquire_code = ok ? 0 : (krb5_error_code)minor;
     lib->gss_release_name(&minor, &name);
     return ok;
 }

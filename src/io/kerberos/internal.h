@@ -87,11 +87,12 @@ struct kerberos {
     int replay_fd;              /* a listener's replay cache; else -1 */
 
     /* The thread's own. */
-    krb5_keytab keytab;    /* `keys` inside the library */
-    bool keytab_is_broken; /* the file was unusable at the last login */
-    uint64_t forgotten_ns; /* when the tickets were last dropped */
-    uint64_t failed_ns;    /* when the client last got no credentials */
-    struct buf failure;    /* why */
+    krb5_keytab keytab;           /* `keys` inside the library */
+    bool keytab_is_broken;        /* the file was unusable at the last login */
+    uint64_t forgotten_ns;        /* when the tickets were last dropped */
+    uint64_t failed_ns;           /* when the client last got no credentials */
+    struct buf failure;           /* why */
+    krb5_error_code acquire_code; /* of the last attempt to get credentials; 0: success */
 
     atomic_uint n_refs;
     atomic_bool tickets_are_stale;
@@ -138,6 +139,7 @@ struct kerberos_exchange {
     struct buf in, out, why, keytab_problem;
     char *user;
     enum kerberos_status status;
+    bool is_transient;
 
     /* The loop's. */
     void (*done)(void *arg, const struct kerberos_result *result); /* NULL: no step is awaited */
