@@ -250,6 +250,14 @@ groups:
       summary: "The temporary credentials of {{$labels.instance}} for the bucket are not renewed"
       description: "Its log says why the service that issues them fails."
       runbook: docs/operate/object-stores.md#credentials
+  - alert: ChronikdRemoteSasExpires
+    for: 5m
+    labels: {severity: warning}
+    expr: "chronikd_remote_sas_expire_seconds{job=\"chronikd\"} < 7 * 86400"
+    annotations:
+      summary: "The SAS of {{$labels.instance}} for the container expires in {{$value | humanizeDuration}}"
+      description: "Make a new one, and restart the nodes with it, one by one."
+      runbook: docs/operate/azure.md#credentials
   - alert: ChronikdRemoteBucketOnHold
     for: 1m
     labels: {severity: critical}

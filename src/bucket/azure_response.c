@@ -75,8 +75,9 @@ enum bucket_verdict azure_succeeded(struct bucket_op *op, struct http_response *
 
 /* ---- refusals ---------------------------------------------------------------------------------*/
 
-#define AZURE_DISABLED  "the account or the container is disabled: check the subscription"
-#define AZURE_IMMUTABLE "use a container without an immutability policy or a legal hold"
+#define AZURE_DISABLED    "the account or the container is disabled: check the subscription"
+#define AZURE_IMMUTABLE   "use a container without an immutability policy or a legal hold"
+#define AZURE_PERMISSIONS "make a SAS with the permissions read, write, delete and list"
 
 /* Without a remedy: it depends on the credentials. */
 static const struct cloud_error AZURE_ERRORS[] = {
@@ -90,6 +91,7 @@ static const struct cloud_error AZURE_ERRORS[] = {
     { "ResourceNotFound", -EACCES, 0, NULL },
     { "AuthorizationFailure", -EACCES, 0, NULL },
     { "AuthorizationPermissionMismatch", -EACCES, 0, NULL },
+    { "UnauthorizedBlobOverwrite", -EACCES, 0, AZURE_PERMISSIONS },
     { "AuthorizationResourceTypeMismatch", -EACCES, 0, "make a SAS for containers and objects" },
     { "AuthorizationServiceMismatch", -EACCES, 0, "make a SAS for the Blob service" },
     { "AuthorizationSourceIPMismatch", -EACCES, 0, "make a SAS for this machine's address" },
@@ -130,7 +132,7 @@ static const char *azure_denial_remedy(struct bucket_op *op, struct text code)
     }
     if (text_is(code, "AuthorizationPermissionMismatch")) {
         return credentials->keys.sas != NULL
-                   ? "make a SAS with the permissions read, write, delete and list"
+                   ? AZURE_PERMISSIONS
                    : "give the identity the role Storage Blob Data Contributor";
     }
     const char *remedy = "check that the identity is in the account's tenant";

@@ -313,12 +313,6 @@ void bucket_close(struct bucket *bucket)
 
 struct bucket_status bucket_status(const struct bucket *bucket)
 {
-    int64_t sas_expiry_ms = bucket->credentials.sas_expiry_ms;
-    uint64_t expires_ns = bucket->credentials.expires_ns;
-    if (sas_expiry_ms > 0) {
-        int64_t left_ms = max_i64(sas_expiry_ms - cloud_now_ms(bucket), 0);
-        expires_ns = loop_now_ns(bucket->loop) + ms_to_ns(left_ms);
-    }
     return (struct bucket_status){
         .checksum = bucket->checksum,
         .credentials = credentials_describe(&bucket->credentials),
@@ -326,8 +320,8 @@ struct bucket_status bucket_status(const struct bucket *bucket)
         .configured_region = bucket->api == &S3_API ? bucket->configured_region : "",
         .clock_offset_ms = bucket->clock_offset_ms,
         .now_ms = loop_wall_ms(bucket->loop),
-        .expires_ns = expires_ns,
-        .sas_expiry_ms = sas_expiry_ms,
+        .expires_ns = bucket->credentials.expires_ns,
+        .sas_expiry_ms = bucket->credentials.sas_expiry_ms,
         .is_exposed = bucket_url_is_exposed(&bucket->url),
     };
 }

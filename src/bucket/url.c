@@ -6,6 +6,8 @@
 enum { URL_HOST_MAX = 260, URL_BUCKET_MAX = 255, URL_PREFIX_MAX = 256 }; /* bytes */
 enum { URL_ACCOUNT_MAX = 24, URL_CONTAINER_MAX = 63 };
 
+#define URL_DATA_LAKE ".dfs.core.windows.net"
+
 static bool url_has_only(struct text t, const char *punctuation)
 {
     for (size_t i = 0; i < t.len; i++) {
@@ -115,6 +117,9 @@ static const char *url_parse_store(struct bucket_url url, struct text rest,
         url.host = text_cut(&rest, '/');
         if (url_host_name(url.host).data == NULL) {
             return "its host or port is not valid; in a URL an IPv6 address stands in brackets";
+        }
+        if (memmem(url.host.data, url.host.len, URL_DATA_LAKE, strlen(URL_DATA_LAKE)) != NULL) {
+            return "its host has the API of Data Lake Storage: write azure://ACCOUNT/CONTAINER";
         }
     }
     bool names_account = url.scheme == BUCKET_AZURE || url.has_account_in_path;

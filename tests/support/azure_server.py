@@ -117,7 +117,10 @@ class AzureServer(S3Server):
             if query["sig"] != sas_signature(query) or \
                     not query["st"] <= utc(self.now()) < query["se"]:
                 raise Refusal(403, "AuthenticationFailed")
-            if PERMISSIONS[request.kind] not in query["sp"]:
+            if request.kind == "PUT" and "c" in query["sp"] and "w" not in query["sp"]:
+                if request.key in self.objects:
+                    raise Refusal(403, "UnauthorizedBlobOverwrite")
+            elif PERMISSIONS[request.kind] not in query["sp"]:
                 raise Refusal(403, "AuthorizationPermissionMismatch")
         elif not self.is_public:
             raise Refusal(404, "ResourceNotFound")

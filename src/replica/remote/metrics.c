@@ -148,8 +148,17 @@ static void remote_collect(struct buf *out, void *arg)
         remote_leaders_memory(storage) + storage->block_bytes + storage->manifest_bytes;
     remote_write_gauge(out, "chronikd_remote_memory_bytes",
                        "Memory of uploads, downloads and manifests.", (double)memory);
-    uint64_t expires_ns = storage->bucket != NULL ? bucket_status(storage->bucket).expires_ns : 0;
-    if (expires_ns > 0) {
+    if (storage->bucket == NULL) {
+        return;
+    }
+    struct bucket_status status = bucket_status(storage->bucket);
+    uint64_t expires_ns = status.expires_ns;
+    if (status.sas_expiry_ms > 0) {
+        int64_t left_ms = status.sas_expiry_ms - status.now_ms - status.clock_offset_ms;
+        remote_write_gauge(out, "chronikd_remote_sas_expire_seconds",
+                           "Time until the container's shared access signature expires.",
+                           (double)max_i64(left_ms, 0) / 1000);
+    } else if (expires_ns > 0) {
         remote_write_gauge(out, "chronikd_remote_credentials_expire_seconds",
                            "Time until the bucket's temporary credentials expire.",
                            (double)(expires_ns - min_u64(remote_now(storage), expires_ns)) /

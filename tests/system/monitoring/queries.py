@@ -13,9 +13,6 @@ from s3_server import S3Server
 CHOSEN = {"$job": "chronikd", "$__rate_interval": "1m", "$topic": ".*", "$group": ".*",
           "$node": ".*"}
 
-# Nothing is there without them.
-NEEDS = {"chronikd_certificate_expiry_seconds": "a listener that speaks TLS"}
-
 
 @dataclasses.dataclass
 class Query:

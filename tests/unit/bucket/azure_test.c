@@ -52,6 +52,7 @@ static void each_form_of_url_leads_to_its_container(void **state)
         "azure://account/records/a./b",
         "azure+http://store.test/records",
         "https://account-secondary.blob.core.windows.net/records",
+        "https://account.dfs.core.windows.net/records",
     };
     for (size_t i = 0; i < countof(WRONG); i++) {
         assert_int_equal(open_url(WRONG[i]), -EINVAL);

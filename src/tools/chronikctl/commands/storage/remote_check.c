@@ -2,6 +2,7 @@
  * It writes a few small objects under the prefix, and deletes them. */
 #include "remote.h"
 
+#include <chronik/bucket/url.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -129,10 +130,21 @@ static bool trial_write(struct trial *trial, bool is_folder)
     if (!trial_succeeds(trial, "write")) {
         return false;
     }
+    /* Azure has a permission that only creates objects, but a repeated write replaces one. */
+    struct bucket_url url;
+    if (bucket_url_parse(text_of(trial->options.url), &url) == NULL && url.account.len > 0) {
+        struct slice first = { NULL, bytes_part(trial->content, 0, 1) };
+        bucket_put(trial->bucket, &trial->req, trial->key, first, trial_done);
+        if (!trial_succeeds(trial, "write")) {
+            return false;
+        }
+    }
     uint64_t began_ns = loop_clock_ns(ctl->admin.loop);
     bucket_put(trial->bucket, &trial->req, trial->key, (struct slice){ NULL, trial->content },
                trial_done);
     if (!trial_succeeds(trial, "write")) {
+        bucket_delete(trial->bucket, &trial->req, trial->key, trial_done);
+        trial_wait(trial);
         return false;
     }
     trial_row(trial, "write", "ok", "%zu bytes in %" PRIu64 " ms", trial->content.len,
