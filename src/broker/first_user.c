@@ -187,6 +187,11 @@ static int first_user_listener(const struct options *options)
     return found;
 }
 
+bool first_user_has_file(const struct options *options)
+{
+    return options->first_user.name == NULL && first_user_listener(options) >= 0;
+}
+
 void first_user_start(struct broker *broker)
 {
     const struct options *options = broker->options;

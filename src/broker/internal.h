@@ -91,6 +91,9 @@ int join_server_receive(struct join_server *server, struct bytes frame);
  * (first_user.c). */
 void first_user_start(struct broker *broker);
 
+/* Returns true if the first user is made up, and written to admin.properties. */
+bool first_user_has_file(const struct options *options);
+
 /* Responds with all metrics, asynchronously (admin/scrape.c); with `each`, per partition.
  * scrapes_end() drops the requests that are still pending. */
 void scrape_start(struct broker *broker, struct http_request *request, bool each);
@@ -100,6 +103,7 @@ void scrapes_end(struct broker *broker);
  * begins to serve when they are adopted. report_note_adopted() marks Kafka's metadata log as used
  * up. report_name_missing() appends the voters that have not registered yet, such as "2, 3". */
 void report_start(struct broker *broker);
+void report_retry(struct timer *timer);
 
 /* Returns the path of Apache Kafka's metadata log, beside raft/; the caller frees it. */
 char *report_kafka_dir(const struct broker *broker);

@@ -127,6 +127,48 @@ static void watchdog_explain_election(const struct broker *broker, struct buf *t
     }
 }
 
+static void watchdog_explain_adoption(const struct broker *broker, struct buf *to)
+{
+    struct buf missing = { 0 };
+    report_name_missing(broker, &missing);
+    if (missing.len == 0) {
+        watchdog_name_absent(broker, &missing);
+    }
+    if (missing.len == 0) {
+        buf_printf(to, "waiting until the topics in the log directories are adopted");
+    } else {
+        buf_printf(
+            to,
+            "topics in the log directories are adopted when all nodes have started; missing: %.*s",
+            (int)missing.len, (char *)missing.data);
+    }
+    buf_release(&missing);
+}
+
+static void watchdog_explain(const struct broker *broker, struct buf *to)
+{
+    struct buf detail = { 0 };
+    if (broker->state == BROKER_RECOVERING) {
+        buf_printf(to, "the log directory is being recovered");
+    } else if (broker->membership.join_client != NULL) {
+        watchdog_explain_join(broker, to);
+    } else if (timer_is_set(&broker->directories.report_again)) {
+        buf_printf(to, "the disk of %s is full; free space", broker->options->data_dir);
+    } else if (broker->restore != NULL) {
+        buf_printf(to, "the cluster is being restored from the bucket");
+    } else if (broker->state == BROKER_JOINING) {
+        buf_printf(to, "waiting for a leader of the metadata group (if most voters are lost for "
+                       "good, see docs/operate/troubleshooting.md)");
+    } else {
+        watchdog_explain_adoption(broker, to);
+    }
+    if (broker->state == BROKER_JOINING && broker->membership.join_client == NULL) {
+        watchdog_explain_election(broker, &detail);
+        buf_put(to, detail.data, detail.len);
+    }
+    buf_release(&detail);
+}
+
 static void watchdog_expired(struct timer *timer)
 {
     struct broker *broker = container_of(timer, struct broker, watchdog);
@@ -136,30 +178,11 @@ static void watchdog_expired(struct timer *timer)
         loop_stop(broker->loop);
         return;
     }
-    struct buf missing = { 0 };
-    if (broker->state == BROKER_REPORTING && broker->restore == NULL) {
-        report_name_missing(broker, &missing);
-        if (missing.len == 0) {
-            watchdog_name_absent(broker, &missing);
-        }
-    } else if (broker->membership.join_client != NULL) {
-        watchdog_explain_join(broker, &missing);
-    } else if (broker->state == BROKER_JOINING) {
-        watchdog_explain_election(broker, &missing);
-    }
-    diag_warn(
-        broker->diag, DIAG_BROKER, "not serving yet: %s%.*s",
-        broker->state == BROKER_RECOVERING       ? "the log directory is being recovered"
-        : broker->membership.join_client != NULL ? ""
-        : broker->restore != NULL                ? "the cluster is being restored from the bucket"
-        : broker->state == BROKER_JOINING
-            ? "waiting for a leader of the metadata group (if most voters are lost for good, "
-              "see docs/operate/troubleshooting.md)"
-        : missing.len == 0
-            ? "waiting until the topics in the log directories are adopted"
-            : "topics in the log directories are adopted when all nodes have started; missing: ",
-        (int)missing.len, (char *)missing.data);
-    buf_release(&missing);
+    struct buf reason = { 0 };
+    watchdog_explain(broker, &reason);
+    diag_warn(broker->diag, DIAG_BROKER, "not serving yet: %.*s", (int)reason.len,
+              (char *)reason.data);
+    buf_release(&reason);
     timer_set_in(timer, COMPLAIN_S * NS_PER_S);
 }
 
@@ -304,6 +327,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     cluster_ca_init(broker);
     list_init(&broker->membership.writes);
     timer_init(&broker->membership.save_again, broker->loop, cluster_save_dismissal);
+    timer_init(&broker->directories.report_again, broker->loop, report_retry);
     list_init(&broker->scrapes);
     fencing_init(broker);
     readiness_init(broker);

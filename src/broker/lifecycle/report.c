@@ -408,13 +408,20 @@ static void report_loaded(struct job *job)
         return;
     }
     report_release(report);
-    if (error != -ECANCELED) {
+    if (file_error_is_full(error)) {
+        timer_set_in(&broker->directories.report_again, NS_PER_S);
+    } else if (error != -ECANCELED) {
         broker_fail_write(broker, error);
     }
 }
 
 void report_start(struct broker *broker)
 {
+    if (report_unknown_stores(broker) == 0) {
+        report_note_adopted(broker);
+        stray_logs_move(broker, NULL);
+        return;
+    }
     struct report *report = mem_zalloc(sizeof *report);
     report->broker = broker;
     report->kafka_dir = report_kafka_dir(broker);
@@ -424,6 +431,11 @@ void report_start(struct broker *broker)
             (report->stores >> i & 1) && store_recovery(broker->stores.items[i])->logs > 0;
     }
     job_start(broker->loop, &report->job, load_kafka, report_loaded);
+}
+
+void report_retry(struct timer *timer)
+{
+    report_start(container_of(timer, struct broker, directories.report_again));
 }
 
 void report_name_missing(const struct broker *broker, struct buf *to)

@@ -154,6 +154,7 @@ void broker_stop(struct broker *broker)
     }
     diag_info(broker->diag, DIAG_BROKER, "stopping");
     timer_cancel(&broker->membership.save_again);
+    timer_cancel(&broker->directories.report_again);
     if (!broker->restarts) {
         process_notify("STOPPING=1");
     }

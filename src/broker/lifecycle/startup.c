@@ -22,10 +22,8 @@ static uint64_t far_deadline(const struct broker *broker)
 static void log_serving(struct broker *broker)
 {
     const struct store_recovery *recovery = store_recovery(broker->store);
-    bool needs_file = false;
     for (unsigned i = 0; i < broker->options->n_listeners; i++) {
         const struct options_listener *l = &broker->options->listeners[i];
-        needs_file = needs_file || (l->mechanisms & SASL_BY_PASSWORD) != 0;
         diag_info(broker->diag, DIAG_BROKER, "listening name=%s at=%s:%u advertised=%s:%u tls=%s",
                   l->name, l->host[0] ? l->host : "*", broker->ports[i], l->advertised_host,
                   l->advertised_port ? l->advertised_port : broker->ports[i],
@@ -39,7 +37,7 @@ static void log_serving(struct broker *broker)
               (loop_clock_ns(broker->loop) - broker->started_ns) / NS_PER_MS,
               recovery->duration_ns / NS_PER_MS,
               loop_backend(broker->loop) == LOOP_URING ? "io_uring" : "threads");
-    if (needs_file) {
+    if (first_user_has_file(broker->options)) {
         diag_info(broker->diag, DIAG_BROKER,
                   "clients have to log in; the first node's data directory has admin.properties, "
                   "which creates settings for other users: "
@@ -138,12 +136,7 @@ static void report_or_serve(struct broker *broker)
         broker->replicas.returned |=
             (unknown >> i & 1) != 0 && !store_recovery(broker->stores.items[i])->fresh;
     }
-    if (unknown == 0) {
-        report_note_adopted(broker);
-        stray_logs_move(broker, NULL);
-    } else {
-        report_start(broker);
-    }
+    report_start(broker);
 }
 
 static void stamp_directories(struct broker *broker)
