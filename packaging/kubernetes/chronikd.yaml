@@ -92,7 +92,11 @@ kind: StatefulSet
 metadata:
   name: chronikd
   annotations:
+    chronikd/chart: chronikd
     chronikd/storage: disks=1 size=20Gi className=
+    chronikd/bucket.url: ""
+    chronikd/existingSecret: "chronikd"
+    chronikd/secure: "false"
 spec:
   serviceName: chronikd
   replicas: 3
@@ -148,9 +152,11 @@ spec:
               #!/bin/sh
               # Starts the node of a pod.
               set -euf
+              flags=$(cat "/etc/chronikd/flags/$POD" 2>/dev/null) || true
+              id=$(sed -n 's/^node\.id=//p' /var/lib/chronikd/meta.properties 2>/dev/null) || true
               # Pods 0 to 2 found the cluster. The others join it and get an id from it, since the id of a
-              # removed node is never used again.
-              if [ "$INDEX" -ge 3 ]; then
+              # removed node is never used again. So does the successor of a removed founder.
+              if [ "$INDEX" -ge 3 ] || [ "${id:-$INDEX}" != "$INDEX" ] || [ "${flags#*--join}" != "$flags" ]; then
                   seeds=$(echo "$CHRONIKD_CONTROLLER_QUORUM_VOTERS" | sed 's/[0-9]@//g')
                   export CHRONIKD_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS="$seeds"
                   unset CHRONIKD_NODE_ID CHRONIKD_CONTROLLER_QUORUM_VOTERS
@@ -163,7 +169,6 @@ spec:
                   mkdir -p "$XDG_CONFIG_HOME/chronikctl"
                   echo "$ADMIN_PROPERTIES" >"$XDG_CONFIG_HOME/chronikctl/$CHRONIK_PROFILE.properties"
               fi
-              flags=$(cat "/etc/chronikd/flags/$POD" 2>/dev/null) || true
               # shellcheck disable=SC2086 # several words
               exec chronikd "$@" $flags
             - start

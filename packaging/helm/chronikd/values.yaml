@@ -51,7 +51,9 @@ bucket:
   # A secret whose keys become variables: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,
   # AZURE_STORAGE_KEY, or AZURE_STORAGE_SAS_TOKEN.
   credentialsSecret: ""
-  restore: false # empty volumes begin with the bucket's backup, and replace its cluster
+  # Empty volumes begin with the bucket's backup. "copy" leaves the old cluster alone; "take"
+  # replaces it, even if it still runs.
+  restore: ""
 
 # The schema registry, on port 8081.
 registry:

@@ -21,6 +21,13 @@
 {{ with .Values.storage }}disks={{ .disks }} size={{ .size }} className={{ .className }}{{ end }}
 {{- end }}
 
+{{/* The values that an upgrade changes only after a confirmation. */}}
+{{- define "chronikd.guarded" -}}
+bucket.url: {{ .Values.bucket.url | default "" | quote }}
+existingSecret: {{ include "chronikd.secretName" . | quote }}
+secure: {{ quote .Values.secure }}
+{{- end }}
+
 {{/* 16 bytes in base64: the last character has only two bits. */}}
 {{- define "chronikd.newClusterId" -}}
 {{ randAlphaNum 21 }}A

@@ -14,6 +14,25 @@
   {{- end }}
 {{- end }}
 
+{{- /* A parent chart may have this one several times, under other names. */}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+  {{- $release := dig "metadata" "annotations" "meta.helm.sh/release-name" "" . }}
+  {{- $chart := dig "metadata" "annotations" "chronikd/chart" "" . }}
+  {{- if and (eq $release $.Release.Name) (eq $chart $.Chart.Name) (ne .metadata.name $name) }}
+    {{- fail (print "fullnameOverride: set it to " .metadata.name ". The name " $name " would "
+          "replace the running cluster with an empty one") }}
+  {{- end }}
+{{- end }}
+
+{{- range $value, $wanted := include "chronikd.guarded" . | fromYaml }}
+  {{- $current := dig "metadata" "annotations" (print "chronikd/" $value) "" $set }}
+  {{- if and $current (ne $current $wanted) }}
+    {{- fail (print $value ": the cluster runs with " $current ". Give all values again, or "
+          "--reuse-values. If the change is intended, first run:"
+          $kubectl " annotate statefulset " $name " chronikd/" $value "-") }}
+  {{- end }}
+{{- end }}
+
 {{- if $secret }}
   {{- range .Values.secure | ternary (list "cluster" "password") (list "cluster") }}
     {{- if not (dig "data" . "" $secret) }}
@@ -43,6 +62,10 @@
 {{- end }}
 
 {{- if $set }}
+  {{- if and .Values.bucket.restore (not (first $set.spec.template.spec.containers).args) }}
+    {{- fail (print "bucket.restore: " $name " exists, and only empty volumes can be restored. See "
+          "\"All volumes are lost\" in docs/operate/kubernetes.md") }}
+  {{- end }}
   {{- $wanted := include "chronikd.storage" . }}
   {{- $current := dig "metadata" "annotations" "chronikd/storage" $wanted $set }}
   {{- if ne $current $wanted }}
@@ -68,7 +91,7 @@
   {{- if and $isLeftOver .Values.bucket.url (not .Values.bucket.restore) }}
     {{- $patch := dict "stringData" (dict "id" (include "chronikd.newClusterId" .)) | toJson }}
     {{- fail (print "bucket.restore: the secret " $name " is left of a cluster whose volumes are "
-          "gone. Give it a new cluster id. Then set bucket.restore=true to get the bucket's "
+          "gone. Give it a new cluster id. Then set bucket.restore=take to get the bucket's "
           "topics, or existingSecret=" $name " to begin empty:"
           $kubectl " patch secret " $name " -p '" $patch "'") }}
   {{- end }}

@@ -33,6 +33,8 @@ spec:
             - {name: CHRONIKD_NODE_ID, value: "0"}
             - {name: CHRONIKD_CLUSTER_SECRET, value: only for the check of the settings}
             - {name: ADMIN_PASSWORD, value: unused}
+            # EKS names its endpoint only in the pods of the nodes' service account.
+            - {name: AWS_CONTAINER_CREDENTIALS_RELATIVE_URI, value: /unused}
           {{- include "chronikd.env" . | trimPrefix "\n" | nindent 10 }}
         - name: replicas
           {{- include "chronikd.container" . | nindent 10 }}

@@ -6,7 +6,11 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   annotations:
+    chronikd/chart: {{ .Chart.Name }}
     chronikd/storage: {{ include "chronikd.storage" . }}
+    {{- range $value, $current := include "chronikd.guarded" . | fromYaml }}
+    chronikd/{{ $value }}: {{ quote $current }}
+    {{- end }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.replicas }}
@@ -55,8 +59,8 @@ spec:
         - name: chronikd
           {{- include "chronikd.container" . | nindent 10 }}
           {{- include "chronikd.command" (list . "start") | nindent 10 }}
-          {{- if .Values.bucket.restore }}
-          args: [--restore, {{ quote .Values.bucket.url }}, --take, --yes]
+          {{- with .Values.bucket.restore }}
+          args: [--restore, {{ quote $.Values.bucket.url }}, --yes{{ if eq . "take" }}, --take{{ end }}]
           {{- end }}
           env:
             - name: POD
