@@ -59,9 +59,9 @@ static int recover_claim(const char *dir, struct store_identity *ret_identity,
         code = recover_refuse(
             EXIT_STORAGE,
             mem_sprintf("%s is not the directory of a node: name it with --data-dir", dir));
-    } else if (!process_owns(dir)) {
-        process_explain_access(dir, -EPERM, &hint);
-        code = recover_refuse(EXIT_STORAGE, mem_sprintf("run this as the user of %s%.*s", dir,
+    } else if (!process_owns(meta)) { /* the root of a volume may belong to another user */
+        process_explain_access(meta, -EPERM, &hint);
+        code = recover_refuse(EXIT_STORAGE, mem_sprintf("run this as the user of %s%.*s", meta,
                                                         (int)hint.len, (const char *)hint.data));
     } else if (file_lock(lock, 0, ret_lock) != 0) {
         code = recover_refuse(EXIT_STORAGE,
