@@ -102,6 +102,7 @@ spec:
   replicas: 3
   # All at once: none is ready alone. Updates still go node by node.
   podManagementPolicy: Parallel
+  minReadySeconds: 40
   selector:
     matchLabels: {app: chronikd}
   template:
@@ -193,6 +194,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: CHRONIKD_ADVERTISED_LISTENERS
               value: "PLAINTEXT://$(POD).chronikd.$(NAMESPACE).svc:9092"
+            - name: CHRONIKD_LEADER_REBALANCE_DELAY_MS
+              value: "40000"
             - name: CHRONIKD_CONTROLLER_QUORUM_VOTERS
               value: "0@chronikd-0.chronikd.$(NAMESPACE).svc:9093, 1@chronikd-1.chronikd.$(NAMESPACE).svc:9093, 2@chronikd-2.chronikd.$(NAMESPACE).svc:9093"
             - name: CHRONIKD_LISTENERS

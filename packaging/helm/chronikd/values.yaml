@@ -31,6 +31,10 @@ spread:
   zones: preferred # the same number of nodes in each zone
   machines: preferred # one node on a machine
 
+# A new pod has a new address. For this long it gets no leadership back, and the next pod is not
+# restarted. CoreDNS keeps the old address for up to 30 s.
+dnsDelaySeconds: 40
+
 # A second listener, EXTERNAL, with a service for each node.
 external:
   enabled: false

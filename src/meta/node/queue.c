@@ -23,9 +23,6 @@
 
 enum {
     WAIT_TIMEOUT_S = 5, /* for voters that have never registered, and for reports of log ends */
-    /* After the last replica came in sync; in a rolling restart, moving leaders twice for each node
-     * would delay producers. */
-    BALANCE_SOON_S = 5,
     ENTRY_CHANGES_MAX = 5000, /* of partitions; every node applies an entry in one turn */
 };
 
@@ -57,6 +54,14 @@ static void balance(struct meta *meta)
 static void replicas_are_in_sync(struct timer *timer)
 {
     balance(container_of(timer, struct meta, queue.balance_soon));
+}
+
+/* The delay keeps a rolling restart from moving leaders twice for each node. */
+static void schedule_balance_soon(struct meta *meta)
+{
+    struct config_layers layers = controller_layers(&meta->controller);
+    int64_t delay_ms = config_number(&layers, SETTING_CHRONIK_LEADER_REBALANCE_DELAY_MS);
+    timer_set_in(&meta->queue.balance_soon, ms_to_ns(delay_ms));
 }
 
 static void schedule_balance(struct meta *meta)
@@ -238,7 +243,7 @@ void meta_controller_role(struct meta *meta)
         meta->queue.controller_term = meta->role.term;
         meta->queue.role_logged = meta->queue.level_logged = false;
         controller_forget(c);
-        timer_set_in(&meta->queue.balance_soon, BALANCE_SOON_S * NS_PER_S);
+        schedule_balance_soon(meta);
         schedule_balance(meta);
     }
     if (meta->role.ready && !meta->queue.role_logged) {
@@ -451,7 +456,7 @@ void meta_controller_work(struct meta *meta)
             timer_cancel(&meta->queue.ends_timeout);
         }
         if (c->balance_soon) {
-            timer_set_in(&meta->queue.balance_soon, BALANCE_SOON_S * NS_PER_S);
+            schedule_balance_soon(meta);
         }
         c->balance_soon = false;
 

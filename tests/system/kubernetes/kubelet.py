@@ -5,6 +5,7 @@ limit and probes. A new pod gets a new address on a bridge; names are lines of a
 Network policies are not enforced. It needs network and mount namespaces of its own."""
 
 import base64
+import collections
 import http.server
 import itertools
 import os
@@ -190,6 +191,8 @@ class Kubelet:
         self.api, self.work = api, api.work
         self.pods = {}  # all that ever ran, by UID
         self.numbers = itertools.count(2)
+        self.dns_cache_s = 0  # for so long a name keeps its old address
+        self.unpublished = collections.deque()  # of (time, lines)
         self.stopping = threading.Event()
         self.load(image)
         run("ip", "link", "add", "name", "pods", "address", "02:00:00:00:00:01", "up", "type",
@@ -261,7 +264,10 @@ class Kubelet:
                                                   NAMESPACE))
             if HOSTNAME in metadata.get("annotations", {}):
                 lines.append("%s %s" % (pod.address, metadata["annotations"][HOSTNAME]))
-        os.pwrite(self.hosts, "\n".join(lines).ljust(2048, "\n").encode(), 0)
+        self.unpublished.append((time.monotonic() + self.dns_cache_s, lines))
+        while self.unpublished and self.unpublished[0][0] <= time.monotonic():
+            _, lines = self.unpublished.popleft()
+            os.pwrite(self.hosts, "\n".join(lines).ljust(2048, "\n").encode(), 0)
 
     def provision(self, claim):
         metadata = claim["metadata"]

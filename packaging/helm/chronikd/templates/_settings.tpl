@@ -11,6 +11,9 @@ controller.quorum.voters: >-
   2@{{ $name }}-2.{{ $domain }}:9093
 log.dirs: /var/lib/chronikd
   {{- range untilStep 1 (int .Values.storage.disks) 1 }},/var/lib/chronikd{{ . }}{{ end }}
+{{- with .Values.dnsDelaySeconds }}
+chronik.leader.rebalance.delay.ms: {{ mul . 1000 | quote }}
+{{- end }}
 
 {{- with .Values.external }}
 {{- if .enabled }}

@@ -16,6 +16,7 @@ spec:
   replicas: {{ .Values.replicas }}
   # All at once: none is ready alone. Updates still go node by node.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ int .Values.dnsDelaySeconds }}
   selector:
     matchLabels: {app: {{ $name }}}
   template:
