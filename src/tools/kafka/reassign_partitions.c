@@ -167,17 +167,23 @@ static bool reassign_read_cluster(struct kafka *k, struct reassign *r)
     return r->moves != NULL;
 }
 
-static bool reassign_is_moving(const struct reassign *r, const struct reassign_part *part)
+static const struct list_partition_reassignments_response_partition *
+reassign_find_move(const struct reassign *r, struct text name, int32_t partition)
 {
     for (int32_t t = 0; t < r->moves->n_topics; t++) {
         const struct list_partition_reassignments_response_topic *topic = &r->moves->topics[t];
-        for (int32_t p = 0; text_equal(topic->name, part->name) && p < topic->n_partitions; p++) {
-            if (topic->partitions[p].partition_index == part->partition) {
-                return true;
+        for (int32_t p = 0; text_equal(topic->name, name) && p < topic->n_partitions; p++) {
+            if (topic->partitions[p].partition_index == partition) {
+                return &topic->partitions[p];
             }
         }
     }
-    return false;
+    return NULL;
+}
+
+static bool reassign_is_moving(const struct reassign *r, const struct reassign_part *part)
+{
+    return reassign_find_move(r, part->name, part->partition) != NULL;
 }
 
 /* ---- throttles --------------------------------------------------------------------------------*/
@@ -500,6 +506,25 @@ static void reassign_execute(struct kafka *k, struct reassign *r)
     }
 }
 
+/* The replicas that a cancelled reassignment was adding leave their brokers, and their moves end
+ * with them. A broker may still list one for a moment. */
+static bool reassign_cancel_dirs(struct kafka *k, struct reassign *r)
+{
+    if (!dir_moves_describe(k, &r->dirs)) {
+        return false;
+    }
+    for (struct dir_move *move = r->dirs.items; move < r->dirs.items + r->dirs.n; move++) {
+        const struct list_partition_reassignments_response_partition *p =
+            reassign_find_move(r, move->topic, move->partition);
+        for (int32_t i = 0; p != NULL && i < p->n_adding_replicas; i++) {
+            if (p->adding_replicas[i] == move->node) {
+                move->future = TEXT_NULL;
+            }
+        }
+    }
+    return dir_moves_cancel(k, &r->dirs);
+}
+
 static void reassign_cancel(struct kafka *k, struct reassign *r)
 {
     struct buf *out = &k->shell.out;
@@ -523,8 +548,7 @@ static void reassign_cancel(struct kafka *k, struct reassign *r)
     } else {
         return;
     }
-    if (dir_moves_describe(k, &r->dirs) && dir_moves_cancel(k, &r->dirs) &&
-        !kafka_has(k, "preserve-throttles")) {
+    if (reassign_cancel_dirs(k, r) && !kafka_has(k, "preserve-throttles")) {
         reassign_clear_throttles(k, r);
     }
 }
