@@ -410,6 +410,11 @@ const char *client_kerberos_problem(const struct client *client)
     return client_error_text(-ENOKEY);
 }
 
+bool client_error_is_final(int error)
+{
+    return error == -EACCES || error == -ENOKEY || error == -EPROTONOSUPPORT;
+}
+
 const char *client_error_text(int error)
 {
     switch (error) {

@@ -71,7 +71,7 @@ static void member_retry(struct member *member, void (*next)(struct member *memb
     uint64_t now_ns = loop_now_ns(member->client->loop);
     member->failing_since_ns = member->failing_since_ns != 0 ? member->failing_since_ns : now_ns;
     bool is_late = now_ns - member->failing_since_ns > MEMBER_TIMEOUT_MS * NS_PER_MS;
-    if (is_late || problem == -EACCES || problem == -ENOKEY || problem == -EPROTONOSUPPORT) {
+    if (is_late || client_error_is_final(problem)) {
         member_fail(member, error, problem);
     } else {
         member->next = next;

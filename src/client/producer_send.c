@@ -106,7 +106,7 @@ static void producer_retry(struct producer *producer, int32_t partition, enum ka
     p->is_waiting = true;
     batch->failing_since_ns = batch->failing_since_ns != 0 ? batch->failing_since_ns : now_ns;
     if (now_ns - batch->failing_since_ns > producer->options.timeout_ms * NS_PER_MS ||
-        problem == -EACCES || problem == -ENOKEY || problem == -EPROTONOSUPPORT) {
+        client_error_is_final(problem)) {
         producer_fail(producer, partition, error, problem);
         return;
     }

@@ -322,8 +322,7 @@ static void reader_scan_response(struct reader_fetch *fetch, const struct fetch_
 static void reader_lost_node(struct reader_fetch *fetch, enum kafka_error error, int problem)
 {
     struct reader *reader = fetch->node->reader;
-    if (problem == -EMSGSIZE || problem == -EACCES || problem == -ENOKEY ||
-        problem == -EPROTONOSUPPORT) {
+    if (problem == -EMSGSIZE || client_error_is_final(problem)) {
         reader_fail(reader, NULL, error, problem == -EMSGSIZE ? -EFBIG : problem);
     }
     for (size_t i = 0; i < fetch->n_entries && !reader->is_over; i++) {

@@ -149,4 +149,7 @@ void client_wait(struct client *client);
 /* Describes the error of a call: "connection refused". */
 const char *client_error_text(int error);
 
+/* Returns true if a retry cannot help: the login or the protocol was refused. */
+bool client_error_is_final(int error);
+
 #endif

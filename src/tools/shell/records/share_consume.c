@@ -55,8 +55,7 @@ static void *share_call(struct share_consumer *s, const struct wire_api *api, in
     struct client_call call = { .api = api, .request = request, .node = node, .arena = arena };
     client_begin(shell->admin->client, &call);
     client_wait(shell->admin->client);
-    if (call.error == -EPROTONOSUPPORT || call.error == -EACCES || call.error == -ENOKEY ||
-        call.error == -EMSGSIZE) {
+    if (client_error_is_final(call.error) || call.error == -EMSGSIZE) {
         admin_response(shell->admin, &call);
     }
     if (call.error != 0) {
