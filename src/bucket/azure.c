@@ -52,8 +52,7 @@ static void azure_sign(const struct bucket_op *op, struct azure_request *request
     buf_printf(&request->headers, "authorization:SharedKey %.*s:", TEXT_ARG(account));
     base64_encode(&request->headers, bytes_of(mac, sizeof mac));
     buf_put_u8(&request->headers, '\n');
-    crypto_wipe(key.data, key.len);
-    buf_release(&key);
+    crypto_wipe_buf(&key);
     buf_release(&text);
 }
 

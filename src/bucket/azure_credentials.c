@@ -16,10 +16,7 @@ static bool azure_take_key(struct credentials *credentials, const char *key)
 {
     struct buf decoded = { 0 };
     bool ok = base64_decode(&decoded, text_of(key));
-    if (decoded.len > 0) {
-        crypto_wipe(decoded.data, decoded.len);
-    }
-    buf_release(&decoded);
+    crypto_wipe_buf(&decoded);
     credentials->keys.secret = ok ? mem_strdup(key) : NULL;
     return ok;
 }

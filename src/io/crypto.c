@@ -68,6 +68,14 @@ void crypto_wipe(void *secret, size_t len)
     OPENSSL_cleanse(secret, len);
 }
 
+void crypto_wipe_buf(struct buf *secret)
+{
+    if (secret->cap > 0) {
+        crypto_wipe(secret->data, secret->cap);
+    }
+    buf_release(secret);
+}
+
 /* ---- authenticated encryption -----------------------------------------------------------------*/
 
 /* Sealed data is the salt, the ciphertext, then the tag. */

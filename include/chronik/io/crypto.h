@@ -16,6 +16,9 @@ bool crypto_equal(const void *a, const void *b, size_t len);
 /* Overwrites a secret that is not needed any more. */
 void crypto_wipe(void *secret, size_t len);
 
+/* Overwrites a buffer, also beyond its length, and releases it. */
+void crypto_wipe_buf(struct buf *secret);
+
 /* SHA-256 and SHA-512. Digests, MACs and derived keys have crypto_hash_len() bytes. */
 enum crypto_hash { CRYPTO_HASH_256, CRYPTO_HASH_512 };
 enum { CRYPTO_HASH_MAX = 64 };

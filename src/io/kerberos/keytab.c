@@ -11,14 +11,6 @@
 
 enum { KEYTAB_KEY_HEAD = 10 };
 
-static void keytab_wipe(struct buf *keys)
-{
-    if (keys->len > 0) {
-        crypto_wipe(keys->data, keys->len);
-    }
-    buf_release(keys);
-}
-
 /* Returns true if the library knows the key's type, and the length fits that. */
 static bool keytab_key_is_usable(const struct kerberos *k, const krb5_keyblock *key)
 {
@@ -122,7 +114,7 @@ bool keytab_refresh(struct kerberos *k, struct buf *why)
 {
     struct buf keys = { 0 };
     if (k->keytab_path != NULL && !keytab_read(k, &keys, why)) {
-        keytab_wipe(&keys);
+        crypto_wipe_buf(&keys);
         return false;
     }
     if (keys.len > 0 && !bytes_equal(buf_bytes(&keys), buf_bytes(&k->keys))) {
@@ -131,7 +123,7 @@ bool keytab_refresh(struct kerberos *k, struct buf *why)
         k->keys = keys;
         uv_mutex_unlock(&k->lock);
     } else {
-        keytab_wipe(&keys);
+        crypto_wipe_buf(&keys);
     }
     return k->keytab != NULL || keytab_install(k, why);
 }
@@ -139,7 +131,7 @@ bool keytab_refresh(struct kerberos *k, struct buf *why)
 void keytab_release(struct kerberos *k)
 {
     keytab_uninstall(k);
-    keytab_wipe(&k->keys);
+    crypto_wipe_buf(&k->keys);
 }
 
 bool kerberos_export_keys(struct kerberos *k, struct buf *out)

@@ -7,14 +7,6 @@
 
 enum { STORE_CHAIN_MAX = 16 }; /* certificates; Java's clients accept ten at most */
 
-void store_wipe(struct buf *secret)
-{
-    if (secret->cap > 0) {
-        OPENSSL_cleanse(secret->data, secret->cap);
-    }
-    buf_release(secret);
-}
-
 /* ---- passwords --------------------------------------------------------------------------------*/
 
 /* Adds a password as it is and, unless it is ASCII, as Kafka reads it: its properties files are in
@@ -63,8 +55,8 @@ void store_reader_init(struct store_reader *reader, const struct text values[TLS
 
 void store_reader_release(struct store_reader *reader)
 {
-    store_wipe(&reader->converted[0]);
-    store_wipe(&reader->converted[1]);
+    crypto_wipe_buf(&reader->converted[0]);
+    crypto_wipe_buf(&reader->converted[1]);
     ERR_clear_error();
 }
 

@@ -4,6 +4,8 @@
 
 #include "internal.h"
 
+#include <chronik/io/crypto.h>
+
 enum {
     DER_SEQUENCE = 0x30, /* the first byte of a key, a certificate or a PKCS12 store */
     STORE_KEYS_MAX = 64,
@@ -58,9 +60,6 @@ static inline struct bytes store_octets(const ASN1_OCTET_STRING *string)
 {
     return bytes_of(ASN1_STRING_get0_data(string), (size_t)ASN1_STRING_length(string));
 }
-
-/* Overwrites and releases a buffer. */
-void store_wipe(struct buf *secret);
 
 /* ---- password-based encryption (store_cipher.c) -----------------------------------------------*/
 

@@ -156,7 +156,7 @@ bool store_open_pkcs8(struct store_reader *reader, const X509_SIG *encrypted, st
             return false;
         }
         EVP_PKEY *key = store_parse_key(&plain);
-        store_wipe(&plain);
+        crypto_wipe_buf(&plain);
         if (key != NULL) {
             return store_add_key(reader, key, alias) != NULL;
         }
@@ -189,7 +189,7 @@ bool store_open_traditional(struct store_reader *reader, const EVP_CIPHER *type,
         }
         key = store_parse_key(&plain);
         OPENSSL_cleanse(secret, sizeof secret);
-        store_wipe(&plain);
+        crypto_wipe_buf(&plain);
     }
     EVP_CIPHER_CTX_free(ctx);
     EVP_CIPHER_free(cipher);

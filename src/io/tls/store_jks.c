@@ -113,7 +113,7 @@ static void jks_digest(struct text password, const char *phrase, struct bytes da
     buf_put(&all, phrase, strlen(phrase));
     buf_put(&all, data.data, data.len);
     check(SHA1(all.data, all.len, ret_digest) != NULL);
-    store_wipe(&all);
+    crypto_wipe_buf(&all);
 }
 
 /* As in Java, a truststore without a password is not verified. */
@@ -226,7 +226,7 @@ static struct tls_key *jks_open_key(struct store_reader *reader, const struct jk
             ok = store_decrypt(reader, scheme, password, octets, &plain);
         }
         key = store_parse_key(&plain);
-        store_wipe(&plain);
+        crypto_wipe_buf(&plain);
     }
     X509_SIG_free(encrypted);
     if (ok && key == NULL) {

@@ -58,7 +58,7 @@ static bool decode_block(struct text body, struct buf *out)
     bool ok = plain.len > 0 && EVP_DecodeUpdate(ctx, to, &len, plain.data, (int)plain.len) >= 0 &&
               EVP_DecodeFinal(ctx, to + len, &last) == 1;
     out->len += ok ? (size_t)(len + last) : 0;
-    store_wipe(&plain);
+    crypto_wipe_buf(&plain);
     EVP_ENCODE_CTX_free(ctx);
     return ok;
 }
@@ -132,7 +132,7 @@ static bool take_pem_block(struct store_reader *reader, struct text label, struc
                                  : tls_refuse(reader->problem, reader->from,
                                               "a %.*s block in it is damaged", TEXT_ARG(label));
     }
-    store_wipe(&der);
+    crypto_wipe_buf(&der);
     return ok;
 }
 

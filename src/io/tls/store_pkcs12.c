@@ -99,7 +99,7 @@ static bool pkcs12_open_safe(struct store_reader *reader, PKCS7 *safe,
         }
         const uint8_t *at = plain.data;
         void *bags = ASN1_item_d2i(NULL, &at, (long)plain.len, ASN1_ITEM_rptr(PKCS12_SAFEBAGS));
-        store_wipe(&plain);
+        crypto_wipe_buf(&plain);
         if (bags != NULL) {
             *ret_bags = bags;
             return true;

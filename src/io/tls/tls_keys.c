@@ -64,7 +64,7 @@ static bool load_store(struct store_reader *reader, struct text location)
         buf_release(&explanation);
     }
     bool ok = error == 0 && store_read(reader, &content);
-    store_wipe(&content);
+    crypto_wipe_buf(&content);
     free(path);
     return ok;
 }

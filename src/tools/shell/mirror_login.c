@@ -17,8 +17,7 @@ static void mirror_login_of_kerberos(struct shell *shell, struct text values[MIR
     values[MIRROR_SASL_PASSWORD] = arena_text(&shell->line, text_part((char *)keys.data, keys.len));
     values[MIRROR_KERBEROS_SERVICE] =
         arena_text(&shell->line, text_of(kerberos_service(shell->login.kerberos)));
-    crypto_wipe(keys.data, keys.len);
-    buf_release(&keys);
+    crypto_wipe_buf(&keys);
 }
 
 void mirror_login_of(struct shell *shell, struct text values[MIRROR_SETTINGS])
