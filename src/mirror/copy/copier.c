@@ -39,6 +39,16 @@ void copier_fail(struct copier *c, enum mirror_fault fault, int64_t fork)
     copier_wake(c);
 }
 
+void copier_note_problem(struct copier *c, const char *problem)
+{
+    const struct image_partition *state = partition_metadata(c->watch.partition);
+    bool has_failed =
+        state != NULL && state->mirror != NULL && state->mirror->stage == MIRROR_STAGE_FAILED;
+    if (c->fault == MIRROR_FAULT_NONE && !has_failed) {
+        c->problem = problem;
+    }
+}
+
 /* ---- the lag ----------------------------------------------------------------------------------*/
 
 static void copier_set_goal(struct copier *c)
@@ -228,9 +238,7 @@ static void copier_choose_phase(struct copier *c, const struct image_topic *topi
         return;
     }
     router_remove(c);
-    if (c->fault == MIRROR_FAULT_NONE && stage != MIRROR_STAGE_FAILED) {
-        c->problem = NULL;
-    }
+    copier_note_problem(c, NULL);
     if (m != NULL && (copies || watches)) {
         c->phase = copies ? COPY_COMPARING : COPY_WATCHING;
         c->has_source_id = !uuid_is_zero(&topic->source_topic_id);

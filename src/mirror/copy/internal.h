@@ -168,6 +168,9 @@ void copier_heard(struct copier *c, int64_t end, int64_t stable_end);
 /* Ends the copying, and has the fault reported. */
 void copier_fail(struct copier *c, enum mirror_fault fault, int64_t fork);
 
+/* Sets or clears a passing problem. A partition that has failed keeps the reason for that. */
+void copier_note_problem(struct copier *c, const char *problem);
+
 /* ---- seal.c -----------------------------------------------------------------------------------*/
 
 /* Works towards `sealed_end`, in the stage of sealing. */

@@ -99,7 +99,9 @@ static void lane_take_end(struct copier *c, int64_t end)
         return;
     }
     c->has_inspected = false;
-    c->problem = c->n_failures > 0 ? NULL : c->problem;
+    if (c->n_failures > 0) {
+        copier_note_problem(c, NULL);
+    }
     c->n_failures = 0;
     copier_heard(c, end, -1);
     router_wait(c, ms_to_ns(c->router->mirror->refresh_ms / 2));

@@ -52,7 +52,7 @@ void router_wait(struct copier *c, uint64_t delay_ns)
 
 void router_retry(struct copier *c, const char *problem)
 {
-    c->problem = problem;
+    copier_note_problem(c, problem);
     router_wait(c, ROUTER_PAUSE_MS * NS_PER_MS << c->n_failures);
     c->n_failures += c->n_failures < ROUTER_DOUBLINGS;
 }
