@@ -316,9 +316,7 @@ struct partition *partition_new(struct replicas *replicas, struct topic_replicas
 
     open_log(p);
     replica_status_recount(p);
-    if (replicas->n_partitions++ == 0) {
-        refusals_init(&replicas->refusals, replicas->seed);
-    }
+    replicas->n_partitions++;
     return p;
 }
 
@@ -361,9 +359,7 @@ void partition_free(struct partition *p, enum partition_end end)
     replica_scans_skip(p);
     list_remove(&p->link);
     list_remove(&p->pending);
-    if (--p->replicas->n_partitions == 0) {
-        refusals_release(&p->replicas->refusals);
-    }
+    p->replicas->n_partitions--;
     free(p);
 }
 

@@ -27,7 +27,7 @@ static enum produce_outcome partition_refuse(struct produce *produce, enum kafka
 
 static struct refusal_partition partition_refusal_key(const struct partition *p)
 {
-    return (struct refusal_partition){ p->topic->id, p->index };
+    return (struct refusal_partition){ text_of(p->topic->name), p->index };
 }
 
 /* Refuses with a retriable error; the producer's later batches are refused until the retry. */

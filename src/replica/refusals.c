@@ -9,9 +9,10 @@ enum {
 
 struct refusal {
     struct map_node node;
-    struct refusal_partition where;
+    uint64_t topic_hash; /* a collision costs a producer a retry */
     int64_t producer_id;
     uint64_t at_ns;
+    int32_t partition;
     int32_t sequence;
     int32_t last_sequence; /* of the batches that were refused after it */
     uint8_t n_later;       /* their number, up to PIPELINED */
@@ -35,20 +36,22 @@ static bool refusal_is(const struct map_node *node, const void *arg)
 {
     const struct refusal *r = refusal_of(node), *key = arg;
     return r->producer_id == key->producer_id && r->producer_epoch == key->producer_epoch &&
-           r->where.partition == key->where.partition &&
-           uuid_equal(&r->where.topic_id, &key->where.topic_id);
+           r->partition == key->partition && r->topic_hash == key->topic_hash;
 }
 
-static uint64_t refusal_hash(const struct refusals *refusals, const struct refusal *key)
+static uint64_t refusal_hash(const struct refusal *key)
 {
-    uint64_t hash = hash_bytes(refusals->seed, key->where.topic_id.bytes, sizeof(struct uuid));
-    return hash_u64(hash_u64(hash, (uint32_t)key->where.partition), (uint64_t)key->producer_id);
+    return hash_u64(hash_u64(key->topic_hash, (uint32_t)key->partition),
+                    (uint64_t)key->producer_id);
 }
 
-static struct refusal refusal_make(const struct refusal_partition *where, const struct batch *b,
+static struct refusal refusal_make(const struct refusals *refusals,
+                                   const struct refusal_partition *where, const struct batch *b,
                                    enum kafka_error error, uint64_t now_ns)
 {
-    return (struct refusal){ .where = *where,
+    uint64_t topic_hash = hash_bytes(refusals->seed, where->topic.data, where->topic.len);
+    return (struct refusal){ .topic_hash = topic_hash,
+                             .partition = where->partition,
                              .producer_id = b->producer_id,
                              .at_ns = now_ns,
                              .sequence = b->base_sequence,
@@ -73,22 +76,20 @@ static void refusals_expire(struct map *map, uint64_t now_ns, uint64_t age_ns)
 }
 
 /* Returns the entry with the key's producer, epoch and partition at the key's time, or NULL. */
-static struct refusal *refusals_find(const struct refusals *refusals, struct map *map,
-                                     const struct refusal *key)
+static struct refusal *refusals_find(struct map *map, const struct refusal *key)
 {
     refusals_expire(map, key->at_ns, KEPT_S * NS_PER_S);
-    struct map_node *node =
-        map->n > 0 ? map_find(map, refusal_hash(refusals, key), refusal_is, key) : NULL;
+    struct map_node *node = map->n > 0 ? map_find(map, refusal_hash(key), refusal_is, key) : NULL;
     return node != NULL ? refusal_of(node) : NULL;
 }
 
-static bool refusals_add(struct refusals *refusals, struct map *map, const struct refusal *from)
+static bool refusals_add(struct map *map, const struct refusal *from)
 {
     if (map->n == REFUSALS_MAX) {
         return false;
     }
     struct refusal *r = mem_dup(from, sizeof *from);
-    map_insert(map, &r->node, refusal_hash(refusals, r));
+    map_insert(map, &r->node, refusal_hash(r));
     return true;
 }
 
@@ -110,11 +111,11 @@ static bool refusal_blocks(struct refusal *r, int32_t sequence, uint64_t now_ns)
 void refusals_note(struct refusals *refusals, const struct refusal_partition *where,
                    const struct batch *b, enum kafka_error error, uint64_t now_ns)
 {
-    struct refusal now = refusal_make(where, b, error, now_ns);
+    struct refusal now = refusal_make(refusals, where, b, error, now_ns);
     if (b->producer_id < 0 || b->base_sequence < 0) {
         return;
     }
-    struct refusal *before = refusals_find(refusals, &refusals->refused, &now);
+    struct refusal *before = refusals_find(&refusals->refused, &now);
     if (before != NULL && refusal_blocks(before, now.sequence, now_ns)) {
         before->at_ns = now_ns;
         map_move_to_back(&refusals->refused, &before->node);
@@ -126,7 +127,7 @@ void refusals_note(struct refusals *refusals, const struct refusal_partition *wh
     if (refusals->refused.n == REFUSALS_MAX) {
         refusals_expire(&refusals->refused, now_ns, GAP_YOUNG_NS);
     }
-    if (!refusals_add(refusals, &refusals->refused, &now)) {
+    if (!refusals_add(&refusals->refused, &now)) {
         refusals->full_until_ns = now_ns + GAP_YOUNG_NS;
     }
 }
@@ -134,8 +135,8 @@ void refusals_note(struct refusals *refusals, const struct refusal_partition *wh
 enum kafka_error refusals_decide(struct refusals *refusals, const struct refusal_partition *where,
                                  const struct batch *b, uint64_t now_ns)
 {
-    const struct refusal key = refusal_make(where, b, KAFKA_NONE, now_ns);
-    struct refusal *r = refusals_find(refusals, &refusals->refused, &key);
+    const struct refusal key = refusal_make(refusals, where, b, KAFKA_NONE, now_ns);
+    struct refusal *r = refusals_find(&refusals->refused, &key);
     if (r != NULL) {
         return refusal_blocks(r, b->base_sequence, now_ns) ? (enum kafka_error)r->error
                                                            : KAFKA_NONE;
@@ -150,10 +151,10 @@ enum kafka_error refusals_decide(struct refusals *refusals, const struct refusal
 bool refusals_gap_is_young(struct refusals *refusals, const struct refusal_partition *where,
                            const struct batch *b, uint64_t now_ns)
 {
-    const struct refusal now = refusal_make(where, b, KAFKA_NONE, now_ns);
-    const struct refusal *since = refusals_find(refusals, &refusals->gaps, &now);
+    const struct refusal now = refusal_make(refusals, where, b, KAFKA_NONE, now_ns);
+    const struct refusal *since = refusals_find(&refusals->gaps, &now);
     return since != NULL ? now_ns < since->at_ns + GAP_YOUNG_NS
-                         : refusals_add(refusals, &refusals->gaps, &now);
+                         : refusals_add(&refusals->gaps, &now);
 }
 
 void refusals_forget(struct refusals *refusals, const struct refusal_partition *where,
@@ -162,10 +163,10 @@ void refusals_forget(struct refusals *refusals, const struct refusal_partition *
     if (refusals->refused.n == 0 && refusals->gaps.n == 0) {
         return;
     }
-    const struct refusal key = refusal_make(where, b, KAFKA_NONE, 0);
+    const struct refusal key = refusal_make(refusals, where, b, KAFKA_NONE, 0);
     struct map *maps[] = { &refusals->refused, &refusals->gaps };
     for (size_t i = 0; i < countof(maps); i++) {
-        struct refusal *r = refusals_find(refusals, maps[i], &key);
+        struct refusal *r = refusals_find(maps[i], &key);
         if (r != NULL) {
             refusal_drop(maps[i], r);
         }

@@ -20,7 +20,7 @@
 #define CHRONIK_REPLICA_REFUSALS_H
 
 #include <chronik/base/map.h>
-#include <chronik/base/uuid.h>
+#include <chronik/base/text.h>
 #include <chronik/io/timer.h>
 #include <chronik/wire/error.h>
 #include <chronik/wire/records.h>
@@ -36,8 +36,9 @@ struct refusals {
     uint64_t full_until_ns; /* a second after `refused` was last full */
 };
 
+/* By name: a node may refuse a batch because it has not heard of the topic yet. */
 struct refusal_partition {
-    struct uuid topic_id;
+    struct text topic;
     int32_t partition;
 };
 

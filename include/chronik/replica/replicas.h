@@ -57,8 +57,8 @@ struct replicas {
      * superseded */
     bool returned;
     bool rack_aware; /* replica.selector.class sends consumers to replicas in their rack */
-    uint64_t trusted_until_ns;           /* see replicas_trust() */
-    struct refusals refusals;            /* initialised with the first partition */
+    uint64_t trusted_until_ns; /* see replicas_trust() */
+    struct refusals refusals;
     struct trusted_clock *trusted_clock; /* the time for retention; NULL: the wall clock */
     const struct image_configs *file;    /* settings of file, environment and command line */
     uint64_t seed;

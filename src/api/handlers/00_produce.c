@@ -205,6 +205,7 @@ void handle_produce(struct request *request)
     struct produce_state *state = produce_state_new(request);
     bool by_id = request->header.api_version >= 13;
     produce_admit(state, by_id ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    produce_note_missing(state);
     produce_parse(state);
     enum kafka_error error = produce_admit_request(state);
     if (error != KAFKA_NONE) {

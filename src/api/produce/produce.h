@@ -72,6 +72,10 @@ struct produce_state {
  * rights may have gone. `unknown` is the error for a topic that does not exist. */
 void produce_admit(struct produce_state *state, enum kafka_error unknown);
 
+/* Records the batches whose partitions have no replica here (refusals.h): the client may have heard
+ * of one before this node. An unknown topic id cannot be authorized, and is not recorded. */
+void produce_note_missing(const struct produce_state *state);
+
 /* Checks what concerns all parts, once they are parsed: acks, and the transaction. */
 enum kafka_error produce_admit_request(const struct produce_state *state);
 

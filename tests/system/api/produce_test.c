@@ -462,6 +462,27 @@ static void a_producer_that_the_partition_does_not_know_any_more_goes_on(void **
     daemon_release(&daemon);
 }
 
+/* librdkafka takes the acknowledgement of a batch for that of all earlier ones. */
+static void a_batch_waits_for_one_that_came_before_its_topic(void **state)
+{
+    struct daemon daemon;
+    struct client client;
+    (void)state;
+    daemon_init(&daemon);
+    daemon_start(&daemon, NULL);
+    client_open(&client, &daemon);
+    int64_t id = new_producer(&client, 4);
+    assert_error(send_in(&client, 9, id, 0, 0)->error, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    make_topic(&client, "sequences", 1, NULL);
+    send_until_taken(&client, 9, new_producer(&client, 4), 7); /* the leader is no longer new */
+    assert_error(send_in(&client, 9, id, 0, 1)->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(send_in(&client, 9, id, 0, 0)->base_offset, 1);
+    assert_int_equal(send_in(&client, 9, id, 0, 1)->base_offset, 2);
+    client_close(&client);
+    daemon_stop(&daemon);
+    daemon_release(&daemon);
+}
+
 static void duplicates_are_still_known_after_kill_9(void **state)
 {
     struct daemon daemon;
@@ -510,6 +531,7 @@ int main(void)
         cmocka_unit_test(ids_are_not_given_again_after_a_restart),
         cmocka_unit_test(a_batch_sent_again_is_answered_with_its_first_offset),
         cmocka_unit_test(a_producer_that_the_partition_does_not_know_any_more_goes_on),
+        cmocka_unit_test(a_batch_waits_for_one_that_came_before_its_topic),
         cmocka_unit_test(duplicates_are_still_known_after_kill_9),
     };
     return cmocka_run_group_tests(tests, start_daemon, stop_daemon);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 static const uint64_t NOW = 5 * NS_PER_S;
-static const struct refusal_partition HERE = { { { 1 } }, 0 };
+static const struct refusal_partition HERE = { { "a", 1 }, 0 };
 static struct refusals r;
 
 static struct batch batch_of(int64_t producer, int16_t epoch, int32_t sequence)
@@ -51,7 +51,7 @@ static int end(void **state)
 
 static void what_comes_behind_gets_the_same_error(void **state)
 {
-    static const struct refusal_partition THERE = { { { 1 } }, 1 }, ELSEWHERE = { { { 2 } }, 0 };
+    static const struct refusal_partition THERE = { { "a", 1 }, 1 }, ELSEWHERE = { { "b", 1 }, 0 };
     struct batch behind = batch_of(7, 0, 15);
     (void)state;
     assert_int_equal(decide(7, 0, 10, NOW), KAFKA_NONE);
