@@ -31,8 +31,8 @@ struct acked {
 /* The last record seen of one producer in one partition. */
 struct progress {
     struct map_node node;
-    uint64_t stream; /* an id without its number */
-    int64_t last;
+    uint64_t stream;     /* an id without its number */
+    int64_t first, last; /* the number that was read first, and the highest */
 };
 
 struct partition {
@@ -224,21 +224,23 @@ static struct progress *find_progress(struct comparison *c, uint64_t id)
         return container_of(node, struct progress, node);
     }
     struct progress *progress = mem_zalloc(sizeof *progress);
-    *progress = (struct progress){ .stream = stream, .last = -1 };
+    *progress = (struct progress){ .stream = stream, .first = record_id_unpack(id).n, .last = -1 };
     map_insert(&c->progress, &progress->node, hash_u64(0, stream));
     return progress;
 }
 
-/* A plain producer may repeat a record, but not bring one for the first time behind a later one. */
+/* A plain producer may repeat a record, but not bring one for the first time behind a later one.
+ * The log may start inside a batch that was sent again. */
 static void check_order(struct comparison *c, uint64_t id, int64_t offset, bool first_time)
 {
     struct record_id parts = record_id_unpack(id);
     struct progress *progress = find_progress(c, id);
+    bool is_trimmed = c->partitions[parts.partition].start > 0 && parts.n < progress->first;
     if ((int64_t)parts.n > progress->last) {
         progress->last = parts.n;
     } else if (parts.idempotent) {
         found(c, REPEATED, id, offset);
-    } else if (first_time && c->options->unordered == 0) {
+    } else if (first_time && !is_trimmed && c->options->unordered == 0) {
         found(c, REORDERED, id, offset);
     }
 }

@@ -120,6 +120,29 @@ static void plain_producers_may_repeat_but_not_reorder(void **state)
     }
 }
 
+static void the_log_may_start_inside_a_repeated_batch(void **state)
+{
+    (void)state;
+    static const struct {
+        unsigned n[3];
+        bool ok;
+    } CASES[] = {
+        { { 2, 1, 2 }, true },  /* the first copy of 1 is below the log start */
+        { { 0, 2, 1 }, false }, /* it would be between 0 and 2 */
+    };
+    char *line = acked(1, false, -1);
+    for (size_t i = 0; i < countof(CASES); i++) {
+        struct comparison *comparison = begin(line);
+        comparison_open(comparison, 0, 10, 13);
+        for (int k = 0; k < 3; k++) {
+            take(comparison, 10 + k, id_of(CASES[i].n[k], false));
+        }
+        assert_int_equal(comparison_close(comparison), CASES[i].ok);
+        comparison_free(comparison);
+    }
+    free(line);
+}
+
 static void plain_producers_may_be_allowed_to_reorder(void **state)
 {
     (void)state;
@@ -198,6 +221,7 @@ int main(void)
         cmocka_unit_test(what_was_acknowledged_must_be_there),
         cmocka_unit_test(it_must_be_there_once_in_order_in_its_place),
         cmocka_unit_test(plain_producers_may_repeat_but_not_reorder),
+        cmocka_unit_test(the_log_may_start_inside_a_repeated_batch),
         cmocka_unit_test(plain_producers_may_be_allowed_to_reorder),
         cmocka_unit_test(bytes_and_offsets_count),
         cmocka_unit_test(trimmed_records_may_go),
