@@ -33,13 +33,14 @@ static void write_at(int fd, const void *data, size_t len, size_t at)
 static void *writer_run(void *arg)
 {
     struct load *load = arg;
-    for (uint64_t began; (began = now_ns()) < load->end_ns;) {
+    do { /* at least once, however late the thread starts */
+        uint64_t began = now_ns();
         write_at(load->fd, load->data, load->block, load->n_writes++ * load->block % FILE_BYTES);
         uint64_t took = now_ns() - began;
         pthread_mutex_lock(&load->lock);
         histogram_add(load->latency, took);
         pthread_mutex_unlock(&load->lock);
-    }
+    } while (now_ns() < load->end_ns);
     return NULL;
 }
 
@@ -71,7 +72,7 @@ int main(int argc, char **argv)
         pthread_join(writers[i], NULL);
     }
     double seconds = (double)(now_ns() - begin) / 1e9, writes = (double)latency->n;
-    printf("mode=disk block=%zu writes_s=%.0f mb_s=%.1f", block, writes / seconds,
+    printf("mode=disk block=%zu writes_s=%.2f mb_s=%.4f", block, writes / seconds,
            writes * (double)block / seconds / 1e6);
     histogram_print(latency, "");
     printf("\n");
