@@ -96,11 +96,13 @@ void producers_release(struct producers *producers)
     log_txns_free(producers->txns);
 }
 
-/* By its own clock: that of this node may have been days behind when it applied the batch. */
+/* By its own clock: that of this node may have been days behind when it applied the batch, and may
+ * still be. A timestamp more than a year ahead is taken for the producer's mistake. */
 static bool producer_is_recent(const struct producer *p, int64_t now_ms, int64_t expiration_ms)
 {
+    const int64_t year_ms = INT64_C(365) * 24 * 3600 * 1000;
     return p->last_timestamp >= 0 && p->last_timestamp > now_ms - expiration_ms &&
-           p->last_timestamp - expiration_ms < now_ms;
+           p->last_timestamp - year_ms < now_ms;
 }
 
 void producers_expire(struct producers *producers, int64_t now_ms, int64_t expiration_ms)

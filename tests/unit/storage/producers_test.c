@@ -293,6 +293,7 @@ static void a_producer_outlasts_the_correction_of_a_slow_clock(void **state)
     const struct write w = { 1, 0, 0, 1, .timestamp = 5000 };
     producers_init(&producers, 1);
     apply(&producers, w, 0, 1000);
+    producers_expire(&producers, 3000, 100); /* still behind */
     producers_expire(&producers, 5099, 100);
     assert_true(decide(&producers, w).duplicate);
     producers_expire(&producers, 5100, 100);
