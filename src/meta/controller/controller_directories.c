@@ -232,7 +232,11 @@ static bool judge_ahead(struct directory_registration *g, size_t at)
         g->before != NULL ? image_directory(g->before, &open->id) : NULL;
     enum history_case relation = history_of_directory(g->c->image, directory, open->mark);
     bool is_known = directory != NULL && directory->known;
-    if (g->unused[at] || history_outcome(HISTORY_LOG_DIRECTORY, relation) != HISTORY_HOLD) {
+    if (history_outcome(HISTORY_LOG_DIRECTORY, relation) != HISTORY_HOLD) {
+        return false;
+    }
+    /* Leaving a foreign one offline is not enough: the metadata may be the wrong one of the two. */
+    if (g->unused[at] && relation != HISTORY_FOREIGN) {
         return false;
     }
     if (g->request->accept_loss) {
