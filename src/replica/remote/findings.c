@@ -1,6 +1,6 @@
 /* What is wrong with a node's bucket, in words (chronik/replica/remote_findings.h).
  *
- * While the store as a whole is in doubt, nothing is said about partitions: their remedies would
+ * While the store as a whole is in doubt, partitions get no remedies of their own: those would
  * give up records that the right store still has. */
 #include "internal.h"
 
@@ -37,6 +37,34 @@ static struct text findings_take_in(const struct remote_storage *storage, struct
 
 /* ---- the store --------------------------------------------------------------------------------*/
 
+static bool findings_needs_bucket(const struct remote_partition *rp)
+{
+    return rp->range.manifest > 0 && rp->range.start < log_local_start(rp->partition->log);
+}
+
+/* Returns a clause with the first partitions whose oldest records have left the disk, or "". */
+static const char *findings_name_dropped(const struct remote_storage *storage, struct arena *arena)
+{
+    enum { NAMED_MAX = 3 };
+    const char *clause = "";
+    unsigned n = 0;
+    list_each (it, &storage->partitions) {
+        const struct remote_partition *rp = container_of(it, struct remote_partition, link);
+        const struct partition *p = rp->partition;
+        if (rp->leader == NULL || p->log == NULL || !findings_needs_bucket(rp)) {
+            continue;
+        }
+        if (n++ == NAMED_MAX) {
+            return arena_printf(arena, "%s, …", clause).data;
+        }
+        clause =
+            arena_printf(arena, "%s%s %s-%" PRId32, clause,
+                         n > 1 ? "," : "; they lack older records of", p->topic->name, p->index)
+                .data;
+    }
+    return clause;
+}
+
 static struct remote_finding findings_of_relation(const struct remote_storage *storage,
                                                   struct arena *arena)
 {
@@ -62,9 +90,10 @@ static struct remote_finding findings_of_relation(const struct remote_storage *s
                             "to be stopped; " FINDINGS_HELD);
         f.remedy = findings_take_in(storage, arena);
     } else {
-        f.message =
-            arena_printf(arena, "the bucket of node %" PRId32 " is %s: " FINDINGS_HELD, r->node_id,
-                         relation == HISTORY_OLDER ? "an older copy" : "empty or another one");
+        f.message = arena_printf(
+            arena, "the bucket of node %" PRId32 " is %s: " FINDINGS_HELD "%s", r->node_id,
+            relation == HISTORY_OLDER ? "an older copy" : "empty or another one",
+            findings_name_dropped(storage, arena));
         f.remedy = arena_printf(
             arena,
             "give node %" PRId32 " the cluster's bucket again: check chronik.remote, the endpoint "
@@ -299,8 +328,7 @@ static void findings_add_unset(struct remote_findings *to, const struct remote_p
                                struct arena *arena)
 {
     int32_t node = rp->storage->replicas->node_id;
-    if (to->n == 0 && rp->range.manifest > 0 &&
-        rp->range.start < log_local_start(rp->partition->log)) {
+    if (to->n == 0 && findings_needs_bucket(rp)) {
         struct remote_finding f = {
             .is_fault = true,
             .message =
