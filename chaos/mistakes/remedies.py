@@ -255,7 +255,7 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"log.dirs and metadata.log.dir as they were", reset_directories),
     (r"replace (its|the) disk|the disk hangs", replace_disks),
     (r"(first )?free space|No space left", free_space),
-    (r"chronik\.remote\b(?!\.)", correct_bucket),
+    (r"(first set )?chronik\.remote\b(?!\.)", correct_bucket),
 ]
 
 

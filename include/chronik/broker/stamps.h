@@ -39,6 +39,9 @@ bool stamps_find_metadata_elsewhere(const struct broker *broker);
 /* Appends what is missing, and how to get it back. */
 void stamps_explain_missing(const struct broker *broker, struct buf *to);
 
+/* Appends the flag that gives up missing metadata, and its consequences. */
+void stamps_explain_loss(const struct broker *broker, struct buf *to);
+
 /* Returns the mark that a directory had when it was opened, as text; null if it had none. */
 struct text stamps_mark(const struct broker *broker, const struct store *store);
 

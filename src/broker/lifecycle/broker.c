@@ -83,9 +83,8 @@ static void watchdog_explain_join(const struct broker *broker, struct buf *to)
         !broker->options->accept_loss && stamps_newest_index(broker) > 0) {
         buf_printf(to, ". ");
         stamps_explain_missing(broker, to);
-        buf_printf(to, " If all voters have lost it, start each once with --accept-loss, which "
-                       "gives up users, ACLs, settings, and the partitions of directories that "
-                       "are missing");
+        buf_printf(to, " If all voters have lost it, start each once with ");
+        stamps_explain_loss(broker, to);
         for (unsigned i = 1; i < broker->options->n_data_dirs; i++) {
             buf_printf(to, "%s %s", i > 1 ? "," : ". It also accepts an older copy in place of",
                        broker->options->data_dirs[i]);

@@ -221,17 +221,16 @@ static void start_without_metadata(struct broker *broker)
         broker_join(broker);
     } else if (broker->options->n_voters > 1) {
         buf_printf(&why, " Otherwise it comes from the other voters. If all have lost it, start "
-                         "each once with --accept-loss, which gives up users, ACLs, settings, and "
-                         "the partitions of directories that are missing");
+                         "each once with ");
+        stamps_explain_loss(broker, &why);
         buf_put_u8(&why, '\0');
         broker_move(broker, BROKER_JOINING);
         check(rejoin_start(broker, (const char *)why.data));
     } else {
-        diag_error(broker->diag, DIAG_BROKER,
-                   "%.*s If it is lost, start with --join HOST:PORT of another node; if this node "
-                   "is alone, start once with --accept-loss, which gives up users, ACLs, settings, "
-                   "and the partitions of directories that are missing",
-                   (int)why.len, (const char *)why.data);
+        buf_printf(&why, " If it is lost, start with --join HOST:PORT of another node; if this "
+                         "node is alone, start once with ");
+        stamps_explain_loss(broker, &why);
+        diag_error(broker->diag, DIAG_BROKER, "%.*s", (int)why.len, (const char *)why.data);
         broker_fail(broker, EXIT_STORAGE);
     }
     buf_release(&why);

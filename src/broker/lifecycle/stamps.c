@@ -137,6 +137,15 @@ void stamps_explain_missing(const struct broker *broker, struct buf *to)
     }
 }
 
+void stamps_explain_loss(const struct broker *broker, struct buf *to)
+{
+    buf_printf(to, "--accept-loss, which gives up users, ACLs, settings, and the partitions of "
+                   "directories that are missing");
+    if (broker_bucket_url(broker).len == 0) {
+        buf_printf(to, " (if the cluster has a bucket, first set chronik.remote)");
+    }
+}
+
 /* ---- writing ----------------------------------------------------------------------------------*/
 
 static void stamps_continue_start(struct broker *broker)
