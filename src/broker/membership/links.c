@@ -451,9 +451,28 @@ static bool trusts_accepted_link(const struct broker *broker)
            broker->options->n_voters > 1;
 }
 
+/* A voter that was down while this node's disk was replaced refuses this node, and can learn better
+ * only from another controller. It may know none of the others either, hence the interval. */
+static void resign_for_stale_voter(struct broker *broker, int32_t peer)
+{
+    enum { INTERVAL_S = 20 };
+    uint64_t now_ns = loop_now_ns(broker->loop);
+    if (broker->state == BROKER_SERVING && meta_votes(broker->meta, peer) &&
+        now_ns >= broker->membership.may_resign_ns && meta_resign(broker->meta)) {
+        broker->membership.may_resign_ns = now_ns + INTERVAL_S * NS_PER_S;
+        diag_info(broker->diag, DIAG_BROKER,
+                  "resigning as controller: a voter knows only this node's earlier disk "
+                  "node=%" PRId32,
+                  peer);
+    }
+}
+
 static void disowned(void *arg, const struct peer_link *link, enum peer_status status)
 {
     struct broker *broker = arg;
+    if (status == PEER_REPLACED) {
+        resign_for_stale_voter(broker, link_peer(link));
+    }
     if (broker->state == BROKER_STOPPING || /* another peer has already rejected this node */
         (!link_dialled(link) && !trusts_accepted_link(broker))) {
         return;
