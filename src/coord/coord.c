@@ -121,13 +121,18 @@ static void coord_created(void *arg, enum kafka_error error, const void *respons
     struct coord_topic *topic = arg;
     const struct meta_create_topics_response *answer = response;
     topic->creating = NULL;
+    struct text why = TEXT_NULL;
     if (error == KAFKA_NONE) {
         error = (enum kafka_error)answer->topics[0].error;
+        why = answer->topics[0].message;
     }
-    if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS) {
+    uint32_t left_out;
+    if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS &&
+        diag_allow(&topic->warn_limit, loop_now_ns(topic->coord->loop), 10 * NS_PER_S, &left_out)) {
+        why = why.len > 0 ? why : text_of(kafka_error_text(error));
         diag_warn(topic->coord->diag, DIAG_COORD,
-                  "an internal topic cannot be created: %s; clients try again topic=%s",
-                  kafka_error_text(error), topic->machine->topic->name);
+                  "an internal topic cannot be created: %.*s; clients try again topic=%s",
+                  TEXT_ARG(why), topic->machine->topic->name);
     }
     wake_wants(topic);
 }

@@ -74,6 +74,7 @@ struct coord_topic {
     int32_t n_shards;
     bool is_asleep;
     struct meta_request *creating; /* NULL: no creation is under way */
+    struct diag_limit warn_limit;  /* of failed creations */
     struct list wants;             /* struct coord_want */
 };
 

@@ -74,6 +74,9 @@ static void unfenced(void *arg, enum kafka_error error, const void *response)
     if (broker->state != BROKER_REPORTING) {
         return;
     }
+    if (error == KAFKA_NONE && answer->error == KAFKA_BROKER_ID_NOT_REGISTERED) {
+        return; /* the voters have been recovered: superseded() follows */
+    }
     if (error != KAFKA_NONE || answer->error != KAFKA_NONE) {
         diag_error(broker->diag, DIAG_BROKER,
                    "the controller did not unfence this broker, which stops: see the controller's "

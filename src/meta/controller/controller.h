@@ -117,6 +117,7 @@ struct controller {
     /* Volatile state, which is lost when another node becomes the controller. */
     struct controller_registrant *registrants;
     size_t n_registrants, registrants_cap;
+    bool is_recovered;         /* the metadata stems from an unsafe recovery */
     bool voters_timed_out;     /* form the cluster with the majority that has asked */
     struct meta_quorum quorum; /* filled for DescribeQuorum */
     struct controller_report *reports;
@@ -313,6 +314,9 @@ int16_t controller_level_max(const struct controller *c);
 /* Returns true if the requester has this broker epoch; otherwise the request is from an earlier
  * incarnation. */
 bool controller_epoch_is(const struct controller *c, const struct decision *d, int64_t epoch);
+
+/* Returns a broker that has not reported its logs since an unsafe recovery, or NULL. */
+const struct image_broker *controller_awaited_broker(const struct controller *c);
 
 /* Returns for each name whether it occurs more than once. Null names are ignored. */
 bool *find_repeated(struct arena *arena, const struct text *names, size_t n);

@@ -40,6 +40,17 @@ bool adoption_misses(const struct image_broker *broker)
     return broker->fenced && !has_unknown_directory(broker);
 }
 
+const struct image_broker *controller_awaited_broker(const struct controller *c)
+{
+    for (size_t i = 0; c->is_recovered && i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+        if (has_unknown_directory(b)) {
+            return b;
+        }
+    }
+    return NULL;
+}
+
 /* Returns true if the broker has no directory left to report. One report covers all its unknown
  * directories that are online. */
 static bool has_reported_all(const struct controller *c, const struct image_broker *b)

@@ -273,6 +273,11 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
     const struct meta_broker_state_request *request = in;
     struct meta_broker_state_response *r = out;
     const struct image_broker *b = image_broker(c->image, d->id.node);
+    /* No other process has the id. The broker restarts at this controller's next heartbeat. */
+    if (b != NULL && uuid_is_zero(&b->incarnation)) {
+        REFUSE_ITEM(d, r, KAFKA_BROKER_ID_NOT_REGISTERED, "the voters have been recovered");
+        return DECIDE_DONE;
+    }
     if (!controller_epoch_is(c, d, request->epoch)) {
         REFUSE_ITEM(d, r, KAFKA_STALE_BROKER_EPOCH, "the broker has registered again");
         return DECIDE_DONE;

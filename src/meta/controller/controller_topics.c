@@ -295,6 +295,21 @@ static bool name_is_free(struct creation *k, struct text name,
     return true;
 }
 
+/* An empty internal topic would hide the offsets or schemas of one that the metadata has lost. */
+static bool creation_must_wait(const struct creation *k,
+                               const struct meta_create_topics_request_topic *topic,
+                               struct meta_create_topics_response_topic *out)
+{
+    const struct image_broker *b = topic->internal ? controller_awaited_broker(k->c) : NULL;
+    if (b != NULL) {
+        REFUSE_ITEM(k->d, out, KAFKA_LEADER_NOT_AVAILABLE,
+                    "node %d may have it from before the recovery: start that node, or if it is "
+                    "lost: chronikctl node delete %d",
+                    (int)b->id, (int)b->id);
+    }
+    return b != NULL;
+}
+
 static void create_topic(struct creation *k, int32_t item,
                          struct meta_create_topics_response_topic *out)
 {
@@ -309,6 +324,7 @@ static void create_topic(struct creation *k, int32_t item,
     };
     uint8_t random[16];
     if (!creation_is_valid(k, item, out) || !name_is_free(k, topic->name, out) ||
+        creation_must_wait(k, topic, out) ||
         !controller_prepare_mount(k->c, k->d, topic, &made, out) ||
         !controller_find_deleted(k->c, k->d, topic, out, &deleted)) {
         return;

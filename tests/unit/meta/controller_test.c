@@ -1,6 +1,7 @@
 /* What the controller decides, request by request. */
 #include "decide_case.h"
 
+#include "meta/image/internal.h"
 #include <time.h>
 
 /* ---- settings ---------------------------------------------------------------------------------*/
@@ -501,6 +502,20 @@ static void a_former_voter_registers_with_its_log_directory(void **state)
     end(&t);
 }
 
+/* STALE_BROKER_EPOCH would make it exit, as if another process had its id. */
+static void a_broker_from_before_a_recovery_is_not_registered(void **state)
+{
+    (void)state;
+    struct decide_case t;
+    begin(&t, 2, NULL);
+    t.image->brokers[1]->broker.incarnation = UUID_ZERO;
+    const struct meta_broker_state_request serve = { .epoch = image_broker(t.image, 2)->epoch };
+    decide_as(&t, 2, META_BROKER_STATE, &serve);
+    assert_int_equal(((struct meta_broker_state_response *)t.response)->error,
+                     KAFKA_BROKER_ID_NOT_REGISTERED);
+    end(&t);
+}
+
 static void requests_of_an_earlier_incarnation_are_refused(void **state)
 {
     (void)state;
@@ -731,6 +746,7 @@ int main(void)
         cmocka_unit_test(an_incarnation_ends_when_another_connects),
         cmocka_unit_test(a_wiped_voter_is_refused),
         cmocka_unit_test(a_former_voter_registers_with_its_log_directory),
+        cmocka_unit_test(a_broker_from_before_a_recovery_is_not_registered),
         cmocka_unit_test(requests_of_an_earlier_incarnation_are_refused),
         cmocka_unit_test(topics_are_taken_over_from_the_best_replica_when_all_have_reported),
         cmocka_unit_test(a_name_that_is_taken_is_refused_to_a_directory),
