@@ -57,6 +57,8 @@ def run_blank(site: Site) -> None:
         main.ledger = ledger
         bucket_steps.take_over(site, bucket_steps.begin_restore(site, main.layout.nodes, "--take"))
     else:
+        if main.serving():
+            main.id = main.ctl("cluster", "id").stdout.strip() or main.id
         for machine in main.machines:
             machine.metadata_home = machine.metadata_dir
 
