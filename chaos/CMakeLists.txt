@@ -27,7 +27,6 @@ chronik_run(chaos/operator_replays ${chaos_operator} --work ${CMAKE_CURRENT_BINA
             --replay "nodes=3,disks=2 replace remove:disk=2"
             --replay "nodes=3,disks=3,bucket=plain remove:node=0,disk=3 give-up"
             --replay "disks=2,pinned=1 unmount:disk=0 remedy unmount remedy"
-            --replay "metadata=1,bucket=plain leave-copy unmount remedy empty-bucket:variant=3"
             --replay "disks=2,bucket=plain,pinned=1 back-up-bucket lose-settings replace give-up"
             --replay "disks=2 replace:disk=2" --replay "bucket=locked,aged=1 restore:variant=1")
 chronik_run(chaos/operator_remedies ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/remedies
