@@ -211,14 +211,19 @@ static void registration_name_as_old(struct directory_registration *g)
 /* The cluster of a foreign directory may have had directories of its own at the other paths. */
 static void registration_name_hidden(struct directory_registration *g)
 {
+    struct arena *arena = g->d->arena;
+    struct text paths = text_of("");
     for (size_t i = 0; i < g->n_open && g->before != NULL; i++) {
         const struct image_directory *directory = image_directory(g->before, &g->open[i].id);
         if (history_of_directory(g->c->image, directory, g->open[i].mark) != HISTORY_FOREIGN) {
-            registration_refuse(g, arena_printf(g->d->arena,
-                                                "the flag gives up what that cluster wrote to "
-                                                "%.*s, which may lie under the mount point",
-                                                TEXT_ARG(g->open[i].path)));
+            paths = arena_printf(arena, "%.*s%.*s, ", TEXT_ARG(paths), TEXT_ARG(g->open[i].path));
         }
+    }
+    if (paths.len > 0) {
+        registration_refuse(g, arena_printf(arena,
+                                            "the flag gives up what that cluster wrote to "
+                                            "%.*swhich may lie under the mount point",
+                                            TEXT_ARG(paths)));
     }
 }
 
