@@ -57,7 +57,7 @@ static void fencing_answered(void *arg, enum kafka_error error, const void *resp
         diag_error(broker->diag, DIAG_BROKER,
                    "another process was registered with this node's id; stop one of the two");
         broker_fail(broker, EXIT_FATAL);
-    } else {
+    } else if (error != KAFKA_NONE || answer->error != KAFKA_BROKER_ID_NOT_REGISTERED) {
         fencing_request(broker); /* the state may still, or again, be wrong */
     }
 }

@@ -118,6 +118,7 @@ struct controller {
     struct controller_registrant *registrants;
     size_t n_registrants, registrants_cap;
     bool is_recovered;         /* the metadata stems from an unsafe recovery */
+    bool has_elected_unclean;  /* of all partitions: the operator waits for no broker */
     bool voters_timed_out;     /* form the cluster with the majority that has asked */
     struct meta_quorum quorum; /* filled for DescribeQuorum */
     struct controller_report *reports;

@@ -42,7 +42,8 @@ bool adoption_misses(const struct image_broker *broker)
 
 const struct image_broker *controller_awaited_broker(const struct controller *c)
 {
-    for (size_t i = 0; c->is_recovered && i < image_broker_count(c->image); i++) {
+    bool waits = c->is_recovered && !c->has_elected_unclean;
+    for (size_t i = 0; waits && i < image_broker_count(c->image); i++) {
         const struct image_broker *b = image_broker_at(c->image, i);
         if (has_unknown_directory(b)) {
             return b;

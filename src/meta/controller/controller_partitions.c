@@ -203,6 +203,7 @@ enum decide_result decide_elect_leaders(struct controller *c, const void *in, st
         elect_named(c, &e, request, d, out);
     } else {
         elect_all(c, &e, request, d, out);
+        c->has_elected_unclean |= request->type == ELECT_UNCLEAN;
     }
     if (e.n > 0 && decision_is_duplicate(c, d, 0)) {
         e.n = 0;

@@ -303,9 +303,9 @@ static bool creation_must_wait(const struct creation *k,
     const struct image_broker *b = topic->internal ? controller_awaited_broker(k->c) : NULL;
     if (b != NULL) {
         REFUSE_ITEM(k->d, out, KAFKA_LEADER_NOT_AVAILABLE,
-                    "node %d may have it from before the recovery: start that node, or if it is "
-                    "lost: chronikctl node delete %d",
-                    (int)b->id, (int)b->id);
+                    "node %d may have it from before the recovery: start that node, or go on "
+                    "without it: chronikctl partition elect --unclean",
+                    (int)b->id);
     }
     return b != NULL;
 }
