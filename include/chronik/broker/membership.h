@@ -26,7 +26,10 @@ struct membership {
 
     bool has_foreign_voter; /* a voter has rejected this node as one of another cluster (links.c) */
     int32_t foreign_voter;
-    uint64_t may_resign_ns; /* again, for a voter that refuses this node (links.c) */
+
+    bool has_refused_disk;   /* a peer's, which may be newer than this node's metadata */
+    unsigned n_resignations; /* as controller, for voters that refuse this node (links.c) */
+    uint64_t may_resign_ns;
 };
 
 /* Opens the listener for other nodes and connects the links to the layers. Returns 0 or the exit

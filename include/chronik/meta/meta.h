@@ -119,6 +119,9 @@ void meta_note_bucket(struct meta *meta, const char *fault);
  * voter is left. */
 bool meta_resign(struct meta *meta);
 
+/* Like meta_resign(), but controllers that resign one after the other reach every voter. */
+bool meta_resign_to_next(struct meta *meta);
+
 /* Returns the age of the write to the Raft directory that is in progress, in ns, or 0. */
 uint64_t meta_write_pending_ns(const struct meta *meta);
 

@@ -110,7 +110,8 @@ static void watchdog_explain_election(const struct broker *broker, struct buf *t
         return;
     }
     health_name_missing_voters(broker, to);
-    if (to->len == 0 && broker->membership.n_voters > 2 && stamps_newest_index(broker) > 0) {
+    bool others_may_run = to->len == 0 || broker->membership.has_refused_disk;
+    if (others_may_run && broker->membership.n_voters > 2 && stamps_newest_index(broker) > 0) {
         buf_printf(to,
                    ". If all other voters serve and this lasts, stop this node and move %s aside: "
                    "it then gets the metadata from them",

@@ -426,8 +426,10 @@ static enum peer_status knows(void *arg, int32_t peer, const struct uuid *raft_d
         [META_REPLACED] = PEER_REPLACED, [META_REMOVED] = PEER_UNREGISTERED,
         [META_UNKNOWN] = PEER_UNKNOWN,
     };
-    const struct broker *broker = arg;
-    return STATUSES[meta_check_peer(broker->meta, peer, raft_directory)];
+    struct broker *broker = arg;
+    enum meta_peer_status status = meta_check_peer(broker->meta, peer, raft_directory);
+    broker->membership.has_refused_disk |= status == META_REPLACED;
+    return STATUSES[status];
 }
 
 static int16_t level(void *arg)
@@ -452,14 +454,15 @@ static bool trusts_accepted_link(const struct broker *broker)
 }
 
 /* A voter that was down while this node's disk was replaced refuses this node, and can learn better
- * only from another controller. It may know none of the others either, hence the interval. */
+ * only from another controller. It may know none of the others either, hence the backoff. */
 static void resign_for_stale_voter(struct broker *broker, int32_t peer)
 {
-    enum { INTERVAL_S = 20 };
+    enum { INTERVAL_S = 10, DOUBLINGS_MAX = 8 };
     uint64_t now_ns = loop_now_ns(broker->loop);
     if (broker->state == BROKER_SERVING && meta_votes(broker->meta, peer) &&
-        now_ns >= broker->membership.may_resign_ns && meta_resign(broker->meta)) {
-        broker->membership.may_resign_ns = now_ns + INTERVAL_S * NS_PER_S;
+        now_ns >= broker->membership.may_resign_ns && meta_resign_to_next(broker->meta)) {
+        unsigned doublings = (unsigned)min_u64(broker->membership.n_resignations++, DOUBLINGS_MAX);
+        broker->membership.may_resign_ns = now_ns + ((uint64_t)INTERVAL_S << doublings) * NS_PER_S;
         diag_info(broker->diag, DIAG_BROKER,
                   "resigning as controller: a voter knows only this node's earlier disk "
                   "node=%" PRId32,

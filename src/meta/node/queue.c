@@ -256,9 +256,11 @@ void meta_controller_role(struct meta *meta)
     }
 }
 
-/* The successor is the live, serving voter with the longest log. */
-bool meta_resign(struct meta *meta)
+/* The successor is the live, serving voter with the longest log. Among equals it is the one whose
+ * id comes next after `after`, wrapping around. */
+static bool resign_after(struct meta *meta, int32_t after)
 {
+    uint32_t best_distance = 0;
     uint64_t best = 0, best_match = 0;
     bool has_successor = false;
     for (size_t i = 0; meta_runs(meta) && meta->role.leads && i < meta->controller.n_nodes; i++) {
@@ -269,7 +271,9 @@ bool meta_resign(struct meta *meta)
                     broker_usable(meta->image, node->id) &&
                     !raft_node_went_back(meta->replica.node, id);
         has_successor = has_successor || fits;
-        if (fits && match > best_match) {
+        uint32_t distance = (uint32_t)node->id - (uint32_t)after;
+        if (fits && (match > best_match || (match == best_match && distance < best_distance))) {
+            best_distance = distance;
             best = id;
             best_match = match;
         }
@@ -278,6 +282,16 @@ bool meta_resign(struct meta *meta)
         meta_after_raft(meta, raft_node_transfer(meta->replica.node, meta_now_ms(meta), best));
     }
     return has_successor;
+}
+
+bool meta_resign(struct meta *meta)
+{
+    return resign_after(meta, -1);
+}
+
+bool meta_resign_to_next(struct meta *meta)
+{
+    return resign_after(meta, meta->node_id);
 }
 
 void meta_controller_applied(struct meta *meta, uint64_t index)
