@@ -82,8 +82,8 @@ struct meta;
 
 /* Reports, right after meta_open(), the highest index in the marks of the node's directories. While
  * its Raft log ends below that index, meta_is_older_copy() returns true, and the node elects no
- * leader that lacks it. */
-void meta_expect_index(struct meta *meta, int64_t index);
+ * leader that lacks it. With `accepts_loss` it elects any, in a term beyond the lost ones. */
+void meta_expect_index(struct meta *meta, int64_t index, bool accepts_loss);
 bool meta_is_older_copy(const struct meta *meta);
 
 #endif

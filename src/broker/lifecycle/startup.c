@@ -645,9 +645,7 @@ void broker_open_meta(struct broker *broker)
     broker->meta =
         meta_open(broker->loop, broker->options->raft_dir, &config, &META_EVENTS, broker);
     free(members);
-    if (!broker->options->accept_loss) {
-        meta_expect_index(broker->meta, stamps_newest_index(broker));
-    }
+    meta_expect_index(broker->meta, stamps_newest_index(broker), broker->options->accept_loss);
     broker->api.meta = broker->meta;
     meta_metrics(broker->meta, &broker->cluster_metrics);
     meta_metrics_init(&broker->meta_metrics, broker->meta, &broker->cluster_metrics);

@@ -153,9 +153,10 @@ bool meta_replica_is_empty(const struct meta *meta)
            raft_node_snapshot_index(meta->replica.node) == 0;
 }
 
-void meta_expect_index(struct meta *meta, int64_t index)
+void meta_expect_index(struct meta *meta, int64_t index, bool accepts_loss)
 {
     check(meta->replica.node == NULL);
+    meta->replica.accepts_loss = accepts_loss;
     meta->replica.config.known_index = (uint64_t)index;
 }
 
@@ -255,6 +256,25 @@ static void replica_run(struct meta *meta)
     meta_after_raft(meta, 0);
 }
 
+/* Stops waiting for entries that an older copy lacks, and skips the terms that they may have. A
+ * voter that returns with them would take new entries of the same term for its own. Returns true if
+ * the term has changed. */
+static bool replica_give_up_entries(struct meta *meta)
+{
+    enum { TERMS_LOST_MAX = 10000 };
+    struct raft_disk_state *disk = &meta->replica.disk;
+    uint64_t last = max_u64(disk->n_items > 0 ? disk->first + disk->n_items - 1 : 0,
+                            disk->snapshot != NULL ? disk->snapshot->index : 0);
+    bool is_older = last < meta->replica.config.known_index;
+    meta->replica.config.known_index = 0;
+    if (!is_older || lineage_of(disk->term + TERMS_LOST_MAX) != lineage_of(disk->term)) {
+        return false;
+    }
+    disk->term += TERMS_LOST_MAX;
+    disk->vote = 0;
+    return true;
+}
+
 /* Writes what must be durable before the replica may run. */
 static void replica_start(struct meta *meta)
 {
@@ -275,12 +295,13 @@ static void replica_start(struct meta *meta)
         meta->replica.disk.items = &meta->replica.first_item;
         meta->replica.disk.n_items = 1;
     }
+    bool has_skipped = meta->replica.accepts_loss && replica_give_up_entries(meta);
     bool sole = raft_node_is_sole_voter(&meta->replica.disk, meta->replica.config.id);
     if (sole) {
         meta->replica.disk.term++;
         meta->replica.disk.vote = meta->replica.config.id;
     }
-    if (!sole && !fresh) {
+    if (!sole && !fresh && !has_skipped) {
         replica_run(meta);
         return;
     }

@@ -37,6 +37,7 @@ struct meta_replica {
     struct image *decoded;
 
     /* Used while the replica starts. */
+    bool accepts_loss;        /* of the entries up to config.known_index */
     uint64_t starting_ticket; /* the last write that must be durable first */
     struct raft_disk_state disk;
     struct buf first_entry; /* the bootstrap entry of a new group */
