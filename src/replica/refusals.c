@@ -14,7 +14,8 @@ struct refusal {
     uint64_t at_ns;
     int32_t partition;
     int32_t sequence;
-    int32_t last_sequence; /* of the batches that were refused after it */
+    int32_t next_sequence; /* the lowest of the batches that were refused after it */
+    int32_t last_sequence; /* and the highest */
     uint8_t n_later;       /* their number, up to PIPELINED */
     int16_t producer_epoch;
     int16_t error; /* enum kafka_error */
@@ -93,19 +94,33 @@ static bool refusals_add(struct map *map, const struct refusal *from)
     return true;
 }
 
-/* Returns true if the batch has to wait for the refused one. A batch that arrives for the first
- * time may have been sent before the client saw the error, however late it is read. */
-static bool refusal_blocks(struct refusal *r, int32_t sequence, uint64_t now_ns)
+/* Returns true if the batch has to wait for a refused one. A batch that arrives for the first time
+ * may have been sent before the client saw the error, however late it is read. */
+static bool refusal_blocks(struct map *map, struct refusal *r, int32_t sequence, uint64_t now_ns)
 {
     if (!is_behind(sequence, r->sequence)) {
         return false;
     }
-    if (is_behind(sequence, r->last_sequence) && r->n_later < PIPELINED) {
+    bool is_pipelined = is_behind(sequence, r->last_sequence) && r->n_later < PIPELINED;
+    if (!is_pipelined && now_ns >= r->at_ns + GAP_YOUNG_NS) {
+        if (!is_behind(sequence, r->next_sequence)) {
+            return false;
+        }
+        /* Another leader may have taken the awaited batch. The next one was refused too. */
+        r->sequence = r->next_sequence;
+        r->n_later = 0;
+        r->at_ns = now_ns;
+        map_move_to_back(map, &r->node);
+        is_pipelined = true;
+    }
+    if (r->n_later == 0 || is_behind(r->next_sequence, sequence)) {
+        r->next_sequence = sequence;
+    }
+    if (is_pipelined) {
         r->last_sequence = sequence;
         r->n_later++;
-        return true;
     }
-    return now_ns < r->at_ns + GAP_YOUNG_NS;
+    return true;
 }
 
 void refusals_note(struct refusals *refusals, const struct refusal_partition *where,
@@ -116,7 +131,7 @@ void refusals_note(struct refusals *refusals, const struct refusal_partition *wh
         return;
     }
     struct refusal *before = refusals_find(&refusals->refused, &now);
-    if (before != NULL && refusal_blocks(before, now.sequence, now_ns)) {
+    if (before != NULL && refusal_blocks(&refusals->refused, before, now.sequence, now_ns)) {
         before->at_ns = now_ns;
         map_move_to_back(&refusals->refused, &before->node);
         return;
@@ -138,8 +153,9 @@ enum kafka_error refusals_decide(struct refusals *refusals, const struct refusal
     const struct refusal key = refusal_make(refusals, where, b, KAFKA_NONE, now_ns);
     struct refusal *r = refusals_find(&refusals->refused, &key);
     if (r != NULL) {
-        return refusal_blocks(r, b->base_sequence, now_ns) ? (enum kafka_error)r->error
-                                                           : KAFKA_NONE;
+        return refusal_blocks(&refusals->refused, r, b->base_sequence, now_ns)
+                   ? (enum kafka_error)r->error
+                   : KAFKA_NONE;
     }
     if (now_ns >= refusals->full_until_ns) {
         return KAFKA_NONE;

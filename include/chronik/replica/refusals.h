@@ -13,6 +13,8 @@
  *     NOT_LEADER_OR_FOLLOWER until it is a second old, since the previous leader may have refused
  *     the missing batch.
  *
+ * A batch that was refused for another one's sake is awaited in its turn.
+ *
  * After that the log decides, as in Kafka: a known producer has to bump its epoch, and an unknown
  * one may begin with any sequence, as after producer.id.expiration.ms. A gap cannot be detected for
  * an unknown producer, so one is assumed during a leader's first second. */

@@ -109,7 +109,8 @@ static void pipelined_batches_are_refused_once_however_late(void **state)
         assert_int_equal(decide(7, 0, i, NOW + (uint64_t)i * 5 * NS_PER_S),
                          KAFKA_NOT_ENOUGH_REPLICAS);
     }
-    assert_int_equal(decide(7, 0, 5, NOW + 25 * NS_PER_S), KAFKA_NONE); /* no client has six */
+    assert_int_equal(decide(7, 0, 5, NOW + 25 * NS_PER_S), KAFKA_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(decide(7, 0, 1, NOW + 25 * NS_PER_S), KAFKA_NONE); /* no client has six */
 
     note(8, 0, NOW + 30 * NS_PER_S);
     assert_int_equal(decide(8, 0, 1, NOW + 35 * NS_PER_S), KAFKA_NOT_ENOUGH_REPLICAS);
@@ -164,9 +165,26 @@ static void of_too_many_gaps_none_is_young(void **state)
     assert_false(is_young(15, NOW));
 }
 
+/* Batches 0 and 1 went to another leader, and are never sent here again. */
+static void a_batch_that_had_to_wait_is_awaited_in_turn(void **state)
+{
+    (void)state;
+    const uint64_t later = NOW + 5 * NS_PER_S;
+    note(7, 0, NOW);
+    note(7, 1, NOW);
+    for (int32_t sequence = 2; sequence < 7; sequence++) {
+        assert_int_equal(decide(7, 0, sequence, later), KAFKA_NOT_ENOUGH_REPLICAS);
+    }
+    /* The second ends between two batches of the retry. */
+    assert_int_equal(decide(7, 0, 2, later + GAP_YOUNG_NS - 1), KAFKA_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(decide(7, 0, 3, later + GAP_YOUNG_NS), KAFKA_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(decide(7, 0, 2, later + GAP_YOUNG_NS), KAFKA_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_batch_that_had_to_wait_is_awaited_in_turn, begin, end),
         cmocka_unit_test_setup_teardown(what_comes_behind_gets_the_same_error, begin, end),
         cmocka_unit_test_setup_teardown(the_lowest_sequence_counts, begin, end),
         cmocka_unit_test_setup_teardown(it_is_forgotten_once_a_batch_is_in_the_log, begin, end),
