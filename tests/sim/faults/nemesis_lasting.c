@@ -76,6 +76,12 @@ static void fail_over(struct life *life, struct node *node)
 
 void nemesis_last(struct life *life)
 {
+    for (unsigned i = 0; i < life->plan.n_nodes; i++) {
+        if (life->nodes[i].unborn) { /* its join may be drawn for after the wait below */
+            life->nodes[i].unborn = false;
+            node_start(&life->nodes[i]);
+        }
+    }
     if (!run_until(life, cluster_is_sound, life->plan.liveness_ns, "a sound cluster")) {
         return;
     }
