@@ -16,8 +16,9 @@ static bool cluster_is_sound(struct life *life)
             return false;
         }
     }
-    return watch_all_in_sync(life->watch) &&
-           watch_voters(life->watch, votes) >= min_u64(life->plan.n_nodes, 3);
+    /* A second node gets its vote together with the third. */
+    unsigned n_voters = life->plan.n_nodes >= 3 ? 3 : life->plan.n_voters;
+    return watch_all_in_sync(life->watch) && watch_voters(life->watch, votes) >= n_voters;
 }
 
 static bool victim_serves(struct life *life)
