@@ -107,15 +107,16 @@ static void search_journalled(void *arg, const struct stored_batch *found)
     }
 }
 
+/* It has failed, or the node could not open it at its start. */
 static bool is_offline(const struct node *node, unsigned mount)
 {
     for (size_t i = 0; node->broker != NULL && i < node->broker->stores.n; i++) {
         const struct store *store = node->broker->stores.items[i];
-        if (store->state == STORE_FAILED && drive_mount_of(store->path) == mount) {
-            return true;
+        if (drive_mount_of(store->path) == mount) {
+            return store->state == STORE_FAILED;
         }
     }
-    return false;
+    return node->broker != NULL;
 }
 
 static void search_node(struct search *search, const struct watched *w, const struct node *node)
