@@ -28,6 +28,7 @@ chronik_run(chaos/operator_replays ${chaos_operator} --work ${CMAKE_CURRENT_BINA
             --replay "nodes=3,disks=3,bucket=plain remove:node=0,disk=3 give-up"
             --replay "disks=2,pinned=1 unmount:disk=0 remedy unmount remedy"
             --replay "disks=2,bucket=plain,pinned=1 back-up-bucket lose-settings replace give-up"
+            --replay "pinned=1 lose-settings start-empty put-back"
             --replay "disks=2 replace:disk=2" --replay "bucket=locked,aged=1 restore:variant=1")
 chronik_run(chaos/operator_remedies ${chaos_operator} --work ${CMAKE_CURRENT_BINARY_DIR}/remedies
             --replay "nodes=3 back-up start-empty older-copy"

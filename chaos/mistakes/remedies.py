@@ -169,6 +169,17 @@ def replace_disks(remedy: Remedy) -> bool:
     return bool(frozen)
 
 
+def use_cluster_id(remedy: Remedy) -> bool:
+    """Only if the directory is of the right cluster, and the settings name one that was lost."""
+    cluster = remedy.cluster
+    if not remedy.message.has_word("directory=" + cluster.id):
+        return False
+    cluster.settings["cluster.id"] = cluster.id
+    for machine in remedy.machines():
+        machine.settings["cluster.id"] = cluster.id
+    return True
+
+
 def use_other_directory(remedy: Remedy) -> bool:
     """The right disk if there is one, or else an empty one. That excuses no record."""
     if not mount_disks(remedy):
@@ -247,6 +258,7 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
      start_nodes),
     (r"restart (the )?node", restart_nodes),
     (r"mounted\?|mount (the|its) disk", mount_disks),
+    (r"use its cluster\.id", use_cluster_id),
     (r"or another --data-dir|use empty ones for", use_other_directory),
     (r"choose one cluster", choose_cluster),
     (r"stop this node and move (\S+) aside", move_raft_aside),
