@@ -282,6 +282,7 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
         REFUSE_ITEM(d, r, KAFKA_STALE_BROKER_EPOCH, "the broker has registered again");
         return DECIDE_DONE;
     }
+    check(b != NULL);
     if (request->n_ends > 0) {
         controller_note_ends(c, b->id, request);
     }
