@@ -82,6 +82,7 @@ chronik_layer(meta
     image/image_users.c
     image/kafka_metadata.c
     image/layout.c
+    node/divergence.c
     node/heartbeat.c
     node/observer_feed.c
     node/metrics.c

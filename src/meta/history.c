@@ -6,6 +6,8 @@
  *     id = ID                      the history */
 #include "history.h"
 
+#include <chronik/base/crc32c.h>
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -95,6 +97,42 @@ bool history_mark_parse(struct text text, struct history_mark *ret_mark)
     }
     *ret_mark = mark;
     return true;
+}
+
+/* ---- digests ----------------------------------------------------------------------------------*/
+
+/* A digest covers only the newest timelines, so that a later image still has them all. */
+enum { DIGEST_TIMELINES = HISTORY_TIMELINES_MAX / 2 };
+
+static uint32_t ancestry_crc(const struct ancestry *ancestry, size_t end)
+{
+    uint32_t crc = 0;
+    for (size_t i = end > DIGEST_TIMELINES ? end - DIGEST_TIMELINES : 0; i < end; i++) {
+        crc = crc32c(crc, ancestry->timelines[i].value, strlen(ancestry->timelines[i].value));
+    }
+    return crc;
+}
+
+struct history_digest history_digest_of(const struct image *image)
+{
+    struct ancestry ancestry = ancestry_of(image);
+    return (struct history_digest){ .index = image_base(image),
+                                    .crc = ancestry_crc(&ancestry, ancestry.n_timelines) };
+}
+
+bool history_diverges(const struct image *image, struct history_digest digest)
+{
+    struct ancestry ancestry = ancestry_of(image);
+    size_t end = ancestry.n_timelines;
+    check(image_index(image) >= digest.index);
+    while (end > 0 &&
+           (uint64_t)timeline_begins_after(&ancestry.timelines[end - 1]) >= digest.index) {
+        end--;
+    }
+    if (ancestry.n_timelines >= HISTORY_TIMELINES_MAX && end < DIGEST_TIMELINES) {
+        return false;
+    }
+    return ancestry_crc(&ancestry, end) != digest.crc;
 }
 
 /* ---- cases and outcomes -----------------------------------------------------------------------*/

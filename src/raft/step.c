@@ -41,9 +41,10 @@ static uint64_t raft_ticket(struct raft_node *node)
 
 static int raft_step_give_up(struct raft_node *node, const char *what, int error)
 {
+    static const char CONFLICT[] = "the leader's log contradicts a committed entry, as after the "
+                                   "restore of a voter: start the node again";
     snprintf(node->fault, sizeof node->fault, "raft: %s: %s", what,
-             error == RAFT_SHUTDOWN ? "the leader's log contradicts a committed entry"
-                                    : raft_strerror(error));
+             error == RAFT_SHUTDOWN ? CONFLICT : raft_strerror(error));
     return -ENOTRECOVERABLE;
 }
 

@@ -159,10 +159,6 @@ void meta_forget_replica(struct meta *meta);
  * follows. */
 void meta_rejected_by_peer(struct meta *meta);
 
-/* Reports that this node's image has entries that the controller's lacks. Its replica is deleted,
- * and `superseded` follows. */
-void meta_diverged(struct meta *meta);
-
 /* The state of the Raft group, for DescribeQuorum and for operators. */
 struct meta_quorum_voter {
     int32_t id;

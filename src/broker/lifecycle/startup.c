@@ -198,18 +198,6 @@ static void log_new_cluster(const struct broker *broker)
     }
 }
 
-/* Returns true if this node's image has all entries that its directories have seen. */
-static bool image_covers_stamps(const struct broker *broker)
-{
-    for (size_t i = 0; i < broker->stores.n; i++) {
-        enum history_case relation = stamps_compare(broker, broker->stores.items[i]);
-        if (history_outcome(HISTORY_LOG_DIRECTORY, relation) == HISTORY_HOLD) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void registered(void *arg, enum kafka_error error, const void *response)
 {
     struct broker *broker = arg;
@@ -235,12 +223,6 @@ static void registered(void *arg, enum kafka_error error, const void *response)
         broker_fail(broker, refusal == KAFKA_KAFKA_STORAGE_ERROR   ? EXIT_STORAGE
                             : refusal == KAFKA_UNSUPPORTED_VERSION ? EXIT_CONFIG
                                                                    : EXIT_FATAL);
-        return;
-    }
-    /* A restored voter can vote twice in a term. Raft then takes the entries of the two leaders for
-     * the same ones, and has not replaced those that the cluster has lost. */
-    if (answer->is_ahead && image_covers_stamps(broker)) {
-        meta_diverged(broker->meta);
         return;
     }
     if (!restore_is_consistent(broker) || !directories_registered(broker)) {

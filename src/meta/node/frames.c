@@ -12,7 +12,8 @@
  *   unsupported  1 version, 2 request kind, 3 sequence: this release does not know the request
  *   heartbeat    1 term uint64, 9 index uint64 of the controller's image; 17 Raft index of the set
  *                of servers uint64, 25 their number uint8, for each its id uint64 and its role
- *                uint8. Without the set, and from older releases, 17 bytes
+ *                uint8; then the digest of the timelines: index uint64, CRC uint32. Older releases
+ *                end before the digest, or before the set
  *   reply        1 index uint64 of the image; 9 id uint64 of the Raft replica, 0 if none; 17 size
  *                uint64 of the log directory's file system, 25 its free bytes; 33 uint8 1: the
  *                replica is empty and waits to be added; 34 size uint64 of all logs. In older
@@ -46,6 +47,7 @@ enum {
     HEARTBEAT_HEAD = 17,
     HEARTBEAT_MEMBERS_HEAD = 26,
     HEARTBEAT_MEMBER = 9,
+    HEARTBEAT_DIGEST = 12,
     REPLY_BYTES = 42,
     REPLY_BYTES_MIN = 9,
     REPLICAS_HEAD = 17,
@@ -89,19 +91,20 @@ void meta_send_heartbeat(struct meta *meta, int32_t peer)
     struct raft_member members[RAFT_MEMBERS_MAX];
     bool has_members = meta->role.ready && raft_node_members_committed(meta->replica.node);
     size_t n = has_members ? raft_node_members(meta->replica.node, members) : 0;
-    uint8_t *to = chain_reserve(&frame, n > 0 ? HEARTBEAT_MEMBERS_HEAD + n * HEARTBEAT_MEMBER
-                                              : HEARTBEAT_HEAD);
+    size_t digest_at = HEARTBEAT_MEMBERS_HEAD + n * HEARTBEAT_MEMBER;
+    struct history_digest digest = history_digest_of(meta->image);
+    uint8_t *to = chain_reserve(&frame, digest_at + HEARTBEAT_DIGEST);
     to[0] = FRAME_HEARTBEAT;
     store_be64(to + 1, meta->role.term);
     store_be64(to + 9, image_index(meta->image));
-    if (n > 0) {
-        store_be64(to + 17, raft_node_members_index(meta->replica.node));
-        to[25] = (uint8_t)n;
-    }
+    store_be64(to + 17, n > 0 ? raft_node_members_index(meta->replica.node) : 0);
+    to[25] = (uint8_t)n;
     for (size_t i = 0; i < n; i++) {
         store_be64(to + HEARTBEAT_MEMBERS_HEAD + i * HEARTBEAT_MEMBER, members[i].id);
         to[HEARTBEAT_MEMBERS_HEAD + i * HEARTBEAT_MEMBER + 8] = (uint8_t)members[i].role;
     }
+    store_be64(to + digest_at, digest.index);
+    store_be32(to + digest_at + 8, digest.crc);
     meta_frame_send(meta, peer, &frame);
 }
 
@@ -276,8 +279,14 @@ static int receive_heartbeat(struct meta *meta, struct meta_peer *peer, struct b
                                               .address = "",
                                               .role = (enum raft_member_role)from[8] };
     }
+    size_t digest_at = HEARTBEAT_MEMBERS_HEAD + members.n * HEARTBEAT_MEMBER;
+    struct history_digest digest = { 0 };
+    if (frame.len >= digest_at + HEARTBEAT_DIGEST) {
+        digest.index = load_be64(frame.data + digest_at);
+        digest.crc = load_be32(frame.data + digest_at + 8);
+    }
     meta_heartbeat_received(meta, peer, load_be64(frame.data + 1), load_be64(frame.data + 9),
-                            &members);
+                            &members, digest);
     return 0;
 }
 

@@ -8,16 +8,20 @@
 
 enum { HEARTBEATS = 5 /* per session */ };
 
+void meta_heartbeat_now(struct meta *meta, const struct meta_peer *peer)
+{
+    /* A voter of an older release would not understand the frame. */
+    bool understands = !peer->votes || peer->level >= LEVEL_OF_VOTERS;
+    if (peer->id != meta->node_id && understands && !peer->process_exited) {
+        meta_send_heartbeat(meta, peer->id);
+    }
+}
+
 static void heartbeat_all(struct timer *timer)
 {
     struct meta *meta = container_of(timer, struct meta, heartbeat.timer);
     for (size_t i = 0; i < meta->peers.n; i++) {
-        const struct meta_peer *peer = meta->peers.items[i];
-        /* A voter of an older release would not understand the frame. */
-        bool understands = !peer->votes || peer->level >= LEVEL_OF_VOTERS;
-        if (peer->id != meta->node_id && understands && !peer->process_exited) {
-            meta_send_heartbeat(meta, peer->id);
-        }
+        meta_heartbeat_now(meta, meta->peers.items[i]);
     }
     timer_set_in(timer, meta->liveness.session_ns / HEARTBEATS);
 }
@@ -45,7 +49,8 @@ void meta_heartbeat_soon(struct meta *meta)
 /* A term has one controller. A controller of an abandoned lineage learns of that from the
  * heartbeats of the current controller. */
 void meta_heartbeat_received(struct meta *meta, struct meta_peer *peer, uint64_t term,
-                             uint64_t index, const struct meta_members *members)
+                             uint64_t index, const struct meta_members *members,
+                             struct history_digest digest)
 {
     struct raft_role *role = &meta->role;
     uint64_t leader = raft_id_of(peer->id, RAFT_FIRST_REPLICA); /* only the node id matters */
@@ -62,6 +67,7 @@ void meta_heartbeat_received(struct meta *meta, struct meta_peer *peer, uint64_t
     if (term < role->term) {
         return;
     }
+    meta_divergence_expect(meta, term, digest);
     meta_send_heartbeat_reply(meta, peer->id);
     if (meta->votes) {
         return;

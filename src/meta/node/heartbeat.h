@@ -6,6 +6,7 @@
 #include <chronik/io/timer.h>
 #include <chronik/meta/meta.h>
 
+#include "meta/history.h"
 #include "peers.h"
 
 struct meta_members;
@@ -25,9 +26,13 @@ void meta_heartbeat_init(struct meta *meta);
 void meta_heartbeat_work(struct meta *meta);
 void meta_heartbeat_soon(struct meta *meta);
 
-/* Handles a heartbeat of the controller of that term, with the index of its image and the set of
- * servers. */
+/* Sends a heartbeat to one node, ahead of any later frame. */
+void meta_heartbeat_now(struct meta *meta, const struct meta_peer *peer);
+
+/* Handles a heartbeat of the controller of that term, with the index of its image, the set of
+ * servers, and the digest of its timelines. */
 void meta_heartbeat_received(struct meta *meta, struct meta_peer *peer, uint64_t term,
-                             uint64_t index, const struct meta_members *members);
+                             uint64_t index, const struct meta_members *members,
+                             struct history_digest digest);
 
 #endif

@@ -9,6 +9,7 @@
  *   observer_feed.c    a voter sends it
  *   snapshot.c         large snapshots are encoded in steps, and decoded in a job
  *   heartbeat.c        heartbeats between the controller and all other nodes
+ *   divergence.c       compares this node's history with the controller's
  *   liveness.c         failure detection
  *   requests.c         this node's requests: sent, retried, completed
  *   queue.c            the controller's queue: decide, propose, respond
@@ -23,6 +24,7 @@
 #define CHRONIK_SRC_META_NODE_INTERNAL_H
 
 #include "auto_reassign.h"
+#include "divergence.h"
 #include "frames.h"
 #include "heartbeat.h"
 #include "liveness.h"
@@ -112,6 +114,7 @@ struct meta {
     struct meta_membership voters;
     struct meta_liveness liveness;
     struct meta_heartbeat heartbeat;
+    struct meta_divergence divergence;
     struct meta_observer observer;
     struct observer_feeds feeds;
     struct client_requests requests;

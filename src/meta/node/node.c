@@ -112,9 +112,7 @@ void meta_restore(struct meta *meta, uint64_t index, struct bytes state, struct 
     if (meta->caught_up &&
         history_outcome(HISTORY_LOG_DIRECTORY, history_compare(after, &mark, 0)) == HISTORY_HOLD) {
         image_free(after);
-        meta_fail(meta, -ESTALE,
-                  "the voters lack entries that this node has applied, as after their restore from "
-                  "an older copy: start the node again, and it says how to go on");
+        meta_fail(meta, -ESTALE, META_ENTRIES_LOST);
         return;
     }
     meta->image = after;
@@ -153,6 +151,9 @@ static void take_role(struct meta *meta)
 static void meta_node_work(struct loop_task *task)
 {
     struct meta *meta = container_of(task, struct meta, work);
+    if (meta_runs(meta)) {
+        meta_divergence_work(meta);
+    }
     if (!meta_runs(meta)) {
         return;
     }

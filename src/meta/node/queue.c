@@ -383,6 +383,10 @@ static enum decide_result queue_decide(struct meta *meta, struct queued_request 
         if (asked->local != NULL) {
             meta_request_answer(asked->local, response, d.waits);
         } else {
+            const struct meta_peer *peer = meta_peer(meta, asked->id.node);
+            if (asked->kind == META_REGISTER_BROKER && peer != NULL) {
+                meta_heartbeat_now(meta, peer); /* see divergence.c */
+            }
             meta_send_answer(meta, asked, response, &d);
         }
     }

@@ -236,12 +236,31 @@ static bool is_complete(const struct meta_request *request)
     return request->response != NULL || request->unsupported;
 }
 
-/* The controller may respond to a duplicate registration that is not applied here yet. */
+static bool is_accepted_registration(const struct meta_request *request)
+{
+    const struct meta_register_broker_response *r = request->response;
+    return request->kind == META_REGISTER_BROKER && r != NULL && r->error == KAFKA_NONE;
+}
+
+bool meta_registration_is_accepted(struct meta *meta)
+{
+    list_each (it, &meta->requests.list) {
+        if (is_accepted_registration(container_of(it, struct meta_request, link))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The controller may respond to a duplicate registration that is not applied here yet. In an image
+ * that has diverged, a registration does not count. */
 static bool is_applied_here(const struct meta *meta, const struct meta_request *request)
 {
     const struct meta_register_broker_response *r = request->response;
-    return request->kind != META_REGISTER_BROKER || r == NULL || r->error != KAFKA_NONE ||
-           request->waits[0] || meta_broker_epoch(meta) == r->epoch;
+    if (!is_accepted_registration(request)) {
+        return true;
+    }
+    return !meta->divergence.is_found && (request->waits[0] || meta_broker_epoch(meta) == r->epoch);
 }
 
 static void complete(struct meta *meta, struct meta_request *request)

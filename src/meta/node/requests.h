@@ -64,4 +64,7 @@ void meta_request_refuse(struct meta_request *request);
 struct meta_request *meta_request_find(struct meta *meta, int64_t sequence);
 struct command_id meta_request_id(const struct meta_request *request);
 
+/* Returns true if the controller has accepted a registration that is not complete here. */
+bool meta_registration_is_accepted(struct meta *meta);
+
 #endif

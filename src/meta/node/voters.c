@@ -251,13 +251,6 @@ void meta_rejected_by_peer(struct meta *meta)
     }
 }
 
-void meta_diverged(struct meta *meta)
-{
-    if (meta_runs(meta) && !meta->voters.superseded) {
-        meta_supersede(meta, NULL);
-    }
-}
-
 void meta_forget_replica(struct meta *meta)
 {
     if (meta_runs(meta) && meta->replica.state == REPLICA_DISMISSED) {

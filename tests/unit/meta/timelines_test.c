@@ -74,6 +74,43 @@ static void timelines_are_bounded_and_forgotten_ones_are_past(void **state)
     image_free(image);
 }
 
+static void digest_tells_a_fork_after_later_timelines(void **state)
+{
+    struct image *image = image_new();
+    (void)state;
+    elect(image, 1);
+    struct history_digest common = history_digest_of(image);
+    struct image *forked = copy_of(image);
+    elect(image, 2);
+    elect(forked, 3);
+    assert_true(history_diverges(forked, history_digest_of(image)));
+    elect(image, 4);
+    elect(forked, 4);
+    assert_true(history_diverges(forked, history_digest_of(image)));
+    assert_false(history_diverges(forked, common));
+    assert_false(history_diverges(forked, (struct history_digest){ 0 }));
+    image_free(image);
+    image_free(forked);
+}
+
+static void digest_fits_every_later_image(void **state)
+{
+    struct image *image = image_new();
+    struct history_digest digests[8];
+    size_t n = 0;
+    (void)state;
+    for (unsigned i = 0; i < 2 * HISTORY_TIMELINES_MAX; i++) {
+        elect(image, i);
+        if (i % (HISTORY_TIMELINES_MAX / 4) == 0) {
+            digests[n++] = history_digest_of(image);
+        }
+        for (size_t k = 0; k < n; k++) {
+            assert_false(history_diverges(image, digests[k]));
+        }
+    }
+    image_free(image);
+}
+
 static void marks_are_parsed_whole_or_not_at_all(void **state)
 {
     const struct history_mark mark = { { { 1 } }, { { 2 } }, 7 };
@@ -120,6 +157,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_case_is_recognized),
         cmocka_unit_test(timelines_are_bounded_and_forgotten_ones_are_past),
+        cmocka_unit_test(digest_tells_a_fork_after_later_timelines),
+        cmocka_unit_test(digest_fits_every_later_image),
         cmocka_unit_test(marks_are_parsed_whole_or_not_at_all),
         cmocka_unit_test(recent_deletions_survive_a_snapshot),
     };
