@@ -8,14 +8,33 @@
  *
  * A running node that has diverged stops. A starting node waits for the response: the controller
  * refuses it if its logs depend on the lost entries, unless the operator accepts their loss. Only
- * an accepted node deletes its replica, and restarts. */
+ * an accepted node deletes its replica, and restarts.
+ *
+ * The first leader may return and still lead. Nodes stay with the leader that they hear, so the one
+ * without a majority steps down. */
 #include "internal.h"
 
 #include <errno.h>
 
-void meta_divergence_expect(struct meta *meta, uint64_t term, struct history_digest digest)
+bool meta_is_second_leader(const struct meta *meta, int32_t node, uint64_t term)
+{
+    const struct meta_divergence *d = &meta->divergence;
+    if (meta->role.leads) {
+        return term == meta->role.term;
+    }
+    return d->term != 0 && term == d->term && node != d->controller &&
+           loop_now_ns(meta->loop) - d->heard_ns < meta->liveness.session_ns;
+}
+
+void meta_divergence_expect(struct meta *meta, int32_t controller, uint64_t term,
+                            struct history_digest digest)
 {
     struct meta_divergence *d = &meta->divergence;
+    if (d->is_found) {
+        return;
+    }
+    d->controller = controller;
+    d->heard_ns = loop_now_ns(meta->loop);
     if (term == d->term && digest.crc == d->expected.crc) {
         return; /* a node that lags might never reach an index that keeps rising */
     }
@@ -34,11 +53,18 @@ void meta_divergence_work(struct meta *meta)
     if (!d->is_compared && d->term == meta->role.term &&
         image_index(meta->image) >= d->expected.index) {
         d->is_compared = true;
-        d->is_found |= history_diverges(meta->image, d->expected);
+        d->is_found = history_diverges(meta->image, d->expected);
     }
-    if (d->is_found && meta->caught_up) {
+    if (!d->is_found) {
+        return;
+    }
+    /* Another controller may be of this node's side of the fork, so its consent proves nothing. */
+    bool has_other_controller =
+        meta->role.term != d->term ||
+        (meta_controller(meta) >= 0 && meta_controller(meta) != d->controller);
+    if (meta->caught_up || has_other_controller) {
         meta_fail(meta, -ESTALE, META_ENTRIES_LOST);
-    } else if (d->is_found && meta_registration_is_accepted(meta)) {
+    } else if (meta_registration_is_accepted(meta)) {
         diag_warn(meta->diag, DIAG_META,
                   "this node's metadata has entries that the cluster has lost, as when a voter was "
                   "restored from an older copy: it is fetched again");

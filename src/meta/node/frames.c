@@ -328,6 +328,10 @@ static int receive_raft(struct meta *meta, struct meta_peer *peer, uint64_t from
         meta_compare_lineage(meta, raft_frame_term(frame)) != 0) {
         return 0;
     }
+    if (raft_frame_sender(frame) == RAFT_SENDER_LEADER &&
+        meta_is_second_leader(meta, peer->id, raft_frame_term(frame))) {
+        return 0;
+    }
     peer->connection = connection;
     int error = raft_node_receive(meta->replica.node, meta_now_ms(meta), from, connection, frame);
     meta_after_raft(meta, error);

@@ -58,7 +58,7 @@ void meta_heartbeat_received(struct meta *meta, struct meta_peer *peer, uint64_t
     if (order > 0 && members->n > 0) {
         meta_supersede(meta, members);
     }
-    if (order != 0 || meta->voters.superseded) {
+    if (order != 0 || meta->voters.superseded || meta_is_second_leader(meta, peer->id, term)) {
         return;
     }
     if (members->n > 0) {
@@ -67,7 +67,7 @@ void meta_heartbeat_received(struct meta *meta, struct meta_peer *peer, uint64_t
     if (term < role->term) {
         return;
     }
-    meta_divergence_expect(meta, term, digest);
+    meta_divergence_expect(meta, peer->id, term, digest);
     meta_send_heartbeat_reply(meta, peer->id);
     if (meta->votes) {
         return;
