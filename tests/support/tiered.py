@@ -61,12 +61,12 @@ def wait_for_quiet(store, seconds):
 class Tiered(Cluster):
     """Tests use the topic "t", and of it partition 0 unless they say otherwise."""
 
-    def __init__(self, options, url, ids=(1,), settings=None):
+    def __init__(self, options, url, ids=(1,), settings=None, data=None):
         if url.startswith("azure"):
             settings = {"chronik.remote.azure.account.key": azure_server.ACCOUNT_KEY,
                         **(settings or {})}
         super().__init__(options.work, options.binary, ids,
-                         {"chronik.remote": url, **SETTINGS, **(settings or {})})
+                         {"chronik.remote": url, **SETTINGS, **(settings or {})}, data=data)
         self.program = options.ctl
         self.n_written = 0
 
@@ -235,9 +235,10 @@ class Case:
         self.clusters = []  # all that have to stop at the end
         self.store.crc32c = "ignored"  # too slow in Python
 
-    def start(self, ids=(1,), topic=DROPPED, replication=None, url=None, partitions=1, **settings):
+    def start(self, ids=(1,), topic=DROPPED, replication=None, url=None, partitions=1, data=None,
+              **settings):
         self.cluster = Tiered(self.options, url or self.store.url, ids,
-                              {name.replace("_", "."): to for name, to in settings.items()})
+                              {name.replace("_", "."): to for name, to in settings.items()}, data)
         self.clusters.append(self.cluster)
         self.cluster.start()
         if topic:
