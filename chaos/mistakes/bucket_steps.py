@@ -105,6 +105,7 @@ def begin_restore(site: Site, nodes: int, *flags: str, has_settings: bool = True
     copies, copied = old.copies(old.ledger.owed()), store.values(store.objects)
     new.ledger.partitions = {value: old.ledger.partitions[value] for value in old.ledger.owed()
                              if value not in copies or value in copied}
+    new.ledger.offsets = old.ledger.offsets.copy()
     for machine in new.machines:
         machine.once = ["--restore", store.url, "--yes", *flags]
     return new

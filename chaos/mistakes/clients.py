@@ -80,7 +80,9 @@ class Clients(contextlib.ExitStack):
     def write(self, topic: str, index: int, ledger: Ledger, age_ms: int) -> None:
         value = b"record<%06d>" % next(_numbers)
         batch = wire.batch(value, ahead_ms=-age_ms)
-        expect_success(self.call_leader(wire.produce, topic, index, batch, -1, TIMEOUT_MS)[0])
+        error, offset = self.call_leader(wire.produce, topic, index, batch, -1, TIMEOUT_MS)
+        expect_success(error)
+        ledger.offsets[value] = offset
         ledger.partitions[value] = "%s-%d" % (topic, index)
 
     def read(self, topic: str, index: int, values: set[bytes]) -> None:

@@ -83,6 +83,7 @@ class Ledger:
 
     def __init__(self) -> None:
         self.partitions: dict[bytes, str] = {}
+        self.offsets: dict[bytes, int] = {}  # a destroyed record's offset may be used again
         self.destroyed: set[bytes] = set()
         self.given_up: set[bytes] = set()
         self.given_up_copies: Copies = {}
@@ -107,8 +108,8 @@ class Ledger:
     def note_trim(self, partition: str, offset: int) -> None:
         """Excuses the records that a command has named by their offsets, even if a node could still
         serve them from its cache."""
-        values = [value for value, own in self.partitions.items() if own == partition]
-        self.given_up.update(sorted(values)[:offset])
+        self.given_up.update(value for value, own in self.partitions.items()
+                             if own == partition and self.offsets[value] < offset)
 
     def note_cure(self, seen: Observation) -> None:
         """Records that have survived a flag are owed again."""

@@ -259,7 +259,7 @@ class Cluster:
                     values.update(VALUE.findall(dump.stdout))
                 add(values, place)
         if store := self.site.store:
-            add(store.values(store.objects) | store.values(store.other), BUCKET)
+            add(store.values(store.objects) | store.other_values(), BUCKET)
         return found
 
     def _refusals(self, serving: list[Machine]) -> Iterator[Message]:

@@ -57,5 +57,18 @@ class Store(S3Server):
                 values.update(VALUE.findall(data))
         return values
 
+    def other_values(self) -> set[bytes]:
+        """Until a cluster has accepted the wrong bucket, it has only uploads that were under way at
+        the swap. They are never committed, and so are no copies."""
+        is_accepted = any(".stamps/" in key for key in self.other.copy())
+        return self.values(self.other) if is_accepted else set()
+
+    def save_listing(self, path: str) -> None:
+        """Writes a line for each object, with the records in it."""
+        with open(path, "w") as file:
+            for bucket, objects in (("right", self.objects), ("wrong", self.other)):
+                for key, data in sorted(objects.copy().items()):
+                    print(bucket, key, b" ".join(VALUE.findall(data)).decode(), file=file)
+
     def has_backup(self, cluster_id: str) -> bool:
         return any(key.startswith("metadata/%s/" % cluster_id) for key in self.objects.copy())
