@@ -58,8 +58,20 @@ static void status_put_load(struct status *s)
     status_put(s, "load", STATUS_OK, 0);
 }
 
+/* Returns true if a list whose items are separated by "; " has this item. */
+static bool status_has_item(struct status *s, const struct buf *list, struct text item)
+{
+    if (list->len == 0) {
+        return false;
+    }
+    struct arena *arena = &s->ctl->admin.arena;
+    struct text all = arena_printf(arena, "; %.*s; ", (int)list->len, (const char *)list->data);
+    struct text one = arena_printf(arena, "; %.*s; ", TEXT_ARG(item));
+    return memmem(all.data, all.len, one.data, one.len) != NULL;
+}
+
 /* Appends the faults, or the notes, that all nodes have for a check, after `n` others. Returns the
- * new count. A remedy that several nodes give is printed once. */
+ * new count. A message or remedy that several nodes give is printed once. */
 static int64_t status_add_warnings(struct status *s, struct text check, bool faults, int64_t n)
 {
     for (size_t i = 0; i < s->view.n_nodes; i++) {
@@ -68,8 +80,11 @@ static int64_t status_add_warnings(struct status *s, struct text check, bool fau
             if (!text_equal(w->check, check) || w->is_fault != faults || n++ > STATUS_NAMED_MAX) {
                 continue;
             }
-            buf_printf(&s->what, n > STATUS_NAMED_MAX ? "; …" : "%s%.*s", n > 1 ? "; " : "",
-                       TEXT_ARG(w->message));
+            if (n > STATUS_NAMED_MAX) {
+                buf_printf(&s->what, "; …");
+            } else if (!status_has_item(s, &s->what, w->message)) {
+                buf_printf(&s->what, "%s%.*s", n > 1 ? "; " : "", TEXT_ARG(w->message));
+            }
             if (n <= STATUS_NAMED_MAX && w->remedy.len > 0 &&
                 (s->next.len == 0 ||
                  memmem(s->next.data, s->next.len, w->remedy.data, w->remedy.len) == NULL)) {
