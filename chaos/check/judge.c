@@ -275,7 +275,8 @@ struct slot *judge_place(struct judge *judge, struct value *v, int64_t offset)
     }
     /* A replica that begins behind deleted records does not know their producers. */
     bool is_there = v->offset >= 0 && v->offset >= key->deleted;
-    if (is_there && (judge->processes[v->process]->promises & PRODUCER_ONCE)) {
+    if (is_there && !(key->allowed & KEY_REPEATS) &&
+        (judge->processes[v->process]->promises & PRODUCER_ONCE)) {
         judge_fault(judge, FAULT_REPEATED, judge->now_ns,
                     "key %" PRId64 ": %" PRId64 " at offsets %" PRId64 " and %" PRId64, key->name,
                     v->id, v->offset, offset);

@@ -59,9 +59,11 @@ unsigned judge_group(struct judge *judge, struct text name);
 
 /* What is special about a key. */
 enum {
-    KEY_GAPS = 1,     /* offsets may be missing: records of transactions, compaction */
-    KEY_LOSSY = 2,    /* records may be missing: unclean elections, retention */
-    KEY_REPLACED = 4, /* and others may be at their offsets: unclean elections */
+    KEY_GAPS = 1,       /* offsets may be missing: records of transactions, compaction */
+    KEY_LOSSY = 2,      /* records may be missing: unclean elections, retention */
+    KEY_REPLACED = 4,   /* and others may be at their offsets: unclean elections */
+    KEY_REPEATS = 8,    /* PRODUCER_ONCE does not hold: a leader lacks a batch that is retried */
+    KEY_UNORDERED = 16, /* nor does PRODUCER_ORDERED */
 };
 void judge_allow(struct judge *judge, unsigned key, unsigned allowed);
 

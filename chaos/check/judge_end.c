@@ -22,7 +22,7 @@ static void check_order(struct judge *judge, const struct key *key, int64_t offs
 {
     const struct value *v = &judge->values[index];
     bool ordered = (judge->processes[v->process]->promises & PRODUCER_ORDERED) != 0;
-    if (ordered && index + 1 < newest[v->process]) {
+    if (ordered && !(key->allowed & KEY_UNORDERED) && index + 1 < newest[v->process]) {
         judge_fault(judge, FAULT_REORDERED, v->acknowledged_ns,
                     "key %" PRId64 ": %" PRId64 " at offset %" PRId64 " behind %" PRId64
                     ", which its producer sent later",

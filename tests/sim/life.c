@@ -106,7 +106,9 @@ bool run_until(struct life *life, bool (*done)(struct life *life), uint64_t limi
 {
     uint64_t end_ns = world->now_ns + limit_ns;
     while (!world->failed && !done(life)) {
-        if (world->now_ns >= end_ns) {
+        if (world->now_ns >= end_ns && nemesis_repair_uncommitted(life)) {
+            end_ns = world->now_ns + limit_ns;
+        } else if (world->now_ns >= end_ns) {
             world_fail("liveness: %s not within %.1f s", what, (double)limit_ns / 1e9);
             break;
         }
@@ -321,6 +323,7 @@ static void heal(struct life *life)
         node->machine.drive.faults.read_error = node->machine.drive.faults.hang = 0;
         for (unsigned k = 0; k < DRIVE_MOUNTS; k++) {
             node->machine.drive.mounts[k].lost_writes = false;
+            node->machine.drive.mounts[k].bytes_max = 0;
         }
         machine_power_on(&node->machine);
         node->unborn = false;

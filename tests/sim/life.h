@@ -47,6 +47,7 @@ enum { LIFE_SEEDS_WITH_MIRROR = 6000000 };
 /* Mean times between faults of nodes with several drives; 0: none. */
 struct drives_plan {
     bool several;
+    bool fills_up; /* one drive of a node gets full, and its others have room */
     uint64_t death_ns, hang_ns, unmount_ns;
     uint64_t move_ns; /* between moves of replicas to another drive */
     uint64_t fill_ns; /* between changes of how full a drive is */

@@ -200,6 +200,8 @@ int plan_is_of_kind(const struct life_plan *plan, const char *name)
         { "full-disk", plan->full_ns > 0 || plan->uneven },
         { "deletions", plan->delete_ns + plan->rest_ns > 0 },
         { "unclean", plan->lossy },
+        { "unclean-adoption", plan->lossy && plan->forget_ns > 0 },
+        { "one-full-disk", plan->drives.fills_up && plan->drives.fill_ns > 0 },
         { "lasting", plan->lasting != LASTING_NONE },
         { "repair", plan->repairs },
         { "rival", plan->tiering.rival_ns > 0 },

@@ -15,11 +15,6 @@ static void found(void *arg, enum fault_kind kind, uint64_t time_ns, const char 
     const struct history *history = arg;
     char names[200] = "";
     size_t len = 0;
-    if (excused(EXEMPT_CLIENTS_LOSE,
-                history->is_lossy && (kind == FAULT_REPEATED || kind == FAULT_REORDERED)) ||
-        excused(EXEMPT_PRODUCERS_DELETED, history->forgot_producers && kind == FAULT_REORDERED)) {
-        return;
-    }
     for (unsigned k = 0; k < history->n_keys && len < sizeof names; k++) {
         len += (size_t)snprintf(names + len, sizeof names - len, " %u=%s-%d", k,
                                 history->keys[k].topic, history->keys[k].partition);
@@ -48,8 +43,19 @@ unsigned history_add_key(struct history *history, const char *topic, int32_t par
 
 void history_allow_loss(struct history *history, unsigned key)
 {
-    history->is_lossy = history->keys[key].lossy = excused(EXEMPT_CLIENTS_LOSE, true);
-    judge_allow(history->judge, key, KEY_REPLACED | KEY_LOSSY);
+    history->keys[key].lossy = excused(EXEMPT_CLIENTS_LOSE, true);
+    judge_allow(history->judge, key, KEY_REPLACED | KEY_LOSSY | KEY_REPEATS | KEY_UNORDERED);
+}
+
+void history_forget_producers(struct history *history, unsigned key)
+{
+    history->keys[key].forgot_producers = true;
+    judge_allow(history->judge, key, KEY_UNORDERED);
+}
+
+bool history_is_given_up(const struct history_key *key, int64_t first, int64_t end)
+{
+    return excused(EXEMPT_GIVEN_UP, first >= key->given_up && end <= key->given_up_end);
 }
 
 /* Some names come often, others once in a life. */

@@ -29,6 +29,7 @@ struct history_key {
     int32_t partition;
     struct uuid id; /* of the topic; zero: clients name it */
     bool lossy;     /* it has had an unclean election, or lost its only copy: losses do not count */
+    bool forgot_producers;
     int64_t given_up, given_up_end; /* offsets that a repair has taken out */
     int32_t n_values;
     int64_t delete_asked, deleted;            /* records below may be gone; and are */
@@ -43,8 +44,6 @@ struct history {
     unsigned n_keys, cap_keys;
     uint64_t n_acknowledged, n_reads;
     bool tombstones_expire; /* within this life, also if no days go by */
-    bool is_lossy;          /* some key is */
-    bool forgot_producers;  /* a leader has shown that it does not know deleted batches */
 };
 
 void history_init(struct history *history);
@@ -53,6 +52,12 @@ unsigned history_add_key(struct history *history, const char *topic, int32_t par
 
 /* From now on records of the key may be lost, and others take their offsets. */
 void history_allow_loss(struct history *history, unsigned key);
+
+/* A leader has shown that it does not know deleted batches. */
+void history_forget_producers(struct history *history, unsigned key);
+
+/* Returns true if a repair has named all offsets in [first, end). */
+bool history_is_given_up(const struct history_key *key, int64_t first, int64_t end);
 
 /* Makes a table of a key. Nothing was sent to it yet. */
 void history_make_table(struct history *history, unsigned key, unsigned n_names);

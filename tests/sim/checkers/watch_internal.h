@@ -40,9 +40,10 @@ struct replica_seen {
     int64_t end, durable_end; /* as last seen */
     int64_t skips_to;         /* the end of the remote range while it skips there; else 0 */
     int64_t cut_short; /* offsets below `end` that a truncation within a batch has yet to remove */
-    int64_t high_watermark; /* while it leads */
-    int64_t start;          /* durable log start, as last seen */
-    int32_t leads_epoch;    /* -1: it does not */
+    int64_t gap_start, gap_end; /* offsets without a batch, below its last truncation */
+    int64_t high_watermark;     /* while it leads */
+    int64_t start;              /* durable log start, as last seen */
+    int32_t leads_epoch;        /* -1: it does not */
     /* Its start when the bucket had nothing. A deletion that no later leader knows of may have
      * raised it, and is undone when the bucket gets those records. */
     int64_t own_start;
@@ -196,6 +197,10 @@ void watch_recovered_damage(struct watch *watch, const struct node *node);
 void watch_unclean_election(struct watch *watch, struct watched *w, const struct node *node);
 void watch_repeat(struct watch *watch, const struct watched *w, const struct seen_batch *b);
 void watch_dropped_are_kept(const struct watch *watch, const struct watched *w);
+
+/* Returns true if a repair has replaced the batch with an empty one. */
+bool watch_is_given_up(const struct watch *watch, const struct watched *w,
+                       const struct seen_batch *b);
 
 /* Of all running nodes; NULL: none runs. */
 const struct image *watch_newest_image(const struct watch *watch);

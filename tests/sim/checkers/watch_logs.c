@@ -10,6 +10,7 @@
 #include <limits.h>
 
 #include "storage/internal.h"
+#include "../world/stored.h"
 
 /* ---- contents ---------------------------------------------------------------------------------*/
 
@@ -26,7 +27,8 @@ static bool is_content(const struct map_node *node, const void *arg)
 }
 
 /* An offset and an epoch have one content. */
-static void know(struct watched *w, const struct node *node, const struct seen_batch *b)
+static void know(const struct watch *watch, struct watched *w, const struct node *node,
+                 const struct seen_batch *b)
 {
     struct content_key key = { b->base, b->epoch };
     uint64_t hash = hash_u64((uint64_t)b->base, (uint64_t)b->epoch);
@@ -38,7 +40,7 @@ static void know(struct watched *w, const struct node *node, const struct seen_b
         return;
     }
     const struct seen_batch *other = &container_of(found, struct known_batch, node)->batch;
-    if (other->crc != b->crc || other->last != b->last) {
+    if ((other->crc != b->crc || other->last != b->last) && !watch_is_given_up(watch, w, b)) {
         world_fail("log matching: %s offset %" PRId64 " epoch %" PRId32 " differs on n%" PRId32,
                    w->name, b->base, b->epoch, node->id);
     }
@@ -126,10 +128,9 @@ struct taking {
 static void take_new(struct watch *watch, void *arg, const struct seen_batch *b)
 {
     struct taking *t = arg;
-    (void)watch;
     if (b->base >= batch_list_end(&t->r->mirror)) {
         batch_list_add(&t->r->mirror, b);
-        know(t->w, t->node, b);
+        know(watch, t->w, t->node, b);
     }
 }
 
@@ -142,7 +143,6 @@ static void take_recovered(struct watch *watch, void *arg, const struct seen_bat
     size_t i = batch_list_find(mirror, b->base);
     bool same = i < mirror->n && mirror->items[i].base == b->base &&
                 mirror->items[i].epoch == b->epoch && mirror->items[i].crc == b->crc;
-    (void)watch;
     if (same) {
         return;
     }
@@ -153,7 +153,28 @@ static void take_recovered(struct watch *watch, void *arg, const struct seen_bat
     }
     mirror->n = i;
     batch_list_add(mirror, b);
-    know(t->w, t->node, b);
+    know(watch, t->w, t->node, b);
+}
+
+static void narrow_gap(void *arg, const struct stored_batch *found)
+{
+    struct replica_seen *r = arg;
+    if (found->batch.base_offset < r->gap_end) {
+        r->gap_start = max_i64(r->gap_start, batch_last_offset(&found->batch) + 1);
+    }
+}
+
+/* Notes the offsets at the end of a truncated log whose batches compaction has removed. */
+static void note_gap(const struct node *node, struct replica_seen *r, const struct log *log)
+{
+    char *path = log_dir_path(log);
+    const struct name dir = { path, drive_find(&node->machine.drive, path) };
+    r->gap_start = r->gap_end = log_end(log);
+    if (dir.inode != NULL && log->compacted == log_end(log)) {
+        r->gap_start = log_local_start(log);
+        each_stored_batch(&dir, narrow_gap, r);
+    }
+    free(path);
 }
 
 static void check_recovered(struct watch *watch, const struct node *node, struct watched *w,
@@ -161,8 +182,10 @@ static void check_recovered(struct watch *watch, const struct node *node, struct
 {
     struct taking taking = { node, w, r };
     bool may_be_new = w->moves && !image_has(w->isr, w->n_isr, node->id); /* taken away, and back */
+    bool ends_in_gap = r->durable_end == r->gap_end && log_durable_end(log) >= r->gap_start;
     if (log_durable_end(log) < r->durable_end && log_start_offset(log) <= r->durable_end &&
-        !excused(EXEMPT_DAMAGED_LOG, r->forgiven) && !excused(EXEMPT_MOVED_BACK, may_be_new)) {
+        !excused(EXEMPT_DAMAGED_LOG, r->forgiven) && !excused(EXEMPT_MOVED_BACK, may_be_new) &&
+        !excused(EXEMPT_TRUNCATED_IN_GAP, ends_in_gap)) {
         world_fail("recovery: %s on n%" PRId32 " ends at %" PRId64 ", it was durable up to %" PRId64
                    " (%s)",
                    w->name, node->id, log_durable_end(log), r->durable_end,
@@ -305,6 +328,7 @@ void watch_follow_log(struct watch *watch, const struct node *node, struct watch
     r->skips_to = remote_is_skipping(p->remote) && range != NULL ? range->end : 0;
     if (log_end(log) < r->end) {
         check_cut(w, node, r, p);
+        note_gap(node, r, log);
         size_t cut = batch_list_find(&r->mirror, log_end(log));
         r->cut_short = cut < r->mirror.n ? max_i64(log_end(log) - r->mirror.items[cut].base, 0) : 0;
         r->mirror.n = cut;

@@ -64,6 +64,13 @@ void watch_recovered_damage(struct watch *watch, const struct node *node)
     }
 }
 
+bool watch_is_given_up(const struct watch *watch, const struct watched *w,
+                       const struct seen_batch *b)
+{
+    const struct history_key *key = watch_key(watch, w);
+    return key != NULL && history_is_given_up(key, b->base, b->last + 1);
+}
+
 /* ---- unclean elections ------------------------------------------------------------------------*/
 
 void watch_unclean_election(struct watch *watch, struct watched *w, const struct node *node)
@@ -179,6 +186,6 @@ void watch_repeat(struct watch *watch, const struct watched *w, const struct see
             world_fail("repeated: %s has the batch of offset %" PRId64 " again at %" PRId64,
                        w->name, first->base, b->base);
         }
-        watch->history->forgot_producers = true;
+        history_forget_producers(watch->history, w->key);
     }
 }

@@ -22,6 +22,7 @@ void plan_draw_drives(struct life_plan *plan)
     bool stands = plan->outlive_ns > 0;
     plan->drives = (struct drives_plan){
         .several = true,
+        .fills_up = !loses && plan->full_ns + plan->unmount_ns == 0,
         .death_ns = now_and_then(loses ? 0 : 60, 1000, 4000),
         .hang_ns = now_and_then(loses ? 0 : 50, 1000, 4000),
         .unmount_ns = now_and_then(loses ? 0 : 25, 1000, 4000),
@@ -112,7 +113,7 @@ static void mount_again(struct event *event)
     note("a drive of %s is mounted again", node->machine.name);
     node_kill(node);
     fault->mount->unmounted = false;
-    node->machine.drive.taken = 0;
+    node->machine.drive.taken = fault->mount->bytes_max = 0;
     drive_copy_put_back(&fault->copy, &node->machine.drive);
     drive_copy_release(&fault->copy);
     node_start(node);
@@ -176,6 +177,12 @@ void strike_drive_fill(struct life *life)
         drive->mounts[mount].foreign = between(0, drive->capacity / 2);
         note("%s of %s has %llu bytes of other programs", drive_dir(mount), node->machine.name,
              (unsigned long long)drive->mounts[mount].foreign);
+        drive->mounts[mount].bytes_max = 0;
+        if (life->plan.drives.fills_up && chance(40)) {
+            uint64_t left = chance(50) ? 0 : between(0, 2000000);
+            drive->mounts[mount].bytes_max = drive_mount_used(drive, mount) + left;
+            note("it has no room but %llu bytes", (unsigned long long)left);
+        }
         node->broker->replicas.log_dirs.balance_ns = 0;
     }
 }

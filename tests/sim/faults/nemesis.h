@@ -18,6 +18,10 @@ void nemesis_last(struct life *life);
 /* A bit flips in an only copy, and the operator repairs it (nemesis_repair.c). Runs the world. */
 void nemesis_damage_only_copy(struct life *life);
 
+/* Repairs a damaged leader, or returns false if there is none. The life fails if that would give up
+ * a committed record. Runs the world. */
+bool nemesis_repair_uncommitted(struct life *life);
+
 /* A second cluster starts on the same bucket, again and again (nemesis_rival.c). */
 void strike_rival(struct life *life);
 

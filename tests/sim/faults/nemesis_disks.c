@@ -172,11 +172,9 @@ static bool all_have_records(const struct life *life)
     return true;
 }
 
-/* Not with unclean elections: a replica that has more than the leader stays offline where nobody
- * remembers that one was wanted. */
 void strike_amnesia(struct life *life)
 {
-    if (life->forgets || life->plan.lossy || !all_have_records(life)) {
+    if (life->forgets || !all_have_records(life)) {
         return;
     }
     life->forgets = true;

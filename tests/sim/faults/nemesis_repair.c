@@ -1,5 +1,6 @@
 /* A bit flips in the only copy of a partition, and the operator gives the batch up, while the power
- * may fail. The repair must name that batch alone, and readers must then get all others. */
+ * may fail. The repair must name that batch alone, and readers must then get all others.
+ * Other faults may damage a batch that only the leader has yet; the remedy is the same. */
 #include "nemesis.h"
 
 #include <inttypes.h>
@@ -8,7 +9,7 @@
 
 struct repairer {
     struct life *life;
-    const struct history_key *key;
+    struct history_key *key;
     struct repair_partition_request request;
     bool is_waiting, has_given_up, is_done;
 };
@@ -22,6 +23,12 @@ static void repair_answered(void *arg, const void *response)
     if (in == NULL || in->error != KAFKA_NONE || gave_up) {
         return;
     }
+    if (r->key->given_up_end == 0 && in->n_ranges == 1 &&
+        in->ranges[0].first >=
+            watch_committed_end(r->life->watch, r->key->topic, r->key->partition)) {
+        r->key->given_up = in->ranges[0].first;
+        r->key->given_up_end = in->ranges[0].end;
+    }
     bool is_exact = in->n_ranges == 1 && in->ranges[0].first == r->key->given_up &&
                     in->ranges[0].end == r->key->given_up_end;
     if (!is_exact && (in->n_ranges > 0 || !r->has_given_up)) {
@@ -33,9 +40,15 @@ static void repair_answered(void *arg, const void *response)
     r->request.digest = in->digest;
 }
 
-static void repair_until_done(struct repairer *r, struct node *node)
+static void repair_until_done(struct life *life, struct node *node, unsigned k)
 {
-    struct life *life = r->life;
+    struct repairer *r = mem_zalloc(sizeof *r);
+    *r = (struct repairer){ .life = life, .key = &life->history.keys[k] };
+    r->request.topic = text_of(r->key->topic);
+    r->request.partition = r->key->partition;
+    judge_allow(life->history.judge, k, KEY_GAPS | KEY_LOSSY); /* consumer.c finds other holes */
+
+    unsigned target = (unsigned)(node - life->nodes);
     uint64_t end_ns = world->now_ns + life->plan.liveness_ns;
     unsigned n_cuts = (unsigned)between(0, 2);
     while (!r->is_done && !world->failed) {
@@ -43,7 +56,7 @@ static void repair_until_done(struct repairer *r, struct node *node)
         if (!r->is_waiting && node_serves(node)) {
             struct machine *was = machine_enter(life->clients);
             r->is_waiting = true;
-            client_ask(&life->client, 0, &wire_repair_partition, 0, &r->request, 5 * NS_PER_S,
+            client_ask(&life->client, target, &wire_repair_partition, 0, &r->request, 5 * NS_PER_S,
                        repair_answered, r);
             machine_leave(was);
         }
@@ -52,7 +65,7 @@ static void repair_until_done(struct repairer *r, struct node *node)
             n_cuts--;
             node_cut_power(node);
             machine_power_on(&node->machine);
-            client_drop(&life->client, 0);
+            client_drop(&life->client, target);
         }
         if (world->now_ns > end_ns) {
             world_fail("liveness: the only copy is not repaired");
@@ -90,8 +103,33 @@ void nemesis_damage_only_copy(struct life *life)
     note("a bit turns over in the only copy of t0-0 at offset %" PRId64, key->given_up);
     stored_batch_rot(&choice.chosen);
     node->machine.drive.harmed = true;
-    judge_allow(life->history.judge, 0, KEY_GAPS | KEY_LOSSY); /* consumer.c finds other holes */
-    struct repairer *r = mem_zalloc(sizeof *r);
-    *r = (struct repairer){ .life = life, .key = key, .request.topic = text_of(key->topic) };
-    repair_until_done(r, node);
+    repair_until_done(life, node, 0);
+}
+
+static bool leads_with_damage(const struct node *node, const struct history_key *key)
+{
+    if (!node_serves(node)) {
+        return false;
+    }
+    const struct image_topic *topic =
+        image_topic(meta_image(node->broker->meta), text_of(key->topic));
+    const struct partition *p =
+        topic != NULL ? replicas_partition(&node->broker->replicas, &topic->id, key->partition)
+                      : NULL;
+    return p != NULL && p->role == PARTITION_LEADER && log_damage(p->log) != NULL;
+}
+
+bool nemesis_repair_uncommitted(struct life *life)
+{
+    for (unsigned k = 0; k < life->history.n_keys; k++) {
+        const struct history_key *key = &life->history.keys[k];
+        for (unsigned i = 0; i < life->plan.n_nodes && key->given_up_end == 0; i++) {
+            if (leads_with_damage(&life->nodes[i], key)) {
+                note("the operator repairs %s-%" PRId32, key->topic, key->partition);
+                repair_until_done(life, &life->nodes[i], k);
+                return true;
+            }
+        }
+    }
+    return false;
 }

@@ -123,14 +123,22 @@ static void start_lost(struct outage *outage, uint64_t most_ms)
     }
 }
 
-/* When all that are left serve, they elect; then the others may come. */
+/* An unclean election passes over a fenced node, which `status` shows as down. */
+static bool is_up(const struct node *node)
+{
+    const struct image_broker *broker =
+        node_serves(node) ? image_broker(meta_image(node->broker->meta), node->id) : NULL;
+    return broker != NULL && !broker->fenced;
+}
+
+/* When all that are left are up, they elect; then the others may come. */
 static void look_after(struct event *event)
 {
     struct outage *outage = container_of(event, struct outage, event);
     struct life *life = outage->life;
     bool all = true;
     for (unsigned i = 0; i < life->plan.n_nodes; i++) {
-        all = all && (outage->lost[i] || life->nodes[i].unborn || node_serves(&life->nodes[i]));
+        all = all && (outage->lost[i] || life->nodes[i].unborn || is_up(&life->nodes[i]));
     }
     if (!all || outage->asked || !watch_has_leaders(life->watch)) {
         if (all && !outage->asked) {

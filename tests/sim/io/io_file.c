@@ -465,7 +465,8 @@ int dir_space(const char *path, struct disk_space *ret_space)
     uint64_t used = drive->mounts[mount].foreign + (dir != NULL ? bytes_below(dir) : 0);
     *ret_space = (struct disk_space){
         .total = drive->capacity,
-        .available = min_u64(drive_room(drive), drive->capacity - min_u64(used, drive->capacity)),
+        .available = min_u64(drive_mount_room(drive, mount),
+                             drive->capacity - min_u64(used, drive->capacity)),
     };
     return 0;
 }

@@ -39,11 +39,6 @@ struct consumer {
 
 /* ---- what comes back --------------------------------------------------------------------------*/
 
-static bool is_given_up(const struct history_key *key, int64_t first, int64_t end)
-{
-    return excused(EXEMPT_GIVEN_UP, first >= key->given_up && end <= key->given_up_end);
-}
-
 static void take_record(struct consumer *c, unsigned k, const struct record *record)
 {
     struct position *at = &c->positions[k];
@@ -52,7 +47,7 @@ static void take_record(struct consumer *c, unsigned k, const struct record *rec
         return; /* a batch begins where it begins */
     }
     if (record->offset > at->next && key->n_names == 0 &&
-        !is_given_up(key, at->next, record->offset)) {
+        !history_is_given_up(key, at->next, record->offset)) {
         world_fail("hole: %s-%" PRId32 " offset %" PRId64 " follows %" PRId64, key->topic,
                    key->partition, record->offset, at->next - 1);
         return;
@@ -91,8 +86,8 @@ static void take_records(struct consumer *c, unsigned k, struct bytes records)
         }
         const struct history_key *key = &c->history->keys[k];
         if (key->n_names > 0 ||
-            is_given_up(key, c->positions[k].next,
-                        batch_last_offset(&b) + 1)) { /* the last ones may be gone */
+            history_is_given_up(key, c->positions[k].next,
+                                batch_last_offset(&b) + 1)) { /* the last ones may be gone */
             c->positions[k].next = max_i64(c->positions[k].next, batch_last_offset(&b) + 1);
         }
         detail("consumer key %u has read %" PRId64 " to %" PRId64 " of epoch %" PRId32, k,

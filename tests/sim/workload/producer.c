@@ -113,7 +113,7 @@ static bool may_be_forgotten(const struct lane *lane)
     const struct history_key *key = &history->keys[lane->key];
     return excused(EXEMPT_CLIENTS_LOSE, key->lossy) ||
            excused(EXEMPT_PRODUCERS_DELETED,
-                   lane->written < key->delete_asked || history->forgot_producers);
+                   lane->written < key->delete_asked || key->forgot_producers);
 }
 
 static bool is_impossible(const struct batch_sent *b, int16_t error)
@@ -191,7 +191,7 @@ static void retry(struct timer *timer)
             batch_forget(container_of(it, struct batch_sent, link));
         }
         lane->id = lane->producer->id = -1;
-        lane->producer->history->forgot_producers = true;
+        history_forget_producers(lane->producer->history, lane->key);
     }
     lane->failed = lane->is_broken = false;
     send_lane(lane);

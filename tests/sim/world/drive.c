@@ -254,6 +254,25 @@ static void edit(struct name_change *change, struct inode *dir, const char *name
     change->edits[change->n++] = (struct name_edit){ dir, mem_strdup(name), inode };
 }
 
+uint64_t drive_mount_used(const struct drive *drive, unsigned mount)
+{
+    uint64_t used = 0;
+    list_each (link, (struct list *)&drive->inodes) {
+        const struct inode *inode = container_of(link, struct inode, link);
+        used += inode->linked && inode->mount == mount ? inode->content.len : 0;
+    }
+    return used;
+}
+
+uint64_t drive_mount_room(const struct drive *drive, unsigned mount)
+{
+    uint64_t max = drive->mounts[mount].bytes_max;
+    if (max == 0) {
+        return drive_room(drive);
+    }
+    return min_u64(drive_room(drive), max - min_u64(drive_mount_used(drive, mount), max));
+}
+
 int drive_create(struct drive *drive, const char *path, bool is_dir, struct inode **ret_inode)
 {
     struct inode *dir;
@@ -265,11 +284,12 @@ int drive_create(struct drive *drive, const char *path, bool is_dir, struct inod
     if (name[0] == '\0' || names_find(&dir->names, name) != NULL) {
         return -EEXIST;
     }
-    if (drive_room(drive) == 0) {
+    if (drive_mount_room(drive, drive_mount_of(path)) == 0) {
         drive->was_full = true;
         return -ENOSPC;
     }
     struct inode *inode = inode_new(drive, is_dir);
+    inode->mount = drive_mount_of(path);
     edit(change_names(drive), dir, name, inode);
     if (ret_inode != NULL) {
         *ret_inode = inode;
@@ -403,7 +423,8 @@ static int account(struct drive *drive, struct inode *inode, uint64_t len)
         return 0;
     }
     uint64_t used = drive->used - inode->content.len + len;
-    if (len > inode->content.len && len - inode->content.len > drive_room(drive)) {
+    if (len > inode->content.len &&
+        len - inode->content.len > drive_mount_room(drive, inode->mount)) {
         drive->n_faults++;
         drive->was_full = true;
         return -ENOSPC;

@@ -35,7 +35,7 @@ struct names {
 struct inode {
     struct list link; /* in drive->inodes */
     bool is_dir, linked, marked, locked;
-    unsigned opens;
+    unsigned opens, mount;
 
     struct content content, durable; /* of a file */
     struct list changes;             /* struct change, oldest first */
@@ -63,7 +63,8 @@ struct drive_mount {
     bool unmounted;   /* what is seen is a directory of another disk */
     bool lost_writes; /* and no sync of the volume has reported it, in whichever process */
     uint64_t hangs_until_ns;
-    uint64_t foreign; /* bytes of other programs: they only make the disk look fuller */
+    uint64_t foreign;   /* bytes of other programs: they only make the disk look fuller */
+    uint64_t bytes_max; /* of its files, while it alone is full; else 0 */
 };
 
 /* The log directory on a mount. */
@@ -105,6 +106,10 @@ static inline uint64_t drive_room(const struct drive *drive)
     uint64_t used = drive->used + drive->taken;
     return drive->capacity > used ? drive->capacity - used : 0;
 }
+
+/* Returns the bytes of the files on a mount, and how many more fit. */
+uint64_t drive_mount_used(const struct drive *drive, unsigned mount);
+uint64_t drive_mount_room(const struct drive *drive, unsigned mount);
 
 void drive_init(struct drive *drive, uint64_t capacity);
 void drive_release(struct drive *drive);

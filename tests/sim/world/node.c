@@ -194,13 +194,15 @@ static int choose_arguments(struct node *node, char **argv)
     return argc;
 }
 
-static bool lacks_ballast(const struct node *node)
+static bool is_full_without_ballast(const struct node *node)
 {
+    const struct drive *drive = &node->machine.drive;
     for (unsigned i = 0; i < node->n_drives; i++) {
         char path[32];
         snprintf(path, sizeof path, "%s/" BALLAST_FILE, drive_dir(i));
-        const struct inode *ballast = drive_find(&node->machine.drive, path);
-        if (ballast == NULL || ballast->content.len < LIFE_RESERVE_BYTES / 2) {
+        const struct inode *ballast = drive_find(drive, path);
+        bool is_full = drive->taken > 0 || drive->mounts[i].bytes_max > 0;
+        if (is_full && (ballast == NULL || ballast->content.len < LIFE_RESERVE_BYTES / 2)) {
             return true;
         }
     }
@@ -218,7 +220,7 @@ void node_start(struct node *node)
     node->machine.out_of_files = false; /* they were those of the process */
 
     struct drive *drive = &node->machine.drive;
-    drive->crammed = drive->taken > 0 && lacks_ballast(node);
+    drive->crammed = is_full_without_ballast(node);
     drive->was_full = false;
     drive->failed_mounts = 0;
     node->lives++;
