@@ -80,7 +80,7 @@ class Site(contextlib.ExitStack):
 
     def _scrap(self) -> None:
         """Leaves a list of all files and objects for the reader of a failure."""
-        lines = sorted(self.store.objects.copy()) if self.store else []
+        lines = self.store.listing() if self.store else []
         for machine in self.machines:
             machine.halt()
             for slot, directory in machine.directories():

@@ -63,12 +63,11 @@ class Store(S3Server):
         is_accepted = any(".stamps/" in key for key in self.other.copy())
         return self.values(self.other) if is_accepted else set()
 
-    def save_listing(self, path: str) -> None:
-        """Writes a line for each object, with the records in it."""
-        with open(path, "w") as file:
-            for bucket, objects in (("right", self.objects), ("wrong", self.other)):
-                for key, data in sorted(objects.copy().items()):
-                    print(bucket, key, b" ".join(VALUE.findall(data)).decode(), file=file)
+    def listing(self) -> list[str]:
+        """Returns a line for each object of both buckets, with the records in it."""
+        return ["%s %s %s" % (bucket, key, b" ".join(VALUE.findall(data)).decode())
+                for bucket, objects in (("bucket", self.objects), ("wrong-bucket", self.other))
+                for key, data in sorted(objects.copy().items())]
 
     def has_backup(self, cluster_id: str) -> bool:
         return any(key.startswith("metadata/%s/" % cluster_id) for key in self.objects.copy())

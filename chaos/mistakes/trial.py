@@ -182,7 +182,5 @@ def run(options: Namespace, sequence: Sequence, work: str) -> tuple[Violation, i
             remedy(site, Step("remedy"))
         except Violation as violation:
             site.log("FAILED: %s" % violation)
-            if site.store:
-                site.store.save_listing(os.path.join(work, "objects"))
             return violation, n_begun
     return None
