@@ -198,6 +198,21 @@ static void log_new_cluster(const struct broker *broker)
     }
 }
 
+/* The handshake may not have said that this node's directory is unknown: a voter accepts links
+ * before it has loaded its metadata, or has applied the registration of a replacement disk. */
+static bool rejoin_after_refusal(struct broker *broker)
+{
+    const struct image *image = meta_image(broker->meta);
+    bool may_lose_vote = image_level(image) >= LEVEL_OF_VOTERS &&
+                         image_broker(image, broker->node_id) != NULL &&
+                         !meta_is_controller(broker->meta);
+    return (!broker->membership.founder || may_lose_vote) &&
+           store_identity(broker->store)->cluster_id[0] != '\0' &&
+           rejoin_start(broker,
+                        "the controller refuses the registration, as for an earlier disk, "
+                        "or after a recovery from metadata older than this node's first start");
+}
+
 static void registered(void *arg, enum kafka_error error, const void *response)
 {
     struct broker *broker = arg;
@@ -206,12 +221,8 @@ static void registered(void *arg, enum kafka_error error, const void *response)
     if (broker->state != BROKER_JOINING) {
         return;
     }
-    /* A voter accepts links before it has loaded its metadata, so the handshake may not have said
-     * that this node is unknown. */
     if (error == KAFKA_NONE && answer->error == KAFKA_INVALID_REGISTRATION &&
-        !broker->membership.founder && store_identity(broker->store)->cluster_id[0] != '\0' &&
-        rejoin_start(broker, "the controller refuses the registration, as after a recovery from "
-                             "metadata older than this node's first start")) {
+        rejoin_after_refusal(broker)) {
         return;
     }
     if (error != KAFKA_NONE || answer->error != KAFKA_NONE) {
