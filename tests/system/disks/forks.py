@@ -1,0 +1,173 @@
+"""Scenarios of histories_test: restored voters that fork the metadata, or could."""
+
+from __future__ import annotations
+
+import re
+import shutil
+
+from broker import wait_until
+from history_case import ALL, Case, expect, expect_refusal, recover_voters, scenario
+
+
+def restore_node_1_beside_a_voter_that_lags(case: Case, names: str = "a") -> None:
+    """The last of the directories is restored."""
+    case.start(names, ALL)
+    case.copy(names[-1])
+    case.cluster[3].stop()
+    case.cluster.wait_for_isr("t", 2)
+    index = case.cluster[2].metrics()["chronikd_raft_applied_index"]
+    case.write("t")
+    case.write("later")
+    for node in (1, 2):
+        case.wait_for_stamp(node, index)
+    case.cluster.kill_all()
+    case.swap(names[-1])
+
+
+@scenario
+def voter_with_older_metadata_than_its_logs_elects_no_voter_that_lags(case: Case) -> None:
+    restore_node_1_beside_a_voter_that_lags(case, "am")
+    cluster = case.cluster
+    cluster[1].launch()
+    cluster[3].launch()
+    wait_until(lambda: "the metadata is an older copy" in cluster[1].output(), 30, "it says why")
+    expect("controller node=" not in cluster[3].output(), "a controller was elected")
+    cluster.start([2])
+    cluster.wait_for(ALL)
+    case.check()
+
+
+@scenario
+def restored_voter_makes_no_other_node_delete(case: Case) -> None:
+    restore_node_1_beside_a_voter_that_lags(case)
+    case.cluster.start([1, 3])
+    expect_refusal(case.cluster[2], "the metadata is an older copy")
+    case.accept_loss(2)
+    case.check()
+
+
+@scenario
+def voter_restored_without_raft_gives_up_its_vote(case: Case) -> None:
+    restore_node_1_beside_a_voter_that_lags(case)
+    shutil.rmtree(case.dir("a") / "raft")
+    case.cluster.start([1, 3, 2])
+    case.cluster.wait_for_isr("later", 2)
+    case.check()
+
+
+def raft_term(case: Case) -> float:
+    return case.cluster[1].metrics()["chronikd_raft_term"]
+
+
+def reach_term(case: Case, ids: list[int], term: float) -> None:
+    case.cluster.start(ids)
+    while raft_term(case) < term:
+        for node in ids:
+            case.cluster[node].kill()
+        case.cluster.start(ids)
+
+
+def use_a_term_twice(case: Case, n_lost: int, n_new: int, pause: bool = False) -> None:
+    """Nodes 1 and 2 create topics. Then an older copy of node 1 and node 3 create others."""
+    case.start("a", ALL)
+    case.cluster.kill_all()
+    shutil.copytree(case.dir("a"), case.dir("a-other"))
+    case.cluster.start([1, 2])
+    for i in range(n_lost):
+        case.write("lost-%d" % i)
+    term = raft_term(case)
+    if pause:
+        case.cluster.pause(2)
+        case.cluster[1].kill()
+    else:
+        case.cluster.kill_all()
+    case.swap("a")
+    reach_term(case, [1, 3], term)  # an election may have taken several
+    for i in range(n_new):
+        case.write("new-%d" % i)
+
+
+def nodes_agree(case: Case) -> bool:
+    return len({node.metrics()["chronikd_metadata_image_hash"]
+                for node in case.cluster.nodes.values()}) == 1
+
+
+def node_2_accepts_the_loss(case: Case) -> None:
+    case.accept_loss(2)
+    wait_until(lambda: nodes_agree(case), 20, "the nodes agree")
+    case.cluster.wait_for_isr("t", 3)
+    case.check()
+
+
+@scenario
+def voter_drops_the_entries_of_a_term_that_was_used_twice(case: Case) -> None:
+    use_a_term_twice(case, n_lost=1, n_new=20)
+    node_2_accepts_the_loss(case)
+
+
+@scenario
+def voter_drops_a_longer_log_of_a_term_that_was_used_twice(case: Case) -> None:
+    use_a_term_twice(case, n_lost=20, n_new=1)
+    expect_refusal(case.cluster[2], "--accept-loss")
+    node_2_accepts_the_loss(case)
+
+
+@scenario
+def running_voter_stops_in_a_term_that_was_used_twice(case: Case) -> None:
+    use_a_term_twice(case, n_lost=1, n_new=20, pause=True)
+    case.cluster.resume(2)
+    wait_until(lambda: not case.cluster[2].alive(), 20, "the node ends")
+    expect_refusal(case.cluster[2], "--accept-loss")
+    node_2_accepts_the_loss(case)
+
+
+@scenario
+def fork_that_stops_most_voters_is_recovered(case: Case) -> None:
+    case.start("a", ALL)
+    cluster, term = case.cluster, raft_term(case)
+    cluster.kill_all()
+    shutil.copytree(case.dir("a"), case.dir("a-other"))
+    reach_term(case, [1, 2], term + 10)
+    case.write("first")
+    cluster.kill_all()
+    case.swap("a")
+    cluster.start([1, 3])
+    case.write("second")
+    cluster_id = case.ctl("cluster", "id").strip()
+    cluster.pause(3)  # so that only node 2 can be elected
+    cluster[2].launch()
+    wait_until(lambda: not cluster[1].alive(), 20, "the node ends")
+    cluster.kill_all()
+    recover_voters(cluster[2], cluster_id)
+    cluster.start([2, 1, 3])
+    cluster.wait_for_isr("second", 2)
+    wait_until(lambda: nodes_agree(case), 20, "the nodes agree")
+    case.check()
+
+
+@scenario
+def restored_voters_do_not_reuse_a_lost_term(case: Case) -> None:
+    case.start("am", ALL)
+    cluster, restored = case.cluster, (1, 3)
+
+    def terms(ids: tuple[int, ...]) -> list[int]:
+        return [int(term) for node in ids
+                for term in re.findall(r"is the controller term=(\d+)", cluster[node].output())]
+
+    cluster.kill_all()
+    for node in restored:
+        shutil.copytree(case.dir("m", node), case.dir("m-other", node))
+    cluster.start()
+    cluster.wait_for_isr("t", 3)
+    case.write("later")
+    lost = max(terms(ALL))
+    cluster.kill_all()
+    for node in restored:
+        case.swap("m", node)
+        cluster[node].flags = ["--accept-loss"]
+        cluster[node].launch()
+    term = min(wait_until(lambda: terms(restored), 30, "they elect a controller"))
+    expect(term > lost, "term %d follows term %d" % (term, lost))
+    case.accept_loss(2)
+    cluster.wait_for(restored)
+    case.check()

@@ -1,0 +1,139 @@
+"""What the scenarios of histories_test share: nodes whose directories are copied and swapped."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import os
+import pathlib
+import shutil
+import subprocess
+
+import disk
+from broker import Chronikd, Failed, Skipped, wait_until
+from cluster import Cluster
+
+EXIT_STORAGE = 74
+ALL = (1, 2, 3)
+PARTITIONS = (0, 1)
+SETTINGS = {"chronik.journal.bytes": 4 << 20, "chronik.disk.reserve.bytes": 1 << 20}
+SCENARIOS = {}
+
+
+def scenario(function):
+    SCENARIOS[function.__name__] = function
+    return function
+
+
+def expect(condition: object, what: object) -> None:
+    if not condition:
+        raise Failed(str(what))
+
+
+class Case(contextlib.ExitStack):
+    """Nodes whose directories are named by a letter and the node; m is a metadata.log.dir."""
+
+    def __init__(self, options: argparse.Namespace, work: pathlib.Path) -> None:
+        super().__init__()
+        self.options, self.work = options, work
+        self.written: dict[str, list[bytes]] = {}
+
+    def dir(self, name: str, node: int = 1) -> pathlib.Path:
+        return self.work / ("%s.%d" % (name, node))
+
+    def use(self, names: str, node: int = 1) -> None:
+        broker = self.cluster[node]
+        broker.directory = ",".join(str(self.dir(name, node)) for name in names if name != "m")
+        broker.overrides.pop("metadata.log.dir", None)
+        if "m" in names:
+            broker.overrides["metadata.log.dir"] = self.dir("m", node)
+
+    def start(self, names: str, ids: tuple[int, ...] = (1,), **settings: object) -> Chronikd:
+        """With records in the topic t."""
+        self.cluster = Cluster(str(self.work), self.options.binary, ids, {**SETTINGS, **settings})
+        self.callback(self.cluster.kill_all)
+        for node in ids:
+            self.use(names, node)
+        self.cluster.start()
+        self.write("t")
+        return self.cluster[1]
+
+    def write(self, topic: str) -> None:
+        if topic not in self.written:
+            self.cluster.make_topic(topic, len(PARTITIONS), len(self.cluster.running()))
+        values = self.written.setdefault(topic, [])
+        values.append(os.urandom(8).hex().encode())
+        for partition in PARTITIONS:
+            self.cluster.produce(topic, partition, values[-1])
+
+    def check(self) -> None:
+        """All that was written can be read, and more can be written."""
+        for topic, values in self.written.items():
+            wait_until(lambda: self.cluster.partitions(topic), 10, topic + " exists")
+            self.write(topic)
+            for partition in PARTITIONS:  # a write that has timed out was repeated
+                found = list(dict.fromkeys(self.cluster.values(topic, partition)))
+                expect(found == values, "%s-%d has %s of %s" % (topic, partition, found, values))
+
+    def ctl(self, *words: str) -> str:
+        at = self.cluster[self.cluster.running()[0]].bootstrap
+        return subprocess.run([self.options.ctl, *words], text=True, timeout=60,
+                              env={"CHRONIK_BROKERS": at, "HOME": str(self.work)},
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+
+    def copy(self, name: str, node: int = 1) -> None:
+        """Keeps a copy of the stopped node's directory, for swap()."""
+        self.cluster[node].stop()
+        shutil.copytree(self.dir(name, node), self.dir(name + "-other", node))
+        self.cluster.start([node])
+        self.cluster.wait_for_isr("t", len(self.cluster.nodes))
+
+    def swap(self, name: str, node: int = 1) -> None:
+        """Exchanges a directory with its copy, or else with an empty one."""
+        own, other = self.dir(name, node), self.dir(name + "-other", node)
+        other.mkdir(exist_ok=True)
+        own.rename(self.work / "between")
+        other.rename(own)
+        (self.work / "between").rename(other)
+
+    def mount(self, name: str, node: int = 1) -> None:
+        """Mounts a file system over a directory; a new one gets the directory's content."""
+        path, source = self.dir(name, node), self.dir(name + "-disk", node)
+        disk.own_mounts()
+        if not source.exists():
+            source.mkdir()
+            path.mkdir(exist_ok=True)
+            if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256m", "-", source]).returncode:
+                raise Skipped("cannot mount")
+            self.callback(subprocess.run, ["umount", "-ql", path, source])
+            shutil.copytree(path, source, dirs_exist_ok=True)
+        subprocess.run(["mount", "--bind", source, path], check=True)
+
+    def unmount(self, name: str, node: int = 1) -> None:
+        subprocess.run(["umount", "-l", self.dir(name, node)], check=True)
+
+    def accept_loss(self, *ids: int) -> None:
+        for node in ids:
+            self.cluster[node].flags = ["--accept-loss"]
+        self.cluster.start(ids)
+        for node in ids:
+            self.cluster[node].flags = []
+
+    def wait_for_stamp(self, node: int, index: float) -> None:
+        stamp = self.dir("a", node) / "chronik-history"
+        wait_until(lambda: int(stamp.read_text().split()[1].split(".")[2]) > index, 10, "a stamp")
+
+    def strays(self, node: int = 1) -> bytes:
+        return b"".join(log.read_bytes() for log in self.work.glob("?.%d/*-stray/*.log" % node))
+
+
+def recover_voters(node: Chronikd, cluster_id: str) -> None:
+    subprocess.run([node.binary, "--recover-voters", "--data-dir", node.directory,
+                    "--cluster-id=" + cluster_id], check=True, capture_output=True)
+
+
+def expect_refusal(node: Chronikd, *words: object) -> None:
+    node.launch()
+    wait_until(lambda: not node.alive() or node.serves(), 20, "the node ends")
+    expect(node.process.poll() == EXIT_STORAGE and all(str(w) in node.output() for w in words),
+           "exit code %s, after:\n%s" % (node.process.poll(), node.output()[-1500:]))
