@@ -130,6 +130,14 @@ def users_and_denials_are_explained(operator: Operator, cluster: Cluster) -> Non
     expect("a known user", operator.fail(*admin, "acl", "allow", "app", *rule, code=DONE), "")
     operator.type((*app, "produce", "orders"), DONE, "a\n")
 
+    consume = (*app, "consume", "orders", "-g", "billing", "-n", "1")
+    operator.run(*admin, "acl", "allow", "app", "read", "topic", "orders")
+    expect_in("app needs read on the group", operator.fail(*consume, code=DENIED))
+    wait_until(lambda: "a member needs read, which includes describe" in node.output(), 60,
+               "the log names the right on the group")
+    operator.run(*admin, "acl", "allow", "app", "read", "group", "billing")
+    expect("with that right", operator.run(*consume), "a\n")
+
     warnings = operator.fail(*admin, "user", "delete", "admin", "--plan", code=DONE)
     expect_in("you are logged in as admin", warnings)
     expect_in("no super user is left", warnings)

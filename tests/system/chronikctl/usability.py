@@ -10,13 +10,14 @@ import re
 import select
 import shlex
 import signal
+import socket
 import struct
 import subprocess
 import termios
 import time
 
 import wire
-from broker import Failed, wait_until
+from broker import Failed, Skipped, wait_until
 from cluster import Cluster
 from shell import DONE, MISUSED, UNREACHED, Operator, commit
 
@@ -235,7 +236,24 @@ def newer_groups_are_shown_like_classic_ones(operator: Operator, cluster: Cluste
         raise Failed(members + settings)
 
 
+def an_ipv6_address_needs_no_brackets(operator: Operator, cluster: Cluster) -> None:
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError as reason:
+        raise Skipped("no IPv6 on loopback: %s" % reason) from None
+    operator.run("topic", "create", "orders")
+    operator.type(("produce", "orders"), DONE, "a\n")
+    node = cluster[1]
+    node.stop()
+    node.host = "[::1]"
+    node.start()
+    for address in ("::1:%d" % node.port, node.bootstrap):
+        values = operator.run("-b", address, "consume", "orders", "--until", "latest")
+        if values != "a\n":
+            raise Failed("%s has %r" % (address, values))
+
+
 ON_ONE_NODE = [newer_groups_are_shown_like_classic_ones, a_change_affects_what_was_named,
                lists_fit_the_terminal, top_and_client_list_show_a_writer,
-               a_wait_is_explained_and_can_be_interrupted]
+               a_wait_is_explained_and_can_be_interrupted, an_ipv6_address_needs_no_brackets]
 ON_THREE_NODES = [commands_of_other_tools_work, a_node_without_a_majority_is_explained]
