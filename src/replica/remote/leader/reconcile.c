@@ -1,7 +1,8 @@
 /* Rule T14. Before a leader writes or deletes, and when its manifest is lost, it looks for the
  * partition's newest manifest. If the range names another one, then the newest is:
  *
- *   an orphan     a former leader wrote it, and never had it committed. It is garbage.
+ *   an orphan     a former leader wrote it, and never had it committed. It is garbage, unless it
+ *                 adopts an accepted one: that adoption is repeated.
  *   unknown       this metadata cannot have led to it, by its number or by its mark. The partition
  *                 keeps off the bucket until an operator accepts that.
  *   accepted      it is adopted whole if the log is a prefix of it. Otherwise it is adopted as far
@@ -192,8 +193,10 @@ static void reconcile_judge_newer(struct remote_leader *leader)
         history_outcome(HISTORY_MANIFEST, reconcile_compare(leader, newest)) == HISTORY_HOLD;
     bool is_on_disk = newest != NULL && leader_is_in_gap(leader) &&
                       manifest_end(newest) <= log_end(rp->partition->log);
-    rp->is_behind =
-        (is_accepted || is_unknown) && newest != NULL && reconcile_extends_log(rp, newest);
+    bool may_be_adoption =
+        bucket_record_predates_fork(&record, rp->range.manifest_epoch, leader->epoch);
+    rp->is_behind = (is_accepted || is_unknown || may_be_adoption) && newest != NULL &&
+                    reconcile_extends_log(rp, newest);
     if (is_unknown && !is_accepted && !is_on_disk) {
         state_move(RECONCILE_STATES, &reconcile->state, RECONCILE_HELD);
         remote_log_error(rp,
