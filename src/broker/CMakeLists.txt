@@ -50,6 +50,7 @@ chronik_layer(broker
     backup/writer.c
     lifecycle/broker.c
     lifecycle/directories.c
+    lifecycle/inventory.c
     lifecycle/report.c
     lifecycle/shutdown.c
     lifecycle/stamps.c

@@ -184,7 +184,8 @@ struct store {
     unsigned state;
     int error; /* STORE_FAILED: why */
     struct store_identity identity;
-    char *stamp; /* as it was loaded; or NULL */
+    char *stamp;     /* as it was loaded; or NULL */
+    char *inventory; /* as it is on the disk; or NULL */
     struct store_recovery recovery;
     struct file *lock;
     uint64_t seed; /* of hashes */

@@ -1,14 +1,17 @@
 /* A directory's stamp: one line of text, by which the broker knows which metadata used it last.
  *
  *     chronik-history    CRC TEXT \n CRC TEXT \n        CRC: of TEXT, in eight hex digits
+ *     chronik-inventory  the same; optional, and written only when it changes
  *
  * The line stands twice, so that one damaged copy does not make the directory look like an old one.
- * Releases before level 9, and Apache Kafka, ignore the file. */
+ * Releases before level 9, and Apache Kafka, ignore the files. */
 #include "internal.h"
 
 #include <chronik/base/crc32c.h>
 #include <errno.h>
 #include <inttypes.h>
+
+#define INVENTORY_FILE "chronik-inventory"
 
 enum { STAMP_HEAD = 9, STAMP_COPIES = 2, STAMP_BYTES_MAX = 64 << 10 };
 
@@ -36,9 +39,9 @@ static char *stamp_decode(struct bytes file)
     return stamp;
 }
 
-int stamp_load(struct store *store)
+static int stamp_load_file(const struct store *store, const char *name, char **ret_text)
 {
-    char *path = store_file_path(store, STAMP_FILE);
+    char *path = store_file_path(store, name);
     struct buf content = { 0 };
     int error;
     if (store->identity.cluster_id[0] == '\0') {
@@ -46,11 +49,17 @@ int stamp_load(struct store *store)
         error = file_remove(path);
     } else {
         error = file_load(path, STAMP_BYTES_MAX, &content);
-        store->stamp = error == 0 ? stamp_decode(buf_bytes(&content)) : NULL;
+        *ret_text = error == 0 ? stamp_decode(buf_bytes(&content)) : NULL;
     }
     buf_release(&content);
     free(path);
     return error == -ENOENT ? 0 : error;
+}
+
+int stamp_load(struct store *store)
+{
+    int error = stamp_load_file(store, STAMP_FILE, &store->stamp);
+    return error != 0 ? error : stamp_load_file(store, INVENTORY_FILE, &store->inventory);
 }
 
 const char *store_stamp(const struct store *store)
@@ -58,20 +67,43 @@ const char *store_stamp(const struct store *store)
     return store->stamp;
 }
 
+const char *store_inventory(const struct store *store)
+{
+    return store->inventory != NULL ? store->inventory : "";
+}
+
 struct stamp_write {
     struct job job;
     struct store *store;
-    char *path;
-    struct buf content;
+    char *stamp;
+    char *inventory; /* NULL: it is unchanged */
     int error;
     void (*done)(void *arg, int error);
     void *arg;
 };
 
+static int stamp_save_file(const struct store *store, const char *name, const char *text)
+{
+    char *path = store_file_path(store, name);
+    struct buf content = { 0 };
+    for (int i = 0; i < STAMP_COPIES; i++) {
+        stamp_put_line(text_of(text), &content);
+    }
+    int error = file_replace(path, buf_bytes(&content));
+    buf_release(&content);
+    free(path);
+    return error;
+}
+
 static void stamp_write_run(struct job *job)
 {
     struct stamp_write *w = container_of(job, struct stamp_write, job);
-    w->error = file_replace(w->path, buf_bytes(&w->content));
+    if (w->inventory != NULL) {
+        w->error = stamp_save_file(w->store, INVENTORY_FILE, w->inventory);
+    }
+    if (w->error == 0) {
+        w->error = stamp_save_file(w->store, STAMP_FILE, w->stamp);
+    }
 }
 
 static void stamp_write_done(struct job *job)
@@ -79,26 +111,29 @@ static void stamp_write_done(struct job *job)
     struct stamp_write *w = container_of(job, struct stamp_write, job);
     if (w->error != 0 && !file_error_is_full(w->error)) {
         store_fail(w->store, w->error, "write " STAMP_FILE);
+    } else if (w->error == 0 && w->inventory != NULL) {
+        free(w->store->inventory);
+        w->store->inventory = w->inventory;
+        w->inventory = NULL;
     }
     store_job_end(w->store);
     w->done(w->arg, w->error);
-    buf_release(&w->content);
-    free(w->path);
+    free(w->inventory);
+    free(w->stamp);
     free(w);
 }
 
-int store_set_stamp(struct store *store, const char *text, void (*done)(void *arg, int error),
-                    void *arg)
+int store_set_stamp(struct store *store, const char *text, const char *inventory,
+                    void (*done)(void *arg, int error), void *arg)
 {
     if (!store_takes_changes(store)) {
         return -EIO;
     }
-    struct stamp_write *w = mem_zalloc(sizeof *w);
-    *w = (struct stamp_write){
-        .store = store, .path = store_file_path(store, STAMP_FILE), .done = done, .arg = arg
-    };
-    for (int i = 0; i < STAMP_COPIES; i++) {
-        stamp_put_line(text_of(text), &w->content);
+    struct stamp_write *w = mem_alloc(sizeof *w);
+    *w =
+        (struct stamp_write){ .store = store, .stamp = mem_strdup(text), .done = done, .arg = arg };
+    if (strcmp(inventory, store_inventory(store)) != 0) {
+        w->inventory = mem_strdup(inventory);
     }
     store_job_start(store, &w->job, stamp_write_run, stamp_write_done);
     return -EINPROGRESS;

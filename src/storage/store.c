@@ -291,6 +291,7 @@ void store_free(struct store *store)
     free(store->path);
     free(store->mount);
     free(store->stamp);
+    free(store->inventory);
     free(store);
 }
 

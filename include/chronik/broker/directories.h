@@ -27,7 +27,7 @@ struct broker_directories {
     unsigned n_opening, n_closing;
     size_t n_rejected; /* open, but not used: the controller expects others at their paths */
     bool are_closed;
-    struct timer report_again; /* the disk was full when they were to be reported */
+    struct timer report_again; /* their report waits for disk space, or for brokers */
 };
 
 /* Opens all, each with a share of the memory and the files in `config`; then calls

@@ -166,10 +166,13 @@ void store_set_identity(struct store *store, const char *cluster_id, int32_t nod
  * broker's; a directory without a cluster id has none. */
 const char *store_stamp(const struct store *store);
 
-/* Replaces the stamp durably, one call at a time. -EINPROGRESS: `done` follows, with 0 or -errno;
+/* Returns the inventory that was last saved with a stamp, or "". It is the broker's text too. */
+const char *store_inventory(const struct store *store);
+
+/* Replaces inventory and stamp durably, one call at a time. -EINPROGRESS: `done` follows, with 0 or -errno;
  * any error but a full disk takes the directory offline. -EIO: the store is closing or offline. */
-int store_set_stamp(struct store *store, const char *text, void (*done)(void *arg, int error),
-                    void *arg);
+int store_set_stamp(struct store *store, const char *text, const char *inventory,
+                    void (*done)(void *arg, int error), void *arg);
 
 /* The log of a partition, or NULL. */
 struct log *store_find(const struct store *store, const struct uuid *topic_id, int32_t partition);

@@ -5,6 +5,7 @@
  * After the adoption that log goes stale, and must not be used again if chronikd's own metadata is
  * lost one day: a marker file beside it records how far it went. */
 
+#include <chronik/broker/inventory.h>
 #include <chronik/io/file.h>
 #include <chronik/io/job.h>
 #include <chronik/meta/adoption.h>
@@ -319,6 +320,7 @@ static struct meta_report_directory_request_topic *topic_of(struct filling *f,
     struct meta_report_directory_request_topic *topic = &request->topics[request->n_topics++];
     *topic = (struct meta_report_directory_request_topic){ .id = *log_topic_id(log),
                                                            .name = log_topic(log) };
+    topic->partition_count = inventory_partitions(f->broker, &topic->id);
     return topic;
 }
 
@@ -420,6 +422,10 @@ void report_start(struct broker *broker)
     if (report_unknown_stores(broker) == 0) {
         report_note_adopted(broker);
         stray_logs_move(broker, NULL);
+        return;
+    }
+    if (inventory_misses_brokers(broker, NULL)) {
+        timer_set_in(&broker->directories.report_again, NS_PER_S);
         return;
     }
     struct report *report = mem_zalloc(sizeof *report);

@@ -1,6 +1,7 @@
 /* The stamps of the log directories (chronik/broker/stamps.h). A stamp is "MARK PATH". */
 #include "broker/internal.h"
 
+#include <chronik/broker/inventory.h>
 #include <chronik/io/file.h>
 #include <chronik/meta/features.h>
 #include <errno.h>
@@ -184,18 +185,22 @@ static void stamps_write(struct timer *timer)
     struct history_mark mark = history_mark_of(meta_image(broker->meta));
     char text[HISTORY_MARK_TEXT];
     char *stamp = mem_sprintf("%s %s", history_mark_format(&mark, text), broker->options->raft_dir);
+    char *inventory = inventory_format(broker);
 
     broker->stamps.renewed_ns = loop_now_ns(broker->loop);
     for (size_t i = 0; i < broker->stores.n; i++) {
         struct stamp_writer *writer = &broker->stamps.writers[i];
         struct store *store = broker->stores.items[i];
+        const char *kept = inventory_pending(broker, i);
         if (writer->pending != 0) {
             stamps_renew(broker);
         } else if (writer->index < mark.index &&
-                   store_set_stamp(store, stamp, stamp_written, writer) == -EINPROGRESS) {
+                   store_set_stamp(store, stamp, kept[0] != '\0' ? kept : inventory, stamp_written,
+                                   writer) == -EINPROGRESS) {
             writer->pending = mark.index;
         }
     }
+    free(inventory);
     free(stamp);
 }
 

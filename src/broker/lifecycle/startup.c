@@ -437,6 +437,9 @@ static void broker_changed(void *arg, const struct image_broker *changed)
 {
     struct broker *broker = arg;
     cluster_changed(broker, changed);
+    if (changed->id != broker->node_id && voters_find_configured(broker, changed->id) == NULL) {
+        stamps_renew(broker); /* the inventory may have changed */
+    }
     fencing_broker_changed(broker, changed);
     api_broker_changed(&broker->api, changed);
     if (broker->replicas.started) {

@@ -250,6 +250,8 @@ static void gather_reported_replicas(struct adoption *a, const struct uuid *topi
     for (size_t i = 0; i < c->n_reports; i++) {
         found[i] = find_reported(c->reports[i].request, topic_id, hint);
         if (found[i] != NULL && n_known == 0) {
+            int64_t n_before = min_i64(found[i]->partition_count, IMAGE_PARTITIONS_MAX);
+            a->n_partitions = (int32_t)max_i64(a->n_partitions, n_before);
             for (int32_t k = 0; k < found[i]->n_logs; k++) {
                 int32_t partition = found[i]->logs[k].partition;
                 if (partition >= a->n_partitions && partition < IMAGE_PARTITIONS_MAX) {

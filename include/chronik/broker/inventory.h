@@ -1,0 +1,30 @@
+/* The inventory of a log directory: what new metadata has to know of lost metadata, and cannot learn
+ * from this node's logs and settings. It is saved with the stamp, as words:
+ *
+ *   node=ID          a broker that is no configured voter; it may have the only copy of a partition
+ *   TOPIC-ID=COUNT   the partitions of an internal topic, whose keys are hashed by that count
+ *
+ * A directory need not have one. */
+#ifndef CHRONIK_BROKER_INVENTORY_H
+#define CHRONIK_BROKER_INVENTORY_H
+
+#include <chronik/base/bytes.h>
+#include <chronik/base/uuid.h>
+
+struct broker;
+
+/* Returns the inventory of the node's image; the caller frees it. */
+char *inventory_format(const struct broker *broker);
+
+/* Returns the inventory of the store with this index while its topics await their adoption, and it
+ * must not be replaced; otherwise "". */
+const char *inventory_pending(const struct broker *broker, size_t index);
+
+/* Returns the partitions that a topic had before this start, or 0 if no inventory has it. */
+int32_t inventory_partitions(const struct broker *broker, const struct uuid *topic_id);
+
+/* Returns true if this node founds new metadata, and brokers of the lost metadata have yet to
+ * register. Appends their ids to the list `names`, unless that is NULL. */
+bool inventory_misses_brokers(const struct broker *broker, struct buf *names);
+
+#endif

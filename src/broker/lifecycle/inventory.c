@@ -1,0 +1,96 @@
+/* The inventories of the log directories (chronik/broker/inventory.h). */
+#include "broker/internal.h"
+
+#include <chronik/broker/inventory.h>
+#include <inttypes.h>
+
+static const char INVENTORY_NODE[] = "node";
+
+char *inventory_format(const struct broker *broker)
+{
+    const struct image *image = meta_image(broker->meta);
+    const struct text prefix = text_of("_"); /* of all internal topics */
+    struct buf words = { 0 };
+    char id[UUID_TEXT_LEN + 1];
+
+    for (size_t i = 0; i < image_broker_count(image); i++) {
+        int32_t node = image_broker_at(image, i)->id;
+        if (node != broker->node_id && voters_find_configured(broker, node) == NULL &&
+            !image_reserves(image, node)) {
+            buf_printf(&words, "%s=%" PRId32 " ", INVENTORY_NODE, node);
+        }
+    }
+    for (size_t i = image_topic_from(image, prefix); i < image_topic_count(image); i++) {
+        const struct image_topic *topic = image_topic_at(image, i);
+        if (!text_starts_with(text_of(topic->name), prefix.data)) {
+            break;
+        }
+        if (topic->internal) {
+            buf_printf(&words, "%s=%" PRId32 " ", uuid_format(&topic->id, id), topic->n_partitions);
+        }
+    }
+    buf_put(&words, "", 1);
+    char *inventory = mem_strdup((const char *)words.data);
+    buf_release(&words);
+    return inventory;
+}
+
+/* The inventory of a directory that has been with Apache Kafka is out of date. */
+const char *inventory_pending(const struct broker *broker, size_t index)
+{
+    const struct store *store = broker->stores.items[index];
+    bool is_unknown = (report_unknown_stores(broker) >> index & 1) != 0;
+    return is_unknown && stamps_mark(broker, store).data != NULL ? store_inventory(store) : "";
+}
+
+/* Finds the next word with this name, and moves `rest` past it. */
+static bool inventory_next(struct text *rest, const char *name, int32_t *ret_value)
+{
+    while (rest->len > 0) {
+        struct text word = text_cut(rest, ' ');
+        int64_t value;
+        if (text_is(text_cut(&word, '='), name) && text_to_i64(word, &value) && value >= 0 &&
+            value <= INT32_MAX) {
+            *ret_value = (int32_t)value;
+            return true;
+        }
+    }
+    return false;
+}
+
+int32_t inventory_partitions(const struct broker *broker, const struct uuid *topic_id)
+{
+    char id[UUID_TEXT_LEN + 1];
+    int32_t n;
+    uuid_format(topic_id, id);
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        struct text rest = text_of(store_inventory(broker->stores.items[i]));
+        if (inventory_next(&rest, id, &n)) {
+            return n;
+        }
+    }
+    return 0;
+}
+
+bool inventory_misses_brokers(const struct broker *broker, struct buf *names)
+{
+    const struct image *image = meta_image(broker->meta);
+    bool misses = false;
+    int32_t node;
+    if (!broker->membership.founder || image_topic_count(image) > 0) {
+        return false;
+    }
+    for (size_t i = 0; i < broker->stores.n && !misses; i++) {
+        struct text rest = text_of(inventory_pending(broker, i));
+        while (inventory_next(&rest, INVENTORY_NODE, &node)) {
+            if (image_broker(image, node) != NULL && !image_reserves(image, node)) {
+                continue;
+            }
+            misses = true;
+            if (names != NULL) {
+                buf_printf(names, "%s%" PRId32, names->len > 0 ? ", " : "", node);
+            }
+        }
+    }
+    return misses;
+}
