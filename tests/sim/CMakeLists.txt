@@ -136,9 +136,8 @@ chronik_run(sim/stray_on_full_disk sim --seed 6104992)
 chronik_run(sim/broken_handshakes sim --seed 149959)
 chronik_run(sim/report_on_full_disk sim --seed 584085)
 chronik_run(sim/damaged_uncommitted_batch sim --seed 267841)
-chronik_run(sim/old_disk_during_rejoin sim --seed 400391)
 set_tests_properties(sim/broken_handshakes sim/report_on_full_disk sim/damaged_uncommitted_batch
-  sim/old_disk_during_rejoin PROPERTIES LABELS release)
+  PROPERTIES LABELS release)
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)

@@ -169,8 +169,9 @@ const char *store_stamp(const struct store *store);
 /* Returns the inventory that was last saved with a stamp, or "". It is the broker's text too. */
 const char *store_inventory(const struct store *store);
 
-/* Replaces inventory and stamp durably, one call at a time. -EINPROGRESS: `done` follows, with 0 or -errno;
- * any error but a full disk takes the directory offline. -EIO: the store is closing or offline. */
+/* Replaces inventory and stamp durably, one call at a time. -EINPROGRESS: `done` follows, with 0
+ * or -errno; any error but a full disk takes the directory offline. -EIO: the store is closing or
+ * offline. */
 int store_set_stamp(struct store *store, const char *text, const char *inventory,
                     void (*done)(void *arg, int error), void *arg);
 
