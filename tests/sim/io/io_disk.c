@@ -16,6 +16,7 @@ struct disk_op {
     struct loop *loop;
     enum disk_kind kind;
     enum lane lane;
+    unsigned mount;
     struct disk_request *req; /* NULL: it is not waited for */
     struct file *file;
     const struct iovec *iov;
@@ -137,7 +138,7 @@ static void wait_for_descriptor(struct disk_op *op)
     event_in(&op->effect, LOOK_MS * NS_PER_MS);
     if (!op->waits) {
         op->waits = true;
-        op->loop->machine->running[op->lane]--;
+        op->loop->machine->running[op->mount][op->lane]--;
         start_some(op->loop->machine);
     }
 }
@@ -160,12 +161,13 @@ static void take_effect(struct event *event)
         op->result = DO[op->kind](op);
     }
     machine_leave(was);
-    machine->running[op->lane] -= !op->waits;
+    machine->running[op->mount][op->lane] -= !op->waits;
     note_number((uint64_t)op->result);
     start_some(machine);
     loop_ready(op->loop, &op->report);
 }
 
+/* Returns the limit for one disk. */
 static unsigned cap(const struct loop *loop, enum lane lane)
 {
     static const unsigned CAPS[][2] = {
@@ -182,14 +184,13 @@ static void start_some(struct machine *machine)
         if (machine->waiting_ops == 0) {
             return;
         }
-        if (!op->started && machine->running[op->lane] < cap(op->loop, op->lane)) {
-            unsigned mount = op->file != NULL ? op->file->mount : drive_mount_of(op->path);
+        if (!op->started && machine->running[op->mount][op->lane] < cap(op->loop, op->lane)) {
             struct drive_verdict verdict =
-                drive_decide(machine, mount, WORK[op->kind], length_of(op));
+                drive_decide(machine, op->mount, WORK[op->kind], length_of(op));
             op->started = true;
             op->error = verdict.error;
             op->seq = machine->drive.seq;
-            machine->running[op->lane]++;
+            machine->running[op->mount][op->lane]++;
             machine->waiting_ops--;
             event_in(&op->effect, verdict.ns);
         }
@@ -219,6 +220,7 @@ static void start(struct disk_op *op)
 {
     struct machine *machine = op->loop->machine;
     bool durable = op->file != NULL ? op->file->durable : (op->flags & FILE_DURABLE) != 0;
+    op->mount = op->file != NULL ? op->file->mount : drive_mount_of(op->path);
     op->lane = durable ? LANE_DURABLE : LANE_DISK;
     list_push_back(&machine->ops, &op->link);
     machine->waiting_ops++;
@@ -227,7 +229,11 @@ static void start(struct disk_op *op)
 
 bool machine_writes_durably(const struct machine *machine)
 {
-    return machine->running[LANE_DURABLE] > 0;
+    unsigned n = 0;
+    for (unsigned mount = 0; mount < DRIVE_MOUNTS; mount++) {
+        n += machine->running[mount][LANE_DURABLE];
+    }
+    return n > 0;
 }
 
 void disk_die(struct machine *machine)
@@ -242,7 +248,8 @@ void disk_die(struct machine *machine)
         }
         op_free(op);
     }
-    machine->running[LANE_DISK] = machine->running[LANE_DURABLE] = machine->waiting_ops = 0;
+    memset(machine->running, 0, sizeof machine->running);
+    machine->waiting_ops = 0;
 }
 
 /* ---- the requests -----------------------------------------------------------------------------*/

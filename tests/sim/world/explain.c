@@ -46,9 +46,10 @@ static void explain_store(const struct node *node, const struct store *store)
          list_empty(&store->writer.stuck) ? "" : ", stuck", store_writable(store),
          store->slabs.bytes, store->slabs.budget, store->slabs.unwritten_bytes, store->reads);
     const struct machine *m = &node->machine;
+    const unsigned *running = m->running[drive_mount_of(store_path(store))];
     note("    drive: %u requests under way, %u on durable files, %u wait; the journal's write "
          "takes %.3f s; wanted %" PRIu64 " bytes",
-         m->running[0], m->running[1], m->waiting_ops, (double)store_write_pending_ns(store) / 1e9,
+         running[0], running[1], m->waiting_ops, (double)store_write_pending_ns(store) / 1e9,
          store->space.want_room ? store->space.want_bytes : 0);
 }
 

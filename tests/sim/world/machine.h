@@ -48,7 +48,8 @@ struct machine {
     struct list jobs;  /* struct running_job */
     struct list listeners;
     uint16_t next_port;
-    unsigned running[2], waiting_ops;        /* requests to the drive: under way, by lane */
+    unsigned running[DRIVE_MOUNTS][2]; /* requests to the drive, by disk and lane */
+    unsigned waiting_ops;
     void (*ended)(struct machine *machine);  /* loop_stop() was called, and the turn is over */
     void (*turned)(struct machine *machine); /* after each other turn; NULL: none */
     void *program;
