@@ -47,6 +47,7 @@ chronik_layer(broker
     backup/bucket_health.c
     backup/prune.c
     backup/source.c
+    backup/untiered.c
     backup/writer.c
     lifecycle/broker.c
     lifecycle/directories.c

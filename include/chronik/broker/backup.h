@@ -23,6 +23,15 @@ struct backup_prune {
     struct bucket_request request;
 };
 
+/* The state of backup/untiered.c. */
+struct untiered_scan {
+    int64_t accepted_at;           /* of the bucket record, when the scan began */
+    struct untiered_topic *topics; /* by id */
+    size_t n_topics, next;
+    unsigned n_ticks;
+    struct bucket_request request;
+};
+
 /* The state of backup/writer.c. */
 struct backup_writer {
     struct timer timer;
@@ -42,6 +51,7 @@ struct backup_writer {
     uint64_t number_above; /* of a backup that was found with a higher one; 0: none */
     uint64_t found_ns;     /* when it was first found */
     struct backup_prune prune;
+    struct untiered_scan untiered;
 };
 
 /* Does nothing on a node without a bucket. */
@@ -58,6 +68,12 @@ uint64_t backup_prune_start(struct broker *broker, const struct bucket_result *l
 void backup_prune_step(struct broker *broker);
 void backup_prune_release(struct backup_prune *prune);
 bool stored_backup_is_stray(const struct stored_backup *backup);
+
+void untiered_tick(struct broker *broker);
+void untiered_release(struct untiered_scan *scan);
+
+/* Returns true if this controller has found objects of a topic that never had a remote range. */
+bool untiered_has_objects(const struct untiered_scan *scan, const struct image_topic *topic);
 
 /* Before the first start with --restore: looks for the backup, and appends a description to
  * `found`, which stays empty if there is nothing to confirm. Returns 0, or the exit code after

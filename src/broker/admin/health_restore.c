@@ -56,7 +56,8 @@ void restorable_check_health(struct health_report *report)
     }
     for (size_t i = 0; i < image_topic_count(report->image); i++) {
         const struct image_topic *topic = image_topic_at(report->image, i);
-        if (restorable_lacks(topic, layers, &scratch)) {
+        if (restorable_lacks(topic, layers, &scratch) &&
+            !untiered_has_objects(&report->broker->backup.untiered, topic)) {
             health_names_add(report, &topics, topic->name, -1);
         }
     }

@@ -34,6 +34,39 @@ static void bucket_note_adopted(struct health_report *report)
                             "--setting remote.storage.enable=true --yes"));
 }
 
+/* A compacted topic cannot be tiered. */
+static void bucket_note_untiered(struct health_report *report)
+{
+    struct config_layers layers = api_config(&report->broker->api);
+    struct health_names topics = { 0 };
+    for (size_t i = 0; i < image_topic_count(report->image); i++) {
+        const struct image_topic *topic = image_topic_at(report->image, i);
+        struct config_description policy;
+        if (topic->adopted || !untiered_has_objects(&report->broker->backup.untiered, topic)) {
+            continue;
+        }
+        layers.topic = &topic->configs;
+        config_describe(config_topic_setting(TOPIC_SETTING_CLEANUP_POLICY), &layers, report->arena,
+                        &policy);
+        if (!config_list_has(policy.value, "compact")) {
+            health_names_add(report, &topics, topic->name, -1);
+        }
+    }
+    if (topics.n_items == 0) {
+        return;
+    }
+    health_note(
+        report,
+        arena_printf(
+            report->arena,
+            "records in the bucket are not served, since their topics have lost their tiering: %s",
+            health_names_text(report->arena, &topics)),
+        health_names_remedy(report->arena, &topics,
+                            "check that their retention keeps those records. Then read them again: "
+                            "chronikctl topic alter",
+                            "--setting remote.storage.enable=true --yes"));
+}
+
 void bucket_check_health(struct health_report *report)
 {
     const struct remote_findings *findings =
@@ -51,6 +84,7 @@ void bucket_check_health(struct health_report *report)
     if (meta_is_controller(report->broker->meta) &&
         remote_storage_may_write(&report->broker->replicas)) {
         bucket_note_adopted(report);
+        bucket_note_untiered(report);
     }
 }
 

@@ -154,6 +154,7 @@ static void writer_tick(struct timer *timer)
     struct config_layers config = api_config(&broker->api);
     timer_set_in(timer, ms_to_ns(config_number(&config, SETTING_CHRONIK_REMOTE_FLUSH_INTERVAL_MS)));
     w->n_intervals += w->n_intervals < WRITER_INTERVALS;
+    untiered_tick(broker);
     if (!meta_is_controller(broker->meta) || image_level(image) < LEVEL_OF_REMOTE_STORAGE ||
         !config_bool(&config, SETTING_CHRONIK_REMOTE_BACKUP_ENABLE)) {
         w->due_ns = w->stored_ns = 0;
@@ -228,6 +229,7 @@ void backup_writer_controller_changed(struct broker *broker)
     }
     bucket_cancel(&w->request);
     backup_prune_release(&w->prune);
+    untiered_release(&w->untiered);
     free(w->key);
     free(w->failure);
     w->key = w->failure = NULL;
