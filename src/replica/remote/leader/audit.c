@@ -56,6 +56,23 @@ static bool audit_is_pending(const struct remote_leader *leader, const struct re
            (next != NULL && audit_is_named_by(next, name));
 }
 
+/* An origin's manifests and leaves stay as long as segments that they may list: that cluster needs
+ * them if the takeover is undone. */
+static bool audit_serves_origin(const struct remote_partition *rp, const struct manifest *manifest,
+                                const struct remote_name *name)
+{
+    if (manifest == NULL || !(name->is_manifest || name->is_leaf)) {
+        return false;
+    }
+    const struct image_topic *topic = remote_topic(rp);
+    for (int32_t i = 0; i < topic->n_origins; i++) {
+        if (name->epoch < topic->origins[i].below_epoch) {
+            return manifest->segments[0].name.epoch < topic->origins[i].below_epoch;
+        }
+    }
+    return false;
+}
+
 static int audit_compare_marks(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(uint64_t));
@@ -96,7 +113,7 @@ static enum audit_verdict audit_judge(struct remote_leader *leader, struct remot
     if (record.keeps_strays && bucket_record_predates_fork(&record, name.epoch, leader->epoch)) {
         return AUDIT_STRAY;
     }
-    return AUDIT_UNNAMED;
+    return audit_serves_origin(rp, manifest, &name) ? AUDIT_PENDING : AUDIT_UNNAMED;
 }
 
 bool audit_is_unnamed(struct remote_leader *leader, struct text text)
