@@ -248,6 +248,18 @@ def correct_bucket(remedy: Remedy) -> bool:
     return bool(wrong)
 
 
+def copy_objects(remedy: Remedy) -> bool:
+    store = remedy.cluster.site.store
+    if store is None:
+        return False
+    source, target = remedy.match.groups()
+    copies = {target + key[len(source):]: data for key, data in store.objects.copy().items()
+              if key.startswith(source) and not key.rpartition("/")[2].startswith("m-")}
+    is_new = any(key not in store.objects for key in copies)
+    store.objects.update(copies)
+    return is_new
+
+
 COMMAND = r"chronikctl [^;)`\n]+?(?=[;)`\n]|[.,] |$)"
 ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"%s(; %s)*" % (COMMAND, COMMAND), run_commands),
@@ -256,6 +268,7 @@ ACTS: list[tuple[str, Callable[[Remedy], bool]]] = [
     (r"start a new node with (--restore \S+ --restore-cluster [\w/-]+)", read_backup),
     (r"\bstart (node|the nodes|(the |more of its )?voters)|start again|a leader of the metadata",
      start_nodes),
+    (r"copy the objects under (\S+) to (\S+), except those named m-", copy_objects),
     (r"restart (the )?node", restart_nodes),
     (r"mounted\?|mount (the|its) disk", mount_disks),
     (r"use its cluster\.id", use_cluster_id),

@@ -44,6 +44,7 @@ chronik_layer(replica
     remote/leader/commit.c
     remote/leader/leader.c
     remote/leader/mount.c
+    remote/leader/origin.c
     remote/leader/reconcile.c
     remote/leader/upload.c
     remote/local/drop.c

@@ -238,6 +238,29 @@ static void findings_add_lost(struct remote_findings *to, const struct remote_pa
     free(key);
 }
 
+/* The other cluster's manifests could pass for newer ones of this cluster. */
+static void findings_add_found(struct remote_findings *to, const struct remote_partition *rp,
+                               const struct leader_status *leader, struct arena *arena)
+{
+    const struct partition *p = rp->partition;
+    const char *expected =
+        image_origin_of(meta_image(p->replicas->meta), remote_topic(rp), leader->found_epoch);
+    char *source = remote_prefix(leader->found_under, &rp->id, -1);
+    char *target = remote_prefix(expected, &rp->id, -1);
+    struct remote_finding f = { .is_fault = true, .topic = p->topic->name };
+    f.message =
+        arena_printf(arena,
+                     "records of %s-%" PRId32
+                     " from before a restore cannot be read: they are under the id of cluster %s",
+                     f.topic, p->index, leader->found_under);
+    f.remedy = arena_printf(
+        arena, "in the bucket, copy the objects under %s to %s, except those named m-*", source,
+        target);
+    findings_add(to, f);
+    free(source);
+    free(target);
+}
+
 static void findings_add_partition(struct remote_findings *to, const struct remote_partition *rp,
                                    struct arena *arena)
 {
@@ -246,7 +269,13 @@ static void findings_add_partition(struct remote_findings *to, const struct remo
     const struct remote_name *lost = &leader.lost;
     struct remote_name named = remote_manifest_name(&rp->range);
     struct remote_finding f = { .is_fault = true, .topic = p->topic->name };
-    if (leader.is_held || leader.lacks_newest) {
+    if (!leader.is_held && leader.found_under != NULL) {
+        findings_add_found(to, rp, &leader, arena);
+    } else if (!leader.is_held && leader.is_searching) {
+        f.message = arena_printf(arena, "%s-%" PRId32 " lacks an object", f.topic, p->index);
+        f.remedy = text_of("wait until the leader has searched the bucket");
+        findings_add(to, f);
+    } else if (leader.is_held || leader.lacks_newest) {
         f.message = arena_printf(
             arena, "the bucket has a newer manifest of %s-%" PRId32 " than the metadata: %s",
             f.topic, p->index, rp->is_behind ? "writes are refused" : "nothing is copied");

@@ -82,6 +82,7 @@ void leader_stop(struct remote_partition *rp)
     }
     reconcile_reset(leader);
     audit_release(leader);
+    origin_release(leader);
     mount_release(leader);
     commit_release(leader);
     upload_free(leader->repair);
@@ -107,6 +108,7 @@ void leader_step(struct remote_leader *leader)
     } else {
         reconcile_step(leader);
         audit_step(leader);
+        origin_step(leader);
     }
     if (rp->log != NULL && rp->mode != REMOTE_MOUNTED) {
         restart_end_txns(rp);
@@ -186,6 +188,9 @@ struct leader_status leader_status(const struct remote_leader *leader)
         .has_rewrite_base = reconcile_rewrite_base(leader) != NULL,
         .lost = leader->audit.lost.name,
         .lost_from = leader->audit.lost_from,
+        .is_searching = origin_is_pending(leader),
+        .found_under = origin_found(leader),
+        .found_epoch = leader->origin.name.epoch,
         .strays = leader->audit.strays,
         .n_garbage = leader->audit.n_garbage,
         .garbage_bytes = leader->audit.garbage_bytes,

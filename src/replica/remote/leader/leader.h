@@ -5,6 +5,7 @@
  *   upload.c      reads the log into remote segments, and uploads them
  *   commit.c      writes manifests, applies retention, and proposes remote ranges
  *   audit.c       compares the bucket with the manifest: garbage, and missing segments
+ *   origin.c      looks for a missing object under the ids of other clusters
  *   bundle.c      writes the newest records of many partitions as one object, for restores
  *   mount.c       follows another cluster's manifests, for a mounted partition */
 #ifndef CHRONIK_SRC_REPLICA_REMOTE_LEADER_LEADER_H
@@ -33,7 +34,7 @@ struct remote_leaders {
     struct timer propose;
     uint64_t proposed_ns;
 
-    unsigned n_audits, n_reconciles;
+    unsigned n_audits, n_reconciles, n_searches;
     struct list reconcile_queue; /* of struct remote_leader */
     struct bundler *bundler;     /* NULL until the node may write */
 };
@@ -88,6 +89,9 @@ struct leader_status {
     bool has_rewrite_base;   /* an older manifest has all that the disk lacks */
     struct remote_name lost; /* the last segment that no disk has either; end 0: none */
     int64_t lost_from;       /* the base of the first such segment */
+    bool is_searching;       /* for a missing object, under the ids of other clusters */
+    const char *found_under; /* the cluster that has it; or NULL */
+    int32_t found_epoch;     /* of that object */
     struct stray_objects strays;
     uint64_t n_garbage, garbage_bytes;
     uint64_t copied_ns; /* the range has all records that were committed then */

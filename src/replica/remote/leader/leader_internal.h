@@ -109,6 +109,16 @@ struct mount {
     char *owner;          /* the cluster that has taken the source over; NULL: none */
 };
 
+struct origin_search {
+    struct sweep sweep;
+    struct remote_name name; /* of the missing object */
+    char **ids;              /* of the other clusters */
+    size_t n_ids, n_tried;
+    const char *found; /* of `ids`; or NULL */
+    bool is_done;
+    struct remote_backoff backoff;
+};
+
 struct remote_leader {
     struct remote_partition *rp;
     int32_t epoch;
@@ -142,6 +152,7 @@ struct remote_leader {
     struct commit commit;
     struct reconcile reconcile;
     struct audit audit;
+    struct origin_search origin;
     struct mount mount;
 };
 
@@ -216,6 +227,12 @@ void audit_release(struct remote_leader *leader);
 
 /* Call when objects may have become garbage. */
 void audit_soon(struct remote_leader *leader);
+
+/* origin.c. origin_found() returns the cluster that has the missing object, or NULL. */
+void origin_step(struct remote_leader *leader);
+bool origin_is_pending(const struct remote_leader *leader);
+const char *origin_found(const struct remote_leader *leader);
+void origin_release(struct remote_leader *leader);
 
 /* bundle.c */
 void bundles_tick(struct remote_storage *storage);

@@ -206,7 +206,8 @@ static void reconcile_judge_newer(struct remote_leader *leader)
         reconcile_adopt(leader, newest, newest->n_segments);
     } else if (newest != NULL) {
         reconcile_adopt_dropped(leader, newest);
-    } else if (is_accepted || !leader_is_in_gap(leader)) {
+    } else if (!leader_is_in_gap(leader) ||
+               (is_accepted && !origin_is_pending(leader) && origin_found(leader) == NULL)) {
         reconcile_finish(leader);
     }
 }
@@ -260,6 +261,7 @@ void reconcile_step(struct remote_leader *leader)
         uploads_clear(leader);
         audit_release(leader);
         audit_init(leader);
+        origin_release(leader);
         reconcile_reset(leader);
     }
     if (leader->commit.phase != COMMIT_IDLE) {

@@ -65,6 +65,7 @@ static void manifest_load_fail(struct manifest_load *load, struct remote_name na
     struct remote_partition *rp = load->rp;
     manifest_load_cancel(load);
     load->error = error;
+    load->failed = name;
     remote_back_off(rp->storage, &load->backoff);
     remote_wake(rp);
     if (!manifest_is_lost(load)) {

@@ -11,7 +11,7 @@
 
 /* ---- manifests --------------------------------------------------------------------------------*/
 
-/* A download of a manifest. Its owner sets `rp`, and may read `manifest` and `error`. */
+/* A download of a manifest. Its owner sets `rp`, and may read `manifest`, `error` and `failed`. */
 struct manifest_load {
     struct bucket_request req;
     struct remote_partition *rp;
@@ -24,6 +24,7 @@ struct manifest_load {
     int leaf_error;   /* its error; 0: there is none */
     struct manifest *incomplete; /* of the last attempt, if it had such a leaf; else NULL */
     int error;                   /* of the last attempt */
+    struct remote_name failed;   /* the object with that error */
     struct remote_backoff backoff;
     uint64_t used_ns;
 };
