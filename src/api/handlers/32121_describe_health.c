@@ -2,17 +2,145 @@
  * the checks (src/broker/admin/health.c).
  *
  * A node that is starting has no access rules yet. It tells only what it waits for, as /readyz does
- * without any login. Likewise, a client without the right learns that there is no controller. */
+ * without any login. Likewise, a client without the right learns that there is no controller.
+ *
+ * A hanging transaction shows only in a comparison between nodes (src/tools/admin/hanging.c), for
+ * which there are two lists. ListTransactions cannot serve: it silently omits the ids of offline
+ * partitions, and those that the client may not describe. */
 #include "handlers.h"
 
+#include <chronik/meta/topic_kind.h>
+#include <chronik/storage/producers.h>
 #include <chronik/wire/api.h>
+
+struct health_listing {
+    struct text topic; /* being scanned; null: none yet */
+    int32_t partition; /* of that topic, or of __transaction_state */
+    int32_t epoch;     /* of the coordinator being scanned */
+    uint64_t place;    /* in that coordinator (map_scan()) */
+};
+
+/* Returns the array of `n` items with room for one more. Its capacity is a power of two. */
+static void *health_grow_list(struct request *request, void *items, int32_t n, size_t size)
+{
+    if (n == 0) {
+        return request_alloc(request, 1, size);
+    }
+    if ((n & (n - 1)) != 0) {
+        return items;
+    }
+    return memcpy(request_alloc(request, 2 * (size_t)n, size), items, (size_t)n * size);
+}
+
+static void health_add_open(void *arg, const struct producer_state *state)
+{
+    struct request *request = arg;
+    struct describe_health_response *out = request->reply;
+    const struct health_listing *listing = request->state;
+    if (state->txn_first_offset < 0 || api_reply_is_full(request)) {
+        return;
+    }
+    bool may_name = permits(request, ACL_TOPIC, listing->topic, ACL_DESCRIBE);
+    out->open_txns =
+        health_grow_list(request, out->open_txns, out->n_open_txns, sizeof *out->open_txns);
+    out->open_txns[out->n_open_txns++] = (struct describe_health_response_open_txn){
+        .topic = may_name ? listing->topic : text_of(""),
+        .partition = listing->partition,
+        .first_offset = state->txn_first_offset,
+        .producer_id = state->producer_id,
+        .producer_epoch = state->epoch,
+        .coordinator_epoch = state->coordinator_epoch,
+    };
+}
+
+/* Takes one partition. A leader without a lease may have missed a marker. */
+static bool health_list_open(struct request *request)
+{
+    enum { PRODUCERS_PER_UNIT = 64 };
+    struct api *api = request->api;
+    struct health_listing *listing = request->state;
+    const struct topic_replicas *topic =
+        listing->topic.data != NULL ? replicas_topic(api->replicas, listing->topic) : NULL;
+    if (topic == NULL || listing->partition >= topic->n_partitions ||
+        (topic->kind != TOPIC_KIND_ORDINARY && topic->kind != TOPIC_KIND_INTERNAL)) {
+        const struct image_topic *next = image_topic_after(meta_image(api->meta), listing->topic);
+        if (next != NULL) {
+            listing->topic = arena_text(&request->arena, text_of(next->name));
+            listing->partition = 0;
+        }
+        return next != NULL;
+    }
+    const struct partition *p = topic_partition(topic, listing->partition);
+    if (p != NULL && p->log != NULL && p->role == PARTITION_LEADER &&
+        p->stable_end < p->high_watermark && coord_is_sure(api->coord)) {
+        producers_each(log_producers(p->log), health_add_open, request);
+        loop_spend(api->loop,
+                   (unsigned)(producers_count(log_producers(p->log)) / PRODUCERS_PER_UNIT));
+    }
+    listing->partition++;
+    return true;
+}
+
+static void health_add_live(void *arg, const struct txn_listing *txn)
+{
+    struct request *request = arg;
+    struct describe_health_response *out = request->reply;
+    if (txn->n_places > 0) {
+        out->live_producers = health_grow_list(request, out->live_producers, out->n_live_producers,
+                                               sizeof *out->live_producers);
+        out->live_producers[out->n_live_producers++] = txn->producer_id;
+    }
+}
+
+/* Takes a few ids. A shard counts as listed if it was active from its first id to its last. */
+static bool health_list_live(struct request *request)
+{
+    struct describe_health_response *out = request->reply;
+    struct health_listing *listing = request->state;
+    const struct coord *coord = request->api->coord;
+    enum kafka_error error;
+    if (listing->partition == out->shard_count) {
+        return false;
+    }
+    const struct transactions *t =
+        coord_state_at(coord, COORD_TRANSACTIONS, listing->partition, &error);
+    if (t != NULL && coord_is_sure(coord) &&
+        (listing->place == 0 || listing->epoch == transactions_log(t)->epoch)) {
+        listing->epoch = transactions_log(t)->epoch;
+        if (transactions_scan(t, &listing->place, health_add_live, request)) {
+            return true;
+        }
+        out->listed_shards[out->n_listed_shards++] = listing->partition;
+    }
+    listing->place = 0;
+    listing->partition++;
+    return true;
+}
+
+static void health_list_transactions(struct request *request)
+{
+    const struct describe_health_request *in = request->body;
+    struct describe_health_response *out = request->reply;
+    const struct image_topic *states = image_topic(
+        meta_image(request->api->meta), text_of(internal_topics[INTERNAL_TRANSACTIONS].name));
+    out->shard_count = states != NULL ? states->n_partitions : 0;
+    out->listed_shards =
+        request_alloc(request, (size_t)out->shard_count, sizeof *out->listed_shards);
+    request->state = request_alloc(request, 1, sizeof(struct health_listing));
+    api_while(request, in->lists_open ? health_list_open : health_list_live, request_reply);
+}
 
 void handle_describe_health(struct request *request)
 {
+    const struct describe_health_request *in = request->body;
     struct describe_health_response *out = request->reply;
     struct api *api = request->api;
     if (api->ready) {
         out->error = (int16_t)authorize_cluster(request, ACL_DESCRIBE);
+    }
+    if (out->error == KAFKA_NONE && api->ready && (in->lists_open || in->lists_live)) {
+        health_list_transactions(request);
+        return;
     }
     if (out->error == KAFKA_NONE) {
         api->describe_health(request);

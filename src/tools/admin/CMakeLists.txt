@@ -6,6 +6,7 @@ chronik_layer(admin
     cluster_view.c
     fetch.c
     groups.c
+    hanging.c
     lag.c
     mirrors.c
     moves.c

@@ -41,6 +41,7 @@ chronik_layer(ctl
     commands/cluster/invite.c
     commands/cluster/page.c
     commands/cluster/status.c
+    commands/cluster/status_consumers.c
     commands/cluster/status_reports.c
     commands/cluster/top.c
     commands/cluster/top_sample.c

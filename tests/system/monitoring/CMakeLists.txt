@@ -19,7 +19,7 @@ foreach(part ${parts})
   chronik_run(monitoring/health_${part} ${CMAKE_CURRENT_SOURCE_DIR}/health_test
               $<TARGET_FILE:chronikd> ${part})
 endforeach()
-foreach(suite damage replicas disks)
+foreach(suite damage consumers replicas disks)
   chronik_run(monitoring/status_${suite} ${CMAKE_CURRENT_SOURCE_DIR}/status_test
               $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>
               ${CMAKE_CURRENT_BINARY_DIR}/status_${suite} ${suite})

@@ -74,6 +74,26 @@ void warn_of_missing_unit(struct ctl *ctl, struct text name, struct text value)
     }
 }
 
+/* Returns true if the topic refuses changes of its settings, as a mounted one does. */
+static bool warn_is_read_only(struct ctl *ctl, struct text name)
+{
+    struct incremental_alter_configs_request_config enable = {
+        .name = text_of("errors.deadletterqueue.group.enable"),
+        .value = text_of("true"),
+    };
+    struct incremental_alter_configs_request_resource topic = {
+        .resource_type = RESOURCE_TOPIC, .resource_name = name, .configs = &enable, .n_configs = 1
+    };
+    const struct incremental_alter_configs_request request = { .resources = &topic,
+                                                               .n_resources = 1,
+                                                               .validate_only = true };
+    const struct incremental_alter_configs_response *response =
+        admin_try(&ctl->admin, admin_begin(&ctl->admin, &wire_incremental_alter_configs, 0,
+                                           CLIENT_CONTROLLER, &request));
+    return response != NULL && response->n_responses == 1 &&
+           response->responses->error == KAFKA_POLICY_VIOLATION;
+}
+
 void warn_of_dead_letter_queue(struct ctl *ctl, struct text name)
 {
     const struct describe_configs_response_result *queue = warn_read_settings(ctl, name);
@@ -85,6 +105,9 @@ void warn_of_dead_letter_queue(struct ctl *ctl, struct text name)
                  "warning: %.*s does not exist, so dead letters are dropped; create it: chronikctl "
                  "topic create %.*s errors.deadletterqueue.group.enable=true",
                  TEXT_ARG(name), TEXT_ARG(name));
+    } else if (warn_is_read_only(ctl, name)) {
+        ctl_note(ctl, "warning: %.*s is read-only, so dead letters are dropped. Use another topic.",
+                 TEXT_ARG(name));
     } else if (text_is(warn_setting(queue, "errors.deadletterqueue.group.enable"), "false")) {
         ctl_note(ctl,
                  "warning: %.*s takes no dead letters, so they are dropped; enable it: chronikctl "

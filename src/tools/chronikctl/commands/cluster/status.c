@@ -493,6 +493,7 @@ static void status_check_lag(struct status *s)
         buf_printf(&s->what, "no group is behind");
     }
     status_put(s, "lag", STATUS_OK, most);
+    status_check_offsets(s, &groups);
 }
 
 static void status_check_level(struct status *s)
@@ -547,6 +548,7 @@ static bool status_put_checks(struct ctl *ctl, const struct cluster_view *view, 
     if (!status_coordinator_stalls(&s)) {
         status_check_lag(&s);
     }
+    status_check_transactions(&s);
     status_check_level(&s);
     status_check_warnings(&s);
     status_put_remedies(&s);

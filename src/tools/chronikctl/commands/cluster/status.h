@@ -3,6 +3,7 @@
 #define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_CLUSTER_STATUS_H
 
 #include "tools/admin/cluster_view.h"
+#include "tools/admin/groups.h"
 #include "tools/chronikctl/ctl.h"
 
 enum { STATUS_NAMED_MAX = 5 }; /* partitions or warnings, before the others are only counted */
@@ -37,5 +38,12 @@ void status_check_reports(struct status *s);
 
 /* Adds the rows of the collected reports. */
 void status_check_warnings(struct status *s);
+
+/* Adds a row if a transaction hangs. It needs the reports. */
+void status_check_transactions(struct status *s);
+
+/* Adds a row if a committed offset is beyond the end of its partition. The ends must have been read
+ * after the offsets. */
+void status_check_offsets(struct status *s, const struct groups *groups);
 
 #endif

@@ -3,6 +3,7 @@
  * Each transactional id is known to its coordinator. A new producer of that id aborts what an
  * earlier one has left open, and fences it: so does `abort`. */
 #include "tools/chronikctl/ctl.h"
+#include "tools/admin/hanging.h"
 #include "tools/admin/requests.h"
 
 struct txn {
@@ -224,5 +225,45 @@ void run_transaction_abort(struct ctl *ctl)
         for (size_t i = 0; i < txns.n; i++) {
             txn_fence(ctl, &txns.items[i]);
         }
+    }
+}
+
+/* ---- without a coordinator --------------------------------------------------------------------*/
+
+static struct hanging_txns txns_find_hanging(struct ctl *ctl,
+                                             const struct metadata_response *cluster)
+{
+    int32_t *nodes =
+        arena_zalloc_array(&ctl->admin.arena, (size_t)cluster->n_brokers, sizeof *nodes);
+    for (int32_t i = 0; i < cluster->n_brokers; i++) {
+        nodes[i] = cluster->brokers[i].node_id;
+    }
+    return hanging_find(&ctl->admin, nodes, (size_t)cluster->n_brokers);
+}
+
+void run_transaction_repair(struct ctl *ctl)
+{
+    const struct metadata_response *cluster = topics_read_brokers(&ctl->admin);
+    if (cluster == NULL) {
+        return;
+    }
+    struct hanging_txns found = txns_find_hanging(ctl, cluster);
+    for (size_t i = 0; i < found.n; i++) {
+        output_text(&ctl->output, found.items[i].open->topic);
+        output_number(&ctl->output, found.items[i].open->partition);
+        output_number(&ctl->output, found.items[i].open->first_offset);
+        output_number(&ctl->output, found.items[i].open->producer_id);
+    }
+    if (found.n == 0 && found.gap == NULL) {
+        ctl_note(ctl, "no transaction hangs, nothing to abort");
+    } else if (found.n > 0 && ctl_confirm(ctl, "abort all hanging transactions")) {
+        found = txns_find_hanging(ctl, cluster); /* the question may have taken long */
+        for (size_t i = 0; i < found.n; i++) {
+            hanging_abort(&ctl->admin, &found.items[i]);
+        }
+    }
+    if (found.gap != NULL) {
+        ctl_fail(ctl, CTL_FAILED, "not all transactions were checked (%s): see chronikctl status",
+                 found.gap);
     }
 }

@@ -1,0 +1,115 @@
+/* The checks of chronikctl status for records that exist, but that consumers will not get. */
+#include "status.h"
+
+#include "tools/admin/hanging.h"
+
+#include <chronik/meta/mirror.h>
+#include <errno.h>
+
+void status_check_transactions(struct status *s)
+{
+    int32_t *nodes = arena_zalloc_array(&s->ctl->admin.arena, s->view.n_nodes, sizeof *nodes);
+    size_t n_nodes = 0;
+    for (size_t i = 0; i < s->view.n_nodes; i++) {
+        if (!s->view.nodes[i].is_offline && s->reports[i].threads >= 0) { /* it has responded */
+            nodes[n_nodes++] = s->view.nodes[i].id;
+        }
+    }
+    struct hanging_txns found = hanging_find(&s->ctl->admin, nodes, n_nodes);
+    if (found.n == 0) {
+        return;
+    }
+    buf_printf(&s->what, "transactions that no coordinator knows block read_committed consumers");
+    for (size_t i = 0; i < found.n && i <= STATUS_NAMED_MAX; i++) {
+        const struct describe_health_response_open_txn *open = found.items[i].open;
+        buf_printf(&s->what, i > 0 ? ", " : ": ");
+        if (i == STATUS_NAMED_MAX) {
+            buf_printf(&s->what, "…");
+        } else if (open->topic.len == 0) {
+            buf_printf(&s->what, "a hidden topic");
+        } else {
+            buf_printf(&s->what, "%.*s-%d at offset %lld", TEXT_ARG(open->topic), open->partition,
+                       (long long)open->first_offset);
+        }
+    }
+    buf_printf(&s->next, "abort the hanging transactions: chronikctl transaction repair --yes");
+    status_put(s, "transactions", STATUS_BAD, (int64_t)found.n);
+}
+
+/* Returns true unless the topic is known to have no running mirror, whose offsets may arrive before
+ * their records. */
+static bool status_may_be_mirrored(struct admin *admin, struct text topic)
+{
+    const struct describe_mirrors_request request = { .topics = &topic, .n_topics = 1 };
+    const struct client_call *call =
+        admin_begin(admin, &wire_describe_mirrors, 0, CLIENT_ANY, &request);
+    const struct describe_mirrors_response *response = admin_try(admin, call);
+    if (response == NULL) {
+        return call->error != -EPROTONOSUPPORT;
+    }
+    if (response->error != KAFKA_NONE) {
+        return response->error != KAFKA_UNSUPPORTED_VERSION;
+    }
+    return response->n_topics > 0 && response->topics->state != MIRROR_STOPPED;
+}
+
+/* Names the group with its first such offset; `flags` select the partitions of all. */
+static void status_name_group(struct status *s, const struct group *group,
+                              const struct group_commit *first, const struct buf *flags)
+{
+    buf_printf(
+        &s->what,
+        "%sgroup %.*s will skip records: it has committed %lld in %.*s-%d, which ends at %lld",
+        s->what.len > 0 ? "; " : "", TEXT_ARG(group->id), (long long)first->offset,
+        TEXT_ARG(first->topic), first->partition, (long long)groups_end(&s->view.topics, first));
+    buf_printf(
+        &s->next, "%schronikctl group seek --to earliest%.*s --yes %s",
+        s->next.len > 0 ? "; "
+                        : "stop the group's members, then have it read these partitions again: ",
+        (int)flags->len, (const char *)flags->data, text_starts_with(group->id, "-") ? "-- " : "");
+    text_put_shell(group->id, &s->next);
+}
+
+void status_check_offsets(struct status *s, const struct groups *groups)
+{
+    const struct topics *topics = &s->view.topics;
+    struct admin *admin = &s->ctl->admin;
+    bool *is_asked = arena_zalloc_array(&admin->arena, topics->n, sizeof *is_asked);
+    bool *is_exempt = arena_zalloc_array(&admin->arena, topics->n, sizeof *is_exempt);
+    int64_t n = 0;
+    for (size_t i = 0; i < groups->n; i++) {
+        const struct group_commit *first = NULL, *last = NULL;
+        struct buf flags = { 0 };
+        for (int32_t k = 0; k < groups->items[i].n_commits; k++) {
+            const struct group_commit *commit = &groups->items[i].commits[k];
+            int64_t end = groups_end(topics, commit);
+            if (end < 0 || commit->offset <= end) {
+                continue;
+            }
+            size_t t = (size_t)(topics_find(topics, commit->topic) - topics->items);
+            if (!is_asked[t]) {
+                is_asked[t] = true;
+                is_exempt[t] = status_may_be_mirrored(admin, commit->topic);
+            }
+            if (is_exempt[t]) {
+                continue;
+            }
+            if (last != NULL && text_equal(last->topic, commit->topic)) {
+                buf_printf(&flags, ",%d", commit->partition);
+            } else {
+                buf_printf(&flags, " --topic=%.*s:%d", TEXT_ARG(commit->topic), commit->partition);
+            }
+            first = first != NULL ? first : commit;
+            last = commit;
+        }
+        if (first != NULL && n++ < STATUS_NAMED_MAX) {
+            status_name_group(s, &groups->items[i], first, &flags);
+        }
+        buf_release(&flags);
+    }
+    if (n > 0) {
+        buf_printf(&s->what, "%s", n > STATUS_NAMED_MAX ? "; …" : "");
+        text_hide_controls(s->next.data, s->next.len, "");
+        status_put(s, "group-offsets", STATUS_NOTE, n);
+    }
+}
