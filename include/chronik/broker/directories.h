@@ -28,6 +28,7 @@ struct broker_directories {
     size_t n_rejected; /* open, but not used: the controller expects others at their paths */
     bool are_closed;
     struct timer report_again; /* their report waits for disk space, or for brokers */
+    bool report_lacks_space;
 };
 
 /* Opens all, each with a share of the memory and the files in `config`; then calls

@@ -1,7 +1,7 @@
 /* The inventory of a log directory: what new metadata has to know of lost metadata, and cannot
  * learn from this node's logs and settings. It is saved with the stamp, as words:
  *
- *   node=ID          a broker that is no configured voter; it may have the only copy of a partition
+ *   node=ID          a broker that has joined; it may have only copies. Only founders list these
  *   TOPIC-ID=COUNT   the partitions of an internal topic, whose keys are hashed by that count
  *
  * A directory need not have one. */

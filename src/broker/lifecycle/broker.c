@@ -133,8 +133,8 @@ static void watchdog_explain_adoption(const struct broker *broker, struct buf *t
     struct buf missing = { 0 };
     report_name_missing(broker, &missing);
     if (inventory_misses_brokers(broker, &missing)) {
-        buf_printf(&missing, ". Start each once with --accept-loss; one that is lost, with empty "
-                             "disks, its id and --join");
+        buf_printf(&missing, ". Start each once with --accept-loss. If they are lost, or still "
+                             "have the metadata, see docs/operate/disks.md");
     } else if (missing.len == 0) {
         watchdog_name_absent(broker, &missing);
     }
@@ -156,8 +156,7 @@ static void watchdog_explain(const struct broker *broker, struct buf *to)
         buf_printf(to, "the log directory is being recovered");
     } else if (broker->membership.join_client != NULL) {
         watchdog_explain_join(broker, to);
-    } else if (timer_is_set(&broker->directories.report_again) &&
-               !inventory_misses_brokers(broker, NULL)) {
+    } else if (broker->directories.report_lacks_space) {
         buf_printf(to, "the disk of %s is full; free space", broker->options->data_dir);
     } else if (broker->restore != NULL) {
         buf_printf(to, "the cluster is being restored from the bucket");

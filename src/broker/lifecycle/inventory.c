@@ -13,7 +13,7 @@ char *inventory_format(const struct broker *broker)
     struct buf words = { 0 };
     char id[UUID_TEXT_LEN + 1];
 
-    for (size_t i = 0; i < image_broker_count(image); i++) {
+    for (size_t i = 0; broker->membership.founder && i < image_broker_count(image); i++) {
         int32_t node = image_broker_at(image, i)->id;
         if (node != broker->node_id && voters_find_configured(broker, node) == NULL &&
             !image_reserves(image, node)) {

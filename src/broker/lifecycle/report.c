@@ -411,6 +411,7 @@ static void report_loaded(struct job *job)
     }
     report_release(report);
     if (file_error_is_full(error)) {
+        broker->directories.report_lacks_space = true;
         timer_set_in(&broker->directories.report_again, NS_PER_S);
     } else if (error != -ECANCELED) {
         broker_fail_write(broker, error);
@@ -419,6 +420,7 @@ static void report_loaded(struct job *job)
 
 void report_start(struct broker *broker)
 {
+    broker->directories.report_lacks_space = false;
     if (report_unknown_stores(broker) == 0) {
         report_note_adopted(broker);
         stray_logs_move(broker, NULL);

@@ -14,14 +14,20 @@ JOINED = 4
 SECRET = {"chronik.cluster.secret": "a secret of the test"}
 
 
+def add_node(case: Case, node: int) -> Joiner:
+    first = case.cluster[1]
+    members = [peer.partition("@")[2] for peer in first.peers.split(",")]
+    joiner = Joiner(str(case.work), str(node), members, first.binary, SECRET, node_id=node)
+    case.cluster.nodes[node] = joiner
+    case.cluster.start([node])
+    return joiner
+
+
 def lose_metadata_beside_a_joined_node(case: Case, founders: tuple[int, ...]) -> None:
     """Only the joined node has split-1. It is down, and the founders wait for it."""
     first = case.start("a", founders, **SECRET)
     cluster = case.cluster
-    members = [peer.partition("@")[2] for peer in first.peers.split(",")]
-    cluster.nodes[JOINED] = Joiner(str(case.work), "joined", members, first.binary, SECRET,
-                                   node_id=JOINED)
-    cluster.start([JOINED])
+    add_node(case, JOINED)
 
     def create() -> bool:
         with cluster.connect(1) as connection:
@@ -62,6 +68,35 @@ def an_empty_node_stands_in_for_a_lost_joined_node(case: Case) -> None:
     case.cluster.wait_for(ALL)
     case.cluster.wait_for_isr("split", 1)
     expect(set(case.cluster.values("split", 0)) == set(case.written.pop("split")), "split-0 stays")
+    case.check()
+
+
+@scenario
+def a_founder_without_its_inventory_does_not_wait(case: Case) -> None:
+    lose_metadata_beside_a_joined_node(case, (1,))
+    case.cluster[1].stop()
+    (case.dir("a") / "chronik-inventory").unlink()
+    case.accept_loss(1)
+    del case.written["split"]
+    case.check()
+
+
+@scenario
+def a_waiting_founder_joins_the_voters_that_kept_the_metadata(case: Case) -> None:
+    first = case.start("a", **SECRET)
+    members = ["127.0.0.1:%d" % add_node(case, node).node_port for node in (4, 5)]
+    wait_until(lambda: "3 of 3 are online; " in case.ctl("status"), 30, "three voters")
+    first.stop()
+    shutil.rmtree(case.dir("a") / "raft")
+    first.flags = ["--accept-loss"]
+    first.launch()
+    wait_until(lambda: "missing: 4, 5" in first.output(), 30, "the joined nodes are named")
+    first.stop()
+    shutil.rmtree(case.dir("a") / "raft")
+    joiner = Joiner(str(case.work), "1", members, first.binary, first.overrides, node_id=1)
+    joiner.directory = first.directory
+    case.cluster.nodes[1] = joiner
+    case.accept_loss(1)
     case.check()
 
 
