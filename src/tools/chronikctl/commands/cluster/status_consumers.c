@@ -53,20 +53,21 @@ static bool status_may_be_mirrored(struct admin *admin, struct text topic)
     return response->n_topics > 0 && response->topics->state != MIRROR_STOPPED;
 }
 
-/* Names the group with its first such offset; `flags` select the partitions of all. */
+/* Names the group with its first such offset; `selection` has the partitions of all. */
 static void status_name_group(struct status *s, const struct group *group,
-                              const struct group_commit *first, const struct buf *flags)
+                              const struct group_commit *first, const struct buf *selection)
 {
     buf_printf(
         &s->what,
         "%sgroup %.*s will skip records: it has committed %lld in %.*s-%d, which ends at %lld",
         s->what.len > 0 ? "; " : "", TEXT_ARG(group->id), (long long)first->offset,
         TEXT_ARG(first->topic), first->partition, (long long)groups_end(&s->view.topics, first));
-    buf_printf(
-        &s->next, "%schronikctl group seek --to earliest%.*s --yes %s",
-        s->next.len > 0 ? "; "
-                        : "stop the group's members, then have it read these partitions again: ",
-        (int)flags->len, (const char *)flags->data, text_starts_with(group->id, "-") ? "-- " : "");
+    buf_printf(&s->next, "%schronikctl group seek --to earliest%.*s --yes %s",
+               s->next.len > 0
+                   ? "; "
+                   : "stop the group's members, then have it read these partitions again: ",
+               (int)selection->len, (const char *)selection->data,
+               text_starts_with(group->id, "-") ? "-- " : "");
     text_put_shell(group->id, &s->next);
 }
 
@@ -79,7 +80,7 @@ void status_check_offsets(struct status *s, const struct groups *groups)
     int64_t n = 0;
     for (size_t i = 0; i < groups->n; i++) {
         const struct group_commit *first = NULL, *last = NULL;
-        struct buf flags = { 0 };
+        struct buf selection = { 0 };
         for (int32_t k = 0; k < groups->items[i].n_commits; k++) {
             const struct group_commit *commit = &groups->items[i].commits[k];
             int64_t end = groups_end(topics, commit);
@@ -95,17 +96,18 @@ void status_check_offsets(struct status *s, const struct groups *groups)
                 continue;
             }
             if (last != NULL && text_equal(last->topic, commit->topic)) {
-                buf_printf(&flags, ",%d", commit->partition);
+                buf_printf(&selection, ",%d", commit->partition);
             } else {
-                buf_printf(&flags, " --topic=%.*s:%d", TEXT_ARG(commit->topic), commit->partition);
+                buf_printf(&selection, " --topic=%.*s:%d", TEXT_ARG(commit->topic),
+                           commit->partition);
             }
             first = first != NULL ? first : commit;
             last = commit;
         }
         if (first != NULL && n++ < STATUS_NAMED_MAX) {
-            status_name_group(s, &groups->items[i], first, &flags);
+            status_name_group(s, &groups->items[i], first, &selection);
         }
-        buf_release(&flags);
+        buf_release(&selection);
     }
     if (n > 0) {
         buf_printf(&s->what, "%s", n > STATUS_NAMED_MAX ? "; …" : "");
