@@ -200,7 +200,7 @@ int recover_swap_files(const struct log *log)
         }
     }
     free(dir);
-    return error;
+    return error == -ENOENT ? 0 : error; /* a missing directory is damage of this log alone */
 }
 
 int recover_open_segment(const struct log *log, const struct segment *segment,

@@ -340,6 +340,26 @@ static void a_crash_at_any_time_loses_nothing(void **state)
     fixture_close(fx);
 }
 
+/* The journal still has the records of the compaction. */
+static void a_log_that_was_moved_away_leaves_the_store_usable(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.checkpoint_idle_ns = 3600 * NS_PER_S;
+    fixture_open(fx);
+    fill(fx, UPDATES);
+    fixture_close(fx);
+    fixture_open(fx);
+    log_configure(fx->log, &SMALL);
+    compact(fx);
+    char *dir = log_dir_path(fx->log);
+    fixture_crash(fx);
+    assert_int_equal(dir_remove_all(dir), 0);
+    fixture_open(fx);
+    assert_non_null(log_damage(fx->log));
+    fixture_close(fx);
+    free(dir);
+}
+
 static bool is_damaged(struct fixture *fx)
 {
     return log_damage(fx->log) != NULL;
@@ -508,6 +528,7 @@ int main(void)
         BOTH_BACKENDS(that_a_tombstone_has_gone_is_known_for_ever),
         BOTH_BACKENDS(a_tombstone_stays_for_a_follower_that_comes_late),
         BOTH_BACKENDS(a_crash_at_any_time_loses_nothing),
+        BOTH_BACKENDS(a_log_that_was_moved_away_leaves_the_store_usable),
         BOTH_BACKENDS(an_offset_that_has_rotted_is_damage),
         BOTH_BACKENDS(only_what_is_committed_and_old_enough_is_compacted),
         BOTH_BACKENDS(a_log_is_not_compacted_while_it_is_copied),
