@@ -115,11 +115,16 @@ static void backup_check_nodes(struct health_report *report, bool is_enabled)
     const struct image *image = report->image;
     bool wants_backup = is_enabled && bucket_record_of(image).stamp.index > 0;
     bool is_tiered = false;
+    const char *uncopied = NULL; /* a tiered topic; older metadata may not know of its objects */
     for (size_t i = 0; !is_tiered && i < image_topic_count(image); i++) {
         const struct image_topic *topic = image_topic_at(image, i);
+        if (config_set_is_tiered(&topic->configs) && !topic->is_mounted) {
+            uncopied = topic->name;
+        }
         is_tiered = config_set_is_tiered(&topic->configs) && image_topic_is_copied(topic);
     }
-    for (size_t i = 0; (is_tiered || wants_backup) && i < image_broker_count(image); i++) {
+    for (size_t i = 0;
+         (is_tiered || wants_backup || uncopied != NULL) && i < image_broker_count(image); i++) {
         const struct image_broker *node = image_broker_at(image, i);
         if (node->fenced || node->bucket == NULL || node->bucket[0] != '\0') {
             continue;
@@ -131,6 +136,11 @@ static void backup_check_nodes(struct health_report *report, bool is_enabled)
             (int)node->id);
         if (is_tiered) {
             health_fault(report, message, remedy);
+        } else if (!wants_backup) {
+            health_note(
+                report,
+                arena_printf(report->arena, "%s, although %s is tiered", message.data, uncopied),
+                remedy);
         } else {
             health_note(report, message,
                         arena_printf(report->arena,
