@@ -103,6 +103,7 @@ void nemesis_damage_only_copy(struct life *life)
     note("a bit turns over in the only copy of t0-0 at offset %" PRId64, key->given_up);
     stored_batch_rot(&choice.chosen);
     node->machine.drive.harmed = true;
+    watch_rot(life->watch, node, "t0-0");
     repair_until_done(life, node, 0);
 }
 
