@@ -78,6 +78,9 @@ bool watch_has_leaders(const struct watch *watch);
 /* The end of what has been committed in this partition; 0: nothing. */
 int64_t watch_committed_end(const struct watch *watch, const char *topic, int32_t partition);
 
+/* A repair is about to take out the offsets that the key has as given up. */
+void watch_give_up(struct watch *watch, const struct history_key *key);
+
 /* Nothing goes wrong any more. Does every partition have a leader, are all its replicas in sync, is
  * everything committed, and have all nodes applied the same metadata? Says on the trace what is
  * missing, if told to. */

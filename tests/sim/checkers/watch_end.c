@@ -392,8 +392,7 @@ bool watch_is_last_copy(const struct watch *watch, const struct node *node)
 
 /* ---- equal ------------------------------------------------------------------------------------*/
 
-static void check_equal(const struct watch *watch, const struct watched *w, int32_t broker,
-                        const struct batch_list *mirror)
+static void check_equal(const struct watched *w, int32_t broker, const struct batch_list *mirror)
 {
     size_t i = 0;
     for (size_t c = 0; c < w->committed.n; c++) {
@@ -404,7 +403,7 @@ static void check_equal(const struct watch *watch, const struct watched *w, int3
         /* Of either, some may not have been seen: what is read from files only. */
         const struct seen_batch *a = i < mirror->n ? &mirror->items[i] : NULL;
         if (a != NULL && a->base <= b->last && (a->epoch != b->epoch || a->crc != b->crc) &&
-            !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy) && !watch_is_given_up(watch, w, b)) {
+            !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy) && !watch_is_given_up(w, b)) {
             world_fail("end: %s on n%" PRId32 " has something else at committed offset %" PRId64,
                        w->name, broker, b->base);
             return;
@@ -421,7 +420,7 @@ void watch_finish(struct watch *watch)
         watch_dropped_are_kept(watch, w);
         /* Others may have been added a moment ago, with what was never committed. */
         for (unsigned r = 0; p != NULL && r < p->n_isr; r++) {
-            check_equal(watch, w, p->isr[r], &w->replicas[p->isr[r] - 1].mirror);
+            check_equal(w, p->isr[r], &w->replicas[p->isr[r] - 1].mirror);
         }
     }
 }

@@ -74,6 +74,7 @@ struct watched {
     struct replica_seen replicas[NODES_MAX];
     struct map contents;                /* struct known_batch, by offset and epoch */
     struct map producers, coordinators; /* struct known_state, by the log's last batch */
+    int64_t given_up, given_up_end;     /* offsets that a repair has taken out */
     struct batch_list committed;
     int64_t deleted;       /* by retention, anywhere: below */
     int64_t committed_end; /* of any leader; */
@@ -199,8 +200,7 @@ void watch_repeat(struct watch *watch, const struct watched *w, const struct see
 void watch_dropped_are_kept(const struct watch *watch, const struct watched *w);
 
 /* Returns true if a repair has replaced the batch with an empty one. */
-bool watch_is_given_up(const struct watch *watch, const struct watched *w,
-                       const struct seen_batch *b);
+bool watch_is_given_up(const struct watched *w, const struct seen_batch *b);
 
 /* Of all running nodes; NULL: none runs. */
 const struct image *watch_newest_image(const struct watch *watch);

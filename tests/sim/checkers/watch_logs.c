@@ -27,8 +27,7 @@ static bool is_content(const struct map_node *node, const void *arg)
 }
 
 /* An offset and an epoch have one content. */
-static void know(const struct watch *watch, struct watched *w, const struct node *node,
-                 const struct seen_batch *b)
+static void know(struct watched *w, const struct node *node, const struct seen_batch *b)
 {
     struct content_key key = { b->base, b->epoch };
     uint64_t hash = hash_u64((uint64_t)b->base, (uint64_t)b->epoch);
@@ -40,7 +39,7 @@ static void know(const struct watch *watch, struct watched *w, const struct node
         return;
     }
     const struct seen_batch *other = &container_of(found, struct known_batch, node)->batch;
-    if ((other->crc != b->crc || other->last != b->last) && !watch_is_given_up(watch, w, b)) {
+    if ((other->crc != b->crc || other->last != b->last) && !watch_is_given_up(w, b)) {
         world_fail("log matching: %s offset %" PRId64 " epoch %" PRId32 " differs on n%" PRId32,
                    w->name, b->base, b->epoch, node->id);
     }
@@ -128,9 +127,10 @@ struct taking {
 static void take_new(struct watch *watch, void *arg, const struct seen_batch *b)
 {
     struct taking *t = arg;
+    (void)watch;
     if (b->base >= batch_list_end(&t->r->mirror)) {
         batch_list_add(&t->r->mirror, b);
-        know(watch, t->w, t->node, b);
+        know(t->w, t->node, b);
     }
 }
 
@@ -143,6 +143,7 @@ static void take_recovered(struct watch *watch, void *arg, const struct seen_bat
     size_t i = batch_list_find(mirror, b->base);
     bool same = i < mirror->n && mirror->items[i].base == b->base &&
                 mirror->items[i].epoch == b->epoch && mirror->items[i].crc == b->crc;
+    (void)watch;
     if (same) {
         return;
     }
@@ -153,7 +154,7 @@ static void take_recovered(struct watch *watch, void *arg, const struct seen_bat
     }
     mirror->n = i;
     batch_list_add(mirror, b);
-    know(watch, t->w, t->node, b);
+    know(t->w, t->node, b);
 }
 
 static void narrow_gap(void *arg, const struct stored_batch *found)

@@ -64,11 +64,21 @@ void watch_recovered_damage(struct watch *watch, const struct node *node)
     }
 }
 
-bool watch_is_given_up(const struct watch *watch, const struct watched *w,
-                       const struct seen_batch *b)
+void watch_give_up(struct watch *watch, const struct history_key *key)
 {
-    const struct history_key *key = watch_key(watch, w);
-    return key != NULL && history_is_given_up(key, b->base, b->last + 1);
+    struct uuid id = watch_topic_id(watch, key->topic);
+    for (size_t i = 0; i < watch->n_partitions; i++) {
+        struct watched *w = watch->partitions[i];
+        if (w->index == key->partition && uuid_equal(&w->topic, &id)) {
+            w->given_up = key->given_up;
+            w->given_up_end = key->given_up_end;
+        }
+    }
+}
+
+bool watch_is_given_up(const struct watched *w, const struct seen_batch *b)
+{
+    return excused(EXEMPT_GIVEN_UP, b->base >= w->given_up && b->last < w->given_up_end);
 }
 
 /* ---- unclean elections ------------------------------------------------------------------------*/

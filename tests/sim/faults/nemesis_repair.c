@@ -35,18 +35,18 @@ static void repair_answered(void *arg, const void *response)
         world_fail("repair: %" PRId32 " ranges are unreadable; damaged is %" PRId64 " to %" PRId64,
                    in->n_ranges, r->key->given_up, r->key->given_up_end);
     }
+    watch_give_up(r->life->watch, r->key);
     r->is_done = in->n_ranges == 0 && !in->is_damaged;
     r->request.gives_up = r->has_given_up = true;
     r->request.digest = in->digest;
 }
 
-static void repair_until_done(struct life *life, struct node *node, unsigned k)
+static void repair_until_done(struct life *life, struct node *node, struct history_key *key)
 {
     struct repairer *r = mem_zalloc(sizeof *r);
-    *r = (struct repairer){ .life = life, .key = &life->history.keys[k] };
+    *r = (struct repairer){ .life = life, .key = key };
     r->request.topic = text_of(r->key->topic);
     r->request.partition = r->key->partition;
-    judge_allow(life->history.judge, k, KEY_GAPS | KEY_LOSSY); /* consumer.c finds other holes */
 
     unsigned target = (unsigned)(node - life->nodes);
     uint64_t end_ns = world->now_ns + life->plan.liveness_ns;
@@ -104,7 +104,8 @@ void nemesis_damage_only_copy(struct life *life)
     stored_batch_rot(&choice.chosen);
     node->machine.drive.harmed = true;
     watch_rot(life->watch, node, "t0-0");
-    repair_until_done(life, node, 0);
+    judge_allow(life->history.judge, 0, KEY_GAPS | KEY_LOSSY); /* consumer.c finds other holes */
+    repair_until_done(life, node, key);
 }
 
 static bool leads_with_damage(const struct node *node, const struct history_key *key)
@@ -120,16 +121,35 @@ static bool leads_with_damage(const struct node *node, const struct history_key 
     return p != NULL && p->role == PARTITION_LEADER && log_damage(p->log) != NULL;
 }
 
+static struct node *find_damaged_leader(struct life *life, const struct history_key *key)
+{
+    for (unsigned i = 0; i < life->plan.n_nodes && key->given_up_end == 0; i++) {
+        if (leads_with_damage(&life->nodes[i], key)) {
+            note("the operator repairs %s-%" PRId32, key->topic, key->partition);
+            return &life->nodes[i];
+        }
+    }
+    return NULL;
+}
+
 bool nemesis_repair_uncommitted(struct life *life)
 {
     for (unsigned k = 0; k < life->history.n_keys; k++) {
-        const struct history_key *key = &life->history.keys[k];
-        for (unsigned i = 0; i < life->plan.n_nodes && key->given_up_end == 0; i++) {
-            if (leads_with_damage(&life->nodes[i], key)) {
-                note("the operator repairs %s-%" PRId32, key->topic, key->partition);
-                repair_until_done(life, &life->nodes[i], k);
-                return true;
-            }
+        struct node *leader = find_damaged_leader(life, &life->history.keys[k]);
+        if (leader != NULL) {
+            judge_allow(life->history.judge, k, KEY_GAPS | KEY_LOSSY);
+            repair_until_done(life, leader, &life->history.keys[k]);
+            return true;
+        }
+    }
+
+    /* The topic of transactions has a judge of its own, which excuses nothing. */
+    struct history_key key = { .topic = TXNS_TOPIC };
+    for (; key.partition < (int32_t)life->plan.txns.n_partitions; key.partition++) {
+        struct node *leader = find_damaged_leader(life, &key);
+        if (leader != NULL) {
+            repair_until_done(life, leader, mem_dup(&key, sizeof key));
+            return true;
         }
     }
     return false;
