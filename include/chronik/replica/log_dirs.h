@@ -40,6 +40,8 @@ struct log_dirs {
     unsigned n_offline;          /* in the metadata, at the last tick */
     uint64_t offline_since_ns;   /* when that number last rose */
     struct replica_scan replace; /* for the replicas of offline directories */
+    bool has_unplaced;           /* a replica has no log, since an offline directory may have it */
+    struct replica_scan place;   /* for those, when all directories are online */
 
     struct list unassigned; /* of struct replica_dir */
     struct loop_task update;

@@ -158,6 +158,7 @@ struct store *replica_choose_store(const struct partition *p)
     }
     if (!image_replica_is_online(self, state) &&
         (state->leader < 0 || image_has(state->elr, state->n_elr, self->id))) {
+        r->log_dirs.has_unplaced = true;
         return NULL; /* an offline directory may have its log */
     }
     struct store *store = take_preferred(p);
@@ -338,6 +339,16 @@ static void replace_overdue(struct replicas *r, const struct image_broker *self)
     }
 }
 
+/* The return of a directory need not change the metadata of a partition that has waited for it. */
+static void place_replica(struct replica_scan *scan, struct partition *p)
+{
+    const struct image_partition *state = p->dir.store == NULL ? partition_metadata(p) : NULL;
+    (void)scan;
+    if (state != NULL) {
+        partition_apply_metadata(p, state);
+    }
+}
+
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
 static void log_dirs_tick(struct timer *timer)
@@ -346,6 +357,10 @@ static void log_dirs_tick(struct timer *timer)
     const struct image_broker *self = replicas_self(r);
     if (self != NULL) {
         replace_overdue(r, self);
+        if (r->log_dirs.has_unplaced && r->log_dirs.n_offline == 0) {
+            r->log_dirs.has_unplaced = false;
+            replica_scan_start(&r->log_dirs.place);
+        }
         log_dirs_balance(r);
         log_dirs_changed(r);
     }
@@ -359,6 +374,7 @@ void log_dirs_init(struct replicas *r)
     loop_task_init(&r->log_dirs.update, log_dirs_update);
     timer_init(&r->log_dirs.tick, r->loop, log_dirs_tick);
     replica_scan_init(&r->log_dirs.replace, r, replace_replica, NULL);
+    replica_scan_init(&r->log_dirs.place, r, place_replica, NULL);
     log_dirs_init_balance(r);
 }
 
@@ -376,6 +392,7 @@ void log_dirs_stop(struct replicas *r)
     r->log_dirs.running = false;
     log_moves_stop(r);
     replica_scan_stop(&r->log_dirs.replace);
+    replica_scan_stop(&r->log_dirs.place);
     replica_scan_stop(&r->log_dirs.drain);
     replica_scan_stop(&r->log_dirs.balance.scan);
     timer_cancel(&r->log_dirs.tick);
