@@ -181,6 +181,17 @@ int64_t isr_committed_end(const struct partition *p)
     return max_i64(end, p->high_watermark);
 }
 
+bool isr_has_converged(const struct partition *p)
+{
+    for (unsigned i = 0; i < p->isr.n_followers; i++) {
+        const struct follower *f = &p->isr.followers[i];
+        if ((f->eligible || counts(p, f)) && f->durable_end != log_end(p->log)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void isr_check_committed(const struct partition *p, int64_t end)
 {
     check(p->role == PARTITION_LEADER && isr_is_large_enough(p));

@@ -80,6 +80,10 @@ bool isr_relies_on(const struct partition *p, int32_t broker);
 /* The committed end as defined above; at most the leader's durable end. */
 int64_t isr_committed_end(const struct partition *p);
 
+/* Returns true if every replica that can win a clean election has exactly this leader's log. A high
+ * watermark at the log's end does not show that: a follower may have yet to truncate. */
+bool isr_has_converged(const struct partition *p);
+
 /* Asserts that the high watermark may rise to `end` (rules 6 and 9). */
 void isr_check_committed(const struct partition *p, int64_t end);
 

@@ -134,7 +134,8 @@ static bool copier_report_stop(const struct copier *c, const struct image_mirror
         return false;
     }
     if (m->stage != MIRROR_STAGE_SEALING || end < m->mirrored_end) {
-        return report_event(report, MIRROR_EVENT_ENDED, end);
+        /* The next leader must have no copies beyond this end. */
+        return isr_has_converged(p) && report_event(report, MIRROR_EVENT_ENDED, end);
     }
     return c->sealed_end > 0 && report_event(report, MIRROR_EVENT_SEALED, c->sealed_end);
 }
