@@ -57,6 +57,8 @@ static void fencing_answered(void *arg, enum kafka_error error, const void *resp
         diag_error(broker->diag, DIAG_BROKER,
                    "another process was registered with this node's id; stop one of the two");
         broker_fail(broker, EXIT_FATAL);
+    } else if (error == KAFKA_NONE && broker->fencing.disk_hangs) {
+        return; /* the image may be unable to follow; watch_disk() asks again */
     } else if (error != KAFKA_NONE || answer->error != KAFKA_BROKER_ID_NOT_REGISTERED) {
         fencing_request(broker); /* the state may still, or again, be wrong */
     }
@@ -163,6 +165,7 @@ static void watch_disk(struct broker *broker)
         log_ends_report_soon(broker); /* none are reported while the disk hangs */
     }
     if (hangs) {
+        fencing_request(broker);
         meta_resign(broker->meta);
     }
 }
