@@ -44,6 +44,18 @@ static void wait_for_ports(struct options *options, struct process_log *log)
 
 /* ---- directories ------------------------------------------------------------------------------*/
 
+/* Until the loop runs, a call that blocks leaves nothing to report it. */
+static void warn_if_hanging(const char *dir, struct process_log *log)
+{
+    enum { WAIT_S = 5 };
+    if (!dir_responds(dir, WAIT_S)) {
+        diag_warn(&log->diag, DIAG_STORE,
+                  "the disk hangs, and the node cannot start without it: repair or replace the "
+                  "disk data=%s",
+                  dir);
+    }
+}
+
 static bool may_write(struct process_log *log, const char *dir)
 {
     struct buf hint = { 0 };
@@ -121,6 +133,10 @@ static void warn_if_volatile(const char *dir, struct process_log *log)
 
 int preflight(struct options *options, struct process_log *log)
 {
+    warn_if_hanging(options->data_dir, log);
+    if (strcmp(options->metadata_dir, options->data_dir) != 0) {
+        warn_if_hanging(options->metadata_dir, log);
+    }
     /* The layer that knows whether the metadata is new creates its directory. */
     bool ok = may_write(log, options->data_dir) && may_write(log, options->metadata_dir);
     if (!ok) {

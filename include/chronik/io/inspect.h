@@ -9,6 +9,10 @@
  * it the shared lock that every such file has. */
 bool dir_wait_for_writes(const char *path, unsigned wait_ms);
 
+/* Returns false if the directory's file system blocks a change for `wait_s`. A thread then stays
+ * blocked until the file system responds. Nothing is changed, and the directory need not exist. */
+bool dir_responds(const char *path, unsigned wait_s);
+
 /* Returns the kind of the directory's file system if syncs make nothing durable, or NULL. */
 const char *dir_volatile_kind(const char *path);
 

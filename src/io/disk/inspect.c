@@ -2,14 +2,20 @@
  * passes them: the code that opens it reports the error. */
 #include <chronik/io/inspect.h>
 
+#include "io/internal.h"
+
 #include <chronik/base/text.h>
 #include <chronik/io/file.h>
 
 #include <errno.h>
 #include <linux/magic.h>
 #include <mntent.h>
+#include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/statfs.h>
+#include <time.h>
+#include <unistd.h>
 
 bool dir_wait_for_writes(const char *path, unsigned wait_ms)
 {
@@ -28,6 +34,46 @@ bool dir_wait_for_writes(const char *path, unsigned wait_ms)
     }
     dir_list_free(entries, n);
     return is_idle;
+}
+
+/* rmdir() waits for a frozen file system before it finds that the name does not exist. */
+static void *dir_probe(void *arg)
+{
+    char *dir = arg;
+    while (!file_exists(dir) && strlen(dir) > 1) {
+        char *parent = path_parent(dir);
+        free(dir);
+        dir = parent;
+    }
+    char *absent = mem_sprintf("%s/chronik-absent", dir);
+    rmdir(absent);
+    free(absent);
+    free(dir);
+    return NULL;
+}
+
+bool dir_responds(const char *path, unsigned wait_s)
+{
+    char *dir = mem_strdup(path);
+    struct timespec deadline;
+    sigset_t all, before;
+    pthread_t thread;
+
+    sigfillset(&all); /* the thread inherits the mask */
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    int error = pthread_create(&thread, NULL, dir_probe, dir);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (error != 0) {
+        free(dir);
+        return true;
+    }
+    clock_gettime(CLOCK_REALTIME, &deadline);
+    deadline.tv_sec += wait_s;
+    if (pthread_timedjoin_np(thread, NULL, &deadline) != 0) {
+        pthread_detach(thread);
+        return false;
+    }
+    return true;
 }
 
 /* The last entry for a mount point is the one on top. */
