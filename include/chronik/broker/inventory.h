@@ -2,6 +2,7 @@
  * learn from this node's logs and settings. It is saved with the stamp, as words:
  *
  *   node=ID          a broker that has joined; it may have only copies. Only founders list these
+ *   bucket=1         the cluster has stamped a bucket, so an empty store is not that bucket
  *   TOPIC-ID=COUNT   the partitions of an internal topic, whose keys are hashed by that count
  *
  * A directory need not have one. */
@@ -22,6 +23,9 @@ const char *inventory_pending(const struct broker *broker, size_t index);
 
 /* Returns the partitions that a topic had before this start, or 0 if no inventory has it. */
 int32_t inventory_partitions(const struct broker *broker, const struct uuid *topic_id);
+
+/* Returns true if a directory from before this start says that the cluster has stamped a bucket. */
+bool inventory_has_bucket(const struct broker *broker);
 
 /* Returns true if this node founds new metadata, and brokers of the lost metadata have yet to
  * register. Appends their ids to the list `names`, unless that is NULL. */

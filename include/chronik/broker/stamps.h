@@ -24,6 +24,7 @@ struct stamps {
     struct stamp_writer writers[STORES_MAX]; /* of broker->stores */
     bool lacks_metadata;                     /* there was no Raft directory at the start */
     bool is_running;
+    bool has_bucket; /* stamps_follow_bucket() has seen it */
     uint64_t renewed_ns;
     struct timer renewal;
     void (*started)(struct broker *broker); /* NULL once it was called */
@@ -54,6 +55,9 @@ void stamps_stop(struct broker *broker);
 
 /* Has the stamps renewed soon. */
 void stamps_renew(struct broker *broker);
+
+/* Renews them at once when the metadata first has a bucket: records may then leave the disks. */
+void stamps_follow_bucket(struct broker *broker);
 
 /* Returns an index that the stamps of all directories in use have reached, or 0. */
 int64_t stamps_index(const struct broker *broker);

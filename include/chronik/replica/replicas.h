@@ -56,6 +56,7 @@ struct replicas {
     /* the directory is not the one that the cluster knew last: its committed records may have been
      * superseded */
     bool returned;
+    bool had_bucket; /* according to the directories; the metadata may be older, or new */
     bool rack_aware; /* replica.selector.class sends consumers to replicas in their rack */
     uint64_t trusted_until_ns; /* see replicas_trust() */
     struct refusals refusals;

@@ -2,9 +2,11 @@
 #include "broker/internal.h"
 
 #include <chronik/broker/inventory.h>
+#include <chronik/meta/bucket_record.h>
 #include <inttypes.h>
 
 static const char INVENTORY_NODE[] = "node";
+static const char INVENTORY_BUCKET[] = "bucket";
 
 char *inventory_format(const struct broker *broker)
 {
@@ -19,6 +21,9 @@ char *inventory_format(const struct broker *broker)
             !image_reserves(image, node)) {
             buf_printf(&words, "%s=%" PRId32 " ", INVENTORY_NODE, node);
         }
+    }
+    if (bucket_record_of(image).stamp.index > 0 || inventory_has_bucket(broker)) {
+        buf_printf(&words, "%s=1 ", INVENTORY_BUCKET);
     }
     for (size_t i = image_topic_from(image, prefix); i < image_topic_count(image); i++) {
         const struct image_topic *topic = image_topic_at(image, i);
@@ -70,6 +75,20 @@ int32_t inventory_partitions(const struct broker *broker, const struct uuid *top
         }
     }
     return 0;
+}
+
+bool inventory_has_bucket(const struct broker *broker)
+{
+    int32_t value;
+    for (size_t i = 0; i < broker->stores.n; i++) {
+        const struct store *store = broker->stores.items[i];
+        struct text rest = text_of(store_inventory(store));
+        if (stamps_mark(broker, store).data != NULL &&
+            inventory_next(&rest, INVENTORY_BUCKET, &value)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool inventory_misses_brokers(const struct broker *broker, struct buf *names)

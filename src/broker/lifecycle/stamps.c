@@ -3,6 +3,7 @@
 
 #include <chronik/broker/inventory.h>
 #include <chronik/io/file.h>
+#include <chronik/meta/bucket_record.h>
 #include <chronik/meta/features.h>
 #include <errno.h>
 
@@ -210,6 +211,16 @@ void stamps_renew(struct broker *broker)
     if (stamps->is_running && !timer_is_set(&stamps->renewal)) {
         timer_set_at(&stamps->renewal, max_u64(stamps->renewed_ns + ms_to_ns(RENEWAL_INTERVAL_MS),
                                                loop_now_ns(broker->loop)));
+    }
+}
+
+void stamps_follow_bucket(struct broker *broker)
+{
+    struct stamps *stamps = &broker->stamps;
+    if (stamps->is_running && !stamps->has_bucket &&
+        bucket_record_of(meta_image(broker->meta)).stamp.index > 0) {
+        stamps->has_bucket = true;
+        timer_set_in(&stamps->renewal, 0);
     }
 }
 

@@ -3,6 +3,7 @@
  * directory are adopted. After that this file passes changes of the metadata on to the layers. */
 #include "broker/internal.h"
 
+#include <chronik/broker/inventory.h>
 #include <chronik/io/file.h>
 #include <chronik/meta/defaults.h>
 #include <chronik/meta/features.h>
@@ -125,6 +126,7 @@ void broker_serve(struct broker *broker)
         return;
     }
     broker->replicas.returned |= broker->membership.rejoins;
+    broker->replicas.had_bucket = inventory_has_bucket(broker);
     replicas_start(&broker->replicas, &broker->stores, broker->meta, broker_replicas_started,
                    broker);
 }
@@ -530,6 +532,7 @@ static void configs_changed(void *arg, enum image_resource type, struct text nam
         replicas_config_changed(&broker->replicas);
     }
     if (type == IMAGE_AGREED) {
+        stamps_follow_bucket(broker);
         coord_follow_listeners(&broker->coord);
     }
     if (type == IMAGE_BROKER) {

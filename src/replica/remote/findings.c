@@ -42,6 +42,13 @@ static bool findings_needs_bucket(const struct remote_partition *rp)
     return rp->range.manifest > 0 && rp->range.start < log_local_start(rp->partition->log);
 }
 
+/* Metadata without a stamp may be too old to know of the range. */
+static bool findings_has_dropped(const struct remote_partition *rp)
+{
+    bool is_unknown = rp->range.manifest == 0 && rp->storage->stamp.compared_index == 0;
+    return is_unknown ? log_local_start(rp->partition->log) > 0 : findings_needs_bucket(rp);
+}
+
 /* Returns a clause with the first partitions whose oldest records have left the disk, or "". */
 static const char *findings_name_dropped(const struct remote_storage *storage, struct arena *arena)
 {
@@ -51,7 +58,7 @@ static const char *findings_name_dropped(const struct remote_storage *storage, s
     list_each (it, &storage->partitions) {
         const struct remote_partition *rp = container_of(it, struct remote_partition, link);
         const struct partition *p = rp->partition;
-        if (rp->leader == NULL || p->log == NULL || !findings_needs_bucket(rp)) {
+        if (rp->leader == NULL || p->log == NULL || !findings_has_dropped(rp)) {
             continue;
         }
         if (n++ == NAMED_MAX) {

@@ -316,6 +316,8 @@ static void stamp_found_backup(void *arg, const struct backup_result *result)
         char *key = stamp_any_manifest(stamp_image(storage));
         if (key != NULL) {
             stamp_read(storage, key);
+        } else if (storage->replicas->had_bucket && !storage->stamp.listed[HISTORY_SAME]) {
+            stamp_conclude(storage, HISTORY_MISSING);
         } else {
             stamp_conclude(storage, HISTORY_EMPTY);
         }
