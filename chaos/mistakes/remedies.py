@@ -245,7 +245,7 @@ def correct_bucket(remedy: Remedy) -> bool:
         machine.halt(True)
         machine.settings["chronik.remote"] = store.url
         store.misled.discard(machine.name)
-    return bool(wrong)
+    return bool(wrong) or ("bucket again" in remedy.message.text and store.prefer_stamped())
 
 
 def copy_objects(remedy: Remedy) -> bool:

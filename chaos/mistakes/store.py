@@ -11,6 +11,10 @@ from .clients import VALUE
 Objects = dict[str, bytes]
 
 
+def has_stamps(objects: Objects) -> bool:
+    return any(".stamps/" in key for key in objects.copy())
+
+
 class Store(S3Server):
     """A machine's access key selects its bucket, so all machines have the same URL. `kind` is
     "plain"; "locked", which wants a checksum with each write, as S3 with Object Lock does; or
@@ -60,8 +64,14 @@ class Store(S3Server):
     def other_values(self) -> set[bytes]:
         """Until a cluster has accepted the wrong bucket, it has only uploads that were under way at
         the swap. They are never committed, and so are no copies."""
-        is_accepted = any(".stamps/" in key for key in self.other.copy())
-        return self.values(self.other) if is_accepted else set()
+        return self.values(self.other) if has_stamps(self.other) else set()
+
+    def prefer_stamped(self) -> bool:
+        """Exchanges the buckets if only the wrong one has stamps: the cluster has used that one."""
+        if has_stamps(self.objects) or not has_stamps(self.other):
+            return False
+        self.objects, self.other = self.other, self.objects
+        return True
 
     def listing(self) -> list[str]:
         """Returns a line for each object of both buckets, with the records in it."""
