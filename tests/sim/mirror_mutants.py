@@ -137,3 +137,9 @@ MUTANTS["mirror-compacts-by-an-uncommitted-marker (R7)"] = (
     "",
     "storage-clean_test",
 )
+MUTANTS["mirror-ends-below-an-eligible-log (R6)"] = (
+    "src/mirror/copy/copier.c",
+    "isr_has_converged(p) && ",
+    "",
+    "6520362-6520362",
+)

@@ -44,6 +44,12 @@ MUTANTS = {
         "if (false) {",
         "replica-turns_test",
     ),
+    "a-replica-misses-the-return-of-a-directory (26)": (
+        "src/replica/dirs/log_dirs.c",
+        "r->log_dirs.has_unplaced = true;",
+        "",
+        "3422826-3422826",
+    ),
     "a-candidate-yields-for-ever (elections)": (
         "src/raft/election.c",
         "node->yielded_term != term && ",
