@@ -48,7 +48,7 @@ MUTANTS = {
         "src/replica/dirs/log_dirs.c",
         "r->log_dirs.has_unplaced = true;",
         "",
-        "3422826-3422826",
+        "replica-log_dirs_test",
     ),
     "a-candidate-yields-for-ever (elections)": (
         "src/raft/election.c",

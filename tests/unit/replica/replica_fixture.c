@@ -41,6 +41,9 @@ struct meta_request *meta_ask(struct meta *meta, enum meta_request_kind kind, co
         meta->n_damaged++;
         return NULL;
     }
+    if (kind == META_UPDATE_DIRECTORIES) {
+        return NULL;
+    }
     assert_int_equal(kind, META_CHANGE_ISR);
     for (int32_t i = 0; i < in->n_partitions; i++) {
         assert_true(meta->n_asked < PROPOSALS);
