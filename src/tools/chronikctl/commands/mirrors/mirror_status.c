@@ -53,7 +53,8 @@ static const char *advise_topic(const struct mirror_view *view,
     } else if (topic->state == MIRROR_STOPPED) {
         buf_printf(out, "none: it takes writes here");
     } else if (topic->state == MIRROR_STOPPING) {
-        buf_printf(out, "wait for its leaders; chronikctl status names any that are missing");
+        buf_printf(out, "wait for its leaders and in-sync replicas; chronikctl status names any "
+                        "that are missing");
     } else if (topic->state == MIRROR_PAUSED && view->mirror->is_paused) {
         buf_printf(out, "chronikctl mirror resume %s", view->name);
     } else if (topic->state == MIRROR_PAUSED) {
