@@ -113,7 +113,9 @@ static void backup_note_stray(struct health_report *report, const struct stored_
 static void backup_check_nodes(struct health_report *report, bool is_enabled)
 {
     const struct image *image = report->image;
-    bool wants_backup = is_enabled && bucket_record_of(image).stamp.index > 0;
+    bool is_stamped = bucket_record_of(image).stamp.index > 0;
+    bool is_forgotten = !is_stamped && report->broker->replicas.had_bucket;
+    bool wants_backup = is_enabled && (is_stamped || is_forgotten);
     bool is_tiered = false;
     const char *uncopied = NULL; /* a tiered topic; older metadata may not know of its objects */
     for (size_t i = 0; !is_tiered && i < image_topic_count(image); i++) {
@@ -129,14 +131,15 @@ static void backup_check_nodes(struct health_report *report, bool is_enabled)
         if (node->fenced || node->bucket == NULL || node->bucket[0] != '\0') {
             continue;
         }
-        struct text message =
-            arena_printf(report->arena, "node %d has no bucket, and copies nothing", (int)node->id);
+        struct text message = arena_printf(
+            report->arena, "node %d has no bucket%s, and copies nothing", (int)node->id,
+            is_forgotten ? " (the lost metadata had one, which may have older records)" : "");
         struct text remedy = arena_printf(
             report->arena, "put chronik.remote into the settings of node %d, then restart it",
             (int)node->id);
         if (is_tiered) {
             health_fault(report, message, remedy);
-        } else if (!wants_backup) {
+        } else if (!wants_backup || (is_forgotten && uncopied != NULL)) {
             health_note(
                 report,
                 arena_printf(report->arena, "%s, although %s is tiered", message.data, uncopied),

@@ -42,23 +42,19 @@ static bool findings_needs_bucket(const struct remote_partition *rp)
     return rp->range.manifest > 0 && rp->range.start < log_local_start(rp->partition->log);
 }
 
-/* Metadata without a stamp may be too old to know of the range. */
-static bool findings_has_dropped(const struct remote_partition *rp)
-{
-    bool is_unknown = rp->range.manifest == 0 && rp->storage->stamp.compared_index == 0;
-    return is_unknown ? log_local_start(rp->partition->log) > 0 : findings_needs_bucket(rp);
-}
-
-/* Returns a clause with the first partitions whose oldest records have left the disk, or "". */
+/* Returns a clause with the first partitions whose oldest records have left the disk, or "".
+ * Metadata without a stamp may know neither their ranges nor that they were tiered. */
 static const char *findings_name_dropped(const struct remote_storage *storage, struct arena *arena)
 {
     enum { NAMED_MAX = 3 };
+    bool is_unknown = storage->replicas->had_bucket && storage->stamp.compared_index == 0;
     const char *clause = "";
     unsigned n = 0;
-    list_each (it, &storage->partitions) {
-        const struct remote_partition *rp = container_of(it, struct remote_partition, link);
-        const struct partition *p = rp->partition;
-        if (rp->leader == NULL || p->log == NULL || !findings_has_dropped(rp)) {
+    list_each (it, &storage->replicas->partitions) {
+        const struct partition *p = container_of(it, struct partition, link);
+        if (p->leader != p->replicas->node_id || p->log == NULL ||
+            !(is_unknown ? log_local_start(p->log) > 0
+                         : p->remote != NULL && findings_needs_bucket(p->remote))) {
             continue;
         }
         if (n++ == NAMED_MAX) {
