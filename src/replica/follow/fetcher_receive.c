@@ -190,6 +190,20 @@ static bool read_backup(struct partition *p, const struct fetch_response_partiti
 
 /* ---- the response -----------------------------------------------------------------------------*/
 
+/* An unclean election may choose a replica that was away while tiering was turned off. Its log
+ * start is then no proof of a deletion (rule 25). Later moves of that start are. */
+static bool leader_may_lack_prefix(const struct partition *p, int64_t leader_start)
+{
+    if (!p->recovering || p->following.leader_high_watermark >= 0 ||
+        log_local_start(p->log) >= min_i64(leader_start, log_end(p->log))) {
+        return false;
+    }
+    const struct image_partition *state = partition_metadata(p);
+    int32_t self = p->replicas->node_id;
+    return state != NULL && state->remote != NULL && state->remote->manifest == 0 &&
+           !image_has(state->isr, state->n_isr, self) && !image_has(state->elr, state->n_elr, self);
+}
+
 void fetcher_take_response(struct partition *p, const struct fetch_response_partition *from)
 {
     bool same_epoch = from->current_leader.leader_epoch == p->leader_epoch;
@@ -199,7 +213,14 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
         p->following.leader_start = from->log_start_offset;
         remote_note_leader_start(p->remote);
     }
-    if (from->error == KAFKA_OFFSET_OUT_OF_RANGE && same_epoch && from->log_start_offset >= 0) {
+    if (same_epoch && leader_may_lack_prefix(p, from->log_start_offset)) {
+        if (!partition_refetch(
+                p, DISCARD_DIVERGED,
+                "an unclean election has chosen a leader that lacks older records")) {
+            fetcher_request_later(p, REPAIR_MS);
+        }
+    } else if (from->error == KAFKA_OFFSET_OUT_OF_RANGE && same_epoch &&
+               from->log_start_offset >= 0) {
         handle_out_of_range(p, from->log_start_offset);
     } else if (from->error == KAFKA_KAFKA_STORAGE_ERROR) {
         if (!read_backup(p, from)) {

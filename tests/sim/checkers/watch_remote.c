@@ -175,7 +175,8 @@ void watch_remote_turn(struct watch *watch, const struct node *node)
 bool watch_may_lack_records(const struct watched *w, const struct node *node)
 {
     return excused(EXEMPT_AWAY_WHILE_OFF,
-                   w->was_off && w->n_isr > 0 && !image_has(w->isr, w->n_isr, node->id));
+                   w->was_off && w->n_isr > 0 && !image_has(w->isr, w->n_isr, node->id)) ||
+           excused(EXEMPT_UNCLEAN_ELECTION, w->was_off && w->lossy);
 }
 
 void watch_remote_replica(const struct watch *watch, struct watched *w, const struct node *node,

@@ -126,7 +126,8 @@ static void take_start(void *arg, const void *response)
         int64_t start = in->topics[0].partitions[0].offset;
         detail("consumer key %u is at %" PRId64 ", which begins at %" PRId64, k,
                c->positions[k].next, start);
-        if (start > c->history->keys[k].delete_asked) {
+        if (start > c->history->keys[k].delete_asked &&
+            !excused(EXEMPT_UNCLEAN_ELECTION, c->history->keys[k].lossy)) {
             world_fail("deleted: %s-%" PRId32 " begins at %" PRId64 ", asked for was %" PRId64,
                        c->history->keys[k].topic, c->history->keys[k].partition, start,
                        c->history->keys[k].delete_asked);

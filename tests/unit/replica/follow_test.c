@@ -2,6 +2,8 @@
  * committed is not (docs/develop/durability.md, rules 7, 13 and 14). */
 #include "replica_fixture.h"
 
+#include "../meta/image_case.h"
+
 #include "replica/follow/fetcher_internal.h"
 #include "storage/internal.h"
 
@@ -416,6 +418,32 @@ static void after_an_unclean_election_they_are(void **state)
     end();
 }
 
+/* Node 2 was away while the others took their older records back from the bucket. */
+static void records_below_an_unclean_leaders_start_are_kept(void **state)
+{
+    (void)state;
+    begin_diverged(5, 4);
+    struct command_set_remote_change off = { .topic_id = partition_at(&fx, 1)->topic->id,
+                                             .leader_epoch =
+                                                 partition_of(fx.image, "t", 0)->leader_epoch,
+                                             .version = 1,
+                                             .start = -1,
+                                             .end = -1 };
+    const struct command_set_remote command = { .changes = &off, .n_changes = 1 };
+    set_level(&fx, LEVEL_OF_REMOTE_STORAGE);
+    assert_int_equal(apply_one(fx.image, COMMAND_SET_REMOTE, &command).error, KAFKA_NONE);
+    assert_int_equal(log_move_start(partition_at(&fx, 2)->log, 5, NULL, NULL), 0);
+    change(&fx, -1, "");
+    change_uncleanly(&fx, 2);
+    tell_all(&fx);
+    put_records(&fx, 2, 1);
+    connect_nodes(&fx);
+    run_until(&fx, node_1_follows);
+    assert_non_null(strstr(fx.said, "lacks older records; its old files are kept in"));
+    assert_same_logs(&fx, 1, 2);
+    end();
+}
+
 /* An operator gave up what only this disk had, and it came back; the last records were committed
  * before their high watermark was noted. */
 static void what_a_returned_disk_has_alone_is_kept(void **state)
@@ -679,6 +707,7 @@ int main(void)
         cmocka_unit_test(a_table_has_nothing_that_was_never_committed),
         cmocka_unit_test(committed_records_are_never_cut),
         cmocka_unit_test(after_an_unclean_election_they_are),
+        cmocka_unit_test(records_below_an_unclean_leaders_start_are_kept),
         cmocka_unit_test(what_a_returned_disk_has_alone_is_kept),
         cmocka_unit_test(a_partition_may_lose_its_leader_while_its_suffix_is_copied),
         cmocka_unit_test(a_leader_elected_during_a_truncation_waits_for_its_end),
