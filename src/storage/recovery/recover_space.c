@@ -50,7 +50,14 @@ int recovery_trim_journal(struct recovery *r)
 void recovery_take_ballast(struct recovery *r)
 {
     struct store *store = r->store;
-    store->space.ballast = ballast_grow(store->path, room_ballast(store), recovery_measure(r) / 2);
+    uint64_t half = recovery_measure(r) / 2;
+    store->space.ballast = ballast_grow(store->path, room_ballast(store), half);
+    /* Another directory of this file system may have taken the other half meanwhile. */
+    uint64_t left = recovery_measure(r);
+    if (store->config.has_siblings && left < half / 2 && ballast_drop(store->path) == 0) {
+        store->space.ballast = 0;
+        left = recovery_measure(r);
+    }
     /* A spare chunk would take the space that the rest of the start needs. */
-    r->chunks.no_space = recovery_measure(r) < r->journal_config.chunk_bytes + recovery_margin(r);
+    r->chunks.no_space = left < r->journal_config.chunk_bytes + recovery_margin(r);
 }
