@@ -56,6 +56,13 @@ static void turned(struct machine *machine)
         node->lost_metadata = node->broker->stores.n_missing > 0 || stamps_index(node->broker) == 0;
     }
     node->machine.drive.replaced &= !node_serves(node) || node->broker->stores.n_missing > 0;
+    if (node_serves(node)) {
+        node->unwritten = 0;
+        for (size_t i = 0; i < node->broker->stores.n; i++) {
+            node->unwritten =
+                max_u64(node->unwritten, node->broker->stores.items[i]->slabs.unwritten_bytes);
+        }
+    }
     make_more_happen(node);
     if (node->watch != NULL) {
         watch_turn(node->watch, node);
@@ -202,7 +209,8 @@ static bool is_full_without_ballast(const struct node *node)
         snprintf(path, sizeof path, "%s/" BALLAST_FILE, drive_dir(i));
         const struct inode *ballast = drive_find(drive, path);
         bool is_full = drive->taken > 0 || drive->mounts[i].bytes_max > 0;
-        if (is_full && (ballast == NULL || ballast->content.len < LIFE_RESERVE_BYTES / 2)) {
+        if (is_full && (ballast == NULL || ballast->content.len < LIFE_RESERVE_BYTES / 2 ||
+                        node->unwritten > LIFE_RESERVE_BYTES)) {
             return true;
         }
     }

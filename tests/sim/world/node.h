@@ -29,6 +29,7 @@ struct node {
     bool stopping;         /* asked to stop */
     bool ended;            /* by itself, and not started again */
     bool served;           /* the process has, at some time */
+    uint64_t unwritten;    /* most bytes that only a journal had when the node last served */
     int16_t level;         /* highest that its release knows (meta/features.h) */
     uint64_t raft_entries; /* after so many a snapshot is taken, and so many are kept */
     uint64_t direct_bytes; /* appends from this size on are placed */
