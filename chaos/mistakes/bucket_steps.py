@@ -135,6 +135,7 @@ def restore_beside(site: Site, _: Step) -> None:
         new = begin_restore(site, 1, "--take")
         new.start()
         remedies.follow(new)
+        site.main.ledger.given_up |= new.ledger.given_up  # their objects are the successor's
         site.main.use()
         take_over(site, new)
 
