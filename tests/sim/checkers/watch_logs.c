@@ -171,7 +171,7 @@ static void note_gap(const struct node *node, struct replica_seen *r, const stru
     char *path = log_dir_path(log);
     const struct name dir = { path, drive_find(&node->machine.drive, path) };
     r->gap_start = r->gap_end = log_end(log);
-    if (dir.inode != NULL && log->compacted == log_end(log)) {
+    if (dir.inode != NULL && log_compaction_reach(log) >= log_end(log)) {
         r->gap_start = log_local_start(log);
         each_stored_batch(&dir, narrow_gap, r);
     }

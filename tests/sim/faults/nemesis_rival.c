@@ -11,13 +11,19 @@ static const char *established_cluster(const struct life *life)
     size_t n;
     struct stored **objects = store_service_objects(&n);
     const struct node *node = &life->nodes[0];
-    for (size_t i = 0; i < n && node_serves(node); i++) {
-        if (objects[i]->is_named &&
-            objects[i]->written_ns + life->plan.tiering.faults.list_lag_ns < world->now_ns) {
-            return image_cluster_id(meta_image(node->broker->meta));
+    uint64_t lag_ns = life->plan.tiering.faults.list_lag_ns;
+    bool has_records = false, has_backup = lag_ns == 0; /* stamps may all be too recent */
+    for (size_t i = 0; i < n; i++) {
+        const struct stored *object = objects[i];
+        if (object->exists && object->written_ns + lag_ns < world->now_ns) {
+            has_records |= object->is_named;
+            has_backup |=
+                strstr(object->key, "metadata/") != NULL && strstr(object->key, ".stamps/") == NULL;
         }
     }
-    return NULL;
+    return has_records && has_backup && node_serves(node)
+               ? image_cluster_id(meta_image(node->broker->meta))
+               : NULL;
 }
 
 static struct node *rival_new(const struct life *life, const char *cluster_id)
