@@ -341,7 +341,8 @@ void watch_follow_log(struct watch *watch, const struct node *node, struct watch
     r->end = log_end(log);
     r->durable_end = min_i64(log_durable_end(log), r->end - r->cut_short);
     if (p->following.discard.op != NULL && p->following.fetcher == NULL &&
-        (watch->observe != NULL || excused(EXEMPT_UNCLEAN_ELECTION, w->lossy))) {
+        (!image_has(w->isr, w->n_isr, node->id) || watch->observe != NULL ||
+         excused(EXEMPT_UNCLEAN_ELECTION, w->lossy))) {
         r->durable_end = 0; /* the log is being set aside, which a stop may finish unseen */
     }
     if (batch_list_end(&r->mirror) < log_end(log)) {
