@@ -7,6 +7,8 @@
 
 enum { CURSOR_HEAD = 24, LIST_PART_MIN = 64, LIST_PART_BYTES = 256 << 10 };
 
+enum { VERSIONS_PART_MIN = 1000 }; /* version numbers are cheap, and one part is a snapshot */
+
 enum list_range {
     RANGE_PREFIX, /* names that begin with that of `from` */
     RANGE_NAME,
@@ -18,6 +20,7 @@ struct rest_list {
     struct treap_key from;
     enum list_range range;
     bool is_by_name;   /* one item for each name; otherwise for each key */
+    size_t part_min;   /* items; at least LIST_PART_MIN apply */
     const char *first; /* an item before all others, or NULL */
     /* Returns the entry of a node that belongs to the list, else NULL. */
     const struct entry *(*select)(struct rest *rest, const struct treap_node *node);
@@ -73,7 +76,8 @@ static void list_respond(struct rest *rest, const struct rest_list *list)
     }
     const struct treap_node *node = treap_seek(list->index, key);
     for (size_t n = 0; n_items < end && list_covers(list, node); n++) {
-        bool is_full = (!loop_spend(rest->registry->log->loop, 3) && n >= LIST_PART_MIN) ||
+        bool is_full = (!loop_spend(rest->registry->log->loop, 3) &&
+                        n >= max_u64(list->part_min, LIST_PART_MIN)) ||
                        rest->body.len >= LIST_PART_BYTES;
         if (is_full && treap_compare(&node->key, &key) > 0) {
             rest->cursor = list_cursor(&rest->arena, n_items, node->key);
@@ -268,6 +272,7 @@ void rest_list_versions(struct rest *rest)
         .index = &rest->catalog->entries[ENTRY_SCHEMA],
         .from.name = rest->subject,
         .range = RANGE_NAME,
+        .part_min = VERSIONS_PART_MIN,
         .select = list_select_version,
         .put = list_put_number,
     };
