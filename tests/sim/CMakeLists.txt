@@ -138,10 +138,11 @@ chronik_run(sim/report_on_full_disk sim --seed 584085)
 chronik_run(sim/damaged_uncommitted_batch sim --seed 267841)
 chronik_run(sim/ballasts_on_one_disk sim --seed 3440217)
 chronik_run(sim/long_list_of_versions sim --seed 5250052)
+chronik_run(sim/restart_during_adoption sim --seed 467284)
 chronik_run(sim/failover_to_longer_log sim --seed 6520362)
 set_tests_properties(sim/broken_handshakes sim/report_on_full_disk sim/damaged_uncommitted_batch
   sim/ballasts_on_one_disk sim/long_list_of_versions sim/failover_to_longer_log
-  PROPERTIES LABELS release)
+  sim/restart_during_adoption PROPERTIES LABELS release)
 # They leave the processors to tests that wait for something.
 chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)

@@ -137,6 +137,10 @@ void broker_serve(struct broker *broker)
 static void report_or_serve(struct broker *broker)
 {
     uint64_t unknown = report_unknown_stores(broker);
+    /* An interrupted start may have replaced the stamp that showed another history. */
+    broker->replicas.returned |= (unknown & 1) != 0 &&
+                                 stamps_mark(broker, broker->store).data != NULL &&
+                                 stores_log_bytes(&broker->stores) > 0;
     for (size_t i = 1; (unknown & 1) == 0 && i < broker->stores.n; i++) {
         broker->replicas.returned |=
             (unknown >> i & 1) != 0 && !store_recovery(broker->stores.items[i])->fresh;
