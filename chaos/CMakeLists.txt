@@ -37,6 +37,8 @@ chronik_run(chaos/operator_remedies ${chaos_operator} --work ${CMAKE_CURRENT_BIN
             --replay "nodes=3 replace:node=3,stop=outage unmount:disk=0,stop=outage"
             --replay "nodes=3 replace:node=3,stop=outage replace:stop=outage"
             --replay "disks=2 swap:disk=2 mount-late:disk=2"
+            --replay "disks=2,metadata=1 reorder:stop=outage remedy move-logs:stop=outage remedy \
+move-logs:stop=kill,variant=3"
             --replay "disks=2,pinned=1 unmount give-up restart put-back"
             --replay "metadata=1,bucket=plain replace:disk=9 swap-bucket"
             --replay "nodes=1 flip-bit:variant=1 fill give-up"

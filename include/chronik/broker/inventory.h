@@ -2,6 +2,7 @@
  * learn from this node's logs and settings. It is saved with the stamp, as words:
  *
  *   node=ID          a broker that has joined; it may have only copies. Only founders list these
+ *   siblings=1       the node has further log directories; the store's recovery reads this
  *   bucket=1         the cluster has stamped a bucket, so an empty store is not that bucket
  *   TOPIC-ID=COUNT   the partitions of an internal topic, whose keys are hashed by that count
  *

@@ -169,6 +169,10 @@ const char *store_stamp(const struct store *store);
 /* Returns the inventory that was last saved with a stamp, or "". It is the broker's text too. */
 const char *store_inventory(const struct store *store);
 
+/* With this word in its inventory, recovery expects logs that an operator has moved here, even if
+ * the other directories have left the settings. */
+#define STORE_HAD_SIBLINGS "siblings=1"
+
 /* Replaces inventory and stamp durably, one call at a time. -EINPROGRESS: `done` follows, with 0
  * or -errno; any error but a full disk takes the directory offline. -EIO: the store is closing or
  * offline. */

@@ -22,6 +22,9 @@ char *inventory_format(const struct broker *broker)
             buf_printf(&words, "%s=%" PRId32 " ", INVENTORY_NODE, node);
         }
     }
+    if (broker->options->n_data_dirs > 1) {
+        buf_printf(&words, STORE_HAD_SIBLINGS " ");
+    }
     if (bucket_record_of(image).stamp.index > 0 || inventory_has_bucket(broker)) {
         buf_printf(&words, "%s=1 ", INVENTORY_BUCKET);
     }

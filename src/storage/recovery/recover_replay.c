@@ -137,7 +137,9 @@ static bool replay_keeps_dir(const struct recovery *r, const struct replay_log *
     if (r->damage != NULL) {
         return true;
     }
-    if (!r->store->config.has_siblings || !log_dir_format(&name, NULL, dir)) {
+    bool had_siblings = r->store->config.has_siblings ||
+                        strstr(store_inventory(r->store), STORE_HAD_SIBLINGS) != NULL;
+    if (!had_siblings || !log_dir_format(&name, NULL, dir)) {
         return false;
     }
     char *path = store_file_path(r->store, dir);
