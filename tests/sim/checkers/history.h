@@ -29,6 +29,7 @@ struct history_key {
     int32_t partition;
     struct uuid id; /* of the topic; zero: clients name it */
     bool lossy;     /* it has had an unclean election, or lost its only copy: losses do not count */
+    bool was_untiered; /* its tiering was off at some time (rule T6) */
     bool forgot_producers;
     int64_t given_up, given_up_end; /* offsets that a repair has taken out */
     int32_t n_values;

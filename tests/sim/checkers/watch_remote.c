@@ -176,7 +176,7 @@ bool watch_may_lack_records(const struct watched *w, const struct node *node)
 {
     return excused(EXEMPT_AWAY_WHILE_OFF,
                    w->was_off && w->n_isr > 0 && !image_has(w->isr, w->n_isr, node->id)) ||
-           excused(EXEMPT_UNCLEAN_ELECTION, w->was_off && w->lossy);
+           excused(EXEMPT_ELECTED_WHILE_OFF, w->was_off && w->lossy);
 }
 
 void watch_remote_replica(const struct watch *watch, struct watched *w, const struct node *node,
@@ -191,6 +191,9 @@ void watch_remote_replica(const struct watch *watch, struct watched *w, const st
     struct replica_seen *r = &w->replicas[node->id - 1];
     w->is_compacted |= p->topic->config.log.compact;
     w->was_off |= range != NULL && !image_remote_is_on(range);
+    if (w->was_off && watch_key(watch, w) != NULL) {
+        watch->history->keys[w->key].was_untiered = true;
+    }
     if (state != NULL && (range == NULL || !image_remote_is_on(range) || range->manifest == 0)) {
         r->own_start = log->start;
         r->own_deleted = watch_key(watch, w) != NULL ? watch_key(watch, w)->deleted : 0;

@@ -127,7 +127,8 @@ static void take_start(void *arg, const void *response)
         detail("consumer key %u is at %" PRId64 ", which begins at %" PRId64, k,
                c->positions[k].next, start);
         if (start > c->history->keys[k].delete_asked &&
-            !excused(EXEMPT_UNCLEAN_ELECTION, c->history->keys[k].lossy)) {
+            !excused(EXEMPT_ELECTED_WHILE_OFF,
+                     c->history->keys[k].lossy && c->history->keys[k].was_untiered)) {
             world_fail("deleted: %s-%" PRId32 " begins at %" PRId64 ", asked for was %" PRId64,
                        c->history->keys[k].topic, c->history->keys[k].partition, start,
                        c->history->keys[k].delete_asked);
