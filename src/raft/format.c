@@ -10,8 +10,8 @@
 
 enum { FORMAT_VERSION = 1, NO_VOTE = UINT16_MAX, BODY_CRC_AT = 56, HEAD_CRC_AT = 60 };
 
-static const char VOTE_MAGIC[4] = "CKRv", SEGMENT_MAGIC[4] = "CKRl", GROUP_MAGIC[4] = "CKRg",
-                  SNAPSHOT_MAGIC[4] = "CKRs";
+static const char VOTE_MAGIC[] = "CKRv", SEGMENT_MAGIC[] = "CKRl", GROUP_MAGIC[] = "CKRg",
+                  SNAPSHOT_MAGIC[] = "CKRs";
 
 /* ---- heads ------------------------------------------------------------------------------------*/
 

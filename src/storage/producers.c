@@ -477,7 +477,7 @@ static void apply_data(struct producer *p, const struct batch *b)
 
 void producers_apply(struct producers *producers, const struct batch *b, int64_t now_ms)
 {
-    struct marker marker;
+    struct marker marker = { 0 };
     if (is_control_batch(b) && batch_is_reset(b)) {
         producers_clear(producers);
         producers->reset_end = batch_last_offset(b) + 1;

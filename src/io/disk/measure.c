@@ -118,7 +118,9 @@ static int load_open(struct load *load, struct measure *m, const char *dir)
     }
     free(path);
     load->measure = m;
-    for (unsigned i = 0; i < load->n_lanes; i++) {
+    unsigned n_lanes = load->n_lanes;
+    check(n_lanes <= LANES);
+    for (unsigned i = 0; i < n_lanes; i++) {
         void *buffer = mem_alloc_aligned(FILE_BLOCK, load->len);
         loop_random(m->loop, buffer, load->len); /* some disks skip zeros */
         load->lanes[i] = (struct lane){ .load = load, .piece = { buffer, load->len } };

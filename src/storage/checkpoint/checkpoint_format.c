@@ -72,7 +72,7 @@ enum {
     REMOVAL_ROW = 28,
 };
 
-static const char MAGIC[8] = "CHRONCKP";
+static const char MAGIC[8] = { 'C', 'H', 'R', 'O', 'N', 'C', 'K', 'P' };
 
 /* ---- writing ----------------------------------------------------------------------------------*/
 

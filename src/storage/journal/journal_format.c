@@ -60,7 +60,7 @@ enum {
 #define HASHED      UINT32_C(0x80000000)
 #define HASH_FACTOR UINT64_C(0x9e3779b97f4a7c15)
 
-static const char CHUNK_MAGIC[8] = "CHRONIKJ";
+static const char CHUNK_MAGIC[8] = { 'C', 'H', 'R', 'O', 'N', 'I', 'K', 'J' };
 
 /* ---- chunk headers ----------------------------------------------------------------------------*/
 

@@ -161,6 +161,7 @@ static int32_t parts_count(const struct parts *parts, unsigned level, const void
     if (level == parts->depth) {
         return 1;
     }
+    check(level < PARTS_DEPTH);
     const struct wire_field *f = parts->levels[level].in;
     const uint8_t *item = parts_items(f, in);
     int32_t n = 0;

@@ -110,7 +110,7 @@ static void a_follower_that_lags_takes_the_stream_for_that_and_comes_back(void *
 {
     (void)state;
     get_far_ahead();
-    for (unsigned i = 0; !same_ends(&fx); i++) {
+    while (!same_ends(&fx)) {
         connect_nodes(&fx); /* what was wanted meanwhile */
         run_ms(&fx, 2);
     }
