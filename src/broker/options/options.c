@@ -424,9 +424,12 @@ void options_help(struct buf *out)
                     "(docs/operate/config.md), and in the environment\n"
                     "KAFKA_NUM_PARTITIONS or CHRONIKD_NUM_PARTITIONS.\n"
                     "Flags override the environment, which overrides the file.\n\n"
-                    "A cluster of three, on each node with its own --node-id:\n"
-                    "  chronikd --node-id 1 --peers 1@a:9093,2@b:9093,3@c:9093\n\n"
+                    "A cluster of three, on the machines a, b and c. Create a secret, copy it to\n"
+                    "every machine, and start each node with its own --node-id:\n"
+                    "  (umask 077; openssl rand -base64 32 > secret)\n"
+                    "  chronikd --node-id 1 --peers 1@a:9093,2@b:9093,3@c:9093 \\\n"
+                    "      --listen 0.0.0.0:9092 --override chronik.cluster.secret.file=secret\n\n"
                     "Another node for a running cluster:\n"
-                    "  chronikctl invite > join.txt      on a machine of the cluster\n"
-                    "  chronikd --join @join.txt         on the new one\n");
+                    "  chronikctl invite join.txt                       # on a cluster machine\n"
+                    "  chronikd --join @join.txt --listen 0.0.0.0:9092  # on the new machine\n");
 }
