@@ -3,6 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(chronik VERSION 1.0.0 LANGUAGES C)
 
 set(CHRONIK_SANITIZE "" CACHE STRING "sanitizers for every target, e.g. address,undefined")
+option(CHRONIK_WERROR "treat warnings as errors, as continuous integration does" OFF)
 option(CHRONIK_LTO "optimise across files in release builds" ON)
 option(CHRONIK_FUZZ "build the fuzz targets (clang only)" OFF)
 option(CHRONIK_UNITY "compile many files of a layer at once: a fifth of the time, for tests" OFF)
@@ -24,16 +25,24 @@ if(NOT CHRONIK_LTO)
 endif()
 
 add_compile_definitions(_GNU_SOURCE CHRONIK_VERSION="${PROJECT_VERSION}")
-add_compile_options(-Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes
+add_compile_options(-Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes
                     -Wformat=2 -Wundef -Wno-format-nonliteral)
-# Hardening: docs/develop/hardening.md says why each one.
-if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
-  set(for_processor -mbranch-protection=standard -fsigned-char) # as elsewhere
-else()
-  set(for_processor -fcf-protection)
+if(CHRONIK_WERROR)
+  add_compile_options(-Werror)
+  add_link_options(-Werror) # link-time optimisation has warnings of its own
 endif()
-add_compile_options(-fstack-protector-strong -fstack-clash-protection ${for_processor}
-                    -fno-omit-frame-pointer)
+add_compile_options(-fsigned-char) # on every processor
+# Hardening: docs/develop/hardening.md says why each one.
+add_compile_options(-fstack-protector-strong -fno-omit-frame-pointer)
+# Compilers support these for some processors only, and otherwise fail or warn.
+include(CheckCCompilerFlag)
+foreach(flag -fstack-clash-protection -fcf-protection -mbranch-protection=standard)
+  string(MAKE_C_IDENTIFIER "HAS${flag}" supported)
+  check_c_compiler_flag(${flag} ${supported})
+  if(${supported})
+    add_compile_options(${flag})
+  endif()
+endforeach()
 add_compile_options(-fno-plt) # all symbols are bound at the start anyway
 add_link_options(-pie -Wl,-z,relro,-z,now,-z,noexecstack)
 if(CHRONIK_SANITIZE)
@@ -57,8 +66,7 @@ endif()
 
 include_directories(include src ${CMAKE_BINARY_DIR}/generated/include)
 
-find_package(PkgConfig REQUIRED)
-enable_testing()
+include(src/dependencies.cmake)
 
 # Compiles the files of each folder as one.
 function(chronik_unity target)
@@ -91,7 +99,6 @@ endfunction()
 # Tests. The label says in which build one runs: `sanitized` in scripts/test, `release` only with
 # its --ci, or both; one without a label needs --all. A time limit ends what hangs, not what is slow
 # because the machine is busy.
-include(tests/system/sanitized.cmake)
 
 # `ninja check` builds and runs what a change reaches: that a test has passed is a file, which
 # depends on what its programs are: many are linked anew and come out the same.
@@ -126,7 +133,7 @@ function(chronik_test path)
   string(REPLACE "/" "-" name ${path})
   get_filename_component(file ${path} NAME)
   add_executable(${name} ${file}.c)
-  target_link_libraries(${name} PRIVATE ${ARG_USES} cmocka)
+  target_link_libraries(${name} PRIVATE ${ARG_USES} test_cases)
   target_compile_options(${name} PRIVATE ${chronik_quickly})
   add_test(NAME ${path} COMMAND ${chronik_emulated} $<TARGET_FILE:${name}>)
   set_tests_properties(${path} PROPERTIES TIMEOUT 1800)
@@ -169,12 +176,16 @@ foreach(layer io http sasl bucket wire registry client storage raft meta replica
         server broker chronikd tools)
   add_subdirectory(src/${layer})
 endforeach()
-add_subdirectory(chaos)
 add_subdirectory(packaging)
-add_subdirectory(tests)
 
-get_property(found GLOBAL PROPERTY chronik_sanitized_found)
-list(REMOVE_ITEM chronik_sanitized_tests ${found})
-if(chronik_sanitized_tests)
-  message(FATAL_ERROR "tests/system/sanitized.cmake names no test: ${chronik_sanitized_tests}")
+if(BUILD_TESTING)
+  enable_testing()
+  include(tests/system/sanitized.cmake)
+  add_subdirectory(chaos)
+  add_subdirectory(tests)
+  get_property(found GLOBAL PROPERTY chronik_sanitized_found)
+  list(REMOVE_ITEM chronik_sanitized_tests ${found})
+  if(chronik_sanitized_tests)
+    message(FATAL_ERROR "tests/system/sanitized.cmake names no test: ${chronik_sanitized_tests}")
+  endif()
 endif()

@@ -2,7 +2,7 @@ chronik_layer(base
   SOURCES account.c arena.c base64.c blob.c bytes.c crc32c.c diag.c diag_lines.c encoding.c heap.c
           hex.c json_scan.c json_write.c map.c mem.c metric.c pattern.c pem.c properties.c random.c
           states.c text.c uuid.c varint.c version.c
-  LIBRARIES isal m)
+  LIBRARIES PkgConfig::ISAL m)
 
 # Looked up at each build; the header changes with the version alone.
 set_source_files_properties(version.c PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

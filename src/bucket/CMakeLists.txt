@@ -20,4 +20,4 @@ chronik_layer(bucket
     url.c
     xml.c
   USES chronik_io
-  LIBRARIES ${JANSSON_LIBRARIES})
+  LIBRARIES PkgConfig::JANSSON)

@@ -1,9 +1,3 @@
-pkg_check_modules(UV REQUIRED libuv)
-pkg_check_modules(URING REQUIRED liburing)
-pkg_check_modules(PCRE REQUIRED libpcre2-8)
-pkg_check_modules(CURL REQUIRED libcurl>=7.87) # its header only: net/http_client.c loads it
-pkg_check_modules(KRB5 REQUIRED krb5-gssapi>=1.18) # likewise: kerberos/library.c
-
 chronik_layer(io
   SOURCES
     crypto.c
@@ -59,4 +53,4 @@ chronik_layer(io
     tls/tls_handshake.c
     tls/tls_ticket.c
   USES chronik_base
-  LIBRARIES ${UV_LIBRARIES} ${URING_LIBRARIES} ${PCRE_LIBRARIES} ssl crypto)
+  LIBRARIES PkgConfig::UV PkgConfig::URING PkgConfig::PCRE PkgConfig::SSL)

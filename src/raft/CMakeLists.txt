@@ -1,7 +1,5 @@
 # libraft's core, as one object in which only raft_* names are visible: the archive also exports
 # names such as Timeout, logInit and io_uring_setup. Nothing of its libuv backend comes along.
-find_library(LIBRAFT_ARCHIVE NAMES libraft.a REQUIRED
-             DOC "libraft 0.22.1 (package libraft-dev); one built with asserts finds broken rules")
 set(raft_core ${CMAKE_CURRENT_BINARY_DIR}/raft_core.o)
 set(raft_entry_points
   raft_init raft_close raft_step raft_seed raft_state raft_leader raft_current_term raft_voted_for

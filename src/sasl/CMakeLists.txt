@@ -1,5 +1,3 @@
-pkg_check_modules(JANSSON REQUIRED jansson)
-
 chronik_layer(sasl
   SOURCES
     client_file.c
@@ -10,4 +8,4 @@ chronik_layer(sasl
     scram.c
     scram_client.c
   USES chronik_http chronik_io
-  LIBRARIES ${JANSSON_LIBRARIES})
+  LIBRARIES PkgConfig::JANSSON)

@@ -13,12 +13,6 @@ add_custom_target(protocol_md
                   COMMAND ${CMAKE_COMMAND} -E copy ${protocol_md} ${CMAKE_SOURCE_DIR}/docs/develop/
                   DEPENDS ${protocol_md})
 
-# libsnappy is C++. Its archive and the little of libstdc++ that it uses add 90 kB to a program;
-# as shared libraries they would cost each start 0.6 ms and 1.4 MB of memory.
-find_library(CHRONIK_SNAPPY libsnappy.a REQUIRED)
-execute_process(COMMAND ${CMAKE_C_COMPILER} -print-file-name=libstdc++.a
-                OUTPUT_VARIABLE CHRONIK_LIBSTDCXX OUTPUT_STRIP_TRAILING_WHITESPACE)
-
 # The codec passes every field of every request: here it pays to have fewer calls.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
   set_source_files_properties(codec/decode.c codec/encode.c PROPERTIES COMPILE_OPTIONS -O3)
@@ -48,4 +42,4 @@ chronik_layer(wire
     compress/compress_zstd.c
     ${generated}
   USES chronik_base
-  LIBRARIES z lz4 zstd ${CHRONIK_SNAPPY} ${CHRONIK_LIBSTDCXX} m)
+  LIBRARIES PkgConfig::ZLIB PkgConfig::LZ4 PkgConfig::ZSTD ${SNAPPY_LIBRARIES} m)

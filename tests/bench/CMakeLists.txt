@@ -1,6 +1,6 @@
 # Load and ceilings; tests/bench/run drives them. A short test keeps them working.
 add_library(bench_client STATIC client.c histogram.c)
-target_link_libraries(bench_client PUBLIC chronik_wire ssl crypto)
+target_link_libraries(bench_client PUBLIC chronik_wire PkgConfig::SSL)
 
 add_executable(loadgen connections.c e2e.c fetch.c first.c loadgen.c produce.c queue.c round.c
                template.c topics.c txn.c window.c)

@@ -1,11 +1,14 @@
+# cmocka, with a choice of cases and with reasons for skips.
+add_library(test_cases STATIC test.c)
+target_link_libraries(test_cases PUBLIC PkgConfig::CMOCKA)
+
 # What tests with a real daemon share: starting it, and a client that speaks raw frames.
 add_library(test_support STATIC client.c daemon.c walk.c)
 target_compile_definitions(test_support PRIVATE CHRONIKD_PATH="$<TARGET_FILE:chronikd>")
-target_link_libraries(test_support PUBLIC chronik_wire chronik_io cmocka)
+target_link_libraries(test_support PUBLIC chronik_wire chronik_io test_cases)
 add_dependencies(test_support chronikd)
 
 # What load generators share: options, records with ids, and librdkafka.
-pkg_check_modules(RDKAFKA REQUIRED IMPORTED_TARGET rdkafka)
 add_library(test_load STATIC kafka_client.c letters.c record.c)
 target_include_directories(test_load PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(test_load PUBLIC chronik_base PkgConfig::RDKAFKA)

@@ -15,14 +15,16 @@
 enum { START_MS = 30000, STOP_MS = 30000, SETTINGS_MAX = 32, DAEMONS_MAX = 64, TOLD = 8000 };
 
 /* A test that fails leaves its daemon behind. The process then ends with the test program (see
- * become()), and its directory goes at the end of it. */
+ * become()), which finally prints the directory. */
 static char left_behind[DAEMONS_MAX][sizeof((struct daemon){ 0 }.directory)];
 static unsigned n_daemons;
 
 static void remove_all(void)
 {
     for (unsigned i = 0; i < n_daemons; i++) {
-        dir_remove_all(left_behind[i]);
+        if (!test_keeps(left_behind[i])) {
+            dir_remove_all(left_behind[i]);
+        }
     }
 }
 
@@ -165,5 +167,7 @@ void daemon_release(struct daemon *daemon)
     if (daemon->pid != 0) {
         daemon_kill(daemon);
     }
-    dir_remove_all(daemon->directory);
+    if (!test_keeps(daemon->directory)) {
+        dir_remove_all(daemon->directory);
+    }
 }

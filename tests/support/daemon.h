@@ -28,7 +28,7 @@ void daemon_kill(struct daemon *daemon);
 /* What the running process, or the last one, has written. The caller frees it. */
 char *daemon_output(const struct daemon *daemon);
 
-/* Stops it when it runs, and removes the directory. */
+/* Stops it when it runs, and removes the directory unless a case has failed. */
 void daemon_release(struct daemon *daemon);
 
 #endif

@@ -34,4 +34,4 @@ chronik_layer(kafka
     topics.c
     transactions.c
   USES chronik_shell
-  LIBRARIES ${JANSSON_LIBRARIES})
+  LIBRARIES PkgConfig::JANSSON)

@@ -1,10 +1,5 @@
 /* Histories as lines of JSON. */
-// clang-format off
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-// clang-format on
+#include "../../support/test.h"
 
 #include <stdio.h>
 #include <unistd.h>

@@ -1,10 +1,5 @@
 /* The reader of JSON. */
-// clang-format off
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-// clang-format on
+#include "../../support/test.h"
 
 #include "scan.h"
 

@@ -4,12 +4,7 @@
 #ifndef CHRONIK_TESTS_UNIT_CHAOS_STORY_H
 #define CHRONIK_TESTS_UNIT_CHAOS_STORY_H
 
-// clang-format off
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-// clang-format on
+#include "../../support/test.h"
 
 #include "judge.h"
 

@@ -1,6 +1,6 @@
 # The state machine of groups over a log in memory.
 add_library(group_fixture STATIC group_fixture.c)
-target_link_libraries(group_fixture PUBLIC chronik_coord cmocka)
+target_link_libraries(group_fixture PUBLIC chronik_coord test_cases)
 
 chronik_test(coord/assign_test USES chronik_coord)
 chronik_test(coord/reconcile_test USES chronik_coord)

@@ -1,11 +1,7 @@
 /* Valid and invalid requests. Responses are in get_test.c. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "../../support/test.h"
 
 #include <chronik/http/parser.h>
-#include <cmocka.h>
 
 #define POST    "POST / HTTP/1.1\r\n"
 #define CHUNKED POST "Transfer-Encoding: chunked\r\n\r\n"

@@ -47,7 +47,7 @@ static struct disk_case *case_of(void **state)
 {
     struct disk_case *c = *state;
     if (c->loop == NULL) {
-        skip();
+        test_skip("io_uring is refused here");
     }
     return c;
 }
@@ -166,9 +166,7 @@ static void errors_say_what_happened(void **state)
 static void a_full_disk_is_an_error_of_the_write(void **state)
 {
     struct disk_case *c = case_of(state);
-    if (!mount_here("tmpfs", c->dir, "size=64k")) {
-        skip();
-    }
+    mount_here("tmpfs", c->dir, "size=64k");
     struct file *file = NULL;
     char *path = in(c, "a");
     uint8_t *data = mem_zalloc(KIB(128));
@@ -278,8 +276,7 @@ static uint64_t moved_by_this_thread(void)
     struct buf text = { 0 };
     uint64_t bytes = 0;
     if (file_load("/proc/thread-self/io", KIB(4), &text) != 0) {
-        print_message("this kernel does not count a thread's transfers\n");
-        skip();
+        test_skip("this kernel does not count a thread's transfers");
     }
     buf_put_u8(&text, '\0');
     for (const char *at = (char *)text.data; (at = strstr(at, "_bytes: ")) != NULL; at++) {
@@ -438,7 +435,7 @@ static void without_workers_of_the_kernel_the_pool_writes(void **state)
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));
     if (WEXITSTATUS(status) == 77) {
-        skip();
+        test_skip("the number of processes cannot be limited here");
     }
     assert_int_equal(WEXITSTATUS(status), 0);
     assert_int_equal(file_length(path), 3);
@@ -581,9 +578,7 @@ static void a_durable_file_is_written_and_read_in_blocks(void **state)
 static void without_o_direct_a_durable_file_is_buffered_and_synced(void **state)
 {
     struct disk_case *c = case_of(state);
-    if (!mount_here("ramfs", c->dir, "")) {
-        skip();
-    }
+    mount_here("ramfs", c->dir, "");
     struct file *file = NULL;
     char *path = in(c, "journal");
     uint8_t *block = mem_alloc_aligned(FILE_BLOCK, FILE_BLOCK);
@@ -632,7 +627,7 @@ static void a_device_with_larger_blocks_is_written_through_the_page_cache(void *
     int device = large_block_device(path, name);
     free(path);
     if (device < 0) {
-        skip();
+        test_skip("no loop device with large blocks can be made here");
     }
     struct file *file = NULL;
     uint8_t *block = mem_alloc_aligned(FILE_BLOCK, FILE_BLOCK);
@@ -691,8 +686,7 @@ static void a_durable_write_overtakes_everything_else(void **state)
     int leased = open(leased_path, O_RDWR | O_CREAT, 0600);
     signal(SIGIO, SIG_IGN);
     if (fcntl(leased, F_SETLEASE, F_WRLCK) != 0) {
-        print_message("no leases here: %s\n", strerror(errno));
-        skip();
+        test_skip("no leases here: %s", strerror(errno));
     }
     struct file *journal = NULL, *files[N] = { NULL };
     struct one *opens = mem_zalloc_array(N, sizeof *opens);

@@ -88,7 +88,7 @@ static void a_durable_file_has_the_flags_that_make_it_so(void **state)
     if (file_is_direct(file)) {
         assert_int_equal(kernel_flags(path) & (O_DIRECT | O_DSYNC), O_DIRECT | O_DSYNC);
     } else {
-        print_message("this file system refuses O_DIRECT\n");
+        test_skip_part("this file system refuses O_DIRECT");
     }
     assert_int_equal(file_write_at(file, block, 2 * FILE_BLOCK, FILE_BLOCK), 0);
     memset(block, 0, 2 * FILE_BLOCK);
@@ -103,9 +103,7 @@ static void a_durable_file_has_the_flags_that_make_it_so(void **state)
 
 static void without_o_direct_a_durable_file_is_buffered_and_synced(void **state)
 {
-    if (!mount_here("ramfs", *state, "")) {
-        skip();
-    }
+    mount_here("ramfs", *state, "");
     struct file *file;
     char *path = in(state, "journal");
     uint8_t *block = mem_alloc_aligned(FILE_BLOCK, FILE_BLOCK);
@@ -125,9 +123,7 @@ static void without_o_direct_a_durable_file_is_buffered_and_synced(void **state)
 
 static void a_full_disk_is_an_error_of_the_write(void **state)
 {
-    if (!mount_here("tmpfs", *state, "size=64k")) {
-        skip();
-    }
+    mount_here("tmpfs", *state, "size=64k");
     struct file *file;
     char *a = in(state, "a"), *b = in(state, "b"), *temporary = in(state, "b.tmp");
     uint8_t *data = mem_zalloc(KIB(128));
@@ -224,8 +220,7 @@ static void what_goes_past_the_cache_is_offered_in_steps(void **state)
     file_close(file);
     free(path);
     if (!is_direct) {
-        print_message("this file system takes no direct writes\n");
-        skip();
+        test_skip("this file system takes no direct writes");
     }
 }
 
@@ -247,8 +242,7 @@ static void room_is_set_aside_behind_a_file_without_changing_its_size(void **sta
     file_close(file);
     free(path);
     if (after.st_blocks == before.st_blocks) {
-        print_message("this file system sets nothing aside\n");
-        skip();
+        test_skip("this file system sets nothing aside");
     }
     assert_in_range((uint64_t)(after.st_blocks - before.st_blocks) * 512, KIB(512), KIB(600));
 }
@@ -356,7 +350,7 @@ static void names_change_and_go(void **state)
 
 static void a_directory_s_file_system_is_known(void **state)
 {
-    struct dir_location before, after;
+    struct dir_location before;
     char *deep = in(state, "a/b"), *mount = in(state, "a");
     assert_int_equal(dir_create(deep), 0);
     assert_int_equal(dir_locate(deep, &before), 0);
@@ -364,18 +358,24 @@ static void a_directory_s_file_system_is_known(void **state)
     assert_ptr_equal(strstr(before.path, before.mount), before.path);
     assert_true(strlen(before.mount) < strlen(mount));
     assert_true(before.bytes > 0);
-    if (mount_here("tmpfs", mount, "size=64k")) {
-        assert_int_equal(dir_create(deep), 0);
-        assert_int_equal(dir_locate(deep, &after), 0);
-        assert_string_equal(after.path, deep);
-        assert_string_equal(after.mount, mount);
-        assert_int_equal(after.bytes, KIB(64));
-        dir_location_release(&after);
-        unmount_here(mount);
-    }
     dir_location_release(&before);
     free(deep);
     free(mount);
+}
+
+static void a_directory_s_mount_point_and_size_are_known(void **state)
+{
+    mount_here("tmpfs", *state, "size=64k");
+    struct dir_location location;
+    char *deep = in(state, "a/b");
+    assert_int_equal(dir_create(deep), 0);
+    assert_int_equal(dir_locate(deep, &location), 0);
+    assert_string_equal(location.path, deep);
+    assert_string_equal(location.mount, *state);
+    assert_int_equal(location.bytes, KIB(64));
+    dir_location_release(&location);
+    free(deep);
+    unmount_here(*state);
 }
 
 static void a_lock_has_one_holder(void **state)
@@ -408,6 +408,7 @@ int main(void)
         WITH_DIR(removing_all_does_not_follow_links),
         WITH_DIR(names_change_and_go),
         WITH_DIR(a_directory_s_file_system_is_known),
+        WITH_DIR(a_directory_s_mount_point_and_size_are_known),
         WITH_DIR(a_lock_has_one_holder),
     };
     mounts_begin();

@@ -44,7 +44,9 @@ static inline char *test_dir(void)
 
 static inline void test_dir_remove(char *dir)
 {
-    assert_int_equal(dir_remove_all(dir), 0);
+    if (!test_keeps(dir)) {
+        assert_int_equal(dir_remove_all(dir), 0);
+    }
     free(dir);
 }
 

@@ -34,7 +34,7 @@ static int reaches(const char *host, const char *from)
     int probe = socket(family, SOCK_STREAM, 0);
     struct sockaddr_in6 six = { .sin6_family = AF_INET6, .sin6_addr = { { { [15] = 1 } } } };
     if (family == AF_INET6 && (probe < 0 || bind(probe, (struct sockaddr *)&six, sizeof six))) {
-        print_message("no IPv6 here\n");
+        test_skip_part("there is no IPv6 here");
         close(probe);
         net_free(net);
         return -1;
@@ -259,8 +259,7 @@ static void a_thousand_connections_are_served(void **state)
     limit.rlim_cur = limit.rlim_max;
     setrlimit(RLIMIT_NOFILE, &limit);
     if (limit.rlim_cur < 2 * CROWD + 100) {
-        print_message("the limit of open files is too low here\n");
-        skip();
+        test_skip("the limit of open files is too low here");
     }
     crowd->loop = new_loop();
     assert_int_equal(listener_open(crowd->loop, "localhost", 0, crowd_accepted, crowd, &listener),

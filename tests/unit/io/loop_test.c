@@ -328,8 +328,7 @@ static void the_backend_is_what_was_asked_for(void **state)
     loop_free(loop);
     int err = loop_new(LOOP_URING, &loop);
     if (err != 0) {
-        print_message("io_uring is refused here: %s\n", strerror(-err));
-        skip();
+        test_skip("io_uring is refused here: %s", strerror(-err));
     }
     assert_int_equal(loop_backend(loop), LOOP_URING);
     loop_free(loop);
@@ -375,8 +374,7 @@ static void where_io_uring_is_refused_there_are_threads(void **state)
         assert_int_equal(waitpid(child, &status, 0), child);
         assert_true(WIFEXITED(status));
         if (WEXITSTATUS(status) == 77) {
-            print_message("system calls cannot be filtered here\n");
-            skip();
+            test_skip("system calls cannot be filtered here");
         }
         assert_int_equal(WEXITSTATUS(status), 0);
     }

@@ -6,6 +6,8 @@
 #ifndef CHRONIK_TESTS_UNIT_IO_MOUNTS_H
 #define CHRONIK_TESTS_UNIT_IO_MOUNTS_H
 
+#include "../../support/test.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -45,18 +47,15 @@ static inline void mounts_begin(void)
                          mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0;
 }
 
-/* Mounts over an existing directory; says why when it cannot. */
-static inline bool mount_here(const char *type, const char *at, const char *options)
+/* Mounts over an existing directory, or skips the case. */
+static inline void mount_here(const char *type, const char *at, const char *options)
 {
     if (!mounts_are_private) {
-        print_message("mount namespaces are refused here\n");
-        return false;
+        test_skip("mount namespaces are refused here");
     }
     if (mount("none", at, type, 0, options) != 0) {
-        print_message("mounting a %s is refused here: %s\n", type, strerror(errno));
-        return false;
+        test_skip("mounting a %s is refused here: %s", type, strerror(errno));
     }
-    return true;
 }
 
 /* Files that were given back are closed off the loop: one may still be open. */

@@ -66,7 +66,9 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
-    dir_remove_all(fixture->dir);
+    if (!test_keeps(fixture->dir)) {
+        dir_remove_all(fixture->dir);
+    }
     batch_builder_release(&fixture->builder);
     buf_release(&fixture->file);
     free(fixture);

@@ -38,7 +38,7 @@ static struct backend_case *backend_of(void **state)
 {
     struct backend_case *b = *state;
     if (b->loop == NULL) {
-        skip();
+        test_skip("io_uring is refused here");
     }
     return b;
 }

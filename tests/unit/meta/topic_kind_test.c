@@ -1,11 +1,7 @@
 /* The kinds of topics, and the internal topics. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "../../support/test.h"
 
 #include <chronik/meta/topic_kind.h>
-#include <cmocka.h>
 
 static void ordinary_topic_allows_every_operation(void **state)
 {

@@ -45,7 +45,7 @@ static struct backend_case *backend_of(void **state)
 {
     struct backend_case *b = *state;
     if (b->loop == NULL) {
-        skip();
+        test_skip("io_uring is refused here");
     }
     return b;
 }
@@ -331,9 +331,7 @@ static void a_new_directory_waits_for_room(void **state)
     struct backend_case *b = backend_of(state);
     struct store_case c;
     struct ballast ballast;
-    if (!mount_here("tmpfs", b->dir, "nr_inodes=2")) {
-        skip();
-    }
+    mount_here("tmpfs", b->dir, "nr_inodes=2");
     ballast.path = mem_sprintf("%s/ballast", b->dir);
     assert_int_equal(file_replace(ballast.path, bytes_of("", 0)), 0);
     timer_init(&ballast.timer, b->loop, drop_ballast);
@@ -351,9 +349,7 @@ static void a_full_disk_is_waited_for(void **state)
     struct store_case c;
     struct ballast ballast;
     struct buf zeros = { 0 };
-    if (!mount_here("tmpfs", b->dir, "size=600k")) {
-        skip();
-    }
+    mount_here("tmpfs", b->dir, "size=600k");
     ballast.path = mem_sprintf("%s/ballast", b->dir);
     assert_true(case_open(&c, b->loop, b->raft));
     case_vote(&c);
@@ -427,9 +423,7 @@ static void closing_gives_up_what_waits_for_space(void **state)
 {
     struct backend_case *b = backend_of(state);
     struct store_case c;
-    if (!mount_here("tmpfs", b->dir, "size=200k")) {
-        skip();
-    }
+    mount_here("tmpfs", b->dir, "size=200k");
     assert_true(case_open(&c, b->loop, b->raft));
     case_vote(&c);
     case_append(&c, 1, 1, 1);

@@ -9,7 +9,7 @@ chronik_test(storage/sync_batch_test USES chronik_storage)
 
 # Tests that open a store share a fixture for it.
 add_library(storage_fixture STATIC dump_fixture.c store_fixture.c)
-target_link_libraries(storage_fixture PUBLIC chronik_storage cmocka)
+target_link_libraries(storage_fixture PUBLIC chronik_storage test_cases)
 foreach(test adopt append base clean depth truncate discard dump find journal model direct_write
         read numbers prepend remote removal retain scrub snapshots space store strays txns)
   chronik_test(storage/${test}_test USES storage_fixture)

@@ -166,7 +166,9 @@ void fixture_release(struct fixture *fx)
 {
     assert_null(fx->store);
     loop_free(fx->loop);
-    assert_int_equal(dir_remove_all(fx->dir), 0);
+    if (!test_keeps(fx->dir)) {
+        assert_int_equal(dir_remove_all(fx->dir), 0);
+    }
     free(fx->dir);
 }
 
