@@ -4,7 +4,7 @@
 #   build NAME TARGETS [OPTION...]   configures build/NAME and builds these in it: all, or a list
 #
 # On Debian 12 libraft-dev comes from the backports suite (docs/decisions/raft.md); its source is
-# made from the machine's own apt configuration. Debian 13 and Ubuntu have a new enough one.
+# made from the machine's own apt configuration. Debian 13 has the right version.
 
 # shellcheck shell=bash disable=SC2034
 
@@ -17,11 +17,10 @@ BUILD_PACKAGES=(
     libcurl4-openssl-dev libkrb5-dev esbuild
 )
 RUN_PACKAGES=(kcat)
-LINT_PACKAGES=(clang-format clang-tidy shellcheck flake8 mypy codespell node-typescript)
+LINT_PACKAGES=(git clang-format clang-tidy shellcheck flake8 mypy codespell node-typescript)
 TEST_PACKAGES=(
-    "${LINT_PACKAGES[@]}"
     kcat python3-kafka python3-lz4 python3-snappy python3-zstandard strace dpkg-dev file e2fsprogs
-    mount libfaketime clang lld python3-yaml valgrind busybox
+    mount libfaketime clang lld python3-yaml valgrind busybox git openssl iproute2 procps
     krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit
     libmicrohttpd-dev # for the earlier releases that upgrade tests build
 )
@@ -30,7 +29,7 @@ TEST_PACKAGES=(
 # less than variables.
 FUZZING=(
     -DCMAKE_C_COMPILER=clang -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-g1 -DCHRONIK_FUZZ=ON
-    -DCHRONIK_UNITY=ON
+    -DCHRONIK_UNITY=ON -DBUILD_TESTING=ON
     -DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=lld
     '-DCHRONIK_SANITIZE=fuzzer-no-link,address,undefined'
 )
@@ -40,7 +39,7 @@ SANITIZED=(
     "${FUZZING[@]}" '-DCMAKE_C_FLAGS=-fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls'
 )
 
-RAFT_MIN=0.22.1
+RAFT_VERSION=0.22.1
 
 say() {
     printf '==> %s\n' "$*"
@@ -49,6 +48,12 @@ say() {
 die() {
     printf 'error: %s\n' "$*" >&2
     exit 1
+}
+
+# Ends a test that cannot run on this machine: skip_test REASON
+skip_test() {
+    printf 'SKIPPED: %s: %s\n' "${0##*/}" "$1"
+    exit 77
 }
 
 as_root() {
@@ -65,28 +70,23 @@ apt_get() {
     as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y -o Dpkg::Use-Pty=0 "$@"
 }
 
-# Those of the packages that are not installed.
+# Those of the packages that are not installed. An unusable libraft counts as missing.
 missing_packages() {
     local installed
     installed=$(dpkg-query -W -f '${Package} ${db:Status-Status}\n' "$@" 2>/dev/null |
         sed -n 's/ installed$//p') || true
+    is_usable_raft "$(raft_installed)" || installed=${installed//libraft-dev/}
     printf '%s\n' "$@" | grep -vxF "$installed" || true
 }
 
 raft_installed() {
-    dpkg-query -W -f '${Version}' libraft-dev
-}
-
-# What apt would install by itself.
-raft_candidate() {
-    LC_ALL=C apt-cache policy libraft-dev | sed -n 's/^  Candidate: *//p'
+    dpkg-query -W -f '${Version}' libraft-dev 2>/dev/null
 }
 
 # A package of libraft's later sources (0.22.1+git…) has the same number in its header, and other
 # rules of who owns memory.
-is_new_enough() {
-    case $1 in *git*) return 1 ;; esac
-    [ -n "$1" ] && [ "$1" != "(none)" ] && dpkg --compare-versions "$1" ge "$RAFT_MIN"
+is_usable_raft() {
+    [[ $1 = "$RAFT_VERSION"-* ]]
 }
 
 # Where apt has the release $1 from.
@@ -117,7 +117,7 @@ os_release() {
 add_backports() {
     local release=$1 source kind=list
     source=$(backports_source "$release") ||
-        die "apt has no source for $release: add $release-backports, for libraft-dev $RAFT_MIN"
+        die "apt has no source for $release: add $release-backports, for libraft-dev $RAFT_VERSION"
     case $source in Types:*) kind=sources ;; esac
     say "adding $release-backports: /etc/apt/sources.list.d/chronikd-backports.$kind"
     printf '%s\n' "$source" |
@@ -125,43 +125,69 @@ add_backports() {
     apt_get update
 }
 
-# The newest version of libraft-dev that apt knows, of whatever suite.
-raft_offered() {
-    LC_ALL=C apt-cache madison libraft-dev | awk '{ print $3 }' | sort -rV | head -n 1
+# Makes a minimal system from this machine's apt source: new_debian RELEASE FOLDER
+new_debian() {
+    debootstrap --variant=minbase "$1" "$2" "$(release_uri "$(os_release VERSION_CODENAME)")" \
+        >"$2.log" || { tail -n 5 "$2.log"; die "debootstrap failed"; }
+    cp /etc/{resolv.conf,hosts} "$2/etc/"
 }
 
+# Prints a usable version of libraft-dev that apt knows, of whatever suite, or fails.
+raft_offered() {
+    local version
+    for version in $(LC_ALL=C apt-cache madison libraft-dev | awk '{ print $3 }'); do
+        if is_usable_raft "$version"; then
+            echo "$version"
+            return
+        fi
+    done
+    return 1
+}
+
+# Where apt has no usable version, the user may have built one: CMake looks for it.
 install_raft() {
-    local release suite=()
-    release=$(os_release VERSION_CODENAME)
-    if ! is_new_enough "$(raft_candidate)" && [ "$(os_release ID)" = debian ]; then
-        is_new_enough "$(raft_offered)" || add_backports "$release"
-        suite=(-t "$release-backports")
+    local version
+    if [ "$(os_release VERSION_CODENAME)" = bookworm ] && ! raft_offered >/dev/null; then
+        add_backports bookworm
     fi
-    is_new_enough "$(raft_offered)" ||
-        die "apt offers libraft-dev $(raft_offered); chronikd needs $RAFT_MIN or later"
-    apt_get install --no-install-recommends "${suite[@]}" libraft-dev
+    if version=$(raft_offered); then
+        apt_get install --no-install-recommends "libraft-dev=$version" "libraft0=$version"
+    elif [[ $(raft_installed) = "$RAFT_VERSION"* ]]; then
+        die "libraft-dev $(raft_installed) is not the release $RAFT_VERSION. Remove it, and see" \
+            '"Building from source" in docs/operate/install.md'
+    else
+        say "apt does not offer libraft-dev $RAFT_VERSION, so it has to be installed by hand"
+    fi
 }
 
 need_packages() {
-    local missing
-    if ! command -v dpkg-query >/dev/null; then
-        say "no dpkg here: taking it that these are installed: $*"
+    local missing others
+    if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
+        say "this system has no apt, so nothing is installed." \
+            "It needs the equivalents of these Debian packages: $*"
         return
     fi
     mapfile -t missing < <(missing_packages "$@")
-    if [ ${#missing[@]} = 0 ] && ! is_new_enough "$(raft_installed)"; then
-        missing=(libraft-dev)
-    fi
     [ ${#missing[@]} -gt 0 ] || return 0
     say "installing ${missing[*]}"
     apt_get update
-    case " ${missing[*]} " in *" libraft-dev "*) install_raft ;; esac
-    apt_get install --no-install-recommends "${missing[@]}"
+    mapfile -t others < <(printf '%s\n' "${missing[@]}" | grep -vx libraft-dev)
+    [ ${#others[@]} = ${#missing[@]} ] || install_raft
+    apt_get install --no-install-recommends "${others[@]}"
+}
+
+need_programs() {
+    local program
+    for program in "$@"; do
+        command -v "$program" >/dev/null || die "the program $program is missing: see" \
+            '"Building from source" in docs/operate/install.md'
+    done
 }
 
 # What sanitizers and fuzzers are linked with: a package that has the version of clang in its name.
 need_clang_runtime() {
     local version
+    need_programs clang ld.lld
     version=$(clang --version | sed -nE '1s/.* version ([0-9]+).*/\1/p')
     need_packages "libclang-rt-$version-dev"
 }
@@ -176,16 +202,31 @@ build_jobs() {
     echo $((cpus < fitting ? cpus : fitting))
 }
 
-build() {
-    local name=$1 log=$ROOT/build/$1.log targets quiet=()
-    read -ra targets <<<"$2"
-    shift 2
+# configure NAME [OPTION...]. Warnings are errors only if $CHRONIK_WERROR is ON, as in .ci/run. An
+# empty value leaves the build as it is.
+configure() {
+    local name=$1 log=$ROOT/build/$1.log werror=${CHRONIK_WERROR-OFF}
+    shift
+    need_programs cmake ninja
     mkdir -p "$ROOT/build"
+    cmake -S "$ROOT" -B "$ROOT/build/$name" -G Ninja ${werror:+"-DCHRONIK_WERROR=$werror"} "$@" \
+        >"$log" 2>&1 || { cat "$log" >&2; die "cmake failed"; }
+}
+
+# compile NAME TARGET...
+compile() {
+    local name=$1 quiet=()
+    shift
     say "building build/$name"
     [ -t 1 ] || quiet=(-- --quiet)
-    cmake -S "$ROOT" -B "$ROOT/build/$name" -G Ninja "$@" >"$log" 2>&1 ||
-        { cat "$log"; die "cmake failed"; }
-    cmake --build "$ROOT/build/$name" -j "$(build_jobs)" --target "${targets[@]}" "${quiet[@]}"
+    cmake --build "$ROOT/build/$name" -j "$(build_jobs)" --target "$@" "${quiet[@]}"
+}
+
+build() {
+    local targets
+    read -ra targets <<<"$2"
+    configure "$1" "${@:3}"
+    compile "$1" "${targets[@]}"
 }
 
 # Is there a gigabyte in memory, in a file system that is like a disk's?

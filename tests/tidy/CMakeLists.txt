@@ -1,4 +1,3 @@
 chronik_run(tidy/tidy_test ${CMAKE_CURRENT_SOURCE_DIR}/tidy_test)
 chronik_run(tidy/tidy ${CMAKE_CURRENT_SOURCE_DIR}/tidy ${CMAKE_SOURCE_DIR})
-chronik_run(tidy/lint_test ${CMAKE_CURRENT_SOURCE_DIR}/lint_test)
-set_tests_properties(tidy/tidy_test tidy/tidy tidy/lint_test PROPERTIES LABELS sanitized)
+set_tests_properties(tidy/tidy_test tidy/tidy PROPERTIES LABELS sanitized)

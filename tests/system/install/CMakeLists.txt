@@ -8,4 +8,8 @@ if(NOT CHRONIK_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   endforeach()
   chronik_run(install/image ${CMAKE_CURRENT_SOURCE_DIR}/image ${CMAKE_BINARY_DIR})
   set_tests_properties(install/image PROPERTIES RESOURCE_LOCK packages)
+  chronik_run(install/readme_bookworm ${CMAKE_CURRENT_SOURCE_DIR}/readme bookworm)
+  chronik_run(install/readme_trixie ${CMAKE_CURRENT_SOURCE_DIR}/readme --user --container trixie)
+  set_tests_properties(install/readme_bookworm install/readme_trixie
+                       PROPERTIES RUN_SERIAL ON TIMEOUT 5400)
 endif()
