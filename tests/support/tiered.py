@@ -1,20 +1,18 @@
 """A cluster with a bucket, and the requests that tests of tiered storage make."""
 
-import argparse
 import glob
 import json
 import os
-import pathlib
-import shutil
 import struct
 import subprocess
 import time
 
 import azure_server
 import azurite
+import runner
 import s3_server
 import wire
-from broker import Failed, Skipped, wait_until
+from broker import Failed, wait_until
 from cluster import Cluster
 
 LATEST, EARLIEST, MAX_TIME, LOCAL, TIERED, PENDING = -1, -2, -3, -4, -5, -6
@@ -266,46 +264,24 @@ def only_with(store):
     return mark
 
 
-def passes(scenario, options, kind):
-    options = argparse.Namespace(**{**vars(options),
-                                    "work": os.path.join(options.work, scenario.__name__)})
-    shutil.rmtree(options.work, ignore_errors=True)
-    os.makedirs(options.work)
-    case = kind(options)
-    with case.store:
-        try:
-            scenario(case)
-            for cluster in case.clusters:
-                for node in cluster.running():
-                    same(cluster[node].stop(), 0, "the exit code of node %d" % node)
-        except (Failed, OSError) as failure:
-            print("FAILED %s: %s; see %s" % (scenario.__name__, failure, options.work), flush=True)
-            return False
-        finally:
-            for cluster in case.clusters:
-                cluster.kill_all()
-    shutil.rmtree(options.work)
-    print("%s: passed" % scenario.__name__, flush=True)
-    return True
+def main(scenarios, kind=Case, store="s3"):
+    """Runs each scenario that suits --store with a `kind` of its own."""
+    def suitable(options):
+        return [s for s in scenarios if getattr(s, "store", options.store) == options.store]
 
+    def add_arguments(parser):
+        parser.add_argument("--store", choices=STORES, default=store)
 
-def main(scenarios, doc, kind=Case, store="s3"):
-    release = pathlib.Path(__file__).resolve().parents[2] / "build/release/src"
-    parser = argparse.ArgumentParser(description=doc.split("\n", maxsplit=1)[0])
-    parser.add_argument("names", nargs="*")
-    parser.add_argument("--list", action="store_true")
-    parser.add_argument("--binary", type=os.path.abspath, default=release / "chronikd/chronikd")
-    parser.add_argument("--ctl", type=os.path.abspath, default=release / "chronikctl/chronikctl")
-    parser.add_argument("--work", type=os.path.abspath, default="/tmp/remote-test")
-    parser.add_argument("--store", choices=STORES, default=store)
-    options = parser.parse_args()
-    scenarios = [s for s in scenarios if getattr(s, "store", options.store) == options.store]
-    wanted = [s for s in scenarios if not options.names or s.__name__ in options.names]
-    if options.list:
-        print("\n".join(s.__name__ for s in scenarios))
-        return 0
-    try:
-        return 0 if wanted and all([passes(scenario, options, kind) for scenario in wanted]) else 1
-    except Skipped as reason:
-        print("skipped: %s" % reason)
-        return 77
+    def run(scenario, options):
+        case = kind(options)
+        with case.store:
+            try:
+                scenario(case)
+                for cluster in case.clusters:
+                    for node in cluster.running():
+                        same(cluster[node].stop(), 0, "the exit code of node %d" % node)
+            finally:
+                for cluster in case.clusters:
+                    cluster.kill_all()
+
+    runner.main(suitable, run=run, arguments=add_arguments)
