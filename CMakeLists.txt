@@ -166,7 +166,8 @@ function(chronik_scenarios group program)
   string(REGEX MATCHALL "(^|\n)[a-z0-9_]+" scenarios "${list}")
   foreach(scenario ${scenarios})
     string(STRIP ${scenario} scenario)
-    chronik_run(${group}/${scenario} ${CMAKE_CURRENT_SOURCE_DIR}/${program} ${scenario} ${ARGN})
+    chronik_run(${group}/${scenario} ${CMAKE_CURRENT_SOURCE_DIR}/${program} ${scenario}
+                --build ${CMAKE_BINARY_DIR} ${ARGN})
   endforeach()
 endfunction()
 

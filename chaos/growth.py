@@ -103,8 +103,6 @@ def run(options: Namespace, rounds: list[Round]) -> str:
     """Adds to `rounds` as they begin; returns the verdict."""
     print("seed %s" % options.seed, flush=True)
     with Stage(options, ("disks",)) as stage:
-        for part, why in stage.missing.items():
-            print("without %s: %s" % (part, why), flush=True)
         first = stage.cluster[1]
         first.overrides.update(SETTINGS)
         first.node_port = int(first.peers.rsplit(":", 1)[1])

@@ -9,10 +9,10 @@ iproute2, and root.
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 from collections.abc import Iterable
 
+import runner
 from broker import Failed, Skipped
 
 NOBODY = "02:00:00:00:00:ff"
@@ -23,8 +23,7 @@ def ip(*arguments: str, check: bool = True) -> str:
     done = subprocess.run(["ip", *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True)
     if check and done.returncode != 0:
-        raise Skipped("no network namespaces here, run as root: ip %s: %s"
-                      % (" ".join(arguments), done.stdout.strip()))
+        raise Failed("ip %s: %s" % (" ".join(arguments), done.stdout.strip()))
     return done.stdout
 
 
@@ -38,16 +37,18 @@ class Network:
         self.cuts: set[tuple[int, int]] = set()  # (sender, receiver)
 
     def __enter__(self) -> Network:
+        runner.require_programs("ip", "iptables-legacy")
         try:
             self._make()
+        except Failed as reason:
+            self.__exit__()
+            raise Skipped("no network namespaces here, run as root: %s" % reason) from None
         except BaseException:
             self.__exit__()
             raise
         return self
 
     def _make(self) -> None:
-        if shutil.which("iptables-legacy") is None:
-            raise Skipped("iptables is not installed")
         # 198.18.0.0/15 is kept for tests of networks (RFC 2544).
         taken = ip("-brief", "-4", "address")
         self.subnet = next("198.18.%d" % n for n in range(256) if "198.18.%d." % n not in taken)

@@ -178,8 +178,6 @@ def run(options: Namespace, rounds: list[Round]) -> str:
     """Adds to `rounds` as they begin; returns the verdict."""
     print("seed %s" % options.seed, flush=True)
     with Stage(options, *parts(options)) as stage:
-        for part, why in stage.missing.items():
-            print("without %s: %s" % (part, why), flush=True)
         load = Load(options.load, stage.bootstrap, options.work, stage.topic,
                     options.partitions or 2 * options.nodes,
                     BULK if options.records or options.partitions else QUICK,

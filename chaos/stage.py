@@ -12,6 +12,7 @@ from argparse import Namespace
 from collections.abc import Callable, Sequence
 
 import remote
+import runner
 import s3_programs
 from broker import Skipped
 from clocks import Clocks
@@ -51,7 +52,6 @@ class Stage(contextlib.ExitStack):
         self.founders = self.nodes[:1] if options.life else self.nodes  # others join later
         self.replicas = min(3, len(self.founders))
         self.wanted, self.needed = wanted, needed
-        self.missing: dict[str, str] = {}  # part: why
         self.lost_votes: Sequence[int] = ()  # of the node whose disk was lost last
 
     def __enter__(self) -> Stage:
@@ -104,7 +104,7 @@ class Stage(contextlib.ExitStack):
             except Skipped as reason:
                 if part in self.needed:
                     raise
-                self.missing[part] = str(reason)
+                runner.report_skip("%s/%s" % (self.options.test or "run", part), reason)
 
     def data(self, node: int) -> str:
         """The node's log.dirs."""

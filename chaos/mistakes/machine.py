@@ -5,6 +5,7 @@ node sees it through a bind mount."""
 
 import contextlib
 import ctypes
+import errno
 import glob
 import os
 import re
@@ -48,7 +49,8 @@ _libc = ctypes.CDLL(None, use_errno=True)
 def mount(source: str, target: str, kind: str = "", flags: int = MS_BIND) -> None:
     os.makedirs(target, exist_ok=True)
     if _libc.mount(source.encode(), target.encode(), kind.encode(), ctypes.c_ulong(flags), None):
-        raise Skipped("cannot mount %s: %s" % (target, os.strerror(ctypes.get_errno())))
+        error = Skipped if ctypes.get_errno() in (errno.EPERM, errno.EACCES) else Failed
+        raise error("cannot mount %s: %s" % (target, os.strerror(ctypes.get_errno())))
 
 
 def unmount(target: str) -> None:

@@ -129,6 +129,15 @@ class Broker:
         self.prefix = []            # a tracer and its arguments
         self.inside = []            # a command that becomes the broker: with its process id
 
+    def __enter__(self):
+        return self
+
+    def __exit__(self, failure, *_):
+        """Kills the broker, and prints the end of its log after a failure."""
+        self.kill()
+        if failure not in (None, Skipped) and os.path.exists(self.output_path):
+            print("the end of %s:\n%s" % (self.output_path, self.output()[-4000:]))
+
     def command(self):
         raise NotImplementedError
 
@@ -245,7 +254,7 @@ class Chronikd(Broker):
         self.binary = os.path.abspath(binary or os.environ.get("CHRONIKD") or
                                       os.path.join(ROOT, "build/release/src/chronikd/chronikd"))
         if not os.access(self.binary, os.X_OK):
-            raise Skipped("no daemon at %s" % self.binary)
+            raise Failed("no daemon at %s" % self.binary)
         self.overrides = dict(overrides or {})
         self.flags = []      # others, such as --strict
         self.io = io

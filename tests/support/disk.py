@@ -54,6 +54,8 @@ def own_mounts():
 
 def unmount_left_over(work):
     """Of a run that was killed."""
+    if shutil.which("losetup") is None:
+        return
     if os.path.ismount(os.path.join(work, "disk")):
         _run("umount", os.path.join(work, "disk"))
     for line in _run("losetup", "--noheadings", "--output", "NAME",
@@ -75,6 +77,7 @@ class Disk:
         self.frozen = False
 
     def __enter__(self):
+        own_mounts()
         with open(self.image, "wb") as file:
             file.truncate(self.mebibytes << 20)
         os.makedirs(self.path)
@@ -82,14 +85,13 @@ class Disk:
             raise Skipped("no " + MAKE[self.file_system][0])
         made = _run(*MAKE[self.file_system], self.image)
         if made.returncode != 0:
-            raise Skipped("no %s image: %s" % (self.file_system, made.stdout.strip()))
+            raise Failed("no %s image: %s" % (self.file_system, made.stdout.strip()))
         # One loop device for all mounts: two at the same image would not see each other's writes.
-        own_mounts()
         attached = _run("losetup", "--find", "--show", self.image)
         if attached.returncode != 0:
             raise Skipped("loop devices are refused: " + attached.stdout.strip())
         self.device = attached.stdout.strip()
-        self.mount()
+        self.mount(error=Skipped)
         return self
 
     def __exit__(self, failure, *_):
@@ -101,11 +103,12 @@ class Disk:
     def _detach(self):
         _run("losetup", "--detach", self.device)
 
-    def mount(self):
+    def mount(self, error=Failed):
+        """Only the first mount can show that this machine forbids mounts."""
         mounted = _run("mount", self.device, self.path)
         if mounted.returncode != 0:
             self._detach()
-            raise Skipped("mounting is refused: " + mounted.stdout.strip())
+            raise error("mounting is refused: " + mounted.stdout.strip())
         self.mounted = True
 
     def unmount(self):

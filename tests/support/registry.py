@@ -29,10 +29,9 @@ def restart(broker, listens):
 class Site(contextlib.ExitStack):
     """Nodes with the listener, which end with the test."""
 
-    def __init__(self, binary):
+    def __init__(self, options):
         super().__init__()
-        self.binary = binary
-        self.work = self.enter_context(tempfile.TemporaryDirectory())
+        self.binary, self.work = options.binary, options.work
 
     def node(self, scheme="http", settings=None):
         """Not started."""

@@ -62,11 +62,6 @@ def subdirectory(work):
     shutil.rmtree(path)
 
 
-def socket_path(directory, name):
-    """A path that fits the 108 bytes of a Unix socket's address, however deep `directory` is."""
-    return "/proc/%d/fd/%d/%s" % (os.getpid(), os.open(directory, os.O_PATH), name)
-
-
 def delegate(command, env=None):
     """Runs another test program, which reports its own skips, and adopts its result."""
     code = subprocess.call(command, env=env)
@@ -86,8 +81,11 @@ def run_unshared(options, flags, env=None):
               "--inside", options.name, options.work], env)
 
 
-def unittest_cases(*classes):
-    """The methods of unittest.TestCase classes as cases. They find `self.options`."""
+def unittest_cases():
+    """The methods of the program's unittest.TestCase classes, which find `self.options`."""
+    classes = [kind for kind in vars(sys.modules["__main__"]).values()
+               if isinstance(kind, type) and hasattr(kind, "doCleanups")]
+
     def case_of(test):
         def case(options):
             test.options = options
@@ -129,7 +127,7 @@ def run_in_new_directory(name, action, parent):
         code = outcome(name, action, work)
     finally:
         if code == FAILED:
-            print("FAILED: %s: data and logs are kept in %s" % (name, work), flush=True)
+            print("FAILED %s: data and logs are kept in %s" % (name, work), flush=True)
         else:
             shutil.rmtree(work, ignore_errors=True)
     if code == PASSED:
@@ -177,7 +175,15 @@ def select(parser, names, patterns):
         if not found:
             parser.error("no case matches %s; the cases are:\n  %s" % (pattern, "\n  ".join(names)))
         selected += found
-    return list(dict.fromkeys(selected))
+    return [name for name in names if name in selected]
+
+
+def main_of_suites(suites, run):
+    """As main(), for a dict of lists of cases, from which --suite chooses."""
+    def cases(options):
+        return suites[options.suite] if options.suite else sum(map(list, suites.values()), [])
+
+    main(cases, run=run, arguments=lambda parser: parser.add_argument("--suite", choices=suites))
 
 
 def main(cases, fixture=contextlib.nullcontext, *, run=None, arguments=None, paths=None,

@@ -1,6 +1,12 @@
 # With real daemons, of the release build; those in sanitized.cmake also of the other one. The tests
 # wait for most of their time, so that four and more run at once.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
+
+# One test of a program in the current folder that uses tests/support/runner.py.
+function(system_test name program)
+  chronik_run(${name} ${CMAKE_CURRENT_SOURCE_DIR}/${program} --build ${CMAKE_BINARY_DIR} ${ARGN})
+endfunction()
+
 foreach(kind api daemon chaos chronikctl clients cluster console crash disks install kerberos
         kubernetes mirror monitoring packaging registry remote turns upgrade)
   add_subdirectory(${kind})

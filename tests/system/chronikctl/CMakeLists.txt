@@ -2,9 +2,7 @@
 # the tree.
 add_custom_target(chronikctl_tests ALL)
 add_dependencies(chronikctl_tests chronikd chronikctl chronikctl_md_fresh)
-chronik_scenarios(chronikctl run --binary $<TARGET_FILE:chronikd> --ctl $<TARGET_FILE:chronikctl>
-                  --work ${CMAKE_CURRENT_BINARY_DIR}/work
-                  --releases ${CMAKE_BINARY_DIR}/tests/system/upgrade/releases)
+chronik_scenarios(chronikctl run)
 
 add_custom_target(screenshots COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/screenshots
                   ${CMAKE_BINARY_DIR}/screenshots $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>

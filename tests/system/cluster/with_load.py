@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "..", "..", "chaos"))
 
 import wire  # noqa: E402
 import with_changes  # noqa: E402
-from broker import Chronikd, Failed, Skipped, wait_until  # noqa: E402
+from broker import Chronikd, Failed, wait_until  # noqa: E402
 from running import judge  # noqa: E402
 from workload import Load  # noqa: E402
 
@@ -22,7 +22,7 @@ SEGMENT = "0" * 20 + ".log"
 
 def load_of(test, bootstrap, topic, partitions):
     if not os.access(test.options.load, os.X_OK):
-        raise Skipped("no load generator at %s" % test.options.load)
+        raise Failed("no load generator at %s" % test.options.load)
     work = os.path.join(test.work, "load." + topic)
     os.makedirs(work)
     return Load(test.options.load, bootstrap, work, topic, partitions)

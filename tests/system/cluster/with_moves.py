@@ -4,7 +4,7 @@ import threading
 
 import kafka_tools
 import wire
-from broker import Failed, Skipped, wait_until
+from broker import Failed, wait_until
 from cluster import Cluster
 from with_joiners import SECRET, join
 from with_voters import wait_for_voters
@@ -165,11 +165,7 @@ def a_cluster_of_one_grows_and_a_node_is_replaced(test):
 
 def kafkas_tools_drain_and_remove(test):
     """Optional: needs Java and Kafka's jars."""
-    try:
-        kafka_tools.require()
-    except Skipped as reason:
-        test.note("skipped: %s", reason)
-        return
+    kafka_tools.require()
     cluster = test.cluster
     for broker in cluster.nodes.values():
         broker.overrides.update(SECRET)

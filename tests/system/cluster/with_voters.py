@@ -8,7 +8,7 @@ import socket
 
 import kafka_tools
 import wire
-from broker import Failed, Skipped, wait_until
+from broker import Failed, wait_until
 from cluster import Cluster
 from with_joiners import SECRET, join, replicate
 
@@ -116,11 +116,7 @@ def metadata_names_a_broker_while_there_is_no_controller(test):
 
 def kafkas_tools_choose_voters(test):
     """Optional: needs Java and Kafka's jars. add-controller reads the file of the new node."""
-    try:
-        kafka_tools.require()
-    except Skipped as reason:
-        test.note("skipped: %s", reason)
-        return
+    kafka_tools.require()
     cluster = test.cluster
     for broker in cluster.nodes.values():
         broker.overrides.update(SECRET)

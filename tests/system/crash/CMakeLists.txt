@@ -6,8 +6,7 @@ target_link_libraries(crash_load PRIVATE test_load)
 add_executable(crash_store compare.c load.c store.c store_check.c store_write.c)
 target_link_libraries(crash_store PRIVATE chronik_storage test_load)
 
-chronik_scenarios(crash run --binary $<TARGET_FILE:chronikd> --load $<TARGET_FILE:crash_load>
-                  --store $<TARGET_FILE:crash_store> --work ${CMAKE_CURRENT_BINARY_DIR}/work)
+chronik_scenarios(crash run)
 
 chronik_test(crash/compare_test USES test_load)
 target_sources(crash-compare_test PRIVATE compare.c load.c)

@@ -1,10 +1,6 @@
 # Real daemons with several log directories.
 foreach(suite directories file_systems strays mounts with_kafka)
-  chronik_run(disks/${suite} ${CMAKE_CURRENT_SOURCE_DIR}/directories_test --suite ${suite}
-              --binary $<TARGET_FILE:chronikd> --ctl $<TARGET_FILE:chronikctl>
-              --work ${CMAKE_CURRENT_BINARY_DIR}/${suite})
+  system_test(disks/${suite} directories_test --suite ${suite})
 endforeach()
-chronik_scenarios(histories histories_test --binary $<TARGET_FILE:chronikd>
-                  --ctl $<TARGET_FILE:chronikctl> --work ${CMAKE_CURRENT_BINARY_DIR}/histories)
-chronik_run(disks/full ${CMAKE_CURRENT_SOURCE_DIR}/full_test --binary $<TARGET_FILE:chronikd>
-            --work ${CMAKE_CURRENT_BINARY_DIR}/full)
+chronik_scenarios(histories histories_test)
+system_test(disks/full full_test)

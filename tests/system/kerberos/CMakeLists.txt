@@ -1,2 +1,2 @@
 # Logins by SASL GSSAPI, with a real KDC.
-chronik_scenarios(kerberos logins_test $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>)
+chronik_scenarios(kerberos logins_test)

@@ -1,4 +1,4 @@
 # The schema registry.
-chronik_scenarios(registry listener_test $<TARGET_FILE:chronikd>)
-chronik_scenarios(registry topic_test $<TARGET_FILE:chronikd>)
-chronik_scenarios(registry tools_test $<TARGET_FILE:chronikd> $<TARGET_FILE:chronikctl>)
+chronik_scenarios(registry listener_test)
+chronik_scenarios(registry topic_test)
+chronik_scenarios(registry tools_test)

@@ -1,7 +1,5 @@
 # Directories and nodes of earlier releases.
-chronik_scenarios(upgrade run --binary $<TARGET_FILE:chronikd>
-                  --chronikctl $<TARGET_FILE:chronikctl> --load $<TARGET_FILE:chaos_load>
-                  --releases ${CMAKE_CURRENT_BINARY_DIR}/releases)
+chronik_scenarios(upgrade run)
 set_tests_properties(upgrade/nodes_are_upgraded_one_by_one_and_back
                      upgrade/nodes_of_level_4_are_upgraded_and_go_back
                      upgrade/old_topics_are_tiered_once_the_level_is_raised

@@ -97,18 +97,18 @@ class _Started(Chronikd):
         return self.serves() or not self.alive() or "not serving yet" in self.output()
 
 
-def starts(binary: str) -> dict[str, bool]:
+def starts(parent: str, binary: str) -> dict[str, bool]:
     """Which settings make a broker that serves."""
     found = {}
     for name, lines, environment, flags in _starts():
-        with tempfile.TemporaryDirectory() as work:
-            broker = _Started(work, binary, lines, environment, flags)
-            broker.launch()
-            try:
-                wait_until(broker.settles, 30, "%s: it serves, or says why not" % name)
-                found[name] = broker.serves()
-            finally:
-                broker.kill()
+        work = tempfile.mkdtemp(dir=parent)
+        broker = _Started(work, binary, lines, environment, flags)
+        broker.launch()
+        try:
+            wait_until(broker.settles, 30, "%s: it serves, or says why not" % name)
+            found[name] = broker.serves()
+        finally:
+            broker.kill()
     return found
 
 
@@ -129,17 +129,18 @@ def _commands(chronikctl: str, names: Iterable[str]) -> dict[str, list[str]]:
             if text.startswith("chronikctl " + name)}
 
 
-def _metrics(binary: str) -> list[str]:
-    with tempfile.TemporaryDirectory() as work:
-        broker = Chronikd(work + "/data", work, binary)
-        broker.start()
-        try:
-            return sorted({re.split(r"[{ ]", series)[0] for series in broker.metrics()})
-        finally:
-            broker.kill()
+def _metrics(parent: str, binary: str) -> list[str]:
+    work = tempfile.mkdtemp(dir=parent)
+    broker = Chronikd(work + "/data", work, binary)
+    broker.start()
+    try:
+        return sorted({re.split(r"[{ ]", series)[0] for series in broker.metrics()})
+    finally:
+        broker.kill()
 
 
-def recorded(binary: str, chronikctl: str | None, commands: Iterable[str] = ()) -> dict:
+def recorded(parent: str, binary: str, chronikctl: str | None,
+             commands: Iterable[str] = ()) -> dict:
     """`commands`: more than --help lists."""
     listed = re.findall(r"^  ([a-z][a-z -]*?)  ", _ask(chronikctl, "--help"),
                         re.MULTILINE) if chronikctl else []
@@ -148,8 +149,8 @@ def recorded(binary: str, chronikctl: str | None, commands: Iterable[str] = ()) 
         "settings": sorted(set(re.findall(r"^#? ?([a-z][a-z.]+?)(?:=| is not set)",
                                           _ask(binary, "--print-config"), re.MULTILINE))),
         "commands": _commands(chronikctl, {*listed, *commands}) if chronikctl else {},
-        "metrics": _metrics(binary),
-        "starts": sorted(name for name, serves in starts(binary).items() if serves),
+        "metrics": _metrics(parent, binary),
+        "starts": sorted(name for name, serves in starts(parent, binary).items() if serves),
     }
 
 

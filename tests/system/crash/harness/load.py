@@ -5,7 +5,7 @@ import re
 import signal
 import subprocess
 
-from broker import Failed, Skipped, wait_until
+from broker import Failed, wait_until
 
 
 class Load:
@@ -13,7 +13,7 @@ class Load:
 
     def __init__(self, program, broker, work, topic="crash", partitions=3, record_bytes=1000):
         if not os.access(program, os.X_OK):
-            raise Skipped("no load generator at %s" % program)
+            raise Failed("no load generator at %s" % program)
         self.program = program
         self.broker = broker
         self.topic = topic

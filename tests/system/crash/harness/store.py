@@ -4,7 +4,7 @@ import os
 import signal
 import subprocess
 
-from broker import Failed, Skipped, wait_until
+from broker import Failed, wait_until
 from .load import Counts, Lost
 
 
@@ -13,7 +13,7 @@ class Store:
 
     def __init__(self, program, directory, work, logs=4, io="auto"):
         if not os.access(program, os.X_OK):
-            raise Skipped("no storage load at %s" % program)
+            raise Failed("no storage load at %s" % program)
         self.program = program
         self.directory = directory
         self.output_path = os.path.join(work, "store.log")

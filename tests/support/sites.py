@@ -7,12 +7,11 @@ import pathlib
 import re
 import shlex
 import subprocess
-import sys
-import tempfile
 
 import groups
+import runner
 import wire
-from broker import ROOT, Chronikd, Failed, Skipped, free_ports, wait_until
+from broker import ROOT, Chronikd, Failed, free_ports, wait_until
 from certificates import Authority
 from cluster import Cluster
 
@@ -39,10 +38,10 @@ def commit(broker, group, topic, offset):
 
 
 class Site(contextlib.ExitStack):
-    def __init__(self, chronikd, chronikctl):
+    def __init__(self, options):
         super().__init__()
-        self.chronikd, self.chronikctl = chronikd, os.path.abspath(chronikctl)
-        self.work = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
+        self.chronikd, self.chronikctl = options.binary, options.ctl
+        self.work = pathlib.Path(options.work)
 
     def node(self, name, overrides=None):
         """`overrides` may be a function of the broker."""
@@ -143,13 +142,4 @@ def await_words(site, broker, words):
 
 
 def main(scenarios):
-    by_name = {scenario.__name__: scenario for scenario in scenarios}
-    if sys.argv[1] == "--list":
-        print("\n".join(by_name))
-        return
-    try:
-        with Site(*sys.argv[2:]) as site:
-            by_name[sys.argv[1]](site)
-    except Skipped as reason:
-        print("skipped:", reason)
-        sys.exit(77)
+    runner.main(scenarios, Site)

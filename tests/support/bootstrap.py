@@ -1,0 +1,31 @@
+"""A broker for tests of clients that need only its address."""
+
+import contextlib
+import os
+
+from broker import Chronikd, Failed, free_ports
+
+# Records of 1 MiB have to fit, with what is around them.
+SETTINGS = {"message.max.bytes": 2 << 20}
+
+
+@contextlib.contextmanager
+def new_broker(work, kind=Chronikd):
+    """Yields the address. A broker that does not stop cleanly afterwards is a failure."""
+    broker = kind(os.path.join(work, "data"), work, overrides=SETTINGS)
+    if kind is Chronikd:  # other nodes that are alone may have the usual port for nodes
+        broker.peers = "%d@%s:%d" % (broker.node_id, broker.host, free_ports(1)[0])
+    else:
+        broker.let_voters_change()
+    with broker:
+        broker.start()
+        yield broker.bootstrap
+        code = broker.stop()
+        if code != broker.stop_code:
+            raise Failed("the broker exited with code %d" % code)
+
+
+def any_broker(work):
+    """The broker at $BOOTSTRAP, which with_broker sets, or else a new broker."""
+    address = os.environ.get("BOOTSTRAP")
+    return contextlib.nullcontext(address) if address else new_broker(work)
