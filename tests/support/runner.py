@@ -127,7 +127,8 @@ def run_in_new_directory(name, action, parent):
         code = outcome(name, action, work)
     finally:
         if code == FAILED:
-            print("FAILED %s: data and logs are kept in %s" % (name, work), flush=True)
+            print("FAILED %s: data and logs are kept in %s (%d GiB free)"
+                  % (name, work, shutil.disk_usage(parent).free >> 30), flush=True)
         else:
             shutil.rmtree(work, ignore_errors=True)
     if code == PASSED:
