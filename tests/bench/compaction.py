@@ -84,7 +84,7 @@ def main():
             with tempfile.TemporaryDirectory(dir=options.dir) as work:
                 pairs.append(repeat(options, work))
     except Skipped as reason:
-        print("skipped: %s" % reason)
+        print("SKIPPED: bench/compaction: %s" % reason)
         return 77
     for i, name in enumerate(("without", "with")):
         median = [statistics.median(pair[i][column] for pair in pairs) for column in COLUMNS]
