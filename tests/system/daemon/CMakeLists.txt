@@ -2,3 +2,4 @@
 foreach(test dump_log signals starts names file_limit memory exposure compaction network_threads)
   system_test(daemon/${test} ${test}_test)
 endforeach()
+system_test(daemon/examples examples_test)
