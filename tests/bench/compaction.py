@@ -14,12 +14,12 @@ import re
 import statistics
 import subprocess
 import sys
-import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "support"))
 sys.path.insert(0, os.path.join(HERE, "..", "system", "crash"))
 
+import runner  # noqa: E402
 from broker import Chronikd, Failed, Skipped  # noqa: E402
 from harness.load import Load  # noqa: E402
 
@@ -81,7 +81,7 @@ def main():
     pairs = []
     try:
         for _ in range(options.repeats):
-            with tempfile.TemporaryDirectory(dir=options.dir) as work:
+            with runner.subdirectory(options.dir) as work:
                 pairs.append(repeat(options, work))
     except Skipped as reason:
         print("SKIPPED: bench/compaction: %s" % reason)

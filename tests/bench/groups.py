@@ -20,13 +20,13 @@ import signal
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "tests", "support"))
 
 import wire  # noqa: E402
+import runner  # noqa: E402
 from broker import Chronikd, Failed, Kafka, Skipped  # noqa: E402
 from cluster import Cluster  # noqa: E402
 
@@ -101,7 +101,7 @@ def measure_share(options):
     results = {name: [] for name in runs}
     for _ in range(options.repeats):
         for name, run in runs.items():
-            with tempfile.TemporaryDirectory(prefix="chronikd-bench.", dir=options.dir) as work:
+            with runner.subdirectory(options.dir) as work:
                 results[name].append(run(work))
     print("%-22s" % "median (min-max)" + "".join("%24s" % column for column in COLUMNS))
     for name, found in results.items():
@@ -135,7 +135,7 @@ def one_round(options, cluster, victim):
 
 
 def measure_survive(options):
-    with tempfile.TemporaryDirectory(prefix="chronikd-bench.", dir=options.dir) as work:
+    with runner.subdirectory(options.dir) as work:
         cluster = Cluster(work, options.binary, overrides=settings(options))
         moved, others = [], []
         try:

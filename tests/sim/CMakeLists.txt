@@ -143,8 +143,9 @@ chronik_run(sim/failover_to_longer_log sim --seed 6520362)
 set_tests_properties(sim/broken_handshakes sim/report_on_full_disk sim/damaged_uncommitted_batch
   sim/ballasts_on_one_disk sim/long_list_of_versions sim/failover_to_longer_log
   sim/restart_during_adoption PROPERTIES LABELS release)
-# They leave the processors to tests that wait for something.
-chronik_run(sim/lives nice $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
+# They leave the processors to tests that wait for something. With a still lower priority they would
+# hardly advance beside other load.
+chronik_run(sim/lives nice -n 3 $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
 set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)
 set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/drives sim/queue sim/tiered
   sim/mirror sim/stray_on_full_disk PROPERTIES LABELS "release;sanitized")

@@ -58,7 +58,11 @@ def require_optional():
 def subdirectory(work):
     """A new directory in `work`. Unlike a TemporaryDirectory, it survives an exception."""
     path = tempfile.mkdtemp(dir=work)
-    yield path
+    try:
+        yield path
+    except Exception:
+        print("kept: " + path, flush=True)
+        raise
     shutil.rmtree(path)
 
 

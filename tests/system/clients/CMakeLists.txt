@@ -1,6 +1,5 @@
 # Real clients against a daemon of their own. For a C program, tests/support/with_broker starts the
 # broker (or Apache Kafka, with --reference) and passes its address in $BOOTSTRAP.
-pkg_check_modules(RDKAFKA REQUIRED IMPORTED_TARGET rdkafka)
 add_executable(rdkafka_roundtrip rdkafka_roundtrip.c)
 target_link_libraries(rdkafka_roundtrip PRIVATE PkgConfig::RDKAFKA)
 add_executable(rdkafka_groups rdkafka_groups.c)
