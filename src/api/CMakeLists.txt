@@ -101,6 +101,7 @@ chronik_layer(api
     produce/admit.c
     produce/append.c
     produce/response.c
+    produce/rewinds.c
     produce/schema_ids.c
     produce/validate.c
     telemetry/export.c

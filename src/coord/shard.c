@@ -345,7 +345,6 @@ enum produce_outcome coord_produce_to_machine(struct coord *coord, struct partit
     produce->message = NULL;
     if (shard == NULL || shard_check(shard) != KAFKA_NONE) {
         produce->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-        partition_note_refusal(p, produce, produce->error);
         return PRODUCE_DONE;
     }
     if (producers_decide(log_producers(p->log), &batch).duplicate) {

@@ -7,7 +7,6 @@ chronik_layer(replica
     mirrored.c
     partition.c
     partition_produce.c
-    refusals.c
     replicas.c
     scan.c
     stray_copy.c

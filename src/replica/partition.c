@@ -196,7 +196,6 @@ static void partition_advance(struct loop_task *task)
     if (p->role == PARTITION_BECOMING && log_durable_end(p->log) >= p->epoch_start) {
         check(p->following.fetcher == NULL); /* rule 10: the tail is final */
         state_move(PARTITION_STATES, &p->role, PARTITION_LEADER);
-        p->leads_since_ns = loop_now_ns(p->replicas->loop);
         p->replicas->n_leaders++;
         if (p->remote != NULL) {
             remote_wake(p->remote); /* before any request: the log start, lost markers */

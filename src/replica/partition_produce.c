@@ -25,19 +25,6 @@ static enum produce_outcome partition_refuse(struct produce *produce, enum kafka
     return PRODUCE_DONE;
 }
 
-static struct refusal_partition partition_refusal_key(const struct partition *p)
-{
-    return (struct refusal_partition){ text_of(p->topic->name), p->index };
-}
-
-/* Refuses with a retriable error; the producer's later batches are refused until the retry. */
-static enum produce_outcome refuse_for_now(struct partition *p, struct produce *produce,
-                                           enum kafka_error error, const char *message)
-{
-    partition_note_refusal(p, produce, error);
-    return partition_refuse(produce, error, message);
-}
-
 /* Parks in offset order. Only a duplicate can belong before others that already wait. */
 static void park(struct list *waits, struct produce *produce)
 {
@@ -159,14 +146,6 @@ static bool is_admitted(struct partition *p, struct produce *produce,
            partition_admits(p, b->producer_id, b->producer_epoch, &produce->permit);
 }
 
-void partition_note_refusal(struct partition *p, const struct produce *produce,
-                            enum kafka_error error)
-{
-    const struct refusal_partition where = partition_refusal_key(p);
-    refusals_note(&p->replicas->refusals, &where, produce->batch, error,
-                  loop_now_ns(p->replicas->loop));
-}
-
 /* Returns true for a delayed marker that would end the producer's next transaction. */
 static bool is_late(const struct partition *p, const struct txn_marker *marker)
 {
@@ -191,8 +170,6 @@ enum produce_outcome partition_end_txn(struct partition *p, const struct txn_mar
     check(batch_parse(bytes, &batch) == KAFKA_NONE);
     enum kafka_error error =
         is_late(p, marker) ? KAFKA_INVALID_PRODUCER_EPOCH : append_own(p, &batch, &append);
-    const struct refusal_partition where = partition_refusal_key(p);
-    refusals_forget(&p->replicas->refusals, &where, &batch);
     batch_builder_release(&builder);
     if (error != KAFKA_NONE) {
         return partition_refuse(produce, error, NULL);
@@ -210,12 +187,6 @@ static bool partition_lease_expired(const struct replicas *r)
     return loop_now_ns(r->loop) > r->trusted_until_ns;
 }
 
-/* The previous leader may have refused the batches that are missing here. */
-static bool partition_is_new_leader(const struct partition *p)
-{
-    return loop_now_ns(p->replicas->loop) < p->leads_since_ns + GAP_YOUNG_NS;
-}
-
 /* Compaction drops the last batches of an expired producer, and may keep earlier ones. A replica
  * that copies such a log takes those for the last, and would see a gap where there is none. */
 static bool partition_has_outdated_producer(struct partition *p, int64_t producer_id)
@@ -228,30 +199,27 @@ static bool partition_has_outdated_producer(struct partition *p, int64_t produce
                                    loop_wall_ms(r->loop) - expiration_ms);
 }
 
-/* Checks for a sequence gap before the batch, by the rule in refusals.h. Returns a retriable error,
- * or KAFKA_NONE. */
-static enum kafka_error partition_check_gap(struct partition *p, const struct produce *produce,
-                                            const struct producer_verdict *verdict)
+/* The rule for sequence gaps (docs/develop/durability.md). Clients take the acknowledgement of a
+ * batch for that of all earlier batches, and OUT_OF_ORDER_SEQUENCE_NUMBER for a loss. So a batch
+ * after a gap gets neither answer until it is proved that no earlier batch awaits a retry. */
+static enum kafka_error partition_check_sequence(struct partition *p, struct produce *produce,
+                                                 const struct producer_verdict *verdict)
 {
-    struct replicas *r = p->replicas;
-    const struct refusal_partition where = partition_refusal_key(p);
     const struct batch *b = produce->batch;
-    uint64_t now_ns = loop_now_ns(r->loop);
-    bool begins_late = verdict->unknown && b->base_sequence > 0;
-    if (!begins_late && verdict->error != KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER) {
-        return KAFKA_NONE;
-    }
-    enum kafka_error error = refusals_decide(&r->refusals, &where, b, now_ns);
-    if (error != KAFKA_NONE) {
-        return error;
-    }
-    if (partition_lease_expired(r) || (begins_late && partition_is_new_leader(p))) {
-        partition_note_refusal(p, produce, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    bool is_oldest = produce->is_rewind || produce->acks == 0; /* acks=0 is never retried */
+    bool is_unexpected =
+        verdict->begins_late || verdict->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    produce->follows_gap = verdict->begins_late || verdict->gap;
+    if ((produce->follows_gap && !is_oldest) || produce->must_retry ||
+        (is_unexpected && partition_lease_expired(p->replicas))) {
+        produce->message = "an earlier batch may be missing: retry from the oldest batch";
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
-    return verdict->gap && refusals_gap_is_young(&r->refusals, &where, b, now_ns)
-               ? KAFKA_NOT_LEADER_OR_FOLLOWER
-               : KAFKA_NONE;
+    if (!produce->follows_gap) {
+        return verdict->error;
+    }
+    bool is_forgotten = verdict->begins_late || partition_has_outdated_producer(p, b->producer_id);
+    return is_forgotten && !produce->from_zero ? KAFKA_NONE : KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
 enum produce_outcome partition_produce(struct partition *p, struct produce *produce)
@@ -262,29 +230,19 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
     produce->message = NULL;
     enum kafka_error error = partition_check_append(p, produce->acks < 0);
     if (error != KAFKA_NONE) {
-        return refuse_for_now(p, produce, error, NULL);
+        return partition_refuse(produce, error, NULL);
     }
     if (p->was_mirrored && mirrored_is_read_only(p)) {
-        return refuse_for_now(p, produce, KAFKA_NOT_ENOUGH_REPLICAS,
-                              "the partition takes writes once its mirror has stopped");
+        return partition_refuse(produce, KAFKA_NOT_ENOUGH_REPLICAS,
+                                "the partition takes writes once its mirror has stopped");
     }
     struct producer_verdict verdict = producers_decide(log_producers(p->log), produce->batch);
-    if (verdict.gap && partition_has_outdated_producer(p, produce->batch->producer_id)) {
-        verdict = (struct producer_verdict){ .unknown = true };
-    }
     if (!is_admitted(p, produce, &verdict)) {
         return PRODUCE_NEEDS_PERMIT;
     }
-    if (verdict.unknown && produce->from_zero && produce->batch->base_sequence > 0) {
-        verdict.error = KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
-        verdict.gap = true;
-    }
-    error = partition_check_gap(p, produce, &verdict);
+    error = partition_check_sequence(p, produce, &verdict);
     if (error != KAFKA_NONE) {
-        return partition_refuse(produce, error, "an earlier batch is missing: send that first");
-    }
-    if (verdict.error != KAFKA_NONE) {
-        return partition_refuse(produce, verdict.error, NULL);
+        return partition_refuse(produce, error, produce->message);
     }
     if (verdict.duplicate) {
         produce->base_offset = verdict.base_offset;
@@ -302,11 +260,9 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
                                 "the batch is larger than the journal can hold");
     }
     if (result != 0) {
-        return refuse_for_now(p, produce, KAFKA_KAFKA_STORAGE_ERROR,
-                              result == -ENOSPC ? "the disk is full" : NULL);
+        return partition_refuse(produce, KAFKA_KAFKA_STORAGE_ERROR,
+                                result == -ENOSPC ? "the disk is full" : NULL);
     }
-    const struct refusal_partition where = partition_refusal_key(p);
-    refusals_forget(&p->replicas->refusals, &where, produce->batch);
     produce->base_offset = append.base_offset;
     produce->last_offset = append.last_offset;
     produce->log_append_ms = append.log_append_ms;

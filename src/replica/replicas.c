@@ -307,7 +307,6 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
     loop_random(loop, &r->seed, sizeof r->seed);
     map_init(&r->by_name);
     map_init(&r->by_id);
-    refusals_init(&r->refusals, r->seed);
     list_init(&r->fetchers);
     list_init(&r->closed_feeds);
     list_init(&r->partitions);
@@ -334,7 +333,6 @@ void replicas_release(struct replicas *r)
     }
     map_release(&r->by_name);
     map_release(&r->by_id);
-    refusals_release(&r->refusals);
     remote_storage_free(r);
     fetchers_release(r);
     loop_task_cancel(&r->take_roles);

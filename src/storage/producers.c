@@ -421,7 +421,7 @@ struct producer_verdict producers_decide(const struct producers *producers, cons
     const struct producer *p =
         b->producer_id >= 0 ? producers_find(producers, b->producer_id) : NULL;
     if (p == NULL) {
-        verdict.unknown = true;
+        verdict.begins_late = b->producer_id >= 0 && b->base_sequence > 0;
         return verdict;
     }
     if (is_control_batch(b)) {

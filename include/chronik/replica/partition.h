@@ -56,7 +56,6 @@ struct partition {
     struct following following; /* of a follower */
     struct replica_status status;
     int64_t epoch_start; /* the log's end when this leader began (KIP-207) */
-    uint64_t leads_since_ns;
     int64_t high_watermark;
     int64_t stable_end;         /* the last stable offset that watches were notified of */
     uint64_t unstable_since_ns; /* since when that is below the high watermark; 0: it is not */
@@ -197,6 +196,9 @@ struct produce {
     const struct batch *batch;             /* in: validated; its bytes are stamped in place */
     int16_t acks;                          /* in: 0, 1, -1 */
     bool from_zero;                        /* in: sequences begin at 0 with each transaction */
+    bool is_rewind;                        /* in: no earlier batch awaits a retry (rewinds.h) */
+    bool must_retry;                       /* in: refuse it as if an earlier batch were missing */
+    bool follows_gap;                      /* out: the log does not know the batch before it */
     struct txn_permit permit;              /* in and out: of a batch in a transaction */
     void (*done)(struct produce *produce); /* in: called once, never from partition_produce() */
     void *arg;                             /* in */
@@ -222,11 +224,6 @@ enum kafka_error partition_check_append(const struct partition *p, bool committe
 /* Appends the batch if this replica leads, the in-sync set is large enough, and the batch is no
  * duplicate. */
 enum produce_outcome partition_produce(struct partition *p, struct produce *produce);
-
-/* Records that the batch was refused with a retriable error. Until it is retried, the producer's
- * later batches are refused too (refusals.h). */
-void partition_note_refusal(struct partition *p, const struct produce *produce,
-                            enum kafka_error error);
 
 /* Appends a marker; `produce` waits until it is committed, as with acks=all. PRODUCE_DONE: nothing
  * was appended. KAFKA_NONE: a mirrored partition needs none; NOT_LEADER_OR_FOLLOWER,

@@ -13,7 +13,6 @@
 #include <chronik/replica/catch_up.h>
 #include <chronik/replica/full_disk.h>
 #include <chronik/replica/partition.h>
-#include <chronik/replica/refusals.h>
 #include <chronik/replica/scan.h>
 #include <chronik/replica/strays.h>
 #include <chronik/replica/topic_metrics.h>
@@ -58,8 +57,7 @@ struct replicas {
     bool returned;
     bool had_bucket; /* according to the directories; the metadata may be older, or new */
     bool rack_aware; /* replica.selector.class sends consumers to replicas in their rack */
-    uint64_t trusted_until_ns; /* see replicas_trust() */
-    struct refusals refusals;
+    uint64_t trusted_until_ns;           /* see replicas_trust() */
     struct trusted_clock *trusted_clock; /* the time for retention; NULL: the wall clock */
     const struct image_configs *file;    /* settings of file, environment and command line */
     uint64_t seed;

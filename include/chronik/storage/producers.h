@@ -37,7 +37,7 @@ void producers_release(struct producers *producers);
 struct producer_verdict {
     enum kafka_error error; /* KAFKA_NONE: append it, unless it is a duplicate */
     bool gap;               /* OUT_OF_ORDER_SEQUENCE_NUMBER because earlier batches are missing */
-    bool unknown;           /* the log knows nothing of the producer */
+    bool begins_late;       /* the producer is unknown, and the sequence is above 0 */
     bool duplicate;         /* the batch is in the log: answer with the offsets below once they are
                                committed, append nothing */
     int64_t base_offset, last_offset; /* of the original */
@@ -57,9 +57,9 @@ bool producers_is_idle_since(const struct producers *producers, int64_t id, int6
  *   - a higher epoch must begin at sequence 0, the same one must continue after the last batch (0
  *     follows INT32_MAX, and a marker that began the epoch): else OUT_OF_ORDER_SEQUENCE_NUMBER;
  *   - while a transaction is open, not transactional: INVALID_TXN_STATE.
- * A producer that the log has not seen (or forgot) may start at any sequence, so
- * UNKNOWN_PRODUCER_ID does not arise, as in Kafka 4.4. A coordinator's own batches have no sequence
- * (-1): they are not checked for duplicates or order. */
+ * A producer that the log has not seen (or forgot) gets no error here at any sequence; the leader
+ * applies its rule for sequence gaps. A coordinator's own batches have no sequence (-1): they are
+ * not checked for duplicates or order. */
 struct producer_verdict producers_decide(const struct producers *producers, const struct batch *b);
 
 /* Applies a batch that is in the log at its final offsets, regardless of producers_decide(). A

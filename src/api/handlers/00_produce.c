@@ -72,10 +72,9 @@ static void produce_resume(struct produce_state *state);
 
 /* Appends what can be appended, and begins the next wait or responds.
  *
- * A request queues behind those that wait for room, and never gives up: the next batch of an
- * idempotent producer could then be taken for its first one. A client that gives up closes the
- * connection. With several log directories no request waits for another connection's, which may be
- * for a disk that hangs. */
+ * A request queues behind those that wait for room, and never gives up. A client that gives up
+ * closes the connection. With several log directories no request waits for another connection's,
+ * which may be for a disk that hangs. */
 static void produce_advance(struct produce_state *state)
 {
     struct api *api = state->request->api;
@@ -180,6 +179,7 @@ static struct produce_state *produce_state_new(struct request *request)
             request_items(request, (size_t)to->n_partitions, produce_response_partition);
         for (int32_t p = 0; p < from->n_partitions; p++, part++) {
             part->whole = state;
+            part->named = from;
             part->produce.batch = &part->batch;
             part->reply = &to->partitions[p];
             part->reply->partition_index = from->partitions[p].partition_index;
@@ -205,8 +205,8 @@ void handle_produce(struct request *request)
     struct produce_state *state = produce_state_new(request);
     bool by_id = request->header.api_version >= 13;
     produce_admit(state, by_id ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
-    produce_note_missing(state);
     produce_parse(state);
+    produce_find_rewinds(state);
     enum kafka_error error = produce_admit_request(state);
     if (error != KAFKA_NONE) {
         produce_refuse_all(state, error);

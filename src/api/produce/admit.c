@@ -6,8 +6,6 @@
  * clients have sent AddPartitionsToTxn. */
 #include "produce.h"
 
-#include <chronik/wire/topic_name.h>
-
 /* Returns the topic if the client may write to it, else NULL. A name is authorized whether or not
  * the topic exists, so a refusal does not reveal that. */
 static struct topic_replicas *admit_topic(struct request *request,
@@ -53,9 +51,7 @@ static void admit_part(struct produce_part *part, struct topic_replicas *topic,
         return;
     }
     part->error = part->txn_error;
-    if (part->error == KAFKA_NOT_ENOUGH_REPLICAS || part->error == KAFKA_CONCURRENT_TRANSACTIONS) {
-        partition_note_refusal(part->partition, &part->produce, part->error);
-    } else {
+    if (part->error != KAFKA_NOT_ENOUGH_REPLICAS && part->error != KAFKA_CONCURRENT_TRANSACTIONS) {
         part->message = "the partition is not part of an open transaction of the producer";
     }
 }
@@ -70,33 +66,6 @@ void produce_admit(struct produce_state *state, enum kafka_error unknown)
         for (int32_t p = 0; p < in->n_partitions; p++, part++) {
             if (part->state == PART_PENDING || part->state == PART_UNVERIFIED) {
                 admit_part(part, topic, error);
-            }
-        }
-    }
-}
-
-static void admit_note_missing(struct api *api, const struct produce_part *part, struct text name)
-{
-    const struct refusal_partition where = {
-        .topic = part->topic != NULL ? text_of(part->topic->name) : name,
-        .partition = part->reply->partition_index,
-    };
-    struct batch batch;
-    if (topic_name_ok(where.topic) && batch_parse(part->batch.raw, &batch) == KAFKA_NONE) {
-        refusals_note(&api->replicas->refusals, &where, &batch, KAFKA_NOT_LEADER_OR_FOLLOWER,
-                      loop_now_ns(api->loop));
-    }
-}
-
-void produce_note_missing(const struct produce_state *state)
-{
-    const struct produce_part *part = state->parts;
-    for (int32_t t = 0; t < state->in->n_topics; t++) {
-        const struct produce_request_topic *in = &state->in->topics[t];
-        for (int32_t p = 0; p < in->n_partitions; p++, part++) {
-            if (part->error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
-                part->error == KAFKA_NOT_LEADER_OR_FOLLOWER) {
-                admit_note_missing(state->request->api, part, in->name);
             }
         }
     }

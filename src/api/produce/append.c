@@ -1,6 +1,62 @@
 /* Hands the admitted, valid batches of a Produce request to their partitions. */
 #include "produce.h"
 
+#include <chronik/storage/producers.h>
+
+/* The client must still be connected. */
+static struct rewind_batch produce_rewind_batch(const struct produce_part *part)
+{
+    const struct request *request = part->whole->request;
+    const struct produce_request_topic *topic = part->named;
+    uint64_t seed = request->api->replicas->seed;
+    bool is_parsed = part->error == KAFKA_NONE;
+    return (struct rewind_batch){
+        .connection_id = request_connection(request)->id,
+        .topic_hash = request->header.api_version >= 13
+                          ? hash_bytes(seed, &topic->topic_id, sizeof topic->topic_id)
+                          : hash_bytes(seed, topic->name.data, topic->name.len),
+        .partition = part->reply->partition_index,
+        .leader_epoch = is_parsed ? part->partition->leader_epoch : -1,
+        .producer_id = is_parsed ? part->batch.producer_id : -1,
+        .producer_epoch = part->batch.producer_epoch,
+        .sequence = part->batch.base_sequence,
+    };
+}
+
+/* After an error in one partition, kafkajs reuses the sequences of all partitions of the request,
+ * possibly for other records, which would then pass for duplicates. So in the versions that kafkajs
+ * speaks, a forgotten producer has to retry the whole request. */
+static void produce_retry_together(struct produce_state *state)
+{
+    bool must_retry = false;
+    for (struct produce_part *part = state->parts; part < state->parts_end; part++) {
+        if (part->error == KAFKA_NONE && part->batch.base_sequence > 0 &&
+            (part->batch.attributes & BATCH_CONTROL) == 0 && !part->produce.is_rewind &&
+            partition_check_append(part->partition, state->in->acks < 0) == KAFKA_NONE) {
+            const struct producers *producers = log_producers(part->partition->log);
+            must_retry = must_retry || producers_decide(producers, &part->batch).begins_late;
+        }
+    }
+    for (struct produce_part *part = state->parts; must_retry && part < state->parts_end; part++) {
+        part->produce.must_retry = true;
+    }
+}
+
+void produce_find_rewinds(struct produce_state *state)
+{
+    const struct request *request = state->request;
+    struct api *api = request->api;
+    if (api->rewinds.map.n > 0 && request_connection(request) != NULL) {
+        for (struct produce_part *part = state->parts; part < state->parts_end; part++) {
+            const struct rewind_batch batch = produce_rewind_batch(part);
+            part->produce.is_rewind = rewinds_arrive(&api->rewinds, &batch, loop_now_ns(api->loop));
+        }
+    }
+    if (state->n_parts > 1 && request->header.api_version <= 7 && state->in->acks != 0) {
+        produce_retry_together(state);
+    }
+}
+
 static enum produce_outcome append_part(struct produce_state *state, struct produce_part *part,
                                         void (*done)(struct produce *produce))
 {
@@ -13,6 +69,11 @@ static enum produce_outcome append_part(struct produce_state *state, struct prod
     enum produce_outcome outcome =
         coord_produce(request->api->coord, part->partition, &part->produce, part->parsed);
     if (outcome == PRODUCE_DONE) {
+        if (part->produce.follows_gap && part->produce.error != KAFKA_NONE &&
+            request_connection(request) != NULL) {
+            const struct rewind_batch batch = produce_rewind_batch(part);
+            rewinds_expect(&request->api->rewinds, &batch, loop_now_ns(request->api->loop));
+        }
         part->error = part->produce.error;
         part->message = part->produce.message;
     } else if (outcome != PRODUCE_WAITS) {

@@ -25,6 +25,7 @@ enum produce_part_state {
 struct produce_part {
     struct produce produce;
     struct produce_state *whole;
+    const struct produce_request_topic *named; /* as the client sent it */
     struct produce_response_partition *reply;
     enum produce_part_state state;
     enum kafka_error error;
@@ -72,10 +73,6 @@ struct produce_state {
  * rights may have gone. `unknown` is the error for a topic that does not exist. */
 void produce_admit(struct produce_state *state, enum kafka_error unknown);
 
-/* Records the batches whose partitions have no replica here (refusals.h): the client may have heard
- * of one before this node. An unknown topic id cannot be authorized, and is not recorded. */
-void produce_note_missing(const struct produce_state *state);
-
 /* Checks what concerns all parts, once they are parsed: acks, and the transaction. */
 enum kafka_error produce_admit_request(const struct produce_state *state);
 
@@ -106,6 +103,10 @@ void produce_list_schemas(struct produce_part *part, struct codec_scratch *scrat
 bool produce_check_schemas(struct produce_state *state, void (*done)(struct produce_state *state));
 
 /* ---- append.c ---------------------------------------------------------------------------------*/
+
+/* Sets `is_rewind` and `must_retry` of each part. Called once for every request, after
+ * produce_parse(), and does not skip parts that have an error. */
+void produce_find_rewinds(struct produce_state *state);
 
 /* Appends the pending parts in order, up to one that gets PRODUCE_NO_ROOM or PRODUCE_YIELDS, and
  * returns that. Otherwise returns PRODUCE_NEEDS_PERMIT if a part is unverified, else PRODUCE_WAITS

@@ -109,11 +109,6 @@ void produce_set_result(struct produce_state *state, struct produce_part *part)
     if (part->error == KAFKA_NOT_LEADER_OR_FOLLOWER) {
         produce_fill_leader(state, part);
     }
-    /* The client splits a batch that is too large, and sends the pieces. */
-    if (part->error == KAFKA_MESSAGE_TOO_LARGE && part->partition != NULL) {
-        part->produce.batch = &part->batch;
-        partition_note_refusal(part->partition, &part->produce, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    }
     fill_record_errors(state, part);
 }
 

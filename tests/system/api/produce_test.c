@@ -396,15 +396,8 @@ static void a_batch_sent_again_is_answered_with_its_first_offset(void **state)
     assert_error(send_sequence(&client, id, 1, 0)->error, KAFKA_NONE);
     assert_error(send_sequence(&client, id, 0, 7)->error, KAFKA_INVALID_PRODUCER_EPOCH);
     assert_error(send_sequence(&client, id, 2, 3)->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    int16_t error = KAFKA_NOT_LEADER_OR_FOLLOWER; /* until what is missing has had time to come */
-    while (error == KAFKA_NOT_LEADER_OR_FOLLOWER) {
-        usleep(10 * 1000);
-        error = send_sequence(&client, id, 2, 3)->error;
-    }
-    assert_error(error, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_error(send_sequence(&client, id, 2, 3)->error, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
     assert_int_equal(list_offset(&client, "sequences", 0, -1), 8);
-    /* A partition that has not seen a producer takes any sequence. */
-    assert_error(send_sequence(&client, new_producer(&client, 4), 0, 1234)->error, KAFKA_NONE);
     client_close(&client);
 }
 
@@ -418,14 +411,10 @@ static int32_t count_known_producers(struct client *client)
     return CALL(client, describe_producers, 0, &in)->topics->partitions->n_active_producers;
 }
 
-/* As long as it is told to. */
-static void send_until_taken(struct client *client, int16_t version, int64_t id, int32_t sequence)
+static void send_twice(struct client *client, int16_t version, int64_t id, int32_t sequence)
 {
-    int16_t error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    while (error == KAFKA_NOT_LEADER_OR_FOLLOWER) {
-        error = send_in(client, version, id, 0, sequence)->error;
-    }
-    assert_error(error, KAFKA_NONE);
+    assert_error(send_in(client, version, id, 0, sequence)->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_error(send_in(client, version, id, 0, sequence)->error, KAFKA_NONE);
 }
 
 /* Newer clients (Produce 12) and older ones. */
@@ -451,10 +440,10 @@ static void a_producer_that_the_partition_does_not_know_any_more_goes_on(void **
         while (count_known_producers(&client) > 0) {
             usleep(10 * 1000);
         }
-        send_until_taken(&client, VERSIONS[i], id, 1);
+        send_twice(&client, VERSIONS[i], id, 1);
         assert_error(CALL(&client, delete_topics, 5, &gone)->topics->error, KAFKA_NONE);
         make_topic(&client, "sequences", 1, NULL);
-        send_until_taken(&client, VERSIONS[i], id, 2);
+        send_twice(&client, VERSIONS[i], id, 2);
         assert_error(CALL(&client, delete_topics, 5, &gone)->topics->error, KAFKA_NONE);
     }
     client_close(&client);
@@ -474,13 +463,72 @@ static void a_batch_waits_for_one_that_came_before_its_topic(void **state)
     int64_t id = new_producer(&client, 4);
     assert_error(send_in(&client, 9, id, 0, 0)->error, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
     make_topic(&client, "sequences", 1, NULL);
-    send_until_taken(&client, 9, new_producer(&client, 4), 7); /* the leader is no longer new */
+    send_twice(&client, 9, new_producer(&client, 4), 7);
     assert_error(send_in(&client, 9, id, 0, 1)->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     assert_int_equal(send_in(&client, 9, id, 0, 0)->base_offset, 1);
     assert_int_equal(send_in(&client, 9, id, 0, 1)->base_offset, 2);
     client_close(&client);
     daemon_stop(&daemon);
     daemon_release(&daemon);
+}
+
+/* `damaged_at` is the position of a flipped bit in the batch; 0: none. */
+static int16_t send_damaged(struct client *client, int64_t id, int32_t sequence, size_t damaged_at)
+{
+    struct bytes batch = batch_of(client, CODEC_NONE, NULL, "value", now_ms(), id, 0, sequence);
+    ((uint8_t *)batch.data)[damaged_at] ^= damaged_at > 0;
+    return produce(client, 9, "flipped", 0, -1, batch)->error;
+}
+
+static void a_batch_never_passes_a_damaged_batch(void **state)
+{
+    enum { LENGTH = 8, MAGIC = 16, PRODUCER_ID = 50, SEQUENCE = 55, RECORD = 68 };
+    static const size_t PLACES[] = { RECORD, LENGTH, MAGIC, PRODUCER_ID, SEQUENCE };
+    struct client client, other;
+    client_open(&client, *state);
+    client_open(&other, *state);
+    make_topic(&client, "flipped", 1, NULL);
+    int64_t id = new_producer(&client, 4);
+    for (size_t i = 0; i < countof(PLACES); i++) {
+        assert_int_not_equal(send_damaged(&client, id, 5, PLACES[i]), KAFKA_NONE);
+        assert_error(send_damaged(&client, id, 6, 0), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    }
+    assert_error(send_damaged(&other, id, 6, 0), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_error(send_damaged(&client, id, 5, 0), KAFKA_NONE);
+    assert_error(send_damaged(&client, id, 6, 0), KAFKA_NONE);
+    assert_int_equal(list_offset(&client, "flipped", 0, -1), 2);
+    client_close(&other);
+    client_close(&client);
+}
+
+/* kafkajs reuses the sequences of all partitions if one partition has an error. */
+static void a_forgotten_producer_retries_all_partitions_of_an_old_request(void **state)
+{
+    struct client client;
+    client_open(&client, *state);
+    make_topic(&client, "together", 2, NULL);
+    int64_t id = new_producer(&client, 4);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        struct produce_request_partition partitions[2] = { 0 };
+        struct produce_request_topic topic = { .name = text_of("together"),
+                                               .partitions = partitions,
+                                               .n_partitions = 2 };
+        const struct produce_request in = {
+            .acks = -1, .timeout_ms = 60000, .topics = &topic, .n_topics = 1
+        };
+        for (int32_t i = 0; i < 2; i++) {
+            partitions[i].partition_index = i;
+            partitions[i].records.view =
+                batch_of(&client, CODEC_NONE, NULL, "value", now_ms(), id, 0, 5 * i);
+        }
+        const struct produce_response *out = CALL(&client, produce, 7, &in);
+        for (int32_t i = 0; i < 2; i++) {
+            assert_error(out->topics->partitions[i].error,
+                         attempt == 0 ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_NONE);
+        }
+        assert_int_equal(list_offset(&client, "together", 0, -1), attempt);
+    }
+    client_close(&client);
 }
 
 static void duplicates_are_still_known_after_kill_9(void **state)
@@ -532,6 +580,8 @@ int main(void)
         cmocka_unit_test(a_batch_sent_again_is_answered_with_its_first_offset),
         cmocka_unit_test(a_producer_that_the_partition_does_not_know_any_more_goes_on),
         cmocka_unit_test(a_batch_waits_for_one_that_came_before_its_topic),
+        cmocka_unit_test(a_batch_never_passes_a_damaged_batch),
+        cmocka_unit_test(a_forgotten_producer_retries_all_partitions_of_an_old_request),
         cmocka_unit_test(duplicates_are_still_known_after_kill_9),
     };
     return cmocka_run_group_tests(tests, start_daemon, stop_daemon);

@@ -2,6 +2,8 @@
 # broker (or Apache Kafka, with --reference) and passes its address in $BOOTSTRAP.
 add_executable(rdkafka_roundtrip rdkafka_roundtrip.c)
 target_link_libraries(rdkafka_roundtrip PRIVATE PkgConfig::RDKAFKA)
+add_executable(rdkafka_reports rdkafka_reports.c)
+target_link_libraries(rdkafka_reports PRIVATE PkgConfig::RDKAFKA)
 add_executable(rdkafka_groups rdkafka_groups.c)
 target_link_libraries(rdkafka_groups PRIVATE PkgConfig::RDKAFKA)
 add_executable(rdkafka_copy rdkafka_copy.c)
@@ -55,3 +57,4 @@ if(NOT CHRONIK_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   client_test(testcontainers ${CMAKE_CURRENT_SOURCE_DIR}/testcontainers_test)
   set_tests_properties(clients/testcontainers PROPERTIES RESOURCE_LOCK packages)
 endif()
+chronik_scenarios(clients sequence_gaps_test)

@@ -36,7 +36,6 @@ def produce(actor, what, version, producer=(-1, -1, -1), txn=None):
         PartitionData=[{"Index": 0, "Records": wire.batch(b"v", 2, producer, txn is not None)}])}
     answer = actor.ask("Produce", version, body)
     if answer["Responses"][0]["PartitionResponses"][0]["ErrorCode"] == NOT_LEADER_OR_FOLLOWER:
-        time.sleep(1.1)  # docs/develop/durability.md, rule 11
         answer = actor.ask("Produce", version, body)
     return actor.note("Produce " + what, version, answer)
 

@@ -1,6 +1,7 @@
 chronik_test(api/rights_test USES chronik_api)
 target_compile_definitions(api-rights_test PRIVATE CHRONIK_DOCS="${CMAKE_SOURCE_DIR}/docs/operate")
 chronik_test(api/otlp_test USES chronik_api)
+chronik_test(api/rewinds_test USES chronik_api)
 chronik_test(api/watch_test USES chronik_api)
 chronik_test(api/parked_test USES sim_world)
 target_link_options(api-parked_test PRIVATE -Wl,--wrap=codec_decompress,--wrap=batch_validate)

@@ -109,6 +109,7 @@ static struct outcome init_producer(const char *transactional_id)
 static void a_sequence_wraps_inside_a_batch_of_the_last_epoch(void)
 {
     int64_t id = init_producer(NULL).id;
+    check(produce(NULL, id, INT16_MAX, INT32_MAX - 2).error == KAFKA_NOT_LEADER_OR_FOLLOWER);
     check(produce(NULL, id, INT16_MAX, INT32_MAX - 2).error == KAFKA_NONE);
     struct outcome across = produce(NULL, id, INT16_MAX, INT32_MAX);
     check(across.error == KAFKA_NONE);

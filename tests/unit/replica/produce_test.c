@@ -53,7 +53,7 @@ static bool node_2_has_two(struct replica_fixture *b)
 }
 
 /* Its second batch has a gap in front of it: to say so would make a client give up its numbers. */
-static void what_is_sent_behind_a_refused_batch_is_refused_like_it(void **state)
+static void a_batch_behind_a_refused_batch_gets_a_retriable_error(void **state)
 {
     struct sent first, second, again, next;
     (void)state;
@@ -62,7 +62,7 @@ static void what_is_sent_behind_a_refused_batch_is_refused_like_it(void **state)
     assert_int_equal(first.produce.error, KAFKA_NOT_ENOUGH_REPLICAS);
     send_batch(&fx, 1, &second, 1, 7, 1); /* acks=1: that replicas are missing is no reason */
     assert_true(second.done);
-    assert_int_equal(second.produce.error, KAFKA_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(second.produce.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     assert_int_equal(end_at(&fx, 1), 0);
     send_batch(&fx, 1, &again, 1, 7, 0);
     send_batch(&fx, 1, &next, 1, 7, 1);
@@ -103,7 +103,7 @@ static void however_many_are_refused_no_second_batch_comes_before_the_first(void
     for (int64_t producer = 0; producer < PRODUCERS; producer++) {
         struct sent behind;
         send_batch(&fx, 1, &behind, 1, producer, BEHIND);
-        assert_int_equal(behind.produce.error, KAFKA_NOT_ENOUGH_REPLICAS);
+        assert_int_equal(behind.produce.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
         sent_release(&behind);
     }
     assert_int_equal(end_at(&fx, 1), 0);
@@ -112,55 +112,55 @@ static void however_many_are_refused_no_second_batch_comes_before_the_first(void
     end();
 }
 
-/* Its first one is given up by the client. */
-static void a_refusal_does_not_outlive_a_second(void **state)
+static enum kafka_error send_rewound(int32_t node, int64_t producer, int32_t sequence)
 {
-    struct sent first;
+    fx.rewinds = true;
+    enum kafka_error error = send_one(node, producer, sequence);
+    fx.rewinds = false;
+    return error;
+}
+
+static void time_does_not_close_a_gap(void **state)
+{
     (void)state;
-    begin(false);
-    send_batch(&fx, 1, &first, -1, 7, 4);
-    assert_int_equal(first.produce.error, KAFKA_NOT_ENOUGH_REPLICAS);
-    sent_release(&first);
-    run_ms(&fx, 900);
-    assert_int_equal(send_one(1, 7, 5), KAFKA_NOT_ENOUGH_REPLICAS);
-    run_ms(&fx, 200);
-    assert_int_equal(send_one(1, 7, 5), KAFKA_NONE);
+    begin(true);
+    p->topic->config.log.compact = true; /* and the batches are of 1970 */
+    assert_int_equal(send_one(1, 7, 0), KAFKA_NONE);
+    for (int32_t sequence = 2; sequence < 4; sequence++) {
+        run_ms(&fx, 1100);
+        assert_int_equal(send_one(1, 7, sequence), KAFKA_NOT_LEADER_OR_FOLLOWER);
+        assert_int_equal(send_one(1, 8, sequence), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    }
+    assert_int_equal(end_at(&fx, 1), 1);
     end();
 }
 
-/* It is one that was silent for a day, mostly. Right after an election, what it has sent before may
- * still come. */
 /* The producer's batches 1 to 4 may have been compacted away after it had expired. */
 static void a_gap_after_an_expired_batch_counts_only_without_compaction(void **state)
 {
     (void)state;
     begin(true);
     assert_int_equal(send_one(1, 7, 0), KAFKA_NONE);
-    assert_int_equal(send_one(1, 7, 5), KAFKA_NOT_LEADER_OR_FOLLOWER);
-    run_ms(&fx, 2000);
-    assert_int_equal(send_one(1, 7, 5), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(send_rewound(1, 7, 5), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
     p->topic->config.log.compact = true;
     p->topic->config.log_append_time = true; /* so far the batches were of 1970 */
-    assert_int_equal(send_one(1, 7, 5), KAFKA_NONE);
-    assert_int_equal(send_one(1, 7, 9), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(send_rewound(1, 7, 5), KAFKA_NONE);
+    assert_int_equal(send_rewound(1, 7, 9), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
     end();
 }
 
-static void a_producer_that_is_not_known_begins_anywhere(void **state)
+static void an_unknown_producer_begins_with_its_oldest_batch(void **state)
 {
     (void)state;
     begin(true);
     assert_int_equal(send_one(1, 7, 4), KAFKA_NOT_LEADER_OR_FOLLOWER);
-    assert_int_equal(send_one(1, 7, 3), KAFKA_NOT_LEADER_OR_FOLLOWER);
-    run_ms(&fx, 1000);
-    assert_int_equal(send_one(1, 8, 100), KAFKA_NONE);
-    assert_int_equal(send_one(1, 7, 4), KAFKA_NOT_LEADER_OR_FOLLOWER); /* it may be pipelined */
+    assert_int_equal(send_rewound(1, 7, 3), KAFKA_NONE);
     assert_int_equal(send_one(1, 7, 4), KAFKA_NONE);
     end();
 }
 
-/* The last records were lost with their leader. A client that sends again every five seconds learns
- * it with the second try, and begins another epoch; one that nothing is known of goes on. */
+/* The last records were lost with their leader. A known producer learns that from its retry, and
+ * begins another epoch; an unknown producer continues. */
 static void after_a_loss_producers_go_on(void **state)
 {
     (void)state;
@@ -173,13 +173,10 @@ static void after_a_loss_producers_go_on(void **state)
     change_uncleanly(&fx, 2);
     tell_all(&fx);
     run_durable(&fx, 2);
-    for (int i = 0; i < 4; i++) {
-        enum kafka_error error =
-            i == 0 ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
-        assert_int_equal(send_one(2, 7, 5), error);
-        assert_int_equal(send_one(2, 8, 5), i == 0 ? error : KAFKA_NONE);
-        run_ms(&fx, 5000);
-    }
+    assert_int_equal(send_one(2, 7, 5), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(send_rewound(2, 7, 5), KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_int_equal(send_one(2, 8, 5), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(send_rewound(2, 8, 5), KAFKA_NONE);
     end();
 }
 
@@ -295,6 +292,7 @@ static void a_node_in_doubt_sends_producers_elsewhere_that_are_ahead_of_it(void 
     begin(true);
     send_batch(&fx, 1, &first, -1, 7, 0);
     replicas_trust(&fx.nodes[1].replicas, 0);
+    fx.rewinds = true;
     send_batch(&fx, 1, &ahead, -1, 7, 5);
     assert_true(ahead.done);
     assert_int_equal(ahead.produce.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -512,11 +510,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(too_few_replicas_are_refused_before_the_append),
-        cmocka_unit_test(what_is_sent_behind_a_refused_batch_is_refused_like_it),
+        cmocka_unit_test(a_batch_behind_a_refused_batch_gets_a_retriable_error),
         cmocka_unit_test(however_many_are_refused_no_second_batch_comes_before_the_first),
-        cmocka_unit_test(a_refusal_does_not_outlive_a_second),
+        cmocka_unit_test(time_does_not_close_a_gap),
         cmocka_unit_test(a_gap_after_an_expired_batch_counts_only_without_compaction),
-        cmocka_unit_test(a_producer_that_is_not_known_begins_anywhere),
+        cmocka_unit_test(an_unknown_producer_begins_with_its_oldest_batch),
         cmocka_unit_test(after_a_loss_producers_go_on),
         cmocka_unit_test(each_acks_waits_for_what_it_asks_for),
         cmocka_unit_test(waits_are_answered_at_once_when_the_leader_changes),

@@ -632,7 +632,9 @@ void send_batch(struct replica_fixture *fx, int32_t id, struct sent *sent, int16
 {
     *sent = (struct sent){ .bytes = make_batch(fx, 1, 32, producer, sequence) };
     assert_int_equal(batch_parse(buf_bytes(&sent->bytes), &sent->batch), KAFKA_NONE);
-    sent->produce = (struct produce){ .batch = &sent->batch, .acks = acks, .done = produced };
+    sent->produce = (struct produce){
+        .batch = &sent->batch, .acks = acks, .is_rewind = fx->rewinds, .done = produced
+    };
     list_init(&sent->produce.link);
     enum produce_outcome outcome = partition_produce(partition_at(fx, id), &sent->produce);
     assert_int_not_equal(outcome, PRODUCE_NO_ROOM);

@@ -54,6 +54,7 @@ struct line {
 };
 
 struct replica_fixture {
+    bool rewinds; /* send_batch() marks its batch as a rewind */
     struct loop *loop;
     struct diag diag;
     char *dir;

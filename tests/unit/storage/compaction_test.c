@@ -458,7 +458,7 @@ static void a_producer_is_known_when_its_last_batches_are_cut(void **state)
     b = add_one(&w, 0, 2 + WINDOW);
     b.base_sequence = 2;
     struct producer_verdict verdict = producers_decide(&left, &b);
-    assert_false(verdict.unknown);
+    assert_false(verdict.begins_late);
     assert_int_equal(verdict.error, KAFKA_NONE);
     compaction_release(&c);
     producers_release(&left);

@@ -219,7 +219,7 @@ static void a_reset_drops_all_producers_and_earlier_seeds(void **state)
     assert_int_equal(batch_parse(batch_build_reset(&builder, 0, 0), &reset), KAFKA_NONE);
     producers_apply(&producers, &reset, 0);
     producers_fill_below(&producers, &seed, 1);
-    assert_true(decide(&producers, data(7, 0, 0, 1)).unknown);
+    assert_true(decide(&producers, data(7, 0, 1, 1)).begins_late);
 
     reset.attributes = 0; /* a client's record with the same key */
     assert_false(batch_is_reset(&reset));
@@ -305,7 +305,7 @@ static void a_producer_outlasts_the_correction_of_a_slow_clock(void **state)
 
 static bool knows(const struct producers *producers, int64_t id)
 {
-    return !decide(producers, data(id, 0, 1, 1)).unknown;
+    return !decide(producers, data(id, 0, 1, 1)).begins_late;
 }
 
 static void without_memory_the_longest_silent_are_forgotten(void **state)
