@@ -179,6 +179,13 @@ void history_acknowledge(struct history *history, unsigned key, int32_t value, i
     }
 }
 
+void history_acknowledge_implicitly(struct history *history, unsigned key, int32_t value)
+{
+    history->n_acknowledged++;
+    judge_at(history->judge, world->now_ns);
+    judge_acknowledge(history->judge, key, value, -1);
+}
+
 void history_read(struct history *history, enum history_reader reader, unsigned key, int64_t offset,
                   int32_t value)
 {

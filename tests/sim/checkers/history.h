@@ -74,6 +74,7 @@ void history_add_producer(struct history *history, unsigned producer, bool order
 int32_t history_send(struct history *history, unsigned key, unsigned producer);
 void history_refuse(struct history *history, unsigned key, int32_t value);
 void history_acknowledge(struct history *history, unsigned key, int32_t value, int64_t offset);
+void history_acknowledge_implicitly(struct history *history, unsigned key, int32_t value);
 
 /* Consumers have numbers of their own. */
 enum history_reader { READS_ALONG, READS_AT_THE_END };

@@ -2,12 +2,17 @@
  *
  * An idempotent one sends a batch again until it is acknowledged, in order: when one fails, it
  * waits until it knows of all others of that key, then sends all that are left. The other kind
- * sends each batch once; when no answer comes, nobody knows. */
+ * sends each batch once; when no answer comes, nobody knows.
+ *
+ * In a quarter of the lives, idempotent producers are *eager*, like librdkafka: they pipeline from
+ * the first batch on, and take an acknowledgement for that of all earlier batches. Some of their
+ * batches are damaged in transit, and their records in tables are two days old. */
 #include "workload.h"
 
 #include "../world/world.h"
 
 enum { PRODUCE_VERSION = 9, PRODUCE_BY_ID = 13, INIT_VERSION = 4, NO_SEQUENCE = -1 };
+enum { BACKFILL_AGE_MS = 2 * 86400000 };
 
 struct batch_sent {
     struct list link; /* in lane->batches, in order of sequence */
@@ -18,6 +23,7 @@ struct batch_sent {
     uint64_t ordinal; /* which batch of its lane it is */
     size_t len;       /* of each value */
     bool under_way;
+    bool is_damaged; /* in its last transmission */
     uint64_t begun_ns;
 };
 
@@ -62,6 +68,9 @@ static void make_records(const struct batch_sent *b, struct batch_builder *build
 {
     const struct producer *p = b->lane->producer;
     int64_t now_ms = loop_wall_ms(p->client->machine->loop);
+    if (p->habits.eager && p->history->keys[b->lane->key].n_names > 0) {
+        now_ms -= BACKFILL_AGE_MS;
+    }
     batch_builder_init(builder);
     builder->codec = p->habits.codec;
     builder->producer_id = b->lane->id;
@@ -80,9 +89,34 @@ static void batch_forget(struct batch_sent *b)
     free(b);
 }
 
+/* The batches before `b` that await a retry count as delivered. They are sent again only to a
+ * table, whose checker needs the offset of every record. */
+static void acknowledge_earlier(const struct batch_sent *b)
+{
+    struct lane *lane = b->lane;
+    list_each (it, &lane->batches) {
+        struct batch_sent *earlier = container_of(it, struct batch_sent, link);
+        if (earlier == b || earlier->under_way) {
+            return;
+        }
+        detail("producer %u key %u sequence %d: acknowledged implicitly", lane->producer->number,
+               lane->key, earlier->sequence);
+        for (unsigned i = 0; i < earlier->n; i++) {
+            history_acknowledge_implicitly(lane->producer->history, lane->key,
+                                           earlier->first_value + (int32_t)i);
+        }
+        if (lane->producer->history->keys[lane->key].n_names == 0) {
+            batch_forget(earlier);
+        }
+    }
+}
+
 static void acknowledged(struct batch_sent *b, int64_t base_offset)
 {
     struct producer *p = b->lane->producer;
+    if (p->habits.eager) {
+        acknowledge_earlier(b);
+    }
     b->lane->known = true;
     if (list_first(&b->lane->batches) == &b->link) {
         b->lane->written = base_offset;
@@ -120,6 +154,7 @@ static bool is_impossible(const struct batch_sent *b, int16_t error)
 {
     switch (error) {
     case KAFKA_CORRUPT_MESSAGE:
+        return !b->is_damaged;
     case KAFKA_INVALID_RECORD:
     case KAFKA_MESSAGE_TOO_LARGE:
     case KAFKA_INVALID_PRODUCER_EPOCH:
@@ -210,6 +245,8 @@ static void send_batch(struct batch_sent *b, unsigned node)
         .partition_index = key->partition,
         .records.view = batch_builder_finish(&builder),
     };
+    b->is_damaged = p->habits.eager && once_in(lane->known ? 40 : 4);
+    ((uint8_t *)partition.records.view.data)[partition.records.view.len - 1] ^= b->is_damaged;
     struct produce_request_topic topic = { .name = text_of(key->topic),
                                            .topic_id = key->id,
                                            .partitions = &partition,
@@ -231,15 +268,13 @@ static void send_batch(struct batch_sent *b, unsigned node)
     batch_builder_release(&builder);
 }
 
-/* Sends what is not under way, in order. A leader takes any first sequence of a producer that it
- * does not know, as with Kafka: until it does, no other node gets anything behind the batches that
- * are under way; and a guest has one under way, since a rule may refuse that one and not the next.
- * (Kafka's clients never repeat what a rule has refused: they begin another epoch.) */
+/* Sends what is not under way, in order. Until its first acknowledgement, a producer that is not
+ * eager sends to one node at a time, and as a guest one batch at a time. */
 static void send_lane(struct lane *lane)
 {
     const struct producer *p = lane->producer;
     int32_t leader = p->leaders.leaders[lane->key];
-    bool begins = p->habits.idempotent && !lane->known;
+    bool begins = p->habits.idempotent && !p->habits.eager && !lane->known;
     bool one_by_one = begins && p->client->machine->program != NULL;
     if (lane->failed || (begins && lane->n_under_way > 0 && lane->node != leader)) {
         return;
@@ -339,7 +374,9 @@ static void next(struct timer *timer)
     }
     if (!p->resting && may_begin(p, lane)) {
         if (has_session(p, lane)) {
-            begin_batch(p, lane);
+            do {
+                begin_batch(p, lane);
+            } while (p->habits.eager && may_begin(p, lane) && once_in(lane->known ? 8 : 2));
         }
     } else if (p->leaders.leaders[lane->key] < 0) {
         leaders_refresh(&p->leaders);

@@ -37,6 +37,7 @@ void leaders_abandon(struct map_of_leaders *leaders);
 struct producer_habits {
     int16_t acks;
     bool idempotent;
+    bool eager;           /* see producer.c */
     unsigned window;      /* batches under way for a key */
     unsigned records_max; /* of a batch */
     size_t bytes_max;     /* of a value */
