@@ -26,6 +26,9 @@ static inline bool broker_log_counts(const struct broker *broker, const struct l
 /* The value of a static numeric setting. */
 int64_t broker_setting(const struct broker *broker, enum broker_setting which);
 
+/* Returns chronik.memory.bytes, or its default for this machine. */
+uint64_t broker_memory_bytes(const struct broker *broker);
+
 /* Applies num.network.threads. */
 void broker_configure_threads(struct broker *broker, const struct config_layers *layers);
 

@@ -112,8 +112,11 @@ static void clean(struct timer *timer)
                  broker->diag, DIAG_STORE);
     struct config_layers config = api_config(&broker->api);
     int64_t pause_ms = config_number(&config, SETTING_LOG_CLEANER_BACKOFF_MS);
+    /* Each log directory has a cleaner. A smaller key map only means more passes. */
+    int64_t keys_max = (int64_t)(broker_memory_bytes(broker) / 2 / max_u64(broker->stores.n, 1));
     const struct store_cleaning limits = {
-        .keys_bytes = config_number(&config, SETTING_LOG_CLEANER_DEDUPE_BUFFER_SIZE),
+        .keys_bytes =
+            min_i64(config_number(&config, SETTING_LOG_CLEANER_DEDUPE_BUFFER_SIZE), keys_max),
         .keys_load = config_double(&config, SETTING_LOG_CLEANER_IO_BUFFER_LOAD_FACTOR),
         .buffer_bytes = config_number(&config, SETTING_LOG_CLEANER_IO_BUFFER_SIZE),
         .bytes_per_s = config_double(&config, SETTING_LOG_CLEANER_IO_MAX_BYTES_PER_SECOND),

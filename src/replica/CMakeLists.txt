@@ -12,6 +12,7 @@ chronik_layer(replica
     stray_copy.c
     strays.c
     consume/fetch.c
+    consume/response_memory.c
     consume/session.c
     dirs/balance.c
     dirs/log_dirs.c

@@ -312,6 +312,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
     list_init(&r->partitions);
     list_init(&r->scans);
     list_init(&r->pending);
+    response_memory_init(&r->responses, loop);
     loop_task_init(&r->take_roles, replicas_take_roles);
     loop_task_init(&r->loading.task, replicas_load);
     replica_scan_init(&r->configure, r, replica_take_defaults, NULL);
@@ -344,6 +345,7 @@ void replicas_release(struct replicas *r)
     catch_up_stop(r);
     full_disk_stop(r);
     strays_release(r);
+    response_memory_release(&r->responses);
 }
 
 /* Only Kafka's rack-aware selector is built in; with any other class, consumers read from

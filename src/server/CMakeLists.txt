@@ -9,6 +9,7 @@ chronik_layer(server
     clients/conn_request.c
     clients/framing.c
     clients/memory.c
+    clients/memory_watch.c
     clients/server.c
     clients/server_metrics.c
     clients/wrong_protocol.c

@@ -180,6 +180,22 @@ void stream_send(struct stream *stream, struct chain *chain)
     }
 }
 
+/* These streams have no kernel whose buffers could grow. */
+void stream_freeze_input(struct stream *stream, bool on)
+{
+    (void)stream, (void)on;
+}
+
+void stream_limit_unsent(struct stream *stream, uint32_t bytes)
+{
+    (void)stream, (void)bytes;
+}
+
+size_t stream_undelivered(const struct stream *stream)
+{
+    return stream_queued(stream);
+}
+
 size_t stream_queued(const struct stream *stream)
 {
     return stream->other ? stream->other->in.len : 0;

@@ -26,6 +26,7 @@ static struct fuzz {
     struct loop *loop;
     struct diag diag;
     struct api api;
+    struct response_memory responses;
     struct server *server;
     uint16_t plain_port, tls_port;
     SSL_CTX *ctx;
@@ -80,7 +81,8 @@ static void open_server(void)
     check(loop_new(LOOP_THREADS, &fuzz.loop) == 0);
     diag_init(&fuzz.diag, DIAG_DEBUG, be_silent);
     api_init(&fuzz.api, fuzz.loop, &fuzz.diag, &NOTHING);
-    fuzz.server = server_new(fuzz.loop, &fuzz.diag, &fuzz.api, &limits);
+    response_memory_init(&fuzz.responses, fuzz.loop);
+    fuzz.server = server_new(fuzz.loop, &fuzz.diag, &fuzz.api, &fuzz.responses, &limits);
     struct tls *tls = server_tls();
     check(server_listen(fuzz.server, "PLAINTEXT", "127.0.0.1", 0, NULL, NULL, &fuzz.plain_port) ==
           0);

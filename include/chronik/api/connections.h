@@ -9,6 +9,7 @@
 #include <chronik/api/login.h>
 #include <chronik/api/request.h>
 #include <chronik/io/timer.h>
+#include <chronik/replica/response_memory.h>
 
 enum {
     CONNECTION_TOPICS_MAX = 32,     /* of a connection: so many written, and so many read */
@@ -53,7 +54,8 @@ struct api_connection {
     uint64_t answered_ns;             /* loop time of the last request's end */
     struct traffic_window traffic;
     struct topic_set written, read;
-    struct list share_sessions; /* opened by this connection, and ended with it */
+    struct list share_sessions;  /* opened by this connection, and ended with it */
+    struct response_claim claim; /* the server initialises and releases it */
 };
 
 /* Connections that close within one window. The suspect is found by a majority vote (Boyer and
@@ -80,6 +82,14 @@ void connections_add(struct connections *connections, struct api_connection *con
                      const struct net_address *address, const char *listener, uint64_t now_ns);
 void connections_remove(struct connections *connections, struct api_connection *connection,
                         uint64_t now_ns);
+
+/* Returns the claim of the request's connection, or NULL if the connection has closed. */
+static inline struct response_claim *connection_claim(const struct request *request)
+{
+    return request->login != NULL
+               ? &container_of(request->login, struct api_connection, login)->claim
+               : NULL;
+}
 
 /* The slow path of connection_count(). */
 void connection_refresh(struct api_connection *connection, const struct request *request,

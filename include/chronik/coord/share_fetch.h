@@ -78,6 +78,7 @@ struct share_request {
     bool exact;            /* else a batch of the log is acquired to its end (KIP-1206) */
     int64_t batch_size;    /* records after which a range in `acquired` ends with its batch */
     uint64_t min_bytes, max_bytes, wait_ns;
+    struct response_claim *claim; /* NULL: memory is not limited */
     /* Returns an error if the client may not read the topic. */
     enum kafka_error (*admits)(struct share_request *request, struct text topic);
     void (*done)(struct share_request *request); /* never called from inside these functions */
@@ -101,6 +102,7 @@ struct share_request {
     uint64_t bytes;
     uint64_t pinned; /* bytes of the reads that the response refers to */
     bool running, full, expired;
+    bool starved; /* the first ready entry waits for memory */
 };
 
 /* Finds, opens or closes the session by the epoch. Sets `error` to SHARE_SESSION_NOT_FOUND,
@@ -125,6 +127,9 @@ void share_request_run(struct share_request *request);
 
 /* Ends the wait for records. */
 void share_request_hurry(struct share_request *request);
+
+/* Like share_request_hurry(), for a closed connection: drops `claim`, and acquires no more. */
+void share_request_abandon(struct share_request *request);
 
 /* Releases the batches that were not taken. Also allowed in place of share_request_run(). */
 void share_request_end(struct share_request *request);

@@ -47,12 +47,16 @@ struct stream_handler {
     void (*opened)(struct stream *stream);
 
     /* Optional: returns a buffer of at least one byte for the next read, or NULL for the loop's
-     * buffer. Lets a large frame be read without a copy. */
+     * buffer. Lets a large frame be read without a copy. With NULL, a budgeted stream reads at most
+     * `*ret_len` bytes if the call has set that. Nothing is read if the call pauses the stream. */
     uint8_t *(*room)(struct stream *stream, size_t *ret_len);
 
     /* Bytes have arrived. They are valid during the call, unless they are in the buffer from
      * `room`. */
     void (*data)(struct stream *stream, struct bytes data);
+
+    /* Optional: the kernel has taken as much of the queue as it could. Called in the flush step. */
+    void (*sent)(struct stream *stream);
 
     /* The queue of bytes to send has fallen to NET_LOW_WATER or below, after having been above
      * NET_HIGH_WATER. Called in the flush step. Optional. */
@@ -114,6 +118,16 @@ void stream_send(struct stream *stream, struct chain *chain);
 
 /* Queued bytes that the kernel has not taken yet. */
 size_t stream_queued(const struct stream *stream);
+
+/* Like stream_queued(), plus the bytes that the peer has not acknowledged. Costs a system call. */
+size_t stream_undelivered(const struct stream *stream);
+
+/* Stops the kernel from growing the socket's receive buffer, or allows that again. A control group
+ * counts socket buffers as memory of the process. */
+void stream_freeze_input(struct stream *stream, bool on);
+
+/* Limits the output that waits in the kernel and is not on its way yet. 0 lifts the limit. */
+void stream_limit_unsent(struct stream *stream, uint32_t bytes);
 
 /* Closes at once (`closed` follows in a later step), or after the queue has been sent. Both stop
  * reading, and may be called again. A stream that was never started is freed without `closed`. */

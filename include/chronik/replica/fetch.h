@@ -3,7 +3,8 @@
  *
  * Done as soon as min_bytes are there, an entry has an error, or the wait is over; with everything
  * collected by then. Reads from disk do not hold up the loop or other entries. The first batch
- * comes even when it is larger than every limit (KIP-74). A client in the rack of another replica
+ * comes even when it is larger than every limit (KIP-74), but a fetch may have to wait for memory
+ * (response_memory.h). A client in the rack of another replica
  * is sent there instead (KIP-392), where replica.selector.class says so. */
 #ifndef CHRONIK_REPLICA_FETCH_H
 #define CHRONIK_REPLICA_FETCH_H
@@ -20,6 +21,7 @@ enum fetch_phase {
 struct fetch {
     struct replicas *replicas;
     struct fetch_session *session;
+    struct response_claim *claim; /* NULL: memory is not limited. Kept until fetch_abandon() */
     uint64_t min_bytes, max_bytes;
     uint64_t wait_ns;
     bool committed;   /* isolation level read_committed */
@@ -41,13 +43,10 @@ struct fetch {
     uint64_t bytes;             /* collected */
     uint64_t asked;             /* bytes that reads under way may bring */
     bool looked, any_error, expired;
-    bool rescan; /* an entry has changed during a scan */
-    bool full;   /* the next batch does not fit into the response */
+    bool rescan;  /* an entry has changed during a scan */
+    bool full;    /* the next batch does not fit into the response */
+    bool starved; /* the last scan has left records unread for lack of memory */
 };
-
-/* Returns the most bytes of one reply. Replies that slow clients have not read yet stay in memory:
- * when that memory is used up, new replies are small, so that every client makes progress. */
-uint64_t fetch_bytes_max(const struct replicas *r, uint64_t max_bytes);
 
 /* Reserves the session, which has no running fetch. The members above `phase` are set, all others
  * are zero. */

@@ -13,6 +13,7 @@
 #include <chronik/replica/catch_up.h>
 #include <chronik/replica/full_disk.h>
 #include <chronik/replica/partition.h>
+#include <chronik/replica/response_memory.h>
 #include <chronik/replica/scan.h>
 #include <chronik/replica/strays.h>
 #include <chronik/replica/topic_metrics.h>
@@ -71,8 +72,7 @@ struct replicas {
     uint64_t n_partitions, n_leaders;
     struct topic_traffic gone;              /* of topics that were deleted */
     uint64_t replicated_in, replicated_out; /* bytes from leaders, and to followers */
-    uint64_t fetching;                      /* bytes reserved for consumers' reads in flight */
-    uint64_t memory_max; /* bytes of records above which fetches shrink; 0: no limit */
+    struct response_memory responses;
     struct replica_stats stats;
     struct catch_up catch_up;
     struct full_disk full_disk;

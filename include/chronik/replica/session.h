@@ -34,6 +34,7 @@ struct fetch_entry {
     struct chain batches; /* collected so far */
     int64_t next;         /* offset behind them */
     uint32_t forgotten;   /* partition_aborted_forgotten() before they were read */
+    uint32_t reserved;    /* bytes of response memory for the read */
     enum kafka_error error;
     int32_t diverging_epoch; /* -1: not diverging (KIP-595) */
     int64_t diverging_end;

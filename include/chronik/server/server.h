@@ -16,6 +16,7 @@
 #include <chronik/io/timer.h>
 #include <chronik/io/tls.h>
 
+struct response_memory;
 struct server;
 
 struct server_limits {
@@ -28,22 +29,38 @@ struct server_limits {
     uint64_t idle_ns;                /* connections.max.idle.ms */
     uint64_t quota_step_ns;          /* quota.window.size.seconds */
     uint64_t quota_window_ns;        /* a burst may use the quota of this much time */
-    uint64_t frame_ns;               /* time to complete a frame, plus one second for each 64 KiB */
+    uint64_t frame_ns;               /* the longest silence in the middle of a frame */
 };
+
+enum memory_kind { MEMORY_REQUESTS, MEMORY_RESPONSES, MEMORY_KINDS };
+
+/* The connections that wait for one kind of memory; measured once a second. */
+struct memory_wait {
+    uint64_t n_connections, longest_ns;
+};
+
+/* A wait of this length is logged, and fails the health check. */
+#define MEMORY_WAIT_LONG_NS (10 * NS_PER_S)
+
+/* The words for the kind, and the advice for a long wait, in the log and the health check. */
+const char *memory_kind_name(enum memory_kind kind);
+const char *memory_kind_remedy(enum memory_kind kind);
 
 struct server_counters {
     uint64_t connections_open, connections_total, connections_refused;
     uint64_t requests_total, bad_frames_total, idle_closed_total, slow_closed_total;
     uint64_t tls_opened_total, tls_failed_total; /* handshakes */
     uint64_t bytes_in, bytes_out;
-    uint64_t memory_bytes; /* of requests under way */
+    uint64_t memory_bytes;       /* of requests under way */
+    uint64_t memory_waits_total; /* of frames */
+    struct memory_wait waits[MEMORY_KINDS];
 };
 
 /* New values of max.connections and max.connections.per.ip, for new connections. */
 void server_limit_connections(struct server *server, unsigned max, unsigned max_per_ip);
 
 struct server *server_new(struct loop *loop, struct diag *diag, struct api *api,
-                          const struct server_limits *limits);
+                          struct response_memory *responses, const struct server_limits *limits);
 
 /* Opens one listener; `name` as in `listeners`. `tls`: NULL for a plain listener; without a
  * certificate, clients wait until server_renew_tls() brings one. `rules`: of logins, kept by

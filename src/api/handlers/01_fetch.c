@@ -376,6 +376,7 @@ static void fetch_request_read(struct request *request)
         session_cache_add(session->cache, session);
     }
     state->fetch.wait_ns = fetch_request_wait_ns(request, session);
+    state->fetch.claim = connection_claim(request);
     request->cancel = fetch_request_cancel;
     fetch_start(&state->fetch);
 }

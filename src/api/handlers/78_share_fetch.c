@@ -141,7 +141,6 @@ void handle_share_fetch(struct request *request)
     share->batch_size = in->batch_size > 0 ? in->batch_size : INT64_MAX;
     share->min_bytes = (uint64_t)max_i64(in->min_bytes, 0);
     share->max_bytes = min_u64((uint64_t)max_i64(in->max_bytes, 0), api->fetch_bytes_max);
-    share->max_bytes = fetch_bytes_max(api->replicas, share->max_bytes);
     if (request->reply_bytes_max > 0) {
         share->max_bytes = min_u64(share->max_bytes, request->reply_bytes_max);
     }

@@ -166,7 +166,12 @@ void share_call_acknowledge(struct request *request, struct share_result *result
 
 static void share_call_hurry(struct request *request)
 {
-    share_request_hurry(&((struct share_call *)request->state)->share);
+    struct share_request *share = &((struct share_call *)request->state)->share;
+    if (request->conn == NULL) {
+        share_request_abandon(share);
+    } else {
+        share_request_hurry(share);
+    }
 }
 
 void share_call_run(struct request *request)
@@ -176,6 +181,7 @@ void share_call_run(struct request *request)
     if (request->conn == NULL || request->half_closed) {
         call->share.max_records = 0;
     }
+    call->share.claim = connection_claim(request);
     share_request_run(&call->share);
     if (request->blocks_next || request->conn == NULL) {
         share_request_hurry(&call->share);

@@ -289,6 +289,22 @@ static void health_check_tokens(struct health_report *report)
     }
 }
 
+static void health_check_memory(struct health_report *report)
+{
+    for (enum memory_kind kind = 0; kind < MEMORY_KINDS; kind++) {
+        const struct memory_wait *wait = &server_counters(report->broker->server)->waits[kind];
+        if (wait->longest_ns >= MEMORY_WAIT_LONG_NS) {
+            health_fault(report,
+                         arena_printf(report->arena,
+                                      "clients of node %" PRId32 " have been waiting up to %" PRIu64
+                                      " s for memory for %s",
+                                      report->broker->node_id, wait->longest_ns / NS_PER_S,
+                                      memory_kind_name(kind)),
+                         text_of(memory_kind_remedy(kind)));
+        }
+    }
+}
+
 /* ---- reports ----------------------------------------------------------------------------------*/
 
 static const struct {
@@ -316,6 +332,7 @@ static const struct {
     { "tokens", health_check_tokens, true },
     { "dead-letters", queues_check_health, true },
     { "clients", health_check_clients, false },
+    { "memory", health_check_memory, false },
     { "copies", health_check_copies, true },
 };
 

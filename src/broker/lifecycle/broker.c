@@ -216,7 +216,7 @@ static void reserve_threads(struct broker *broker)
     broker_configure_threads(broker, &layers);
 }
 
-static uint64_t memory_bytes(const struct broker *broker)
+uint64_t broker_memory_bytes(const struct broker *broker)
 {
     uint64_t bytes = (uint64_t)broker_setting(broker, SETTING_CHRONIK_MEMORY_BYTES);
     return bytes != 0 ? bytes : min_u64(process_memory_total() / 4, GIB(4));
@@ -228,8 +228,9 @@ static int listen_all(struct broker *broker)
     struct server_limits limits = { .pipeline_max = 64, .frame_ns = 30 * NS_PER_S };
     limits.frame_bytes_max = (uint64_t)broker_setting(broker, SETTING_SOCKET_REQUEST_MAX_BYTES);
     int64_t request_bytes = broker_setting(broker, SETTING_QUEUED_MAX_REQUEST_BYTES);
-    limits.memory_bytes = request_bytes >= 0 ? (uint64_t)request_bytes
-                                             : min_u64(memory_bytes(broker) / 4, REQUEST_BYTES);
+    limits.memory_bytes = request_bytes > 0
+                              ? (uint64_t)request_bytes
+                              : min_u64(broker_memory_bytes(broker) / 2, REQUEST_BYTES);
     limits.connections_max = (unsigned)broker_setting(broker, SETTING_MAX_CONNECTIONS);
     limits.connections_per_ip_max =
         (unsigned)broker_setting(broker, SETTING_MAX_CONNECTIONS_PER_IP);
@@ -240,7 +241,8 @@ static int listen_all(struct broker *broker)
     limits.quota_step_ns =
         (uint64_t)broker_setting(broker, SETTING_QUOTA_WINDOW_SIZE_SECONDS) * NS_PER_S;
     limits.quota_window_ns = max_u64(steps - 1, 1) * limits.quota_step_ns;
-    broker->server = server_new(broker->loop, broker->diag, &broker->api, &limits);
+    broker->server =
+        server_new(broker->loop, broker->diag, &broker->api, &broker->replicas.responses, &limits);
     broker->ports = mem_zalloc_array(options->n_listeners, sizeof *broker->ports);
     broker->login_rules = mem_zalloc_array(options->n_listeners, sizeof *broker->login_rules);
     for (unsigned i = 0; i < options->n_listeners; i++) {
@@ -301,7 +303,7 @@ static void open_stores(struct broker *broker)
     int64_t reserve = broker_setting(broker, SETTING_CHRONIK_DISK_RESERVE_BYTES);
     const struct store_config config = {
         .tail_bytes = tail != 0 ? tail
-                                : min_u64(memory_bytes(broker) / 2,
+                                : min_u64(broker_memory_bytes(broker) / 2,
                                           (uint64_t)TAIL_BYTES * broker->options->n_data_dirs),
         .journal_bytes_max = (uint64_t)broker_setting(broker, SETTING_CHRONIK_JOURNAL_BYTES),
         .journal_chunk_bytes =
@@ -312,7 +314,10 @@ static void open_stores(struct broker *broker)
         .scrub_bytes = (uint64_t)broker_setting(broker, SETTING_CHRONIK_SCRUB_BYTES_PER_SECOND),
         .without_remote = broker->options->without_remote,
     };
-    broker->replicas.memory_max = config.tail_bytes + memory_bytes(broker) / 2;
+    struct response_memory *responses = &broker->replicas.responses;
+    responses->max = max_u64(broker_memory_bytes(broker) / 4, MIB(1));
+    responses->stores = &broker->stores;
+    responses->held_max = config.tail_bytes + responses->max;
     directories_open(broker, &config);
 }
 
@@ -340,12 +345,12 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     replicas_init(&broker->replicas, loop, broker->diag, -1, &options->settings);
     api_init(&broker->api, loop, broker->diag, &options->settings);
     coord_init(&broker->coord, loop, broker->diag, &broker->replicas, &options->settings,
-               memory_bytes(broker));
+               broker_memory_bytes(broker));
     broker_retention_init(broker);
     broker->api.replicas = &broker->replicas;
     broker->api.coord = &broker->coord;
 
-    int code = broker_open_bucket(broker, memory_bytes(broker));
+    int code = broker_open_bucket(broker, broker_memory_bytes(broker));
     code = code ? code : listen_all(broker);
     code = code ? code : cluster_open(broker);
     code = code ? code : admin_open(broker);

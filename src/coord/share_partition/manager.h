@@ -46,6 +46,7 @@ struct read_ahead {
     struct log_read read;
     bool reading, committed;
     uint32_t forgotten;       /* partition_aborted_forgotten() when the read began */
+    uint32_t reserved;        /* bytes of response memory while `reading` */
     struct batch_span *spans; /* of `n` batches, all that the log has from read.offset on */
     struct slice *slices;     /* their bytes, in read.batches */
     size_t n, spans_cap, slices_cap;

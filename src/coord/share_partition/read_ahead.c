@@ -20,7 +20,7 @@ void read_ahead_drop(struct share_partition *sp)
     struct read_ahead *ahead = &sp->ahead;
     if (ahead->reading) {
         log_read_cancel(&ahead->read);
-        sp->manager->coord->replicas->fetching -= ahead->read.max_bytes;
+        response_memory_refund(&sp->manager->coord->replicas->responses, ahead->reserved);
     }
     if (!list_empty(&ahead->link)) {
         list_remove(&ahead->link);
@@ -96,9 +96,10 @@ static void read_ahead_done(struct log_read *read, int error)
     struct share_partition *sp = container_of(read, struct share_partition, ahead.read);
     struct share_manager *manager = sp->manager;
     sp->ahead.reading = false;
-    manager->coord->replicas->fetching -= read->max_bytes;
+    struct response_memory *memory = &manager->coord->replicas->responses;
+    response_memory_refund(memory, sp->ahead.reserved);
     if (read_ahead_parse(sp, error)) {
-        while (manager->read_ahead_bytes > AHEAD_NODE_MAX) {
+        while (manager->read_ahead_bytes > min_u64(AHEAD_NODE_MAX, memory->max)) {
             read_ahead_drop(container_of(list_first(&manager->read_aheads), struct share_partition,
                                          ahead.link));
         }
@@ -130,7 +131,8 @@ static bool read_ahead_start(struct share_partition *sp, int64_t offset, int64_t
     int error = log_read(p->log, &ahead->read);
     if (error == -EINPROGRESS) {
         ahead->reading = true;
-        p->replicas->fetching += ahead->read.max_bytes;
+        ahead->reserved = response_memory_reserve(&p->replicas->responses, &ahead->read,
+                                                  p->topic->config.max_message_bytes);
         return false;
     }
     return read_ahead_parse(sp, error);

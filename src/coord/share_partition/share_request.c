@@ -189,7 +189,9 @@ static void share_entry_acquire(struct share_entry *entry, int64_t from, size_t 
     check(request->n_commits == 0);
     in_flight_acquire(&sp->records, &acquisition, &acquired);
     if (acquired.n > 0) {
+        uint64_t before = request->bytes;
         share_result_add(share_entry_result(entry), &acquired, ahead, first);
+        response_claim_add(request->claim, request->bytes - before);
         map_move_to_back(&entry->session->entries, &entry->node);
         request->pinned += ahead->read.batches.len;
     }
@@ -202,6 +204,27 @@ static void share_entry_acquire(struct share_entry *entry, int64_t from, size_t 
     runs_release(&acquired);
     read_ahead_trim(sp);
     loop_spend(sp->manager->loop, (end - first) / SHARE_ITEMS_PER_UNIT);
+}
+
+/* Returns true if there is memory for the records from `next` on, and limits the response to that
+ * memory. A small response from the tail needs none. */
+static bool share_entry_has_memory(struct share_entry *entry, int64_t next, int64_t n_wanted)
+{
+    struct share_request *request = entry->session->request;
+    struct share_partition *sp = entry->partition;
+    uint64_t room = response_claim_room(request->claim);
+    if (room == 0 && next >= log_memory_start(share_partition_log(sp))) {
+        ptrdiff_t first = read_ahead_seek(sp, next, n_wanted);
+        if (first >= 0 && sp->ahead.slices[first].bytes.len <= RESPONSE_SMALL) {
+            room = RESPONSE_SMALL;
+        } else if (first >= 0) {
+            read_ahead_trim(sp);
+        }
+    }
+    if (room > 0) {
+        request->max_bytes = min_u64(request->max_bytes, room);
+    }
+    return room > 0;
 }
 
 /* Takes one step with an entry that is in no list: it fails, waits, or acquires and is ready for
@@ -229,6 +252,13 @@ static void share_entry_visit(struct share_entry *entry)
         return;
     }
     int64_t n_wanted = request->max_records - request->n_records;
+    if (next >= 0 && !share_entry_has_memory(entry, next, n_wanted)) {
+        request->full = request->bytes > 0;
+        request->starved = !request->full;
+        entry->has_turn = true;
+        list_push_front(&request->ready, &entry->link);
+        return;
+    }
     ptrdiff_t first = next >= 0 ? read_ahead_seek(sp, next, n_wanted) : -1;
     entry->has_turn = first >= 0;
     if (first >= 0) {
@@ -312,9 +342,12 @@ static void share_request_advance(struct loop_task *task)
     if (request->n_commits > 0) {
         return;
     }
-    while (!request->full && request->blocked == NULL && !list_empty(&request->ready)) {
+    request->starved = false;
+    response_claim_detach(request->claim);
+    while (!request->full && !request->starved && request->blocked == NULL &&
+           !list_empty(&request->ready)) {
         share_entry_visit(container_of(list_pop_front(&request->ready), struct share_entry, link));
-        if (!loop_spend(loop, SHARE_VISIT_UNITS)) {
+        if (!loop_spend(loop, SHARE_VISIT_UNITS) && !request->starved) {
             loop_defer(loop, LOOP_NEXT, task);
             return;
         }
@@ -323,6 +356,15 @@ static void share_request_advance(struct loop_task *task)
         return;
     }
     uint64_t now_ns = loop_now_ns(loop);
+    response_claim_end_turn(request->claim);
+    if (request->starved && !request->expired) {
+        response_claim_wait(request->claim, task);
+        if (!timer_is_set(&request->timer)) {
+            timer_set_at(&request->timer,
+                         max_u64(request->deadline_ns, now_ns + RESPONSE_WAIT_MIN_NS));
+        }
+        return;
+    }
     /* A client that is refused a session is slowed down, as by Apache Kafka. */
     bool waits = request->session != NULL ? !request->full && request->bytes < request->min_bytes
                                           : request->error == KAFKA_SHARE_SESSION_LIMIT_REACHED;
@@ -348,6 +390,14 @@ void share_request_hurry(struct share_request *request)
 {
     request->expired = true;
     share_request_wake(request);
+}
+
+void share_request_abandon(struct share_request *request)
+{
+    response_claim_detach(request->claim);
+    request->claim = NULL;
+    request->full = true;
+    share_request_hurry(request);
 }
 
 static void share_request_timed_out(struct timer *timer)

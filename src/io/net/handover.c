@@ -183,10 +183,11 @@ static void receive_encrypted(struct job *job)
     buf_clear(&h->cipher);
     uint8_t *cipher = buf_reserve(&h->cipher, CIPHER_BYTES);
     for (bool more = true; more && h->socket_len < HANDOVER_BYTES;) {
-        size_t got = handover_recv(h, cipher, CIPHER_BYTES), len;
+        size_t wanted = stream_cipher_len(h->room_len - h->len, CIPHER_BYTES);
+        size_t got = handover_recv(h, cipher, wanted), len;
         more = tls_decrypt(h->stream->tls, bytes_of(cipher, got), h->room + h->len,
                            h->room_len - h->len, &h->output, &len) &&
-               got == CIPHER_BYTES;
+               got == wanted;
         h->len += len;
     }
 }

@@ -103,6 +103,25 @@ void gather_drop(struct gather *gather, size_t len);
 /* Sends what is gathered with one system call: the bytes sent, or -1 and errno. */
 ssize_t gather_send(struct gather *gather, int fd);
 
+/* Returns the owner's buffer for the next read, or NULL for a buffer of `shared_len` bytes that
+ * belongs to the loop. Always sets `*ret_len`. The owner may pause the stream instead. */
+static inline uint8_t *stream_room(struct stream *stream, size_t shared_len, size_t *ret_len)
+{
+    *ret_len = shared_len;
+    uint8_t *room = stream->handler->room != NULL ? stream->handler->room(stream, ret_len) : NULL;
+    if (room == NULL && !stream->handler->is_budgeted) {
+        *ret_len = shared_len;
+    }
+    return room;
+}
+
+/* Returns how much ciphertext to read for `plain_len` bytes of room. The surplus, which the stream
+ * keeps if its owner pauses, is about one TLS record. */
+static inline size_t stream_cipher_len(size_t plain_len, size_t max_len)
+{
+    return min_u64(plain_len + KIB(17), max_len);
+}
+
 /* Closes the socket of a stream that has ended, and has `closed` called. */
 void stream_release(struct stream *stream);
 

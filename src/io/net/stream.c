@@ -25,6 +25,9 @@
 
 #include <chronik/base/states.h>
 #include <errno.h>
+#include <linux/sockios.h>
+#include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -215,15 +218,16 @@ void stream_close_after_flush(struct stream *stream)
 static uint8_t *read_buffer_for(struct stream *stream, size_t *ret_len)
 {
     struct loop *loop = stream->loop;
-    bool asks = stream->tls == NULL && stream->handler->room != NULL;
-    uint8_t *room = asks ? stream->handler->room(stream, ret_len) : NULL;
-    if (room != NULL) {
+    uint8_t *room = stream_room(stream, READ_BUFFER, ret_len);
+    if (stream->tls != NULL) {
+        *ret_len =
+            stream->handler->is_budgeted ? stream_cipher_len(*ret_len, READ_BUFFER) : READ_BUFFER;
+    } else if (room != NULL) {
         return room;
     }
     if (loop->read_buffer == NULL) {
         loop->read_buffer = mem_alloc(READ_BUFFER);
     }
-    *ret_len = READ_BUFFER;
     return loop->read_buffer;
 }
 
@@ -236,6 +240,9 @@ static void read_some(struct stream *stream)
         }
         size_t room_len;
         uint8_t *room = read_buffer_for(stream, &room_len);
+        if (stream->paused) {
+            return;
+        }
         ssize_t len = recv(stream->fd, room, room_len, 0);
         if (len > 0) {
             stream->loop->offload.stats.loop_bytes += (size_t)len;
@@ -332,6 +339,31 @@ void stream_send(struct stream *stream, struct chain *chain)
 size_t stream_queued(const struct stream *stream)
 {
     return stream->out.len + (stream->tls != NULL ? tls_unsent(stream->tls) : 0);
+}
+
+size_t stream_undelivered(const struct stream *stream)
+{
+    int in_kernel = 0;
+    ioctl(stream->fd, SIOCOUTQ, &in_kernel); /* fails only on a closed socket, which holds none */
+    return stream_queued(stream) + (size_t)in_kernel;
+}
+
+#ifndef SO_BUF_LOCK
+#define SO_BUF_LOCK 72
+#endif
+
+/* A smaller SO_RCVBUF would drop data within the advertised window, and the peer's retransmissions
+ * would back off for minutes. Kernels before Linux 5.15 refuse the option. */
+void stream_freeze_input(struct stream *stream, bool on)
+{
+    enum { RCVBUF_LOCK = 2 };
+    int locks = on ? RCVBUF_LOCK : 0;
+    setsockopt(stream->fd, SOL_SOCKET, SO_BUF_LOCK, &locks, sizeof locks);
+}
+
+void stream_limit_unsent(struct stream *stream, uint32_t bytes)
+{
+    setsockopt(stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 }
 
 void stream_drop_sent(struct stream *stream, size_t len)
@@ -472,6 +504,9 @@ static void stream_flush(struct loop_task *task)
         return;
     }
     stream_update(stream);
+    if (stream->handler->sent != NULL) {
+        stream->handler->sent(stream);
+    }
     if (stream->above_high && stream_queued(stream) <= NET_LOW_WATER) {
         stream->above_high = false;
         if (stream->handler->drained != NULL) {

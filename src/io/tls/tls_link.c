@@ -90,14 +90,13 @@ BIO_METHOD *tls_link_bio(void)
 static uint8_t *plaintext_buffer_for(struct stream *stream, size_t *ret_len)
 {
     struct loop *loop = stream->loop;
-    uint8_t *room = stream->handler->room ? stream->handler->room(stream, ret_len) : NULL;
+    uint8_t *room = stream_room(stream, PLAIN_ROOM, ret_len);
     if (room != NULL) {
         return room;
     }
     if (loop->plain_buffer == NULL) {
         loop->plain_buffer = mem_alloc(PLAIN_ROOM);
     }
-    *ret_len = PLAIN_ROOM;
     return loop->plain_buffer;
 }
 
@@ -133,6 +132,9 @@ static void link_deliver(struct stream *stream)
     while (link->more && stream->state == STREAM_OPEN && !stream->paused) {
         size_t room_len, len;
         uint8_t *room = plaintext_buffer_for(stream, &room_len);
+        if (stream->paused) {
+            return;
+        }
         int error = link_read(link, room, room_len, &len);
         link->more = error == SSL_ERROR_NONE;
         if (len > 0) {

@@ -170,6 +170,7 @@ static void fetch_collect(struct fetch *fetch, struct fetch_entry *entry, int er
     }
     if (entry->read.batches.len > 0) {
         fetch->bytes += entry->read.batches.len;
+        response_claim_add(fetch->claim, entry->read.batches.len);
         entry->next = entry->read.next;
         fetch_add_to_response(fetch, entry);
         chain_append(&entry->batches, &entry->read.batches);
@@ -186,16 +187,37 @@ static void fetch_read_done(struct log_read *read, int error)
     entry->fetch = NULL;
     fetch->reading--;
     fetch->asked -= read->max_bytes;
-    fetch->replicas->fetching -= read->max_bytes;
+    response_memory_refund(&fetch->replicas->responses, entry->reserved);
+    if (error == 0 && read->is_remote &&
+        response_memory_is_overdrawn(&fetch->replicas->responses)) {
+        error = -EAGAIN;
+    }
     fetch_collect(fetch, entry, error);
     fetch_wake(fetch);
 }
 
-uint64_t fetch_bytes_max(const struct replicas *r, uint64_t max_bytes)
+/* Reads an entry while there is no memory for the fetch: only records that are in the
+ * tail and fit into a small response. A response that is larger already is sent as it is. */
+static void fetch_read_small(struct fetch *fetch, struct fetch_entry *entry, uint64_t own)
 {
-    enum { LITTLE = 256 * 1024 };
-    bool is_scarce = r->memory_max > 0 && stores_held(r->stores) + r->fetching >= r->memory_max;
-    return is_scarce ? min_u64(max_bytes, LITTLE) : max_bytes;
+    struct log *log = entry->watch.partition->log;
+    struct log_read *read = &entry->read;
+    uint64_t used = fetch->bytes + fetch->asked, most = min_u64(fetch->max_bytes, RESPONSE_SMALL);
+    if (used > most) {
+        fetch->full = true;
+        return;
+    }
+    read->max_bytes = min_u64(most - used, own);
+    read->at_least_one = false;
+    if (entry->next >= max_i64(log_memory_start(log), log_local_start(log))) {
+        int error = log_read(log, read);
+        check(error != -EINPROGRESS);
+        if (error != 0 || read->batches.len > 0) {
+            fetch_collect(fetch, entry, error);
+            return;
+        }
+    }
+    fetch->starved = true;
 }
 
 /* Reads as much of one entry as the limits leave. Returns false if it has nothing new. */
@@ -206,25 +228,31 @@ static bool read_entry(struct fetch *fetch, struct fetch_entry *entry)
         return true;
     }
     int64_t below = partition_visible_end(p, fetch->committed);
+    if (entry->next >= below) {
+        return false;
+    }
     uint64_t used = fetch->bytes + fetch->asked;
-    uint64_t most = fetch_bytes_max(fetch->replicas, fetch->max_bytes);
+    uint64_t allowed = response_claim_room(fetch->claim);
+    uint64_t most = min_u64(allowed, fetch->max_bytes);
     uint64_t room = used < most ? most - used : 0;
     uint64_t had = entry->batches.len;
     uint64_t own = had < entry->max_bytes ? entry->max_bytes - had : 0;
     bool first = used == 0;
 
-    if (entry->next >= below) {
-        return false;
-    }
     if (had == 0) {
         entry->forgotten = partition_aborted_forgotten(p);
     }
-    if ((room == 0 || own == 0) && !first) {
-        fetch->full = fetch->full || most < fetch->max_bytes; /* no waiting for more */
-        return true;
-    }
     entry->read.offset = entry->next;
     entry->read.below = below;
+    if (allowed == 0) {
+        fetch_read_small(fetch, entry, own);
+        return true;
+    }
+    if ((room == 0 || own == 0) && !first) {
+        fetch->full =
+            fetch->full || (room == 0 && most < fetch->max_bytes); /* no waiting for more */
+        return true;
+    }
     entry->read.max_bytes = min_u64(room, own);
     entry->read.at_least_one = first;
     entry->read.want_records = true;
@@ -234,7 +262,8 @@ static bool read_entry(struct fetch *fetch, struct fetch_entry *entry)
         entry->fetch = fetch;
         fetch->reading++;
         fetch->asked += entry->read.max_bytes;
-        fetch->replicas->fetching += entry->read.max_bytes;
+        entry->reserved = response_memory_reserve(&fetch->replicas->responses, &entry->read,
+                                                  p->topic->config.max_message_bytes);
         return true;
     }
     fetch_collect(fetch, entry, error);
@@ -276,12 +305,15 @@ static bool fetch_scan(struct fetch *fetch)
 
 static bool is_enough(const struct fetch *fetch)
 {
-    return fetch->bytes >= fetch->min_bytes || fetch->any_error || fetch->expired ||
-           (fetch->full && fetch->bytes > 0);
+    return fetch->any_error || fetch->expired ||
+           (!fetch->starved && (fetch->bytes >= fetch->min_bytes || fetch->wait_ns == 0 ||
+                                (fetch->full && fetch->bytes > 0)));
 }
 
 static void fetch_end_or_wait(struct fetch *fetch)
 {
+    response_claim_end_turn(fetch->claim);
+    response_claim_detach(fetch->claim);
     if (fetch->reading > 0) {
         return;
     }
@@ -290,8 +322,14 @@ static void fetch_end_or_wait(struct fetch *fetch)
         timer_cancel(&fetch->timer);
         loop_task_cancel(&fetch->look);
         fetch->done(fetch);
-    } else if (!timer_is_set(&fetch->timer)) {
-        timer_set_in(&fetch->timer, fetch->wait_ns);
+        return;
+    }
+    if (fetch->starved) {
+        response_claim_wait(fetch->claim, &fetch->look);
+    }
+    if (!timer_is_set(&fetch->timer)) {
+        timer_set_in(&fetch->timer, fetch->starved ? max_u64(fetch->wait_ns, RESPONSE_WAIT_MIN_NS)
+                                                   : fetch->wait_ns);
     }
 }
 
@@ -303,7 +341,12 @@ static void fetch_check(struct loop_task *task)
         fetch->rescan = true;
         return;
     }
-    if (!fetch->looked || (fetch->reading == 0 && !is_enough(fetch))) {
+    /* A fetch whose turn has come uses it, even if its wait has just ended. */
+    if (!fetch->looked || (fetch->reading == 0 && (fetch->starved || !is_enough(fetch)))) {
+        if (fetch->starved) {
+            fetch->starved = false;
+            response_claim_detach(fetch->claim); /* no turn may begin in the middle of a scan */
+        }
         fetch->looked = true;
         fetch->scan = list_first(&fetch->session->dirty);
         fetch->last = list_last(&fetch->session->dirty);
@@ -341,6 +384,9 @@ void fetch_answer_now(struct fetch *fetch)
 
 void fetch_abandon(struct fetch *fetch)
 {
+    response_claim_detach(fetch->claim);
+    fetch->claim = NULL;
+    fetch->starved = false;
     fetch->looked = true;
     fetch->scan = NULL;
     loop_task_cancel(&fetch->resume);
@@ -366,7 +412,6 @@ void fetch_prepare(struct fetch *fetch)
 void fetch_start(struct fetch *fetch)
 {
     fetch->phase = FETCH_READING;
-    fetch->expired = fetch->expired || fetch->wait_ns == 0;
     fetch_wake(fetch);
 }
 

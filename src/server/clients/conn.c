@@ -4,7 +4,7 @@
  * loop's buffer (conn_request.c). The advance step sends the replies that are ready, and resumes
  * reading.
  *
- * What can go wrong: a frame that is too large, or incomplete for too long, closes the connection.
+ * What can go wrong: a frame that is too large, or whose sender goes silent, closes the connection.
  * A frame for which there is no memory pauses it (memory.c). Bytes that arrive during a pause are
  * stashed. */
 #include "conn.h"
@@ -26,9 +26,9 @@ void conn_pause(struct conn *conn, unsigned why)
     conn->paused |= why;
 }
 
-/* Reading resumes in the advance step, after the stash. */
-static void conn_resume(struct conn *conn, unsigned why)
+void conn_resume(struct conn *conn, unsigned why)
 {
+    conn->active_ns = loop_now_ns(conn->server->loop);
     conn->paused &= ~why;
     loop_defer(conn->server->loop, LOOP_ADVANCE, &conn->advance);
 }
@@ -57,12 +57,6 @@ void conn_close_bad_frame(struct conn *conn, const char *what, const struct requ
     conn_abort(conn);
 }
 
-void conn_resume_memory(struct conn *conn)
-{
-    list_remove(&conn->waiting);
-    conn_resume(conn, PAUSE_MEMORY);
-}
-
 void conn_stop(struct conn *conn)
 {
     conn_pause(conn, PAUSE_CLOSING);
@@ -89,11 +83,16 @@ static uint64_t conn_idle_deadline(const struct conn *conn)
                                                 : conn->since_ns + LOGIN_TIMEOUT_S * NS_PER_S;
 }
 
+static uint64_t conn_frame_deadline(const struct conn *conn)
+{
+    return max_u64(conn->active_ns, conn->probed_ns) + conn->server->limits.frame_ns;
+}
+
 static void conn_set_timer(struct conn *conn)
 {
     uint64_t idle_at = conn_idle_deadline(conn);
     bool in_frame = framing_in_frame(&conn->framing);
-    timer_set_at(&conn->timer, in_frame ? min_u64(conn->frame_deadline_ns, idle_at) : idle_at);
+    timer_set_at(&conn->timer, in_frame ? min_u64(conn_frame_deadline(conn), idle_at) : idle_at);
 }
 
 static void conn_timed_out(struct timer *timer)
@@ -102,18 +101,20 @@ static void conn_timed_out(struct timer *timer)
     struct server *server = conn->server;
     uint64_t now = loop_now_ns(server->loop);
     bool in_frame = framing_in_frame(&conn->framing);
+    bool is_busy = conn->n_requests > 0 ||
+                   ((conn->paused & PAUSE_MEMORY) != 0 && login_is_done(&conn->client.login));
 
     if ((conn->paused & PAUSE_MUTED) != 0) {
         conn_unmute(conn);
     } else if (conn_is_on_probation(conn) && now >= conn_idle_deadline(conn)) {
         server_refuse_reserved(server, conn);
-    } else if (in_frame && now >= conn->frame_deadline_ns && (conn->paused & PAUSE_MEMORY) == 0) {
+    } else if (in_frame && now >= conn_frame_deadline(conn) && conn->paused == 0) {
         server->counters.slow_closed_total++;
         conn_abort(conn);
-    } else if (conn->n_requests == 0 && now >= conn_idle_deadline(conn)) {
+    } else if (!is_busy && now >= conn_idle_deadline(conn)) {
         server->counters.idle_closed_total++;
         conn_abort(conn);
-    } else if (conn->n_requests > 0 || (conn->paused & PAUSE_MEMORY) != 0) {
+    } else if (is_busy || (in_frame && conn->paused != 0)) {
         timer_set_in(&conn->timer, server->limits.frame_ns);
     } else {
         conn_set_timer(conn);
@@ -139,7 +140,6 @@ void conn_close_after(struct conn *conn, uint64_t ns)
 
 void conn_unmute(struct conn *conn)
 {
-    uint64_t now = loop_now_ns(conn->server->loop);
     if ((conn->paused & PAUSE_MUTED) == 0) {
         return;
     }
@@ -148,25 +148,11 @@ void conn_unmute(struct conn *conn)
         return;
     }
     conn->muted_until_ns = 0;
-    conn->active_ns = now;
-    conn->frame_deadline_ns = max_u64(conn->frame_deadline_ns, now + conn->server->limits.frame_ns);
-    conn_set_timer(conn);
     conn_resume(conn, PAUSE_MUTED);
+    conn_set_timer(conn);
 }
 
 /* ---- frames -----------------------------------------------------------------------------------*/
-
-/* Returns the buffer of the frame that was being collected, or NULL. */
-static struct blob *conn_finish_frame(struct conn *conn)
-{
-    size_t capacity = framing_capacity(&conn->framing);
-    struct blob *blob = framing_finish(&conn->framing);
-    list_remove(&conn->partial);
-    if (blob != NULL) {
-        server_release_partial(conn->server, capacity);
-    }
-    return blob;
-}
 
 static void conn_take_collected(struct conn *conn)
 {
@@ -174,33 +160,6 @@ static void conn_take_collected(struct conn *conn)
     struct blob *blob = conn_finish_frame(conn);
     conn_take_frame(conn, bytes_of(blob->data, len), len > SMALL_FRAME ? blob : NULL);
     blob_unref(blob);
-}
-
-/* Makes room for `len` more bytes of the frame. Returns false if the connection has to wait. */
-static bool conn_grow_frame(struct conn *conn, size_t len)
-{
-    size_t growth = framing_growth(&conn->framing, len);
-    if (!server_reserve_partial(conn->server, conn, growth)) {
-        conn_pause(conn, PAUSE_MEMORY);
-        return false;
-    }
-    framing_grow(&conn->framing, growth);
-    return true;
-}
-
-static void conn_note_progress(struct conn *conn)
-{
-    conn->progress_ns = loop_now_ns(conn->server->loop);
-    list_remove(&conn->partial);
-    list_push_back(&conn->server->partials, &conn->partial);
-}
-
-/* Sets the deadline of the frame that has just begun; its length is 0 while that is unknown. */
-static void conn_start_frame(struct conn *conn)
-{
-    conn->frame_deadline_ns = loop_now_ns(conn->server->loop) + conn->server->limits.frame_ns +
-                              conn->framing.len / KIB(64) * NS_PER_S;
-    conn_set_timer(conn);
 }
 
 static void conn_refuse_frame(struct conn *conn)
@@ -230,7 +189,7 @@ static size_t conn_take(struct conn *conn, struct bytes in)
             conn_take_frame(conn, frame, NULL);
             break;
         case FRAMING_STARTED:
-            conn_start_frame(conn);
+            conn_set_timer(conn);
             break;
         case FRAMING_COMPLETE:
             conn_take_collected(conn);
@@ -239,10 +198,8 @@ static size_t conn_take(struct conn *conn, struct bytes in)
             conn_grow_frame(conn, rest.len);
             break;
         case FRAMING_DRAINED:
-            if (conn->framing.blob != NULL) {
-                conn_note_progress(conn);
-            } else if (!was_in_frame) {
-                conn_start_frame(conn);
+            if (!was_in_frame) {
+                conn_set_timer(conn);
             }
             break;
         case FRAMING_TOO_LARGE:
@@ -259,7 +216,7 @@ static void conn_take_stash(struct conn *conn)
 {
     size_t taken = conn_take(conn, buf_bytes(&conn->stash));
     if (taken == conn->stash.len) {
-        server_memory_sub(conn->server, conn->stash.cap);
+        server_loose_sub(conn->server, conn->stash.cap);
         buf_release(&conn->stash);
     } else if (taken > 0) {
         memmove(conn->stash.data, conn->stash.data + taken, conn->stash.len - taken);
@@ -300,8 +257,6 @@ static void conn_received(struct stream *stream, struct bytes data)
     if (framing->blob != NULL && data.data == framing->blob->data + framing->have) {
         if (framing_commit(framing, data.len)) {
             conn_take_collected(conn);
-        } else {
-            conn_note_progress(conn);
         }
         return;
     }
@@ -309,23 +264,49 @@ static void conn_received(struct stream *stream, struct bytes data)
     if (taken < data.len && (conn->paused & PAUSE_CLOSING) == 0) {
         size_t before = conn->stash.cap;
         buf_put(&conn->stash, data.data + taken, data.len - taken);
-        server_memory_add(conn->server, conn->stash.cap - before);
+        server_loose_add(conn->server, conn->stash.cap - before);
     }
 }
 
-/* Large frames are read straight into their buffer. */
+/* Large frames are read straight into their buffer, and all frames while memory is scarce. */
 static uint8_t *conn_read_space(struct stream *stream, size_t *ret_len)
 {
     struct conn *conn = stream_owner(stream);
     struct framing *framing = &conn->framing;
-    if (framing->blob == NULL || framing->len <= SMALL_FRAME) {
+    if (conn->has_input_limit) {
+        conn_limit_input(conn);
+    }
+    if ((framing->blob == NULL || framing->len <= SMALL_FRAME) &&
+        !server_memory_is_scarce(conn->server)) {
         return NULL;
     }
-    if (framing->have == framing->blob->len && !conn_grow_frame(conn, 1)) {
-        return NULL; /* paused; bytes that still arrive go to the stash */
+    if (framing->blob == NULL) {
+        if (conn->n_requests > 0 && server_memory_is_full(conn->server)) {
+            conn_pause(conn, PAUSE_ORDER); /* short frames need no admission */
+            server_watch_memory(conn->server);
+        }
+        *ret_len = FRAMING_BUFFER_MIN;
+        return NULL;
+    }
+    if (framing->have == framing->blob->len && !conn_grow_frame_or_wait(conn)) {
+        return NULL;
     }
     *ret_len = framing->blob->len - framing->have;
     return framing->blob->data + framing->have;
+}
+
+/* A buffer is freed only when all of it has been sent, so the charge stays until the end. */
+static void conn_sent(struct stream *stream)
+{
+    struct conn *conn = stream_owner(stream);
+    if (conn->output.bytes == 0) {
+        return;
+    }
+    conn->active_ns = loop_now_ns(conn->server->loop);
+    if (stream_queued(stream) == 0) {
+        response_claim_sub(&conn->client.claim, conn->output.bytes);
+        conn->output.bytes = 0;
+    }
 }
 
 static void conn_drained(struct stream *stream)
@@ -352,10 +333,10 @@ static void conn_closed(struct stream *stream, int error)
     diag_debug(server->diag, DIAG_SERVER, "connection ended error=%d", error);
     wrong_protocol_closed(conn, error);
     blob_unref(conn_finish_frame(conn));
-    server_memory_sub(server, conn->stash.cap);
+    server_loose_sub(server, conn->stash.cap);
     buf_release(&conn->stash);
     conn_abandon_requests(conn);
-    list_remove(&conn->waiting);
+    response_claim_release(&conn->client.claim);
     loop_task_cancel(&conn->advance);
     timer_cancel(&conn->timer);
     connections_remove(&server->api->connections, &conn->client, loop_now_ns(server->loop));
@@ -383,6 +364,7 @@ static const struct stream_handler CONN_HANDLER = {
     .opened = conn_opened,
     .room = conn_read_space,
     .data = conn_received,
+    .sent = conn_sent,
     .drained = conn_drained,
     .half_closed = conn_half_closed,
     .is_budgeted = true,
@@ -405,7 +387,7 @@ struct conn *conn_new(struct server *server, struct stream *stream, const char *
     list_init(&conn->unauthenticated);
     list_init(&conn->requests);
     list_init(&conn->waiting);
-    list_init(&conn->partial);
+    response_claim_init(&conn->client.claim, server->responses);
     loop_task_init(&conn->advance, conn_advance);
     timer_init(&conn->timer, server->loop, conn_timed_out);
     list_push_back(&server->conns, &conn->link);

@@ -21,9 +21,9 @@ enum { SMALL_FRAME = 64 * 1024 }; /* bytes: up to this a frame is copied to the 
 
 /* Why a connection is not read: any bit set means paused. */
 enum conn_pause {
-    PAUSE_ORDER = 1,   /* a request oldest_blocked for earlier ones, or too many are in flight */
+    PAUSE_ORDER = 1,   /* a request waits for earlier ones, or too many are in flight */
     PAUSE_OUTPUT = 2,  /* the client does not read its replies */
-    PAUSE_MEMORY = 4,  /* the memory for partial frames is used up */
+    PAUSE_MEMORY = 4,  /* a frame waits for admission (memory.c) */
     PAUSE_CLOSING = 8, /* the connection is being closed */
     PAUSE_MUTED = 16,  /* the client is above its quota */
 };
@@ -52,12 +52,13 @@ struct conn {
     bool half_closed;             /* the client has closed its side, and awaits no reply */
 
     struct framing framing;
-    struct list partial;  /* in server->partials while a frame is being collected */
-    uint64_t progress_ns; /* when that frame last got bytes */
-    uint64_t frame_deadline_ns;
-    struct list waiting; /* in server->waiting during PAUSE_MEMORY */
-    struct buf stash;    /* input that arrived during a pause */
-    unsigned paused;     /* set of enum conn_pause */
+    bool is_admitted;    /* the frame has memory for its whole length */
+    struct list waiting; /* in the frame's class during PAUSE_MEMORY */
+    uint64_t waiting_since_ns;
+    uint64_t probed_ns;   /* by when the client knows that its wait has ended */
+    bool has_input_limit; /* see conn_limit_input() */
+    struct buf stash;     /* input that arrived during a pause */
+    unsigned paused;      /* set of enum conn_pause */
 
     struct list requests; /* in flight, oldest first */
     unsigned n_requests;
@@ -65,9 +66,16 @@ struct conn {
     struct request *blocked;  /* the newest request, if it has not started */
     struct loop_task advance; /* queued when a request has finished or a pause may end */
 
+    struct {
+        size_t bytes;         /* the part of client.claim that is queued on the stream */
+        size_t undelivered;   /* stream_undelivered() at the last check */
+        uint64_t progress_ns; /* when that number last changed */
+        bool is_limited;      /* by stream_limit_unsent() */
+    } output;
+
     struct timer timer; /* the next deadline, or the end of PAUSE_MUTED */
     uint64_t since_ns;  /* when the connection was accepted */
-    uint64_t active_ns; /* when bytes last came or a reply went */
+    uint64_t active_ns; /* when bytes last came or went, or a pause ended */
     struct quota_client quota_client;
     uint64_t muted_until_ns;
     bool closes_when_unmuted;
@@ -95,6 +103,16 @@ enum wrong_protocol {
     WRONG_PROTOCOL_KINDS
 };
 
+enum { FRAME_CLASSES = 4 };
+
+/* The incomplete frames of one range of lengths. */
+struct frame_class {
+    uint64_t admitted_bytes;
+    uint64_t moved_ns;   /* when a waiting frame was last admitted */
+    struct list waiting; /* struct conn */
+    unsigned n_stalls;   /* see conn_pass_to_newest() */
+};
+
 struct server {
     struct loop *loop;
     struct diag *diag;
@@ -112,16 +130,19 @@ struct server {
     uint64_t seed;
     struct arena_spares spares; /* for requests */
 
-    uint64_t partial_bytes; /* of partial frames; a part of counters.memory_bytes */
-    struct list partials;   /* struct conn with a partial frame, oldest progress first */
-    struct list waiting;    /* struct conn that need memory for a partial frame, oldest first */
-    struct timer evict;     /* set while connections wait for memory */
+    uint64_t loose_bytes, admitted_bytes; /* parts of counters.memory_bytes: see memory.c */
+    struct frame_class classes[FRAME_CLASSES];
+    unsigned n_waiting;     /* in all classes */
+    struct loop_task admit; /* queued when a waiting frame may fit */
+    struct response_memory *responses;
+    struct timer memory_watch;  /* set while connections wait for memory */
+    uint64_t memory_checked_ns; /* when that timer last fired */
 
     struct token_buckets buckets;
     struct quota_use accept_rate; /* of max.connection.creation.rate */
     struct timer accept_timer;    /* set while listeners are paused */
 
-    struct diag_limit bad_frame_limit, refused_limit;
+    struct diag_limit bad_frame_limit, refused_limit, stall_limit, wait_limits[MEMORY_KINDS];
     struct diag_limit wrong_protocol_limits[WRONG_PROTOCOL_KINDS];
     struct timer stop_timer;
     bool stopping;
@@ -138,8 +159,8 @@ struct conn *conn_new(struct server *server, struct stream *stream, const char *
 /* Stops reading; `why` is an enum conn_pause. */
 void conn_pause(struct conn *conn, unsigned why);
 
-/* Ends PAUSE_MEMORY. */
-void conn_resume_memory(struct conn *conn);
+/* Ends a pause. Reading resumes in the advance step, after the stash. */
+void conn_resume(struct conn *conn, unsigned why);
 
 /* Closes the connection when its requests have been answered; cancels parked ones. */
 void conn_stop(struct conn *conn);
@@ -224,13 +245,50 @@ void wrong_protocol_closed(struct conn *conn, int error);
 void server_memory_add(struct server *server, uint64_t bytes);
 void server_memory_sub(struct server *server, uint64_t bytes);
 
-/* Counts the growth of a partial frame. Returns false if it does not fit: the connection is then
- * queued for conn_resume_memory(). */
-bool server_reserve_partial(struct server *server, struct conn *conn, uint64_t bytes);
-void server_release_partial(struct server *server, uint64_t bytes);
+/* Counts memory of loose input. */
+void server_loose_add(struct server *server, uint64_t bytes);
+void server_loose_sub(struct server *server, uint64_t bytes);
 
-/* The callback of server->evict. */
-void server_evict_stalled(struct timer *timer);
+/* Returns true if requests in flight have taken all the memory. */
+bool server_memory_is_full(const struct server *server);
+
+/* Returns true if there may be no memory to keep the bytes of a large read. */
+static inline bool server_memory_is_scarce(const struct server *server)
+{
+    return server->loose_bytes >= server->limits.memory_bytes / 4 ||
+           server->counters.memory_bytes >= server->limits.memory_bytes;
+}
+
+/* Makes room in the frame's buffer for `len` bytes that have been read already. */
+void conn_grow_frame(struct conn *conn, size_t len);
+
+/* Makes room for the next read. Returns false if the connection has paused to wait for memory. */
+bool conn_grow_frame_or_wait(struct conn *conn);
+
+/* While many connections wait, limits the receive buffer of the socket, because the
+ * kernel would buffer megabytes for each of them. Otherwise lifts that limit. */
+void conn_limit_input(struct conn *conn);
+
+/* Returns the class of the connection's incomplete frame. */
+struct frame_class *memory_class_of(const struct conn *conn);
+
+/* Ends the frame, complete or not, and any wait. Returns the frame's buffer, or NULL. */
+struct blob *conn_finish_frame(struct conn *conn);
+
+/* Call when an admitted frame has stalled. Clients often stall together, and each of them would
+ * delay the whole queue, so every second stall lets the newest waiting frame go first. */
+void conn_pass_to_newest(const struct conn *conn);
+
+/* The callback of server->admit. */
+void server_admit_waiting(struct loop_task *task);
+
+/* ---- memory_watch.c ---------------------------------------------------------------------------*/
+
+/* Sets server->memory_watch, unless it is set. */
+void server_watch_memory(struct server *server);
+
+/* The callback of server->memory_watch. */
+void server_check_memory(struct timer *timer);
 
 /* ---- accept.c ---------------------------------------------------------------------------------*/
 

@@ -17,6 +17,9 @@
 /* Bytes of arena memory above which a job does the work instead of the loop. */
 enum { DECODED_ON_LOOP = 64 * 1024, ENCODED_ON_LOOP = 256 * 1024 };
 
+/* The bytes of a response that may wait in the kernel while fetches wait for memory. */
+enum { UNSENT_WHILE_CROWDED = 64 * 1024 };
+
 /* Arena blocks that are kept for later requests. AddressSanitizer has to see every free. */
 #ifndef __has_feature
 #define __has_feature(feature) 0
@@ -146,6 +149,7 @@ void conn_unblock_requests(struct conn *conn)
     if ((conn->paused & PAUSE_ORDER) != 0 && conn->blocked == NULL &&
         conn->n_requests < conn_pipeline_max(conn)) {
         conn->paused &= ~(unsigned)PAUSE_ORDER;
+        conn->active_ns = loop_now_ns(conn->server->loop);
     }
 }
 
@@ -358,6 +362,34 @@ static enum request_outcome conn_take_replies(struct conn *conn, struct chain *o
     return outcome;
 }
 
+/* Charges the connection for its send queue, in place of the records that a fetch has collected. A
+ * fetch runs only at the head of the queue, so none is running when a reply has just been sent. */
+static void conn_charge_output(struct conn *conn, size_t queued)
+{
+    struct response_claim *claim = &conn->client.claim;
+    check(claim->wake == NULL);
+    response_claim_end_turn(claim);
+    response_claim_sub(claim, claim->bytes);
+    conn->output.bytes = 0;
+    if (queued <= RESPONSE_SMALL) {
+        return;
+    }
+    conn->output.bytes = queued;
+    conn->output.undelivered = 0;
+    response_claim_add(claim, queued);
+    bool is_crowded = !list_empty(&claim->memory->queue);
+    if (is_crowded != conn->output.is_limited) {
+        stream_limit_unsent(conn->stream, is_crowded ? UNSENT_WHILE_CROWDED : 0);
+        conn->output.is_limited = is_crowded;
+    }
+    if (claim->memory->used > claim->memory->max) {
+        server_watch_memory(conn->server);
+    }
+    if (queued > NET_HIGH_WATER) {
+        conn_pause(conn, PAUSE_OUTPUT);
+    }
+}
+
 bool conn_send_replies(struct conn *conn)
 {
     struct chain out = { 0 }; /* one for all: small replies share their memory and their iovec */
@@ -365,8 +397,9 @@ bool conn_send_replies(struct conn *conn)
     if (out.len > 0) {
         conn->server->counters.bytes_out += out.len;
         stream_send(conn->stream, &out);
-        if (stream_queued(conn->stream) > NET_HIGH_WATER) {
-            conn_pause(conn, PAUSE_OUTPUT);
+        size_t queued = stream_queued(conn->stream);
+        if (queued > RESPONSE_SMALL || conn->client.claim.bytes > 0) {
+            conn_charge_output(conn, queued);
         }
     }
     if (outcome == REQUEST_CLOSE) {

@@ -47,7 +47,7 @@ enum framing_event framing_next(struct framing *framing, struct bytes *in, uint6
  * brings 256 KiB is not copied again. */
 size_t framing_growth(const struct framing *framing, size_t len)
 {
-    uint64_t wanted = max_u64(KIB(4), 8 * ((uint64_t)framing->have + len));
+    uint64_t wanted = max_u64(FRAMING_BUFFER_MIN, 8 * ((uint64_t)framing->have + len));
     return min_u64(wanted, framing->len) - framing_capacity(framing);
 }
 

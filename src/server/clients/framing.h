@@ -1,13 +1,15 @@
 /* Framing: cuts a stream of bytes into frames, each behind its 32-bit length.
  *
  * A frame that arrives whole is returned as a view of the input. Any other is collected in a buffer
- * that grows with the bytes received, never with the length announced; the caller decides whether
- * there is memory for that. Framing knows no connection, loop or clock. */
+ * that the caller grows, as far as there is memory for it.
+ * Framing knows no connection, loop or clock. */
 #ifndef CHRONIK_SRC_SERVER_CLIENTS_FRAMING_H
 #define CHRONIK_SRC_SERVER_CLIENTS_FRAMING_H
 
 #include <chronik/base/blob.h>
 #include <chronik/wire/frame.h>
+
+enum { FRAMING_BUFFER_MIN = 4096 }; /* bytes, unless the frame is shorter */
 
 /* Begins zeroed. */
 struct framing {

@@ -1,31 +1,108 @@
 /* The memory of requests (queued.max.request.bytes).
  *
- * Complete frames may use all of it, partial ones three quarters, so that clients which never
- * finish a frame cannot starve the others. A connection whose partial frame does not fit
- * oldest_blocked in line. While any oldest_blocked, connections whose frame has stalled for five
- * seconds are closed. Waiting connections are spared, unless every partial frame oldest_blocked:
- * then the oldest one is closed. */
+ * A frame is admitted when it gets a buffer for its whole length. An admitted frame needs nothing
+ * more to complete. Admitted frames and requests in flight share three quarters of the memory.
+ *
+ * The last quarter is for loose input: stashes, and the beginnings of frames, whose buffers grow
+ * with the bytes received. Admission never depends on loose input, which is all that a waiting
+ * connection holds, so waiting connections cannot block each other. While memory is scarce, sockets
+ * are read in pieces of FRAMING_BUFFER_MIN, which each connection may hold beyond the limit.
+ *
+ * Frames wait for admission in one FIFO queue for each size class. Each class may have one admitted
+ * frame beyond the limit, so a frame of any size completes, and no class starves another.
+ * memory_watch.c closes the connections that hold memory and have stalled. */
 #include "conn.h"
 
-enum { STALL_S = 5 };
-
-/* One frame always fits, however large: otherwise it would wait for ever. */
-static bool memory_partial_fits(const struct server *server, const struct conn *conn,
-                                uint64_t bytes)
+struct frame_class *memory_class_of(const struct conn *conn)
 {
-    uint64_t limit = server->limits.memory_bytes;
-    return server->partial_bytes == framing_capacity(&conn->framing) ||
-           (server->partial_bytes + bytes <= limit / 4 * 3 &&
-            server->counters.memory_bytes + bytes <= limit);
+    static const uint32_t LEN_MAX[FRAME_CLASSES] = { SMALL_FRAME, 512 << 10, 2 << 20, UINT32_MAX };
+    unsigned i = 0;
+    while (conn->framing.len > LEN_MAX[i]) {
+        i++;
+    }
+    return &conn->server->classes[i];
 }
 
-static void memory_wake_waiter(struct server *server)
+/* A huge frame counts as half of the memory at most, so that smaller frames run in parallel. */
+static bool memory_admits(const struct conn *conn)
 {
-    struct list *first = list_first(&server->waiting);
-    struct conn *conn = first ? container_of(first, struct conn, waiting) : NULL;
-    if (conn != NULL && memory_partial_fits(server, conn, KIB(64))) {
-        conn_resume_memory(conn);
+    const struct server *server = conn->server;
+    const struct frame_class *class = memory_class_of(conn);
+    const struct frame_class *largest = &server->classes[FRAME_CLASSES - 1];
+    uint64_t limit = server->limits.memory_bytes;
+    uint64_t used = server->counters.memory_bytes - server->loose_bytes;
+    if (class->admitted_bytes == 0) {
+        return !server_memory_is_full(server);
     }
+    if (class != largest && largest->admitted_bytes > limit / 2) {
+        used -= largest->admitted_bytes - limit / 2;
+    }
+    return used + conn->framing.len <= limit / 4 * 3;
+}
+
+static void memory_admit(struct conn *conn)
+{
+    struct server *server = conn->server;
+    struct framing *framing = &conn->framing;
+    size_t capacity = framing_capacity(framing);
+    check(!conn->is_admitted && capacity <= server->loose_bytes);
+    conn->is_admitted = true;
+    server->loose_bytes -= capacity;
+    server->admitted_bytes += framing->len;
+    memory_class_of(conn)->admitted_bytes += framing->len;
+    server_memory_add(server, framing->len - capacity);
+    framing_grow(framing, framing->len - capacity);
+}
+
+void conn_limit_input(struct conn *conn)
+{
+    const struct server *server = conn->server;
+    bool is_crowded = server->n_waiting > server->limits.memory_bytes / MIB(1);
+    if (is_crowded != conn->has_input_limit) {
+        stream_freeze_input(conn->stream, is_crowded);
+        conn->has_input_limit = is_crowded;
+    }
+}
+
+/* If the packet that reopens the TCP window is lost, the client cannot send before its next window
+ * probe. The interval of these probes has grown with the wait. */
+static void memory_end_wait(struct conn *conn)
+{
+    enum { PROBE_INTERVAL_MAX_S = 120 };
+    uint64_t now = loop_now_ns(conn->server->loop);
+    conn->probed_ns = now + min_u64(now - conn->waiting_since_ns, PROBE_INTERVAL_MAX_S * NS_PER_S);
+    check(conn->server->n_waiting > 0);
+    list_remove(&conn->waiting);
+    conn->server->n_waiting--;
+}
+
+void server_admit_waiting(struct loop_task *task)
+{
+    enum { ADMIT_UNITS = 4 }; /* for loop_spend() */
+    struct server *server = container_of(task, struct server, admit);
+    for (unsigned i = 0; i < FRAME_CLASSES; i++) {
+        list_each (it, &server->classes[i].waiting) {
+            struct conn *conn = container_of(it, struct conn, waiting);
+            if (!memory_admits(conn)) {
+                break;
+            }
+            memory_end_wait(conn);
+            memory_admit(conn);
+            server->classes[i].moved_ns = loop_now_ns(server->loop);
+            conn_resume(conn, PAUSE_MEMORY);
+            if (!loop_spend(server->loop, ADMIT_UNITS)) {
+                loop_defer(server->loop, LOOP_NEXT, task);
+                break;
+            }
+        }
+    }
+}
+
+/* Small requests that are parked must not exhaust a tiny limit. */
+bool server_memory_is_full(const struct server *server)
+{
+    return server->counters.memory_bytes - server->loose_bytes - server->admitted_bytes >=
+           max_u64(server->limits.memory_bytes, MIB(1));
 }
 
 void server_memory_add(struct server *server, uint64_t bytes)
@@ -37,60 +114,102 @@ void server_memory_sub(struct server *server, uint64_t bytes)
 {
     check(bytes <= server->counters.memory_bytes);
     server->counters.memory_bytes -= bytes;
-    memory_wake_waiter(server);
+    if (server->n_waiting > 0) {
+        loop_defer(server->loop, LOOP_ADVANCE, &server->admit);
+    }
 }
 
-bool server_reserve_partial(struct server *server, struct conn *conn, uint64_t bytes)
+void server_loose_add(struct server *server, uint64_t bytes)
 {
-    if (memory_partial_fits(server, conn, bytes)) {
-        server->partial_bytes += bytes;
-        server_memory_add(server, bytes);
+    server->loose_bytes += bytes;
+    server->counters.memory_bytes += bytes;
+}
+
+void server_loose_sub(struct server *server, uint64_t bytes)
+{
+    check(bytes <= server->loose_bytes);
+    server->loose_bytes -= bytes;
+    server->counters.memory_bytes -= bytes;
+}
+
+/* Returns false if there is no memory for the buffer's next size. */
+static bool memory_try_grow(struct conn *conn, size_t len)
+{
+    struct server *server = conn->server;
+    struct framing *framing = &conn->framing;
+    size_t growth = framing_growth(framing, len);
+    if (!list_empty(&memory_class_of(conn)->waiting)) {
+        return false;
+    }
+    if (framing_capacity(framing) + growth < framing->len &&
+        server->loose_bytes + growth <= server->limits.memory_bytes / 4) {
+        server_loose_add(server, growth);
+        framing_grow(framing, growth);
         return true;
     }
-    if (list_empty(&conn->waiting)) {
-        list_push_back(&server->waiting, &conn->waiting);
-        timer_set_in(&server->evict, NS_PER_S);
+    if (framing->have + len < min_u64(FRAMING_BUFFER_MIN, framing->len / 8) ||
+        !memory_admits(conn)) { /* an announcement alone reserves nothing */
+        return false;
     }
+    memory_admit(conn);
+    return true;
+}
+
+void conn_grow_frame(struct conn *conn, size_t len)
+{
+    struct framing *framing = &conn->framing;
+    if (!memory_try_grow(conn, len)) {
+        size_t needed = min_u64(max_u64(framing->have + len, FRAMING_BUFFER_MIN), framing->len);
+        size_t growth = needed - framing_capacity(framing);
+        server_loose_add(conn->server, growth);
+        framing_grow(framing, growth);
+    }
+}
+
+bool conn_grow_frame_or_wait(struct conn *conn)
+{
+    struct server *server = conn->server;
+    check(list_empty(&conn->waiting));
+    if (memory_try_grow(conn, 1)) {
+        return true;
+    }
+    list_push_back(&memory_class_of(conn)->waiting, &conn->waiting);
+    conn->waiting_since_ns = loop_now_ns(server->loop);
+    server->n_waiting++;
+    server->counters.memory_waits_total++;
+    conn_pause(conn, PAUSE_MEMORY);
+    conn_limit_input(conn);
+    server_watch_memory(server);
     return false;
 }
 
-void server_release_partial(struct server *server, uint64_t bytes)
+struct blob *conn_finish_frame(struct conn *conn)
 {
-    check(bytes <= server->partial_bytes);
-    server->partial_bytes -= bytes;
-    server_memory_sub(server, bytes);
+    struct server *server = conn->server;
+    size_t capacity = framing_capacity(&conn->framing);
+    if (conn->is_admitted) {
+        struct frame_class *class = memory_class_of(conn);
+        check(capacity == conn->framing.len && capacity <= class->admitted_bytes);
+        conn->is_admitted = false;
+        class->admitted_bytes -= capacity;
+        server->admitted_bytes -= capacity;
+        server_memory_sub(server, capacity);
+    } else {
+        server_loose_sub(server, capacity);
+    }
+    if (!list_empty(&conn->waiting)) {
+        memory_end_wait(conn);
+        loop_defer(server->loop, LOOP_ADVANCE, &server->admit);
+    }
+    return framing_finish(&conn->framing);
 }
 
-static void memory_evict(struct server *server, struct conn *conn)
+void conn_pass_to_newest(const struct conn *conn)
 {
-    server->counters.slow_closed_total++;
-    conn_abort(conn);
-}
-
-void server_evict_stalled(struct timer *timer)
-{
-    struct server *server = container_of(timer, struct server, evict);
-    uint64_t now = loop_now_ns(server->loop);
-    struct conn *oldest_blocked = NULL;
-    bool all_blocked = true;
-
-    list_each (it, &server->partials) {
-        struct conn *conn = container_of(it, struct conn, partial);
-        bool is_stalled = conn->progress_ns + STALL_S * NS_PER_S <= now;
-        if ((conn->paused & PAUSE_MEMORY) == 0) {
-            all_blocked = false;
-            if (is_stalled) {
-                memory_evict(server, conn);
-            }
-        } else if (is_stalled && oldest_blocked == NULL) {
-            oldest_blocked = conn;
-        }
-    }
-    if (all_blocked && oldest_blocked != NULL) {
-        memory_evict(server, oldest_blocked);
-    }
-    memory_wake_waiter(server); /* the last waiter may have needed more than was free */
-    if (!list_empty(&server->waiting)) {
-        timer_set_in(timer, NS_PER_S);
+    struct frame_class *class = memory_class_of(conn);
+    struct list *newest = list_last(&class->waiting);
+    if (newest != NULL && class->n_stalls++ % 2 == 0) {
+        list_remove(newest);
+        list_push_front(&class->waiting, newest);
     }
 }

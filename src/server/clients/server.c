@@ -152,7 +152,7 @@ static void server_grace_expired(struct timer *timer)
 }
 
 struct server *server_new(struct loop *loop, struct diag *diag, struct api *api,
-                          const struct server_limits *limits)
+                          struct response_memory *responses, const struct server_limits *limits)
 {
     struct server *server = mem_zalloc(sizeof *server);
     server->loop = loop;
@@ -164,11 +164,15 @@ struct server *server_new(struct loop *loop, struct diag *diag, struct api *api,
     list_init(&server->conns);
     list_init(&server->unauthenticated);
     list_init(&server->deprioritized);
-    list_init(&server->partials);
-    list_init(&server->waiting);
+    for (unsigned i = 0; i < FRAME_CLASSES; i++) {
+        list_init(&server->classes[i].waiting);
+    }
+    loop_task_init(&server->admit, server_admit_waiting);
+    server->responses = responses;
+    responses->watch = &server->memory_watch;
     map_init(&server->ips);
     loop_random(loop, &server->seed, sizeof server->seed);
-    timer_init(&server->evict, loop, server_evict_stalled);
+    timer_init(&server->memory_watch, loop, server_check_memory);
     timer_init(&server->stop_timer, loop, server_grace_expired);
     timer_init(&server->accept_timer, loop, server_resume_accepting);
     token_buckets_init(&server->buckets, limits->quota_window_ns, server->seed);
@@ -203,7 +207,10 @@ void server_free(struct server *server)
         return;
     }
     check(list_empty(&server->conns));
-    timer_cancel(&server->evict);
+    check(server->loose_bytes == 0 && server->admitted_bytes == 0 && server->n_waiting == 0);
+    server->responses->watch = NULL;
+    loop_task_cancel(&server->admit);
+    timer_cancel(&server->memory_watch);
     timer_cancel(&server->stop_timer);
     timer_cancel(&server->accept_timer);
     while ((it = list_pop_front(&server->listeners)) != NULL) {

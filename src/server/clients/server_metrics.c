@@ -82,6 +82,33 @@ static void listener_metrics(struct server_listener *listener, struct metrics *m
     buf_release(&label);
 }
 
+static double server_read_seconds(const void *arg)
+{
+    return server_read_u64(arg) / NS_PER_S;
+}
+
+static void server_memory_metrics(struct server *server, struct metrics *metrics)
+{
+    static const char *const LABELS[MEMORY_KINDS] = { "kind=\"requests\"", "kind=\"responses\"" };
+    const uint64_t *totals[MEMORY_KINDS] = { &server->counters.memory_waits_total,
+                                             &server->responses->waits_total };
+    for (enum memory_kind kind = 0; kind < MEMORY_KINDS; kind++) {
+        const struct memory_wait *wait = &server->counters.waits[kind];
+        metrics_gauge(metrics, "chronikd_memory_waiting_connections",
+                      "Client connections that are waiting for memory.", LABELS[kind],
+                      server_read_u64, &wait->n_connections);
+        metrics_gauge(metrics, "chronikd_memory_wait_seconds",
+                      "The longest current wait of a client connection for memory.", LABELS[kind],
+                      server_read_seconds, &wait->longest_ns);
+        metrics_counter(metrics, "chronikd_memory_waits_total",
+                        "Times that a client connection had to wait for memory.", LABELS[kind],
+                        totals[kind]);
+    }
+    metrics_gauge(metrics, "chronikd_response_memory_bytes",
+                  "Memory of responses that are being read from the logs or sent.", "",
+                  server_read_u64, &server->responses->used);
+}
+
 void server_metrics(struct server *server, struct metrics *metrics)
 {
     const struct server_counters *c = &server->counters;
@@ -101,7 +128,7 @@ void server_metrics(struct server *server, struct metrics *metrics)
     metrics_counter(metrics, "chronikd_idle_connections_closed_total",
                     "Connections closed after connections.max.idle.ms.", "", &c->idle_closed_total);
     metrics_counter(metrics, "chronikd_slow_connections_closed_total",
-                    "Connections closed because a frame did not get complete in time.", "",
+                    "Connections closed because they went silent within a request or response.", "",
                     &c->slow_closed_total);
     metrics_counter(metrics, "chronikd_tls_handshakes_total",
                     "TLS handshakes of clients, by their result.", "result=\"opened\"",
@@ -109,6 +136,7 @@ void server_metrics(struct server *server, struct metrics *metrics)
     metrics_counter(metrics, "chronikd_tls_handshakes_total", "", "result=\"failed\"",
                     &c->tls_failed_total);
     metrics_collector(metrics, server_collect_quotas, server);
+    server_memory_metrics(server, metrics);
     metrics_counter(metrics, "chronikd_received_bytes_total", "Bytes of request frames.", "",
                     &c->bytes_in);
     metrics_counter(metrics, "chronikd_sent_bytes_total", "Bytes of response frames.", "",

@@ -223,9 +223,10 @@ static void cleaner_finish(struct cleaner *cleaner)
     if (cleaner->run->compaction.known > cleaner->run->dirty) {
         log->uncleanable = false;
     } else if (!cleaner->run->at_undecided_txn) {
-        cleaner_report_uncleanable(cleaner,
-                                   "a batch has more keys than the cleaner has memory for; "
-                                   "raise log.cleaner.dedupe.buffer.size");
+        cleaner_report_uncleanable(
+            cleaner,
+            "a batch has more keys than the cleaner has memory for; "
+            "raise log.cleaner.dedupe.buffer.size, and chronik.memory.bytes, which limits it");
     }
     if (log->compacted != cleaner->run->compaction.known) {
         log->compacted = cleaner->run->compaction.known;

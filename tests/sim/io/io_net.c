@@ -197,9 +197,12 @@ static void read_some(struct stream *stream)
             return;
         }
         uint8_t *room = stream->handler->room ? stream->handler->room(stream, &room_len) : NULL;
+        if (stream->paused) {
+            return;
+        }
         if (room == NULL) {
             room = buffer;
-            room_len = sizeof buffer;
+            room_len = stream->handler->is_budgeted ? room_len : sizeof buffer;
         } else if (!stream->transfer.has_waited && transfer_start(stream, room, room_len)) {
             return;
         }
@@ -260,6 +263,22 @@ size_t stream_queued(const struct stream *stream)
     return stream->out.len;
 }
 
+/* These streams have no kernel whose buffers could grow. */
+void stream_freeze_input(struct stream *stream, bool on)
+{
+    (void)stream, (void)on;
+}
+
+void stream_limit_unsent(struct stream *stream, uint32_t bytes)
+{
+    (void)stream, (void)bytes;
+}
+
+size_t stream_undelivered(const struct stream *stream)
+{
+    return stream_queued(stream);
+}
+
 static void drop_sent(struct chain *out, size_t len)
 {
     size_t i = 0;
@@ -307,6 +326,9 @@ static void flush(struct loop_task *task)
         stream->side->in_at = stream->side->in.len;
         stream_end(stream, 0, false);
         return;
+    }
+    if (stream->handler->sent != NULL) {
+        stream->handler->sent(stream);
     }
     if (stream->above_high && stream->out.len <= NET_LOW_WATER) {
         stream->above_high = false;

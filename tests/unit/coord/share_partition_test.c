@@ -290,6 +290,35 @@ static void a_response_refers_to_about_16_mib_of_reads(void **state)
     assert_int_equal(fetch(500, 1000), N - n);
 }
 
+static bool is_starved(struct replica_fixture *fx)
+{
+    (void)fx;
+    return fixture.request.starved;
+}
+
+static void no_record_is_acquired_before_there_is_memory_for_it(void **state)
+{
+    struct response_memory *memory = &fixture.fx.nodes[1].replicas.responses;
+    struct response_claim own, other;
+    (void)state;
+    put(1, 1, KIB(64));
+    memory->max = MIB(8);
+    response_claim_init(&own, memory);
+    response_claim_init(&other, memory);
+    response_claim_add(&other, memory->max);
+    const struct share_result *result = begin(10, 60000);
+    fixture.request.claim = &own;
+    share_request_run(&fixture.request);
+    run_until(&fixture.fx, is_starved);
+    assert_true(!fixture.is_done && result->n_acquired == 0);
+    response_claim_release(&other);
+    run_until(&fixture.fx, is_done);
+    assert_int_equal(result->n_acquired, 1);
+    assert_int_equal(memory->used, result->batches.len);
+    share_request_end(&fixture.request);
+    response_claim_release(&own);
+}
+
 static void ignore_produce(struct produce *produce)
 {
     (void)produce;
@@ -432,6 +461,7 @@ int main(void)
         FIXTURE_TEST(a_write_without_a_response_confirms_nothing_and_is_repeated),
         FIXTURE_TEST(records_are_withheld_if_the_lease_ends_while_they_wait),
         FIXTURE_TEST(a_response_refers_to_about_16_mib_of_reads),
+        FIXTURE_TEST(no_record_is_acquired_before_there_is_memory_for_it),
         FIXTURE_TEST(a_fetch_stops_skipping_when_its_wait_is_over),
         FIXTURE_TEST(acknowledging_among_many_runs_spends_the_budget),
         FIXTURE_TEST(reserved_memory_is_only_for_partitions_that_the_client_may_read),

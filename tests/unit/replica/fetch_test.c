@@ -258,28 +258,91 @@ static void nothing_of_a_topic_is_shown_as_of_one_that_has_its_name_since(void *
     end();
 }
 
-/* Slow clients hold what there is. It waits for all of it, and gets some at once. */
+static struct response_claim own, other;
+
+/* Another client holds `held` of 8 MiB. */
+static void begin_with_claims(unsigned n_batches, size_t value_len, uint64_t held)
+{
+    begin(1);
+    for (unsigned i = 0; i < n_batches; i++) {
+        put_batch(&fx, 1, 1, value_len);
+    }
+    partition_appended(partition_at(&fx, 1));
+    run_durable(&fx, 1);
+    fx.nodes[1].replicas.responses.max = MIB(8);
+    response_claim_init(&own, &fx.nodes[1].replicas.responses);
+    response_claim_init(&other, own.memory);
+    response_claim_add(&other, held);
+    start(0);
+    fetch.claim = &own;
+}
+
+static void end_with_claims(void)
+{
+    finish();
+    response_claim_release(&own);
+    response_claim_release(&other);
+    assert_int_equal(own.memory->used, 0);
+    end();
+}
+
+/* The fetch asks to wait for all records, and gets some of them at once. */
 static void a_reader_gets_little_while_memory_is_scarce(void **state)
 {
     enum { BATCHES = 40, VALUE = 15000 };
     (void)state;
-    begin(1);
-    for (unsigned i = 0; i < BATCHES; i++) {
-        put_batch(&fx, 1, 1, VALUE);
-    }
-    partition_appended(partition_at(&fx, 1));
-    run_durable(&fx, 1);
     for (unsigned scarce = 0; scarce < 2; scarce++) {
-        fx.nodes[1].replicas.memory_max = scarce;
-        start(0);
+        begin_with_claims(BATCHES, VALUE, scarce ? MIB(8) - 1 : 0);
         fetch.min_bytes = BATCHES * VALUE;
         run_until(&fx, is_done);
         assert_int_equal(fetch.bytes >= BATCHES * VALUE, !scarce);
         assert_in_range(fetch.bytes, VALUE, scarce ? 256 * 1024 : MIB(1));
-        finish();
+        end_with_claims();
     }
-    assert_int_equal(fx.nodes[1].replicas.fetching, 0);
-    end();
+}
+
+static void a_few_new_records_do_not_wait_for_memory(void **state)
+{
+    (void)state;
+    begin_with_claims(3, 100, MIB(8));
+    run_until(&fx, is_done);
+    assert_int_equal(entry->next, 3);
+    assert_int_equal(own.memory->waits_total, 0);
+    end_with_claims();
+}
+
+static bool is_starved(struct replica_fixture *b)
+{
+    (void)b;
+    return own.wake != NULL;
+}
+
+static void ignore_turn(struct loop_task *task)
+{
+    (void)task;
+}
+
+static void a_connection_keeps_its_place_when_its_fetch_times_out(void **state)
+{
+    struct loop_task other_turn;
+    (void)state;
+    begin_with_claims(1, 2 * RESPONSE_SMALL, MIB(8));
+    fetch.wait_ns = 0;
+    run_until(&fx, is_done);
+    assert_int_equal(fetch.bytes, 0);
+    finish();
+
+    loop_task_init(&other_turn, ignore_turn);
+    response_claim_wait(&other, &other_turn);
+    start(0);
+    fetch.claim = &own;
+    run_until(&fx, is_starved);
+    response_claim_sub(&other, 1);
+    run_until(&fx, is_done);
+    assert_int_equal(entry->next, 1);
+    assert_int_equal(other.granted, 0);
+    response_claim_detach(&other);
+    end_with_claims();
 }
 
 static void sessions_are_remembered_while_there_is_memory(void **state)
@@ -358,6 +421,8 @@ int main(void)
         cmocka_unit_test(a_reader_whose_log_was_replaced_is_told_where),
         cmocka_unit_test(nothing_of_a_topic_is_shown_as_of_one_that_has_its_name_since),
         cmocka_unit_test(a_reader_gets_little_while_memory_is_scarce),
+        cmocka_unit_test(a_few_new_records_do_not_wait_for_memory),
+        cmocka_unit_test(a_connection_keeps_its_place_when_its_fetch_times_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
