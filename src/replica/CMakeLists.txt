@@ -22,6 +22,7 @@ chronik_layer(replica
     follow/feed_entries.c
     follow/feed_receive.c
     follow/feed_send.c
+    follow/feed_throttle.c
     follow/feed_window.c
     follow/fetcher.c
     follow/fetcher_receive.c

@@ -160,6 +160,12 @@ static bool counts(const struct partition *p, const struct follower *f)
            (!list_empty(&p->isr.link) && may_join(p, f));
 }
 
+bool isr_counts(const struct partition *p, int32_t broker)
+{
+    const struct follower *f = isr_find(p, broker);
+    return f != NULL && counts(p, f);
+}
+
 bool isr_relies_on(const struct partition *p, int32_t broker)
 {
     const struct follower *f = isr_find(p, broker);

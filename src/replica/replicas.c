@@ -238,6 +238,7 @@ void replicas_config_changed(struct replicas *r)
     struct config_layers layers = config_layers_of(meta_image(r->meta), r->node_id, r->file);
     struct topic_config defaults;
     topic_config_resolve(&layers, &defaults);
+    throttles_configure(r);
     map_each (node, &r->by_id) {
         replicas_configure(r, container_of(node, struct topic_replicas, by_id), &defaults);
     }
@@ -251,6 +252,7 @@ void replicas_topic_config_changed(struct replicas *r, struct text name)
     struct topic_replicas *topic = replicas_topic(r, name);
     if (topic != NULL) {
         replicas_configure(r, topic, NULL);
+        throttles_configure(r);
     }
 }
 
@@ -317,6 +319,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
     loop_task_init(&r->loading.task, replicas_load);
     replica_scan_init(&r->configure, r, replica_take_defaults, NULL);
     isr_proposer_init(r);
+    throttles_init(r);
     strays_init(r);
     log_dirs_init(r);
     replica_stats_init(r);
@@ -336,6 +339,7 @@ void replicas_release(struct replicas *r)
     map_release(&r->by_id);
     remote_storage_free(r);
     fetchers_release(r);
+    throttles_release(r);
     loop_task_cancel(&r->take_roles);
     loop_task_cancel(&r->loading.task);
     topic_cursor_release(&r->loading.cursor);
@@ -366,6 +370,7 @@ void replicas_start(struct replicas *r, const struct stores *stores, struct meta
     r->meta = meta;
     r->started = true;
     r->rack_aware = selects_by_rack(r);
+    throttles_configure(r);
     log_dirs_start(r);
     remote_storage_start(r);
     if (r->transport != NULL) {

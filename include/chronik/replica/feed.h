@@ -7,11 +7,15 @@
  *            restarts them at an offset, or removes them. `session_epoch` counts up.
  *   progress follower to leader: the end and the durable end of partitions.
  *            Sent as soon as a durable end moves (rule 7 of docs/develop/durability.md).
+ *            It also has the follower's throttle, which the leader enforces: the rate, and a wait
+ *            if other leaders have used that rate.
  *   records  leader to follower: a Kafka Fetch response: batches, errors, high watermarks.
  *            `session_id` is the `session_epoch` of the newest fetch that the leader had received:
  *            the follower ignores responses that predate its last fetch of that partition.
  *            `snapshot_id.end_offset` says below which offset compaction has purged tombstones
  *            (log_purged_offset()): a replica with older records that ends there missed them.
+ *            `throttle_ms` is the number of bytes that count against the follower's throttle, or -1
+ *            for none. Older releases send 0; the follower then throttles by delaying its progress.
  *
  * After a fetch the leader sends every batch in the turn in which it was appended and before its
  * own write is durable, so that all replicas write at the same time. It does not wait for the
@@ -40,7 +44,7 @@ struct feed_transport {
     size_t (*queued)(void *link);
 };
 
-/* `catches_up`: the stream is for partitions that are far behind, and throttled. */
+/* `catches_up`: the stream is for partitions that are far behind, and yields to clients. */
 struct feed *feed_new(struct replicas *replicas, int32_t follower, bool catches_up,
                       const struct feed_transport *transport, void *link);
 

@@ -1,8 +1,8 @@
 /* Following a leader: the follower's side of replication streams (replica/feed.h has the frames).
  *
- * A fetcher is one stream to one leader, for all partitions that it leads. A partition that gets
- * full chunks and stays below the high watermark is far behind: it moves to the leader's second
- * stream, which may be throttled, and comes back when it has caught up.
+ * A fetcher is one stream to one leader, for all partitions that it leads. A partition that is
+ * still below the high watermark after 1.5 times replica.fetch.max.bytes is far behind: it moves to
+ * the leader's second stream, which yields to clients, and comes back when it has caught up.
  *
  *   records arrive ─> they are appended, not yet durable; the next ones may be in flight already
  *   the journal write completes ─> end and durable end are reported at once, on the same stream
@@ -43,12 +43,12 @@ struct following {
     struct fetcher *fetcher; /* NULL: follows no leader */
     bool streaming;          /* a fetch was sent, and no response has ended it */
     int64_t requested_in;    /* number of its last fetch; responses to earlier ones are ignored */
-    unsigned full_chunks;    /* in a row, while far behind */
+    uint64_t behind_bytes;   /* received since it last reached the high watermark */
     int64_t seen_end;        /* the leader's end at the previous chunk: struct copy_piece */
     struct truncation *truncation; /* in progress, or NULL */
     struct timer retry;            /* fetches again */
     bool no_room;                  /* waits for room in the store */
-    struct buf refused;            /* records of a throttled stream that found no room */
+    struct buf refused;            /* records of the catch-up stream that found no room */
     int64_t leader_high_watermark;
     int64_t leader_start; /* the log start offset that a leader has sent last */
     int64_t reported_durable, reported_start;
@@ -77,6 +77,9 @@ void fetcher_unfollow(struct partition *p);
 
 /* The durable end of a followed partition has moved, or its log start. */
 void fetcher_durable_moved(struct partition *p);
+
+/* Reports this node's follower throttle to all leaders. */
+void fetchers_throttle_changed(struct replicas *replicas);
 
 /* Resumes the partitions that waited for room in the store. */
 void fetchers_resume(struct replicas *replicas);

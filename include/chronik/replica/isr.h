@@ -74,6 +74,9 @@ void isr_follow(struct partition *p, const struct image_partition *state, bool n
 bool isr_knows(const struct partition *p, int32_t broker);
 bool isr_follower_has_fetched(const struct partition *p, int32_t broker);
 
+/* Returns true if the high watermark waits for the broker: it is in the ISR, or about to join. */
+bool isr_counts(const struct partition *p, int32_t broker);
+
 /* Returns true if the broker's replica is relied on: it is a member, may be one, or is eligible. */
 bool isr_relies_on(const struct partition *p, int32_t broker);
 

@@ -16,6 +16,7 @@
 #include <chronik/replica/response_memory.h>
 #include <chronik/replica/scan.h>
 #include <chronik/replica/strays.h>
+#include <chronik/replica/throttle.h>
 #include <chronik/replica/topic_metrics.h>
 #include <chronik/storage/stores.h>
 
@@ -77,6 +78,7 @@ struct replicas {
     struct catch_up catch_up;
     struct full_disk full_disk;
     struct log_dirs log_dirs;
+    struct throttles throttles;
     struct remote_storage *remote; /* NULL without a bucket and without tiered partitions */
 
     /* Replication; all of it empty in a cluster of one. */

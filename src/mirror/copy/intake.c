@@ -301,7 +301,7 @@ static void intake_finish(struct intake *in)
         c->is_behind |= (double)lag * (double)piece.bytes / (double)piece.records > FAR_BYTES;
     }
     if (was_behind && piece.records > 0) {
-        throttle_charge_copy(&c->copiers->pace, c->watch.partition, THROTTLE_FOLLOWER, &piece);
+        throttle_pace_copy(&c->copiers->paced_until_ns, c->watch.partition, &piece);
         c->copiers->pace_rate = store_copy_rate(log_store(c->watch.partition->log));
     }
     c->is_behind &= lag > 0;

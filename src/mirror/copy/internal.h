@@ -33,8 +33,7 @@ struct copiers {
     struct replica_scan scan;
     struct meta_request *report; /* in flight */
     struct throttle quota;       /* mirror.replication.throttled.rate */
-    int64_t rate;                /* that setting, when the quota was last charged */
-    struct throttle pace;        /* of the disks, for partitions that are far behind */
+    uint64_t paced_until_ns;     /* the pace of the disks, for partitions that are far behind */
     uint64_t pace_rate;          /* bytes a second, when that was last charged */
     unsigned n_lanes;
 };

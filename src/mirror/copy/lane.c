@@ -156,9 +156,8 @@ static void lane_take_fetch(struct lane *lane, const struct fetch_response *resp
             bytes += response->topics[t].partitions[i].records.view.len;
         }
     }
-    throttle_charge(&lane->router->quota, now_ns, bytes, lane_rate(m->throttled_rate));
-    m->all->copiers->rate = mirrors_throttled_rate(m->all);
-    throttle_charge(&m->all->copiers->quota, now_ns, bytes, lane_rate(m->all->copiers->rate));
+    throttle_charge(&lane->router->quota, now_ns, bytes);
+    throttle_charge(&m->all->copiers->quota, now_ns, bytes);
     lane->paused_ns = now_ns + ms_to_ns(min_i64(response->throttle_ms, SOURCE_THROTTLE_MAX_MS));
     if (bytes == 0) {
         lane->paused_ns =
@@ -244,18 +243,17 @@ static void lane_answered(struct client_call *call)
 
 /* ---- requests ---------------------------------------------------------------------------------*/
 
-/* Returns the earliest time for the next request. */
+/* Applies the current rates, and returns the earliest time for the next request. */
 static uint64_t lane_due_ns(const struct lane *lane)
 {
     struct copiers *copiers = lane->router->mirror->all->copiers;
-    uint64_t due_ns = lane->paused_ns;
-    if (mirrors_throttled_rate(copiers->all) > copiers->rate) {
-        copiers->quota.until_ns = 0; /* a raised limit holds at once */
-    }
+    uint64_t due_ns = lane->paused_ns, now_ns = loop_now_ns(lane_loop(lane));
+    throttle_set_rate(&lane->router->quota, now_ns, lane->router->mirror->throttled_rate);
+    throttle_set_rate(&copiers->quota, now_ns, mirrors_throttled_rate(copiers->all));
     if (lane->kind != LANE_OFFSETS) {
         due_ns = max_u64(due_ns, max_u64(lane->router->quota.until_ns, copiers->quota.until_ns));
     }
-    return lane->kind == LANE_SLOW ? max_u64(due_ns, copiers->pace.until_ns) : due_ns;
+    return lane->kind == LANE_SLOW ? max_u64(due_ns, copiers->paced_until_ns) : due_ns;
 }
 
 /* Local writes wait behind a response, so it is only as large as the disks' pace needs: worth two

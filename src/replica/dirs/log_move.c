@@ -17,6 +17,7 @@
 #include <inttypes.h>
 
 enum { PIECE_BYTES = 1024 * 1024, WAIT_MS = 10, FROZEN_WAIT_MS = 1, FROZEN_MAX_S = 5 };
+enum { THROTTLED_WAIT_MS = 250 }; /* the longest sleep, since the rate may change */
 
 enum move_state { MOVE_QUEUED, MOVE_COPYING, MOVE_FROZEN, MOVE_ASSIGNING };
 
@@ -35,8 +36,8 @@ struct log_move {
     struct log *copy; /* NULL while queued */
     struct log_read read;
     struct timer step;
-    struct throttle throttle;
-    int64_t seen_end;        /* for the throttle */
+    uint64_t paced_until_ns; /* see throttle_pace_move() */
+    int64_t seen_end;        /* see struct copy_piece */
     int64_t caught_up_end;   /* the copy's end when it first caught up; -1: it has not */
     uint64_t frozen_ns;      /* MOVE_FROZEN: since when */
     int32_t partition_epoch; /* MOVE_ASSIGNING: in which the assignment is requested */
@@ -207,7 +208,9 @@ static int move_append(struct log_move *move, const struct chain *batches)
     if (error == 0) {
         const struct copy_piece piece = { bytes.len, log_end(move->copy) - from,
                                           log_end(move->partition->log), &move->seen_end };
-        throttle_charge_move(&move->throttle, move->partition, move->target, &piece);
+        struct replicas *r = move->partition->replicas;
+        throttle_pace_move(&move->paced_until_ns, move->partition, move->target, &piece);
+        throttle_charge(&r->throttles.log_dirs, loop_now_ns(r->loop), bytes.len);
     }
     buf_release(&bytes);
     return error;
@@ -228,7 +231,7 @@ static void move_has_read(struct log_read *read, int error)
     } else if (is_empty || log_end(move->copy) >= read->below) {
         move_caught_up(move);
     } else {
-        timer_set_at(&move->step, move->state == MOVE_FROZEN ? 0 : move->throttle.until_ns);
+        timer_set_at(&move->step, move->state == MOVE_FROZEN ? 0 : move->paced_until_ns);
     }
 }
 
@@ -290,10 +293,21 @@ static void move_step(struct timer *timer)
         log_move_start(move->copy, log_local_start(p->log), NULL, NULL);
     }
     log_set_high_watermark(move->copy, p->high_watermark);
+    uint64_t max_bytes = min_u64(PIECE_BYTES, store_append_max(move->target));
+    if (move->state == MOVE_COPYING && log_end(move->copy) < p->high_watermark) {
+        const struct throttle *throttle = &p->replicas->throttles.log_dirs;
+        uint64_t now_ns = loop_now_ns(p->replicas->loop);
+        if (now_ns < throttle->until_ns) {
+            timer_set_at(timer,
+                         min_u64(throttle->until_ns, now_ns + THROTTLED_WAIT_MS * NS_PER_MS));
+            return;
+        }
+        max_bytes = throttle_chunk_bytes(throttle, max_bytes);
+    }
     move->read = (struct log_read){
         .offset = log_end(move->copy),
         .below = move->state == MOVE_FROZEN ? log_end(p->log) : p->high_watermark,
-        .max_bytes = min_u64(PIECE_BYTES, store_append_max(move->target)),
+        .max_bytes = max_bytes,
         .at_least_one = true,
         .is_local = true,
         .done = move_has_read,

@@ -67,6 +67,7 @@ struct feed *feed_new(struct replicas *replicas, int32_t follower, bool catches_
     feed->replicas = replicas;
     feed->follower = follower;
     feed->catches_up = catches_up;
+    feed->throttles = throttles_of_follower(replicas, follower);
     feed->broker_epoch = -1;
     feed->frame_bytes = FEED_FRAME_BYTES;
     feed->announce_ns = FEED_ANNOUNCE_MS * NS_PER_MS;
@@ -79,7 +80,7 @@ struct feed *feed_new(struct replicas *replicas, int32_t follower, bool catches_
     loop_task_init(&feed->run, feed_run);
     loop_task_init(&feed->dismantle, feed_dismantle);
     timer_init(&feed->announce, replicas->loop, feed_announce);
-    timer_init(&feed->throttle_timer, replicas->loop, feed_throttle_expired);
+    timer_init(&feed->pace_timer, replicas->loop, feed_pace_expired);
     return feed;
 }
 
@@ -96,7 +97,7 @@ void feed_free(struct feed *feed)
     feed->link = NULL;
     loop_task_cancel(&feed->run);
     timer_cancel(&feed->announce);
-    timer_cancel(&feed->throttle_timer);
+    timer_cancel(&feed->pace_timer);
     list_push_back(&feed->replicas->closed_feeds, &feed->closed);
     feed_dismantle(&feed->dismantle);
 }

@@ -61,6 +61,7 @@ void feed_forget_read(struct feed_entry *entry)
     chain_release(&entry->read.batches);
     entry->feed->n_reads -= entry->reading;
     entry->reading = entry->read_ready = false;
+    feed_throttle_settle(entry, 0);
 }
 
 /* ---- held entries -----------------------------------------------------------------------------*/
@@ -79,8 +80,7 @@ void feed_release_all(struct feed *feed)
 
 void feed_release_held(struct feed *feed)
 {
-    if (!list_empty(&feed->held) &&
-        !throttle_is_active(&feed->throttle, loop_now_ns(feed->replicas->loop))) {
+    if (!list_empty(&feed->held) && loop_now_ns(feed->replicas->loop) >= feed->paced_until_ns) {
         feed_release_all(feed);
     }
 }
@@ -148,6 +148,7 @@ struct feed_entry *feed_add(struct feed *feed, const struct uuid *topic_id, int3
     entry->sent_high_watermark = entry->durable_end = entry->seen_end = -1;
     list_init(&entry->dirty);
     list_init(&entry->moved);
+    list_init(&entry->waiting);
     map_insert(&feed->entries, &entry->node, feed_hash_key(&key));
     return entry;
 }
@@ -208,6 +209,7 @@ void feed_remove(struct feed_entry *entry)
     partition_watch_stop(&entry->watch);
     list_remove(&entry->dirty);
     list_remove(&entry->moved);
+    list_remove(&entry->waiting);
     map_remove(&feed->entries, &entry->node);
     free(entry->chunks);
     free(entry);

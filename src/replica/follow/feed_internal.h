@@ -23,6 +23,8 @@ struct chunk {
     uint64_t sent_ns, in_flight; /* see feed_window_sample() */
 };
 
+enum { FEED_THROTTLE_LEADER, FEED_THROTTLE_FOLLOWER, FEED_THROTTLE_MOVES, FEED_THROTTLES };
+
 struct feed_entry {
     struct map_node node; /* in feed->entries */
     struct list dirty;    /* in feed->dirty: there may be something to send; or in feed->held */
@@ -49,6 +51,12 @@ struct feed_entry {
     uint64_t in_flight; /* bytes of them */
     int64_t seen_end;   /* the log end at the previous chunk: see struct copy_piece */
 
+    struct list waiting;     /* in throttles.waiting */
+    uint64_t listed_version; /* the throttles.version for which `listed` holds */
+    unsigned listed;         /* set of FEED_THROTTLE_*: the topic's lists name the replica */
+    unsigned throttled;      /* set of FEED_THROTTLE_*: these apply to the next chunk */
+    uint32_t granted;        /* bytes charged for the next chunk; 0: it has no grant */
+
     bool reading, read_ready; /* a read is in flight; has completed and is not sent yet */
     int read_error;
     int64_t purged; /* log_purged_offset() when the read began */
@@ -58,7 +66,7 @@ struct feed_entry {
 struct feed {
     struct replicas *replicas;
     int32_t follower;
-    bool catches_up;      /* carries partitions that are far behind: throttled */
+    bool catches_up;      /* carries partitions that are far behind: paced */
     int64_t broker_epoch; /* as reported by the follower */
     int32_t n_fetches;    /* the number of the newest fetch */
     uint64_t frame_bytes; /* the follower's limit for one frame */
@@ -68,14 +76,14 @@ struct feed {
     struct list closed; /* in replicas->closed_feeds */
     struct map entries;
     struct list dirty, moved;
-    struct list held; /* entries that wait for a read, a throttle, or other entries' progress */
+    struct list held; /* entries that wait for a read, the pace, or other entries' progress */
     unsigned n_reads;
     uint64_t in_flight; /* bytes, of all partitions */
     struct feed_window window;
-    struct throttle throttle;
-    struct throttle moves; /* applies only to partitions that the controller moves */
+    struct follower_throttles *throttles;
+    uint64_t paced_until_ns; /* see throttle_pace_copy() */
     struct loop_task run, dismantle;
-    struct timer announce, throttle_timer;
+    struct timer announce, pace_timer;
 };
 
 /* ---- partitions (feed_entries.c) --------------------------------------------------------------*/
@@ -98,9 +106,9 @@ void feed_run_soon(struct feed *feed);
 /* The entry may have something to send. A held entry stays held until it is released. */
 void feed_mark_dirty(struct feed_entry *entry);
 
-/* feed_hold() parks an entry until a read ends, a throttle expires, or other entries make progress.
- * feed_release_all() resumes all held entries; feed_release_held() unless the throttle is
- * active. */
+/* feed_hold() parks an entry until a read ends, the pace allows it, or other entries make progress.
+ * feed_release_all() resumes all held entries; feed_release_held() unless the feed waits
+ * for its pace. */
 void feed_hold(struct feed_entry *entry);
 void feed_release_all(struct feed *feed);
 void feed_release_held(struct feed *feed);
@@ -125,6 +133,7 @@ struct feed_writer {
     struct fetch_response reply;
     struct fetch_response_topic *topics;
     size_t cap, bytes;
+    size_t throttled_bytes; /* the bytes that count against the follower's throttle */
 };
 
 struct fetch_response_partition *feed_put(struct feed_writer *w, struct feed_entry *entry,
@@ -138,10 +147,26 @@ void feed_stop(struct feed_entry *entry);
 /* Stops the entry, and sends the error. The entry may be freed. */
 void feed_refuse(struct feed_writer *w, struct feed_entry *entry, enum kafka_error error);
 
-/* Callbacks that send new records; changed offsets without records; what a throttle has held. */
+/* Callbacks that send new records; changed offsets without records; what the pace has held. */
 void feed_run(struct loop_task *task);
 void feed_announce(struct timer *timer);
-void feed_throttle_expired(struct timer *timer);
+void feed_pace_expired(struct timer *timer);
+
+/* ---- throttles (feed_throttle.c) --------------------------------------------------------------*/
+
+/* Returns the size limit of the entry's next chunk. Returns 0 if the entry has to wait; it is
+ * marked dirty when its turn has come. */
+uint32_t feed_throttle_admit(struct feed_entry *entry, const struct partition *p);
+
+/* Ends the entry's grant, if it has a grant. `bytes` is what was sent, and may be 0. */
+void feed_throttle_settle(struct feed_entry *entry, uint64_t bytes);
+
+/* Applies the throttle fields of a progress frame. */
+void feed_throttle_report(struct feed *feed, int64_t rate, int64_t wait_ms);
+
+/* feeds_grant() is the callback of throttles.grant, which feeds_grant_soon() queues. */
+void feeds_grant(struct loop_task *task);
+void feeds_grant_soon(struct replicas *r);
 
 /* ---- the follower's log (feed_compare.c) ------------------------------------------------------*/
 

@@ -112,6 +112,7 @@ static int receive_progress(struct feed *feed, struct bytes body)
         arena_release(&arena);
         return -EBADMSG;
     }
+    feed_throttle_report(feed, in.throttle_rate, in.throttle_wait_ms);
     for (int32_t t = 0; t < in.n_topics; t++) {
         for (int32_t i = 0; i < in.topics[t].n_partitions; i++) {
             feed_note_progress(feed, &in.topics[t].topic_id, in.broker_epoch,

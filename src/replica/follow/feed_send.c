@@ -46,6 +46,8 @@ void feed_put_state(const struct partition *p, struct feed_entry *entry,
 void feed_stop(struct feed_entry *entry)
 {
     feed_forget_chunks(entry);
+    feed_throttle_settle(entry, 0);
+    list_remove(&entry->waiting);
     entry->wanted = entry->verified = false;
     entry->durable_end = -1;
     list_remove(&entry->dirty);
@@ -95,6 +97,7 @@ static void feed_flush(struct feed_writer *w)
     uint8_t kind = FEED_RECORDS;
     if (w->reply.n_topics > 0) {
         w->reply.session_id = feed->n_fetches;
+        w->reply.throttle_ms = w->throttled_bytes > 0 ? (int32_t)w->throttled_bytes : -1;
         w->reply.topics = w->topics;
         chain_put(&frame, &kind, 1);
         wire_encode(wire_fetch.response, FEED_VERSION, true, &w->reply, &frame);
@@ -146,39 +149,24 @@ static void send_read(struct feed_writer *w, const struct partition *p, struct f
     entry->read_ready = false;
     entry->offset = entry->read.next;
     feed_note_sent(entry, entry->offset, bytes);
+    feed_throttle_settle(entry, bytes);
+    w->throttled_bytes += (entry->throttled >> FEED_THROTTLE_FOLLOWER & 1) != 0 ? bytes : 0;
     if (feed->catches_up) {
         const struct copy_piece piece = { bytes, records, log_end(p->log), &entry->seen_end };
-        throttle_charge_copy(&feed->throttle, p, THROTTLE_LEADER, &piece);
-        throttle_charge(&feed->moves, loop_now_ns(feed->replicas->loop), bytes,
-                        throttle_move_rate(p, feed->follower));
+        throttle_pace_copy(&feed->paced_until_ns, p, &piece);
     }
     list_remove(&entry->dirty);
     list_push_back(&feed->dirty, &entry->dirty);
 }
 
-/* The throttle that the entry has to wait for; NULL: none. */
-static const struct throttle *active_throttle(const struct feed *feed, const struct partition *p)
-{
-    uint64_t now_ns = loop_now_ns(feed->replicas->loop);
-    if (throttle_is_active(&feed->throttle, now_ns)) {
-        return &feed->throttle;
-    }
-    bool moves = throttle_is_active(&feed->moves, now_ns) &&
-                 throttle_move_rate(p, feed->follower) != UINT64_MAX;
-    return moves ? &feed->moves : NULL;
-}
-
-/* Holds the entry and returns true if it has to wait for a throttle, for chunks in flight, or for
+/* Holds the entry and returns true if it has to wait for the pace, for chunks in flight, or for
  * other disk reads. */
 static bool is_held(struct feed_entry *entry, const struct partition *p)
 {
     struct feed *feed = entry->feed;
-    const struct throttle *throttle = active_throttle(feed, p);
-    if (throttle != NULL) {
+    if (loop_now_ns(feed->replicas->loop) < feed->paced_until_ns) {
         feed_hold(entry);
-        if (!timer_is_set(&feed->throttle_timer) || throttle == &feed->throttle) {
-            timer_set_at(&feed->throttle_timer, throttle->until_ns);
-        }
+        timer_set_at(&feed->pace_timer, feed->paced_until_ns);
         return true;
     }
     uint64_t window = feed_window_bytes(&feed->window, loop_now_ns(feed->replicas->loop));
@@ -190,14 +178,12 @@ static bool is_held(struct feed_entry *entry, const struct partition *p)
     return false;
 }
 
-static void feed_start_read(struct feed_writer *w, struct partition *p, struct feed_entry *entry)
+static void feed_start_read(struct feed_writer *w, struct partition *p, struct feed_entry *entry,
+                            uint32_t max_bytes)
 {
-    if (is_held(entry, p)) {
-        return;
-    }
     entry->read.offset = entry->offset;
     entry->read.below = INT64_MAX;
-    entry->read.max_bytes = entry->max_bytes;
+    entry->read.max_bytes = max_bytes;
     entry->read.at_least_one = true;
     entry->read.done = feed_read_done;
     entry->purged = log_purged_offset(p->log);
@@ -230,6 +216,22 @@ static void feed_idle(struct feed_entry *entry, const struct partition *p)
     }
 }
 
+static void feed_send_next(struct feed_writer *w, struct partition *p, struct feed_entry *entry)
+{
+    bool has_chunk = entry->offset < log_end(p->log) && feed_may_send(entry);
+    if (has_chunk && is_held(entry, p)) {
+        feed_throttle_settle(entry, 0); /* saved grants would add up to a burst */
+        return;
+    }
+    uint32_t max_bytes = has_chunk ? feed_throttle_admit(entry, p) : 0;
+    if (max_bytes > 0) {
+        feed_start_read(w, p, entry, max_bytes);
+    } else {
+        feed_throttle_settle(entry, 0);
+        feed_idle(entry, p);
+    }
+}
+
 /* Sends a dirty entry's new records or state, or takes the entry off the list. */
 static void feed_serve(struct feed_writer *w, struct feed_entry *entry)
 {
@@ -252,11 +254,7 @@ static void feed_serve(struct feed_writer *w, struct feed_entry *entry)
     } else if (entry->read_ready) {
         send_read(w, p, entry);
     } else if (feed_verify(w, entry, p)) {
-        if (entry->offset < log_end(p->log) && feed_may_send(entry)) {
-            feed_start_read(w, p, entry);
-        } else {
-            feed_idle(entry, p);
-        }
+        feed_send_next(w, p, entry);
     }
 }
 
@@ -296,7 +294,7 @@ void feed_announce(struct timer *timer)
     }
 }
 
-void feed_throttle_expired(struct timer *timer)
+void feed_pace_expired(struct timer *timer)
 {
-    feed_release_all(container_of(timer, struct feed, throttle_timer));
+    feed_release_all(container_of(timer, struct feed, pace_timer));
 }

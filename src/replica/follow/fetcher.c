@@ -2,7 +2,7 @@
  *
  * A partition joins the stream to its leader, and sends one fetch with its position. From then on
  * the leader pushes records, and the fetcher reports the durable end. A partition that is far
- * behind moves to a second, throttled stream. After an error it fetches again shortly, with the
+ * behind moves to a second, paced stream. After an error it fetches again shortly, with the
  * current metadata. fetcher_receive.c handles the responses. */
 #include "fetcher_internal.h"
 
@@ -11,7 +11,9 @@
 #include <chronik/wire/codec.h>
 #include <errno.h>
 
-enum { FULL_CHUNKS = 2 }; /* so many in a row: the partition is far behind */
+/* The part of a throttle's wait that is not reported. A leader paces itself, so the full wait would
+ * add a round trip to each chunk. */
+enum { THROTTLE_SLACK_MS = 250 };
 
 static void following_retry(struct timer *timer)
 {
@@ -179,6 +181,23 @@ static int64_t durable_start(const struct partition *p)
     return log_start_is_durable(p->log) ? log_local_start(p->log) : p->following.reported_start;
 }
 
+static int32_t fetcher_throttle_wait_ms(const struct fetcher *fetcher)
+{
+    uint64_t from_ns = loop_now_ns(fetcher->replicas->loop) + THROTTLE_SLACK_MS * NS_PER_MS;
+    uint64_t wait_ns = max_u64(fetcher->throttled_until_ns, from_ns) - from_ns;
+    return (int32_t)min_u64(wait_ns / NS_PER_MS, INT32_MAX);
+}
+
+static void fetcher_send_throttle(struct fetcher *fetcher)
+{
+    struct replica_progress_request request = replica_progress_request_default;
+    request.broker_epoch = broker_epoch(fetcher->replicas);
+    request.throttle_rate = (int64_t)fetcher->replicas->throttles.received.rate;
+    request.throttle_wait_ms = fetcher_throttle_wait_ms(fetcher);
+    fetcher->reports_throttle = false;
+    fetcher_send(fetcher, FEED_PROGRESS, replica_replica_progress.request, 0, &request);
+}
+
 static void fetcher_send_progress(struct fetcher *fetcher)
 {
     struct replica_progress_request request = replica_progress_request_default;
@@ -211,6 +230,7 @@ static void fetcher_send_progress(struct fetcher *fetcher)
         };
     }
     request.broker_epoch = broker_epoch(fetcher->replicas);
+    request.throttle_rate = (int64_t)fetcher->replicas->throttles.received.rate;
     request.topics = topics;
     request.n_topics = (int32_t)n;
     fetcher_send(fetcher, FEED_PROGRESS, replica_replica_progress.request, 0, &request);
@@ -247,13 +267,19 @@ static void fetcher_flush(struct loop_task *task)
     if (!fetcher->open) {
         return;
     }
+    if (fetcher->reports_throttle) { /* before a fetch, which the leader serves at once */
+        fetcher_send_throttle(fetcher);
+    }
     if (fetcher_has_to_fetch(fetcher) && list_empty(&fetcher->resume.link)) {
         fetcher_fetch_some(fetcher);
     }
-    if (!throttle_is_active(&fetcher->throttle, loop_now_ns(fetcher->replicas->loop))) {
+    bool is_throttled = fetcher->has_older_leader && fetcher->kind == FETCHER_CATCH_UP;
+    uint64_t until_ns =
+        max_u64(fetcher->paced_until_ns, is_throttled ? fetcher->throttled_until_ns : 0);
+    if (loop_now_ns(fetcher->replicas->loop) >= until_ns) {
         fetcher_send_progress(fetcher);
     } else if (!list_empty(&fetcher->progress)) {
-        timer_set_at(&fetcher->wake, fetcher->throttle.until_ns);
+        timer_set_at(&fetcher->wake, until_ns);
     }
 }
 
@@ -297,7 +323,7 @@ static struct fetcher *fetcher_get(struct replicas *r, int32_t leader, enum fetc
 static void fetcher_join(struct fetcher *fetcher, struct partition *p)
 {
     p->following.fetcher = fetcher;
-    p->following.full_chunks = 0;
+    p->following.behind_bytes = 0;
     p->following.seen_end = -1;
     list_push_back(&fetcher->partitions, &p->following.link);
     fetcher_request(p);
@@ -390,21 +416,47 @@ void fetchers_release(struct replicas *r)
     }
 }
 
+void fetchers_throttle_changed(struct replicas *r)
+{
+    list_each (it, &r->fetchers) {
+        struct fetcher *fetcher = container_of(it, struct fetcher, link);
+        fetcher->throttled_until_ns = 0;
+        fetcher->reports_throttle = true;
+        fetcher_defer(fetcher);
+    }
+}
+
+/* The stream waits until the throttle has covered all that the node has received so far, from any
+ * leader. So the leaders take turns, and share the rate. */
+static void fetcher_charge(struct fetcher *fetcher, uint64_t bytes)
+{
+    struct replicas *r = fetcher->replicas;
+    throttle_charge(&r->throttles.received, loop_now_ns(r->loop), bytes);
+    fetcher->throttled_until_ns = r->throttles.received.until_ns;
+    if (fetcher_throttle_wait_ms(fetcher) > 0) {
+        fetcher->reports_throttle = true;
+        fetcher_defer(fetcher);
+    }
+}
+
 /* An in-sync replica has all committed records, so it never moves. */
 void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records)
 {
     struct replicas *r = p->replicas;
     struct fetcher *fetcher = p->following.fetcher;
     bool behind = log_end(p->log) < p->following.leader_high_watermark;
-    bool full = bytes >= fetcher_max_bytes(p) / 4 * 3;
 
-    p->following.full_chunks = behind && full ? p->following.full_chunks + 1 : 0;
+    p->following.behind_bytes = behind ? p->following.behind_bytes + bytes : 0;
+    bool is_far_behind = 2 * p->following.behind_bytes >= 3 * fetcher_max_bytes(p);
     if (fetcher->kind == FETCHER_CATCH_UP) {
         const struct copy_piece piece = { bytes, records, p->following.leader_high_watermark,
                                           &p->following.seen_end };
-        throttle_charge_copy(&fetcher->throttle, p, THROTTLE_FOLLOWER, &piece);
+        throttle_pace_copy(&fetcher->paced_until_ns, p, &piece);
+        if (fetcher->has_older_leader && throttle_limits_follower(p)) {
+            fetcher_charge(fetcher, bytes);
+        }
     }
-    if (fetcher->kind == FETCHER_HOT && p->following.full_chunks >= FULL_CHUNKS) {
+    if (fetcher->kind == FETCHER_HOT && is_far_behind) {
         fetcher_leave(p);
         fetcher_join(fetcher_get(r, fetcher->leader, FETCHER_CATCH_UP), p);
     } else if (fetcher->kind == FETCHER_CATCH_UP && !behind) {
@@ -427,6 +479,12 @@ int fetcher_receive(struct replicas *r, int32_t leader, enum fetcher_kind kind, 
     arena_init(&arena, frame.len * 16 + KIB(4));
     struct wire_error error = wire_decode(wire_fetch.response, FEED_VERSION, true,
                                           bytes_part(frame, 1, frame.len - 1), &arena, &in, NULL);
+    if (error.result == WIRE_OK && fetcher != NULL) {
+        fetcher->has_older_leader = in.throttle_ms == 0;
+        if (in.throttle_ms > 0) {
+            fetcher_charge(fetcher, min_u64((uint64_t)in.throttle_ms, frame.len));
+        }
+    }
     for (int32_t t = 0; error.result == WIRE_OK && fetcher != NULL && t < in.n_topics; t++) {
         for (int32_t i = 0; i < in.topics[t].n_partitions; i++) {
             const struct fetch_response_partition *from = &in.topics[t].partitions[i];
@@ -450,6 +508,7 @@ void fetcher_opened(struct replicas *r, int32_t leader, enum fetcher_kind kind)
         return;
     }
     fetcher->open = true;
+    fetcher->reports_throttle = r->throttles.received.rate != 0;
     fetcher->n_forgotten = 0;
     list_splice_back(&fetcher->stale, &fetcher->without_room);
     list_splice_back(&fetcher->stale, &fetcher->partitions);

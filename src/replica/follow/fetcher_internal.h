@@ -32,8 +32,11 @@ struct fetcher {
     struct list to_request, progress;
     struct loop_task task;   /* sends the queued fetches and progress reports */
     struct loop_task resume; /* queued after a full fetch: the next one waits for a later turn */
-    struct timer wake;       /* for the throttle */
-    struct throttle throttle;
+    struct timer wake;       /* sends delayed progress reports */
+    uint64_t paced_until_ns; /* see throttle_pace_copy() */
+    uint64_t throttled_until_ns; /* of the node's throttle, after this stream was last charged */
+    bool reports_throttle;       /* a progress frame is due, even without partitions */
+    bool has_older_leader;       /* the leader's release ignores the reported throttle */
     struct forgotten_partition *forgotten; /* the leader has yet to learn that they have left */
     size_t n_forgotten, cap_forgotten;
 };

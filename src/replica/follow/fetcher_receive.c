@@ -7,7 +7,7 @@
  *   - The leader has purged tombstones that this replica never got: the log is fetched again.
  *   - The leader cannot read its log: the records are restored from this node's backup files.
  *   - The store has no room: the records are dropped and requested again later, and the leader
- *     removes the replica from the in-sync set if that takes long. On the throttled stream the
+ *     removes the replica from the in-sync set if that takes long. On the catch-up stream the
  *     chunk is kept instead: it was charged already, and the next might find no room either. */
 #include "fetcher_internal.h"
 

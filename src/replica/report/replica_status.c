@@ -158,8 +158,7 @@ void replica_status_end(struct partition *p)
 
 bool replica_is_awaited(const struct partition *p)
 {
-    return (p->status.conditions >> REPLICA_BEHIND & 1) != 0 &&
-           throttle_rate(p, THROTTLE_FOLLOWER) == UINT64_MAX;
+    return (p->status.conditions >> REPLICA_BEHIND & 1) != 0 && !throttle_limits_follower(p);
 }
 
 bool replica_is_needed(const struct partition *p)

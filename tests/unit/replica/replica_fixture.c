@@ -451,7 +451,10 @@ static void stop_node(struct replica_fixture *fx, int32_t id)
         }
     }
     for (unsigned i = 0; i < node->meta.n_asked; i++) {
-        node->meta.asked[i].done(node->meta.asked[i].arg, KAFKA_REQUEST_TIMED_OUT, NULL);
+        const struct asked *asked = &node->meta.asked[i];
+        if (i == 0 || asked->arg != asked[-1].arg) { /* a request may have several partitions */
+            asked->done(asked->arg, KAFKA_REQUEST_TIMED_OUT, NULL);
+        }
     }
     replicas_release(&node->replicas);
     store_abandon(node->store, store_closed, node);
@@ -548,9 +551,9 @@ static struct buf make_batch(struct replica_fixture *fx, unsigned n, size_t len,
     return out;
 }
 
-static void append(struct replica_fixture *fx, int32_t id, int32_t epoch, unsigned n, size_t len)
+static void append(struct replica_fixture *fx, struct partition *p, int32_t epoch, unsigned n,
+                   size_t len)
 {
-    struct partition *p = partition_at(fx, id);
     struct buf bytes = make_batch(fx, n, len, -1, -1);
     struct log_append in = { .batches = buf_bytes(&bytes),
                              .leader_epoch = epoch,
@@ -565,7 +568,12 @@ static void append(struct replica_fixture *fx, int32_t id, int32_t epoch, unsign
 
 void put_batch(struct replica_fixture *fx, int32_t id, unsigned n, size_t value_len)
 {
-    append(fx, id, partition_at(fx, id)->leader_epoch, n, value_len);
+    append(fx, partition_at(fx, id), partition_at(fx, id)->leader_epoch, n, value_len);
+}
+
+void put_batch_to(struct replica_fixture *fx, struct partition *p, size_t value_len)
+{
+    append(fx, p, p->leader_epoch, 1, value_len);
 }
 
 void put_records(struct replica_fixture *fx, int32_t id, unsigned n)
@@ -575,7 +583,7 @@ void put_records(struct replica_fixture *fx, int32_t id, unsigned n)
 
 void put_of_epoch(struct replica_fixture *fx, int32_t id, int32_t epoch, unsigned n)
 {
-    append(fx, id, epoch, n, 32);
+    append(fx, partition_at(fx, id), epoch, n, 32);
 }
 
 static void stop_loop(struct log_read *read, int error)

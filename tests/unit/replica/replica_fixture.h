@@ -102,6 +102,7 @@ int64_t end_at(struct replica_fixture *fx, int32_t id);
  * else: what a node has that others do not. And as the leader of that epoch has written. */
 void put_records(struct replica_fixture *fx, int32_t id, unsigned n);
 void put_batch(struct replica_fixture *fx, int32_t id, unsigned n, size_t value_len);
+void put_batch_to(struct replica_fixture *fx, struct partition *p, size_t value_len);
 void put_of_epoch(struct replica_fixture *fx, int32_t id, int32_t epoch, unsigned n);
 
 /* Connects the nodes' streams, as soon as they are wanted. */

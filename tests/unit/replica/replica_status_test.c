@@ -158,6 +158,7 @@ static void a_throttled_copy_is_not_waited_for(void **state)
     becomes(1, "13");
     struct image_topic *topic = (struct image_topic *)image_topic(fx.image, text_of("t"));
     config_set_put(&fx.file, text_of("follower.replication.throttled.rate"), text_of("1000"));
+    replicas_config_changed(&fx.nodes[2].replicas);
     assert_true(replica_is_awaited(partition_at(&fx, 2)));
     config_set_put(&topic->configs, text_of("follower.replication.throttled.replicas"),
                    text_of("0:2"));
