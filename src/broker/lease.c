@@ -66,6 +66,21 @@ static bool lease_may_grant(const struct broker *broker, int32_t node, int64_t i
             index >= broker->lease.granted_index);
 }
 
+/* Returns the slot for the node's grant. A full table gives up its oldest grant, since former
+ * voters are no longer asked. Forgetting a grant can only shorten the lease. */
+static struct lease_grant *lease_slot(struct lease *lease, int32_t node)
+{
+    _Static_assert(countof(lease->grants) >= META_VOTERS_MAX, "every voter needs a slot");
+    struct lease_grant *oldest = lease->grants;
+    for (unsigned i = 0; i < lease->n_grants; i++) {
+        if (lease->grants[i].node == node) {
+            return &lease->grants[i];
+        }
+        oldest = lease->grants[i].asked_ns < oldest->asked_ns ? &lease->grants[i] : oldest;
+    }
+    return lease->n_grants < countof(lease->grants) ? &lease->grants[lease->n_grants++] : oldest;
+}
+
 int lease_receive(struct broker *broker, int32_t node, struct bytes frame)
 {
     if (frame.len < FRAME_BYTES_MIN || frame.data[0] >= LEASE_FRAMES_END) {
@@ -78,16 +93,9 @@ int lease_receive(struct broker *broker, int32_t node, struct bytes frame)
         lease_send(broker, node, lease_may_grant(broker, node, index) ? LEASE_GRANT : LEASE_DENY,
                    asked_ns);
     } else if (frame.data[0] == LEASE_GRANT) {
-        struct lease_grant *grants = broker->lease.grants;
-        unsigned i = 0;
-        while (i < broker->lease.n_grants && grants[i].node != node) {
-            i++;
+        if (asked_ns <= loop_now_ns(broker->loop)) {
+            *lease_slot(&broker->lease, node) = (struct lease_grant){ node, asked_ns, index };
         }
-        if (i < countof(broker->lease.grants) && asked_ns <= loop_now_ns(broker->loop)) {
-            broker->lease.n_grants += i == broker->lease.n_grants;
-            grants[i] = (struct lease_grant){ node, asked_ns, index };
-        }
-
         fencing_lease_granted(broker);
     }
     return 0;

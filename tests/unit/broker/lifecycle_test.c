@@ -100,11 +100,29 @@ static void a_signal_during_a_restart_stops_the_node_cleanly(struct node *nodes)
     run_until(other->lives == 2 && node_serves(other));
 }
 
+static void a_node_gets_a_lease_after_many_voters_were_replaced(struct node *nodes)
+{
+    cluster_start(nodes, VOTERS);
+    uint64_t since_ns[VOTERS];
+    for (unsigned i = 0; i < VOTERS; i++) {
+        struct lease *lease = &nodes[i].broker->lease;
+        since_ns[i] = lease_granted_ns(nodes[i].broker);
+        lease->n_grants = countof(lease->grants);
+        for (unsigned k = 0; k < lease->n_grants; k++) {
+            lease->grants[k] = (struct lease_grant){ .node = 100 + (int32_t)k, .asked_ns = 1 + k };
+        }
+    }
+    for (unsigned i = 0; i < VOTERS; i++) {
+        run_until(lease_granted_since(nodes[i].broker, since_ns[i]));
+    }
+}
+
 int main(void)
 {
     static void (*const TESTS[])(struct node *) = {
         a_vote_that_is_lost_on_a_full_disk_is_recorded_later,
         a_signal_during_a_restart_stops_the_node_cleanly,
+        a_node_gets_a_lease_after_many_voters_were_replaced,
     };
     for (size_t i = 0; i < countof(TESTS); i++) {
         struct world *life = mem_zalloc(sizeof *life);
