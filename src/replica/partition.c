@@ -180,6 +180,16 @@ static void begin_epoch(struct partition *p)
     }
 }
 
+static void partition_become_leader(struct partition *p)
+{
+    check(p->following.fetcher == NULL); /* rule 10: the tail is final */
+    state_move(PARTITION_STATES, &p->role, PARTITION_LEADER);
+    p->replicas->n_leaders++;
+    if (p->remote != NULL) {
+        remote_wake(p->remote); /* before any request: the log start, lost markers */
+    }
+}
+
 static void partition_advance(struct loop_task *task)
 {
     struct partition *p = container_of(task, struct partition, advance);
@@ -194,12 +204,7 @@ static void partition_advance(struct loop_task *task)
         begin_epoch(p);
     }
     if (p->role == PARTITION_BECOMING && log_durable_end(p->log) >= p->epoch_start) {
-        check(p->following.fetcher == NULL); /* rule 10: the tail is final */
-        state_move(PARTITION_STATES, &p->role, PARTITION_LEADER);
-        p->replicas->n_leaders++;
-        if (p->remote != NULL) {
-            remote_wake(p->remote); /* before any request: the log start, lost markers */
-        }
+        partition_become_leader(p);
         isr_consider(p);
         notify_watches(p);
     }
@@ -379,13 +384,19 @@ static void follow_directory(struct partition *p, const struct image_partition *
     replica_check_assignment(p, state);
 }
 
-static void partition_lead(struct partition *p, const struct image_partition *state, bool new_epoch)
+/* `continues`: this replica has led the preceding epoch until now, as when any replica moves to
+ * another directory. It wrote its tail itself, so it takes writes without a pause (rule 10). */
+static void partition_lead(struct partition *p, const struct image_partition *state, bool new_epoch,
+                           bool continues)
 {
     bool leads = p->role == PARTITION_LEADER || p->role == PARTITION_BECOMING;
     if (new_epoch || !leads) {
         fetcher_unfollow(p);
         leave_role(p, PARTITION_BECOMING);
         begin_epoch(p);
+        if (continues && p->epoch_start != INT64_MAX) {
+            partition_become_leader(p);
+        }
     }
     isr_follow(p, state, new_epoch || !leads);
     isr_consider(p);
@@ -510,6 +521,9 @@ static void partition_defer_role(struct partition *p, const struct image_partiti
 void partition_apply_metadata(struct partition *p, const struct image_partition *state)
 {
     bool new_epoch = state->leader_epoch != p->leader_epoch;
+    bool continues = p->role == PARTITION_LEADER && state->leader == p->leader &&
+                     state->leader_epoch - 1 == p->leader_epoch &&
+                     state->recovery != IMAGE_RECOVERING;
 
     p->leader = state->leader;
     p->leader_epoch = state->leader_epoch;
@@ -529,14 +543,14 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
         partition_configure_log(p);
     }
     new_epoch |= p->role == PARTITION_PENDING;
-    if (loop_is_spent(p->replicas->loop) && partition_may_wait(p)) {
+    if (loop_is_spent(p->replicas->loop) && partition_may_wait(p) && !continues) {
         partition_defer_role(p, state, new_epoch);
         return;
     }
     loop_spend(p->replicas->loop, ROLE_UNITS);
     list_remove(&p->pending);
     if (state->leader == p->replicas->node_id) {
-        partition_lead(p, state, new_epoch);
+        partition_lead(p, state, new_epoch, continues);
     } else {
         partition_begin_to_follow(p, state, new_epoch);
     }

@@ -363,6 +363,24 @@ static void a_new_leader_waits_until_its_own_log_is_durable(void **state)
     end();
 }
 
+static void a_leader_that_continues_in_the_next_epoch_takes_writes_at_once(void **state)
+{
+    struct sent sent;
+    (void)state;
+    begin(true);
+    put_records(&fx, 1, 3);
+    ((struct image_partition *)partition_metadata(p))->leader_epoch++;
+    loop_spend(fx.loop, loop_budget(fx.loop));
+    tell(&fx, 1);
+    send_batch(&fx, 1, &sent, 1, -1, -1);
+    assert_true(sent.waits);
+    run_durable(&fx, 1);
+    assert_int_equal(sent.produce.error, KAFKA_NONE);
+    assert_int_equal(log_epoch_at(p->log, 3), p->leader_epoch);
+    sent_release(&sent);
+    end();
+}
+
 static void a_duplicate_waits_for_the_original(void **state)
 {
     struct sent first, again, next;
@@ -525,6 +543,7 @@ int main(void)
         cmocka_unit_test(waits_end_when_a_suspended_node_hears_of_another_leader),
         cmocka_unit_test(requests_wait_while_there_is_no_other_leader),
         cmocka_unit_test(a_new_leader_waits_until_its_own_log_is_durable),
+        cmocka_unit_test(a_leader_that_continues_in_the_next_epoch_takes_writes_at_once),
         cmocka_unit_test(a_duplicate_waits_for_the_original),
         cmocka_unit_test(sequences_go_on_at_the_next_leader),
         cmocka_unit_test(a_permit_is_void_when_the_transaction_may_have_ended),
