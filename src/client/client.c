@@ -2,8 +2,9 @@
  *
  * A call for any broker goes to the one that responded last, then to the others, until one is
  * reachable. A call for a certain node goes only there; the nodes are looked up when first needed.
- * A call's timeout covers everything: name resolution, connecting, other nodes, waiting for a
- * controller.
+ * A call's timeout covers name resolution, connecting, other nodes, and waiting for a controller.
+ * Once the request is sent, the call times out only if its connection has also made no progress for
+ * that long. So a slow link delays a call, but does not fail it.
  *
  * What can go wrong: no address is reachable, which ends the call at once; the timeout; a
  * connection that breaks with the request in flight. The outcome of a change is then in doubt, so
@@ -249,7 +250,13 @@ static void client_retry_or_expire(struct timer *timer)
         timer_set_at(&call->timer, call->deadline_ns);
         client_route(call);
     } else if (call->connection != NULL) {
-        connection_drop(call->connection, -ETIMEDOUT);
+        uint64_t silent_ns =
+            connection_progress_ns(call->connection) + (call->deadline_ns - call->began_ns);
+        if (loop_now_ns(call->client->loop) < silent_ns) {
+            timer_set_at(&call->timer, silent_ns);
+        } else {
+            connection_drop(call->connection, -ETIMEDOUT);
+        }
     } else {
         list_remove(&call->link);
         client_end(call, -ETIMEDOUT);

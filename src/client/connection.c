@@ -23,13 +23,17 @@ enum {
     GUARDED_OPEN_MS = 10000, /* the other cluster may be far away */
     KERBEROS_MS = 15000,     /* for a login; the library tries the next KDC after up to 10 s */
     HELLO_MAX = 262144,      /* bytes in memory of the response to ApiVersions */
+    UPLOAD_BYTES = 16384,    /* the delivery of a larger request is watched */
+    UPLOAD_POLL_MS = 100,
 };
 
 struct connection {
     struct node *node;
     uint64_t id;
     struct stream *stream;
-    struct timer opening;
+    struct timer opening, upload;
+    uint64_t sent, delivered; /* bytes of requests; `delivered` as of the last poll */
+    uint64_t progress_ns;     /* see connection_progress_ns() */
     struct list calls;        /* in the order of their requests */
     struct client_call hello; /* ApiVersions, then the login */
     struct arena arena;       /* of its responses */
@@ -66,6 +70,27 @@ static const struct api_versions_request OLDEST_HELLO; /* without fields */
 
 /* ---- sending ----------------------------------------------------------------------------------*/
 
+/* Only the oldest request counts: the kernel of a hung broker still acknowledges later requests. */
+static void connection_poll_upload(struct timer *timer)
+{
+    struct connection *c = container_of(timer, struct connection, upload);
+    const struct list *first = list_first(&c->calls);
+    uint64_t delivered = c->sent - min_u64(c->sent, stream_undelivered(c->stream));
+    if (first != NULL && delivered > c->delivered &&
+        c->delivered < container_of(first, struct client_call, link)->request_end) {
+        c->progress_ns = loop_now_ns(c->node->client->loop);
+    }
+    c->delivered = max_u64(c->delivered, delivered);
+    if (delivered < c->sent) {
+        timer_set_in(timer, UPLOAD_POLL_MS * NS_PER_MS);
+    }
+}
+
+uint64_t connection_progress_ns(const struct connection *c)
+{
+    return c->progress_ns;
+}
+
 static void connection_send(struct connection *c, struct client_call *call, int16_t version)
 {
     c->correlation_id = wire_counter_next(c->correlation_id);
@@ -77,6 +102,11 @@ static void connection_send(struct connection *c, struct client_call *call, int1
     };
     struct chain out = { 0 };
     frame_put_request(&out, call->api, &header, call->request);
+    c->sent += out.len;
+    call->request_end = c->sent;
+    if (c->is_open && out.len > UPLOAD_BYTES && !timer_is_set(&c->upload)) {
+        timer_set_in(&c->upload, UPLOAD_POLL_MS * NS_PER_MS);
+    }
     stream_send(c->stream, &out);
     chain_release(&out);
     call->version = version;
@@ -386,6 +416,9 @@ static uint8_t *connection_room(struct stream *stream, size_t *ret_len)
 static void connection_data(struct stream *stream, struct bytes data)
 {
     struct connection *c = stream_owner(stream);
+    if (c->is_open) {
+        c->progress_ns = loop_now_ns(c->node->client->loop);
+    }
     while (data.len > 0 && !c->is_dropped) {
         bool in_prefix = c->frame == NULL;
         uint8_t *to = in_prefix ? c->prefix : c->frame;
@@ -427,6 +460,7 @@ void connection_drop(struct connection *c, int error)
     c->node->connection = NULL;
     c->node->known.error = error;
     timer_cancel(&c->opening);
+    timer_cancel(&c->upload);
     list_remove(&c->hello.link);
     stream_close(c->stream);
     if (!list_empty(&c->calls)) {
@@ -506,6 +540,7 @@ static struct connection *connection_open(struct node *node)
     list_init(&c->hello.link);
     arena_init(&c->arena, HELLO_MAX);
     timer_init(&c->opening, client->loop, connection_on_open_timeout);
+    timer_init(&c->upload, client->loop, connection_poll_upload);
     uint64_t open_ns = OPEN_MS * NS_PER_MS;
     if (client->guard.cluster_id != NULL) { /* a call has the time to try another node */
         open_ns = min_u64(GUARDED_OPEN_MS * NS_PER_MS, client->timeout_ns / 2);

@@ -85,6 +85,9 @@ void connection_enqueue(struct node *node, struct client_call *call);
 /* Ends the connection now; its calls are lost, with that error. */
 void connection_drop(struct connection *connection, int error);
 
+/* Returns when a response last brought bytes, or a large request last advanced; 0: never. */
+uint64_t connection_progress_ns(const struct connection *connection);
+
 /* The oldest call in the queue; NULL if there is none, or no connection. `*ret_state` describes the
  * connection; if the call was sent, its API's name completes the text. */
 const struct client_call *connection_oldest_call(struct connection *connection,

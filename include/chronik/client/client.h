@@ -50,7 +50,7 @@ struct client_guard {
 struct client_options {
     struct text bootstrap;     /* where to begin: "host:port,…"; 9092 where no port is given */
     const char *name;          /* of the program, as brokers log it: letters, digits, '-' and '.' */
-    unsigned timeout_ms;       /* of a call with everything that it takes */
+    unsigned timeout_ms;       /* of a call; extended while its transfer makes progress */
     struct tls *tls;           /* NULL: plaintext. Owned by the caller */
     struct client_login login; /* by reference: stays as long as the client */
 
@@ -130,6 +130,7 @@ struct client_call {
     struct list link, client_link;
     struct timer timer; /* the end of its time, or of a pause */
     uint64_t began_ns, deadline_ns;
+    uint64_t request_end; /* bytes sent on the connection, up to the end of the request */
     int32_t correlation_id;
     int pending_error; /* an immediate failure, reported from the loop */
     size_t at;         /* index of the node that was tried last */

@@ -25,7 +25,6 @@ enum {
     HTTP_HEADERS_MAX = 64 * 1024,     /* bytes of a response's headers */
     HTTP_TRANSFER_BUFFER = 256 << 10, /* bytes for each system call */
     HTTP_STALL_RATE = 1024,           /* bytes per second; a slower transfer has stalled */
-    HTTP_TIMEOUTS_IN_ALL = 30,        /* a whole transfer may take so many timeouts */
     HTTP_IDLE_CONNECTIONS = 32,
     HTTP_NICE = 5, /* on a processor that the loop wants too, transfers get a quarter */
 };
@@ -168,7 +167,7 @@ static void http_transfer_begin(struct http_transfer *transfer)
     curl->easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl->easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L); /* a stop does not wait for name servers */
     curl->easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, client->timeout_ms);
-    curl->easy_setopt(easy, CURLOPT_TIMEOUT_MS, HTTP_TIMEOUTS_IN_ALL * client->timeout_ms);
+    /* The size limits and the lowest rate bound the total time. */
     curl->easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, (long)HTTP_STALL_RATE);
     curl->easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (client->timeout_ms + 999) / 1000);
     http_transfer_set_pem(transfer, CURLOPT_CAINFO_BLOB, client->trusted);

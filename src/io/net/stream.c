@@ -344,8 +344,8 @@ size_t stream_queued(const struct stream *stream)
 size_t stream_undelivered(const struct stream *stream)
 {
     int in_kernel = 0;
-    ioctl(stream->fd, SIOCOUTQ, &in_kernel); /* fails only on a closed socket, which holds none */
-    return stream_queued(stream) + (size_t)in_kernel;
+    bool is_known = stream->state != STREAM_CLOSED && ioctl(stream->fd, SIOCOUTQ, &in_kernel) == 0;
+    return stream_queued(stream) + (is_known ? (size_t)in_kernel : 0);
 }
 
 #ifndef SO_BUF_LOCK

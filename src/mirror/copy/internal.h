@@ -19,7 +19,7 @@
 #include <chronik/wire/batch_compare.h>
 
 enum {
-    COPY_TIMEOUT_MS = 30000, /* of a request to the source */
+    COPY_TIMEOUT_MS = 30000, /* of silence during a request to the source */
     FETCH_WAIT_MS = 500,
 };
 

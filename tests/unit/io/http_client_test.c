@@ -3,6 +3,8 @@
 
 #include <chronik/http/server.h>
 #include <chronik/io/http_client.h>
+#include <chronik/io/net.h>
+#include <chronik/io/timer.h>
 #include <errno.h>
 
 enum { BODY_LEN = 1 << 20, CALLS = 8 };
@@ -19,6 +21,9 @@ static struct {
     bool holds, frees;
     int error;
     unsigned n_done;
+    struct stream *slow; /* of the server that responds slowly */
+    struct timer slow_timer;
+    size_t slow_sent;
 } f;
 
 static void echo(void *arg, struct http_request *request)
@@ -125,6 +130,62 @@ static void a_callback_may_free_the_client(void **state)
     assert_int_equal(f.n_done, 1);
 }
 
+/* Sends the body in 64 pieces, over more than six seconds. */
+static void slow_send(struct timer *timer)
+{
+    static const char HEAD[] =
+        "HTTP/1.1 201 Created\r\nContent-Length: 1048576\r\nConnection: close\r\n\r\n";
+    struct chain out = { 0 };
+    if (f.slow_sent == 0) {
+        chain_put(&out, HEAD, strlen(HEAD));
+    }
+    chain_put(&out, f.body + f.slow_sent, BODY_LEN / 64);
+    stream_send(f.slow, &out);
+    f.slow_sent += BODY_LEN / 64;
+    if (f.slow_sent < BODY_LEN) {
+        timer_set_in(timer, 100 * NS_PER_MS);
+    }
+}
+
+static void slow_data(struct stream *stream, struct bytes data)
+{
+    (void)data;
+    if (f.slow == NULL) {
+        f.slow = stream;
+        timer_set_in(&f.slow_timer, 100 * NS_PER_MS);
+    }
+}
+
+static void slow_closed(struct stream *stream, int error)
+{
+    (void)stream, (void)error;
+    timer_cancel(&f.slow_timer);
+    happened(&f.wait);
+}
+
+static void slow_accepted(void *arg, struct stream *stream)
+{
+    static const struct stream_handler HANDLER = { .data = slow_data, .closed = slow_closed };
+    stream_start(stream, &HANDLER, arg);
+}
+
+static void a_transfer_that_advances_may_take_many_timeouts(void **state)
+{
+    const struct http_client_options options = { .timeout_ms = 200, .keeps_priority = true };
+    struct buf why = { 0 };
+    struct listener *listener;
+    (void)state;
+    http_client_free(f.client);
+    assert_int_equal(http_client_new(f.loop, &options, &why, &f.client), 0);
+    assert_int_equal(listener_open(f.loop, "127.0.0.1", 0, slow_accepted, NULL, &listener), 0);
+    timer_init(&f.slow_timer, f.loop, slow_send);
+    free(f.url);
+    f.url = mem_sprintf("http://127.0.0.1:%u/", listener_port(listener));
+    send_calls(1, BODY_LEN, 2);
+    listener_close(listener);
+    assert_int_equal(f.error, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -133,6 +194,7 @@ int main(void)
         TEST(a_response_over_the_limit_is_an_error),
         TEST(a_call_in_flight_is_abandoned),
         TEST(a_callback_may_free_the_client),
+        TEST(a_transfer_that_advances_may_take_many_timeouts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
