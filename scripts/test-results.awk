@@ -3,28 +3,34 @@
 #   passed TEST        failed TEST        skipped TEST [CASE]: REASON        took SECONDS s TEST
 #
 # A test names each case that it skips in a line "SKIPPED: CASE: REASON".
+# A test that was skipped as a whole gets one line for each reason, without its cases.
 
 FILENAME == ARGV[1] {
     if (/^[0-9]+\/[0-9]+ Testing: /) {
         test = $3
-    } else if (sub(/^SKIPPED: /, "") && !seen[test, $0]++) {
-        explained[test] = 1
-        if ($1 == test ":") {
-            print "skipped", test substr($0, length($1))
-        } else {
-            print "skipped", test, $0
-        }
+    } else if (sub(/^SKIPPED: /, "")) {
+        skips[test, ++n_skips[test]] = $0
     }
     next
 }
 
 /^ *[0-9]+\/[0-9]+ Test +#[0-9]+: / {
-    print "took", $(NF - 1), "s ", $4
+    test = $4
+    is_whole = /\*\*\*Skipped/
+    print "took", $(NF - 1), "s ", test
     if (/ Passed +[0-9.]+ sec$/) {
-        print "passed", $4
-    } else if (!/\*\*\*Skipped/) {
-        print "failed", $4
-    } else if (!explained[$4]) {
-        print "failed", $4 ": skipped without a reason"
+        print "passed", test
+    } else if (!is_whole) {
+        print "failed", test
+    } else if (!n_skips[test]) {
+        print "failed", test ": skipped without a reason"
+    }
+    for (i = 1; i <= n_skips[test]; i++) {
+        line = skips[test, i]
+        sub(is_whole ? "^[^:]*" : "^[^:]*/", "", line)
+        line = test (is_whole ? "" : " ") line
+        if (!seen[line]++) {
+            print "skipped", line
+        }
     }
 }
