@@ -258,11 +258,6 @@ void stream_send(struct stream *stream, struct chain *chain)
     }
 }
 
-size_t stream_undelivered(const struct stream *stream)
-{
-    return stream_queued(stream);
-}
-
 size_t stream_queued(const struct stream *stream)
 {
     return stream->out.len;
