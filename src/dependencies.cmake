@@ -98,8 +98,9 @@ if(missing)
 endif()
 
 # These have no target to link: libcurl and Kerberos are loaded at run time, and xxhash is inlined.
-include_directories(SYSTEM ${CURL_INCLUDE_DIRS} ${KRB5_INCLUDE_DIRS} ${XXHASH_INCLUDE_DIRS}
-                    ${LIBRAFT_INCLUDE_DIR} ${SNAPPY_INCLUDE_DIR})
+# Only the cached values are the same in every run of CMake; a difference would recompile all files.
+include_directories(SYSTEM $CACHE{CURL_INCLUDE_DIRS} $CACHE{KRB5_INCLUDE_DIRS}
+                    $CACHE{XXHASH_INCLUDE_DIRS} ${LIBRAFT_INCLUDE_DIR} ${SNAPPY_INCLUDE_DIR})
 
 # The tests are built by default if their libraries are installed.
 pkg_check_modules(CMOCKA QUIET IMPORTED_TARGET cmocka)
