@@ -53,7 +53,7 @@ class ClockedCluster(Cluster):
 
 
 class Rig(contextlib.ExitStack):
-    """One measurement. At its end the brokers are killed and the folder is removed."""
+    """One measurement. At its end the brokers are killed. Only a failure keeps the folder."""
 
     def __init__(self, o, folder, is_kafka):
         super().__init__()
@@ -61,7 +61,7 @@ class Rig(contextlib.ExitStack):
         self.tools = brokers.Tools(o.build, False, o.raw)
         self.folder, self.is_kafka = folder, is_kafka
         folder.mkdir()
-        self.callback(shutil.rmtree, folder)
+        self.push(lambda failure, *_: None if failure else shutil.rmtree(folder))
 
     def broker(self, settings=None, turn_clock=False):
         """One node that runs: a brokers.Chronikd, or a brokers.Kafka."""

@@ -61,8 +61,7 @@ static int tear_down(void **state)
         free(d->path[i]);
         buf_release(&d->whole[i]);
     }
-    assert_int_equal(dir_remove_all(d->dir), 0);
-    free(d->dir);
+    test_dir_remove(d->dir);
     return 0;
 }
 
