@@ -206,11 +206,14 @@ static enum kafka_error partition_check_sequence(struct partition *p, struct pro
                                                  const struct producer_verdict *verdict)
 {
     const struct batch *b = produce->batch;
-    bool is_oldest = produce->is_rewind || produce->acks == 0; /* acks=0 is never retried */
+    bool is_forgotten = verdict->begins_late ||
+                        (verdict->gap && partition_has_outdated_producer(p, b->producer_id));
+    /* A batch with acks=0 is never retried. */
+    bool needs_rewind = produce->acks != 0 && !(is_forgotten && produce->cannot_rewind);
     bool is_unexpected =
         verdict->begins_late || verdict->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
     produce->follows_gap = verdict->begins_late || verdict->gap;
-    if ((produce->follows_gap && !is_oldest) || produce->must_retry ||
+    if ((produce->follows_gap && needs_rewind && !produce->is_rewind) ||
         (is_unexpected && partition_lease_expired(p->replicas))) {
         produce->message = "an earlier batch may be missing: retry from the oldest batch";
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
@@ -218,7 +221,6 @@ static enum kafka_error partition_check_sequence(struct partition *p, struct pro
     if (!produce->follows_gap) {
         return verdict->error;
     }
-    bool is_forgotten = verdict->begins_late || partition_has_outdated_producer(p, b->producer_id);
     return is_forgotten && !produce->from_zero ? KAFKA_NONE : KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 

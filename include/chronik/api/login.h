@@ -52,6 +52,7 @@ struct login {
     enum login_source source;
     char *token;      /* id of the delegation token; NULL: none was used */
     char *software;   /* as reported by the client: "librdkafka 2.0.2"; or NULL */
+    bool can_rewind;  /* it has sent a version of ApiVersions that kafkajs does not use */
     uint64_t ends_ns; /* session expiry in loop time; 0: never */
 };
 

@@ -197,7 +197,7 @@ struct produce {
     int16_t acks;                          /* in: 0, 1, -1 */
     bool from_zero;                        /* in: sequences begin at 0 with each transaction */
     bool is_rewind;                        /* in: no earlier batch awaits a retry (rewinds.h) */
-    bool must_retry;                       /* in: refuse it as if an earlier batch were missing */
+    bool cannot_rewind;                    /* in: the client does not repeat its batches */
     bool follows_gap;                      /* out: the log does not know the batch before it */
     struct txn_permit permit;              /* in and out: of a batch in a transaction */
     void (*done)(struct produce *produce); /* in: called once, never from partition_produce() */

@@ -135,6 +135,9 @@ void handle_api_versions(struct request *request)
     } else if (request->header.api_version >= 5) {
         error = check_target(request);
     }
+    if (request->login != NULL && request->header.api_version != 2) {
+        request->login->can_rewind = true;
+    }
     out->error = (int16_t)error;
     if (error == KAFKA_NONE) {
         note_software(request);

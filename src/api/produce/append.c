@@ -1,8 +1,6 @@
 /* Hands the admitted, valid batches of a Produce request to their partitions. */
 #include "produce.h"
 
-#include <chronik/storage/producers.h>
-
 /* The client must still be connected. */
 static struct rewind_batch produce_rewind_batch(const struct produce_part *part)
 {
@@ -23,23 +21,12 @@ static struct rewind_batch produce_rewind_batch(const struct produce_part *part)
     };
 }
 
-/* After an error in one partition, kafkajs reuses the sequences of all partitions of the request,
- * possibly for other records, which would then pass for duplicates. So in the versions that kafkajs
- * speaks, a forgotten producer has to retry the whole request. */
-static void produce_retry_together(struct produce_state *state)
+/* kafkajs partitions its records again for each retry, so it never rewinds, and a needless retry
+ * can make it lose records. It does not name itself, and is known only by its versions. */
+static bool produce_cannot_rewind(const struct request *request)
 {
-    bool must_retry = false;
-    for (struct produce_part *part = state->parts; part < state->parts_end; part++) {
-        if (part->error == KAFKA_NONE && part->batch.base_sequence > 0 &&
-            (part->batch.attributes & BATCH_CONTROL) == 0 && !part->produce.is_rewind &&
-            partition_check_append(part->partition, state->in->acks < 0) == KAFKA_NONE) {
-            const struct producers *producers = log_producers(part->partition->log);
-            must_retry = must_retry || producers_decide(producers, &part->batch).begins_late;
-        }
-    }
-    for (struct produce_part *part = state->parts; must_retry && part < state->parts_end; part++) {
-        part->produce.must_retry = true;
-    }
+    return request->header.api_version == 7 && request->login != NULL &&
+           !request->login->can_rewind;
 }
 
 void produce_find_rewinds(struct produce_state *state)
@@ -52,8 +39,10 @@ void produce_find_rewinds(struct produce_state *state)
             part->produce.is_rewind = rewinds_arrive(&api->rewinds, &batch, loop_now_ns(api->loop));
         }
     }
-    if (state->n_parts > 1 && request->header.api_version <= 7 && state->in->acks != 0) {
-        produce_retry_together(state);
+    if (produce_cannot_rewind(request)) {
+        for (struct produce_part *part = state->parts; part < state->parts_end; part++) {
+            part->produce.cannot_rewind = true;
+        }
     }
 }
 

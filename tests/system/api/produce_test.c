@@ -501,34 +501,28 @@ static void a_batch_never_passes_a_damaged_batch(void **state)
     client_close(&client);
 }
 
-/* kafkajs reuses the sequences of all partitions if one partition has an error. */
-static void a_forgotten_producer_retries_all_partitions_of_an_old_request(void **state)
+/* librdkafka speaks Produce 7 too, after ApiVersions 0 or 3. */
+static void only_the_versions_of_kafkajs_need_no_rewind(void **state)
 {
-    struct client client;
-    client_open(&client, *state);
-    make_topic(&client, "together", 2, NULL);
-    int64_t id = new_producer(&client, 4);
-    for (int attempt = 0; attempt < 2; attempt++) {
-        struct produce_request_partition partitions[2] = { 0 };
-        struct produce_request_topic topic = { .name = text_of("together"),
-                                               .partitions = partitions,
-                                               .n_partitions = 2 };
-        const struct produce_request in = {
-            .acks = -1, .timeout_ms = 60000, .topics = &topic, .n_topics = 1
-        };
-        for (int32_t i = 0; i < 2; i++) {
-            partitions[i].partition_index = i;
-            partitions[i].records.view =
-                batch_of(&client, CODEC_NONE, NULL, "value", now_ms(), id, 0, 5 * i);
+    for (int16_t version = -1; version <= 3; version++) {
+        struct client client;
+        client_open(&client, *state);
+        if (version < 0) {
+            make_topic(&client, "forgotten", 1, NULL);
+        } else {
+            struct api_versions_request in = api_versions_request_default;
+            in.client_software_name = in.client_software_version = text_of("1");
+            assert_error(CALL(&client, api_versions, version, &in)->error, KAFKA_NONE);
         }
-        const struct produce_response *out = CALL(&client, produce, 7, &in);
-        for (int32_t i = 0; i < 2; i++) {
-            assert_error(out->topics->partitions[i].error,
-                         attempt == 0 ? KAFKA_NOT_LEADER_OR_FOLLOWER : KAFKA_NONE);
-        }
-        assert_int_equal(list_offset(&client, "together", 0, -1), attempt);
+        int64_t id = new_producer(&client, 4);
+        struct bytes batch = batch_of(&client, CODEC_NONE, NULL, "value", now_ms(), id, 0, 5);
+        assert_error(produce(&client, 7, "forgotten", 0, -1, batch)->error,
+                     version < 0 || version == 2 ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER);
+        batch = batch_of(&client, CODEC_NONE, NULL, "value", now_ms(), id, 0, 9);
+        assert_error(produce(&client, 7, "forgotten", 0, -1, batch)->error,
+                     KAFKA_NOT_LEADER_OR_FOLLOWER);
+        client_close(&client);
     }
-    client_close(&client);
 }
 
 static void duplicates_are_still_known_after_kill_9(void **state)
@@ -581,7 +575,7 @@ int main(void)
         cmocka_unit_test(a_producer_that_the_partition_does_not_know_any_more_goes_on),
         cmocka_unit_test(a_batch_waits_for_one_that_came_before_its_topic),
         cmocka_unit_test(a_batch_never_passes_a_damaged_batch),
-        cmocka_unit_test(a_forgotten_producer_retries_all_partitions_of_an_old_request),
+        cmocka_unit_test(only_the_versions_of_kafkajs_need_no_rewind),
         cmocka_unit_test(duplicates_are_still_known_after_kill_9),
     };
     return cmocka_run_group_tests(tests, start_daemon, stop_daemon);
