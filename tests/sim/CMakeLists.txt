@@ -47,12 +47,14 @@ add_executable(sim
   life.c
   main.c
   swarm.c
+  swarm_features.c
   swarm_rare.c
   faults/drive_faults.c
   faults/nemesis.c
   faults/nemesis_disks.c
   faults/nemesis_lasting.c
   faults/nemesis_loss.c
+  faults/nemesis_network.c
   faults/nemesis_repair.c
   faults/nemesis_rival.c
   faults/nemesis_rot.c
@@ -125,21 +127,21 @@ chronik_run(sim/power power --seeds ${cuts})
 chronik_run(sim/many_logs many_logs)
 chronik_run(sim/work work)
 chronik_run(sim/replay sim --seed 1 --seeds ${replayed} --twice)
-chronik_run(sim/rules sim --seed 1000000 --seeds ${ruled})
-chronik_run(sim/drives sim --seed 500000 --seeds ${tiered})
-chronik_run(sim/queue sim --seed 2000000 --seeds ${queued})
-chronik_run(sim/tiered sim --seed 3000000 --seeds ${tiered})
-chronik_run(sim/registry sim --seed 5000000 --seeds ${queued})
+chronik_run(sim/rules sim --with rules --seed 1000000 --seeds ${ruled})
+chronik_run(sim/drives sim --with drives --seed 500000 --seeds ${tiered})
+chronik_run(sim/queue sim --with queue --seed 2000000 --seeds ${queued})
+chronik_run(sim/tiered sim --with bucket --seed 3000000 --seeds ${tiered})
+chronik_run(sim/registry sim --with registry --seed 5000000 --seeds ${queued})
 set_tests_properties(sim/registry PROPERTIES LABELS "release;sanitized")
-chronik_run(sim/mirror sim --seed 6000000 --seeds ${tiered})
-chronik_run(sim/stray_on_full_disk sim --seed 6104992)
-chronik_run(sim/broken_handshakes sim --seed 149959)
-chronik_run(sim/report_on_full_disk sim --seed 584085)
-chronik_run(sim/damaged_uncommitted_batch sim --seed 267841)
-chronik_run(sim/ballasts_on_one_disk sim --seed 3075603)
-chronik_run(sim/long_list_of_versions sim --seed 5250052)
-chronik_run(sim/restart_during_adoption sim --seed 467284)
-chronik_run(sim/failover_to_longer_log sim --seed 6520362)
+chronik_run(sim/mirror sim --with mirror --seed 6000000 --seeds ${tiered})
+chronik_run(sim/stray_on_full_disk sim --with mirror --seed 6104992)
+chronik_run(sim/broken_handshakes sim --with none --seed 149959)
+chronik_run(sim/report_on_full_disk sim --with drives --seed 584085)
+chronik_run(sim/damaged_uncommitted_batch sim --with none --seed 267841)
+chronik_run(sim/ballasts_on_one_disk sim --with bucket --seed 3075603)
+chronik_run(sim/long_list_of_versions sim --with registry --seed 5250052)
+chronik_run(sim/restart_during_adoption sim --with none --seed 467284)
+chronik_run(sim/failover_to_longer_log sim --with mirror --seed 6520362)
 set_tests_properties(sim/broken_handshakes sim/report_on_full_disk sim/damaged_uncommitted_batch
   sim/ballasts_on_one_disk sim/long_list_of_versions sim/failover_to_longer_log
   sim/restart_during_adoption PROPERTIES LABELS release)

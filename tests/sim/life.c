@@ -556,45 +556,6 @@ static void describe(const struct life_plan *plan)
     buf_release(&text);
 }
 
-/* Share groups need the newest level, and their state must not be lost. */
-static bool suits_queue(const struct life_plan *plan)
-{
-    return plan->old_level == LEVEL_MAX && !plan->lossy &&
-           plan->restore_ns + plan->forget_ns + plan->accept_ns + plan->outlive_ns == 0;
-}
-
-/* A life with a bucket has one to three drives a machine, and is otherwise like one of a lower
- * seed. */
-static void draw_life(struct life_plan *plan, uint64_t seed)
-{
-    static const uint64_t KINDS[] = {
-        0, 0, 0, 0, 0, 0, 0, LIFE_SEEDS_WITH_RULES, LIFE_SEEDS_WITH_QUEUE
-    };
-    bool has_bucket = seed >= LIFE_SEEDS_WITH_BUCKET;
-    seed = has_bucket ? KINDS[seed % countof(KINDS)] : seed;
-    do {
-        *plan = (struct life_plan){ 0 };
-        plan_draw(plan, seed);
-        plan_draw_rare(plan);
-        if (has_bucket || (seed >= LIFE_SEEDS_WITH_DRIVES && seed < LIFE_SEEDS_WITH_RULES)) {
-            plan_draw_drives(plan);
-        }
-        plan->has_queue = seed >= LIFE_SEEDS_WITH_QUEUE;
-    } while ((plan->has_queue && !suits_queue(plan)) || (has_bucket && !plan_draw_tiering(plan)));
-}
-
-/* The registry has the needs of share groups, and those of compacted topics (swarm_rare.c). */
-static void draw_life_with_registry(struct life_plan *plan, uint64_t seed)
-{
-    static const uint64_t KINDS[] = {
-        0, 0, 0, 0, LIFE_SEEDS_WITH_DRIVES, LIFE_SEEDS_WITH_RULES, LIFE_SEEDS_WITH_BUCKET
-    };
-    do {
-        draw_life(plan, KINDS[seed % countof(KINDS)]);
-    } while (!suits_queue(plan) || plan->scatter_ns > 0);
-    plan->has_registry = true;
-}
-
 void life_run(uint64_t seed, const struct life_options *options, struct life_result *ret_result)
 {
     struct life *life = mem_zalloc(sizeof *life);
@@ -603,11 +564,11 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
     life->world.verbose = options->verbose;
     life->world.detail = options->detail;
     life->world.hashes = options->hashes;
-    bool is_pair = seed >= LIFE_SEEDS_WITH_MIRROR;
-    if (seed < LIFE_SEEDS_WITH_REGISTRY) {
-        draw_life(&life->plan, seed);
-    } else if (!is_pair) {
-        draw_life_with_registry(&life->plan, seed);
+    unsigned features = features_draw(seed);
+    check(options->with == NULL || features_parse(options->with, &features));
+    bool is_pair = (features & WITH_MIRROR) != 0;
+    if (!is_pair) {
+        plan_draw(&life->plan, features);
     }
     const struct life_plan *plan = &life->plan;
     if (options->only != NULL && (is_pair || plan_is_of_kind(plan, options->only) == 0)) {

@@ -26,23 +26,15 @@ enum { LIFE_TOPICS_MAX = 4, LIFE_PRODUCERS_MAX = 60, LIFE_GROUPS_MAX = 2, LIFE_C
 
 enum { LIFE_RESERVE_BYTES = 1 << 20 }; /* chronik.disk.reserve.bytes, and so the ballast */
 
-/* Seeds from here on, up to the next kind, have nodes with several drives. */
-enum { LIFE_SEEDS_WITH_DRIVES = 500000 };
-
-/* Seeds from here on have access rules. All others mean what they meant before there were any. */
-enum { LIFE_SEEDS_WITH_RULES = 1000000 };
-
-/* Seeds from here on have a share group, too (queue.h). */
-enum { LIFE_SEEDS_WITH_QUEUE = 2000000 };
-
-/* Seeds from here on have a bucket (tiering.h), and some of them drives, rules or a share group. */
-enum { LIFE_SEEDS_WITH_BUCKET = 3000000 };
-
-/* Seeds from here on have a schema registry (schemas.h), and some drives, rules or a bucket. */
-enum { LIFE_SEEDS_WITH_REGISTRY = 5000000 };
-
-/* Seeds from here on have two clusters, which mirror each other (mirror/pair.h). */
-enum { LIFE_SEEDS_WITH_MIRROR = 6000000 };
+/* The optional parts of a life. A seed draws a set of them, unless the options name the set. */
+enum {
+    WITH_DRIVES = 1 << 0,   /* several drives in each node */
+    WITH_RULES = 1 << 1,    /* ACLs (rules.h) */
+    WITH_QUEUE = 1 << 2,    /* a share group (queue.h) */
+    WITH_BUCKET = 1 << 3,   /* tiered storage (tiering.h), which implies WITH_DRIVES */
+    WITH_REGISTRY = 1 << 4, /* a schema registry (schemas.h) */
+    WITH_MIRROR = 1 << 5,   /* two clusters (mirror/pair.h), which have no other feature */
+};
 
 /* Mean times between faults of nodes with several drives; 0: none. */
 struct drives_plan {
@@ -62,6 +54,7 @@ enum lasting {
     LASTING_CUT_OFF,
     LASTING_HANG,
     LASTING_DEAD_DISK,
+    LASTING_CANNOT_DIAL,
     LASTING_COUNT,
 };
 
@@ -96,6 +89,7 @@ struct life_plan {
     uint64_t chaos_ns;       /* of the safety phase */
     uint64_t liveness_ns;    /* within which everything must work again */
     uint64_t drive_bytes;
+    bool has_little_memory;       /* requests and responses have to wait for memory */
     bool uneven;                  /* drives and journals differ in their sizes */
     unsigned chunk_bytes, chunks; /* of the journal */
     unsigned tail_bytes, fetch_bytes, direct_bytes;
@@ -105,7 +99,7 @@ struct life_plan {
 
     /* Mean time between faults of each kind; 0: none. */
     uint64_t kill_ns, power_ns, stop_ns, pause_ns, partition_ns, break_ns, clog_ns, jump_ns;
-    uint64_t full_ns, files_ns;
+    uint64_t full_ns, files_ns, slow_ns, firewall_ns, late_ns;
     uint64_t rest_ns;     /* between moments when days go by */
     int wrong_clock;      /* the node whose wall clock is weeks off at times; -1: none */
     int check_ms;         /* log.retention.check.interval.ms; 0: as ever */
@@ -196,6 +190,7 @@ struct life_options {
     bool detail;      /* and more than that */
     bool hashes;      /* its hash says whether another run was the same */
     bool trace;       /* print the end of the trace when it fails */
+    const char *with; /* the features, as for features_parse(); NULL: the seed draws them */
     const char *only; /* skip lives that are not of this kind; NULL: none */
 };
 
@@ -211,10 +206,16 @@ int plan_is_of_kind(const struct life_plan *plan, const char *name);
 bool run_until(struct life *life, bool (*done)(struct life *life), uint64_t limit_ns,
                const char *what);
 
-/* Draws what this life is like (swarm.c). */
-void plan_draw(struct life_plan *plan, uint64_t seed);
-void plan_draw_rare(struct life_plan *plan);   /* swarm_rare.c */
-void plan_draw_drives(struct life_plan *plan); /* drive_faults.c */
+/* Parses names such as "drives,queue", or "none". Returns false for an unknown name. */
+bool features_parse(const char *names, unsigned *ret_features);
+unsigned features_draw(uint64_t seed);
+
+/* Draws a plan that suits the features (swarm_features.c), from the parts below. */
+void plan_draw(struct life_plan *plan, unsigned features);
+void plan_draw_common(struct life_plan *plan);  /* swarm.c */
+void plan_draw_network(struct life_plan *plan); /* nemesis_network.c */
+void plan_draw_rare(struct life_plan *plan);    /* swarm_rare.c */
+void plan_draw_drives(struct life_plan *plan);  /* drive_faults.c */
 void plan_apply_drives(const struct life_plan *plan, struct node *node);
 void plan_describe(const struct life_plan *plan, struct buf *to);
 void plan_apply(const struct life_plan *plan, struct life *life);

@@ -1,5 +1,5 @@
 /* Runs lives: sim [--seed S] [--seeds N] [--seconds T] [--jobs J] [--first] [--twice]
- *                      [--only KIND] [--verbose] [--detail]
+ *                      [--with FEATURES] [--only KIND] [--hashes] [--verbose] [--detail]
  *
  * One line for each seed that fails, one for each exemption, and a last line with counts; exit
  * code 1 when one has failed.
@@ -8,6 +8,7 @@
  * failure, and nothing it leaves behind matters. */
 #include "life.h"
 
+#include <malloc.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/time.h>
@@ -25,7 +26,8 @@ struct run {
     double seconds; /* 0: no limit */
     unsigned jobs;
     bool first_only; /* stop when one has failed */
-    const char *only;
+    const char *with, *only;
+    bool hashes; /* print the hash of each life, to compare two builds */
     bool twice, verbose, detail;
 };
 
@@ -41,7 +43,8 @@ static struct life_result live_once(const struct run *run, uint64_t seed)
     const struct life_options options = {
         .verbose = run->verbose,
         .detail = run->detail,
-        .hashes = run->twice,
+        .hashes = run->twice || run->hashes,
+        .with = run->with,
         .trace = run->n == 1,
         .only = run->only,
     };
@@ -53,6 +56,11 @@ static struct life_result live_once(const struct run *run, uint64_t seed)
 static bool judge(const struct run *run, uint64_t seed, struct life_result *ret_result)
 {
     *ret_result = live_once(run, seed);
+    if (run->hashes) {
+        printf("hash of seed %llu: %016llx\n", (unsigned long long)seed,
+               (unsigned long long)ret_result->hash);
+        fflush(stdout);
+    }
     if (ret_result->ok && run->twice) {
         struct life_result again = live_once(run, seed);
         if (again.hash != ret_result->hash) {
@@ -65,10 +73,11 @@ static bool judge(const struct run *run, uint64_t seed, struct life_result *ret_
     return ret_result->ok;
 }
 
-static void say_failed(uint64_t seed, const char *why)
+static void say_failed(const struct run *run, uint64_t seed, const char *why)
 {
-    printf("FAILED seed %llu: %s\n    tests/sim/run --replay %llu\n", (unsigned long long)seed, why,
-           (unsigned long long)seed);
+    printf("FAILED seed %llu: %s\n    tests/sim/run --replay %llu%s%s\n", (unsigned long long)seed,
+           why, (unsigned long long)seed, run->with != NULL ? " --with " : "",
+           run->with != NULL ? run->with : "");
     fflush(stdout);
 }
 
@@ -136,13 +145,13 @@ static void child_start(struct child *child, const struct run *run, uint64_t fro
     close(ends[1]);
 }
 
-static void say_died(uint64_t seed, int status, struct totals *totals)
+static void say_died(const struct run *run, uint64_t seed, int status, struct totals *totals)
 {
     char why[64];
     snprintf(why, sizeof why, "the process died: signal %d, code %d",
              WIFSIGNALED(status) ? WTERMSIG(status) : 0,
              WIFEXITED(status) ? WEXITSTATUS(status) : 0);
-    say_failed(seed, why);
+    say_failed(run, seed, why);
     totals->lives++;
     totals->bad++;
 }
@@ -155,7 +164,7 @@ static bool child_hear(struct child *child, const struct run *run, struct totals
     if (read(child->pipe, &result, sizeof result) == (ssize_t)sizeof result) {
         add(totals, &result);
         if (!result.ok) {
-            say_failed(child->seed, result.why);
+            say_failed(run, child->seed, result.why);
         }
         child->seed++;
         return true;
@@ -163,7 +172,7 @@ static bool child_hear(struct child *child, const struct run *run, struct totals
     close(child->pipe);
     check(waitpid(child->pid, &status, 0) == child->pid);
     if (child->seed < child->to) {
-        say_died(child->seed++, status, totals);
+        say_died(run, child->seed++, status, totals);
     }
     if (child->seed < child->to) {
         child_start(child, run, child->seed, child->to);
@@ -227,6 +236,11 @@ static bool parse(int argc, char **argv, struct run *run)
                    plan_is_of_kind(&(struct life_plan){ 0 }, value) >= 0) {
             run->only = value;
             i++;
+        } else if (strcmp(argv[i], "--with") == 0 && features_parse(value, &(unsigned){ 0 })) {
+            run->with = value;
+            i++;
+        } else if (strcmp(argv[i], "--hashes") == 0) {
+            run->hashes = true;
         } else if (strcmp(argv[i], "--verbose") == 0) {
             run->verbose = true;
         } else if (strcmp(argv[i], "--detail") == 0) {
@@ -245,13 +259,17 @@ int main(int argc, char **argv)
     double started = now_s();
     if (!parse(argc, argv, &run) || run.jobs == 0) {
         fprintf(stderr, "usage: sim [--seed S] [--seeds N] [--seconds T] [--jobs J] [--first] "
-                        "[--twice] [--only KIND] [--verbose] [--detail]\n");
+                        "[--twice] [--with FEATURES] [--only KIND] [--hashes] [--verbose] "
+                        "[--detail]\n");
         return 2;
     }
+    /* Each life reuses the memory of the previous life, instead of faulting in new pages. */
+    mallopt(M_MMAP_THRESHOLD, MIB(32));
+    mallopt(M_TRIM_THRESHOLD, GIB(1));
     if (run.n == 1) { /* in this process, for a debugger */
         struct life_result result;
         if (!judge(&run, run.first, &result)) {
-            say_failed(run.first, result.why);
+            say_failed(&run, run.first, result.why);
         }
         add(&totals, &result);
     } else {

@@ -1,6 +1,6 @@
 """Planted bugs of mirrors, for tests/sim/mutants. The rules are in docs/develop/mirroring.md."""
 
-LIVES = "6000000-6000999"
+LIVES = "6000000-6000999:mirror"
 COPIER = "src/mirror/copy/copier.c"
 INTAKE = "src/mirror/copy/intake.c"
 MIRRORED = "src/replica/mirrored.c"
@@ -141,5 +141,5 @@ MUTANTS["mirror-ends-below-an-eligible-log (R6)"] = (
     "src/mirror/copy/copier.c",
     "isr_has_converged(p) && ",
     "",
-    "6520362-6520362",
+    "6520362:mirror",
 )

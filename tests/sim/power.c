@@ -198,9 +198,11 @@ static void step(struct timer *timer)
         return;
     }
     if (dice < 30) {
-        append((unsigned)draw(1, 3), draw(10, 1000));
+        uint64_t bytes = draw(10, 1000);
+        append((unsigned)draw(1, 3), bytes);
     } else if (dice < 80) {
-        append((unsigned)draw(1, 4), draw(3000, 12000));
+        uint64_t bytes = draw(3000, 12000);
+        append((unsigned)draw(1, 4), bytes);
     } else if (dice < 85) {
         check(log_begin_epoch(life.log, ++life.epoch) == 0);
     } else if (dice < 90) {

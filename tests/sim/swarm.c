@@ -232,10 +232,11 @@ static void draw_shape(struct life_plan *plan)
         plan->compact &= plan->producers[i].idempotent; /* of what came twice, the last one stays */
     }
     plan->min_isr = maybe(50) ? 2 : (unsigned)between(1, (uint64_t)plan->replication);
+    int index_bytes = maybe(50) ? 100 : 4096;
     snprintf(plan->topic_configs, sizeof plan->topic_configs,
              "internal.segment.bytes=%d index.interval.bytes=%d min.insync.replicas=%u "
              "message.timestamp.after.max.ms=9223372036854775807%s",
-             maybe(50) ? 4096 : 65536, maybe(50) ? 100 : 4096, plan->min_isr,
+             maybe(50) ? 4096 : 65536, index_bytes, plan->min_isr,
              plan->compact ? " cleanup.policy=compact" : "");
     plan->roll_ms = maybe(50) ? (int)between(100, 1000) : 0;
 }
@@ -327,7 +328,7 @@ static void draw_txns(struct life_plan *plan)
     snprintf(plan->txns.configs, sizeof plan->txns.configs, "%s", plan->topic_configs);
 }
 
-void plan_draw(struct life_plan *plan, uint64_t seed)
+void plan_draw_common(struct life_plan *plan)
 {
     draw_shape(plan);
     draw_faults(plan);
@@ -363,9 +364,6 @@ void plan_draw(struct life_plan *plan, uint64_t seed)
     draw_release(plan);
     draw_txns(plan);
     draw_protocols(plan);
-    if (seed >= LIFE_SEEDS_WITH_RULES) {
-        plan->rules_ns = between(50, 500) * NS_PER_MS;
-    }
 }
 
 /* Drives and journals are equal, or not. A small drive becomes full of what the node itself writes;
@@ -382,6 +380,10 @@ static void apply_sizes(const struct life_plan *plan, struct node *node)
     node->machine.drive.faults.no_volume = maybe(20);
     node_set(node, "chronik.journal.chunk.bytes=%u", chunk_bytes);
     node_set(node, "chronik.journal.bytes=%u", chunk_bytes * chunks);
+    if (plan->has_little_memory) {
+        node->machine.manners.memory_bytes = MIB(128);
+        node_set(node, "queued.max.request.bytes=%u", 4096u << between(0, 6));
+    }
 }
 
 static void apply_coordinators(const struct life_plan *plan, struct node *node)
@@ -482,8 +484,11 @@ void plan_describe(const struct life_plan *plan, struct buf *to)
 {
     buf_printf(to,
                "%u nodes, %u voters, %u x %u partitions, replication %d, %u producers, %u groups, "
-               "%u with transactions%s%s",
+               "%u with transactions%s%s%s%s%s%s",
                plan->n_nodes, plan->n_voters, plan->n_topics, plan->n_partitions, plan->replication,
                plan->n_producers, plan->n_groups, plan->txns.n_writers,
-               plan->rules_ns > 0 ? ", access rules" : "", plan->tiering.is_on ? ", a bucket" : "");
+               plan->rules_ns > 0 ? ", access rules" : "", plan->tiering.is_on ? ", a bucket" : "",
+               plan->drives.several ? ", drives" : "", plan->has_queue ? ", a share group" : "",
+               plan->has_registry ? ", a registry" : "",
+               plan->has_little_memory ? ", little memory" : "");
 }

@@ -203,6 +203,8 @@ int plan_is_of_kind(const struct life_plan *plan, const char *name)
         { "unclean-adoption", plan->lossy && plan->forget_ns > 0 },
         { "one-full-disk", plan->drives.fills_up && plan->drives.fill_ns > 0 },
         { "lasting", plan->lasting != LASTING_NONE },
+        { "bad-network", plan->slow_ns + plan->firewall_ns + plan->late_ns > 0 },
+        { "little-memory", plan->has_little_memory },
         { "repair", plan->repairs },
         { "rival", plan->tiering.rival_ns > 0 },
     };

@@ -70,7 +70,8 @@ void nemesis_revive(const struct life *life, struct node *node)
 void nemesis_go_down(const struct life *life, struct node *node)
 {
     if (chance(life->plan.relapse)) {
-        revive_in(life, node, between(1, 20), between(1, chance(30) ? 100 : 1500));
+        uint64_t relapse_ms = between(1, chance(30) ? 100 : 1500);
+        revive_in(life, node, between(1, 20), relapse_ms);
     } else {
         nemesis_revive(life, node);
     }
@@ -176,26 +177,8 @@ static void strike_stop(struct life *life)
 
 static void strike_pause(struct life *life)
 {
-    machine_pause(&nemesis_node(life)->machine, between(10, 4000) * NS_PER_MS);
-}
-
-static void strike_break(struct life *life)
-{
-    (void)life;
-    for (uint64_t n = between(1, 3); n > 0; n--) {
-        network_break_one();
-    }
-}
-
-static struct machine *some_machine(void)
-{
-    return world->machines[prng_below(&world->prng, world->n_machines)];
-}
-
-static void strike_clog(struct life *life)
-{
-    (void)life;
-    network_clog(some_machine(), some_machine(), between(1, 3000) * NS_PER_MS);
+    uint64_t ns = between(10, 4000) * NS_PER_MS;
+    machine_pause(&nemesis_node(life)->machine, ns);
 }
 
 struct resting {
@@ -261,57 +244,10 @@ static void strike_jump(struct life *life)
 static void strike_clock(struct life *life)
 {
     struct machine *machine = &life->nodes[life->plan.wrong_clock].machine;
-    int64_t days = chance(30) ? 0 : (int64_t)between(2, 30) * (chance(50) ? 1 : -1);
+    int64_t days = chance(30) ? 0 : (int64_t)between(2, 30);
+    days = chance(50) ? days : -days;
     note("the clock of %s is %lld days ahead", machine->name, (long long)days);
     machine->wall_ms = sound_wall_ms() - (int64_t)(world->now_ns / NS_PER_MS) + days * 86400000;
-}
-
-/* Cuts the network somewhere, or heals it. */
-static void strike_partition(struct life *life)
-{
-    unsigned n = life->plan.n_nodes;
-    network_heal();
-    switch (between(0, 5)) {
-    case 0: /* heals only */
-        break;
-    case 1: { /* one node is alone, for the others and for clients */
-        const struct machine *alone = &nemesis_node(life)->machine;
-        for (unsigned i = 0; i < world->n_machines; i++) {
-            if (world->machines[i] != alone) {
-                network_cut(alone, world->machines[i], true);
-                network_cut(world->machines[i], alone, true);
-            }
-        }
-        break;
-    }
-    case 2: /* one way, between two machines */
-        network_cut(some_machine(), some_machine(), true);
-        break;
-    case 3: { /* two halves; clients reach both */
-        for (unsigned i = 0; i < n; i++) {
-            bool side = chance(50);
-            for (unsigned j = 0; j < i; j++) {
-                if (side != (life->nodes[j].machine.index % 2 == 0)) {
-                    network_cut(&life->nodes[i].machine, &life->nodes[j].machine, true);
-                    network_cut(&life->nodes[j].machine, &life->nodes[i].machine, true);
-                }
-            }
-        }
-        break;
-    }
-    case 4: /* a ring: each reaches its neighbours only */
-        for (unsigned i = 0; i < n; i++) {
-            for (unsigned j = 0; j < n; j++) {
-                if (i != j && (i + 1) % n != j && (j + 1) % n != i) {
-                    network_cut(&life->nodes[i].machine, &life->nodes[j].machine, true);
-                }
-            }
-        }
-        break;
-    default: /* one node hears nothing of another one */
-        network_cut(&nemesis_node(life)->machine, &nemesis_node(life)->machine, true);
-        break;
-    }
 }
 
 /* Something else fills a drive, for a while. */
@@ -405,7 +341,7 @@ static void struck(struct event *event)
     event_in(event, between(fault->mean_ns / 4, fault->mean_ns * 2));
 }
 
-enum { FAULTS = 29 };
+enum { FAULTS = 32 };
 
 static void spoil_drive(const struct life_plan *plan, struct drive_faults *faults)
 {
@@ -429,6 +365,9 @@ void nemesis_start(struct life *life)
         { plan->clog_ns, strike_clog },
         { plan->jump_ns, plan->wrong_clock >= 0 ? strike_clock : strike_jump },
         { plan->partition_ns, strike_partition },
+        { plan->slow_ns, strike_slow },
+        { plan->firewall_ns, strike_firewall },
+        { plan->late_ns, strike_late },
         { plan->tend_ns, strike_tend },
         { plan->full_ns, strike_full },
         { plan->rot_ns, strike_rot },

@@ -1,4 +1,4 @@
-/* What the files of the nemesis share: nemesis.c has processes, the network and time,
+/* What the files of the nemesis share: nemesis.c has processes and time,
  * nemesis_disks.c what becomes of disks and directories, nemesis_rot.c bits that turn over on
  * several drives, nemesis_voters.c the loss of most voters, nemesis_loss.c that of an only copy. */
 #ifndef CHRONIK_TESTS_SIM_FAULTS_NEMESIS_H
@@ -45,6 +45,14 @@ void strike_lapse(struct life *life);
 void strike_loss(struct life *life);
 void strike_replace(struct life *life);
 void strike_unmount(struct life *life);
+
+/* Of the network (nemesis_network.c). */
+void strike_break(struct life *life);
+void strike_clog(struct life *life);
+void strike_partition(struct life *life);
+void strike_slow(struct life *life);
+void strike_firewall(struct life *life);
+void strike_late(struct life *life);
 
 /* Of nodes with several drives (drive_faults.c). */
 void strike_drive_death(struct life *life);

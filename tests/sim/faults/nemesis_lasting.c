@@ -1,8 +1,9 @@
 /* Faults that do not go by: the cluster has to get over one before anything heals.
  *
  * A node that is off or cut off, or whose disk hangs or is dead, must be replaced as leader and in
- * the in-sync sets, so that each partition takes writes again. A node whose disk another program
- * has filled must start, and serve. */
+ * the in-sync sets, so that each partition takes writes again. Writes must also continue while a
+ * node cannot dial the other nodes. A node whose disk another program has filled must start, and
+ * serve. */
 #include "nemesis.h"
 
 /* Writes may succeed for a moment before a fault shows. */
@@ -46,6 +47,17 @@ static void restart_on_full_disk(struct life *life, struct node *node)
     run_until(life, victim_serves, life->plan.liveness_ns, "a start on a full disk");
 }
 
+static void forbid_dialling(const struct life *life, const struct machine *machine)
+{
+    const struct impairment wall = { .until_ns = world->now_ns + 2 * life->plan.liveness_ns,
+                                     .firewall = chance(50) ? FIREWALL_DROPS : FIREWALL_REJECTS };
+    for (unsigned i = 0; i < life->plan.n_nodes; i++) {
+        if (&life->nodes[i].machine != machine) {
+            network_impair(machine, &life->nodes[i].machine, &wall);
+        }
+    }
+}
+
 static void fail_over(struct life *life, struct node *node)
 {
     struct machine *machine = &node->machine;
@@ -59,6 +71,8 @@ static void fail_over(struct life *life, struct node *node)
             network_cut(machine, other, other != machine);
             network_cut(other, machine, other != machine);
         }
+    } else if (life->plan.lasting == LASTING_CANNOT_DIAL) {
+        forbid_dialling(life, machine);
     } else if (life->plan.lasting == LASTING_HANG) {
         note("%s of %s hangs for good", dir, machine->name);
         mount->hangs_until_ns = world->now_ns + 2 * life->plan.liveness_ns;
@@ -68,7 +82,7 @@ static void fail_over(struct life *life, struct node *node)
     }
     node->away = true;
     if (run_until(life, writes_go_on, life->plan.liveness_ns, "writes beside a lasting fault") &&
-        life->plan.lasting != LASTING_CUT_OFF) {
+        life->plan.lasting != LASTING_CUT_OFF && life->plan.lasting != LASTING_CANNOT_DIAL) {
         node_cut_power(node); /* for the repair */
     }
     node->away = mount->dead = false;

@@ -307,6 +307,7 @@ static void send_some(struct stream *stream, size_t max_len)
     }
     while (len > 0) {
         size_t part = len > 1 && chance(network->shred) ? between(1, len - 1) : len;
+        part = min_u64(part, side_segment_max(stream->side));
         side_send(stream->side, SEGMENT_DATA, stream->out.slices, stream->out.n, part);
         drop_sent(&stream->out, part);
         len -= part;

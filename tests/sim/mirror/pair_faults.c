@@ -46,6 +46,7 @@ void pair_draw_faults(struct life_plan *plan)
     plan->files_ns = pair_draw_mean_ns(10);
     plan->all_at_once = (unsigned)between(0, 50);
     plan->relapse = chance(30) ? (unsigned)between(10, 80) : 0;
+    plan_draw_network(plan);
 }
 
 static void site_heal(struct site *site)

@@ -184,7 +184,8 @@ static void get_object(struct transfer *t, const struct stored *object)
                    first, end - 1, object->data.len);
         buf_put(&t->response.body, object->data.data + first, end - first);
         if (once_in(service->faults.flipped_bit)) {
-            t->response.body.data[between(0, end - first - 1)] ^= 1 << between(0, 7);
+            uint64_t bit = between(0, 7);
+            t->response.body.data[between(0, end - first - 1)] ^= 1 << bit;
         }
     }
 }

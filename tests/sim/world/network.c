@@ -45,9 +45,15 @@ struct path *path_between(const struct side *from, const struct side *to)
     return &network->paths[from->machine->index][to->machine->index];
 }
 
+static const struct impairment *impairment_of(const struct path *path)
+{
+    static const struct impairment NONE;
+    return world->now_ns < path->impairment.until_ns ? &path->impairment : &NONE;
+}
+
 uint64_t travel_ns(const struct path *path)
 {
-    uint64_t ns = duration_around(path->latency_ns);
+    uint64_t ns = duration_around(path->latency_ns) + impairment_of(path)->delay_ns;
     return max_u64(world->now_ns + ns, path->clogged_until_ns) - world->now_ns;
 }
 
@@ -108,6 +114,12 @@ void side_send(struct side *side, enum segment_kind kind, const struct slice *sl
     note_bytes(segment->data, len);
     memory_enter(was);
     set_arrival(side);
+}
+
+size_t side_segment_max(struct side *side)
+{
+    enum { MTU = 1500 };
+    return impairment_of(path_between(side, other_side(side)))->bytes_per_s > 0 ? MTU : SIZE_MAX;
 }
 
 size_t side_room(struct side *side)
@@ -216,8 +228,14 @@ static void arrive(struct event *event)
 {
     struct side *from = container_of(event, struct side, arrival), *to = other_side(from);
     struct segment *segment = container_of(list_first(&from->sent), struct segment, link);
-    const struct path *path = path_between(from, to);
-    bool lost = path->cut || !to->machine->powered;
+    struct path *path = path_between(from, to);
+    const struct impairment *impairment = impairment_of(path);
+    if (world->now_ns < path->busy_until_ns) {
+        event_at(event, path->busy_until_ns);
+        return;
+    }
+    bool lost =
+        path->cut || !to->machine->powered || (impairment->loss > 0 && chance(impairment->loss));
     if (lost && from->vanished) { /* there is no process to try again */
         forget_sent(from);
         free_if_over(from->connection);
@@ -230,6 +248,11 @@ static void arrive(struct event *event)
     if (world->now_ns < path->clogged_until_ns) {
         event_at(event, path->clogged_until_ns);
         return;
+    }
+    if (impairment->bytes_per_s > 0) {
+        path->busy_until_ns =
+            min_u64(world->now_ns + segment->len * NS_PER_S / impairment->bytes_per_s,
+                    impairment->until_ns);
     }
     from->retry_ms = 0;
     list_remove(&segment->link);
@@ -260,14 +283,15 @@ static void greet(struct event *event)
     struct connection *c = container_of(event, struct connection, greeting);
     struct side *from = &c->sides[0], *to = &c->sides[1];
     bool lost = path_between(from, to)->cut || path_between(to, from)->cut || !to->machine->powered;
-    if (lost) {
+    enum firewall firewall = impairment_of(path_between(from, to))->firewall;
+    if (lost || firewall == FIREWALL_DROPS) {
         c->greeting_ms = c->greeting_ms == 0 ? 1000 : min_u64(c->greeting_ms * 2, 4000);
         event_in(event, c->greeting_ms * NS_PER_MS);
         return;
     }
     if (!c->greeted) {
         struct listener *listener = listener_find(to->machine, c->port);
-        if (listener == NULL) {
+        if (listener == NULL || firewall == FIREWALL_REJECTS) {
             refuse(c);
             return;
         }
@@ -345,7 +369,8 @@ void network_heal(void)
     for (unsigned i = 0; i < world->n_machines; i++) {
         for (unsigned j = 0; j < world->n_machines; j++) {
             network_cut(world->machines[i], world->machines[j], false);
-            network->paths[i][j].clogged_until_ns = 0;
+            struct path *path = &network->paths[i][j];
+            path->clogged_until_ns = path->busy_until_ns = path->impairment.until_ns = 0;
         }
     }
 }
@@ -355,6 +380,37 @@ void network_clog(const struct machine *from, const struct machine *to, uint64_t
     note("network %s -> %s clogged for %.3f s", from->name, to->name, (double)ns / 1e9);
     network->paths[from->index][to->index].clogged_until_ns = world->now_ns + ns;
     network->held_until_ns = max_u64(network->held_until_ns, world->now_ns + ns);
+}
+
+static void break_side(struct side *side)
+{
+    if (!side->closed && side->stream != NULL) {
+        be_reset(side);
+    }
+}
+
+void network_impair(const struct machine *from, const struct machine *to,
+                    const struct impairment *impairment)
+{
+    static const char *const FIREWALLS[] = { "allowed", "dropped", "rejected" };
+    check(impairment->until_ns > world->now_ns);
+    note("network %s -> %s until %.3f: limit %llu bytes/s, delay %.3f s, loss %u %%, connections "
+         "are %s",
+         from->name, to->name, (double)impairment->until_ns / 1e9,
+         (unsigned long long)impairment->bytes_per_s, (double)impairment->delay_ns / 1e9,
+         impairment->loss, FIREWALLS[impairment->firewall]);
+    network->paths[from->index][to->index].impairment = *impairment;
+    if (impairment->firewall == FIREWALL_NONE) {
+        network->held_until_ns =
+            max_u64(network->held_until_ns, impairment->until_ns + impairment->delay_ns);
+        return;
+    }
+    list_each (it, &network->connections) {
+        struct connection *c = container_of(it, struct connection, link);
+        if (c->sides[0].machine == from && c->sides[1].machine == to) {
+            break_side(&c->sides[0]);
+        }
+    }
 }
 
 bool network_has_leftovers(void)
@@ -396,23 +452,45 @@ void network_rest(void)
     }
 }
 
-bool network_break_one(void)
+/* Returns NULL if there is no connection. */
+static struct connection *some_connection(void)
 {
     if (network->n_connections == 0) {
-        return false;
+        return NULL;
     }
     uint64_t n = prng_below(&world->prng, network->n_connections);
     struct list *it = network->connections.next;
     while (n-- > 0) {
         it = it->next;
     }
-    struct connection *c = container_of(it, struct connection, link);
+    return container_of(it, struct connection, link);
+}
+
+void network_stall_one(uint64_t ns)
+{
+    struct connection *c = some_connection();
+    if (c == NULL) {
+        return;
+    }
+    struct side *side = &c->sides[chance(25)];
+    note("connection %s:%u -> %s:%u delivers nothing from %s for %.3f s", c->sides[0].machine->name,
+         c->from_port, c->sides[1].machine->name, c->port, side->machine->name, (double)ns / 1e9);
+    side->last_ns = max_u64(side->last_ns, world->now_ns + ns);
+    network->held_until_ns = max_u64(network->held_until_ns, side->last_ns);
+}
+
+bool network_break_one(void)
+{
+    struct connection *c = some_connection();
+    if (c == NULL) {
+        return false;
+    }
     unsigned which = (unsigned)between(1, 3);
     note("connection %s:%u -> %s:%u breaks for %s", c->sides[0].machine->name, c->from_port,
          c->sides[1].machine->name, c->port, which == 3 ? "both" : "one end");
     for (unsigned i = 0; i < 2; i++) {
-        if ((which & (1u << i)) != 0 && !c->sides[i].closed && c->sides[i].stream != NULL) {
-            be_reset(&c->sides[i]);
+        if ((which & (1u << i)) != 0) {
+            break_side(&c->sides[i]);
         }
     }
     return true;

@@ -13,7 +13,21 @@
 
 #include "machine.h"
 
+/* What happens to the connections that are dialled along a path. Connections that are dialled in
+ * the other direction keep working. */
+enum firewall { FIREWALL_NONE, FIREWALL_DROPS, FIREWALL_REJECTS };
+
+struct impairment {
+    uint64_t until_ns;
+    uint64_t bytes_per_s; /* of all connections together; 0: no limit */
+    uint64_t delay_ns;
+    unsigned loss; /* percent of the segments, which are then retransmitted */
+    enum firewall firewall;
+};
+
 struct path {
+    struct impairment impairment;
+    uint64_t busy_until_ns; /* the last segment occupies a limited path until then */
     bool cut;
     unsigned garbles;          /* percent of the responses to clients that get wrong bytes */
     bool forbidden;            /* dialling fails the life */
@@ -41,6 +55,14 @@ struct net_address network_address(const struct machine *machine, uint16_t port)
 void network_cut(const struct machine *from, const struct machine *to, bool cut);
 void network_heal(void);
 void network_clog(const struct machine *from, const struct machine *to, uint64_t ns);
+
+/* Replaces the impairment of a path. A firewall also resets the connections that it would block. */
+void network_impair(const struct machine *from, const struct machine *to,
+                    const struct impairment *impairment);
+
+/* One direction of one connection delivers nothing for a while, as if its sender were waiting to
+ * retransmit after an outage. Healing does not shorten the wait. */
+void network_stall_one(uint64_t ns);
 
 /* Is somebody still at work on what came from a client that has left? A throttled broker may be. */
 bool network_has_leftovers(void);

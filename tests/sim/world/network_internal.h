@@ -60,6 +60,9 @@ struct side *network_dial(struct machine *from, struct machine *to, uint16_t por
 void side_send(struct side *side, enum segment_kind kind, const struct slice *slices, size_t n,
                size_t len);
 
+/* Returns the size of the largest segment. Connections share a limited path by small segments. */
+size_t side_segment_max(struct side *side);
+
 /* Bytes that the kernel takes now. */
 size_t side_room(struct side *side);
 

@@ -94,6 +94,9 @@ static inline bool event_is_set(const struct event *event)
 
 /* ---- chance -----------------------------------------------------------------------------------*/
 
+/* C leaves the order of arguments and operands to the compiler. So a call or an operator must not
+ * have two draws among them, or a seed would give different lives in different builds. */
+
 /* Uniform, both ends included. */
 static inline uint64_t between(uint64_t low, uint64_t high)
 {
