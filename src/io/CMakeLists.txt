@@ -13,6 +13,7 @@ chronik_layer(io
     disk/references.c
     disk/ring.c
     disk/page_cache.c
+    disk/token.c
     disk/volume.c
     kerberos/exchange.c
     kerberos/gssapi.c

@@ -14,6 +14,21 @@ const char *process_variable(const char *name)
     return NULL;
 }
 
+void *token_map(const struct uuid *name)
+{
+    struct machine *machine = world->running;
+    if (!uuid_equal(&machine->token_name, name)) {
+        machine->token_name = *name;
+        memset(machine->token, 0, sizeof machine->token);
+    }
+    return machine->token;
+}
+
+void token_unmap(void *token)
+{
+    (void)token;
+}
+
 void process_ignore_sigpipe(void)
 {
 }

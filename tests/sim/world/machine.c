@@ -89,6 +89,7 @@ void machine_cut_power(struct machine *machine)
 {
     note("%s loses power", machine->name);
     machine->powered = false;
+    machine->token_name = UUID_ZERO;
     forget_process(machine, false);
     drive_crash(&machine->drive);
 }

@@ -8,6 +8,7 @@
 #define CHRONIK_TESTS_SIM_WORLD_MACHINE_H
 
 #include <chronik/io/loop.h>
+#include <chronik/io/token.h>
 
 #include "drive.h"
 #include "memory.h"
@@ -37,6 +38,10 @@ struct machine {
     uint64_t paused_until_ns; /* SIGSTOP: the process gets nothing to run before; 0: it runs */
 
     bool out_of_files; /* no process opens a file now: there are no descriptors */
+
+    /* One token, which a power cut or a token of another name erases. */
+    struct uuid token_name;
+    uint64_t token[TOKEN_BYTES / sizeof(uint64_t)];
 
     /* The process. */
     struct memory memory;

@@ -1,4 +1,4 @@
-foreach(test loop timer suspend job pool file disk measure listener stream handover tls
+foreach(test loop timer suspend job pool file disk measure listener stream handover token tls
         tls_keys tls_name tls_stores certificate http_client process memory_limit kerberos_rules)
   chronik_test(io/${test}_test USES chronik_io)
 endforeach()
