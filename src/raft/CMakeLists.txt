@@ -29,5 +29,6 @@ chronik_layer(raft
     reject_hint.c
     step.c
     store.c
+    survey.c
     ${raft_core}
   USES chronik_io)

@@ -1,7 +1,7 @@
 /* Raft messages as bytes. Numbers are big-endian.
  *
  *   0 version  uint8    1
- *   1 type     uint8    libraft's number
+ *   1 type     uint8    libraft's number, or 64 for a report
  *   2 zero     uint16
  *   4 term     uint64
  *  12 body
@@ -14,6 +14,9 @@
  *   InstallSnapshot       last index, last term, index of the members  uint64,
  *                         members, data: each a length uint32 and bytes
  *   TimeoutNow            last index, last term  uint64
+ *   report                last index, last term, commit index, wanted index  uint64, count uint8,
+ *                         count times: a voter's id uint64. Older releases reject it, so it is sent
+ *                         only to a server that has asked for a report or has sent a report
  *
  * A frame comes from an authenticated peer, but is validated like any input: its lengths, and
  * everything that the core takes for granted. */
@@ -21,7 +24,7 @@
 
 #include <errno.h>
 
-enum { FRAME_VERSION = 1, FRAME_HEAD = 12, ENTRY_HEAD = 13 };
+enum { FRAME_VERSION = 1, FRAME_HEAD = 12, ENTRY_HEAD = 13, FRAME_REPORT = 64 };
 
 /* The message version that the core expects; it checks it in vote results only. */
 enum { CORE_VERSION = 2 };
@@ -134,6 +137,25 @@ void raft_frame_put(const struct raft_node *node, const struct raft_message *mes
     if (message->type == RAFT_INSTALL_SNAPSHOT) {
         raft_frame_put_blob(node->snapshot.data, to);
     }
+}
+
+void raft_report_put(const struct raft_report *report, struct chain *to)
+{
+    struct buf frame = { 0 };
+    buf_put_u8(&frame, FRAME_VERSION);
+    buf_put_u8(&frame, FRAME_REPORT);
+    buf_put_be16(&frame, 0);
+    buf_put_be64(&frame, report->term);
+    buf_put_be64(&frame, report->last.index);
+    buf_put_be64(&frame, report->last.term);
+    buf_put_be64(&frame, report->committed);
+    buf_put_be64(&frame, report->wanted);
+    buf_put_u8(&frame, (uint8_t)report->n_voters);
+    for (size_t i = 0; i < report->n_voters; i++) {
+        buf_put_be64(&frame, report->voters[i]);
+    }
+    chain_put(to, frame.data, frame.len);
+    buf_release(&frame);
 }
 
 /* ---- reading ----------------------------------------------------------------------------------*/
@@ -326,6 +348,32 @@ int raft_frame_parse(struct bytes frame, struct raft_message *ret_message)
     }
     *ret_message = m;
     return 0;
+}
+
+bool raft_report_parse(struct bytes frame, struct raft_report *ret_report)
+{
+    struct reader r = { .left = frame };
+    if (take_u32(&r) != (FRAME_VERSION << 24 | FRAME_REPORT << 16)) {
+        return false;
+    }
+    struct raft_report report = { .term = take_u64(&r) };
+    report.last.index = take_u64(&r);
+    report.last.term = take_u64(&r);
+    report.committed = take_u64(&r);
+    report.wanted = take_u64(&r);
+    report.n_voters = take_u8(&r);
+    r.failed |= report.term == 0 || report.term > UINT64_MAX / 2 ||
+                report.last.term > report.term || report.last.index > UINT64_MAX / 2 ||
+                report.n_voters > RAFT_MEMBERS_MAX;
+    for (size_t i = 0; i < report.n_voters && !r.failed; i++) {
+        report.voters[i] = take_u64(&r);
+        r.failed |= report.voters[i] == 0;
+    }
+    if (r.failed || r.left.len > 0) {
+        return false;
+    }
+    *ret_report = report;
+    return true;
 }
 
 void raft_message_release(struct raft_message *message)

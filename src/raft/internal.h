@@ -4,6 +4,7 @@
  *   step.c         one step of the core and its consequences, in order
  *   receive.c      preprocessing of messages from peers, before the core sees them
  *   election.c     the timing of elections
+ *   survey.c       a starting server finds out whether its disk is an older copy
  *   reject_hint.c  hints in rejected AppendEntries, for fast log backtracking
  *   frame.c        the encoding of messages
  *   members.c      the encoding of the set of servers, and the allowed changes
@@ -100,11 +101,36 @@ struct raft_peer {
     uint64_t id;
     uint64_t connection;     /* newest that a frame came from */
     uint64_t snapshot_index; /* of the last snapshot sent on this connection; 0: none */
-    uint64_t snapshot_ms;    /* when that was sent */
+    uint64_t rejecting_ms;   /* how long it has rejected all messages since that snapshot */
+    uint64_t rejected_ms;    /* when it last rejected a message */
     uint64_t sent_committed; /* the highest commit index sent to it */
     struct raft_append_entries_result answer; /* the last response sent to it */
     uint64_t answered_ms;                     /* when that was sent; 0 if none on this connection */
     uint64_t went_back_term; /* in which it has rejected entries that it had acknowledged */
+
+    /* For the survey: its first report of its highest term; term 0 if there is none. */
+    uint64_t reported_term;
+    struct raft_position reported_last;
+    uint64_t refused_round; /* in which it first answered as an older release does; 0: never */
+};
+
+/* A server's state, for the survey of another server. */
+struct raft_report {
+    uint64_t term;
+    struct raft_position last;
+    uint64_t committed; /* 0 unless the sender leads */
+    uint64_t wanted;    /* if not 0: asks for a report, and a leader for an entry at this index */
+    size_t n_voters;
+    uint64_t voters[RAFT_MEMBERS_MAX];
+};
+
+struct raft_survey {
+    enum raft_survey_state state;
+    struct raft_report newest; /* of the most up-to-date log, whose voters have to report */
+    struct raft_position floor;
+    uint64_t floor_owner; /* a server whose log has reached the floor; 0 while asking */
+    uint64_t round;       /* of questions */
+    uint64_t began_ms, ask_ms, expires_ms;
 };
 
 struct raft_node {
@@ -143,6 +169,7 @@ struct raft_node {
     uint64_t yielded_term;  /* the last one that was left to a better candidate */
     uint64_t yielded_ms;
 
+    struct raft_survey survey;
     struct raft_peer *peers;
     size_t n_peers, peers_cap;
 };
@@ -161,6 +188,10 @@ int raft_node_write_done(struct raft_node *node, uint64_t ticket);
 
 /* On the leader, appends a barrier, a command or a set of servers. */
 int raft_node_append(struct raft_node *node, enum raft_entry_kind kind, struct bytes data);
+int raft_node_append_barrier(struct raft_node *node);
+
+/* Begins to write the core's term and vote. */
+void raft_node_save_vote(struct raft_node *node);
 
 /* Sends the frames that waited for the vote. */
 void raft_node_send_outgoing(struct raft_node *node);
@@ -177,6 +208,21 @@ void raft_election_timed_out(struct raft_node *node, bool followed);
 /* Call for each message before the core gets it. Returns false if it is to be dropped. */
 bool raft_election_admits(struct raft_node *node, const struct raft_message *message);
 
+/* ---- the survey -------------------------------------------------------------------------------*/
+
+/* Call once, when the core has started. */
+void raft_survey_start(struct raft_node *node);
+
+/* Updates the token. Call before anything that depends on a completed write is sent or applied. */
+void raft_survey_record(struct raft_node *node);
+
+uint64_t raft_survey_deadline(const struct raft_node *node);
+void raft_survey_tick(struct raft_node *node);
+int raft_survey_receive(struct raft_node *node, uint64_t peer, const struct raft_report *report);
+
+/* Call for each message before the core gets it. Returns false if it is to be dropped. */
+bool raft_survey_admits(struct raft_node *node, const struct raft_message *message);
+
 /* ---- messages ---------------------------------------------------------------------------------*/
 
 /* Appends a message as a frame. An AppendEntries gets the entries [first, first + n) from the
@@ -187,6 +233,10 @@ void raft_frame_put(const struct raft_node *node, const struct raft_message *mes
 /* Parses a frame; the message owns what is allocated. Returns 0 or -EBADMSG. */
 int raft_frame_parse(struct bytes frame, struct raft_message *ret_message);
 void raft_message_release(struct raft_message *message);
+
+/* A report as a frame. _parse() returns false for any other or malformed frame. */
+void raft_report_put(const struct raft_report *report, struct chain *to);
+bool raft_report_parse(struct bytes frame, struct raft_report *ret_report);
 
 /* Queues a message for the core, split where R1 requires it. */
 void raft_queue_message(struct raft_node *node, struct raft_message *message);

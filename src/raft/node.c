@@ -136,8 +136,10 @@ int raft_node_open(const struct raft_node_config *config, const struct raft_host
     c->trailing = c->trailing ? c->trailing : 256;
 
     init_core(node);
+    node->survey.state = RAFT_SURVEY_ASKING; /* the first step must not overwrite the token */
     int error = start_core(node, disk);
     if (error == 0) {
+        raft_survey_start(node);
         error = raft_node_advance(node);
     }
     if (error != 0) {
@@ -209,9 +211,11 @@ static int raft_node_begin(struct raft_node *node, uint64_t now_ms)
 int raft_node_receive(struct raft_node *node, uint64_t now_ms, uint64_t peer, uint64_t connection,
                       struct bytes frame)
 {
-    struct raft_message message;
+    struct raft_message message = { 0 };
+    struct raft_report report;
+    bool is_report = raft_report_parse(frame, &report);
     int error = raft_node_begin(node, now_ms);
-    if (error == 0) {
+    if (error == 0 && !is_report) {
         error = raft_frame_parse(frame, &message);
     }
     if (error != 0) {
@@ -226,11 +230,20 @@ int raft_node_receive(struct raft_node *node, uint64_t now_ms, uint64_t peer, ui
         p->connection = connection;
         p->answered_ms = 0;
     }
+    if (is_report) {
+        error = raft_survey_receive(node, peer, &report);
+        return error == 0 ? raft_node_work(node) : error;
+    }
     message.server_id = peer;
     if (message.type == RAFT_APPEND_ENTRIES_RESULT) {
         const struct raft_append_entries_result *result = &message.append_entries_result;
         bool went_back = result->rejected > 0 && result->rejected <= raft_node_match(node, peer);
         p->went_back_term = went_back ? result->term : 0;
+
+        /* A long silence between two rejections may be the transfer of a snapshot. */
+        uint64_t since_ms = min_u64(node->now_ms - p->rejected_ms, node->config.heartbeat_ms);
+        p->rejecting_ms = result->rejected > 0 ? p->rejecting_ms + since_ms : 0;
+        p->rejected_ms = result->rejected > 0 ? node->now_ms : p->rejected_ms;
     }
     if (message.type == RAFT_REQUEST_VOTE) {
         message.request_vote.candidate_id = peer;
@@ -267,6 +280,7 @@ uint64_t raft_node_deadline(const struct raft_node *node)
         return UINT64_MAX;
     }
     uint64_t at = max_u64(raft_timeout(&node->raft), node->tick_from_ms);
+    at = min_u64(at, raft_survey_deadline(node));
     return node->hint_until_ms ? min_u64(at, node->hint_until_ms) : at;
 }
 
@@ -288,6 +302,9 @@ static int raft_node_time_out(struct raft_node *node)
 {
     struct raft_event event = { .type = RAFT_TIMEOUT };
     bool followed = raft_state(&node->raft) == RAFT_FOLLOWER;
+    if (raft_survey_runs(node->survey.state)) {
+        node->raft.election_timer_start = node->now_ms; /* so that the core does not stand */
+    }
     int error = raft_node_step(node, &event);
     if (followed && raft_state(&node->raft) == RAFT_FOLLOWER) {
         node->raft.follower_state.current_leader.id = 0;
@@ -305,6 +322,7 @@ int raft_node_tick(struct raft_node *node, uint64_t now_ms)
     if (node->hint_until_ms != 0 && node->now_ms >= node->hint_until_ms) {
         raft_node_end_hint(node);
     }
+    raft_survey_tick(node);
     uint64_t due_ms = max_u64(raft_timeout(&node->raft), node->tick_from_ms);
     if (node->now_ms >= due_ms && !postpones_late_tick(node, due_ms)) {
         error = raft_node_time_out(node);

@@ -180,7 +180,8 @@ static bool is_old_snapshot(const struct raft_node *node, const struct raft_mess
            raft_node_term_of(node, m->last_index) != m->last_term;
 }
 
-/* Returns true if the message could elect a leader without entries that this server has lost. */
+/* Returns true if the message could elect a leader without entries that this server has lost.
+ * Unlike the survey, this rule has proof of the loss, and so it never expires. */
 static bool elects_older_log(const struct raft_node *node, const struct raft_message *message)
 {
     uint64_t known = node->config.known_index;
@@ -195,9 +196,9 @@ int raft_deliver(struct raft_node *node, struct raft_message *message)
                     : message->type == RAFT_INSTALL_SNAPSHOT ? message->install_snapshot.term
                                                              : 0;
     bool superfluous = message->type == RAFT_INSTALL_SNAPSHOT && node->installing;
-    if (superfluous || claims_our_term(node, term) || is_late_vote(node, message) ||
-        is_old_snapshot(node, message) || elects_older_log(node, message) ||
-        !raft_election_admits(node, message)) {
+    if (!raft_survey_admits(node, message) || superfluous || claims_our_term(node, term) ||
+        is_late_vote(node, message) || is_old_snapshot(node, message) ||
+        elects_older_log(node, message) || !raft_election_admits(node, message)) {
         raft_message_release(message);
         return 0;
     }

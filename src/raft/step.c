@@ -20,8 +20,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-enum { SNAPSHOT_BYTES_PER_MS = 10000 }; /* a slow transfer and installation */
-
 struct raft_peer *raft_peer(struct raft_node *node, uint64_t id)
 {
     for (size_t i = 0; i < node->n_peers; i++) {
@@ -65,6 +63,13 @@ static void held_snapshot_release(struct raft_held_snapshot *kept)
 }
 
 /* ---- writes -----------------------------------------------------------------------------------*/
+
+void raft_node_save_vote(struct raft_node *node)
+{
+    node->vote_ticket = raft_ticket(node);
+    node->host->save_vote(node->host_arg, node->vote_ticket, raft_current_term(&node->raft),
+                          raft_voted_for(&node->raft));
+}
 
 /* Entries from `first` on are truncated or replaced, so writes in flight acknowledge only those
  * below. */
@@ -179,18 +184,17 @@ static void send_entries(struct raft_node *node, const struct raft_message *m)
     } while (left > 0);
 }
 
-/* The core resends the snapshot for each rejection that it receives meanwhile; once per connection
- * and timeout is enough. */
+/* The core resends the snapshot after a fixed time, and for each rejection. But a transfer may take
+ * any time: the follower is silent meanwhile, and then accepts heartbeats. A snapshot is lost only
+ * if its connection closes, or if the follower keeps rejecting messages. */
 static bool snapshot_is_in_flight(struct raft_node *node, uint64_t peer)
 {
     struct raft_peer *p = raft_peer(node, peer);
-    uint64_t timeout_ms =
-        node->raft.install_snapshot_timeout + node->snapshot.data->len / SNAPSHOT_BYTES_PER_MS;
-    bool sent =
-        p->snapshot_index == node->snapshot.index && node->now_ms - p->snapshot_ms < timeout_ms;
+    bool sent = p->snapshot_index == node->snapshot.index &&
+                p->rejecting_ms < node->raft.install_snapshot_timeout;
     if (!sent) {
         p->snapshot_index = node->snapshot.index;
-        p->snapshot_ms = node->now_ms;
+        p->rejecting_ms = 0;
     }
     return sent;
 }
@@ -252,6 +256,7 @@ static void raft_step_send_message(struct raft_node *node, struct raft_message *
 
 void raft_node_send_outgoing(struct raft_node *node)
 {
+    raft_survey_record(node);
     while (node->vote_ticket == 0 && !list_empty(&node->outgoing)) {
         struct raft_outgoing *out =
             container_of(list_pop_front(&node->outgoing), struct raft_outgoing, link);
@@ -302,9 +307,7 @@ int raft_node_step(struct raft_node *node, struct raft_event *event)
         return may_be_refused(type) ? error : raft_step_give_up(node, "a step failed", error);
     }
     if (update.flags & ((RAFT_UPDATE_CURRENT_TERM) | (RAFT_UPDATE_VOTED_FOR))) {
-        node->vote_ticket = raft_ticket(node);
-        node->host->save_vote(node->host_arg, node->vote_ticket, raft_current_term(&node->raft),
-                              raft_voted_for(&node->raft));
+        raft_node_save_vote(node);
     }
     if (update.flags & (RAFT_UPDATE_ENTRIES)) {
         raft_step_write_entries(node, &update);
@@ -348,6 +351,11 @@ int raft_node_append(struct raft_node *node, enum raft_entry_kind kind, struct b
     default:
         return error < 0 ? error : raft_step_give_up(node, "an entry was refused", error);
     }
+}
+
+int raft_node_append_barrier(struct raft_node *node)
+{
+    return raft_node_append(node, RAFT_ENTRY_BARRIER, bytes_of("\0\0\0\0\0\0\0", 8));
 }
 
 /* ---- applying ---------------------------------------------------------------------------------*/
@@ -445,7 +453,7 @@ static int begin_to_lead(struct raft_node *node)
     const struct raft_cached *cached = raft_cache_find(&node->cache, last);
     raft_node_end_hint(node);
     if (cached == NULL || cached->term != raft_current_term(&node->raft)) {
-        int error = raft_node_append(node, RAFT_ENTRY_BARRIER, bytes_of("\0\0\0\0\0\0\0", 8));
+        int error = raft_node_append_barrier(node);
         if (error < 0) {
             return error;
         }

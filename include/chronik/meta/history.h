@@ -86,4 +86,8 @@ struct meta;
 void meta_expect_index(struct meta *meta, int64_t index, bool accepts_loss);
 bool meta_is_older_copy(const struct meta *meta);
 
+/* Appends a sentence, after ". ", that names the voters for which this node waits before it trusts
+ * its Raft directory. Appends nothing if the node does not wait. */
+void meta_explain_survey(const struct meta *meta, struct buf *to);
+
 #endif

@@ -99,6 +99,17 @@ struct raft_host {
     bool (*may_apply)(void *host);
 };
 
+/* The end of a log. */
+struct raft_position {
+    uint64_t term, index;
+};
+
+/* What a server's disk must hold, because other servers may rely on it. All zeros: unknown. */
+struct raft_promises {
+    uint64_t term, vote;
+    struct raft_position last;
+};
+
 struct raft_node_config {
     uint64_t id;
     const char *address;
@@ -114,6 +125,12 @@ struct raft_node_config {
     /* An index that this server is known to have applied. A log that ends below it is an older
      * copy: the server then wins no election, and votes only for a log that reaches the index. */
     uint64_t known_index;
+
+    /* Memory that outlives the process and is in no copy of the disk; NULL if there is none. The
+     * node records its promises there. Unless the disk has all of them, the node starts with a
+     * survey of the other voters, and waits for them at most `survey_ms`; 0: there is no survey. */
+    struct raft_promises *token;
+    uint64_t survey_ms;
 };
 
 /* What the host found on disk. A pristine server (all zero) waits to be added to a group. */
@@ -224,6 +241,27 @@ uint64_t raft_node_match(const struct raft_node *node, uint64_t id);
 /* Returns true on a leader if the server lacks entries that it has acknowledged in this term, as
  * after a restore of its disk. Only the leader of a later term can bring it up to date. */
 bool raft_node_went_back(struct raft_node *node, uint64_t id);
+
+enum raft_survey_state {
+    RAFT_SURVEY_DONE,        /* the disk has all that this server has promised */
+    RAFT_SURVEY_ASKING,      /* the server neither votes nor follows */
+    RAFT_SURVEY_CATCHING_UP, /* it follows, but does not stand */
+    RAFT_SURVEY_EXPIRED,     /* it trusts its disk, because the wait has run out */
+    RAFT_SURVEY_UNSUPPORTED, /* it trusts its disk, because a server runs an older release */
+};
+
+enum raft_survey_state raft_node_survey(const struct raft_node *node);
+
+static inline bool raft_survey_runs(enum raft_survey_state state)
+{
+    return state == RAFT_SURVEY_ASKING || state == RAFT_SURVEY_CATCHING_UP;
+}
+
+/* Gets the voters whose report or entries the survey lacks, and returns their number. */
+size_t raft_node_awaited(struct raft_node *node, uint64_t to[RAFT_MEMBERS_MAX]);
+
+/* Sets config.token of a node that was opened without a token. */
+void raft_node_set_token(struct raft_node *node, struct raft_promises *token);
 
 /* Makes a leader a follower in the next term, so that an election follows. */
 int raft_node_step_down(struct raft_node *node, uint64_t now_ms);

@@ -14,6 +14,7 @@
  * node must not serve from metadata that it cannot trust. */
 #include "internal.h"
 
+#include <chronik/io/token.h>
 #include <chronik/meta/history.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -118,6 +119,74 @@ static const struct raft_host HOST = {
     .may_apply = on_may_apply,
 };
 
+/* ---- the survey -------------------------------------------------------------------------------*/
+
+_Static_assert(sizeof(struct raft_promises) <= TOKEN_BYTES, "the promises fit into a token");
+
+static void replica_map_token(struct meta *meta)
+{
+    struct meta_replica *r = &meta->replica;
+    r->has_sought_token = true;
+    r->config.token = token_map(&raft_store_state(r->store)->identity.directory);
+    if (r->config.token == NULL) {
+        diag_info(meta->diag, DIAG_RAFT,
+                  "every restart of this voter counts as a reboot (chronik.voter.start.wait.ms): "
+                  "to avoid that, provide a writable tmpfs as $RUNTIME_DIRECTORY or /dev/shm");
+    }
+}
+
+static void replica_close_node(struct meta_replica *r)
+{
+    timer_cancel(&r->tick);
+    raft_node_close(r->node);
+    token_unmap(r->config.token);
+    r->node = NULL;
+    r->config.token = NULL;
+    r->has_sought_token = false;
+}
+
+static void replica_name_awaited(const struct meta *meta, struct buf *to)
+{
+    uint64_t ids[RAFT_MEMBERS_MAX];
+    size_t n = raft_node_awaited(meta->replica.node, ids);
+    buf_printf(to, n > 1 ? "nodes" : "node");
+    for (size_t i = 0; i < n; i++) {
+        buf_printf(to, "%s %" PRId32, i > 0 ? "," : "", node_of_raft_id(ids[i]));
+    }
+}
+
+void meta_explain_survey(const struct meta *meta, struct buf *to)
+{
+    if (meta->replica.node != NULL && meta->replica.surveys) {
+        buf_printf(to, ". After a reboot or a restore, this voter waits for ");
+        replica_name_awaited(meta, to);
+        buf_printf(to,
+                   " to confirm that its disk is current (chronik.voter.start.wait.ms=%" PRIu64 ")",
+                   meta->replica.config.survey_ms);
+    }
+}
+
+static void replica_log_survey(struct meta *meta)
+{
+    enum raft_survey_state state = raft_node_survey(meta->replica.node);
+    struct buf awaited = { 0 };
+    meta->replica.surveys = raft_survey_runs(state);
+    if (state == RAFT_SURVEY_EXPIRED) {
+        replica_name_awaited(meta, &awaited);
+        diag_warn(meta->diag, DIAG_RAFT,
+                  "chronik.voter.start.wait.ms has run out: this voter trusts its disk without "
+                  "%.*s. If the disk is an older copy, acknowledged records can be lost: in that "
+                  "case stop this node until all other voters run",
+                  (int)awaited.len, (char *)awaited.data);
+        buf_release(&awaited);
+    } else if (state == RAFT_SURVEY_UNSUPPORTED) {
+        diag_info(meta->diag, DIAG_RAFT,
+                  "this voter trusts its disk, because another voter runs an older release");
+    } else if (state == RAFT_SURVEY_DONE) {
+        diag_info(meta->diag, DIAG_RAFT, "the other voters confirm that the Raft log is current");
+    }
+}
+
 /* ---- ticks ------------------------------------------------------------------------------------*/
 
 void meta_after_raft(struct meta *meta, int error)
@@ -126,6 +195,13 @@ void meta_after_raft(struct meta *meta, int error)
         meta_fail(meta, error, raft_node_fault(meta->replica.node));
     }
     if (meta_runs(meta) && meta->replica.node != NULL) {
+        if (!meta->replica.has_sought_token && meta->peers.n > 1) { /* a single node has grown */
+            replica_map_token(meta);
+            raft_node_set_token(meta->replica.node, meta->replica.config.token);
+        }
+        if (meta->replica.surveys) {
+            replica_log_survey(meta);
+        }
         uint64_t at_ms = raft_node_deadline(meta->replica.node);
         if (at_ms == UINT64_MAX || meta_replica_is_empty(meta)) {
             timer_cancel(&meta->replica.tick);
@@ -249,6 +325,7 @@ static void replica_run(struct meta *meta)
         return;
     }
     meta->replica.state = REPLICA_RUNNING;
+    meta->replica.surveys = raft_survey_runs(raft_node_survey(meta->replica.node));
     if (!meta_runs(meta)) {
         diag_info(meta->diag, DIAG_ELECTOR, "active: elects while this node is the controller");
         meta_run(meta);
@@ -300,7 +377,16 @@ static void replica_start(struct meta *meta)
     if (sole) {
         meta->replica.disk.term++;
         meta->replica.disk.vote = meta->replica.config.id;
+    } else {
+        replica_map_token(meta);
     }
+
+    /* A new replica has promised nothing, and --accept-loss has given up the promises. */
+    struct config_layers layers = { .file = meta->controller.file };
+    meta->replica.config.survey_ms =
+        fresh || has_skipped
+            ? 0
+            : (uint64_t)config_number(&layers, SETTING_CHRONIK_VOTER_START_WAIT_MS);
     if (!sole && !fresh && !has_skipped) {
         replica_run(meta);
         return;
@@ -501,9 +587,7 @@ void meta_replica_end(struct meta *meta)
 {
     meta_replica_drop_snapshots(meta);
     meta->replica.state = REPLICA_ENDING;
-    timer_cancel(&meta->replica.tick);
-    raft_node_close(meta->replica.node);
-    meta->replica.node = NULL;
+    replica_close_node(&meta->replica);
     raft_store_close(meta->replica.store, dismissed_store_closed, meta);
 }
 
@@ -528,8 +612,7 @@ bool meta_replica_close(struct meta *meta)
 void meta_replica_release(struct meta *meta)
 {
     if (meta->replica.store != NULL) {
-        timer_cancel(&meta->replica.tick);
-        raft_node_close(meta->replica.node);
+        replica_close_node(&meta->replica);
         raft_store_free(meta->replica.store);
     }
     buf_release(&meta->replica.first_entry);

@@ -25,7 +25,9 @@ struct meta_replica {
     struct raft_store *store; /* NULL if no directory is open */
     struct raft_node *node;   /* NULL if the replica is not running */
     struct timer tick;
-    struct job removal; /* of `dir` */
+    struct job removal;    /* of `dir` */
+    bool has_sought_token; /* config.token may be NULL all the same */
+    bool surveys;          /* the end of the survey has not been logged yet */
 
     struct snapshot_encoding encoding;
     size_t later_bytes; /* of the entries that were applied since the last encoding began */

@@ -8,10 +8,13 @@ import shutil
 from broker import wait_until
 from history_case import ALL, Case, expect, expect_refusal, recover_voters, scenario
 
+WAIT = "chronik.voter.start.wait.ms"
+IMPATIENT = {WAIT: 200}  # a restored voter forks the metadata only after its wait has run out
+
 
 def restore_node_1_beside_a_voter_that_lags(case: Case, names: str = "a") -> None:
     """The last of the directories is restored."""
-    case.start(names, ALL)
+    case.start(names, ALL, **IMPATIENT)
     case.copy(names[-1])
     case.cluster[3].stop()
     case.cluster.wait_for_isr("t", 2)
@@ -38,9 +41,59 @@ def voter_with_older_metadata_than_its_logs_elects_no_voter_that_lags(case: Case
 
 
 @scenario
+def restored_voter_waits_for_the_only_complete_voter(case: Case) -> None:
+    restored = case.start("a", ALL)
+    cluster = case.cluster
+    cluster.wait_for_isr("t", 3)
+    cluster.pause(1)
+    wait_until(restored.is_paused, 10, "the node pauses")
+    cluster[3].kill()
+    shutil.copytree(case.dir("a"), case.dir("a-other"))
+    cluster.resume(1)
+    cluster.wait_for_isr("t", 2)
+    for _ in range(20):
+        case.write("t")
+    cluster.pause(2)
+    restored.kill()
+    case.swap("a")
+    restored.launch()
+    cluster[3].launch()
+    wait_until(lambda: "waits for node 2" in restored.output() or restored.serves(), 50, "it waits")
+    if restored.serves():
+        case.check()
+    expect("waits for node 2" in restored.get("/readyz")[1], "/readyz does not name the voter")
+    cluster.resume(2)
+    cluster.wait_for(ALL)
+    cluster.wait_for_isr("t", 3)
+    case.check()
+
+
+@scenario
+def restarted_processes_do_not_wait_for_an_absent_voter(case: Case) -> None:
+    case.start("a", ALL, **{WAIT: 3600000})
+    case.cluster.kill_all()
+    case.cluster.start([1, 2])
+    case.check()
+
+
+@scenario
+def restored_voter_does_not_wait_while_a_controller_has_a_majority(case: Case) -> None:
+    node = case.start("a", (1, 2, 3, 4, 5), **{WAIT: 3600000})
+    case.copy("a")
+    case.cluster[5].stop()
+    case.write("later")
+    node.stop()
+    case.swap("a")
+    case.cluster.start([1])
+    case.cluster.wait_for_isr("later", 4)
+    case.check()
+
+
+@scenario
 def restored_voter_makes_no_other_node_delete(case: Case) -> None:
     restore_node_1_beside_a_voter_that_lags(case)
     case.cluster.start([1, 3])
+    expect("trusts its disk without node 2" in case.cluster[1].output(), "no warning")
     expect_refusal(case.cluster[2], "the metadata is an older copy")
     case.accept_loss(2)
     case.check()
@@ -69,7 +122,7 @@ def reach_term(case: Case, ids: list[int], term: float) -> None:
 
 def use_a_term_twice(case: Case, n_lost: int, n_new: int, pause: bool = False) -> None:
     """Nodes 1 and 2 create topics. Then an older copy of node 1 and node 3 create others."""
-    case.start("a", ALL)
+    case.start("a", ALL, **IMPATIENT)
     case.cluster.kill_all()
     shutil.copytree(case.dir("a"), case.dir("a-other"))
     case.cluster.start([1, 2])
@@ -123,7 +176,7 @@ def running_voter_stops_in_a_term_that_was_used_twice(case: Case) -> None:
 
 @scenario
 def fork_that_stops_most_voters_is_recovered(case: Case) -> None:
-    case.start("a", ALL)
+    case.start("a", ALL, **IMPATIENT)
     cluster, term = case.cluster, raft_term(case)
     cluster.kill_all()
     shutil.copytree(case.dir("a"), case.dir("a-other"))

@@ -1,7 +1,7 @@
 add_library(raft_sim STATIC sim.c sim_check.c sim_reconfig.c)
 target_link_libraries(raft_sim PUBLIC chronik_raft)
 
-foreach(test election load node reconfig store)
+foreach(test election load node reconfig store survey)
   chronik_test(raft/${test}_test USES chronik_raft)
 endforeach()
 chronik_test(raft/sim_test USES raft_sim image_machine)

@@ -662,6 +662,45 @@ static void a_snapshot_is_sent_once_on_a_connection(void **state)
     close_bench(&b);
 }
 
+enum follower_manner { SILENT, INSTALLS, REJECTS };
+
+/* Lets heartbeats of 40 ms pass, and returns the number of snapshots that are sent to server 3. */
+static size_t installs_within(struct bench *b, unsigned n_heartbeats, enum follower_manner manner)
+{
+    size_t n = 0;
+    while (n_heartbeats-- > 0) {
+        b->now_ms += 40;
+        acknowledge(b, 1, raft_node_last(b->node));
+        if (manner == INSTALLS) {
+            acknowledge(b, 3, 0);
+        } else if (manner == REJECTS) {
+            reject(b, 3, raft_node_snapshot_index(b->node));
+        }
+        assert_int_equal(raft_node_tick(b->node, b->now_ms), 0);
+        n += count_installs(b);
+        forget_sent(b);
+    }
+    return n;
+}
+
+static void a_slow_snapshot_is_sent_again_only_if_it_was_lost(void **state)
+{
+    (void)state;
+    struct bench b;
+    open_compacted(&b, 50, 46, 55);
+    b.now_ms += 1000;
+    become_leader(&b);
+    reject(&b, 3, 55);
+    assert_int_equal(installs_within(&b, 3, REJECTS), 1);
+    assert_int_equal(installs_within(&b, 1500, SILENT), 0);
+    assert_int_equal(installs_within(&b, 1, REJECTS), 0); /* a delayed response */
+    assert_int_equal(installs_within(&b, 1500, INSTALLS), 0);
+    assert_int_equal(installs_within(&b, 30, REJECTS), 1);
+    raft_node_peer_closed(b.node, b.now_ms, 3);
+    assert_int_equal(installs_within(&b, 3, REJECTS), 1);
+    close_bench(&b);
+}
+
 /* ---- what cannot be ---------------------------------------------------------------------------*/
 
 /* Hands all frames over that one has sent to the other, which knows it as node 1. How many of them
@@ -857,6 +896,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_ends_the_shorter_wait),
         cmocka_unit_test(many_entries_go_out_in_frames_of_bounded_size),
         cmocka_unit_test(a_snapshot_is_sent_once_on_a_connection),
+        cmocka_unit_test(a_slow_snapshot_is_sent_again_only_if_it_was_lost),
         cmocka_unit_test(logs_that_differ_agree_after_one_refusal),
         cmocka_unit_test(frames_that_cannot_be_are_refused),
         cmocka_unit_test(a_second_leader_of_our_term_is_not_listened_to),

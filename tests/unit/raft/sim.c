@@ -364,7 +364,12 @@ static void start(struct server *s)
         .trailing = sim->options->trailing,
         .inflight_max = sim->options->inflight_max,
         .frame_bytes_max = 500,
+        .token = &s->token,
+        .survey_ms = s->life > 0 ? 1000 : 0,
     };
+    if (s->life % 2 == 1) { /* every other crash is a reboot */
+        s->token = (struct raft_promises){ 0 };
+    }
     struct raft_disk_state state = { .snapshot = image.index ? &image : NULL,
                                      .first = d->log.first,
                                      .items = items,

@@ -59,6 +59,7 @@ struct server {
     struct raft_node *node;   /* NULL: down */
     unsigned life;
     struct disk disk;
+    struct raft_promises token;
     struct log log;         /* what the replica has asked to be written: its own log */
     uint64_t log_base_term; /* of the entry before log.first; 0: unknown */
     void *machine;
