@@ -6,6 +6,7 @@
 #include "broker/internal.h"
 #include "health_report.h"
 
+#include <chronik/meta/history.h>
 #include <chronik/storage/repair.h>
 #include <chronik/storage/stats.h>
 #include <chronik/wire/api.h>
@@ -377,6 +378,9 @@ void health_name_missing_voters(const struct broker *broker, struct buf *to)
     unsigned n_present = broker->membership.n_voters - n_missing,
              majority = broker->membership.n_voters / 2 + 1;
     if (n_missing == 0 || n_present >= majority) {
+        if (broker->meta != NULL) {
+            meta_explain_survey(broker->meta, to);
+        }
         return;
     }
     unsigned n_needed = majority - n_present;
