@@ -36,6 +36,7 @@ TUNING = {
     "chronik.remote.undelete.ms": 0,
     "chronik.replica.replace.ms": 3000,
     "chronik.shutdown.timeout.ms": 5000,
+    "chronik.voter.start.wait.ms": 8000,
     "controller.quorum.election.timeout.ms": 400,
     "log.retention.check.interval.ms": 200,
     "log.segment.delete.delay.ms": 0,
