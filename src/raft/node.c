@@ -324,7 +324,7 @@ int raft_node_tick(struct raft_node *node, uint64_t now_ms)
     }
     raft_survey_tick(node);
     uint64_t due_ms = max_u64(raft_timeout(&node->raft), node->tick_from_ms);
-    if (node->now_ms >= due_ms && !postpones_late_tick(node, due_ms)) {
+    if (node->vote_ticket == 0 && node->now_ms >= due_ms && !postpones_late_tick(node, due_ms)) {
         error = raft_node_time_out(node);
     }
     return error == 0 ? raft_node_work(node) : error;

@@ -12,8 +12,9 @@
  *
  * The question is a pre-vote for an empty log, which older releases refuse without any effect.
  *
- * What can go wrong: a voter stays away, or runs an older release. The server then has to trust its
- * disk, in the first case after config.survey_ms. */
+ * What can go wrong: a voter stays away. After config.survey_ms the server goes on with the reports
+ * that it has, and it gives up the floor after the same time without a leader. If a voter runs an
+ * older release, the server trusts its disk at once. */
 #include "internal.h"
 
 #include <errno.h>
@@ -67,7 +68,8 @@ void raft_survey_record(struct raft_node *node)
     }
     struct raft_position stored = survey_position(node, raft_node_stored(node));
     if (survey->state == RAFT_SURVEY_CATCHING_UP && survey_reaches(stored, survey->floor)) {
-        survey->state = RAFT_SURVEY_DONE;
+        survey->state = survey->is_partial ? RAFT_SURVEY_EXPIRED : RAFT_SURVEY_DONE;
+        survey->floor_owner = 0;
     }
     if (token == NULL) {
         return;
@@ -162,6 +164,7 @@ static void survey_catch_up(struct raft_node *node, uint64_t term)
     struct raft *core = &node->raft;
     check(raft_state(core) == RAFT_FOLLOWER && node->vote_ticket == 0);
     node->survey.state = RAFT_SURVEY_CATCHING_UP;
+    node->survey.expires_ms = node->now_ms + node->config.survey_ms;
     if (term > core->current_term || (term == core->current_term && core->voted_for == 0)) {
         core->current_term = term;
         core->voted_for = node->config.id;
@@ -197,8 +200,6 @@ static void survey_take_report(struct raft_node *node, uint64_t id,
     struct raft_peer *peer = raft_peer(node, id);
     uint64_t awaited[RAFT_MEMBERS_MAX];
 
-    /* A server that is alone can elect no leader, so the wait begins with the first report. */
-    survey->expires_ms = min_u64(survey->expires_ms, node->now_ms + node->config.survey_ms);
     if (report->term == peer->reported_term && report->committed > peer->reported_last.index) {
         survey->floor = (struct raft_position){ report->term, peer->reported_last.index + 1 };
         survey->floor_owner = id;
@@ -215,8 +216,12 @@ static void survey_take_report(struct raft_node *node, uint64_t id,
             survey->newest = *report;
         }
     }
-    if (raft_node_awaited(node, awaited) == 0) {
+    size_t n_awaited = raft_node_awaited(node, awaited);
+    if (n_awaited == 0) {
         survey_conclude(node);
+    } else if (2 * n_awaited < survey->newest.n_voters) {
+        /* A minority can elect no leader, so the wait begins only when a majority runs. */
+        survey->expires_ms = min_u64(survey->expires_ms, node->now_ms + node->config.survey_ms);
     }
 }
 
@@ -245,6 +250,9 @@ void raft_survey_tick(struct raft_node *node)
     }
     if (node->now_ms < node->survey.expires_ms) {
         survey_ask(node);
+    } else if (node->survey.state == RAFT_SURVEY_ASKING) {
+        node->survey.is_partial = true;
+        survey_conclude(node);
     } else {
         node->survey.state = RAFT_SURVEY_EXPIRED;
         raft_survey_record(node);

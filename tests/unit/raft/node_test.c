@@ -701,6 +701,31 @@ static void a_slow_snapshot_is_sent_again_only_if_it_was_lost(void **state)
     close_bench(&b);
 }
 
+static void newer_snapshots_do_not_queue_behind_a_slow_snapshot(void **state)
+{
+    (void)state;
+    struct bench b;
+    uint64_t index;
+    open_bench(&b, "vvv", 1, 0, 3, 1);
+    become_leader(&b);
+    for (unsigned round = 1; round <= 4; round++) {
+        while (b.snapshots_taken < round) {
+            assert_int_equal(raft_node_submit(b.node, b.now_ms, bytes_of(PAYLOAD, 7), &index), 0);
+            acknowledge(&b, 1, index);
+            all_written(&b);
+            b.n_writes = b.n_done = 0;
+            assert_int_equal(count_installs(&b), 0);
+            forget_sent(&b);
+        }
+        if (round == 1) {
+            assert_int_equal(installs_within(&b, 3, REJECTS), 1);
+        }
+        assert_int_equal(installs_within(&b, 100, SILENT), 0);
+    }
+    assert_int_equal(installs_within(&b, 3, REJECTS), 1);
+    close_bench(&b);
+}
+
 /* ---- what cannot be ---------------------------------------------------------------------------*/
 
 /* Hands all frames over that one has sent to the other, which knows it as node 1. How many of them
@@ -897,6 +922,7 @@ int main(void)
         cmocka_unit_test(many_entries_go_out_in_frames_of_bounded_size),
         cmocka_unit_test(a_snapshot_is_sent_once_on_a_connection),
         cmocka_unit_test(a_slow_snapshot_is_sent_again_only_if_it_was_lost),
+        cmocka_unit_test(newer_snapshots_do_not_queue_behind_a_slow_snapshot),
         cmocka_unit_test(logs_that_differ_agree_after_one_refusal),
         cmocka_unit_test(frames_that_cannot_be_are_refused),
         cmocka_unit_test(a_second_leader_of_our_term_is_not_listened_to),

@@ -65,6 +65,7 @@ static bool stands_within(struct bench *b, uint64_t ms)
         forget_sent(b);
         b->now_ms = raft_node_deadline(b->node);
         assert_int_equal(raft_node_tick(b->node, b->now_ms), 0);
+        all_written(b);
         for (size_t i = 0; i < b->n_sent; i++) {
             stands |= type_of(b, i) == VOTE && number_of(b, i, 0) > 0;
         }
@@ -186,6 +187,43 @@ static void the_wait_is_bounded_from_the_first_report(void **state)
     close_bench(&b);
 }
 
+static void the_wait_begins_when_a_majority_runs(void **state)
+{
+    (void)state;
+    struct bench b;
+    open_with_token(&b, NULL);
+    REPORT_FROM(&b, 1, .term = 2, .last = 5, .last_term = 2, .n_more_voters = 2);
+    REPORT_FROM(&b, 9, .term = 2, .last = 3, .last_term = 1); /* not a voter */
+    assert_false(stands_within(&b, 3 * WAIT_MS));
+    REPORT_FROM(&b, 3, .term = 2, .last = 3, .last_term = 1);
+    assert_false(stands_within(&b, WAIT_MS - 1));
+    assert_int_equal(raft_node_survey(b.node), RAFT_SURVEY_ASKING);
+    assert_true(stands_within(&b, WAIT_MS + 1000)); /* although the floor is never reached */
+    close_bench(&b);
+}
+
+static void the_reports_still_count_when_the_wait_has_run_out(void **state)
+{
+    (void)state;
+    struct bench b;
+    open_with_token(&b, NULL);
+    REPORT_FROM(&b, 1, .term = 4, .last = 5, .last_term = 4, .n_more_voters = 2);
+    REPORT_FROM(&b, 3, .term = 2, .last = 3, .last_term = 1);
+    REPORT_FROM(&b, 4, .term = 2, .last = 3, .last_term = 1);
+    b.now_ms += WAIT_MS;
+    assert_int_equal(raft_node_tick(b.node, b.now_ms), 0);
+    all_written(&b);
+    assert_false(grants(&b, 5, 3, 1));
+    assert_false(grants(&b, 4, 5, 4));
+    assert_awaits(&b, RAFT_SURVEY_CATCHING_UP, 1);
+
+    struct buf entries = append_frame(5, 3, 1, 3, 2);
+    put_commands(&entries, 4, 2);
+    deliver(&b, 1, entries);
+    assert_awaits(&b, RAFT_SURVEY_EXPIRED, 5);
+    close_bench(&b);
+}
+
 static void an_older_release_ends_the_survey(void **state)
 {
     (void)state;
@@ -229,6 +267,8 @@ int main(void)
         cmocka_unit_test(a_leader_counts_once_it_has_committed_a_new_entry),
         cmocka_unit_test(a_leader_appends_one_entry_for_a_survey),
         cmocka_unit_test(the_wait_is_bounded_from_the_first_report),
+        cmocka_unit_test(the_wait_begins_when_a_majority_runs),
+        cmocka_unit_test(the_reports_still_count_when_the_wait_has_run_out),
         cmocka_unit_test(an_older_release_ends_the_survey),
         cmocka_unit_test(malformed_reports_are_rejected),
     };
