@@ -1,6 +1,7 @@
 /* A log's directory, blocking: for jobs and recovery. */
 #include "internal.h"
 
+#include <chronik/io/page_cache.h>
 #include <errno.h>
 #include <string.h>
 
@@ -17,15 +18,19 @@ int log_dir_id(const char *path, struct uuid *ret_id)
     return error;
 }
 
-static int write_metadata(const char *path, const struct uuid *topic_id)
+int log_dir_write_id(const char *path, const struct uuid *topic_id)
 {
     char *name = mem_sprintf("%s/%s", path, FILE_PARTITION_METADATA);
     struct buf content = { 0 };
     struct file *file;
     partition_metadata_encode(topic_id, &content);
-    int error = file_open(name, FILE_WRITE | FILE_CREATE | FILE_TRUNCATE, &file);
+    int error = file_open(name, FILE_READ | FILE_WRITE | FILE_CREATE, &file);
     if (error == 0) {
-        error = file_write_at(file, content.data, content.len, 0);
+        error = page_cache_drop_failed(file, 0); /* rule 19 */
+        error = error == 0 ? file_write_at(file, content.data, content.len, 0) : error;
+        if (error == 0 && file_size(file) != (int64_t)content.len) {
+            error = file_truncate(file, content.len);
+        }
         file_close(file);
     }
     buf_release(&content);
@@ -58,13 +63,13 @@ int log_dir_make(const char *path, const struct uuid *topic_id, const char *stra
         return unknown; /* the directory may be this log's */
     }
     if (unknown != 0 && is_half_made(path)) {
-        return write_metadata(path, topic_id);
+        return log_dir_write_id(path, topic_id);
     }
     if (error == -EEXIST) {
         error = file_rename(path, stray);
         error = error == 0 ? dir_make(path) : error;
     }
-    return error == 0 ? write_metadata(path, topic_id) : error;
+    return error == 0 ? log_dir_write_id(path, topic_id) : error;
 }
 
 int log_dir_make_new(const char *path, const struct uuid *topic_id, const char *stray,
@@ -72,7 +77,7 @@ int log_dir_make_new(const char *path, const struct uuid *topic_id, const char *
 {
     int error = dir_make(path);
     if (error != -EEXIST) {
-        return error == 0 ? write_metadata(path, topic_id) : error;
+        return error == 0 ? log_dir_write_id(path, topic_id) : error;
     }
     int64_t bytes = stray_measure(path);
     if (bytes < 0 && bytes != -ENOTDIR) {
@@ -91,7 +96,7 @@ int log_dir_restore_id(const char *path, const struct uuid *topic_id)
     if (error != -ENOENT) {
         return error;
     }
-    error = write_metadata(path, topic_id);
+    error = log_dir_write_id(path, topic_id);
     return error == 0 ? log_dir_sync(path) : error;
 }
 

@@ -17,6 +17,9 @@ int log_dir_make_new(const char *path, const struct uuid *topic_id, const char *
 /* Reads the topic id from partition.metadata; -ENOENT: there is no valid one. */
 int log_dir_id(const char *path, struct uuid *ret_id);
 
+/* Writes partition.metadata in place. The file is durable after log_dir_sync(). */
+int log_dir_write_id(const char *path, const struct uuid *topic_id);
+
 /* Writes partition.metadata durably if there is no valid one. */
 int log_dir_restore_id(const char *path, const struct uuid *topic_id);
 

@@ -221,7 +221,7 @@ static int prepare(struct recovery *r)
     journal_sizes(&r->journal_config, space.total);
     store->space.total = space.total;
     store->space.available = space.available;
-    return recovery_drop_ballast(r);
+    return recovery_free_space(r);
 }
 
 void recovery_run(struct job *job)
@@ -254,6 +254,9 @@ void recovery_run(struct job *job)
     if (error == 0) {
         recovery_take_ballast(r);
         error = find_renamed_dirs(r);
+    }
+    if (file_error_is_full(error) && store->lock != NULL) {
+        recovery_purge_dirs(r); /* the free space does not show a lack of inodes or of quota */
     }
     if (error != 0 && r->error == 0) {
         recovery_fail(r, error, "%s cannot be opened", store->path);

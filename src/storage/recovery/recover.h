@@ -26,6 +26,7 @@ struct recovery {
     const char *damage; /* of the directory as a whole: static, NULL: none */
     bool keep_chunks;   /* the chunks that were read are needed until the next checkpoint */
     bool replayed;      /* files were written that a checkpoint must sync */
+    bool lacks_space;   /* the free space may be too small for a replay */
     struct journal_reader reader;
     struct map replay_logs; /* of struct replay_log (recover_replay.c) */
     struct list open;       /* of struct replay_log with an open file, least recently used first */
@@ -70,7 +71,7 @@ char *recovery_renamed_path(struct recovery *r, const char *topic, int32_t parti
                             enum log_dir_state state);
 
 /* Renames a partition's directory, if it is there: LOG_DIR_DELETE is removed in the background,
- * LOG_DIR_STRAY stays. */
+ * or at once if the disk lacks space. LOG_DIR_STRAY stays. */
 int recovery_rename(struct recovery *r, const char *topic, int32_t partition,
                     enum log_dir_state state);
 
@@ -190,6 +191,13 @@ void recover_swap_indexes(struct log *log);
 /* Removes files that no longer belong to the log. */
 int recover_remove_leftovers(const struct log *log);
 
+/* Like recover_remove_leftovers(), but spares the segment files from the log's end on, which replay
+ * overwrites. Returns the number of spared files, or -errno. */
+int recover_spare_segments(const struct log *log);
+
+/* Removes the files from offset `from` on that were spared and have not become segments. */
+int recover_remove_spared(const struct log *log, int64_t from);
+
 /* Removes the output of a compaction that the journal does not have. In a copy of the directory it
  * would hide the segments that it was to replace. */
 int recover_remove_swaps(const struct log *log);
@@ -235,8 +243,13 @@ static inline uint64_t recovery_first_chunk_bytes(const struct recovery *r)
 
 /* Both free space if the disk is short of it: before anything is written, and after the verdict on
  * the journal. */
-int recovery_drop_ballast(struct recovery *r);
+int recovery_free_space(struct recovery *r);
 int recovery_trim_journal(struct recovery *r);
+
+/* Removes one directory of the state LOG_DIR_DELETE, or all such directories. A directory that
+ * cannot be removed is no error: the store tries again. */
+int recovery_purge_dir(const struct recovery *r, const char *path);
+int recovery_purge_dirs(const struct recovery *r);
 
 /* Call when recovery has written everything. */
 void recovery_take_ballast(struct recovery *r);

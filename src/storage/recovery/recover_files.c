@@ -245,17 +245,49 @@ static bool file_belongs_to_log(const struct log *log, const struct log_file_nam
     return log_has_segment_at(log, name->offset);
 }
 
-int recover_remove_leftovers(const struct log *log)
+enum leftover_fate { LEFTOVER_KEEP, LEFTOVER_SPARE, LEFTOVER_REMOVE };
+
+static bool leftover_is_segment_from(const struct log_file_name *name, int64_t from)
+{
+    return name->state == LOG_FILE_LIVE && name->kind == LOG_FILE_SEGMENT && name->offset >= from;
+}
+
+static enum leftover_fate leftover_before_replay(const struct log *log,
+                                                 const struct log_file_name *name, int64_t from)
+{
+    if (file_belongs_to_log(log, name)) {
+        return LEFTOVER_KEEP;
+    }
+    return leftover_is_segment_from(name, from) ? LEFTOVER_SPARE : LEFTOVER_REMOVE;
+}
+
+static enum leftover_fate leftover_after_replay(const struct log *log,
+                                                const struct log_file_name *name, int64_t from)
+{
+    bool is_unused = leftover_is_segment_from(name, from) && !log_has_segment_at(log, name->offset);
+    return is_unused ? LEFTOVER_REMOVE : LEFTOVER_KEEP;
+}
+
+/* Returns the number of spared files, or -errno. */
+static int leftovers_sweep(const struct log *log,
+                           enum leftover_fate (*judge)(const struct log *log,
+                                                       const struct log_file_name *name,
+                                                       int64_t from),
+                           int64_t from)
 {
     char *dir = log_dir_path(log);
     struct dir_entry *entries;
     size_t n;
-    int error = dir_list(dir, &entries, &n);
+    int n_spared = 0, error = dir_list(dir, &entries, &n);
     if (error == 0) {
         for (size_t i = 0; i < n && error == 0; i++) {
             struct log_file_name name;
-            if (log_file_parse(text_of(entries[i].name), &name) &&
-                !file_belongs_to_log(log, &name)) {
+            if (!log_file_parse(text_of(entries[i].name), &name)) {
+                continue;
+            }
+            enum leftover_fate fate = judge(log, &name, from);
+            n_spared += fate == LEFTOVER_SPARE;
+            if (fate == LEFTOVER_REMOVE) {
                 char *path = mem_sprintf("%s/%s", dir, entries[i].name);
                 error = file_remove(path);
                 free(path);
@@ -264,7 +296,23 @@ int recover_remove_leftovers(const struct log *log)
         dir_list_free(entries, n);
     }
     free(dir);
-    return error == -ENOENT ? 0 : error;
+    return error == 0 || error == -ENOENT ? n_spared : error;
+}
+
+int recover_remove_leftovers(const struct log *log)
+{
+    return (int)min_i64(leftovers_sweep(log, leftover_before_replay, INT64_MAX), 0);
+}
+
+int recover_spare_segments(const struct log *log)
+{
+    check(log->damage == NULL);
+    return leftovers_sweep(log, leftover_before_replay, log->end);
+}
+
+int recover_remove_spared(const struct log *log, int64_t from)
+{
+    return leftovers_sweep(log, leftover_after_replay, from);
 }
 
 int recover_remove_swaps(const struct log *log)

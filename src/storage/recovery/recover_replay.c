@@ -9,6 +9,10 @@
  * are read from there and then treated like the others. Files are overwritten in place, and
  * truncated only at the very end: freeing their blocks may take milliseconds for each.
  *
+ * Segment files that are newer than the checkpoint are overwritten in place too, because a full
+ * disk may not give freed blocks back. Their old content is never read. Only a log that was
+ * truncated or deleted since the checkpoint frees such files first.
+ *
  * Replay may be interrupted and repeated: it changes files only as the records say, and leaves the
  * checkpoint as it is. */
 #include "recover.h"
@@ -43,6 +47,8 @@ struct replay_log {
     struct list open;
     bool trims;      /* its files may be too long until the end of replay */
     bool keeps_rest; /* it was damaged before: bytes past a segment's end may be records */
+    bool has_spared; /* see recover_spare_segments() */
+    int64_t spared_from;
 };
 
 /* ---- replay state -----------------------------------------------------------------------------*/
@@ -174,6 +180,18 @@ static int delete_log(struct recovery *r, struct replay_log *rl)
                                       rl->topic);
 }
 
+/* A truncation reads and removes files, so it must not meet bytes that replay has not written. */
+static int replay_remove_leftovers(struct replay_log *rl)
+{
+    if (rl->log->damage != NULL || rl->summary.truncation_number > 0) {
+        return recover_remove_leftovers(rl->log);
+    }
+    int n_spared = recover_spare_segments(rl->log);
+    rl->has_spared = n_spared > 0;
+    rl->spared_from = rl->log->end;
+    return n_spared < 0 ? n_spared : 0;
+}
+
 /* Resets the files of a log with journal records to their state at the checkpoint, as far as later
  * operations have left it. */
 static int restore(struct recovery *r, struct log *log, struct replay_log *rl)
@@ -207,7 +225,7 @@ static int restore(struct recovery *r, struct log *log, struct replay_log *rl)
         rl->trims = rl->summary.last_direct > rl->skip || rl->summary.truncation_number == 0;
         error = recover_files(r, log, rl->summary.start, rl->trims ? REST_STAYS : 0);
     }
-    return error == 0 && log->has_dir ? recover_remove_leftovers(log) : error;
+    return error == 0 && log->has_dir ? replay_remove_leftovers(rl) : error;
 }
 
 static int prepare_log(struct recovery *r, struct log *log)
@@ -285,7 +303,7 @@ static int open_file(struct recovery *r, struct replay_log *rl)
         error = replay_close_file(r, container_of(list_first(&r->open), struct replay_log, open));
     }
     if (!segment->has_file) {
-        flags |= FILE_CREATE | FILE_TRUNCATE;
+        flags |= FILE_CREATE | (rl->has_spared ? 0 : FILE_TRUNCATE);
     }
     if (error == 0) {
         error = file_open(path, flags, &rl->file);
@@ -358,11 +376,22 @@ static void replay_create(struct recovery *r, struct replay_log *rl,
     }
     rl->log = log_new(r->store, &rl->topic_id, topic, rl->partition, &config);
     check(recovery_add_log(r, rl->log));
-    int error = recovery_clear_dir(r, rl->log, replay_keeps_dir(r, rl));
-    if (error != 0) {
-        recovery_fail(r, error, "the directory of %s-%d cannot be renamed", rl->log->topic,
-                      (int)rl->partition);
+    char *dir = log_dir_path(rl->log);
+    bool keeps = replay_keeps_dir(r, rl);
+    struct uuid id;
+    int error = keeps ? -ENOENT : log_dir_id(dir, &id);
+    if (error == 0 && uuid_equal(&id, &rl->topic_id)) {
+        error = replay_remove_leftovers(rl);
     }
+    if (rl->has_spared) {
+        error = log_dir_write_id(dir, &rl->topic_id); /* its write-back may have failed (rule 19) */
+    } else if (error == 0 || error == -ENOENT) {
+        error = recovery_clear_dir(r, rl->log, keeps);
+    }
+    if (error != 0) {
+        recovery_fail(r, error, "%s cannot be prepared for the replay", dir);
+    }
+    free(dir);
 }
 
 static void replay_append(struct recovery *r, struct replay_log *rl, bool begins_segment,
@@ -591,6 +620,22 @@ static bool replay_next(void *arg, const struct journal_record *record, uint64_t
 
 /* ---- entry points -----------------------------------------------------------------------------*/
 
+/* Removes the spared files that replay has not used. The used files may still be too long. */
+static int replay_finish_spared(struct recovery *r, struct replay_log *rl)
+{
+    struct log *log = rl->log;
+    bool foreign;
+    if (!log->has_dir) { /* the journal has no batch of this new log */
+        return recovery_clear_dir(r, log, false);
+    }
+    int error = recovery_is_foreign(r, log->topic, log->partition, &log->topic_id, &foreign);
+    if (error != 0 || foreign) {
+        return error;
+    }
+    rl->trims = true;
+    return recover_remove_spared(log, rl->spared_from);
+}
+
 static int replay_finish(struct recovery *r)
 {
     int error = 0;
@@ -599,6 +644,9 @@ static int replay_finish(struct recovery *r)
         if (rl->log != NULL && error == 0) {
             error = replay_flush(r, rl);
             replay_close_segment(r, rl);
+            if (error == 0 && rl->has_spared) {
+                error = replay_finish_spared(r, rl);
+            }
             if (error == 0 && (rl->trims || rl->summary.last_direct > 0)) {
                 error = rl->keeps_rest ? recover_files(r, rl->log, INT64_MIN, REST_COUNTS)
                                        : recover_trim(r, rl->log);

@@ -1,5 +1,5 @@
-/* Recovery on a full disk. It takes its space from the ballast, and then from the parts of the
- * journal that hold no records. */
+/* Recovery on a full disk. It takes its space from the ballast and from deleted logs, and then from
+ * the parts of the journal that hold no records. */
 #include "recover.h"
 
 #include "storage/ballast.h"
@@ -19,17 +19,49 @@ static uint64_t recovery_measure(struct recovery *r)
     return r->store->space.available;
 }
 
-int recovery_drop_ballast(struct recovery *r)
+int recovery_purge_dir(const struct recovery *r, const char *path)
+{
+    /* A power failure must not bring back the old name with only some of the files. */
+    int error = dir_sync(r->store->path);
+    if (error == 0) {
+        dir_remove_all(path);
+    }
+    return error;
+}
+
+int recovery_purge_dirs(const struct recovery *r)
+{
+    struct dir_entry *entries;
+    size_t n;
+    int error = dir_list(r->store->path, &entries, &n);
+    if (error != 0) {
+        return error;
+    }
+    for (size_t i = 0; i < n && error == 0; i++) {
+        struct log_dir_name name;
+        if (entries[i].is_dir && log_dir_parse(text_of(entries[i].name), &name) &&
+            name.state == LOG_DIR_DELETE) {
+            char *path = store_file_path(r->store, entries[i].name);
+            error = recovery_purge_dir(r, path);
+            free(path);
+        }
+    }
+    dir_list_free(entries, n);
+    return error;
+}
+
+int recovery_free_space(struct recovery *r)
 {
     const struct store *store = r->store;
-    if (store->space.available >= r->journal_config.bytes_max + room_ballast(store)) {
+    r->lacks_space = store->space.available < r->journal_config.bytes_max + room_ballast(store);
+    if (!r->lacks_space) {
         return 0;
     }
     int error = ballast_drop(store->path);
     if (error != 0) {
-        recovery_fail(r, error, "%s/" BALLAST_FILE " cannot be emptied", store->path);
+        return recovery_fail(r, error, "%s/" BALLAST_FILE " cannot be emptied", store->path);
     }
-    return error;
+    return recovery_purge_dirs(r);
 }
 
 int recovery_trim_journal(struct recovery *r)

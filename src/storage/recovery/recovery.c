@@ -179,6 +179,9 @@ int recovery_rename(struct recovery *r, const char *topic, int32_t partition,
         r->store->checkpoints.new_dirs = true;
         r->replayed = true;
     }
+    if (error == 0 && state == LOG_DIR_DELETE && r->lacks_space) {
+        error = recovery_purge_dir(r, to);
+    }
     free(from);
     free(to);
     return error == -ENOENT ? 0 : error;
