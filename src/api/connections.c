@@ -187,6 +187,7 @@ void connections_add(struct connections *connections, struct api_connection *con
     traffic_start(&connection->traffic, now_ns);
     list_init(&connection->busy);
     list_init(&connection->share_sessions);
+    rewinds_init(&connection->rewinds, &connections->n_rewinds);
     map_insert(&connections->all, &connection->node, hash_u64(0, connection->id));
 }
 
@@ -197,6 +198,7 @@ void connections_remove(struct connections *connections, struct api_connection *
         churn_count(&connections->churn, connection, now_ns);
     }
     share_sessions_close(&connection->share_sessions);
+    rewinds_release(&connection->rewinds);
     map_remove(&connections->all, &connection->node);
     list_remove(&connection->busy);
     free(connection->client_id);

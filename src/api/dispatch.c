@@ -128,7 +128,6 @@ void api_init(struct api *api, struct loop *loop, struct diag *diag,
     tokens_init(&api->tokens, loop, file);
     authorizer_init(&api->authorizer, file);
     connections_init(&api->connections, loop);
-    rewinds_init(&api->rewinds);
     telemetry_init(&api->telemetry, loop);
     turn_watch_init(&api->watch, loop, diag);
     loop_random(loop, api->logins.key, sizeof api->logins.key);
@@ -148,7 +147,6 @@ void api_release(struct api *api)
     timer_cancel(&api->ready_timer);
     tokens_release(&api->tokens);
     connections_release(&api->connections);
-    rewinds_release(&api->rewinds);
     telemetry_release(&api->telemetry);
     free(api->verdicts);
     api->verdicts = NULL;

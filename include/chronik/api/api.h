@@ -8,7 +8,6 @@
 #include <chronik/api/auth.h>
 #include <chronik/api/connections.h>
 #include <chronik/api/login.h>
-#include <chronik/api/rewinds.h>
 #include <chronik/api/table.h>
 #include <chronik/api/telemetry.h>
 #include <chronik/api/tokens.h>
@@ -52,7 +51,6 @@ struct api {
     uint64_t fetch_bytes_max; /* configured size limit of a Fetch response */
     struct connections connections;
     void (*describe_health)(struct request *request); /* set by the broker; finishes the request */
-    struct rewinds rewinds;
     struct logins logins;
     struct tokens tokens;
     struct authorizer authorizer;

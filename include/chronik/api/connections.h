@@ -8,6 +8,7 @@
 
 #include <chronik/api/login.h>
 #include <chronik/api/request.h>
+#include <chronik/api/rewinds.h>
 #include <chronik/io/timer.h>
 #include <chronik/replica/response_memory.h>
 
@@ -54,6 +55,7 @@ struct api_connection {
     uint64_t answered_ns;             /* loop time of the last request's end */
     struct traffic_window traffic;
     struct topic_set written, read;
+    struct rewinds rewinds;
     struct list share_sessions;  /* opened by this connection, and ended with it */
     struct response_claim claim; /* the server initialises and releases it */
 };
@@ -71,6 +73,7 @@ struct connections {
     struct map all;   /* struct api_connection */
     struct list busy; /* connections that were hammering at their last request */
     uint64_t next_id;
+    size_t n_rewinds; /* see struct rewinds */
     struct connection_churn churn;
 };
 

@@ -7,24 +7,30 @@
  * gaps").
  *
  * The table has an entry only where the previous batch was refused for a gap. An entry permits and
- * never forbids, so losing an entry costs the producer a retry and cannot lose a record. */
+ * never forbids, so losing an entry costs the producer a retry and cannot lose a record.
+ *
+ * Each connection has a table, which ends with the connection. It can always hold REWINDS_OWN
+ * entries, so every retry advances that many partitions whatever other clients do. It holds more
+ * while it is smaller than the unused part of REWINDS_SHARED. */
 #ifndef CHRONIK_API_REWINDS_H
 #define CHRONIK_API_REWINDS_H
 
 #include <chronik/base/map.h>
 
 enum {
-    REWINDS_MAX = 32768,      /* entries of one node */
+    REWINDS_OWN = 64,         /* entries of one connection */
+    REWINDS_SHARED = 32768,   /* entries of one node */
     REWINDS_KEPT_S = 600,     /* longer than any client's retry backoff */
     REWINDS_KEPT_FULL_S = 10, /* in a full table */
 };
 
 struct rewinds {
-    struct map map; /* oldest first */
+    struct map map;    /* oldest first */
+    size_t n_slots;    /* the most entries since the map was empty: its buckets do not shrink */
+    size_t *n_on_node; /* the slots of all connections */
 };
 
 struct rewind_batch {
-    uint64_t connection_id;
     uint64_t topic_hash; /* of the name or id in the request: the topic need not exist */
     int32_t partition;
 
@@ -34,11 +40,11 @@ struct rewind_batch {
     int32_t sequence;
 };
 
-void rewinds_init(struct rewinds *rewinds);
+void rewinds_init(struct rewinds *rewinds, size_t *n_on_node);
 void rewinds_release(struct rewinds *rewinds);
 
 /* Must see every batch in the order of arrival, including invalid batches. Removes the entry of the
- * batch's connection and partition, and returns true if the batch is a rewind. */
+ * batch's partition, and returns true if the batch is a rewind. */
 bool rewinds_arrive(struct rewinds *rewinds, const struct rewind_batch *batch, uint64_t now_ns);
 
 /* Records a batch that was refused for a gap, before the connection's next batch arrives. */

@@ -1,7 +1,6 @@
 /* Hands the admitted, valid batches of a Produce request to their partitions. */
 #include "produce.h"
 
-/* The client must still be connected. */
 static struct rewind_batch produce_rewind_batch(const struct produce_part *part)
 {
     const struct request *request = part->whole->request;
@@ -9,7 +8,6 @@ static struct rewind_batch produce_rewind_batch(const struct produce_part *part)
     uint64_t seed = request->api->replicas->seed;
     bool is_parsed = part->error == KAFKA_NONE;
     return (struct rewind_batch){
-        .connection_id = request_connection(request)->id,
         .topic_hash = request->header.api_version >= 13
                           ? hash_bytes(seed, &topic->topic_id, sizeof topic->topic_id)
                           : hash_bytes(seed, topic->name.data, topic->name.len),
@@ -33,10 +31,12 @@ void produce_find_rewinds(struct produce_state *state)
 {
     const struct request *request = state->request;
     struct api *api = request->api;
-    if (api->rewinds.map.n > 0 && request_connection(request) != NULL) {
+    struct api_connection *connection = request_connection(request);
+    if (connection != NULL && connection->rewinds.map.n > 0) {
         for (struct produce_part *part = state->parts; part < state->parts_end; part++) {
             const struct rewind_batch batch = produce_rewind_batch(part);
-            part->produce.is_rewind = rewinds_arrive(&api->rewinds, &batch, loop_now_ns(api->loop));
+            part->produce.is_rewind =
+                rewinds_arrive(&connection->rewinds, &batch, loop_now_ns(api->loop));
         }
     }
     if (produce_cannot_rewind(request)) {
@@ -61,7 +61,8 @@ static enum produce_outcome append_part(struct produce_state *state, struct prod
         if (part->produce.follows_gap && part->produce.error != KAFKA_NONE &&
             request_connection(request) != NULL) {
             const struct rewind_batch batch = produce_rewind_batch(part);
-            rewinds_expect(&request->api->rewinds, &batch, loop_now_ns(request->api->loop));
+            rewinds_expect(&request_connection(request)->rewinds, &batch,
+                           loop_now_ns(request->api->loop));
         }
         part->error = part->produce.error;
         part->message = part->produce.message;

@@ -16,14 +16,13 @@ static struct rewind_entry *rewinds_entry_of(const struct map_node *node)
 
 static uint64_t rewinds_hash(const struct rewind_batch *batch)
 {
-    return hash_u64(hash_u64(batch->topic_hash, (uint32_t)batch->partition), batch->connection_id);
+    return hash_u64(batch->topic_hash, (uint32_t)batch->partition);
 }
 
 static bool rewinds_has_key(const struct map_node *node, const void *key)
 {
     const struct rewind_batch *a = &container_of(node, struct rewind_entry, node)->batch, *b = key;
-    return a->connection_id == b->connection_id && a->topic_hash == b->topic_hash &&
-           a->partition == b->partition;
+    return a->topic_hash == b->topic_hash && a->partition == b->partition;
 }
 
 static struct rewind_entry *rewinds_find(struct rewinds *rewinds, const struct rewind_batch *batch)
@@ -35,6 +34,18 @@ static void rewinds_drop(struct rewinds *rewinds, struct rewind_entry *entry)
 {
     map_remove(&rewinds->map, &entry->node);
     free(entry);
+    if (rewinds->map.n == 0) {
+        check(*rewinds->n_on_node >= rewinds->n_slots);
+        *rewinds->n_on_node -= rewinds->n_slots;
+        rewinds->n_slots = 0;
+        map_release(&rewinds->map);
+    }
+}
+
+static bool rewinds_has_room(const struct rewinds *rewinds)
+{
+    return rewinds->map.n < max_u64(rewinds->n_slots, REWINDS_OWN) ||
+           rewinds->map.n + *rewinds->n_on_node < REWINDS_SHARED;
 }
 
 static void rewinds_expire_oldest(struct rewinds *rewinds, uint64_t now_ns, uint64_t age_s)
@@ -67,19 +78,25 @@ void rewinds_expect(struct rewinds *rewinds, const struct rewind_batch *batch, u
     if (entry != NULL) { /* the request names the partition twice */
         rewinds_drop(rewinds, entry);
     }
-    /* Young entries stay, or a crowd of producers would evict each other before every retry. */
-    if (rewinds->map.n == REWINDS_MAX) {
+    /* Young entries stay, or many partitions would evict each other before every retry. */
+    if (!rewinds_has_room(rewinds)) {
         rewinds_expire_oldest(rewinds, now_ns, REWINDS_KEPT_FULL_S);
     }
-    if (rewinds->map.n < REWINDS_MAX) {
+    if (rewinds_has_room(rewinds)) {
         entry = mem_alloc(sizeof *entry);
         *entry = (struct rewind_entry){ .batch = *batch, .refused_ns = now_ns };
         map_insert(&rewinds->map, &entry->node, rewinds_hash(batch));
     }
+    if (rewinds->map.n > rewinds->n_slots) {
+        rewinds->n_slots++;
+        ++*rewinds->n_on_node;
+    }
 }
 
-void rewinds_init(struct rewinds *rewinds)
+void rewinds_init(struct rewinds *rewinds, size_t *n_on_node)
 {
+    rewinds->n_slots = 0;
+    rewinds->n_on_node = n_on_node;
     map_init(&rewinds->map);
 }
 
@@ -88,5 +105,4 @@ void rewinds_release(struct rewinds *rewinds)
     map_each (node, &rewinds->map) {
         rewinds_drop(rewinds, container_of(node, struct rewind_entry, node));
     }
-    map_release(&rewinds->map);
 }

@@ -5,11 +5,12 @@
 #include <chronik/io/timer.h>
 
 static struct rewinds table;
+static size_t n_on_node;
 
 static int set_up(void **state)
 {
     (void)state;
-    rewinds_init(&table);
+    rewinds_init(&table, &n_on_node);
     return 0;
 }
 
@@ -17,6 +18,7 @@ static int tear_down(void **state)
 {
     (void)state;
     rewinds_release(&table);
+    assert_int_equal(n_on_node, 0);
     return 0;
 }
 
@@ -54,9 +56,9 @@ static void any_batch_of_the_connection_and_partition_removes_the_entry(void **s
         struct rewind_batch between;
         bool keeps_entry;
     } CASES[] = {
-        { { .connection_id = 1 }, true },   { { .topic_hash = 1 }, true },
-        { { .partition = 1 }, true },       { { .producer_id = -1 }, false },
-        { { .producer_epoch = 1 }, false }, { { .leader_epoch = 1 }, false },
+        { { .topic_hash = 1 }, true },    { { .partition = 1 }, true },
+        { { .producer_id = -1 }, false }, { { .producer_epoch = 1 }, false },
+        { { .leader_epoch = 1 }, false },
     };
     const struct rewind_batch batch = { .sequence = 5 };
     (void)state;
@@ -67,8 +69,34 @@ static void any_batch_of_the_connection_and_partition_removes_the_entry(void **s
     }
 }
 
+static void other_connections_cannot_stop_a_producer(void **state)
+{
+    enum { PARTITIONS = 3 * REWINDS_OWN };
+    struct rewinds others[20];
+    (void)state;
+    for (size_t i = 0; i < countof(others); i++) {
+        rewinds_init(&others[i], &n_on_node);
+        for (int32_t p = 0; p < REWINDS_SHARED; p++) {
+            rewinds_expect(&others[i], &(struct rewind_batch){ .partition = p }, 0);
+        }
+    }
+    assert_in_range(n_on_node, REWINDS_SHARED, REWINDS_SHARED + countof(others) * REWINDS_OWN);
+    for (int32_t done = 0; done < PARTITIONS; done += REWINDS_OWN) {
+        for (int32_t p = done; p < PARTITIONS; p++) {
+            assert_false(refuse((struct rewind_batch){ .partition = p }, 0));
+        }
+        for (int32_t p = done; p < done + REWINDS_OWN; p++) {
+            assert_true(rewinds_arrive(&table, &(struct rewind_batch){ .partition = p }, 0));
+        }
+    }
+    for (size_t i = 0; i < countof(others); i++) {
+        rewinds_release(&others[i]);
+    }
+}
+
 static void a_full_table_only_delays_producers(void **state)
 {
+    enum { REWINDS_MAX = REWINDS_SHARED / 2 };
     const struct rewind_batch extra = { .partition = REWINDS_MAX };
     (void)state;
     for (int attempt = 0; attempt < 2; attempt++) {
@@ -94,6 +122,7 @@ int main(void)
         TEST(rising_sequences_are_no_rewind_however_late),
         TEST(only_the_first_batch_of_a_retry_is_a_rewind),
         TEST(any_batch_of_the_connection_and_partition_removes_the_entry),
+        TEST(other_connections_cannot_stop_a_producer),
         TEST(a_full_table_only_delays_producers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
