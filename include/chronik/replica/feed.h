@@ -16,6 +16,7 @@
  *            (log_purged_offset()): a replica with older records that ends there missed them.
  *            `throttle_ms` is the number of bytes that count against the follower's throttle, or -1
  *            for none. Older releases send 0; the follower then throttles by delaying its progress.
+ *            A prepaid batch (feed_throttle.c) is counted in a frame before the batch is sent.
  *
  * After a fetch the leader sends every batch in the turn in which it was appended and before its
  * own write is durable, so that all replicas write at the same time. It does not wait for the

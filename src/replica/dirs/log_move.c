@@ -39,6 +39,7 @@ struct log_move {
     uint64_t paced_until_ns; /* see throttle_pace_move() */
     int64_t seen_end;        /* see struct copy_piece */
     int64_t caught_up_end;   /* the copy's end when it first caught up; -1: it has not */
+    bool is_paid;            /* the throttle has covered the records up to `caught_up_end` */
     uint64_t frozen_ns;      /* MOVE_FROZEN: since when */
     int32_t partition_epoch; /* MOVE_ASSIGNING: in which the assignment is requested */
 };
@@ -178,7 +179,8 @@ static void move_caught_up(struct log_move *move)
     int64_t end = log_end(move->copy), durable_end = log_durable_end(move->copy);
     move->caught_up_end = move->caught_up_end < 0 ? end : move->caught_up_end;
     if (move->state == MOVE_COPYING) {
-        bool freezes = durable_end >= move->caught_up_end && !p->replicas->suspended;
+        bool freezes =
+            move->is_paid && durable_end >= move->caught_up_end && !p->replicas->suspended;
         if (freezes) {
             state_move(MOVE_STATES, &move->state, MOVE_FROZEN);
             move->frozen_ns = loop_now_ns(p->replicas->loop);
@@ -294,7 +296,8 @@ static void move_step(struct timer *timer)
     }
     log_set_high_watermark(move->copy, p->high_watermark);
     uint64_t max_bytes = min_u64(PIECE_BYTES, store_append_max(move->target));
-    if (move->state == MOVE_COPYING && log_end(move->copy) < p->high_watermark) {
+    if (move->state == MOVE_COPYING &&
+        (log_end(move->copy) < p->high_watermark || !move->is_paid)) {
         const struct throttle *throttle = &p->replicas->throttles.log_dirs;
         uint64_t now_ns = loop_now_ns(p->replicas->loop);
         if (now_ns < throttle->until_ns) {
@@ -302,6 +305,7 @@ static void move_step(struct timer *timer)
                          min_u64(throttle->until_ns, now_ns + THROTTLED_WAIT_MS * NS_PER_MS));
             return;
         }
+        move->is_paid = move->caught_up_end >= 0 || throttle->rate == 0;
         max_bytes = throttle_chunk_bytes(throttle, max_bytes);
     }
     move->read = (struct log_read){

@@ -25,6 +25,9 @@ struct chunk {
 
 enum { FEED_THROTTLE_LEADER, FEED_THROTTLE_FOLLOWER, FEED_THROTTLE_MOVES, FEED_THROTTLES };
 
+/* See feed_throttle_prepay(). */
+enum feed_prepayment { FEED_NOT_PREPAID, FEED_PREPAYING, FEED_PREPAID };
+
 struct feed_entry {
     struct map_node node; /* in feed->entries */
     struct list dirty;    /* in feed->dirty: there may be something to send; or in feed->held */
@@ -56,6 +59,7 @@ struct feed_entry {
     unsigned listed;         /* set of FEED_THROTTLE_*: the topic's lists name the replica */
     unsigned throttled;      /* set of FEED_THROTTLE_*: these apply to the next chunk */
     uint32_t granted;        /* bytes charged for the next chunk; 0: it has no grant */
+    enum feed_prepayment prepayment; /* of that grant */
 
     bool reading, read_ready; /* a read is in flight; has completed and is not sent yet */
     int read_error;
@@ -157,6 +161,13 @@ void feed_pace_expired(struct timer *timer);
 /* Returns the size limit of the entry's next chunk. Returns 0 if the entry has to wait; it is
  * marked dirty when its turn has come. */
 uint32_t feed_throttle_admit(struct feed_entry *entry, const struct partition *p);
+
+/* Call for the chunk that ends the log. Returns true if the chunk is so large that it has to wait
+ * for its own time at the rate. It is charged now, and must be read again when it is admitted. */
+bool feed_throttle_prepay(struct feed_entry *entry, uint64_t bytes);
+
+/* Returns a grant that cannot be used now, unless it is prepaid: saved grants would be a burst. */
+void feed_throttle_yield(struct feed_entry *entry);
 
 /* Ends the entry's grant, if it has a grant. `bytes` is what was sent, and may be 0. */
 void feed_throttle_settle(struct feed_entry *entry, uint64_t bytes);

@@ -143,14 +143,23 @@ static void send_read(struct feed_writer *w, const struct partition *p, struct f
     uint64_t bytes = entry->read.batches.len;
     int64_t records = entry->read.next - entry->offset;
     feed_put_state(p, entry, out);
+    entry->read_ready = false;
+    if (entry->granted > 0) {
+        if ((entry->throttled >> FEED_THROTTLE_FOLLOWER & 1) != 0 &&
+            entry->prepayment != FEED_PREPAID) {
+            w->throttled_bytes += bytes;
+        }
+        if (entry->read.next >= log_end(p->log) && feed_throttle_prepay(entry, bytes)) {
+            chain_release(&entry->read.batches);
+            return;
+        }
+        feed_throttle_settle(entry, bytes);
+    }
     w->bytes += bytes;
     feed->replicas->replicated_out += bytes;
     chain_append(out->records.chain, &entry->read.batches);
-    entry->read_ready = false;
     entry->offset = entry->read.next;
     feed_note_sent(entry, entry->offset, bytes);
-    feed_throttle_settle(entry, bytes);
-    w->throttled_bytes += (entry->throttled >> FEED_THROTTLE_FOLLOWER & 1) != 0 ? bytes : 0;
     if (feed->catches_up) {
         const struct copy_piece piece = { bytes, records, log_end(p->log), &entry->seen_end };
         throttle_pace_copy(&feed->paced_until_ns, p, &piece);
@@ -220,14 +229,14 @@ static void feed_send_next(struct feed_writer *w, struct partition *p, struct fe
 {
     bool has_chunk = entry->offset < log_end(p->log) && feed_may_send(entry);
     if (has_chunk && is_held(entry, p)) {
-        feed_throttle_settle(entry, 0); /* saved grants would add up to a burst */
+        feed_throttle_yield(entry);
         return;
     }
     uint32_t max_bytes = has_chunk ? feed_throttle_admit(entry, p) : 0;
     if (max_bytes > 0) {
         feed_start_read(w, p, entry, max_bytes);
     } else {
-        feed_throttle_settle(entry, 0);
+        feed_throttle_yield(entry);
         feed_idle(entry, p);
     }
 }

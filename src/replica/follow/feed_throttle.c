@@ -4,6 +4,9 @@
  * partition whose throttles are all free gets the next grant. A grant is charged at once, so that
  * concurrent disk reads do not exceed the rate, and is corrected when the chunk's size is known.
  *
+ * A chunk normally delays the next chunk. No chunk follows the last batch of a log, so a large last
+ * batch is prepaid: it waits for its own time. Otherwise a move of few batches would be too fast.
+ *
  * A waiting partition holds no resource of its feed, so it delays no other partition. */
 #include "feed_internal.h"
 
@@ -52,15 +55,24 @@ static uint64_t feed_throttled_until_ns(const struct feed_entry *entry)
     return until_ns;
 }
 
-static void feed_grant(struct feed_entry *entry, uint64_t now_ns)
+static uint64_t feed_chunk_bytes(const struct feed_entry *entry, uint64_t bytes)
 {
-    check(entry->granted == 0 && list_empty(&entry->waiting));
-    uint64_t bytes = entry->max_bytes;
     for (unsigned i = 0; i < FEED_THROTTLES; i++) {
         if ((entry->throttled >> i & 1) != 0) {
             bytes = throttle_chunk_bytes(feed_throttle_at(entry->feed, i), bytes);
         }
     }
+    return bytes;
+}
+
+static void feed_grant(struct feed_entry *entry, uint64_t now_ns)
+{
+    if (entry->prepayment == FEED_PREPAYING) {
+        entry->prepayment = FEED_PREPAID;
+        return;
+    }
+    check(entry->granted == 0 && list_empty(&entry->waiting));
+    uint64_t bytes = feed_chunk_bytes(entry, entry->max_bytes);
     for (unsigned i = 0; i < FEED_THROTTLES; i++) {
         if ((entry->throttled >> i & 1) != 0) {
             throttle_charge(feed_throttle_at(entry->feed, i), now_ns, bytes);
@@ -108,6 +120,16 @@ void feeds_grant(struct loop_task *task)
 uint32_t feed_throttle_admit(struct feed_entry *entry, const struct partition *p)
 {
     struct replicas *r = entry->feed->replicas;
+    if (entry->prepayment == FEED_PREPAYING) {
+        if (feed_throttles_of(entry, p) == entry->throttled) {
+            if (list_empty(&entry->waiting)) {
+                list_push_front(&r->throttles.waiting, &entry->waiting);
+                feeds_grant_soon(r);
+            }
+            return 0;
+        }
+        feed_throttle_settle(entry, 0);
+    }
     if (entry->granted > 0) {
         return entry->granted;
     }
@@ -128,18 +150,42 @@ uint32_t feed_throttle_admit(struct feed_entry *entry, const struct partition *p
     return entry->granted;
 }
 
-void feed_throttle_settle(struct feed_entry *entry, uint64_t bytes)
+static void feed_correct_grant(struct feed_entry *entry, uint64_t bytes)
 {
-    if (entry->granted == 0) {
-        return;
-    }
     for (unsigned i = 0; i < FEED_THROTTLES; i++) {
         if ((entry->throttled >> i & 1) != 0) {
             throttle_correct(feed_throttle_at(entry->feed, i), entry->granted, bytes);
         }
     }
-    entry->granted = 0;
     feeds_grant_soon(entry->feed->replicas);
+}
+
+bool feed_throttle_prepay(struct feed_entry *entry, uint64_t bytes)
+{
+    check(entry->granted > 0 && entry->prepayment != FEED_PREPAYING);
+    if (entry->prepayment == FEED_PREPAID || feed_chunk_bytes(entry, bytes) == bytes) {
+        return false;
+    }
+    feed_correct_grant(entry, bytes);
+    entry->granted = (uint32_t)bytes;
+    entry->prepayment = FEED_PREPAYING;
+    return true;
+}
+
+void feed_throttle_yield(struct feed_entry *entry)
+{
+    if (entry->prepayment == FEED_NOT_PREPAID) {
+        feed_throttle_settle(entry, 0);
+    }
+}
+
+void feed_throttle_settle(struct feed_entry *entry, uint64_t bytes)
+{
+    if (entry->granted > 0) {
+        feed_correct_grant(entry, bytes);
+        entry->granted = 0;
+        entry->prepayment = FEED_NOT_PREPAID;
+    }
 }
 
 void feed_throttle_report(struct feed *feed, int64_t rate, int64_t wait_ms)

@@ -482,7 +482,7 @@ int fetcher_receive(struct replicas *r, int32_t leader, enum fetcher_kind kind, 
     if (error.result == WIRE_OK && fetcher != NULL) {
         fetcher->has_older_leader = in.throttle_ms == 0;
         if (in.throttle_ms > 0) {
-            fetcher_charge(fetcher, min_u64((uint64_t)in.throttle_ms, frame.len));
+            fetcher_charge(fetcher, (uint64_t)in.throttle_ms);
         }
     }
     for (int32_t t = 0; error.result == WIRE_OK && fetcher != NULL && t < in.n_topics; t++) {

@@ -121,6 +121,56 @@ static void catching_up_takes_as_long_as_the_rate_says(void **state)
     assert_rate_holds(&(struct copies){ "1", "2", 3, 2000, 1000 }, 3);
 }
 
+static void a_move_of_few_large_batches_keeps_to_the_rate(void **state)
+{
+    static const struct copies CASES[] = {
+        { "1", "2", 1, 1, 900000 }, { "1", "2", 1, 2, 900000 },  { "1", "2", 1, 3, 900000 },
+        { "1", "2", 3, 1, 900000 }, { "12", "3", 2, 1, 900000 }, { "12", "3", 2, 2, 900000 },
+    };
+    (void)state;
+    for (size_t i = 0; i < countof(CASES); i++) {
+        const struct copies *c = &CASES[i];
+        /* Only the follower's rate limits several leaders together. */
+        for (unsigned sides = (unsigned)strlen(c->leaders); sides <= 3; sides++) {
+            struct replica_fixture fx;
+            uint64_t bytes = (uint64_t)c->n_partitions * c->n_batches * c->batch_bytes;
+            unsigned ms = (unsigned)(bytes / 500);
+            begin_copies(&fx, c);
+            for (unsigned side = 0; side < 2; side++) {
+                set_rate(&fx, side, "500000");
+                set_list(&fx, side, (sides >> side & 1) != 0 ? "*" : "");
+            }
+            uint64_t early = copied_in(&fx, ms * 85 / 100);
+            assert_in_range(early, 0, bytes - 1);
+            assert_in_range(early + copied_in(&fx, ms * 30 / 100), bytes, bytes + 1000);
+            replica_fixture_release(&fx);
+        }
+    }
+}
+
+static void a_prepaid_batch_follows_changes(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 6; i++) {
+        struct replica_fixture fx;
+        unsigned side = i % 2;
+        begin_copies(&fx, &(struct copies){ "1", "2", 1, 1, 500000 });
+        set_rate(&fx, side, "1");
+        for (unsigned k = 0; k < 2; k++) {
+            set_list(&fx, side, "*");
+            assert_int_equal(copied_in(&fx, 500), 0);
+        }
+        if (i < 4) {
+            set_rate(&fx, side, i < 2 ? "1000000" : "9223372036854775807");
+        } else {
+            set_list(&fx, side, "");
+        }
+        copied_in(&fx, 600);
+        assert_same_logs(&fx, 1, 2);
+        replica_fixture_release(&fx);
+    }
+}
+
 static void a_rate_is_shared_by_all_streams_of_a_node(void **state)
 {
     (void)state;
@@ -224,6 +274,8 @@ int main(void)
         cmocka_unit_test(only_replicas_that_are_named_are_throttled),
         cmocka_unit_test(a_follower_in_the_isr_is_not_throttled),
         cmocka_unit_test(a_rate_is_shared_by_all_streams_of_a_node),
+        cmocka_unit_test(a_move_of_few_large_batches_keeps_to_the_rate),
+        cmocka_unit_test(a_prepaid_batch_follows_changes),
         cmocka_unit_test(a_change_takes_effect_at_once),
         cmocka_unit_test(catching_up_takes_as_long_as_the_rate_says),
         cmocka_unit_test(copies_gain_on_what_clients_write),
