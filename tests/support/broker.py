@@ -274,7 +274,9 @@ class Chronikd(Broker):
         return command
 
     def serves(self):
-        return self.get("/readyz")[0] == 200
+        """The node is ready, or serves with replicas for which waiting would not help."""
+        status, text = self.get("/readyz")
+        return status == 200 or "; stalled" in text
 
     def get(self, path):
         """Status and text of a page of the HTTP listener; status 0: no answer."""

@@ -1,12 +1,13 @@
-/* Tracks a starting node until its replicas are in sync. Only then may a rolling restart stop the
- * next node.
+/* Tracks whether this node's replicas are in the ISR. Only then may another node be stopped.
  *
- * A node serves as soon as it has started, but its replicas lack what was written while it was
- * down. If another node stopped now, partitions would have too few in-sync replicas and refuse
- * writes. Once a node has caught up it stays ready, even if it falls behind for a moment. */
+ * Every replica counts, for as long as the node runs and whatever keeps it out of the ISR. A
+ * replica that a reassignment is adding does not count yet: the partition keeps all its old
+ * replicas until then, and those count. The node serves regardless, so no node waits for the
+ * readiness of another node. */
 #ifndef CHRONIK_REPLICA_CATCH_UP_H
 #define CHRONIK_REPLICA_CATCH_UP_H
 
+#include <chronik/base/bytes.h>
 #include <chronik/io/timer.h>
 #include <chronik/replica/scan.h>
 
@@ -17,7 +18,9 @@ struct replicas_behind {
 
 struct catch_up {
     struct timer timer;
-    bool done;
+    bool is_started;
+    bool done;       /* no replica is awaited at present */
+    bool is_stalled; /* the awaited replicas have made no progress for some seconds */
     struct replica_scan scan;
     uint64_t scan_ns;              /* no scan begins before */
     struct replicas_behind found;  /* by the scan so far */
@@ -30,6 +33,12 @@ void catch_up_stop(struct replicas *r);
 
 /* Call when the node serves and its replicas exist. */
 void catch_up_start(struct replicas *r);
+
+/* Call when the number of awaited replicas has changed. */
+void catch_up_changed(struct replicas *r);
+
+/* Appends the text of /readyz for a node that is not `done`. */
+void catch_up_describe(const struct replicas *r, struct buf *to);
 
 /* At a stop, logs the partitions that fall below min.insync.replicas without this node. */
 void catch_up_warn_under_min_isr(const struct replicas *r);

@@ -20,7 +20,7 @@ enum replica_condition {
     REPLICA_AT_MIN_ISR,       /* led here; exactly min.insync.replicas are in sync */
     REPLICA_REASSIGNING,      /* led here; being reassigned */
     REPLICA_OFFLINE,          /* a replica here whose log cannot be used */
-    REPLICA_BEHIND,           /* a replica here that is not in sync, and not being reassigned */
+    REPLICA_BEHIND,           /* a replica here that is not in sync, and not being added */
     REPLICA_NEEDED,           /* see replica_is_needed() */
     REPLICA_CONDITIONS,
 };
@@ -32,7 +32,7 @@ struct replica_status {
     bool known;             /* metadata has been applied since this process started */
     bool in_sync, eligible; /* this node's replica */
     bool is_preferred;      /* its first replica leads */
-    bool adding, removing;  /* a reassignment adds this replica, or removes it */
+    bool adding;            /* a reassignment adds this replica */
     bool moves;
     bool failed; /* cleared by the next change of the metadata */
 };
@@ -69,8 +69,7 @@ void replica_status_recount(struct partition *p);
 void replica_status_fail(struct partition *p);
 void replica_status_end(struct partition *p);
 
-/* Returns true if a starting node waits for this replica to get in sync. It does not for one that
- * is being reassigned or is throttled: an operator has decided how long that takes. */
+/* Returns true if this replica keeps the node from being ready (catch_up.h). */
 bool replica_is_awaited(const struct partition *p);
 
 /* Returns true if the partition would fall below min.insync.replicas without this node. */

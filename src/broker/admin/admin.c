@@ -57,8 +57,7 @@ static void admin_readyz(struct broker *broker, struct http_request *request)
     if (reason == NULL && broker->readiness.awaits_vote) {
         buf_printf(&reply.body, "waiting for its vote on the metadata");
     } else if (reason == NULL && !r->catch_up.done) {
-        buf_printf(&reply.body, "catching up: %" PRIu64 " partitions",
-                   r->catch_up.behind.partitions);
+        catch_up_describe(r, &reply.body);
     } else {
         buf_printf(&reply.body, "%s", reason != NULL ? reason : ADMIN_STATE_TEXT[BROKER_SERVING]);
     }

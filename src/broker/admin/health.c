@@ -334,6 +334,7 @@ static const struct {
     { "dead-letters", queues_check_health, true },
     { "clients", health_check_clients, false },
     { "memory", health_check_memory, false },
+    { "throttles", health_check_throttles, true },
     { "copies", health_check_copies, true },
 };
 

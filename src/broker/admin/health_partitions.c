@@ -151,6 +151,49 @@ void health_check_coordinators(struct health_report *report)
     health_pass(report, text_of("all are loaded"));
 }
 
+/* ---- throttles --------------------------------------------------------------------------------*/
+
+#define LEADER_LIST   "leader.replication.throttled.replicas"
+#define FOLLOWER_LIST "follower.replication.throttled.replicas"
+
+static bool health_topic_moves(const struct image_topic *topic)
+{
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        if (topic->partitions[i].n_adding > 0 && !topic->partitions[i].own_move) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A list counts without a rate, which may be in the settings file of another node. A plan lists all
+ * its topics at once and moves them in turn, so one moving topic explains all lists. */
+void health_check_throttles(struct health_report *report)
+{
+    struct health_names topics = { 0 };
+    for (size_t i = 0; i < image_topic_count(report->image); i++) {
+        const struct image_topic *topic = image_topic_at(report->image, i);
+        if (image_config(&topic->configs, text_of(LEADER_LIST)).len == 0 &&
+            image_config(&topic->configs, text_of(FOLLOWER_LIST)).len == 0) {
+            continue;
+        }
+        if (health_topic_moves(topic)) {
+            return;
+        }
+        health_names_add(report, &topics, topic->name, -1);
+    }
+    if (topics.n > 0) {
+        health_note(report,
+                    arena_printf(report->arena,
+                                 "a replication throttle is set on %s without a reassignment: "
+                                 "restarted nodes may catch up slowly",
+                                 health_names_text(report->arena, &topics)),
+                    health_names_remedy(report->arena, &topics,
+                                        "remove the throttle: chronikctl topic alter",
+                                        "--unset " LEADER_LIST " --unset " FOLLOWER_LIST " --yes"));
+    }
+}
+
 /* ---- the number of replicas -------------------------------------------------------------------*/
 
 static int32_t health_min_isr(const struct health_report *report, const struct image_topic *topic)

@@ -59,6 +59,7 @@ void health_watch_start(struct broker *broker);
 void health_check_leaders(struct health_report *report);
 void health_check_coordinators(struct health_report *report);
 void health_check_damage(struct health_report *report);
+void health_check_throttles(struct health_report *report);
 void health_check_copies(struct health_report *report);
 void health_check_spare_replicas(struct health_report *report);
 

@@ -1,44 +1,28 @@
 /* Checks whether this node has caught up.
  *
  * The happy path: the count of replicas that are behind reaches zero. Until then, occasional scans
- * show whether the replicas make progress, and whether only throttled ones are left.
+ * show whether the replicas make progress.
  *
  * What can go wrong: a replica that cannot get in sync, because the partition has no leader, its
- * leader cannot read, or the disk here is full. When nothing has moved for STUCK_S the node becomes
- * ready all the same, with a warning. */
+ * leader cannot read, or the disk here is full. When nothing has moved for STALLED_S, the log and
+ * /readyz say so. The node stays unready. */
 #include <chronik/replica/catch_up.h>
 
 #include <chronik/replica/replicas.h>
 #include <inttypes.h>
 
 enum {
-    CHECK_MS = 20,
-    STUCK_S = 10,
+    CHECK_MS = 500,
+    STALLED_S = 10,
     SCAN_PAUSE_NS = 10000, /* for each replica: scans take a few percent of the time */
 };
-
-static void catch_up_end(struct replicas *r)
-{
-    struct catch_up *c = &r->catch_up;
-    c->done = true;
-    catch_up_stop(r);
-    if (c->behind.partitions > 0) {
-        diag_warn(r->diag, DIAG_REPLICA,
-                  "ready, though replicas are not catching up: they have no leader, or cannot "
-                  "fetch from it; send SIGUSR1 to list them in the log partitions=%" PRIu64,
-                  c->behind.partitions);
-    } else {
-        diag_info(r->diag, DIAG_REPLICA, "ready: all replicas are in sync after_ms=%" PRIu64,
-                  (loop_now_ns(r->loop) - c->began_ns) / NS_PER_MS);
-    }
-}
 
 static void catch_up_count(struct replica_scan *scan, struct partition *p)
 {
     struct catch_up *c = container_of(scan, struct catch_up, scan);
     if (replica_is_awaited(p)) {
         c->found.partitions++;
-        c->found.offsets += (uint64_t)log_end(p->log);
+        c->found.offsets += p->log != NULL ? (uint64_t)log_end(p->log) : 0;
     }
 }
 
@@ -52,19 +36,40 @@ static void catch_up_counted(struct replica_scan *scan)
     }
     c->behind = c->found;
     c->scan_ns = now + r->n_partitions * SCAN_PAUSE_NS;
-    if (c->behind.partitions == 0 || now >= c->moved_ns + STUCK_S * NS_PER_S) {
-        catch_up_end(r);
+    bool was_stalled = c->is_stalled;
+    c->is_stalled = now >= c->moved_ns + STALLED_S * NS_PER_S;
+    if (c->is_stalled && !was_stalled) {
+        diag_warn(r->diag, DIAG_REPLICA,
+                  "not ready: replicas outside the ISR make no progress; stop no other node, and "
+                  "run chronikctl status partitions=%" PRIu64,
+                  c->behind.partitions);
     }
+}
+
+static void catch_up_begin(struct replicas *r)
+{
+    struct catch_up *c = &r->catch_up;
+    c->is_stalled = false;
+    c->began_ns = c->moved_ns = loop_now_ns(r->loop);
+    c->scan_ns = c->began_ns + r->n_partitions * SCAN_PAUSE_NS;
 }
 
 static void catch_up_check(struct timer *timer)
 {
     struct replicas *r = container_of(timer, struct replicas, catch_up.timer);
     struct catch_up *c = &r->catch_up;
-    if (r->stats.n[REPLICA_BEHIND] == 0) {
-        c->behind.partitions = 0;
-        catch_up_end(r);
+    bool was_done = c->done;
+    c->done = r->stats.n[REPLICA_BEHIND] == 0;
+    if (c->done && !was_done) {
+        diag_info(r->diag, DIAG_REPLICA, "ready: all replicas are in sync after_ms=%" PRIu64,
+                  (loop_now_ns(r->loop) - c->began_ns) / NS_PER_MS);
+    }
+    if (c->done) {
+        replica_scan_stop(&c->scan);
         return;
+    }
+    if (was_done) {
+        catch_up_begin(r);
     }
     timer_set_in(timer, CHECK_MS * NS_PER_MS);
     if (!replica_scan_is_running(&c->scan) && loop_now_ns(r->loop) >= c->scan_ns) {
@@ -85,14 +90,30 @@ void catch_up_start(struct replicas *r)
         r->catch_up.done = true;
         return;
     }
-    r->catch_up.began_ns = r->catch_up.moved_ns = loop_now_ns(r->loop);
-    r->catch_up.behind.partitions = r->stats.n[REPLICA_BEHIND];
-    r->catch_up.scan_ns = r->catch_up.began_ns + r->n_partitions * SCAN_PAUSE_NS;
+    r->catch_up.is_started = true;
+    catch_up_begin(r);
     catch_up_check(&r->catch_up.timer);
+}
+
+void catch_up_changed(struct replicas *r)
+{
+    struct catch_up *c = &r->catch_up;
+    if (c->is_started && c->done != (r->stats.n[REPLICA_BEHIND] == 0)) {
+        timer_set_in(&c->timer, 0);
+    }
+}
+
+void catch_up_describe(const struct replicas *r, struct buf *to)
+{
+    uint64_t n = r->stats.n[REPLICA_BEHIND];
+    bool are_offline = n > 0 && n <= r->stats.n[REPLICA_OFFLINE];
+    buf_printf(to, "catching up: %" PRIu64 " partitions%s", n,
+               r->catch_up.is_stalled || are_offline ? "; stalled: run chronikctl status" : "");
 }
 
 void catch_up_stop(struct replicas *r)
 {
+    r->catch_up.is_started = false;
     timer_cancel(&r->catch_up.timer);
     replica_scan_stop(&r->catch_up.scan);
 }

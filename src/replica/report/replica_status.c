@@ -3,7 +3,6 @@
 
 #include <chronik/meta/meta.h>
 #include <chronik/replica/replicas.h>
-#include <chronik/replica/throttle.h>
 #include <inttypes.h>
 
 /* ---- events -----------------------------------------------------------------------------------*/
@@ -95,6 +94,7 @@ static void set_conditions(struct partition *p, uint8_t conditions)
         all->n[i] += (uint64_t)(conditions >> i & 1) - (uint64_t)(p->status.conditions >> i & 1);
     }
     p->status.conditions = conditions;
+    catch_up_changed(p->replicas);
 }
 
 void replica_status_recount(struct partition *p)
@@ -111,7 +111,7 @@ void replica_status_recount(struct partition *p)
                      (unsigned)(s->n_isr == need) << REPLICA_AT_MIN_ISR |
                      (unsigned)s->moves << REPLICA_REASSIGNING;
     }
-    if (p->log != NULL && !s->in_sync && !s->adding && !s->removing) {
+    if (s->known && !s->in_sync && !s->adding) {
         conditions |= 1u << REPLICA_BEHIND;
     }
     if (replica_is_needed(p)) {
@@ -134,7 +134,6 @@ void replica_status_update(struct partition *p, const struct image_partition *st
         .eligible = image_has(state->elr, state->n_elr, self),
         .is_preferred = state->leader == state->replicas[0],
         .adding = image_has(state->adding, state->n_adding, self),
-        .removing = image_has(state->removing, state->n_removing, self),
         .moves = state->n_adding + state->n_removing > 0,
     };
     if (was.known && state->leader == self) {
@@ -158,7 +157,7 @@ void replica_status_end(struct partition *p)
 
 bool replica_is_awaited(const struct partition *p)
 {
-    return (p->status.conditions >> REPLICA_BEHIND & 1) != 0 && !throttle_limits_follower(p);
+    return (p->status.conditions >> REPLICA_BEHIND & 1) != 0;
 }
 
 bool replica_is_needed(const struct partition *p)

@@ -150,19 +150,20 @@ static void a_node_is_behind_until_its_replicas_are_in_sync(void **state)
     end();
 }
 
-/* The copy is throttled. */
-static void a_throttled_copy_is_not_waited_for(void **state)
+static void a_node_is_unready_whenever_a_replica_is_outside_the_isr(void **state)
 {
     (void)state;
     begin();
+    struct replicas *r = &fx.nodes[2].replicas;
+    catch_up_start(r);
+    assert_true(r->catch_up.done);
     becomes(1, "13");
-    struct image_topic *topic = (struct image_topic *)image_topic(fx.image, text_of("t"));
-    config_set_put(&fx.file, text_of("follower.replication.throttled.rate"), text_of("1000"));
-    replicas_config_changed(&fx.nodes[2].replicas);
-    assert_true(replica_is_awaited(partition_at(&fx, 2)));
-    config_set_put(&topic->configs, text_of("follower.replication.throttled.replicas"),
-                   text_of("0:2"));
-    assert_false(replica_is_awaited(partition_at(&fx, 2)));
+    run_ms(&fx, 12000);
+    assert_false(r->catch_up.done);
+    assert_int_equal(times_said("WARN not ready"), 1);
+    becomes(1, "123");
+    run_ms(&fx, 1);
+    assert_true(r->catch_up.done);
     end();
 }
 
@@ -261,7 +262,7 @@ int main(void)
         cmocka_unit_test(many_changes_are_counted),
         cmocka_unit_test(a_new_leader_reports_an_unclean_election),
         cmocka_unit_test(a_node_is_behind_until_its_replicas_are_in_sync),
-        cmocka_unit_test(a_throttled_copy_is_not_waited_for),
+        cmocka_unit_test(a_node_is_unready_whenever_a_replica_is_outside_the_isr),
         cmocka_unit_test(a_complete_page_gets_no_topic_twice),
         cmocka_unit_test(each_partition_has_its_series),
         cmocka_unit_test(many_partitions_are_added_up),
