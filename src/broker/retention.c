@@ -105,6 +105,11 @@ void broker_log_uncleanable(void *arg, const struct log *log, const char *why)
               TEXT_ARG(topic), log_partition(log));
 }
 
+static bool cleaner_may_delete(const void *replicas)
+{
+    return replicas_may_delete(replicas);
+}
+
 static void clean(struct timer *timer)
 {
     struct broker *broker = container_of(timer, struct broker, retention.cleaner);
@@ -121,6 +126,8 @@ static void clean(struct timer *timer)
         .buffer_bytes = config_number(&config, SETTING_LOG_CLEANER_IO_BUFFER_SIZE),
         .bytes_per_s = config_double(&config, SETTING_LOG_CLEANER_IO_MAX_BYTES_PER_SECOND),
         .now_ms = retention_clock(broker, &config),
+        .may_delete = cleaner_may_delete,
+        .arg = &broker->replicas,
     };
     if (config_bool(&config, SETTING_LOG_CLEANER_ENABLE)) {
         feeds_limit_purge(&broker->replicas);

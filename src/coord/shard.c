@@ -70,7 +70,7 @@ enum kafka_error shard_check(const struct coord_shard *shard)
 {
     const struct partition *p = shard->watch.partition;
     bool is_leader = p != NULL && (p->role == PARTITION_LEADER || p->role == PARTITION_BECOMING);
-    if (!is_leader || p->replicas->suspended) {
+    if (!is_leader || !replicas_hold_lease(p->replicas)) {
         return KAFKA_NOT_COORDINATOR;
     }
     return shard->state == SHARD_ACTIVE && shard_leads(shard) &&

@@ -74,8 +74,7 @@ enum kafka_error mirrored_drop_marker(const struct partition *p)
         return error;
     }
     bool is_certain = p->topic->kind == TOPIC_KIND_MIRRORED &&
-                      mirrored_metadata(p)->stage != MIRROR_STAGE_WAITING &&
-                      loop_now_ns(r->loop) <= r->trusted_until_ns;
+                      mirrored_metadata(p)->stage != MIRROR_STAGE_WAITING && replicas_are_sure(r);
     return is_certain ? KAFKA_NONE : KAFKA_NOT_ENOUGH_REPLICAS;
 }
 

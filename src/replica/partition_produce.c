@@ -51,7 +51,7 @@ static enum produce_outcome wait_or_answer(struct partition *p, struct produce *
 enum kafka_error partition_check_append(const struct partition *p, bool committed)
 {
     enum kafka_error error = partition_check_leader(p, -1);
-    if (error == KAFKA_NONE && p->replicas->suspended) {
+    if (error == KAFKA_NONE && !replicas_hold_lease(p->replicas)) {
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     if (error == KAFKA_NONE && remote_refuses_appends(p->remote)) {
@@ -181,12 +181,6 @@ enum produce_outcome partition_end_txn(struct partition *p, const struct txn_mar
 
 /* ---- producers' batches -----------------------------------------------------------------------*/
 
-/* A newer leader may have the batches that are missing here: see replicas_trust(). */
-static bool partition_lease_expired(const struct replicas *r)
-{
-    return loop_now_ns(r->loop) > r->trusted_until_ns;
-}
-
 /* Compaction drops the last batches of an expired producer, and may keep earlier ones. A replica
  * that copies such a log takes those for the last, and would see a gap where there is none. */
 static bool partition_has_outdated_producer(struct partition *p, int64_t producer_id)
@@ -214,7 +208,7 @@ static enum kafka_error partition_check_sequence(struct partition *p, struct pro
         verdict->begins_late || verdict->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
     produce->follows_gap = verdict->begins_late || verdict->gap;
     if ((produce->follows_gap && needs_rewind && !produce->is_rewind) ||
-        (is_unexpected && partition_lease_expired(p->replicas))) {
+        (is_unexpected && !replicas_are_sure(p->replicas))) {
         produce->message = "an earlier batch may be missing: retry from the oldest batch";
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }

@@ -304,7 +304,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
                    const struct image_configs *file)
 {
     *r = (struct replicas){
-        .loop = loop, .diag = diag, .node_id = node_id, .file = file, .trusted_until_ns = UINT64_MAX
+        .loop = loop, .diag = diag, .node_id = node_id, .file = file, .lease_until_ns = UINT64_MAX
     };
     loop_random(loop, &r->seed, sizeof r->seed);
     map_init(&r->by_name);
@@ -395,14 +395,14 @@ void replicas_each(const struct replicas *r, void (*visit)(struct partition *p, 
     }
 }
 
-void replicas_suspend(struct replicas *r, bool on)
+bool replicas_are_sure(const struct replicas *r)
 {
-    r->suspended = on;
+    return replicas_hold_lease(r) && !r->is_handing_over;
 }
 
-void replicas_trust(struct replicas *r, uint64_t until_ns)
+bool replicas_may_delete(const struct replicas *r)
 {
-    r->trusted_until_ns = until_ns;
+    return replicas_hold_lease(r) && !replica_scan_is_running(&r->configure);
 }
 
 void replicas_log_damaged(struct replicas *r, const struct log *log)

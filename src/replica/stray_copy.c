@@ -134,7 +134,7 @@ static bool stray_copy_conclude(struct stray_copy *copy, struct partition *p)
 
 static enum kafka_error stray_copy_check(const struct stray_copy *copy, const struct partition *p)
 {
-    if (p == NULL || copy->replicas->suspended) {
+    if (p == NULL || !replicas_hold_lease(copy->replicas)) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     if (!copy->appends) {

@@ -10,6 +10,11 @@ struct broker;
 /* The time after which a write counts as hanging where no other node could take over sooner. */
 #define DISK_HANG_NS (5 * NS_PER_S)
 
+/* Why a node does not serve. */
+struct fencing_reason {
+    const char *text, *remedy;
+};
+
 struct fencing {
     struct timer timer;        /* three times a session */
     bool has_others;           /* else only the disks are watched */
@@ -18,21 +23,26 @@ struct fencing {
     uint64_t checked_ns;       /* when the timer last ran */
     int64_t checked_wall_ms;   /* `checked_ns` by the wall clock */
     uint64_t disk_reported_ns; /* when the disk usage was last passed to the metadata */
-
-    /* The image may be stale, because this node was paused or cut off. In this interval a lease
-     * counts only if it was requested after `stale_since_ns`. */
-    uint64_t stale_since_ns, stale_until_ns;
+    unsigned n_ticks_behind; /* consecutive ticks at which the lease has waited for the metadata */
+    bool asks_for_fence;     /* such a request is in flight */
+    uint64_t ask_again_ns;   /* the image may not show the result of that request */
+    const struct fencing_reason *logged;
 };
 
 /* Fencing is active while the broker serves. The last three functions report a change of a broker
- * in the image, the loss or return of contact with the controller, and a granted lease. */
+ * in the image, the loss or return of contact with the controller, and a change of the lease. */
 void fencing_init(struct broker *broker);
 void fencing_start(struct broker *broker);
 void fencing_stop(struct broker *broker);
 void fencing_broker_changed(struct broker *broker, const struct image_broker *changed);
 void fencing_contact_changed(struct broker *broker, bool lost);
-void fencing_lease_granted(struct broker *broker);
+void fencing_update(struct broker *broker);
 void broker_exit_removed(struct broker *broker); /* stops, as this node was removed permanently */
+
+/* Returns NULL while the node holds a lease. */
+const struct fencing_reason *fencing_reason(const struct broker *broker);
+
+uint64_t fencing_session_ns(const struct broker *broker);
 
 /* Returns the time after which a write that appends or the metadata wait for counts as hanging. */
 uint64_t fencing_hang_ns(const struct broker *broker);

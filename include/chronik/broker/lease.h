@@ -1,38 +1,56 @@
-/* Leases: voters confirm that a node's view of the cluster is current. */
+/* Leases: for how long this node's metadata is recent, and no controller fences the node. */
 #ifndef CHRONIK_BROKER_LEASE_H
 #define CHRONIK_BROKER_LEASE_H
 
 #include <chronik/base/bytes.h>
+#include <chronik/io/timer.h>
+#include <chronik/meta/lease.h>
 
 struct broker;
+struct peer_link;
 
-/* A node's grant of the lease that was requested at `asked_ns`. */
-struct lease_grant {
+/* The voter still regarded this node as the controller after `asked_ns`. */
+struct lease_confirmation {
     int32_t node;
     uint64_t asked_ns;
-    int64_t index; /* of the granting node's image when it responded */
 };
 
 struct lease {
-    struct lease_grant grants[16]; /* the latest of each other voter */
-    unsigned n_grants;
-    int64_t asked_index;   /* index of the image at the last renewal */
-    int64_t granted_index; /* `asked_index` of the renewal before: a grant requires it */
+    uint64_t until_ns;        /* the end of the lease; UINT64_MAX on a sole voter */
+    uint64_t granted_ns;      /* the latest end of a grant whose index is applied */
+    uint64_t revoked_ns;      /* answers to earlier requests are ignored */
+    int64_t controller_index; /* from the controller's latest answer */
+    bool is_stopped;
+
+    struct timer renewal;
+    uint64_t interval_ns;
+
+    struct meta_promise pending[16]; /* grants whose index is not applied yet, oldest first */
+    unsigned n_pending;
+    struct timer poll; /* set while there are pending grants */
+
+    struct lease_confirmation confirmations[16]; /* the latest of each other voter */
+    unsigned n_confirmations;
+
+    /* The index of the image at the last two renewals, for requesters of older releases. */
+    int64_t renewal_index, previous_index;
 };
 
-/* Lease frames share the metadata's links, and begin with a byte of LEASE_FRAMES or more.
- * lease_renew() asks all other voters; lease_receive() returns 0 or -EBADMSG. */
-enum { LEASE_FRAMES = 16 };
+void lease_init(struct broker *broker);
+void lease_stop(struct broker *broker);
+
+/* Starts the renewals, or hastens them after an event that may change the answers. */
 void lease_renew(struct broker *broker);
-int lease_receive(struct broker *broker, int32_t node, struct bytes frame);
 
-/* Returns the time at which the current lease was requested. A controller needs the grants of a
- * majority of voters; any other node needs the controller's. */
-uint64_t lease_granted_ns(const struct broker *broker);
+/* Ends the lease, and requests a new lease. */
+void lease_revoke(struct broker *broker);
 
-/* Returns true if that time is after `since_ns`, and this node has applied all that was committed
- * when the lease was granted. Always false under a controller of an older release, which does not
- * send its index. */
-bool lease_granted_since(const struct broker *broker, uint64_t since_ns);
+/* Lease frames share the metadata's links, and begin with a byte of LEASE_FRAMES or more.
+ * lease_receive() returns 0 or -EBADMSG. */
+enum { LEASE_FRAMES = 16 };
+int lease_receive(struct broker *broker, const struct peer_link *link, struct bytes frame);
+
+/* Returns true if the lease has ended, and the controller has entries that are not applied here. */
+bool lease_awaits_metadata(const struct broker *broker);
 
 #endif

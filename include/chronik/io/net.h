@@ -134,4 +134,7 @@ void stream_limit_unsent(struct stream *stream, uint32_t bytes);
 void stream_close(struct stream *stream);
 void stream_close_after_flush(struct stream *stream);
 
+/* Like stream_close() for a started stream, but the peer sees a reset instead of a FIN. */
+void stream_reset(struct stream *stream);
+
 #endif

@@ -37,7 +37,7 @@ struct object_proof {
 };
 
 /* Returns 0 if the deletion has begun. Otherwise the object stays, and `done` is not called:
- *   -EAGAIN  the store's stamp or the owner is being read; call again later
+ *   -EAGAIN  the store's stamp or the owner is being read, or the node has no lease; retry later
  *   -EPERM   the reason does not hold, or the object is not this cluster's */
 int object_discard(struct replicas *r, struct bucket_request *req, const char *key,
                    const struct object_proof *proof, bucket_done *done);

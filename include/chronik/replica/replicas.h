@@ -51,15 +51,16 @@ struct replicas {
     const struct stores *stores; /* NULL until they are open */
     struct diag *diag;
     int32_t node_id;
-    struct meta *meta; /* its image may be replaced: get it again in each turn */
-    bool started;      /* store and metadata are available */
-    bool suspended;    /* see replicas_suspend() */
+    struct meta *meta;    /* its image may be replaced: get it again in each turn */
+    bool started;         /* store and metadata are available */
+    bool is_handing_over; /* see replicas_are_sure() */
+    bool is_outdated;     /* the metadata is known to be stuck, so consumers are refused too */
     /* the directory is not the one that the cluster knew last: its committed records may have been
      * superseded */
     bool returned;
-    bool had_bucket; /* according to the directories; the metadata may be older, or new */
-    bool rack_aware; /* replica.selector.class sends consumers to replicas in their rack */
-    uint64_t trusted_until_ns;           /* see replicas_trust() */
+    bool had_bucket;         /* according to the directories; the metadata may be older, or new */
+    bool rack_aware;         /* replica.selector.class sends consumers to replicas in their rack */
+    uint64_t lease_until_ns; /* see replicas_hold_lease(); initially unlimited */
     struct trusted_clock *trusted_clock; /* the time for retention; NULL: the wall clock */
     const struct image_configs *file;    /* settings of file, environment and command line */
     uint64_t seed;
@@ -110,17 +111,24 @@ void replicas_topic_deleted(struct replicas *r, const struct uuid *id);
 void replicas_config_changed(struct replicas *r); /* of brokers; may affect every topic */
 void replicas_topic_config_changed(struct replicas *r, struct text name);
 
-/* While on, produce requests are refused with NOT_LEADER_OR_FOLLOWER, because this node may have
- * lost its leaderships or cannot write. Batches already appended keep waiting until they are
- * committed, another node leads, or they time out. Reads continue. */
-void replicas_suspend(struct replicas *r, bool on);
+/* Returns true while this node holds a lease: its metadata is recent, and the controller does not
+ * give its partitions away as those of a failed node. Without a lease, appends are refused with
+ * NOT_LEADER_OR_FOLLOWER, coordinators do not answer, and nothing is deleted. Batches already
+ * appended keep waiting until they are committed, another node leads, or they time out. Committed
+ * records can still be read, as in Apache Kafka, unless `is_outdated` is set. */
+static inline bool replicas_hold_lease(const struct replicas *r)
+{
+    return loop_now_ns(r->loop) < r->lease_until_ns;
+}
 
-/* Sets the time until which this node's leaderships are certain, because it is in touch with the
- * controller. Afterwards a consumer that reads past the end has probably read from a new leader: it
- * gets NOT_LEADER_OR_FOLLOWER, since OFFSET_OUT_OF_RANGE would reset its position. So does a
- * producer whose sequence is ahead, since OUT_OF_ORDER_SEQUENCE_NUMBER would be fatal to it.
- * Without a call there is no limit, as suits a single node. */
-void replicas_trust(struct replicas *r, uint64_t until_ns);
+/* Returns true if no successor can have committed anything; a stopping node asks for successors.
+ * Otherwise a consumer that reads past the end has probably read from a new leader: it gets
+ * NOT_LEADER_OR_FOLLOWER, since OFFSET_OUT_OF_RANGE would reset its position. So does a producer
+ * whose sequence is ahead, since OUT_OF_ORDER_SEQUENCE_NUMBER would be fatal to it. */
+bool replicas_are_sure(const struct replicas *r);
+
+/* Returns true if this node holds a lease, and the metadata's settings have reached all logs. */
+bool replicas_may_delete(const struct replicas *r);
 
 /* Call when a log turns out to be damaged. Its replica gives up leadership and fetches the log
  * again, as soon as there are other replicas. */

@@ -78,8 +78,7 @@ struct peers_handler {
     /* The link is closed. This is its last callback. */
     void (*closed)(void *arg, struct peer_link *link);
 
-    /* The peer's previous process has ended: the peer refuses connections, or is still starting
-     * (`starts`). */
+    /* The peer's address refuses connections, or a new process is starting there (`starts`). */
     void (*unreachable)(void *arg, int32_t peer, bool starts);
 
     /* Classifies a peer. For an observer, `raft_directory` is its log directory. */
@@ -142,6 +141,14 @@ struct peer_link *peers_link(const struct peers *peers, int32_t peer, enum peer_
 struct peer_link *peers_accepted(const struct peers *peers, int32_t peer,
                                  enum peer_channel channel);
 
+/* Returns true if the peer has closed a link in the way of an ending process, and has no PEER_META
+ * link. The kernel ends an idle connection of a dead process with a FIN. A running node resets the
+ * links that it gives up, and a firewall resets connections or drops their packets. */
+bool peers_has_hung_up(const struct peers *peers, int32_t peer);
+
+/* Returns a peer that is connected to this node, but could not be dialled for seconds; or -1. */
+int32_t peers_find_one_way(const struct peers *peers);
+
 int32_t link_peer(const struct peer_link *link);
 enum peer_channel link_channel(const struct peer_link *link);
 bool link_dialled(const struct peer_link *link);
@@ -154,6 +161,10 @@ int16_t link_level(const struct peer_link *link);
 
 /* Increases with every link. A frame is stale if that peer has a link with a higher number. */
 uint64_t link_number(const struct peer_link *link);
+
+/* Returns link_number() for a frame that has just arrived on PEER_META, or 0 if frames on another
+ * link may have overtaken the frame. A link on which that keeps happening is replaced. */
+uint64_t link_order_frame(struct peer_link *link);
 
 /* An opaque pointer for the link's user. */
 void link_set_owner(struct peer_link *link, void *owner);

@@ -226,6 +226,10 @@ struct store_cleaning {
     int64_t buffer_bytes; /* buffered before a write (io.buffer.size) */
     double bytes_per_s;   /* read and written (io.max.bytes.per.second) */
     int64_t now_ms;       /* wall-clock time by which tombstones expire; 0: the system clock */
+
+    /* Asked before a log is chosen, and before segments are replaced. NULL: always true. */
+    bool (*may_delete)(const void *arg);
+    const void *arg;
 };
 
 /* Compacts the logs that need it by their settings, one at a time, below their high watermarks; in

@@ -154,6 +154,8 @@ static void list_offsets_handle_partition(struct list_state *state, struct text 
         error = refused;
     } else if (!version_has_timestamp(in->timestamp, state->request->header.api_version)) {
         error = KAFKA_UNSUPPORTED_VERSION;
+    } else if (p != NULL && p->replicas->is_outdated) {
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     } else if (p != NULL) {
         error = request->replica_id == DEBUGGING_CONSUMER
                     ? partition_check_replica(p, in->current_leader_epoch)

@@ -107,7 +107,8 @@ static enum kafka_error start_trim(struct trim *trim, const struct topic_replica
     }
     struct partition *p = api_partition(topic, trim->reply->partition_index, &error);
     if (p != NULL) {
-        error = partition_check_leader(p, -1);
+        error = replicas_hold_lease(p->replicas) ? partition_check_leader(p, -1)
+                                                 : KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     if (error == KAFKA_NONE) {
         error = delete_records_check_offset(topic, p, requested, &trim->offset);

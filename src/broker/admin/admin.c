@@ -34,11 +34,9 @@ static const char *admin_not_ready_reason(const struct broker *broker, bool has_
     if (broker->state != BROKER_SERVING) {
         return admin_state_text(broker);
     }
-    if (broker->fencing.disk_hangs) { /* which may be why there is no controller */
-        return "fenced: the disk hangs";
-    }
-    if (broker->fencing.no_controller) {
-        return "fenced: no contact with the controller";
+    const struct fencing_reason *fenced = fencing_reason(broker);
+    if (fenced != NULL) {
+        return fenced->text;
     }
     if (broker->first_user != NULL) {
         return "creating the first user";

@@ -104,13 +104,22 @@ void health_check_leaders(struct health_report *report)
     const struct broker *broker = report->broker;
     struct arena *arena = report->arena;
     struct health_leaders l = { .report = report };
-    if (broker->fencing.no_controller) {
+    const struct fencing_reason *fenced = fencing_reason(broker);
+    if (fenced != NULL) {
         health_fault(report,
-                     arena_printf(arena,
-                                  "node %" PRId32
-                                  " refuses writes: it has no contact with a controller",
-                                  broker->node_id),
-                     text_of("check the network between the nodes"));
+                     arena_printf(arena, "node %" PRId32 " refuses writes, because it is %s",
+                                  broker->node_id, fenced->text),
+                     text_of(fenced->remedy));
+    }
+    int32_t peer = broker->peers != NULL ? peers_find_one_way(broker->peers) : -1;
+    if (peer >= 0) {
+        health_fault(
+            report,
+            arena_printf(arena,
+                         "node %" PRId32 " cannot connect to node %" PRId32
+                         ", although the other direction works",
+                         broker->node_id, peer),
+            arena_printf(arena, "check the firewall and the address of node %" PRId32, peer));
     }
     if (broker->replicas.n_leaders != image_leader_count(report->image, broker->node_id)) {
         replicas_each(&broker->replicas, health_find_idle_leader, &l);

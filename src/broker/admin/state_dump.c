@@ -37,9 +37,9 @@ static void state_dump_line(struct broker *broker, const char *fmt, ...)
 static void state_dump_broker(struct broker *broker)
 {
     uint64_t up_ns = loop_now_ns(broker->loop) - broker->started_ns;
-    const char *self_fenced = broker->fencing.no_controller ? "no controller is heard"
-                              : broker->fencing.disk_hangs  ? "the disk hangs"
-                                                            : "no";
+    const struct fencing_reason *fenced =
+        broker->state == BROKER_SERVING ? fencing_reason(broker) : NULL;
+    const char *self_fenced = fenced != NULL ? fenced->text : "no";
     state_dump_line(broker,
                     "state: %s node=%" PRId32 " broker_epoch=%" PRId64 " up=%" PRIu64
                     " s self_fenced=%s "

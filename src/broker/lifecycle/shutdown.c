@@ -26,6 +26,7 @@ static void meta_closed(void *arg)
 
 void shutdown_cluster(struct broker *broker)
 {
+    lease_stop(broker);
     if (broker->membership.disconnecting) {
         return; /* a rejoin is closing them, and calls this function again */
     }

@@ -397,6 +397,7 @@ static void controller_changed(void *arg, int32_t controller)
 {
     struct broker *broker = arg;
     diag_info(broker->diag, DIAG_META, "controller node=%" PRId32, controller);
+    lease_renew(broker);
     backup_writer_controller_changed(broker);
     mirrors_changed(broker->api.mirrors);
     cluster_ca_notify(broker);

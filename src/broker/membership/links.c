@@ -10,7 +10,7 @@
  *
  * Voters dial all nodes, and observers dial the voters; the set of voters changes. An observer may
  * return with an address that the cluster does not know yet, so until it has registered it is
- * answered on the link that it dialled. */
+ * answered on the link that it dialled. So is any node that cannot be dialled. */
 #include "broker/internal.h"
 
 #include <chronik/meta/features.h>
@@ -216,6 +216,7 @@ void cluster_voters_changed(struct broker *broker)
     if (broker->peers == NULL) {
         return;
     }
+    lease_renew(broker);
     voters_refresh(broker);
     put_voters(broker);
     for (size_t i = 0; i < image_broker_count(image); i++) {
@@ -324,7 +325,6 @@ static void link_opened(void *arg, struct peer_link *link)
     }
 }
 
-/* Replicas send on the links that they dialled, so only accepted links need a connection number. */
 static int meta_received(struct broker *broker, struct peer_link *link, struct bytes frame)
 {
     int32_t peer = link_peer(link);
@@ -336,9 +336,8 @@ static int meta_received(struct broker *broker, struct peer_link *link, struct b
         return 0;
     }
     return frame.len > 0 && frame.data[0] >= LEASE_FRAMES
-               ? lease_receive(broker, peer, frame)
-               : meta_receive(broker->meta, peer, link_dialled(link) ? 0 : link_number(link),
-                              frame);
+               ? lease_receive(broker, link, frame)
+               : meta_receive(broker->meta, peer, link_order_frame(link), frame);
 }
 
 static int link_received(void *arg, struct peer_link *link, struct bytes frame)
@@ -413,10 +412,13 @@ static void link_closed(void *arg, struct peer_link *link)
     }
 }
 
+/* A refusal alone proves nothing, since a firewall refuses connections too. */
 static void unreachable(void *arg, int32_t peer, bool starts)
 {
     struct broker *broker = arg;
-    meta_peer_unreachable(broker->meta, peer, starts);
+    if (starts || peers_has_hung_up(broker->peers, peer)) {
+        meta_peer_unreachable(broker->meta, peer, starts);
+    }
 }
 
 static enum peer_status knows(void *arg, int32_t peer, const struct uuid *raft_directory)

@@ -203,6 +203,15 @@ void stream_close(struct stream *stream)
     }
 }
 
+void stream_reset(struct stream *stream)
+{
+    const struct linger at_once = { .l_onoff = 1 };
+    if (stream->state != STREAM_CLOSED) {
+        setsockopt(stream->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+        stream_end(stream, 0);
+    }
+}
+
 void stream_close_after_flush(struct stream *stream)
 {
     if (stream->state == STREAM_OPEN) {

@@ -1,11 +1,11 @@
 /* Failure detection.
  *
  * Nodes respond to the controller's heartbeats many times a second. A node counts as gone when it
- * was silent for a session (broker.session.timeout.ms), or at once when its connections are closed
+ * was silent for a session (broker.session.timeout.ms), or at once when it has closed its links
  * and its port does not answer. A registered process has ended when another one connects under its
  * id. controller_duties.c decides what follows. A new controller waits a full session for nodes
  * that it has not heard yet, but not for those whose process it knows to have ended: every node
- * watches for that.
+ * watches for that. Leases rely on both waits (meta_promise_to()).
  *
  * In the other direction, each node notes when it last heard a controller. After a session of
  * silence this node may have been fenced without its knowledge, which `contact_changed` tells the
@@ -18,6 +18,7 @@
  * sessions of the other nodes start again, since their responses are waiting in the sockets. */
 #include "internal.h"
 
+#include <chronik/meta/lease.h>
 #include <inttypes.h>
 
 enum { SESSION_MS = 1500, SUSPECT_MS = 1500 };
@@ -52,13 +53,35 @@ static void liveness_check_soon(struct meta *meta)
 
 /* ---- verdicts ---------------------------------------------------------------------------------*/
 
+static uint64_t liveness_session_end(const struct meta *meta, const struct meta_peer *peer)
+{
+    uint64_t since = max_u64(meta->liveness.leads_since_ns, peer->known_ns);
+    return max_u64(peer->heard_ns, since) + meta->liveness.session_ns;
+}
+
+struct meta_promise meta_promise_to(const struct meta *meta, int32_t node,
+                                    const struct uuid *incarnation)
+{
+    const struct meta_peer *peer = meta_peer(meta, node);
+    uint64_t index = image_index(meta->image), until_ns = 0;
+    if (meta_runs(meta) && meta->role.ready && meta->replica.node != NULL && peer != NULL) {
+        index = max_u64(raft_node_committed(meta->replica.node), peer->returned_index);
+        if (node == meta->node_id) {
+            until_ns = UINT64_MAX;
+        } else if (!node_of(meta, peer)->gone && !peer->process_exited &&
+                   uuid_equal(&peer->incarnation, incarnation)) {
+            until_ns = liveness_session_end(meta, peer);
+        }
+    }
+    return (struct meta_promise){ until_ns, (int64_t)index };
+}
+
 /* Returns the time at which the peer's session expires; UINT64_MAX if it is gone. */
-static uint64_t liveness_check_peer(struct meta *meta, const struct meta_peer *peer, uint64_t now)
+static uint64_t liveness_check_peer(struct meta *meta, struct meta_peer *peer, uint64_t now)
 {
     struct meta_liveness *l = &meta->liveness;
     struct controller_node *node = node_of(meta, peer);
-    uint64_t since = max_u64(l->leads_since_ns, peer->known_ns);
-    uint64_t ends = max_u64(peer->heard_ns, since) + l->session_ns;
+    uint64_t ends = liveness_session_end(meta, peer);
     bool gone = peer->process_exited || now >= ends, silent = peer->heard_ns < l->leads_since_ns;
     if (gone && !node->gone) {
         if (peer->process_exited) {
@@ -70,6 +93,9 @@ static uint64_t liveness_check_peer(struct meta *meta, const struct meta_peer *p
                       "network node=%" PRId32 " for_ms=%" PRIu64,
                       peer->id, meta->liveness.session_ns / NS_PER_MS);
         }
+    }
+    if (!gone && node->gone) {
+        peer->returned_index = meta->queue.in_flight;
     }
     if (gone != node->gone || silent != node->silent) {
         node->gone = gone;
@@ -168,6 +194,7 @@ void meta_liveness_role(struct meta *meta)
             node->gone = false;
             node->silent = node->id != meta->node_id;
             meta->peers.items[i]->raft_id_known = false;
+            meta->peers.items[i]->returned_index = 0;
         }
     } else if (!leads && l->leads_since_ns != 0) {
         l->leads_since_ns = 0;

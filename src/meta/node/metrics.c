@@ -17,7 +17,7 @@ static bool is_unreachable(const struct meta *meta, int32_t node)
 {
     const struct meta_peer *peer = meta->liveness.lost ? meta_peer(meta, node) : NULL;
     return peer != NULL && node != meta->node_id &&
-           (peer->process_exited || peer->disconnected_ns != 0);
+           (peer->process_exited || peer->disconnected_ns != 0 || peer->level < 0);
 }
 
 static double count_brokers(const struct meta *meta, bool serves)

@@ -21,7 +21,8 @@ struct meta_peer {
     int16_t level;            /* the highest that both releases support; -1 if it never connected */
     uint64_t connection;      /* the newest that a frame came from */
     uint64_t heard_ns;        /* time of its last response or request; 0: never */
-    bool process_exited;      /* its connections are closed, and its port does not answer */
+    uint64_t returned_index;  /* the entry that was in flight when it last ceased to be gone */
+    bool process_exited;      /* it has closed its connections, and its port does not answer */
     uint64_t disconnected_ns; /* when a connection to it broke; 0 if one was made since */
     uint64_t
         reported_starting_ns; /* when a process there last reported that it is starting; 0: never */

@@ -80,8 +80,7 @@ static enum kafka_error fetch_check_offset(const struct partition *p, struct fet
     }
     /* The leader may have the position. A client that takes this node for the leader would reset
      * its offset after OFFSET_OUT_OF_RANGE. */
-    if ((p->role == PARTITION_FOLLOWER && !p->status.in_sync) ||
-        loop_now_ns(p->replicas->loop) > p->replicas->trusted_until_ns) {
+    if ((p->role == PARTITION_FOLLOWER && !p->status.in_sync) || !replicas_are_sure(p->replicas)) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     if (epoch < 0) {
@@ -122,7 +121,8 @@ static struct partition *fetch_admit(struct fetch *fetch, struct fetch_entry *en
     error = fetch->any_replica ? partition_check_replica(p, entry->leader_epoch)
                                : partition_check_leader(p, entry->leader_epoch);
     if (error == KAFKA_NONE) {
-        error = fetch_check_offset(p, entry);
+        error =
+            p->replicas->is_outdated ? KAFKA_NOT_LEADER_OR_FOLLOWER : fetch_check_offset(p, entry);
     }
     if (error != KAFKA_NONE) {
         fetch_refuse(fetch, entry, error);

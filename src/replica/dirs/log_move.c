@@ -180,7 +180,7 @@ static void move_caught_up(struct log_move *move)
     move->caught_up_end = move->caught_up_end < 0 ? end : move->caught_up_end;
     if (move->state == MOVE_COPYING) {
         bool freezes =
-            move->is_paid && durable_end >= move->caught_up_end && !p->replicas->suspended;
+            move->is_paid && durable_end >= move->caught_up_end && replicas_hold_lease(p->replicas);
         if (freezes) {
             state_move(MOVE_STATES, &move->state, MOVE_FROZEN);
             move->frozen_ns = loop_now_ns(p->replicas->loop);

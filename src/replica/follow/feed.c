@@ -15,11 +15,8 @@
 
 bool feeds_may_delete(const struct replicas *r, const struct log *log)
 {
-    if (replica_scan_is_running(&r->configure)) {
-        return false; /* the log may still have a shorter retention */
-    }
     const struct partition *p = replicas_partition_of(r, log);
-    return p != NULL && p->role == PARTITION_LEADER && !r->suspended;
+    return p != NULL && p->role == PARTITION_LEADER && replicas_may_delete(r);
 }
 
 void feeds_deleted(struct replicas *r, const struct log *log)

@@ -107,11 +107,11 @@ static struct remote_finding findings_of_relation(const struct remote_storage *s
     return f;
 }
 
-/* The metadata of a node without a controller lags, which explains a bucket that seems newer. */
+/* The metadata of a node without a lease lags, which explains a bucket that seems newer. */
 static bool findings_blame_bucket(const struct remote_storage *storage)
 {
     return stamp_holds_bucket(storage) &&
-           !(storage->replicas->suspended && stamp_relation(storage) == HISTORY_NEWER);
+           (replicas_hold_lease(storage->replicas) || stamp_relation(storage) != HISTORY_NEWER);
 }
 
 void findings_log_relation(const struct remote_storage *storage)

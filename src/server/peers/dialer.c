@@ -1,8 +1,8 @@
 /* The known peers, and the outgoing links that this node keeps open to them.
  *
- * A link that was open is redialled at once when it breaks: if that connection is refused, the
- * peer's process has ended. From then on the peer is dialled every 100 ms, every five seconds after
- * a refused handshake, and at once when the peer dials us.
+ * A link that was open is redialled at once when it breaks: if the peer has hung up and that
+ * connection is refused, the peer's process has ended. From then on the peer is dialled every
+ * 100 ms, every five seconds after a refused handshake, and at once when the peer dials us.
  *
  * A node may have moved while old settings still name its former address. If a second address is
  * known, the two are tried in turn. The process then counts as ended if both refuse, or the address
@@ -142,6 +142,24 @@ void dialer_retry_now(struct peers *peers, int32_t node_id)
             timer_set_in(&dial->retry, 0);
         }
     }
+}
+
+/* The refusal may have come before the FIN, so the peer is dialled again. */
+void dialer_note_hang_up(struct peers *peers, int32_t node_id)
+{
+    struct dial *dial = find_dial(peers, node_id, PEER_META);
+    if (dial != NULL) {
+        dial->peer->has_hung_up = true;
+        if (timer_is_set(&dial->retry) && !dial->refused) {
+            timer_set_in(&dial->retry, RETRY_LOST_MS * NS_PER_MS);
+        }
+    }
+}
+
+bool peers_has_hung_up(const struct peers *peers, int32_t node_id)
+{
+    const struct peer *peer = peers_find(peers, node_id);
+    return peer != NULL && peer->has_hung_up && peers_accepted(peers, node_id, PEER_META) == NULL;
 }
 
 void peers_note_level(struct peers *peers, int32_t node_id, int16_t level)

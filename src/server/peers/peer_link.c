@@ -33,10 +33,21 @@ void link_move(struct peer_link *link, enum link_state state)
     state_move(LINK_STATES, &link->state, state);
 }
 
+/* Only a node that stops may end an open link with a FIN (peers_has_hung_up()). The peer may regard
+ * the link as open before this node does. */
 void link_close(struct peer_link *link)
 {
     link->closing = true;
-    stream_close(link->stream);
+    if (link->state >= LINK_PROVING && link->channel != PEER_JOIN && !link->peers->closing) {
+        stream_reset(link->stream);
+    } else {
+        stream_close(link->stream);
+    }
+}
+
+static bool link_is_accepted_meta(const struct peer_link *link)
+{
+    return !link->dialled && link->channel == PEER_META && link->state == LINK_OPEN;
 }
 
 /* ---- frames out ------------------------------------------------------------------------------*/
@@ -74,6 +85,31 @@ static void schedule_keepalive(struct peer_link *link)
     timer_set_at(&link->timer, (loop_now_ns(link->peers->loop) / period + 1) * period);
 }
 
+static void link_watch_other_direction(struct peer_link *link)
+{
+    const struct peer *peer = peers_find(link->peers, link->peer);
+    if (peer == NULL || !peer->dials[PEER_META].wanted ||
+        peers_link(link->peers, link->peer, PEER_META) != NULL) {
+        link->n_one_way = 0;
+    } else if (++link->n_one_way == PEER_ONE_WAY_PERIODS) {
+        diag_warn(link->peers->diag, DIAG_SERVER,
+                  "cannot connect to a node, although the other direction works: its partitions "
+                  "cannot be replicated here; check the firewall and its address node=%d at=%s:%u",
+                  link->peer, peer->address.host, peer->address.port);
+    }
+}
+
+/* The kernel of a killed process sends a FIN only on a connection without unread data. So on one
+ * link of each peer, keepalives are sent only in response to signs of life. */
+static void link_echo_keepalive(struct peer_link *link)
+{
+    struct chain nothing = { 0 };
+    if (link->received_ns - link->echoed_ns >= PEER_KEEPALIVE_MS * NS_PER_MS * 3 / 4) {
+        link->echoed_ns = link->received_ns;
+        link_send(link, &nothing);
+    }
+}
+
 static void peer_link_keepalive(struct timer *timer)
 {
     struct peer_link *link = container_of(timer, struct peer_link, timer);
@@ -89,7 +125,11 @@ static void peer_link_keepalive(struct timer *timer)
         link_close(link);
         return;
     }
-    link_send(link, &nothing);
+    if (link_is_accepted_meta(link)) {
+        link_watch_other_direction(link);
+    } else {
+        link_send(link, &nothing);
+    }
     schedule_keepalive(link);
 }
 
@@ -102,6 +142,16 @@ int link_open(struct peer_link *link)
     link_move(link, LINK_OPEN);
     link->number = ++link->peers->n_links;
     link->peers->opened_total++;
+    link->opened_ns = link->echoed_ns = loop_now_ns(link->peers->loop);
+    struct peer *peer = peers_find(link->peers, link->peer);
+    if (peer != NULL) {
+        struct peer_link *dialled = peer->dials[PEER_META].link;
+        peer->has_hung_up = false;
+        if (dialled != NULL && link_is_accepted_meta(link)) {
+            dialled->is_overtaken = true;
+            dialled->unordered_ns = 0;
+        }
+    }
     if (link->dialled) {
         peers_note_reached(link->peers, link);
     }
@@ -110,6 +160,28 @@ int link_open(struct peer_link *link)
 }
 
 /* ---- frames in -------------------------------------------------------------------------------*/
+
+/* A peer sends on the link that it has dialled, and on this node's link only while it has no link
+ * of its own. After the peer has had both, old and new frames on this node's link cannot be told
+ * apart, and Raft needs them in order. The peer gets time to dial again first; otherwise the two
+ * nodes would close their links in turn. */
+uint64_t link_order_frame(struct peer_link *link)
+{
+    enum { REDIAL_MS = 150 };
+    if (!link->is_overtaken) {
+        return link->number;
+    }
+    uint64_t now_ns = loop_now_ns(link->peers->loop);
+    uint64_t redial_ns = REDIAL_MS * NS_PER_MS + 2 * (link->opened_ns - link->dialled_ns);
+    if (peers_accepted(link->peers, link->peer, PEER_META) != NULL) {
+        link->unordered_ns = 0;
+    } else if (link->unordered_ns == 0) {
+        link->unordered_ns = now_ns;
+    } else if (now_ns - link->unordered_ns > redial_ns) {
+        link_close(link);
+    }
+    return 0;
+}
 
 static int peer_link_take_frame(struct peer_link *link, struct bytes frame)
 {
@@ -210,6 +282,9 @@ static void peer_link_received(struct stream *stream, struct bytes data)
 {
     struct peer_link *link = stream_owner(stream);
     link->received_ns = loop_now_ns(link->peers->loop);
+    if (link_is_accepted_meta(link)) {
+        link_echo_keepalive(link);
+    }
     int result = peer_link_take(link, data);
     if (result < 0 && !link->closing) {
         if (result == -EBADMSG) {
@@ -310,6 +385,8 @@ struct peer_link *link_dial(struct peers *peers, const struct peer_address *addr
     link->peer = address->node_id;
     link->channel = channel;
     link->connection = ++peers->n_connections;
+    link->dialled_ns = loop_now_ns(peers->loop);
+    link->is_overtaken = channel == PEER_META && peers_accepted(peers, link->peer, channel) != NULL;
     link->stream = stream_connect(peers->loop, address->host, address->port, &LINK_HANDLER, link);
     if (known->port != 0) {
         stream_set_fallback(link->stream, known);

@@ -60,6 +60,7 @@ enum {
     PEER_DIAL_S = 5,            /* connect timeout, from then on */
     PEER_HANDSHAKE_S = 5,       /* handshake timeout */
     PEER_KEEPALIVE_MS = 1000,   /* interval of empty frames on an open link */
+    PEER_ONE_WAY_PERIODS = 7,   /* of keepalives; longer than the pause after a refused handshake */
     PEER_SILENCE_MS = 3000,     /* a link that is silent for this long is closed */
 };
 
@@ -78,6 +79,15 @@ struct peer_link {
     uint64_t received_ns;                    /* when bytes last arrived */
     uint64_t number;
     void *owner;
+
+    /* A dialled PEER_META link: see link_order_frame(). */
+    bool is_overtaken; /* the peer has had a link of its own since this link was dialled */
+    uint64_t dialled_ns, opened_ns;
+    uint64_t unordered_ns; /* since then the peer has sent on this link instead; 0: it has not */
+
+    /* An accepted PEER_META link. */
+    uint64_t echoed_ns; /* when the last keepalive was sent */
+    unsigned n_one_way; /* keepalive periods in a row in which the peer could not be dialled */
 
     struct blob *frame; /* the frame that is arriving */
     uint32_t have;      /* bytes received of that frame */
@@ -180,6 +190,7 @@ struct peer {
     int16_t level;                   /* the level that its release seems to support; -1: unknown */
     unsigned n_old_release_refusals; /* counts up to a small limit */
     struct last_refusal last_refusal;
+    bool has_hung_up;    /* a link has ended with a FIN, and no link has opened since */
     bool has_told_level; /* otherwise `level` is a guess from a broken TLS handshake */
 };
 
@@ -220,6 +231,9 @@ struct peer *peers_find(const struct peers *peers, int32_t node_id);
 void dialer_start(struct peers *peers);
 void dialer_stop(struct peers *peers);
 void dialer_release(struct peers *peers);
+
+/* Records that the peer has ended an open link with a FIN. */
+void dialer_note_hang_up(struct peers *peers, int32_t node_id);
 
 /* Dials a possible cluster member. dialer_retry_join_plain() redials without TLS, and returns true,
  * if TLS made the link fail. */

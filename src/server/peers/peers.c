@@ -69,6 +69,17 @@ struct peer_link *peers_accepted(const struct peers *peers, int32_t peer, enum p
     return found;
 }
 
+int32_t peers_find_one_way(const struct peers *peers)
+{
+    list_each (it, &peers->links) {
+        const struct peer_link *link = container_of(it, struct peer_link, link);
+        if (link->n_one_way >= PEER_ONE_WAY_PERIODS) {
+            return link->peer;
+        }
+    }
+    return -1;
+}
+
 static void finish_close(struct loop_task *task)
 {
     struct peers *peers = container_of(task, struct peers, closed_task);
@@ -79,6 +90,9 @@ void peers_closed(struct peers *peers, struct peer_link *link, int error)
 {
     bool was_open = link->state == LINK_OPEN;
     list_remove(&link->link);
+    if (was_open && error == 0 && !link->closing && link->channel != PEER_JOIN) {
+        dialer_note_hang_up(peers, link->peer);
+    }
     if (was_open) {
         peers->handler->closed(peers->arg, link);
     }

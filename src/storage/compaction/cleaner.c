@@ -124,6 +124,11 @@ static struct log *cleaner_choose(const struct cleaner *cleaner, int64_t now_ms,
 
 static void next_log(struct cleaner *cleaner);
 
+static bool cleaner_is_permitted(const struct cleaner *cleaner)
+{
+    return cleaner->config.may_delete == NULL || cleaner->config.may_delete(cleaner->config.arg);
+}
+
 static void cleaner_drop_run(struct cleaner *cleaner)
 {
     for (size_t i = 0; i < cleaner->run->n_files; i++) {
@@ -271,7 +276,8 @@ static void slice_done(struct job *job)
     cleaner->running = false;
     store_job_end(store);
     store->stats.cleaner_bytes += run->moved;
-    if (!cleaner_is_valid(cleaner)) {
+    if (!cleaner_is_valid(cleaner) ||
+        (run->phase == CLEANING_READY && !cleaner_is_permitted(cleaner))) {
         cleaner_abort(cleaner);
     } else if (run->error != 0) {
         cleaner_failed(cleaner);
@@ -354,7 +360,7 @@ static void next_log(struct cleaner *cleaner)
         cleaner->config.now_ms > 0 ? cleaner->config.now_ms : loop_wall_ms(store->loop);
     struct cleanable cleanable = { 0 };
     struct log *log = NULL;
-    if (store_takes_changes(store) && !store->space.full) {
+    if (store_takes_changes(store) && !store->space.full && cleaner_is_permitted(cleaner)) {
         log = cleaner_choose(cleaner, now_ms, &cleanable);
     }
     if (log != NULL) {
@@ -382,6 +388,8 @@ void store_clean(struct store *store, const struct store_cleaning *config)
         .buffer_bytes = max_i64(config->buffer_bytes, KIB(16)),
         .bytes_per_s = fmax(config->bytes_per_s, 1),
         .now_ms = config->now_ms,
+        .may_delete = config->may_delete,
+        .arg = config->arg,
     };
     if (cleaner->run == NULL) {
         cleaner->round++;

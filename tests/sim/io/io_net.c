@@ -117,6 +117,13 @@ void stream_close(struct stream *stream)
     }
 }
 
+void stream_reset(struct stream *stream)
+{
+    if (stream->state != STREAM_CLOSED) {
+        stream_end(stream, 0, true);
+    }
+}
+
 static void begin_ending(struct stream *stream)
 {
     stream_move(stream, STREAM_ENDING);

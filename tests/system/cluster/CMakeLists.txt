@@ -1,2 +1,3 @@
 # Three real daemons whose nodes are killed, paused, wiped and started again.
 chronik_scenarios(cluster run)
+chronik_scenarios(cluster leases_test)

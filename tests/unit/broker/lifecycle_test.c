@@ -103,17 +103,45 @@ static void a_signal_during_a_restart_stops_the_node_cleanly(struct node *nodes)
 static void a_node_gets_a_lease_after_many_voters_were_replaced(struct node *nodes)
 {
     cluster_start(nodes, VOTERS);
-    uint64_t since_ns[VOTERS];
+    uint64_t old_end_ns[VOTERS];
     for (unsigned i = 0; i < VOTERS; i++) {
         struct lease *lease = &nodes[i].broker->lease;
-        since_ns[i] = lease_granted_ns(nodes[i].broker);
-        lease->n_grants = countof(lease->grants);
-        for (unsigned k = 0; k < lease->n_grants; k++) {
-            lease->grants[k] = (struct lease_grant){ .node = 100 + (int32_t)k, .asked_ns = 1 + k };
+        old_end_ns[i] = loop_now_ns(nodes[i].broker->loop) + fencing_session_ns(nodes[i].broker);
+        lease->n_confirmations = countof(lease->confirmations);
+        for (unsigned k = 0; k < lease->n_confirmations; k++) {
+            lease->confirmations[k] =
+                (struct lease_confirmation){ .node = 100 + (int32_t)k, .asked_ns = 1 + k };
         }
     }
     for (unsigned i = 0; i < VOTERS; i++) {
-        run_until(lease_granted_since(nodes[i].broker, since_ns[i]));
+        run_until(nodes[i].broker->replicas.lease_until_ns > old_end_ns[i]);
+    }
+}
+
+/* Checks for three seconds that the lease of `lost` ends before its fencing, and no other lease. */
+static void watch_leases(const struct node *nodes, unsigned n, const struct node *lost)
+{
+    bool is_fenced = false;
+    for (unsigned ms = 0; ms < 3000; ms++) {
+        world_run(world->now_ns + NS_PER_MS);
+        for (const struct node *node = nodes; node < nodes + n; node++) {
+            is_fenced |= image_broker(meta_image(node->broker->meta), lost->id)->fenced;
+            check(node == lost || replicas_hold_lease(&node->broker->replicas));
+        }
+        check(!is_fenced || !replicas_hold_lease(&lost->broker->replicas));
+    }
+    check(is_fenced);
+}
+
+static void only_the_silent_controller_loses_its_lease_in_an_election(struct node *nodes)
+{
+    cluster_start(nodes, VOTERS);
+    for (unsigned round = 0; round < 10; round++) {
+        const struct node *controller = &nodes[meta_controller(nodes[0].broker->meta) - 1];
+        cut_off(nodes, VOTERS, controller);
+        watch_leases(nodes, VOTERS, controller);
+        network_heal();
+        world_run(world->now_ns + 12 * NS_PER_S + 37 * NS_PER_MS * round);
     }
 }
 
@@ -123,6 +151,7 @@ int main(void)
         a_vote_that_is_lost_on_a_full_disk_is_recorded_later,
         a_signal_during_a_restart_stops_the_node_cleanly,
         a_node_gets_a_lease_after_many_voters_were_replaced,
+        only_the_silent_controller_loses_its_lease_in_an_election,
     };
     for (size_t i = 0; i < countof(TESTS); i++) {
         struct world *life = mem_zalloc(sizeof *life);

@@ -269,7 +269,7 @@ static void records_are_withheld_if_the_lease_ends_while_they_wait(void **state)
     share_request_run(&fixture.request);
     run_ms(&fixture.fx, 100);
     assert_true(!fixture.is_done && result->n_acquired == 1);
-    fixture.fx.nodes[1].replicas.trusted_until_ns = loop_now_ns(fixture.fx.loop);
+    fixture.fx.nodes[1].replicas.lease_until_ns = loop_now_ns(fixture.fx.loop);
     run_until(&fixture.fx, is_done);
     assert_int_equal(result->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     assert_true(result->n_acquired == 0 && result->batches.len == 0);

@@ -267,14 +267,14 @@ static void a_suspended_node_sends_producers_elsewhere(void **state)
     (void)state;
     begin(true);
     send_batch(&fx, 1, &before, -1, 7, 0);
-    replicas_suspend(&fx.nodes[1].replicas, true);
+    fx.nodes[1].replicas.lease_until_ns = 0;
     run_durable(&fx, 1);
     send_batch(&fx, 1, &after, -1, 7, 1);
     assert_true(after.done);
     assert_int_equal(after.produce.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
     assert_int_equal(end_at(&fx, 1), 1);
     assert_false(before.done); /* it is written: only another leader could make that untrue */
-    replicas_suspend(&fx.nodes[1].replicas, false);
+    fx.nodes[1].replicas.lease_until_ns = UINT64_MAX;
     assert_false(before.done);
     both_have(1);
     assert_true(before.done);
@@ -291,7 +291,7 @@ static void a_node_in_doubt_sends_producers_elsewhere_that_are_ahead_of_it(void 
     (void)state;
     begin(true);
     send_batch(&fx, 1, &first, -1, 7, 0);
-    replicas_trust(&fx.nodes[1].replicas, 0);
+    fx.nodes[1].replicas.is_handing_over = true;
     fx.rewinds = true;
     send_batch(&fx, 1, &ahead, -1, 7, 5);
     assert_true(ahead.done);
@@ -310,7 +310,7 @@ static void waits_end_when_a_suspended_node_hears_of_another_leader(void **state
     (void)state;
     begin(true);
     send_batch(&fx, 1, &all, -1, -1, -1);
-    replicas_suspend(&fx.nodes[1].replicas, true);
+    fx.nodes[1].replicas.lease_until_ns = 0;
     change(&fx, 2, "23");
     tell(&fx, 1);
     assert_true(all.done);

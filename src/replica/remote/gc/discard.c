@@ -74,7 +74,7 @@ int object_discard(struct replicas *r, struct bucket_request *req, const char *k
     free(cluster);
     /* Stamps are deleted within the comparison that has listed them. */
     if (error == 0 && proof->reason != OBJECT_STAMP_SUPERSEDED) {
-        error = stamp_permits_deletion(storage);
+        error = replicas_may_delete(r) ? stamp_permits_deletion(storage) : -EAGAIN;
     }
     if (error == 0) {
         check(owner_permits_writes(storage)); /* rule T10 */

@@ -5,8 +5,8 @@
 void drop_step(struct remote_partition *rp)
 {
     const struct tiering_config *config = &rp->partition->topic->config.tiering;
-    if (rp->range.on_hold || !stamp_permits_drop(rp->storage) ||
-        owner_successor(rp->storage) != NULL) {
+    if (!replicas_may_delete(rp->storage->replicas) || rp->range.on_hold ||
+        !stamp_permits_drop(rp->storage) || owner_successor(rp->storage) != NULL) {
         return;
     }
     struct log_limits limits = {
