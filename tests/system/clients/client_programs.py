@@ -124,8 +124,9 @@ class Client:
                 os.unlink(mark)
             shutil.copytree(source, place, dirs_exist_ok=True)
         self.command = self.build(place, fresh)
-        with open(mark, "w") as file:
-            file.write(wanted)
+        if not fresh:  # a parallel run would take a mark that is being rewritten for outdated
+            with open(mark, "w") as file:
+                file.write(wanted)
 
 
 def python(place, fresh):
