@@ -1,7 +1,8 @@
 # The chaos test's load: producers and consumers that write down what they were told.
 add_subdirectory(check)
-add_executable(chaos_load chaos_load.c consume.c history.c kinds.c member.c produce.c transact.c)
-target_link_libraries(chaos_load PRIVATE test_load)
+add_executable(chaos_load chaos_load.c consume.c history.c kinds.c member.c produce.c relay.c
+               transact.c)
+target_link_libraries(chaos_load PRIVATE test_load PkgConfig::ZLIB pthread)
 
 function(chaos_test name)
   chronik_run(chaos/${name} ${CMAKE_CURRENT_SOURCE_DIR}/run --test ${name}
@@ -15,6 +16,8 @@ chaos_test(rounds --rounds 6 --seed 4)
 chaos_test(power power-cut-all --rounds 2)
 chaos_test(life --life --seed 1)
 chaos_test(remote --remote builtin --rounds 3 --seed 1)
+# This seed draws late-data and burst, in a compacted topic.
+chaos_test(realistic --realistic --client system-librdkafka --rounds 2 --seed 160)
 set(chaos_operator --ctl $<TARGET_FILE:chronikctl> --operator --no-shrink --jobs 2 --patience 60)
 chaos_test(operator ${chaos_operator} --seed 8 --seeds 4)
 chaos_test(operator_replays ${chaos_operator}

@@ -5,6 +5,7 @@
  *     chaos_load read   -b … -t … -n … -H HISTORY -P 1000                 from start to end
  *     chaos_load join   -b … -t … -n … -H HISTORY -P 20 -g GROUP -l 5000  until SIGTERM
  *     chaos_load transact -b … -t … -n … -H HISTORY -P 30                 until SIGTERM
+ *     chaos_load relay  -b … -t …                                         until its input ends
  */
 #include "chaos_load.h"
 
@@ -88,7 +89,7 @@ int main(int argc, char **argv)
         int (*run)(const struct options *o);
     } COMMANDS[] = {
         { "create", run_create }, { "send", run_send },         { "read", run_read },
-        { "join", run_join },     { "transact", run_transact },
+        { "join", run_join },     { "transact", run_transact }, { "relay", run_relay },
     };
     struct options o = { .bootstrap = "127.0.0.1:9092",
                          .topic = "chaos",

@@ -15,6 +15,8 @@
  * number and PROCESSES_MAX more. */
 enum { PROCESSES_MAX = 128, PARTITIONS_MAX = 8192, SETTINGS_MAX = 32 };
 
+enum { RECORDS_PLAIN, RECORDS_MIXED, RECORDS_RELAYED }; /* see kinds.c */
+
 struct options {
     const char *bootstrap; /* -b HOST:PORT,… */
     const char *topic;     /* -t */
@@ -30,7 +32,7 @@ struct options {
     int rate;              /* -R: records a second and producer; 0: as fast as it goes */
     int count;             /* -k: records of a producer to each partition; 0: until SIGTERM */
     int record_bytes;      /* -s: the largest */
-    int mixed;             /* -m 1: records of all kinds; the same for all clients of a topic */
+    int mixed;             /* -m: a RECORDS_ value, the same for all clients of a topic */
     int timeout_ms;        /* -T: of a record; of `read`: without one */
     struct client_setting settings[SETTINGS_MAX]; /* -X name=value: of every client */
     size_t n_settings;
@@ -109,6 +111,7 @@ int run_send(const struct options *o);
 int run_read(const struct options *o);
 int run_join(const struct options *o);
 int run_transact(const struct options *o);
+int run_relay(const struct options *o);
 
 /* ---- producers ------------------------------------------------------------------------------- */
 
@@ -142,6 +145,9 @@ const char *kinds_codec(const struct options *o, unsigned process);
 
 /* Hands the value to the client, with its key and headers; false when the queue is full. */
 bool kinds_produce(struct producer *p, struct record_id id, char *value, size_t len);
+
+/* Returns true if the record only exists to be compacted away. It is in no history. */
+bool kinds_is_filler(const struct options *o, const rd_kafka_message_t *m);
 
 /* The id that a record claims, and whether it is exactly the record with that id. */
 struct record_id kinds_id(const rd_kafka_message_t *m);

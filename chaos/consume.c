@@ -55,7 +55,7 @@ void consumer_note(struct consumer *c, rd_kafka_message_t **messages, ssize_t n)
 {
     bool begun = false;
     for (ssize_t i = 0; i < n; i++) {
-        if (is_record(messages[i])) {
+        if (is_record(messages[i]) && !kinds_is_filler(c->options, messages[i])) {
             if (!begun) {
                 history_poll_begin(c->history, c->process, c->final);
                 begun = true;

@@ -19,6 +19,7 @@ class Fault:
 
     name: str
     needs: str | None = None  # the part of the stage that it works on
+    seconds: float | None = None  # how long it lasts; None: the round draws that
 
     def __init__(self, stage: Stage, nodes: Sequence[int]) -> None:
         self.stage = stage

@@ -1,9 +1,13 @@
 /* Records of all kinds (-m 1): with and without a key, with up to two headers, and a few large
- * ones. All of that follows from a record's id, so that consumers check it. */
+ * ones. All of that follows from a record's id, so that consumers check it.
+ *
+ * Relayed records (-m 2) are made by chaos/applications.py, and only read here. The key is the id.
+ * The value is the id, any text, and the CRC-32 of both in hexadecimal. */
 #include "chaos_load.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <zlib.h>
 
 enum { LARGE_BYTES = 900000, LARGE_EVERY = 5000 };
 
@@ -91,9 +95,31 @@ struct record_id kinds_id(const rd_kafka_message_t *m)
     return record_id_unpack(strtoull(digits, NULL, 16));
 }
 
+bool kinds_is_filler(const struct options *o, const rd_kafka_message_t *m)
+{
+    return o->mixed == RECORDS_RELAYED && m->key_len == strlen("filler") &&
+           memcmp(m->key, "filler", m->key_len) == 0;
+}
+
+static bool kinds_check_relayed(const rd_kafka_message_t *m)
+{
+    enum { CRC_DIGITS = 8 };
+    char crc[CRC_DIGITS + 1];
+    if (m->len < RECORD_ID_DIGITS + CRC_DIGITS || m->key_len != RECORD_ID_DIGITS) {
+        return false;
+    }
+    size_t len = m->len - CRC_DIGITS;
+    snprintf(crc, sizeof crc, "%08x", (unsigned)crc32_z(0, m->payload, len));
+    return memcmp(m->key, m->payload, m->key_len) == 0 &&
+           memcmp(crc, (const char *)m->payload + len, CRC_DIGITS) == 0;
+}
+
 bool kinds_check(const struct options *o, const rd_kafka_message_t *m, struct record_id id)
 {
     uint64_t packed;
+    if (o->mixed == RECORDS_RELAYED) {
+        return id.partition == (unsigned)m->partition && kinds_check_relayed(m);
+    }
     return record_value_check(m->payload, m->len, kinds_max_bytes(o, id), &packed) &&
            id.partition == (unsigned)m->partition && m->key_len == key_len(o, id) &&
            (m->key_len == 0 || memcmp(m->key, m->payload, m->key_len) == 0) &&

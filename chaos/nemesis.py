@@ -3,7 +3,7 @@ packets are in the modules of those."""
 
 import os
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import clocks
 import disks
@@ -166,11 +166,18 @@ class Hold(Fault):
     def inflict(self) -> None:
         self.spaces = [self.stage.network.space(node) for node in self.nodes]
         self.rules("-A")
-        self.holder = Holder(self.spaces, self.stage.random)
+        self.holder = Holder(self.spaces, self.delays().__next__)
+
+    def delays(self) -> Iterator[float]:
+        """The first packet is held, and then about one in twenty."""
+        while True:
+            yield self.stage.random.choice((0.02, 0.1, 0.4))
+            while self.stage.random.random() < 0.95:
+                yield 0
 
     def rules(self, what: str) -> None:
         for space in self.spaces:
-            ip("netns", "exec", space, "iptables-legacy", what, "INPUT", "-p", "tcp", "-j",
+            ip("netns", "exec", space, "iptables-legacy", "-w", what, "INPUT", "-p", "tcp", "-j",
                "NFQUEUE", "--queue-num", "0", "--queue-bypass")
 
     def heal(self) -> None:

@@ -8,12 +8,15 @@ iproute2, and root.
 
 from __future__ import annotations
 
+import ctypes
 import os
 import subprocess
 from collections.abc import Iterable
 
 import runner
 from broker import Failed, Skipped
+from disk import own_mounts
+from packets import CLONE_NEWNET
 
 NOBODY = "02:00:00:00:00:ff"
 NEAR = 200  # the place of clients that can be cut off
@@ -27,6 +30,18 @@ def ip(*arguments: str, check: bool = True) -> str:
     return done.stdout
 
 
+def leave_host_network() -> None:
+    """Moves this process into an empty network namespace, with a private /run/netns. Parallel runs
+    then cannot meet, and a run that is killed leaves no device or namespace name behind."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    if libc.unshare(CLONE_NEWNET) != 0:
+        raise Skipped("no network namespaces here, run as root: " + os.strerror(ctypes.get_errno()))
+    own_mounts()
+    os.makedirs("/run/netns", exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run/netns"], check=True)
+    ip("link", "set", "lo", "up")
+
+
 class Network:
     """Use as a context: made inside, removed behind."""
 
@@ -37,7 +52,7 @@ class Network:
         self.cuts: set[tuple[int, int]] = set()  # (sender, receiver)
 
     def __enter__(self) -> Network:
-        runner.require_programs("ip", "iptables-legacy")
+        runner.require_programs("ip")
         try:
             self._make()
         except Failed as reason:
@@ -56,7 +71,7 @@ class Network:
         ip("address", "add", self.subnet + ".254/24", "dev", self.bridge)
         ip("link", "set", self.bridge, "up")
         for node in self.nodes:
-            space, outside = self.space(node), "cv%dn%d" % (os.getpid() % 100000, node)
+            space, outside = self.space(node), self.port(node)
             ip("netns", "add", space)
             ip("link", "add", outside, "type", "veth", "peer", "name", "eth0", "netns", space)
             ip("link", "set", outside, "master", self.bridge, "up")
@@ -71,6 +86,10 @@ class Network:
 
     def space(self, node: int) -> str:
         return "%sn%d" % (self.tag, node)
+
+    def port(self, node: int) -> str:
+        """The device at the bridge's end of the node's cable."""
+        return "cv%dn%d" % (os.getpid() % 100000, node)
 
     def address(self, node: int) -> str:
         return "%s.%d" % (self.subnet, node)

@@ -1,5 +1,5 @@
 """Packets that are held, and come late: the kernel's NFQUEUE hands them over, and this thread lets
-them go one by one, most of them at once, some after others that were sent later. Within one
+them go one by one, each after its own delay, so some may follow others that were sent later. In one
 connection TCP puts them in order again; what is sent on several connections arrives in any order.
 
 The netlink messages are those of linux/netfilter/nfnetlink_queue.h: a header of 16 bytes, 4 bytes
@@ -8,13 +8,12 @@ with the queue's number, and attributes of length, type and value."""
 import ctypes
 import heapq
 import os
-import random
 import select
 import socket
 import struct
 import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from broker import Failed
 
@@ -24,6 +23,8 @@ QUEUE = 3 << 8  # the subsystem, in the upper byte of each message's type
 PACKET, VERDICT, CONFIG = QUEUE | 0, QUEUE | 1, QUEUE | 2
 BIND, ACCEPT, ONLY_HEAD = 1, 1, 1
 IPV4 = 2
+SOL_NETLINK, NO_ENOBUFS, SO_RCVBUFFORCE = 270, 5, 33
+QUEUE_PACKETS = 1 << 16
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -60,10 +61,11 @@ def packet_ids(data: bytes) -> Iterator[int]:
 
 
 class Holder:
-    """Holds packets that reach these namespaces, until it is closed."""
+    """Holds packets that reach these namespaces, until it is closed. `delay` returns the seconds
+    for the next packet."""
 
-    def __init__(self, spaces: Iterable[str], draw: random.Random) -> None:
-        self.random = draw
+    def __init__(self, spaces: Iterable[str], delay: Callable[[], float]) -> None:
+        self.delay = delay
         self.held = 0
         # When to let it go, its socket's number, its id.
         self.late: list[tuple[float, int, int]] = []
@@ -72,6 +74,9 @@ class Holder:
             queue = socket_in(space)
             queue.send(message(CONFIG, 1, struct.pack(">BBH", BIND, 0, IPV4)))
             queue.send(message(CONFIG, 2, struct.pack(">IB", 0, ONLY_HEAD)))
+            queue.send(message(CONFIG, 3, struct.pack(">I", QUEUE_PACKETS)))
+            queue.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 16 << 20)
+            queue.setsockopt(SOL_NETLINK, NO_ENOBUFS, 1)  # an overflow only loses packets
             self.sockets[queue.fileno()] = queue
         self.over = threading.Event()
         self.thread = threading.Thread(target=self._work, daemon=True)
@@ -89,11 +94,11 @@ class Holder:
         return max(0, min(0.05, self.late[0][0] - time.monotonic())) if self.late else 0.05
 
     def _take(self, number: int, packet: int) -> None:
-        if self.held > 0 and self.random.random() < 0.95:  # the first one always is
+        seconds = self.delay()
+        if seconds == 0:
             self._accept(number, packet)
         else:
-            heapq.heappush(self.late, (time.monotonic() + self.random.choice((0.02, 0.1, 0.4)),
-                                       number, packet))
+            heapq.heappush(self.late, (time.monotonic() + seconds, number, packet))
             self.held += 1
 
     def _accept(self, number: int, packet: int) -> None:

@@ -231,7 +231,7 @@ int run_send(const struct options *o)
     while (!is_done(&load) && !load.broken) {
         double now = now_seconds();
         if (!turn(&load, now - last, value)) {
-            usleep(2000);
+            usleep(load.n_producers > 0 ? 2000 : 20000);
         }
         last = now;
     }

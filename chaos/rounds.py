@@ -69,7 +69,7 @@ class Round:
         self.name = faults[0].name if sum(1 for f in faults if f.nodes) == 1 else "two at once"
         self.begin_ns = self.healed_ns = now_ns()
         self.whole_ms = self.gap_ms = 0.0
-        self.seconds = nemesis.draw_seconds(stage)
+        self.seconds = faults[0].seconds or nemesis.draw_seconds(stage)
         what = " + ".join("%s (%s)" % (fault.name, fault.where()) for fault in self.faults)
         print("%4d  %-11s %-42s %4.1f s" % (number, target, what, self.seconds), end="", flush=True)
 
@@ -110,6 +110,8 @@ def stop_all(cluster: Cluster) -> None:
 
 def parts(options: Namespace) -> tuple[Sequence[str], Sequence[str]]:
     """What is made if possible, and what is needed."""
+    if options.realistic:
+        return (), ("network",)
     if options.life:
         return ("disks",), ()
     if options.bootstrap or not (options.rounds or options.scenario):

@@ -14,12 +14,13 @@ from collections.abc import Callable, Sequence
 import remote
 import runner
 import s3_programs
+from applications import Applications
 from broker import Skipped
 from clocks import Clocks
 from cluster import Cluster, KafkaAlone
 from disk import unmount_left_over
 from disks import Disks
-from network import Network
+from network import Network, leave_host_network
 
 
 PACKAGES = {"disks": "e2fsprogs mount", "network": "iproute2 iptables", "clocks": "libfaketime",
@@ -36,6 +37,7 @@ class Stage(contextlib.ExitStack):
     clocks: Clocks
     strace: str
     store: s3_programs.Store
+    applications: Applications
 
     topic = "chaos"
     groups = ("eager", "cooperative")
@@ -53,6 +55,7 @@ class Stage(contextlib.ExitStack):
         self.replicas = min(3, len(self.founders))
         self.wanted, self.needed = wanted, needed
         self.lost_votes: Sequence[int] = ()  # of the node whose disk was lost last
+        self.healing = contextlib.ExitStack()  # undoes the current fault of a link
 
     def __enter__(self) -> Stage:
         try:
@@ -67,7 +70,7 @@ class Stage(contextlib.ExitStack):
         # Disks first: mounts of a namespace of our own, in which the network's are made then.
         self._add("disks", lambda: self.enter_context(
             Disks(work, self.nodes, self.options.directories, self.options.partitions)))
-        self._add("network", lambda: self.enter_context(Network(self.nodes)))
+        self._add("network", self._make_network)
         self._add("clocks", lambda: Clocks(work, self.nodes, program))
         self._add("strace", find_strace)
         if self.options.partitions:
@@ -89,6 +92,11 @@ class Stage(contextlib.ExitStack):
                 broker.inside = broker.inside + self.clocks.inside(node)
             if self.options.io is None and node % 2 == 1:
                 broker.io = "threads"  # strace sees no other; and both are worth a try
+
+    def _make_network(self) -> Network:
+        runner.require_programs("iptables-legacy", "tc")
+        leave_host_network()
+        return self.enter_context(Network(self.nodes))
 
     def _add_store(self) -> None:
         self.store = s3_programs.STORES[self.options.remote](self.options.work)

@@ -34,13 +34,13 @@ class Load:
 
     def __init__(self, program: str, bootstrap: str, work: str, topic: str = "chaos",
                  partitions: int = 3, settings: Mapping[str, str | int] = QUICK,
-                 mixed: bool = False) -> None:
+                 mixed: int = 0) -> None:
         self.program = program
         self.bootstrap = bootstrap
         self.topic = topic
         self.partitions = partitions
         self.settings = settings
-        self.mixed = mixed  # records of all kinds
+        self.mixed = mixed  # the kinds of records: -m of chaos_load
         self.history = os.path.join(work, "history.jsonl")
         self.errors = os.path.join(work, "load.log")
         self.processes = 0  # so many have a number in the history
@@ -52,7 +52,7 @@ class Load:
         settings = [word for pair in self.settings.items() for word in ("-X", "%s=%s" % pair)]
         return [self.program, command, "-b", self.bootstrap, "-t", self.topic,
                 "-n", str(self.partitions), "-H", self.history, *settings,
-                *(["-m", "1"] if self.mixed else []), *map(str, arguments)]
+                *(["-m", "%d" % self.mixed] if self.mixed else []), *map(str, arguments)]
 
     def _run(self, command: str, *arguments: object, seconds: float = 120) -> None:
         try:

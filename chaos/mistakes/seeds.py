@@ -43,8 +43,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--seeds", type=int, default=1, metavar="N", help="from --seed on")
     group.add_argument("--replay", type=parse_sequence, action="append", metavar="SEQUENCE",
                        help="run this sequence instead of a seed's; may be repeated")
-    group.add_argument("--jobs", type=int, default=4 * (os.cpu_count() or 1), metavar="N",
-                       help="sequences at a time; they mostly wait")
+    group.add_argument("--jobs", type=int, metavar="N",
+                       help="seeds at a time (default: 4 per processor; 2 with --realistic)")
     group.add_argument("--no-shrink", action="store_true", help="report failures as drawn")
     group.add_argument("--patience", type=float, default=20, metavar="SECONDS",
                        help="the time after a step or a remedy within which the rules have to hold")

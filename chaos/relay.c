@@ -1,0 +1,109 @@
+/* The command `relay`: librdkafka producers with default settings that take their records from the
+ * standard input and print their delivery reports. chaos/relays.py describes the commands. */
+#include "chaos_load.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+struct relay_producer {
+    rd_kafka_t *rk;
+    atomic_bool closed;
+};
+
+/* A fatal error is reported in place of the errors that it causes. */
+static void relay_print_error(rd_kafka_t *rk, const char *value, rd_kafka_resp_err_t code)
+{
+    char text[500] = "";
+    rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(rk, text, sizeof text);
+    printf("error %.*s %s %s\n", RECORD_ID_DIGITS, value,
+           rd_kafka_err2name(fatal != RD_KAFKA_RESP_ERR_NO_ERROR ? fatal : code), text);
+}
+
+static void relay_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
+{
+    (void)opaque;
+    if (m->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        printf("ok %.*s %" PRId64 "\n", RECORD_ID_DIGITS, (const char *)m->payload, m->offset);
+    } else {
+        relay_print_error(rk, m->payload, m->err);
+    }
+}
+
+/* The producer's thread, which frees the producer once it is closed. */
+static void *relay_poll(void *arg)
+{
+    struct relay_producer *p = arg;
+    while (!atomic_load(&p->closed)) {
+        rd_kafka_poll(p->rk, 500);
+    }
+    rd_kafka_destroy(p->rk);
+    free(p);
+    return NULL;
+}
+
+static struct relay_producer *relay_open(const struct options *o, const char *idempotent)
+{
+    const struct client_setting settings[] = { { "enable.idempotence", idempotent }, { 0 } };
+    struct relay_producer *p = mem_zalloc(sizeof *p);
+    pthread_t thread;
+    p->rk = kafka_client_new(RD_KAFKA_PRODUCER, o->bootstrap, settings, NULL, relay_delivered);
+    check(pthread_create(&thread, NULL, relay_poll, p) == 0);
+    pthread_detach(thread);
+    return p;
+}
+
+static char *relay_word(char **rest)
+{
+    char *word = strsep(rest, " \n");
+    check(word != NULL);
+    return word;
+}
+
+static void relay_send(const struct options *o, struct relay_producer *p, char *rest)
+{
+    int32_t partition = (int32_t)strtol(relay_word(&rest), NULL, 10);
+    int64_t time_ms = strtoll(relay_word(&rest), NULL, 10);
+    char *key = relay_word(&rest);
+    char *value = relay_word(&rest);
+    const rd_kafka_vu_t parts[] = {
+        { RD_KAFKA_VTYPE_TOPIC, .u.cstr = o->topic },
+        { RD_KAFKA_VTYPE_PARTITION, .u.i32 = partition },
+        { RD_KAFKA_VTYPE_TIMESTAMP, .u.i64 = time_ms },
+        { RD_KAFKA_VTYPE_MSGFLAGS, .u.i = RD_KAFKA_MSG_F_COPY },
+        { RD_KAFKA_VTYPE_KEY, .u.mem = { key, strlen(key) } },
+        { RD_KAFKA_VTYPE_VALUE, .u.mem = { value, strlen(value) } },
+    };
+    rd_kafka_error_t *error = rd_kafka_produceva(p->rk, parts, countof(parts));
+    if (error != NULL) {
+        relay_print_error(p->rk, value, rd_kafka_error_code(error));
+        rd_kafka_error_destroy(error);
+    }
+}
+
+int run_relay(const struct options *o)
+{
+    struct relay_producer **producers = NULL; /* by number */
+    size_t cap_producers = 0, cap_line = 0;
+    char *line = NULL;
+    setlinebuf(stdout);
+    printf("ready librdkafka %s\n", rd_kafka_version_str());
+    while (getline(&line, &cap_line, stdin) > 0) {
+        char *rest = line;
+        const char *command = relay_word(&rest);
+        size_t i = strtoul(relay_word(&rest), NULL, 10);
+        producers = mem_grow(producers, &cap_producers, i + 1, sizeof(struct relay_producer *));
+        if (strcmp(command, "open") == 0) {
+            producers[i] = relay_open(o, relay_word(&rest));
+        } else if (strcmp(command, "send") == 0) {
+            relay_send(o, producers[i], rest);
+        } else {
+            check(strcmp(command, "close") == 0);
+            atomic_store(&producers[i]->closed, true);
+        }
+    }
+    _exit(0); /* exit handlers must not run beside the producers' threads */
+}

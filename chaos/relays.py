@@ -1,0 +1,64 @@
+"""Relays: one small program for each client library, which produces what it is told to produce.
+
+A relay prints "ready NAME", and then reads one command per line:
+
+    open PRODUCER true|false       creates a producer; only librdkafka needs the idempotence flag
+    send PRODUCER PARTITION TIMESTAMP KEY VALUE
+    close PRODUCER                 follows the producer's last delivery report
+
+It prints each delivery report as "ok ID OFFSET" or "error ID TEXT". ID is the first 16 bytes of
+the value, and OFFSET is negative if the library does not know it.
+"""
+
+import glob
+import os
+from argparse import Namespace
+from collections.abc import Callable
+
+import client_programs
+import runner
+from broker import Skipped
+
+Command = Callable[[str, str], list[str]]  # takes the bootstrap servers and the topic
+
+
+def system_librdkafka(load: str) -> Command:
+    return lambda bootstrap, topic: [load, "relay", "-b", bootstrap, "-t", topic]
+
+
+def current_librdkafka(load: str) -> Command:
+    """Runs chaos_load on the librdkafka that the wheel of confluent-kafka contains."""
+    client = next(client for client in client_programs.CLIENTS if client.folder == "confluent")
+    client.prepare()
+    found = glob.glob(os.path.dirname(client.command[1]) +
+                      "/venv/lib/*/site-packages/confluent_kafka.libs/librdkafka*")
+    if not found:
+        raise Skipped("confluent-kafka was installed without its own librdkafka")
+    return lambda *where: ["env", "LD_PRELOAD=" + found[0], *system_librdkafka(load)(*where)]
+
+
+def built(folder: str, build: Callable[[str, bool], list[str]]) -> Command:
+    client = client_programs.Client(folder, folder, "", build)
+    client.prepare()
+    return lambda *where: [*client.command, *where]
+
+
+LIBRARIES: dict[str, Callable[[str], Command]] = {
+    "system-librdkafka": system_librdkafka,
+    "librdkafka": current_librdkafka,
+    "java": lambda _: built("chaos_java", client_programs.java),
+    "franz-go": lambda _: built("chaos_go", client_programs.go),
+}
+
+
+def prepare(options: Namespace) -> dict[str, Command]:
+    """Fetches and builds the relays. A library that --client names has to be available."""
+    commands = {}
+    for name in options.client or LIBRARIES:
+        try:
+            commands[name] = LIBRARIES[name](options.load)
+        except Skipped as reason:
+            if options.client:
+                raise Skipped("%s: %s" % (name, reason)) from None
+            runner.report_skip("%s/%s" % (options.test or "run", name), reason)
+    return commands
