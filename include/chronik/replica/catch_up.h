@@ -19,8 +19,9 @@ struct replicas_behind {
 struct catch_up {
     struct timer timer;
     bool is_started;
-    bool done;       /* no replica is awaited at present */
-    bool is_stalled; /* the awaited replicas have made no progress for some seconds */
+    bool done;          /* no replica is awaited at present */
+    bool has_been_done; /* at some time since the start */
+    bool is_stalled;    /* the awaited replicas have made no progress for some seconds */
     struct replica_scan scan;
     uint64_t scan_ns;              /* no scan begins before */
     struct replicas_behind found;  /* by the scan so far */

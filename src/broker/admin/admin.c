@@ -44,14 +44,14 @@ static const char *admin_not_ready_reason(const struct broker *broker, bool has_
     return has_listener ? NULL : "waiting for a certificate: no client can connect";
 }
 
-static void admin_readyz(struct broker *broker, struct http_request *request)
+static void admin_answer_probe(struct broker *broker, struct http_request *request, bool is_in_sync)
 {
     const struct replicas *r = &broker->replicas;
     struct http_reply reply = { 0 };
     bool all;
     const char *uncertified = server_uncertified(broker->server, &all);
     const char *reason = admin_not_ready_reason(broker, uncertified == NULL || !all);
-    reply.status = reason == NULL && r->catch_up.done ? 200 : 503;
+    reply.status = reason == NULL && is_in_sync ? 200 : 503;
     if (reason == NULL && broker->readiness.awaits_vote) {
         buf_printf(&reply.body, "waiting for its vote on the metadata");
     } else if (reason == NULL && !r->catch_up.done) {
@@ -68,6 +68,18 @@ static void admin_readyz(struct broker *broker, struct http_request *request)
     buf_printf(&reply.body, "%s\n",
                disk_is_full(r) ? "; the disk is full: produce requests are refused" : "");
     http_respond(request, &reply);
+}
+
+static void admin_readyz(struct broker *broker, struct http_request *request)
+{
+    admin_answer_probe(broker, request, broker->replicas.catch_up.done);
+}
+
+/* A container has one health check, which both paces rollouts and causes restarts. A restart would
+ * not help a replica that has fallen behind. */
+static void admin_healthz(struct broker *broker, struct http_request *request)
+{
+    admin_answer_probe(broker, request, broker->replicas.catch_up.has_been_done);
 }
 
 static void admin_metrics(struct broker *broker, struct http_request *request)
@@ -93,6 +105,7 @@ static const struct {
 } ADMIN_PAGES[] = {
     { "/livez", admin_livez },
     { "/readyz", admin_readyz },
+    { "/healthz", admin_healthz },
     { "/metrics", admin_metrics },
     { "/metrics/partitions", admin_partition_metrics },
     { "/metrics/clients", admin_client_metrics },
@@ -118,7 +131,7 @@ static void admin_route(void *arg, struct http_request *request)
         }
     }
     if (reads) {
-        buf_printf(&reply.body, "not found; there are /livez, /readyz, /metrics, "
+        buf_printf(&reply.body, "not found; there are /livez, /readyz, /healthz, /metrics, "
                                 "/metrics/partitions and /metrics/clients\n");
     } else {
         reply.status = 405;

@@ -65,6 +65,7 @@ static void catch_up_check(struct timer *timer)
                   (loop_now_ns(r->loop) - c->began_ns) / NS_PER_MS);
     }
     if (c->done) {
+        c->has_been_done = true;
         replica_scan_stop(&c->scan);
         return;
     }
@@ -87,7 +88,7 @@ void catch_up_init(struct replicas *r)
 void catch_up_start(struct replicas *r)
 {
     if (r->transport == NULL) { /* a single node has no other to catch up with */
-        r->catch_up.done = true;
+        r->catch_up.done = r->catch_up.has_been_done = true;
         return;
     }
     r->catch_up.is_started = true;

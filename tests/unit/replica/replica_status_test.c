@@ -160,6 +160,7 @@ static void a_node_is_unready_whenever_a_replica_is_outside_the_isr(void **state
     becomes(1, "13");
     run_ms(&fx, 12000);
     assert_false(r->catch_up.done);
+    assert_true(r->catch_up.has_been_done);
     assert_int_equal(times_said("WARN not ready"), 1);
     becomes(1, "123");
     run_ms(&fx, 1);
