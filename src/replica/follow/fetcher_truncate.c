@@ -1,8 +1,7 @@
 /* Truncation of a follower's log that has diverged from the leader's (KIP-101, KIP-279).
  *
- * The log is never truncated below the high watermark (rule 14): the replica goes offline instead.
- * The exception is an unclean election, after which the records are first copied for the
- * operator. */
+ * Committed records are first copied into a stray for the operator (rule 14). A leader lacks such
+ * records only after an unclean election, or after more faults than the cluster tolerates. */
 #include "fetcher_internal.h"
 
 #include <chronik/replica/mirrored.h>
@@ -94,14 +93,14 @@ void fetcher_cancel_truncation(struct partition *p)
     }
 }
 
-/* An unclean election (KIP-704) may truncate committed records, which are kept for the operator. */
+/* Truncates records that may be committed, and keeps them for the operator. */
 static void keep_and_truncate(struct partition *p, int64_t offset)
 {
     struct discard *discard = &p->following.discard;
     bool is_spoiled =
         p->was_mirrored && log_local_start(p->log) < mirrored_compacted_end(p); /* R7 */
     if ((offset <= log_local_start(p->log) || is_spoiled) &&
-        partition_refetch(p, DISCARD_DIVERGED, "an unclean election has replaced its history")) {
+        partition_refetch(p, DISCARD_DIVERGED, "the leader has another history")) {
         return;
     }
     *discard = (struct discard){ .reason = DISCARD_DIVERGED, .done = suffix_copied };
@@ -113,7 +112,7 @@ static void keep_and_truncate(struct partition *p, int64_t offset)
         return;
     }
     diag_warn(p->replicas->diag, DIAG_REPLICA,
-              "truncating committed records after an unclean election; a copy is kept in %s "
+              "truncating committed records that the leader lacks; a copy is kept in %s "
               "topic=%s partition=%" PRId32 " from=%" PRId64 " to=%" PRId64,
               discard->dir, p->topic->name, p->index, offset, log_end(p->log));
 }
@@ -140,12 +139,14 @@ void fetcher_truncate_checked(struct partition *p, int64_t offset)
         return;
     }
     if (offset < p->high_watermark) {
-        diag_error(p->replicas->diag, DIAG_REPLICA,
-                   "the leader's log lacks committed records of this replica, which goes offline; "
-                   "compare both with --dump-log topic=%s partition=%" PRId32 " leader=%" PRId32
-                   " leader_end=%" PRId64 " committed=%" PRId64,
-                   p->topic->name, p->index, p->leader, offset, p->high_watermark);
-        partition_fail(p);
+        diag_error(
+            p->replicas->diag, DIAG_REPLICA,
+            "the leader's log lacks committed records of this replica, as after a restore of "
+            "several disks; recover them with chronikctl stray restore "
+            "topic=%s partition=%" PRId32 " leader=%" PRId32 " leader_end=%" PRId64
+            " committed=%" PRId64,
+            p->topic->name, p->index, p->leader, offset, p->high_watermark);
+        keep_and_truncate(p, offset);
         return;
     }
     fetcher_truncate(p, offset);

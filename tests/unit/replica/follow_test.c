@@ -381,7 +381,7 @@ static void a_table_has_nothing_that_was_never_committed(void **state)
     end();
 }
 
-static void committed_records_are_never_cut(void **state)
+static void committed_records_that_the_leader_lacks_are_kept(void **state)
 {
     (void)state;
     begin_diverged(5, 4);
@@ -390,16 +390,13 @@ static void committed_records_are_never_cut(void **state)
     put_records(&fx, 2, 7);
     tell(&fx, 1);
     connect_nodes(&fx);
-    while (p->role != PARTITION_OFFLINE) {
-        run_ms(&fx, 1);
-    }
-    assert_int_equal(log_end(p->log), 9);
-    assert_non_null(strstr(fx.said, "lacks committed records"));
-    assert_int_equal(partition_check_leader(p, -1), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    run_until(&fx, node_1_follows);
+    assert_non_null(strstr(fx.said, "a copy is kept in"));
+    assert_same_logs(&fx, 1, 2);
     end();
 }
 
-static void after_an_unclean_election_they_are(void **state)
+static void an_unclean_election_truncates_committed_records(void **state)
 {
     (void)state;
     begin_diverged(5, 4);
@@ -411,7 +408,7 @@ static void after_an_unclean_election_they_are(void **state)
     put_records(&fx, 2, 1);
     connect_nodes(&fx);
     run_until(&fx, node_1_follows);
-    assert_non_null(strstr(fx.said, "after an unclean election; a copy is kept in"));
+    assert_non_null(strstr(fx.said, "that the leader lacks; a copy is kept in"));
     assert_int_equal(end_at(&fx, 1), 6);
     assert_true(p->high_watermark <= 6);
     assert_same_logs(&fx, 1, 2);
@@ -457,7 +454,7 @@ static void what_a_returned_disk_has_alone_is_kept(void **state)
     tell(&fx, 1);
     connect_nodes(&fx);
     run_until(&fx, node_1_follows);
-    assert_non_null(strstr(fx.said, "after an unclean election; a copy is kept in"));
+    assert_non_null(strstr(fx.said, "that the leader lacks; a copy is kept in"));
     assert_same_logs(&fx, 1, 2);
     end();
 }
@@ -705,8 +702,8 @@ int main(void)
         cmocka_unit_test(logs_part_at_the_last_epoch_that_both_have),
         cmocka_unit_test(logs_of_a_table_do_not_part_where_epochs_were_compacted_away),
         cmocka_unit_test(a_table_has_nothing_that_was_never_committed),
-        cmocka_unit_test(committed_records_are_never_cut),
-        cmocka_unit_test(after_an_unclean_election_they_are),
+        cmocka_unit_test(committed_records_that_the_leader_lacks_are_kept),
+        cmocka_unit_test(an_unclean_election_truncates_committed_records),
         cmocka_unit_test(records_below_an_unclean_leaders_start_are_kept),
         cmocka_unit_test(what_a_returned_disk_has_alone_is_kept),
         cmocka_unit_test(a_partition_may_lose_its_leader_while_its_suffix_is_copied),
