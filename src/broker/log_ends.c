@@ -1,47 +1,73 @@
 /* Reports this node's log end offsets to the controller, where a leader election depends on them.
  *
- * After a start, the logs that are in sync or eligible are reported. While the node serves, a
- * partition may become undecided, or a new controller may take over without the earlier reports:
- * then the logs of undecided partitions are reported again. So are ineligible replicas of
- * leaderless partitions, since an operator may elect the most complete of them. Stamps that
- * the start could not report go the same way.
+ * After a start, the logs that are in sync or eligible are reported. The controller keeps reports
+ * only in memory, so a serving node reports its eligible replicas again when the controller or a
+ * broker changes. It also reports all replicas of leaderless partitions, since an operator may
+ * elect the most complete replica. A leader whose ISR is too small reports its high watermark, with
+ * which the controller compares restarted replicas. Stamps that the start could not report go the
+ * same way.
  *
- * What can go wrong: a log is damaged. Its end proves nothing and is left out, so that an operator
- * decides about the partition. */
+ * What can go wrong: a log of an undecided partition is damaged. Its end proves nothing and is left
+ * out, so that an operator decides about the partition. */
 #include "internal.h"
 
 #include <chronik/storage/log.h>
 
-/* The controller assumes that an eligible replica without a reported end has been up all the time,
- * so such a replica is not reported again without need. */
 static bool is_wanted(const struct image_partition *p, int32_t id, bool starts)
 {
-    if (!starts && p->leader >= 0 && p->recovery != IMAGE_UNDECIDED) {
+    if (!starts && p->leader >= 0 && p->n_elr == 0) {
         return false; /* nearly all partitions: their lists are not read */
     }
-    bool eligible = image_has(p->isr, p->n_isr, id) || image_has(p->elr, p->n_elr, id);
-    return eligible ? starts || p->recovery == IMAGE_UNDECIDED
-                    : p->leader < 0 && image_has(p->replicas, p->n_replicas, id);
+    if (image_has(p->elr, p->n_elr, id)) {
+        return starts || p->recovery == IMAGE_UNDECIDED || p->n_isr + p->n_elr > 1;
+    }
+    if (image_has(p->isr, p->n_isr, id)) {
+        return starts;
+    }
+    return p->leader < 0 && image_has(p->replicas, p->n_replicas, id);
 }
 
-static void ends_add(const struct broker *broker, const struct uuid *topic_id, int32_t index,
-                     struct meta_broker_state_request *to, size_t *cap)
+/* Returns false if there is no end to report. A clean election waits for eligible replicas, so they
+ * report a damaged or absent log too; the registration has removed those that lost records. */
+static bool ends_read_log(const struct broker *broker, const struct image_partition *p,
+                          struct meta_broker_state_request_end *end)
 {
+    const struct image_broker *self = broker_self(broker);
+    bool is_awaited = p->recovery != IMAGE_UNDECIDED && self != NULL &&
+                      image_has(p->elr, p->n_elr, self->id) && image_replica_is_online(self, p);
     for (size_t i = 0; i < broker->stores.n; i++) {
         struct store *store = broker->stores.items[i];
-        const struct log *log = store_find(store, topic_id, index);
-        if (log == NULL || store_recovery(store)->damaged || log_damage(log) != NULL ||
-            !broker_log_counts(broker, log)) {
-            continue;
+        const struct log *log = store_find(store, &end->topic_id, end->partition);
+        if (log != NULL && broker_log_counts(broker, log) &&
+            (is_awaited || (!store_recovery(store)->damaged && log_damage(log) == NULL))) {
+            end->last_epoch = log_last_epoch(log);
+            end->end_offset = log_durable_end(log);
+            return true;
         }
-        to->ends = mem_grow(to->ends, cap, (size_t)to->n_ends + 1, sizeof *to->ends);
-        to->ends[to->n_ends++] = (struct meta_broker_state_request_end){
-            .topic_id = *topic_id,
-            .partition = index,
-            .last_epoch = log_last_epoch(log),
-            .end_offset = log_durable_end(log),
-        };
     }
+    return is_awaited;
+}
+
+/* Returns false unless an eligible replica has restarted, and the high watermark is the end of the
+ * committed records. A new leader may not know that end, and a proposed ISR may let it advance. */
+static bool ends_read_watermark(const struct broker *broker, const struct image_partition *state,
+                                struct meta_broker_state_request_end *end)
+{
+    bool has_restarted = false;
+    for (unsigned i = 0; i < state->n_elr; i++) {
+        const struct image_broker *b = image_broker(meta_image(broker->meta), state->elr[i]);
+        has_restarted |= b != NULL && b->epoch >= state->elr_since;
+    }
+    const struct partition *p =
+        has_restarted ? replicas_partition(&broker->replicas, &end->topic_id, end->partition)
+                      : NULL;
+    if (p == NULL || p->role != PARTITION_LEADER || p->isr.proposing || isr_is_large_enough(p) ||
+        p->high_watermark < p->epoch_start) {
+        return false;
+    }
+    end->last_epoch = p->leader_epoch;
+    end->end_offset = p->high_watermark;
+    return true;
 }
 
 /* All ends are of one moment. So this takes one turn, and searches the image, whose partitions lie
@@ -54,8 +80,14 @@ static void ends_gather(const struct broker *broker, bool starts,
     for (size_t t = 0; t < image_topic_count(image); t++) {
         const struct image_topic *topic = image_topic_at(image, t);
         for (int32_t i = 0; i < topic->n_partitions; i++) {
-            if (is_wanted(&topic->partitions[i], broker->node_id, starts)) {
-                ends_add(broker, &topic->id, i, to, &cap);
+            const struct image_partition *p = &topic->partitions[i];
+            struct meta_broker_state_request_end end = { .topic_id = topic->id,
+                                                         .partition = i,
+                                                         .last_epoch = -1 };
+            if ((p->leader == broker->node_id && ends_read_watermark(broker, p, &end)) ||
+                (is_wanted(p, broker->node_id, starts) && ends_read_log(broker, p, &end))) {
+                to->ends = mem_grow(to->ends, &cap, (size_t)to->n_ends + 1, sizeof *to->ends);
+                to->ends[to->n_ends++] = end;
             }
         }
     }
@@ -84,6 +116,10 @@ static void ends_report(struct loop_task *task)
     if (broker->state != BROKER_SERVING || broker->fencing.disk_hangs) {
         return;
     }
+    const struct image_broker *self = broker_self(broker);
+    if (self == NULL || self->fenced || self->stopping) {
+        return; /* the request would unfence the broker */
+    }
     ends_gather(broker, false, &request);
     request.stamped = stamps_are_unreported(broker) ? stamps_index(broker) : 0;
     if (request.n_ends > 0 || request.stamped > 0) {
@@ -102,21 +138,33 @@ void log_ends_report_soon(struct broker *broker)
     loop_defer(broker->loop, LOOP_ADVANCE, &broker->log_ends.task);
 }
 
+static void ends_report_again(struct timer *timer)
+{
+    log_ends_report_soon(container_of(timer, struct broker, log_ends.again));
+}
+
 void log_ends_partition_changed(struct broker *broker, const struct image_partition *p)
 {
-    if (is_wanted(p, broker->node_id, false)) {
+    if (p->leader < 0 && is_wanted(p, broker->node_id, false)) {
         log_ends_report_soon(broker);
+    } else if (p->leader == broker->node_id && p->n_elr == 0 && broker->log_ends.request != NULL) {
+        /* The high watermark may advance now, so a request that contains it must not be resent. */
+        meta_cancel(broker->meta, broker->log_ends.request);
+        broker->log_ends.request = NULL;
+        timer_set_in(&broker->log_ends.again, NS_PER_S);
     }
 }
 
 void log_ends_init(struct broker *broker)
 {
     loop_task_init(&broker->log_ends.task, ends_report);
+    timer_init(&broker->log_ends.again, broker->loop, ends_report_again);
 }
 
 void log_ends_stop(struct broker *broker)
 {
     loop_task_cancel(&broker->log_ends.task);
+    timer_cancel(&broker->log_ends.again);
     if (broker->log_ends.request != NULL) {
         meta_cancel(broker->meta, broker->log_ends.request);
         broker->log_ends.request = NULL;

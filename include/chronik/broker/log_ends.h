@@ -9,11 +9,12 @@ struct broker;
 
 struct log_end_reporter {
     struct loop_task task;
+    struct timer again;           /* after a report was withdrawn */
     struct meta_request *request; /* NULL if no report is in flight */
 };
 
 /* _report_all() adds all relevant log ends to the broker's first state request. _report_soon()
- * reports those of undecided partitions while the node serves. _partition_changed() does so if this
+ * reports those that elections may need while the node serves. _partition_changed() does so if this
  * partition needs it. */
 void log_ends_init(struct broker *broker);
 void log_ends_stop(struct broker *broker);

@@ -131,6 +131,9 @@ struct image_partition {
     int32_t last_leader; /* the previous leader while there is none; otherwise -1 */
     /* Raft index at which this leader epoch began, or that of a later snapshot. */
     uint64_t led_since;
+    /* Raft index since which `elr` has not been empty, so that nothing was committed; 0 if that
+     * index precedes the snapshot from which the image was loaded. */
+    int64_t elr_since;
     uint8_t recovery; /* enum image_recovery */
     bool own_move;    /* the controller, not an operator, started the reassignment */
     uint8_t n_replicas, n_isr, n_elr, n_adding, n_removing;

@@ -451,6 +451,7 @@ static void broker_changed(void *arg, const struct image_broker *changed)
     api_broker_changed(&broker->api, changed);
     if (broker->replicas.started) {
         isr_broker_changed(&broker->replicas);
+        log_ends_report_soon(broker);
     }
     if (broker->replicas.log_dirs.running && changed->id == broker->node_id) {
         log_dirs_changed(&broker->replicas);

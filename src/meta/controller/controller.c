@@ -349,8 +349,6 @@ void controller_elector(const struct controller *c, struct decision *d, struct e
         const struct controller_node *node = controller_find_node(c, b->id);
         if (controller_broker_is_gone(c, b)) {
             elector_take_down(ret_e, b->id);
-        } else if (node != NULL && node->silent) {
-            elector_suspect(ret_e, b->id);
         }
         if (broker_duty(c->image, b->id) != DUTY_ACTIVE) {
             elector_rest(ret_e, b->id);
@@ -459,6 +457,10 @@ void controller_note_ends(struct controller *c, int32_t node,
     }
     struct log_ends *ends = &c->ends[at];
     size_t n_before = ends->epoch == request->epoch ? ends->n : 0, kept = 0;
+    const struct controller_node *sender = controller_find_node(c, node);
+    bool is_clean = sender != NULL && uuid_equal(&sender->clean_incarnation,
+                                                 &image_broker(c->image, node)->incarnation);
+    ends->clean_since = is_clean ? sender->clean_since : 0;
     ends->epoch = request->epoch;
     ends->items = mem_realloc_array(ends->items, n_before + n, sizeof *ends->items);
     struct log_end *reported = ends->items + n_before;
@@ -471,6 +473,9 @@ void controller_note_ends(struct controller *c, int32_t node,
                                         .last_epoch = from->last_epoch,
                                         .offset = from->end_offset,
                                         .leader_epoch = p != NULL ? p->leader_epoch : -1 };
+        if (p != NULL && p->leader == node && p->leader_epoch == from->last_epoch) {
+            reported[i].led_at = (int64_t)image_index(c->image);
+        }
     }
     qsort(reported, n, sizeof *reported, log_end_compare);
     for (size_t i = 0; i < n_before; i++) { /* earlier reports of other partitions still hold */

@@ -81,6 +81,10 @@ struct controller_node {
     uint64_t applied; /* index of its image, as it reports; 0 if it has not */
     uint64_t disk_bytes, disk_free; /* of its log directory's file system; 0: not known */
     uint64_t disk_logs;             /* bytes of that file system that its logs take */
+    /* The last process that registered after a clean shutdown, and the broker epoch since which all
+     * shutdowns were clean. An older copy of a disk cannot have recorded the latest shutdown. */
+    struct uuid clean_incarnation;
+    int64_t clean_since;
 };
 
 /* A node that asked to register before the cluster was formed. */
@@ -128,7 +132,7 @@ struct controller {
     struct elector_cursor cursor; /* where the last batch has ended */
     bool stop_due;                /* a stopping broker may have partitions left to hand over */
     bool election_due;            /* leaderless partitions may be waiting for an election */
-    bool ends_timed_out;          /* those elections no longer wait for missing reports */
+    bool ends_timed_out;          /* their grace period for missing reports is over */
     bool balance_due;             /* a preferred leader election is due */
     bool balance_soon; /* a replica joined an in-sync set, so a balance may soon be due */
     bool moves;        /* a scan for replicas to move is due */

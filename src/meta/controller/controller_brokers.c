@@ -200,16 +200,21 @@ static struct log_end *damaged_logs(const struct meta_register_broker_request *r
     return logs;
 }
 
-/* A broker that is ahead of the metadata keeps its places, as after a clean stop: its logs may be
- * the most complete ones. */
 static void leave_partitions(struct controller *c,
                              const struct meta_register_broker_request *request, struct decision *d,
-                             const enum directory_fate *fates, bool is_ahead)
+                             const enum directory_fate *fates)
 {
     const struct image_broker *b = image_broker(c->image, d->id.node);
     struct elector e;
     if (b == NULL) {
         return;
+    }
+    struct controller_node *node = controller_find_node(c, b->id);
+    if (node != NULL && request->previous_epoch == b->epoch) {
+        if (!uuid_equal(&node->clean_incarnation, &b->incarnation)) {
+            node->clean_since = b->epoch;
+        }
+        node->clean_incarnation = request->incarnation;
     }
     controller_elector(c, d, &e);
     e.directories = (struct elector_directories){
@@ -218,8 +223,7 @@ static void leave_partitions(struct controller *c,
     e.accepts_loss = request->accept_loss;
     e.damaged = damaged_logs(request, d->arena);
     e.n_damaged = (size_t)request->n_damaged_logs;
-    elector_restart(&e, b->id, is_ahead || request->previous_epoch == b->epoch,
-                    e.directories.assigns || !request->damaged);
+    elector_restart(&e, b->id, e.directories.assigns || !request->damaged);
     controller_add_changes(c, d, &e);
 }
 
@@ -259,7 +263,7 @@ enum decide_result decide_register_broker(struct controller *c, const void *in, 
         command = decision_command_of(d, COMMAND_REGISTER_BROKER, request);
     }
     r->is_ahead = command->is_ahead;
-    leave_partitions(c, request, d, fates, command->is_ahead);
+    leave_partitions(c, request, d, fates);
     command->id = d->id.node;
     decision_add(d, COMMAND_REGISTER_BROKER, 0, command);
     return DECIDE_DONE;
@@ -299,29 +303,27 @@ enum decide_result decide_broker_state(struct controller *c, const void *in, str
                                                       .stamped = request->stamped };
     struct elector e;
     controller_batch_elector(c, d, &e);
-    if (stays) { /* the broker has only reported stamps, or log ends for an election */
-        if (request->stamped > 0) {
-            decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
-        }
-        elector_unfence(&e, b->id);
-        c->election_due |= e.is_partial;
-        controller_add_changes(c, d, &e);
-    } else if (request->fenced) {
+    if (request->fenced && !stays) {
         elector_take_down(&e, b->id);
         d->is_partial = !controller_prepare_fencing(c, d, &e);
         if (!d->is_partial) {
             decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
         }
-    } else {
-        decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
-        if (request->stopping) {
-            elector_stop(&e, b->id);
-            c->stop_due |= e.is_partial;
-        } else {
-            elector_unfence(&e, b->id);
-            c->election_due |= e.is_partial;
-        }
-        controller_add_changes(c, d, &e);
+        return DECIDE_DONE;
     }
+    if (!stays || request->stamped > 0) {
+        decision_add(d, COMMAND_SET_BROKER_STATE, 0, &command);
+    }
+    if (request->stopping && !stays) {
+        elector_stop(&e, b->id);
+        c->stop_due |= e.is_partial;
+    } else {
+        elector_unfence(&e, b->id);
+        if (request->n_ends > 0 && !e.is_partial) {
+            elector_drop_outdated(&e);
+        }
+        c->election_due |= e.is_partial;
+    }
+    controller_add_changes(c, d, &e);
     return DECIDE_DONE;
 }

@@ -107,7 +107,7 @@ enum decide_result decide_remove_broker(struct controller *c, const void *in, st
     const struct command_remove_broker command = { .id = b->id, .epoch = b->epoch };
     controller_elector(c, d, &e);
     e.lost = true; /* no election waits for it any more */
-    elector_restart(&e, b->id, false, false);
+    elector_restart(&e, b->id, false);
     controller_add_changes(c, d, &e);
     decision_add(d, COMMAND_REMOVE_BROKER, 0, &command);
     c->election_due = true;

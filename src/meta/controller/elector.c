@@ -26,13 +26,12 @@ void elector_release(struct elector *e)
     free(e->changes);
     free(e->applied);
     free(e->down.ids);
-    free(e->suspect.ids);
     free(e->resting.ids);
     free(e->stall.brokers.ids);
     e->changes = NULL;
     e->applied = NULL;
     e->n = e->cap = e->n_applied = e->applied_cap = 0;
-    e->down = e->suspect = e->resting = e->stall.brokers = (struct elector_brokers){ 0 };
+    e->down = e->resting = e->stall.brokers = (struct elector_brokers){ 0 };
 }
 
 struct command_change_partitions elector_command(const struct elector *e)
@@ -161,18 +160,27 @@ int log_end_compare(const void *a, const void *b)
     return order != 0 ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-/* Returns a replica's log end at its broker's start; NULL if the broker was not restarted. */
-static const struct log_end *find_end(const struct elector *e, const struct plan *plan, int32_t id)
+/* Returns the reports of the broker's current epoch, or NULL. */
+static const struct log_ends *find_ends(const struct elector *e, int32_t id)
 {
     const struct image_broker *b = image_broker(e->image, id);
-    const struct log_end key = { .topic_id = plan->topic->id, .partition = plan->partition };
     for (size_t i = 0; b != NULL && i < e->n_ends; i++) {
-        const struct log_ends *ends = &e->ends[i];
-        if (ends->broker == id && ends->epoch == b->epoch && ends->n > 0) {
-            return bsearch(&key, ends->items, ends->n, sizeof key, log_end_compare);
+        if (e->ends[i].broker == id && e->ends[i].epoch == b->epoch) {
+            return &e->ends[i];
         }
     }
     return NULL;
+}
+
+/* Returns a replica's last report, or NULL. */
+static const struct log_end *find_end(const struct elector *e, const struct plan *plan, int32_t id)
+{
+    const struct log_ends *ends = find_ends(e, id);
+    const struct log_end key = { .topic_id = plan->topic->id, .partition = plan->partition };
+    if (ends == NULL || ends->n == 0) {
+        return NULL;
+    }
+    return bsearch(&key, ends->items, ends->n, sizeof key, log_end_compare);
 }
 
 /* Returns a replica's current log end; NULL if it is unknown, or the partition has had a leader
@@ -182,6 +190,39 @@ static const struct log_end *find_present_end(const struct elector *e, const str
 {
     const struct log_end *end = find_end(e, plan, id);
     return end != NULL && end->leader_epoch == plan->now->leader_epoch ? end : NULL;
+}
+
+/* Returns true if the replica is eligible, and its current process may never have been in the ISR. A
+ * broker epoch is the Raft index of the registration. */
+static bool restarted_while_eligible(const struct elector *e, const struct plan *plan, int32_t id)
+{
+    const struct image_broker *b = image_broker(e->image, id);
+    return has(&plan->elr, id) && b != NULL && b->epoch >= plan->now->elr_since;
+}
+
+/* Returns true if the report is a high watermark that has not moved since. */
+static bool is_final_watermark(const struct plan *plan, const struct log_end *end)
+{
+    return end != NULL && end->led_at > 0 && end->led_at >= plan->now->elr_since;
+}
+
+/* Returns true if a restarted replica that has reported its end has all committed records, even if
+ * the disk of any one replica was rolled back. */
+static bool is_proven_complete(const struct elector *e, const struct plan *plan, int32_t id)
+{
+    int64_t clean_since = find_ends(e, id)->clean_since, offset = find_end(e, plan, id)->offset;
+    if (clean_since > 0 && clean_since < plan->now->elr_since) {
+        return true;
+    }
+    for (unsigned i = 0; i < plan->now->n_replicas; i++) {
+        int32_t other = plan->now->replicas[i];
+        const struct log_end *end = find_end(e, plan, other);
+        if (other != id && end != NULL && end->offset <= offset &&
+            (restarted_while_eligible(e, plan, other) || is_final_watermark(plan, end))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool is_longer_log(const struct log_end *a, const struct log_end *b)
@@ -232,11 +273,10 @@ static void note_stall(struct elector *e, const struct plan *plan)
     s->last = plan->topic;
 }
 
-/* Every eligible replica has all acknowledged records. A restarted one may still have lost them, if
- * its disk lied; so among restarted replicas the longest log wins, once all have reported or the
- * wait has timed out. In an undecided partition only this comparison finds the complete replica,
- * and the timeout applies only if the topic allows unclean elections. */
-static int32_t first_eligible(struct elector *e, const struct plan *plan)
+/* Step 3 of elector.h. The grace period only saves records that were not committed; it replaces a
+ * proof only in an unclean election. In an undecided partition nothing but the comparison of all
+ * logs finds the complete replica. */
+static int32_t first_eligible(struct elector *e, struct plan *plan)
 {
     bool undecided = plan->now->recovery == IMAGE_UNDECIDED;
     const struct log_end *best_end = NULL;
@@ -250,7 +290,7 @@ static int32_t first_eligible(struct elector *e, const struct plan *plan)
         }
         const struct log_end *end =
             undecided ? find_present_end(e, plan, id) : find_end(e, plan, id);
-        if (end == NULL && !undecided) {
+        if (!undecided && (plan->elr.n == 1 || !restarted_while_eligible(e, plan, id))) {
             return id;
         }
         n_reported += end != NULL;
@@ -260,8 +300,16 @@ static int32_t first_eligible(struct elector *e, const struct plan *plan)
         }
     }
     bool complete = n_reported == plan->elr.n && (!undecided || all_have_reported(e->image));
-    if (complete || (e->ends_timed_out && (!undecided || plan->unclean_allowed)) ||
-        (best == NO_LEADER && !undecided)) {
+    int32_t first = plan_first_serving(e, plan, &plan->elr);
+    if (complete || (first == NO_LEADER && !undecided)) {
+        return best;
+    }
+    if (e->ends_timed_out && !undecided && best != NO_LEADER && is_proven_complete(e, plan, best)) {
+        return best;
+    }
+    if (e->ends_timed_out && plan->unclean_allowed) {
+        best = best == NO_LEADER && !undecided ? first : best;
+        plan->recovery = best != NO_LEADER ? IMAGE_RECOVERING : plan->recovery;
         return best;
     }
     e->waits = e->waits || !e->ends_timed_out;
@@ -282,7 +330,7 @@ static void elect_eligible(struct elector *e, struct plan *plan)
         elector_drop(&plan->elr, leader);
         elector_add(&plan->isr, leader);
         /* The others may lack records that the leader has or will acknowledge. */
-        if (undecided || is_large_enough(e, plan)) {
+        if (plan->recovery == IMAGE_RECOVERING || is_large_enough(e, plan)) {
             plan->elr.n = 0;
         }
     }
@@ -420,11 +468,6 @@ void elector_take_down(struct elector *e, int32_t broker)
     elector_put(&e->down, broker);
 }
 
-void elector_suspect(struct elector *e, int32_t broker)
-{
-    elector_put(&e->suspect, broker);
-}
-
 void elector_rest(struct elector *e, int32_t broker)
 {
     elector_put(&e->resting, broker);
@@ -519,19 +562,6 @@ void elector_fence(struct elector *e)
     elector_scan(e, &e->down, depends_on, plan_fence);
 }
 
-/* Returns true if another replica is up that has all acknowledged records. */
-static bool other_replica_is_up(const struct elector *e, const struct plan *plan, int32_t broker)
-{
-    for (unsigned i = 0; i < plan->now->n_replicas; i++) {
-        int32_t id = plan->now->replicas[i];
-        if (id != broker && plan_serves(e, plan, id) && !is_among(&e->suspect, id) &&
-            (has(&plan->isr, id) || has(&plan->elr, id))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Accepts the loss: the most complete of the other replicas, or of an older copy, will lead;
  * without any, the partition starts empty. */
 static void plan_accept_loss(const struct elector *e, struct plan *plan, int32_t broker)
@@ -549,10 +579,9 @@ static void plan_accept_loss(const struct elector *e, struct plan *plan, int32_t
     plan->recovery = IMAGE_UNDECIDED;
 }
 
-/* A replica that may have lost acknowledged records is removed from both sets if the others can do
- * without it; it then fetches and rejoins. One of the last proven replicas stays eligible. So does
- * a damaged replica of an undecided partition: it may still have more than the others, and an
- * operator decides. */
+/* A replica that may have lost acknowledged records is removed from both sets; it then fetches and
+ * rejoins. A damaged replica of an undecided partition stays eligible: it may still have more than
+ * the others, and an operator decides. */
 static void plan_unproven(struct elector *e, struct plan *plan,
                           const struct elector_brokers *broker)
 {
@@ -581,7 +610,7 @@ static bool is_damaged(const struct elector *e, const struct plan *plan)
             bsearch(&key, e->damaged, e->n_damaged, sizeof key, log_end_compare) != NULL);
 }
 
-static void plan_clean(struct elector *e, struct plan *plan, const struct elector_brokers *broker)
+static void plan_restart(struct elector *e, struct plan *plan, const struct elector_brokers *broker)
 {
     plan_register_directory(e, plan);
     if (is_damaged(e, plan)) {
@@ -591,27 +620,44 @@ static void plan_clean(struct elector *e, struct plan *plan, const struct electo
     }
 }
 
-static void plan_unclean(struct elector *e, struct plan *plan, const struct elector_brokers *broker)
-{
-    plan_register_directory(e, plan);
-    if (is_damaged(e, plan) || other_replica_is_up(e, plan, broker->ids[0])) {
-        plan_unproven(e, plan, broker);
-    } else {
-        plan_fence(e, plan, broker);
-    }
-}
-
-void elector_restart(struct elector *e, int32_t broker, bool clean, bool proven)
+void elector_restart(struct elector *e, int32_t broker, bool proven)
 {
     struct elector_brokers one = { .ids = &broker, .n = 1 };
     elector_take_down(e, broker);
     elector_filter *concerns = elector_reassigns_directories(e) ? has_replica_on : depends_on;
     check(e->limit == 0); /* rule 3: all changes are in the entry that registers the broker */
     if (proven) {
-        elector_scan(e, &one, concerns, clean ? plan_clean : plan_unclean);
+        elector_scan(e, &one, concerns, plan_restart);
     } else {
         elector_scan(e, &one, concerns, plan_unproven);
     }
+}
+
+static bool is_led_with_eligible(const struct image_partition *p,
+                                 const struct elector_brokers *brokers)
+{
+    (void)brokers;
+    return p->leader != NO_LEADER && p->n_elr > 0;
+}
+
+static void plan_drop_outdated(struct elector *e, struct plan *plan,
+                               const struct elector_brokers *brokers)
+{
+    const struct log_end *committed = find_end(e, plan, plan->leader);
+    (void)brokers;
+    for (unsigned i = 0; i < plan->now->n_elr && is_final_watermark(plan, committed); i++) {
+        int32_t id = plan->now->elr[i];
+        const struct log_end *end = find_end(e, plan, id);
+        if (restarted_while_eligible(e, plan, id) && end != NULL &&
+            end->offset < committed->offset) {
+            elector_drop(&plan->elr, id);
+        }
+    }
+}
+
+void elector_drop_outdated(struct elector *e)
+{
+    elector_scan(e, NULL, is_led_with_eligible, plan_drop_outdated);
 }
 
 void elector_damaged(struct elector *e, const struct image_topic *topic, int32_t partition,

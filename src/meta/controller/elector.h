@@ -6,11 +6,15 @@
  *
  *   1. the current leader, if it is in sync and serves
  *   2. the first replica, in order of preference, that is in sync and serves
- *   3. when the in-sync set is empty: an eligible replica that serves. One that was up all the
- *      time leads at once. If all were restarted (a power failure), the election waits a bounded
- *      time for the others, and the longest log wins
+ *   3. when the in-sync set is empty: an eligible replica that serves. A replica whose process has
+ *      run since it left the ISR leads at once. Otherwise the longest log wins, when all eligible
+ *      replicas have reported or, after a grace period, if that log is proven to be complete
  *   4. none; or, if the topic allows it or an operator asks, an unclean election of any serving
  *      replica: the one with the longest log, if the brokers have reported that by then
+ *
+ * A restarted broker may have an older copy of its disk. At most one replica is assumed to, so a log
+ * is proven if it reaches the end that another eligible replica, or the leader, has reported since
+ * the last commit. A clean restart is a proof too. Without a proof the election waits indefinitely.
  *
  * After an unsafe recovery of the metadata, or the loss of an only copy, a partition is undecided
  * (IMAGE_UNDECIDED): the election waits without a limit for all eligible replicas, on whichever
@@ -40,12 +44,13 @@ struct elector_brokers {
     size_t n, cap;
 };
 
-/* The durable end of a log at its broker's start, or while its partition had no leader. */
+/* The durable end of a log as its broker has reported it; from a leader, the high watermark. */
 struct log_end {
     struct uuid topic_id;
     int32_t partition, last_epoch;
     int64_t offset;
     int32_t leader_epoch; /* of the partition, when that was reported */
+    int64_t led_at;       /* Raft index at which a leader's report arrived; 0 for other reports */
 };
 
 /* The log ends that a broker has reported in one broker epoch, sorted by topic and partition. */
@@ -54,6 +59,8 @@ struct log_ends {
     int64_t epoch;
     struct log_end *items;
     size_t n;
+    /* The earlier broker epoch since which all restarts were clean; 0 if none is known. */
+    int64_t clean_since;
 };
 
 int log_end_compare(const void *a, const void *b);
@@ -64,7 +71,7 @@ struct elector_applied {
     uint64_t index;
 };
 
-/* Partitions that stay undecided until certain brokers report, or an operator decides. */
+/* Partitions that stay without a leader until certain brokers report, or an operator decides. */
 struct elector_stall {
     size_t n_partitions, n_topics;
     const struct image_topic *last; /* the last topic that was counted */
@@ -98,26 +105,24 @@ struct elector_cursor {
 struct elector {
     const struct image *image;
     struct arena *arena;
-    struct topic_config defaults; /* for topics without their own settings */
-    int32_t up;                   /* a broker that counts as serving from now on; -1: none */
-    struct elector_brokers down;  /* count as not serving, whatever the image says */
-    /* May be dead: can be elected, but do not justify dropping another replica. */
-    struct elector_brokers suspect;
+    struct topic_config defaults;    /* for topics without their own settings */
+    int32_t up;                      /* a broker that counts as serving from now on; -1: none */
+    struct elector_brokers down;     /* count as not serving, whatever the image says */
     struct elector_brokers resting;  /* lead only if no other replica can */
     struct elector_applied *applied; /* of brokers that report it; others count as up to date */
     size_t n_applied, applied_cap;
-    const struct log_ends *ends; /* of brokers that were restarted */
+    const struct log_ends *ends;
     size_t n_ends;
     const struct log_end *damaged; /* logs of the restarting broker; sorted */
     size_t n_damaged;
     struct elector_directories directories;
-    bool ends_timed_out; /* elections no longer wait for missing reports */
+    bool ends_timed_out; /* the grace period for missing reports is over */
     bool waits;          /* out: an election waits for reports of log ends */
     bool hands_over;     /* out: a move waits for a broker to learn that it no longer leads */
     bool own_moves;      /* new moves are the controller's own, not an operator's */
     bool lost;           /* the restarting broker has lost its directory, or was removed */
     bool accepts_loss;   /* data that only the restarting broker had is given up */
-    struct elector_stall stall; /* out: partitions that stay undecided after the timeout */
+    struct elector_stall stall; /* out: elections that still wait after the grace period */
     /* With a limit, an event ends after so many changes, and is repeated once they are applied. */
     size_t limit;                 /* 0: none */
     bool is_partial;              /* out: it has ended for that reason */
@@ -133,7 +138,6 @@ void elector_release(struct elector *e);
 
 /* Call these before an event, to add what is known about brokers beyond the image. */
 void elector_take_down(struct elector *e, int32_t broker);
-void elector_suspect(struct elector *e, int32_t broker);
 void elector_rest(struct elector *e, int32_t broker);
 void elector_applied(struct elector *e, int32_t broker, uint64_t index);
 
@@ -141,12 +145,13 @@ void elector_applied(struct elector *e, int32_t broker, uint64_t index);
  * other leaders. */
 void elector_fence(struct elector *e);
 
-/* A broker registers a new incarnation. `clean`: the previous one shut down cleanly. `proven`: the
- * broker has all that it ever acknowledged (rule 17), except in the `damaged` logs; where it has
- * not, it is no longer in sync or eligible. A partition with no other complete replica stays
+/* A broker registers a new incarnation. `proven`: its recovery has found nothing missing (rule 17), except in the `damaged` logs; where records may be missing, it is no longer in sync or eligible. A partition with no other complete replica stays
  * without a leader, unless the loss is accepted: then another replica leads, or else this one. With
  * `directories`, replicas in damaged and lost ones are not proven either. */
-void elector_restart(struct elector *e, int32_t broker, bool clean, bool proven);
+void elector_restart(struct elector *e, int32_t broker, bool proven);
+
+/* Restarted replicas whose logs end below their leader's high watermark are no longer eligible. */
+void elector_drop_outdated(struct elector *e);
 
 /* Directories of a serving broker go offline or come back, as `directories` says. Replicas in
  * offline ones are treated as those of a fenced broker. */

@@ -441,6 +441,9 @@ static bool change_partition(struct image *image, const struct command_change_pa
     }
     struct uuid room[IMAGE_REPLICAS_MAX];
     const struct uuid *kept = moved ? kept_directories(image, p, replicas, room) : NULL;
+    if (p->n_elr == 0) {
+        p->elr_since = (int64_t)image->index;
+    }
     image_set_lists(p, replicas, isr, elr, adding, removing);
     if (c->n_directories >= 0 || moved) {
         image_set_directories(p, c->n_directories >= 0 ? c->directories : kept);

@@ -11,6 +11,7 @@
  *     chunk is kept instead: it was charged already, and the next might find no room either. */
 #include "fetcher_internal.h"
 
+#include <chronik/meta/meta.h>
 #include <errno.h>
 #include <chronik/replica/mirrored.h>
 #include <chronik/storage/log_remote.h>
@@ -63,6 +64,28 @@ static bool missed_deletions(struct partition *p, const struct fetch_response_pa
         return false;
     }
     return purged > max_i64(log_end(p->log), p->following.purged_when_empty);
+}
+
+/* The result comes with the metadata. */
+static void fetcher_resigned(void *arg, enum kafka_error error, const void *response)
+{
+    (void)arg, (void)error, (void)response;
+}
+
+/* An eligible replica that has missed tombstones is an older copy. It has to leave the eligible set
+ * before it can be fetched again. */
+static void fetcher_resign(struct partition *p)
+{
+    struct replicas *r = p->replicas;
+    const struct image_broker *self = replicas_self(r);
+    if (self != NULL && p->status.eligible) {
+        const struct meta_report_damage_request request = { .epoch = self->epoch,
+                                                            .topic_id = p->topic->id,
+                                                            .partition = p->index,
+                                                            .leader_epoch = p->leader_epoch };
+        meta_report_damage(r->meta, &request, loop_now_ns(r->loop) + ms_to_ns(BROKEN_MS),
+                           fetcher_resigned, NULL);
+    }
 }
 
 static bool append_fetched(struct partition *p, struct bytes records)
@@ -242,6 +265,7 @@ void fetcher_take_response(struct partition *p, const struct fetch_response_part
         if (!partition_refetch(p, DISCARD_REFETCH,
                                "it has missed tombstones, since it was offline for longer than "
                                "delete.retention.ms")) {
+            fetcher_resign(p);
             fetcher_request_later(p, BROKEN_MS);
         }
     } else if (log_local_start(p->log) > remote_highest_start(p->remote, from->log_start_offset) &&

@@ -413,7 +413,7 @@ static void where_logs_end_decides_after_a_cut(void **state)
     assert_true(does_duty(&t));
     for (int32_t node = 1; node <= 2; node++) {
         const struct meta_broker_state_request request = {
-            .epoch = image_broker(t.image, node)->epoch, .ends = &end_of[node - 1], .n_ends = 1
+            .epoch = apply_register(t.image, node, 1, NULL), .ends = &end_of[node - 1], .n_ends = 1
         };
         t.c.nodes[node - 1].gone = false;
         assert_int_equal(decide_as(&t, node, META_BROKER_STATE, &request), DECIDE_DONE);
@@ -427,29 +427,50 @@ static void where_logs_end_decides_after_a_cut(void **state)
     end(&t);
 }
 
-static void after_the_time_out_no_broker_is_waited_for(void **state)
+static void report_end(struct decide_case *t, int32_t node, int64_t offset)
 {
-    (void)state;
-    struct decide_case t;
-    struct meta_broker_state_request_end end_of = { { { 1 } }, 0, 3, 70 };
-    begin(&t, 2, NULL);
-    apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2 }, 2);
-    t.c.nodes[0].gone = t.c.nodes[1].gone = true;
-    assert_true(does_duty(&t));
-    t.c.nodes[0].gone = false;
-    const struct meta_broker_state_request request = { .epoch = image_broker(t.image, 1)->epoch,
+    struct meta_broker_state_request_end end_of = { { { 1 } }, 0, 0, offset };
+    const struct meta_broker_state_request request = { .epoch = image_broker(t->image, node)->epoch,
                                                        .ends = &end_of,
                                                        .n_ends = 1 };
-    assert_int_equal(decide_as(&t, 1, META_BROKER_STATE, &request), DECIDE_DONE);
-    apply_decision(t.image, &t.d);
-    assert_false(does_duty(&t));
-    assert_true(t.c.election_due);
-    t.c.ends_timed_out = true;
-    assert_true(does_duty(&t));
-    assert_int_equal(partition_of(t.image, "t", 0)->leader, 1);
-    assert_false(t.c.election_due || t.c.ends_timed_out);
-    controller_forget(&t.c);
-    end(&t);
+    assert_int_equal(decide_as(t, node, META_BROKER_STATE, &request), DECIDE_DONE);
+    if (t->d.n > 0) {
+        apply_decision(t->image, &t->d);
+    }
+}
+
+/* The leader's high watermark was 10 while the follower was in sync, which proves nothing later. */
+static void the_high_watermark_decides_about_a_restarted_follower(void **state)
+{
+    (void)state;
+    static const struct {
+        int64_t high_watermark; /* 0: not reported */
+        const char *elr;
+        int32_t successor;
+    } CASES[] = { { 70, "2", 2 }, { 71, "", -1 }, { 0, "2", -1 } };
+    for (size_t i = 0; i < countof(CASES); i++) {
+        struct decide_case t;
+        begin(&t, 2, NULL);
+        apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2 }, 2);
+        report_end(&t, 1, 10);
+        t.c.nodes[1].gone = true;
+        assert_true(does_duty(&t));
+        t.c.nodes[1].gone = false;
+        apply_register(t.image, 2, 1, NULL);
+        if (CASES[i].high_watermark > 0) {
+            report_end(&t, 1, CASES[i].high_watermark);
+        }
+        report_end(&t, 2, 70);
+        assert_elr(partition_of(t.image, "t", 0), CASES[i].elr);
+        t.c.nodes[0].gone = true;
+        assert_true(does_duty(&t));
+        t.c.ends_timed_out = true;
+        does_duty(&t);
+        assert_int_equal(partition_of(t.image, "t", 0)->leader, CASES[i].successor);
+        assert_false(t.c.election_due);
+        controller_forget(&t.c);
+        end(&t);
+    }
 }
 
 static void an_incarnation_ends_when_another_connects(void **state)
@@ -742,7 +763,7 @@ int main(void)
         cmocka_unit_test(an_unclean_election_follows_when_it_is_allowed),
         cmocka_unit_test(preferred_leaders_lead_again_when_it_is_time),
         cmocka_unit_test(where_logs_end_decides_after_a_cut),
-        cmocka_unit_test(after_the_time_out_no_broker_is_waited_for),
+        cmocka_unit_test(the_high_watermark_decides_about_a_restarted_follower),
         cmocka_unit_test(an_incarnation_ends_when_another_connects),
         cmocka_unit_test(a_wiped_voter_is_refused),
         cmocka_unit_test(a_former_voter_registers_with_its_log_directory),

@@ -56,9 +56,9 @@ static void unfence(struct elector_case *t, int32_t broker)
     apply_changes(t);
 }
 
-static void restart(struct elector_case *t, int32_t broker, bool clean, bool proven)
+static void restart(struct elector_case *t, int32_t broker, bool proven)
 {
-    elector_restart(elect_on(t), broker, clean, proven);
+    elector_restart(elect_on(t), broker, proven);
     apply_changes(t);
     apply_register(t->image, broker, 2, NULL);
 }
@@ -202,7 +202,7 @@ static void unclean_elections_need_leave(void **state)
     struct elector_case t;
     begin(&t, 2);
     apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2 }, 2);
-    restart(&t, 2, false, true); /* 1 is up: 2 is in sync no more */
+    restart(&t, 2, false);
     apply_state(t.image, 2, false);
     assert_isr(partition_of(t.image, "t", 0), "1");
     assert_elr(partition_of(t.image, "t", 0), "");
@@ -253,17 +253,17 @@ static void an_unclean_election_prefers_the_longest_log(void **state)
 {
     (void)state;
     struct elector_case t;
-    struct log_end logs[] = { { { { 1 } }, 0, 4, 100, 0 }, { { { 1 } }, 0, 4, 120, 0 } };
+    struct log_end logs[] = { { { { 1 } }, 0, 4, 100, 0, 0 }, { { { 1 } }, 0, 4, 120, 0, 0 } };
     begin(&t, 3);
     apply_topic(t.image, "t", 1, 1, ABC, 3);
-    restart(&t, 2, false, true);
-    restart(&t, 3, false, true);
+    restart(&t, 2, false);
+    restart(&t, 3, false);
     apply_state(t.image, 2, false);
     apply_state(t.image, 3, false);
     fence(&t, 1);
     logs[0].leader_epoch = logs[1].leader_epoch = partition_of(t.image, "t", 0)->leader_epoch;
-    const struct log_ends ends[] = { { 2, image_broker(t.image, 2)->epoch, &logs[0], 1 },
-                                     { 3, image_broker(t.image, 3)->epoch, &logs[1], 1 } };
+    const struct log_ends ends[] = { { 2, image_broker(t.image, 2)->epoch, &logs[0], 1, 0 },
+                                     { 3, image_broker(t.image, 3)->epoch, &logs[1], 1, 0 } };
     elect_on(&t)->ends = ends;
     t.e.n_ends = 2;
     assert_int_equal(elector_elect(&t.e, image_topic(t.image, text_of("t")), 0, ELECT_UNCLEAN),
@@ -280,8 +280,8 @@ static void an_unclean_election_is_over_when_all_replicas_have_followed(void **s
     struct elector_case t;
     begin(&t, 3);
     apply_topic(t.image, "t", 1, 1, ABC, 3);
-    restart(&t, 2, false, true);
-    restart(&t, 3, false, true);
+    restart(&t, 2, false);
+    restart(&t, 3, false);
     apply_state(t.image, 2, false);
     apply_state(t.image, 3, false);
     fence(&t, 1);
@@ -309,7 +309,7 @@ static void a_topic_may_allow_unclean_elections(void **state)
                                                   text_of("unclean.leader.election.enable"),
                                                   text_of("true") } };
     apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2 }, 2);
-    restart(&t, 2, false, true);
+    restart(&t, 2, false);
     apply_one(t.image, COMMAND_CHANGE_CONFIGS, &c);
     apply_state(t.image, 2, false);
     fence(&t, 1);
@@ -326,7 +326,7 @@ static void an_unclean_restart_costs_the_place_when_others_are_up(void **state)
     struct elector_case t;
     begin(&t, 3);
     apply_topic(t.image, "t", 1, 1, ABC, 3);
-    restart(&t, 1, false, true);
+    restart(&t, 1, true);
     const struct image_partition *p = partition_of(t.image, "t", 0);
     assert_isr(p, "2 3");
     assert_elr(p, "");
@@ -340,7 +340,7 @@ static void one_of_the_last_keeps_its_place_with_proof(void **state)
     struct elector_case t;
     begin(&t, 3);
     apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1 }, 1);
-    restart(&t, 1, false, true);
+    restart(&t, 1, true);
     const struct image_partition *p = partition_of(t.image, "t", 0);
     assert_isr(p, "");
     assert_elr(p, "1");
@@ -360,7 +360,7 @@ static void without_proof_there_is_no_leader(void **state)
     struct elector_case t;
     begin(&t, 3);
     apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1 }, 1);
-    restart(&t, 1, false, false);
+    restart(&t, 1, false);
     unfence(&t, 1);
     const struct image_partition *p = partition_of(t.image, "t", 0);
     assert_isr(p, "");
@@ -374,21 +374,19 @@ static void without_proof_there_is_no_leader(void **state)
 static void damage_of_one_log_is_damage_of_one_log(void **state)
 {
     (void)state;
-    for (unsigned clean = 0; clean < 2; clean++) {
-        struct elector_case t;
-        const struct log_end damaged[] = { { .topic_id = { { 1 } }, .partition = 1 },
-                                           { .topic_id = { { 2 } }, .partition = 0 } };
-        begin(&t, 3);
-        apply_topic(t.image, "t", 1, 3, (int32_t[]){ 1 }, 1);
-        elect_on(&t)->damaged = damaged;
-        t.e.n_damaged = countof(damaged);
-        elector_restart(&t.e, 1, clean, true);
-        apply_changes(&t);
-        assert_elr(partition_of(t.image, "t", 0), "1");
-        assert_elr(partition_of(t.image, "t", 1), "");
-        assert_elr(partition_of(t.image, "t", 2), "1");
-        end(&t);
-    }
+    struct elector_case t;
+    const struct log_end damaged[] = { { .topic_id = { { 1 } }, .partition = 1 },
+                                       { .topic_id = { { 2 } }, .partition = 0 } };
+    begin(&t, 3);
+    apply_topic(t.image, "t", 1, 3, (int32_t[]){ 1 }, 1);
+    elect_on(&t)->damaged = damaged;
+    t.e.n_damaged = countof(damaged);
+    elector_restart(&t.e, 1, true);
+    apply_changes(&t);
+    assert_elr(partition_of(t.image, "t", 0), "1");
+    assert_elr(partition_of(t.image, "t", 1), "");
+    assert_elr(partition_of(t.image, "t", 2), "1");
+    end(&t);
 }
 
 static void find_damage(struct elector_case *t, int32_t broker)
@@ -444,13 +442,13 @@ static void a_damaged_replica_that_leads_alone_is_replaced_by_an_eligible_one(vo
     end(&t);
 }
 
-static void a_clean_restart_stays_eligible(void **state)
+static void a_restarted_replica_stays_eligible(void **state)
 {
     (void)state;
     struct elector_case t;
     begin(&t, 2);
     apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2 }, 2);
-    restart(&t, 2, true, true);
+    restart(&t, 2, true);
     const struct image_partition *p = partition_of(t.image, "t", 0);
     assert_isr(p, "1");
     assert_elr(p, "2");
@@ -468,7 +466,7 @@ static void begin_after_a_cut(struct elector_case *t, struct log_ends ends[2])
     assert_elr(partition_of(t->image, "t", 0), "2 3");
     for (int32_t i = 0; i < 2; i++) {
         ends[i].broker = i + 2;
-        ends[i].epoch = image_broker(t->image, i + 2)->epoch;
+        ends[i].epoch = apply_register(t->image, i + 2, 2, NULL);
     }
 }
 
@@ -486,7 +484,7 @@ static void after_a_power_cut_the_longest_log_leads(void **state)
 {
     (void)state;
     struct elector_case t;
-    struct log_end logs[2] = { { { { 1 } }, 0, 4, 100, 0 }, { { { 1 } }, 0, 5, 90, 0 } };
+    struct log_end logs[2] = { { { { 1 } }, 0, 4, 100, 0, 0 }, { { { 1 } }, 0, 5, 90, 0, 0 } };
     struct log_ends ends[2] = { { .items = &logs[0], .n = 1 }, { .items = &logs[1], .n = 1 } };
     begin_after_a_cut(&t, ends);
     unfence_with_ends(&t, 2, ends, 1);
@@ -501,11 +499,11 @@ static void after_a_power_cut_the_longest_log_leads(void **state)
     end(&t);
 }
 
-static void a_recovery_election_does_not_wait_for_ever(void **state)
+static void a_single_report_needs_an_unclean_election(void **state)
 {
     (void)state;
     struct elector_case t;
-    struct log_end log = { { { 1 } }, 0, 4, 100, 0 };
+    struct log_end log = { { { 1 } }, 0, 4, 100, 0, 0 };
     struct log_ends ends[2] = { { .items = &log, .n = 1 } };
     begin_after_a_cut(&t, ends);
     unfence_with_ends(&t, 2, ends, 1);
@@ -515,21 +513,62 @@ static void a_recovery_election_does_not_wait_for_ever(void **state)
     t.e.ends_timed_out = true;
     elector_elect_leaderless(&t.e);
     apply_changes(&t);
+    assert_int_equal(partition_of(t.image, "t", 0)->leader, -1);
+    assert_int_equal(t.e.stall.n_partitions, 1);
+    elect_on(&t)->ends = ends;
+    t.e.n_ends = 1;
+    elector_elect(&t.e, image_topic(t.image, text_of("t")), 0, ELECT_UNCLEAN);
+    apply_changes(&t);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 2);
-    assert_elr(partition_of(t.image, "t", 0), "3");
+    assert_int_equal(partition_of(t.image, "t", 0)->recovery, IMAGE_RECOVERING);
+    assert_elr(partition_of(t.image, "t", 0), "");
     end(&t);
 }
 
-/* What was said in an earlier life is nothing: this one was not restarted since. */
+/* A new controller does not have the reports that its predecessor got. */
+static void a_restart_without_a_report_is_no_proof(void **state)
+{
+    (void)state;
+    struct elector_case t;
+    struct log_ends ends[2];
+    begin_after_a_cut(&t, ends);
+    unfence(&t, 2);
+    assert_int_equal(partition_of(t.image, "t", 0)->leader, -1);
+    end(&t);
+}
+
+/* Broker 3 has reported, and has been fenced again. */
+static void a_log_is_proven_by_the_report_of_another_replica(void **state)
+{
+    (void)state;
+    for (int64_t offset = 99; offset <= 101; offset++) {
+        struct elector_case t;
+        struct log_end logs[2] = { { { { 1 } }, 0, 4, offset, 0, 0 },
+                                   { { { 1 } }, 0, 4, 100, 0, 0 } };
+        struct log_ends ends[2] = { { .items = &logs[0], .n = 1 }, { .items = &logs[1], .n = 1 } };
+        begin_after_a_cut(&t, ends);
+        unfence_with_ends(&t, 2, ends, 2);
+        elect_on(&t)->ends = ends;
+        t.e.n_ends = 2;
+        t.e.ends_timed_out = true;
+        elector_elect_leaderless(&t.e);
+        apply_changes(&t);
+        assert_int_equal(partition_of(t.image, "t", 0)->leader, offset < 100 ? -1 : 2);
+        end(&t);
+    }
+}
+
 static void an_eligible_replica_that_was_up_all_the_time_leads_at_once(void **state)
 {
     (void)state;
     struct elector_case t;
-    struct log_end log = { { { 1 } }, 0, 4, 100, 0 };
-    struct log_ends ends[2] = { { .items = &log, .n = 1 } };
-    begin_after_a_cut(&t, ends);
-    ends[0].epoch--;
-    unfence_with_ends(&t, 2, ends, 1);
+    struct log_end at_start = { { { 1 } }, 0, 4, 100, 0, 0 };
+    begin(&t, 2);
+    apply_topic(t.image, "t", 1, 1, ABC, 2);
+    const struct log_ends ends = { 2, image_broker(t.image, 2)->epoch, &at_start, 1, 0 };
+    fence(&t, 2);
+    fence(&t, 1);
+    unfence_with_ends(&t, 2, &ends, 1);
     assert_int_equal(partition_of(t.image, "t", 0)->leader, 2);
     end(&t);
 }
@@ -546,9 +585,9 @@ static void settle_directory(struct elector_case *t, int32_t id)
 /* As after a recovery of the metadata: t-0 is on all three brokers, and 2 had been away. */
 static void begin_undecided(struct elector_case *t, struct log_ends ends[3])
 {
-    static struct log_end logs[] = { { { { 1 } }, 0, 5, 110, 1 },
-                                     { { { 1 } }, 0, 4, 900, 1 },
-                                     { { { 1 } }, 0, 5, 100, 1 } };
+    static struct log_end logs[] = { { { { 1 } }, 0, 5, 110, 1, 0 },
+                                     { { { 1 } }, 0, 4, 900, 1, 0 },
+                                     { { { 1 } }, 0, 5, 100, 1, 0 } };
     struct command_change_partitions_change change = command_change_partitions_change_default;
     begin(t, 3);
     apply_topic(t->image, "t", 1, 1, ABC, 3);
@@ -562,7 +601,7 @@ static void begin_undecided(struct elector_case *t, struct log_ends ends[3])
     assert_int_equal(apply_one(t->image, COMMAND_CHANGE_PARTITIONS, &command).error, KAFKA_NONE);
     for (int32_t i = 0; i < 3; i++) {
         settle_directory(t, i + 1);
-        ends[i] = (struct log_ends){ i + 1, image_broker(t->image, i + 1)->epoch, &logs[i], 1 };
+        ends[i] = (struct log_ends){ i + 1, image_broker(t->image, i + 1)->epoch, &logs[i], 1, 0 };
     }
 }
 
@@ -611,7 +650,7 @@ static void reports_from_before_the_last_leader_do_not_count(void **state)
     (void)state;
     struct elector_case t;
     struct log_ends ends[3];
-    struct log_end old = { { { 1 } }, 0, 5, 110, 0 };
+    struct log_end old = { { { 1 } }, 0, 5, 110, 0, 0 };
     begin_undecided(&t, ends);
     ends[0].items = &old;
     elect_undecided(&t, ends, 3, true);
@@ -665,15 +704,15 @@ static void replicas_of_an_undecided_partition_stay_eligible(void **state)
     struct log_ends ends[3];
     const struct log_end damaged = { .topic_id = { { 1 } }, .partition = 0 };
     begin_undecided(&t, ends);
-    restart(&t, 1, false, true);
-    restart(&t, 2, true, false);
+    restart(&t, 1, true);
+    restart(&t, 2, false);
     elect_on(&t)->damaged = &damaged;
     t.e.n_damaged = 1;
-    elector_restart(&t.e, 3, true, true);
+    elector_restart(&t.e, 3, true);
     apply_changes(&t);
     assert_elr(partition_of(t.image, "t", 0), "1 2 3");
     elect_on(&t)->lost = true;
-    elector_restart(&t.e, 1, false, false);
+    elector_restart(&t.e, 1, false);
     apply_changes(&t);
     assert_elr(partition_of(t.image, "t", 0), "2 3");
     end(&t);
@@ -759,6 +798,8 @@ static void elections_keep_their_promises_whatever_happens(void **state)
     struct elector_case t;
     struct prng prng;
     int32_t epochs[8] = { 0 };
+    struct log_end logs[8];
+    struct log_ends ends[5] = { 0 };
     unsigned leaderless = 0, led = 0;
     begin(&t, 5);
     prng_init(&prng, 9);
@@ -767,14 +808,17 @@ static void elections_keep_their_promises_whatever_happens(void **state)
         int32_t ids[3] = { 1 + i % 5, 1 + (i + 1) % 5, 1 + (i + 3) % 5 };
         snprintf(name, sizeof name, "t%d", i);
         apply_topic(t.image, name, (uint8_t)(i + 1), 1, ids, 3);
+        logs[i] = (struct log_end){ .topic_id = { { (uint8_t)(i + 1) } } };
     }
     for (unsigned round = 0; round < 3000; round++) {
         int32_t broker = (int32_t)(1 + prng_below(&prng, 5));
         bool fenced = image_broker(t.image, broker)->fenced;
         if (prng_percent(&prng, 20)) {
-            restart(&t, broker, prng_percent(&prng, 50), true);
+            restart(&t, broker, true);
         } else if (fenced) {
-            unfence(&t, broker);
+            ends[broker - 1] = (struct log_ends){ broker, image_broker(t.image, broker)->epoch,
+                                                  logs, countof(logs), 0 };
+            unfence_with_ends(&t, broker, ends, countof(ends));
         } else {
             fence(&t, broker);
         }
@@ -822,9 +866,11 @@ int main(void)
         cmocka_unit_test(damage_of_one_log_is_damage_of_one_log),
         cmocka_unit_test(a_damaged_replica_is_replaced_by_an_in_sync_one),
         cmocka_unit_test(a_damaged_replica_that_leads_alone_is_replaced_by_an_eligible_one),
-        cmocka_unit_test(a_clean_restart_stays_eligible),
+        cmocka_unit_test(a_restarted_replica_stays_eligible),
         cmocka_unit_test(after_a_power_cut_the_longest_log_leads),
-        cmocka_unit_test(a_recovery_election_does_not_wait_for_ever),
+        cmocka_unit_test(a_single_report_needs_an_unclean_election),
+        cmocka_unit_test(a_restart_without_a_report_is_no_proof),
+        cmocka_unit_test(a_log_is_proven_by_the_report_of_another_replica),
         cmocka_unit_test(an_eligible_replica_that_was_up_all_the_time_leads_at_once),
         cmocka_unit_test(the_most_complete_replica_leads_an_undecided_partition),
         cmocka_unit_test(reports_from_before_the_last_leader_do_not_count),

@@ -265,16 +265,43 @@ static void status_check_voters(struct status *s)
 
 /* ---- partitions -------------------------------------------------------------------------------*/
 
+/* Names the offline nodes that have an eligible replica of a partition without a leader. */
+static void status_name_awaited(struct status *s, const struct topics *leaderless)
+{
+    struct partition_details **details =
+        topics_read_details(&s->ctl->admin, leaderless, TOPICS_PAGE);
+    const char *before = "; waiting for node ";
+    for (size_t n = 0; n < s->view.n_nodes; n++) {
+        const struct node_view *node = &s->view.nodes[n];
+        bool is_awaited = false;
+        for (size_t i = 0; node->is_offline && i < leaderless->n; i++) {
+            for (int32_t k = 0; k < leaderless->items[i].metadata->n_partitions; k++) {
+                const struct describe_topic_partitions_response_partition *p =
+                    details[i][k].eligible;
+                for (int32_t r = 0; p != NULL && r < p->n_eligible_leader_replicas; r++) {
+                    is_awaited |= p->leader_id < 0 && p->eligible_leader_replicas[r] == node->id;
+                }
+            }
+        }
+        if (is_awaited) {
+            buf_printf(&s->what, "%s%d", before, node->id);
+            before = ", ";
+        }
+    }
+}
+
 static void status_check_leaders(struct status *s)
 {
     enum { CANDIDATES_MAX = 50 };
     int64_t n = 0, n_candidates = 0, all = 0;
     struct buf candidates = { 0 }; /* the partitions in which a replica could lead */
+    struct topics leaderless = { .items = ctl_items(s->ctl, s->view.topics.n, topic) };
     bool may_return = false;
     bool is_past = s->view.controller < 0; /* without a controller, leaders may be stale */
     buf_printf(&s->what, "partitions without a leader");
     for (size_t i = 0; i < s->view.topics.n; i++) {
         const struct topic *topic = &s->view.topics.items[i];
+        int64_t n_before = n;
         for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
             const struct metadata_response_partition *p = &topic->metadata->partitions[k];
             all++;
@@ -289,12 +316,18 @@ static void status_check_leaders(struct status *s)
                 }
             }
         }
+        if (n > n_before) {
+            leaderless.items[leaderless.n++] = *topic;
+        }
     }
     if (n == 0) {
         buf_clear(&s->what);
         buf_printf(&s->what, all > 0 ? "none of %lld partitions%s" : "there are no partitions",
                    (long long)all, is_past ? " when there was a controller" : "");
     } else if (may_return) {
+        if (!is_past) {
+            status_name_awaited(s, &leaderless);
+        }
         buf_printf(&s->next, "start the nodes that are offline: they have the newest records");
     } else {
         buf_printf(

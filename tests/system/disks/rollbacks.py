@@ -1,0 +1,192 @@
+"""Scenarios of histories_test: elections after restarts, with and without a rolled-back disk."""
+
+from __future__ import annotations
+
+import pathlib
+import re
+import shutil
+import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "chaos"))
+
+import wire  # noqa: E402
+from broker import wait_until  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from history_case import ALL, SETTINGS, Case, expect, scenario  # noqa: E402
+from network import Network  # noqa: E402
+
+FIVE = (1, 2, 3, 4, 5)  # a majority remains without both replicas
+WAIT_S = 30
+
+
+def make_pair(case: Case) -> tuple[int, int]:
+    """Creates the topic "pair" on two nodes other than the controller; returns the leader first."""
+    controller = case.cluster.wait_for_controller()
+    leader, follower = [node for node in case.cluster.nodes if node != controller][:2]
+    with case.cluster.connect(controller) as connection:
+        expect(wire.create_topic(connection, "pair", [[leader, follower]] * 2) == 0, "no topic")
+    case.cluster.wait_for_isr("pair", 2)
+    case.written = {"pair": []}
+    case.write("pair")
+    return leader, follower
+
+
+def snapshot(case: Case, node: int) -> None:
+    case.cluster.pause(node)
+    wait_until(case.cluster[node].is_paused, WAIT_S, "the node is paused")
+    shutil.copytree(case.dir("a", node), case.dir("a-other", node))
+    case.cluster.resume(node)
+
+
+def leaders(case: Case) -> set[int]:
+    return {p["leader"] for p in case.cluster.partitions("pair").values()}
+
+
+def kill(case: Case, node: int) -> None:
+    case.cluster[node].kill()
+    wait_until(lambda: all(node not in p["isr"] for p in case.cluster.partitions("pair").values()),
+               WAIT_S, "node %d has left the ISR" % node)
+
+
+def start_unready(case: Case, node: int) -> None:
+    """Does not wait for readiness, which may depend on a node that is down."""
+    case.cluster[node].launch()
+    wait_until(lambda: "serving cluster=" in case.cluster[node].output(), WAIT_S, "the node serves")
+
+
+def expect_no_election(case: Case) -> None:
+    wait_until(lambda: leaders(case) != {-1} or any(
+        "have yet to report" in case.cluster[node].output() for node in case.cluster.running()),
+        WAIT_S, "the grace period ends")
+    expect(leaders(case) == {-1}, "the rolled-back replica leads")
+
+
+def start_older_follower_alone(case: Case, has_raft: bool = True) -> int:
+    """Returns the node that has all records, which is down."""
+    case.start("a", FIVE)
+    leader, follower = make_pair(case)
+    snapshot(case, follower)
+    case.write("pair")
+    kill(case, follower)
+    case.cluster[leader].kill()
+    case.swap("a", follower)
+    if not has_raft:
+        shutil.rmtree(case.dir("a", follower) / "raft")
+    start_unready(case, follower)
+    wait_until(lambda: leader not in leaders(case), WAIT_S, "the leader is fenced")
+    expect_no_election(case)
+    return leader
+
+
+def run_advice(case: Case, pattern: str) -> None:
+    found = wait_until(lambda: re.search("chronikctl (%s)" % pattern, case.ctl("status")), WAIT_S,
+                       "status advises " + pattern, pause=0.2)
+    print(case.ctl(*found[1].split()))
+
+
+def expect_strays(case: Case, topic: str, n_replicas: int, lost: bytes) -> None:
+    case.cluster.wait_for_isr(topic, n_replicas)
+    case.check()
+    wait_until(lambda: case.ctl("stray", "list").split().count(topic) == 2, WAIT_S,
+               "both strays are listed", pause=0.2)
+    run_advice(case, "stray restore " + topic)
+    restored = case.ctl("consume", topic + "-restored", "--until", "latest")
+    expect(restored.count(lost.decode()) >= 2, restored)
+
+
+@scenario
+def rolled_back_replica_waits_for_the_other(case: Case) -> None:
+    leader = start_older_follower_alone(case)
+    controller = case.cluster.wait_for_controller()
+    case.cluster[controller].stop()  # its successor has no reports
+    start_unready(case, controller)
+    expect_no_election(case)
+    case.cluster.start([leader])
+    case.check()
+
+
+@scenario
+def rolled_back_replica_without_raft_waits_for_the_other(case: Case) -> None:
+    leader = start_older_follower_alone(case, has_raft=False)
+    case.cluster.start([leader])
+    case.check()
+
+
+@scenario
+def operator_ends_the_wait_for_an_eligible_replica(case: Case) -> None:
+    leader = start_older_follower_alone(case)
+    status = case.ctl("status")
+    expect("waiting for node %d" % leader in " ".join(status.split()), status)
+    run_advice(case, "partition elect --unclean --yes.*")
+    wait_until(lambda: -1 not in leaders(case), WAIT_S, "the election")
+    case.cluster.start([leader])
+    expect_strays(case, "pair", 2, case.written["pair"].pop())
+
+
+@scenario
+def records_that_two_rolled_back_replicas_lack_become_strays(case: Case) -> None:
+    case.start("am", ALL)
+    snapshot(case, 2)
+    snapshot(case, 3)
+    case.write("t")
+    lost = case.written["t"].pop()
+    case.write("t")  # tells the followers the high watermark
+    case.written["t"].pop()
+    for node in (2, 3):
+        case.cluster.pause(node)
+    case.cluster[1].stop()  # saves the high watermark
+    case.cluster.kill_all()
+    for node in (2, 3):
+        case.swap("a", node)
+    case.cluster.start([2, 3])
+    case.check()
+    case.cluster.start([1])
+    expect_strays(case, "t", 3, lost)
+
+
+@scenario
+def two_of_three_replicas_elect_a_leader_after_a_crash_of_all(case: Case) -> None:
+    case.start("am", ALL)
+    snapshot(case, 2)
+    case.write("t")
+    case.cluster.wait_for_isr("t", 3)
+    case.cluster.kill_all()
+    case.swap("a", 2)
+    case.cluster.start([2, 3])
+    case.check()
+
+
+def expect_successor(case: Case, node: int) -> None:
+    wait_until(lambda: leaders(case) == {node}, WAIT_S, "node %d leads" % node)
+
+
+@scenario
+def cleanly_restarted_replica_leads_alone(case: Case) -> None:
+    case.start("a", FIVE)
+    leader, follower = make_pair(case)
+    case.cluster[follower].stop()
+    kill(case, leader)
+    start_unready(case, follower)
+    expect_successor(case, follower)
+    case.cluster.start([leader])
+    case.check()
+
+
+@scenario
+def restarted_follower_that_reaches_the_high_watermark_stays_eligible(case: Case) -> None:
+    network = case.enter_context(Network(FIVE))
+    case.cluster = Cluster(str(case.work), case.options.binary, FIVE, SETTINGS, network=network)
+    case.callback(case.cluster.kill_all)
+    case.cluster.start()
+    leader, follower = make_pair(case)
+    kill(case, follower)
+    network.isolate([leader], [follower])
+    start_unready(case, follower)
+    for name in ("applied", "reported"):  # the leader's report precedes the second request
+        with case.cluster.connect(leader) as connection:
+            expect(wire.create_topic(connection, name, 1, 1) == 0, "no topic")
+    kill(case, leader)
+    expect_successor(case, follower)
+    network.heal()
+    case.cluster.start([leader])
+    case.check()
