@@ -45,75 +45,6 @@ void strike_rot(struct life *life)
     }
 }
 
-/* An administrator stops a node to copy its directory; and later the node gets that copy back: when
- * it has long been down, and its records are on other nodes. */
-struct disk_image {
-    struct event event;
-    struct life *life;
-    struct node *node;
-    struct drive_copy copy;
-};
-
-static void put_back(struct event *event)
-{
-    struct disk_image *backup = container_of(event, struct disk_image, event);
-    struct node *node = backup->node;
-    if (!backup->life->healed && !watch_can_do_without(backup->life->watch, node)) {
-        event_in(event, 500 * NS_PER_MS);
-        return;
-    }
-    if (!backup->life->healed) {
-        node_kill(node); /* an upgrade may have started it meanwhile */
-        note("%s gets an older copy of its directory", node->machine.name);
-        drive_copy_put_back(&backup->copy, &node->machine.drive);
-        nemesis_note_loss(backup->life, node, 1u << drive_mount_of(backup->copy.items[0].path));
-        node_start(node);
-    }
-    drive_copy_release(&backup->copy);
-    free(backup);
-}
-
-static void go_down_for_good(struct event *event)
-{
-    struct disk_image *backup = container_of(event, struct disk_image, event);
-    node_kill(backup->node);
-    event_init(event, put_back);
-    event_in(event, 2 * NS_PER_S);
-}
-
-static void copy(struct event *event)
-{
-    struct disk_image *backup = container_of(event, struct disk_image, event);
-    if (backup->node->broker != NULL) { /* it is still stopping */
-        event_in(event, 10 * NS_PER_MS);
-        return;
-    }
-    note("the directory of %s is copied", backup->node->machine.name);
-    drive_copy_take(&backup->copy, &backup->node->machine.drive, node_some_dir(backup->node),
-                    "raft");
-    node_start(backup->node);
-    event_init(event, go_down_for_good);
-    event_in(event, between(100, 4000) * NS_PER_MS);
-}
-
-/* Once in a life: while that node catches up, all others are needed. */
-void strike_restore(struct life *life)
-{
-    if (life->restores) {
-        return;
-    }
-    life->restores = true;
-    struct disk_image *backup = mem_zalloc(sizeof *backup);
-    *backup = (struct disk_image){ .life = life, .node = nemesis_node(life) };
-    if (chance(50)) {
-        node_kill(backup->node);
-    } else {
-        node_stop(backup->node);
-    }
-    event_init(&backup->event, copy);
-    event_in(&backup->event, 0);
-}
-
 /* All nodes end, and when they begin again their metadata is gone: once in a life. */
 struct amnesia {
     struct event event;
@@ -227,6 +158,114 @@ static bool may_lose_its_disk(struct life *life, const struct node *node, bool f
     }
     life->lost_vote = for_good && n_voters > 2 ? vote : life->lost_vote;
     return n_voters > 2;
+}
+
+/* A snapshot of a node's directory, which the node gets back later. */
+struct disk_image {
+    struct event event;
+    struct life *life;
+    struct node *node;
+    struct node *absent; /* stays down while the older copy starts; may be NULL */
+    struct drive_copy copy;
+};
+
+static void end_rollback(struct event *event)
+{
+    struct disk_image *backup = container_of(event, struct disk_image, event);
+    if (backup->absent != NULL) {
+        backup->absent->away = false;
+        node_start(backup->absent);
+    }
+    drive_copy_release(&backup->copy);
+    free(backup);
+}
+
+static void put_back(struct disk_image *backup)
+{
+    struct node *node = backup->node;
+    if (!backup->life->healed) {
+        note("%s gets an older copy of its directory", node->machine.name);
+        drive_copy_put_back(&backup->copy, &node->machine.drive);
+        nemesis_note_loss(backup->life, node, 1u << drive_mount_of(backup->copy.items[0].path));
+    }
+    node->away = false;
+    node_start(node);
+    event_init(&backup->event, end_rollback);
+    event_in(&backup->event, between(0, 12000) * NS_PER_MS);
+}
+
+static void wait_for_successors(struct event *event)
+{
+    struct disk_image *backup = container_of(event, struct disk_image, event);
+    if (backup->life->healed || watch_can_do_without(backup->life->watch, backup->node)) {
+        put_back(backup);
+    } else {
+        event_in(event, 500 * NS_PER_MS);
+    }
+}
+
+/* Returns true if none of the node's replicas can commit a record alone. */
+static bool commits_need_others(const struct node *node)
+{
+    if (!node_serves(node)) {
+        return false;
+    }
+    list_each (it, &node->broker->replicas.partitions) {
+        const struct partition *p = container_of(it, struct partition, link);
+        if (topic_config_need(&p->topic->config, p->status.n_replicas, p->status.n_adding) < 2) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void roll_back(struct event *event)
+{
+    struct disk_image *backup = container_of(event, struct disk_image, event);
+    struct node *other = nemesis_node(backup->life);
+    bool is_redundant = commits_need_others(backup->node);
+    if (backup->life->healed) {
+        end_rollback(event);
+        return;
+    }
+    node_kill(backup->node);
+    backup->node->away = true;
+    if (!is_redundant) {
+        event_init(event, wait_for_successors);
+        event_in(event, 2 * NS_PER_S);
+        return;
+    }
+    if (other != backup->node) {
+        node_kill(other);
+        other->away = true;
+        backup->absent = other;
+    }
+    put_back(backup);
+}
+
+/* Once in a life. The snapshot may include raft/ if enough other nodes vote. The kill of another
+ * node leaves the next records and metadata on a bare majority; a restart of the node itself makes
+ * the snapshot's stamp an older one. */
+void strike_restore(struct life *life)
+{
+    struct node *node = nemesis_node(life), *victim = nemesis_node(life);
+    if (life->restores || !node_serves(node)) {
+        return;
+    }
+    life->restores = true;
+    struct disk_image *backup = mem_zalloc(sizeof *backup);
+    *backup = (struct disk_image){ .life = life, .node = node };
+    bool has_raft = chance(70) && may_lose_its_disk(life, node, false);
+    note("the directory of %s is copied %s raft/", node->machine.name,
+         has_raft ? "with" : "without");
+    drive_copy_take(&backup->copy, &node->machine.drive, node_some_dir(node),
+                    has_raft ? "" : "raft");
+    if (chance(70)) {
+        node_kill(victim);
+        nemesis_revive(life, victim);
+    }
+    event_init(&backup->event, roll_back);
+    event_in(&backup->event, between(100, 4000) * NS_PER_MS);
 }
 
 /* A node loses raft/, which was on a drive of its own: it goes on without its vote. */
