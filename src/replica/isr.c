@@ -489,8 +489,13 @@ void isr_consider(struct partition *p)
 static void isr_find_joining(struct replica_scan *scan, struct partition *p)
 {
     (void)scan;
-    if (p->log != NULL) {
-        isr_consider(p);
+    if (p->log == NULL) {
+        return;
+    }
+    isr_consider(p);
+    if (p->role == PARTITION_LEADER && log_damage(p->log) != NULL &&
+        partition_metadata(p) != NULL) {
+        partition_report_damage(p, partition_metadata(p)); /* an eligible replica may be back */
     }
 }
 
