@@ -1,6 +1,7 @@
-/* Leader elections of one partition with min.insync.replicas=2 (docs/develop/durability.md, rules 16
- * and 17). Any replica may crash or be fenced at any time, and the controller may lose its reports.
- * A replica may restart from an older disk while no other replica is still recovering from that.
+/* Leader elections of one partition with min.insync.replicas=2 (docs/develop/durability.md, rules
+ * 16 and 17). Any replica may crash or be fenced at any time, and the controller may lose its
+ * reports. A replica may restart from an older disk while no other replica is still recovering from
+ * that.
  *
  * The metadata is one consistent state, and a report arrives at once. A log is its length: the logs
  * agree below the high watermark, and an older disk has a prefix of the committed records. An older

@@ -192,8 +192,8 @@ static const struct log_end *find_present_end(const struct elector *e, const str
     return end != NULL && end->leader_epoch == plan->now->leader_epoch ? end : NULL;
 }
 
-/* Returns true if the replica is eligible, and its current process may never have been in the ISR. A
- * broker epoch is the Raft index of the registration. */
+/* Returns true if the replica is eligible, and its current process may never have been in the ISR.
+ * A broker epoch is the Raft index of the registration. */
 static bool restarted_while_eligible(const struct elector *e, const struct plan *plan, int32_t id)
 {
     const struct image_broker *b = image_broker(e->image, id);

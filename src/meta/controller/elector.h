@@ -12,9 +12,10 @@
  *   4. none; or, if the topic allows it or an operator asks, an unclean election of any serving
  *      replica: the one with the longest log, if the brokers have reported that by then
  *
- * A restarted broker may have an older copy of its disk. At most one replica is assumed to, so a log
- * is proven if it reaches the end that another eligible replica, or the leader, has reported since
- * the last commit. A clean restart is a proof too. Without a proof the election waits indefinitely.
+ * A restarted broker may have an older copy of its disk. At most one replica is assumed to, so a
+ * log is proven if it reaches the end that another eligible replica, or the leader, has reported
+ * since the last commit. A clean restart is a proof too. Without a proof the election waits
+ * indefinitely.
  *
  * After an unsafe recovery of the metadata, or the loss of an only copy, a partition is undecided
  * (IMAGE_UNDECIDED): the election waits without a limit for all eligible replicas, on whichever
@@ -145,9 +146,11 @@ void elector_applied(struct elector *e, int32_t broker, uint64_t index);
  * other leaders. */
 void elector_fence(struct elector *e);
 
-/* A broker registers a new incarnation. `proven`: its recovery has found nothing missing (rule 17), except in the `damaged` logs; where records may be missing, it is no longer in sync or eligible. A partition with no other complete replica stays
- * without a leader, unless the loss is accepted: then another replica leads, or else this one. With
- * `directories`, replicas in damaged and lost ones are not proven either. */
+/* A broker registers a new incarnation. `proven`: its recovery has found nothing missing (rule 17),
+ * except in the `damaged` logs; where records may be missing, it is no longer in sync or eligible.
+ * A partition with no other complete replica stays without a leader, unless the loss is accepted:
+ * then another replica leads, or else this one. With `directories`, replicas in damaged and lost
+ * ones are not proven either. */
 void elector_restart(struct elector *e, int32_t broker, bool proven);
 
 /* Restarted replicas whose logs end below their leader's high watermark are no longer eligible. */
