@@ -165,17 +165,28 @@ struct disk_image {
     struct event event;
     struct life *life;
     struct node *node;
-    struct node *absent; /* stays down while the older copy starts; may be NULL */
+    struct node *absent; /* is kept down; may be NULL */
     struct drive_copy copy;
 };
 
-static void end_rollback(struct event *event)
+/* Starts the node that was kept down, and kills `node` (NULL: none) in its place. */
+static void keep_down(struct disk_image *backup, struct node *node)
 {
-    struct disk_image *backup = container_of(event, struct disk_image, event);
     if (backup->absent != NULL) {
         backup->absent->away = false;
         node_start(backup->absent);
     }
+    backup->absent = node;
+    if (node != NULL) {
+        node_kill(node);
+        node->away = true;
+    }
+}
+
+static void end_rollback(struct event *event)
+{
+    struct disk_image *backup = container_of(event, struct disk_image, event);
+    keep_down(backup, NULL);
     drive_copy_release(&backup->copy);
     free(backup);
 }
@@ -191,7 +202,9 @@ static void put_back(struct disk_image *backup)
     node->away = false;
     node_start(node);
     event_init(&backup->event, end_rollback);
-    event_in(&backup->event, between(0, 12000) * NS_PER_MS);
+    /* The absent node outlasts an election's grace period, but not a starting voter's wait. */
+    bool has_raft = backup->copy.spared[0] == '\0';
+    event_in(&backup->event, (has_raft ? between(0, 3000) : between(5000, 12000)) * NS_PER_MS);
 }
 
 static void wait_for_successors(struct event *event)
@@ -231,15 +244,15 @@ static void roll_back(struct event *event)
     node_kill(backup->node);
     backup->node->away = true;
     if (!is_redundant) {
+        keep_down(backup, NULL);
         event_init(event, wait_for_successors);
         event_in(event, 2 * NS_PER_S);
         return;
     }
-    if (other != backup->node) {
-        node_kill(other);
-        other->away = true;
-        backup->absent = other;
+    while (other == backup->node || (other == backup->absent && backup->life->plan.n_nodes > 2)) {
+        other = &backup->life->nodes[prng_below(&world->prng, backup->life->plan.n_nodes)];
     }
+    keep_down(backup, other);
     put_back(backup);
 }
 
@@ -255,12 +268,14 @@ void strike_restore(struct life *life)
     life->restores = true;
     struct disk_image *backup = mem_zalloc(sizeof *backup);
     *backup = (struct disk_image){ .life = life, .node = node };
-    bool has_raft = chance(70) && may_lose_its_disk(life, node, false);
+    bool has_raft = chance(50) && may_lose_its_disk(life, node, false);
     note("the directory of %s is copied %s raft/", node->machine.name,
          has_raft ? "with" : "without");
     drive_copy_take(&backup->copy, &node->machine.drive, node_some_dir(node),
                     has_raft ? "" : "raft");
-    if (chance(70)) {
+    if (victim != node) {
+        keep_down(backup, victim);
+    } else if (chance(70)) {
         node_kill(victim);
         nemesis_revive(life, victim);
     }
