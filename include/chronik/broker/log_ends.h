@@ -3,6 +3,7 @@
 #define CHRONIK_BROKER_LOG_ENDS_H
 
 #include <chronik/io/loop.h>
+#include <chronik/io/timer.h>
 #include <chronik/meta/meta.h>
 
 struct broker;
