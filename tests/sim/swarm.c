@@ -106,13 +106,13 @@ static void draw_sizes(struct life_plan *plan)
     plan->fetch_bytes = maybe(70) ? 1u << 20 : (unsigned)between(1000, 20000);
 }
 
-/* A node gets an older copy of its directory. Nothing else goes wrong then: what it has forgotten,
- * the others must have. */
+/* A node gets an older copy of its directory. Otherwise nodes are only killed: what it has
+ * forgotten, the others must have. */
 static void draw_restore(struct life_plan *plan)
 {
     plan->restore_ns = NS_PER_S;
-    plan->chaos_ns = 12 * NS_PER_S;
-    plan->kill_ns = plan->power_ns = plan->stop_ns = plan->pause_ns = plan->partition_ns = 0;
+    plan->chaos_ns = 20 * NS_PER_S;
+    plan->power_ns = plan->stop_ns = plan->pause_ns = plan->partition_ns = 0;
     plan->break_ns = plan->clog_ns = plan->jump_ns = plan->full_ns = plan->move_ns = 0;
     plan->files_ns = plan->drain_ns = 0;
     plan->replace_ms = 0;

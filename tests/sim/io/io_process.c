@@ -59,6 +59,10 @@ static void sink(struct diag *diag, enum diag_level level, enum diag_module modu
     (void)diag;
     note("%s %s [%s] %s", world->running->name, diag_level_name(level), diag_module_name(module),
          message);
+    /* The replica recovers from this, but no life has enough faults to justify it (rule 14). */
+    if (level == DIAG_ERROR && strstr(message, "lacks committed records") != NULL) {
+        world_fail("truncation: %s: %s", world->running->name, message);
+    }
 }
 
 void process_log_init(struct process_log *log, bool json, enum diag_level level)
