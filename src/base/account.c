@@ -20,6 +20,7 @@ static const struct {
 
 void accounts_init(struct accounts *accounts, uint64_t memory_bytes)
 {
+    accounts->memory_bytes = memory_bytes;
     for (unsigned kind = 0; kind < ACCOUNT_KIND_COUNT; kind++) {
         struct account *account = &accounts->of[kind];
         *account = (struct account){ .kind = (enum account_kind)kind,

@@ -391,6 +391,7 @@ void registry_listener_open(struct broker *broker)
         .handler = exchange_begin,
         .arg = broker,
         .max_body = REGISTRY_BODY_MAX,
+        .memory_bytes = budget_bytes(broker_memory_bytes(broker), BUDGET_REGISTRY_HTTP),
         .max_connections = REGISTRY_CONNECTIONS,
         .request_s = REGISTRY_IDLE_S,
         .methods = "GET, HEAD, POST, PUT, DELETE",

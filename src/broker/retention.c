@@ -118,7 +118,8 @@ static void clean(struct timer *timer)
     struct config_layers config = api_config(&broker->api);
     int64_t pause_ms = config_number(&config, SETTING_LOG_CLEANER_BACKOFF_MS);
     /* Each log directory has a cleaner. A smaller key map only means more passes. */
-    int64_t keys_max = (int64_t)(broker_memory_bytes(broker) / 2 / max_u64(broker->stores.n, 1));
+    uint64_t share = budget_bytes(broker_memory_bytes(broker), BUDGET_COMPACTION_KEYS);
+    int64_t keys_max = (int64_t)(share / max_u64(broker->stores.n, 1));
     const struct store_cleaning limits = {
         .keys_bytes =
             min_i64(config_number(&config, SETTING_LOG_CLEANER_DEDUPE_BUFFER_SIZE), keys_max),

@@ -2,8 +2,6 @@
  * so no client can have records sent elsewhere. */
 #include "internal.h"
 
-enum { TIERING_MEMORY_MAX = 128 << 20 }; /* bytes for uploads, and as many for downloads */
-
 static const char *tiering_setting(const struct config_layers *config, enum broker_setting setting,
                                    struct arena *arena)
 {
@@ -80,7 +78,8 @@ int broker_open_bucket(struct broker *broker, uint64_t memory)
         diag_warn(broker->diag, DIAG_BROKER,
                   "records are sent to the bucket unencrypted: use https:// in chronik.remote");
     }
-    remote_storage_use(&broker->replicas, bucket, min_u64(memory / 8, TIERING_MEMORY_MAX),
+    /* Uploads and downloads get half of the share each. */
+    remote_storage_use(&broker->replicas, bucket, budget_bytes(memory, BUDGET_TRANSFERS) / 2,
                        &broker->metrics);
     return 0;
 }

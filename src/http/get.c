@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 enum {
-    HTTPS_S = 10,           /* overall timeout */
+    HTTPS_S = 10,           /* of silence */
     HTTPS_HEAD = 64 * 1024, /* bytes of status line and headers */
     HTTPS_PORT = 443,
     HTTP_PORT = 80,
@@ -136,6 +136,7 @@ static void https_opened(struct stream *stream)
     stream_send(stream, &chain);
     chain_release(&chain);
     buf_release(&request);
+    timer_set_in(&get->deadline, HTTPS_S * NS_PER_S);
 }
 
 static void https_received(struct stream *stream, struct bytes data)
@@ -145,6 +146,8 @@ static void https_received(struct stream *stream, struct bytes data)
     https_check_response(get, false);
     if (get->done == NULL) {
         stream_close(stream);
+    } else {
+        timer_set_in(&get->deadline, HTTPS_S * NS_PER_S);
     }
 }
 
@@ -169,7 +172,7 @@ static void https_closed(struct stream *stream, int error)
 static void https_timed_out(struct timer *timer)
 {
     struct https_request *get = container_of(timer, struct https_request, deadline);
-    https_end(get, TEXT_NULL, "it has not answered within 10 s");
+    https_end(get, TEXT_NULL, "it has sent nothing for 10 s");
     stream_close(get->stream);
 }
 

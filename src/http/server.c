@@ -6,7 +6,8 @@
  * What can go wrong:
  * - A request is invalid: it is refused, and the connection closes. A body that is too large is
  *   read and dropped first, since many clients read nothing before they have sent all of it.
- * - A client is slow: every state that waits for the client has a deadline.
+ * - A client goes silent: every state that waits for the client has a deadline, which starts again
+ *   whenever bytes are received or sent.
  * - There are too many connections, or too many bytes in large messages: the connection that has
  *   been in its state longest is closed, so probes and monitoring are still served. */
 #include <chronik/http/server.h>
@@ -20,10 +21,10 @@
 enum {
     CONNECTIONS_MAX = 64,
     HEAD_MAX = 16 * 1024,  /* bytes of request line and header fields */
-    REQUEST_S = 10,        /* to receive a whole request */
-    READ_S = 60,           /* for the client to read the reply */
+    REQUEST_S = 10,        /* of silence before or within a request */
+    READ_S = 60,           /* in which the client reads nothing of the reply */
     LARGE_MIN = 16 * 1024, /* bytes of a body or of unread replies that count for the next limit */
-    LARGE_MAX = 64 << 20,  /* bytes of all connections; one larger reply is allowed */
+    LARGE_MAX = 64 << 20,  /* http_options.memory_bytes of http_serve() */
 };
 
 enum http_conn_state {
@@ -63,6 +64,7 @@ struct http_conn {
     struct stream *stream;      /* NULL: closed */
     unsigned state;             /* enum http_conn_state */
     struct timer deadline;
+    unsigned silence_s; /* the length of the deadline */
     struct http_parser parser;
     struct http_request request;
     struct buf pipelined; /* bytes that arrived with the request, and follow it */
@@ -84,6 +86,21 @@ static struct http_conn *http_conn_of(const struct http_request *request)
 
 /* ---- states -----------------------------------------------------------------------------------*/
 
+static void http_set_deadline(struct http_conn *c, unsigned silence_s)
+{
+    c->silence_s = silence_s;
+    timer_set_in(&c->deadline, silence_s * NS_PER_S);
+}
+
+/* A refused body of unknown length could go on forever, so it does not extend the deadline. */
+static void http_progressed(struct stream *stream)
+{
+    struct http_conn *c = stream_owner(stream);
+    if (timer_is_set(&c->deadline) && !(c->state == CONN_DISCARDING && c->parser.is_chunked)) {
+        http_set_deadline(c, c->silence_s);
+    }
+}
+
 /* `timeout_s` 0: the state has no deadline. */
 static void http_enter(struct http_conn *c, enum http_conn_state state, unsigned timeout_s)
 {
@@ -93,7 +110,7 @@ static void http_enter(struct http_conn *c, enum http_conn_state state, unsigned
     loop_task_cancel(&c->next);
     timer_cancel(&c->deadline);
     if (timeout_s > 0) {
-        timer_set_in(&c->deadline, timeout_s * NS_PER_S);
+        http_set_deadline(c, timeout_s);
     }
 }
 
@@ -311,7 +328,7 @@ static void http_limit_memory(struct http_conn *grown)
     list_each (it, &server->conns) {
         struct http_conn *c = container_of(it, struct http_conn, link);
         bool waits = c->state != CONN_HANDLING || c->more != NULL;
-        if (bytes > LARGE_MAX && waits && http_large_bytes(c) > 0) {
+        if (bytes > server->options.memory_bytes && waits && http_large_bytes(c) > 0) {
             bytes -= http_large_bytes(c);
             http_give_up(c);
         }
@@ -340,7 +357,7 @@ void http_send_part(struct http_request *request, struct http_reply *part, void 
     if (is_open && stream_queued(c->stream) > NET_HIGH_WATER) {
         c->more = more;
         c->more_arg = arg;
-        timer_set_in(&c->deadline, READ_S * NS_PER_S);
+        http_set_deadline(c, READ_S);
     } else {
         more(arg);
     }
@@ -460,6 +477,7 @@ static void http_dispatch(struct http_conn *c)
 static void http_received(struct stream *stream, struct bytes data)
 {
     struct http_conn *c = stream_owner(stream);
+    http_progressed(stream);
     if (c->state == CONN_DISCARDING) {
         http_discard(c, data.len);
         return;
@@ -547,6 +565,7 @@ static void http_secured(struct stream *stream)
 static const struct stream_handler HTTP_STREAM = {
     .opened = http_secured,
     .data = http_received,
+    .sent = http_progressed,
     .drained = http_drained,
     .half_closed = http_half_closed,
     .closed = http_closed,
@@ -579,7 +598,7 @@ void http_accept(struct http_server *server, struct stream *stream, struct tls *
     http_parser_init(&c->parser, HTTP_REQUEST, HEAD_MAX, server->options.max_body);
     loop_task_init(&c->next, http_parse_pipelined);
     timer_init(&c->deadline, server->loop, http_timed_out);
-    timer_set_in(&c->deadline, server->options.request_s * NS_PER_S);
+    http_set_deadline(c, server->options.request_s);
     list_push_back(&server->conns, &c->link);
     server->n_conns++;
     if (tls != NULL) {
@@ -608,6 +627,7 @@ int http_serve(struct loop *loop, const char *host, uint16_t port, size_t max_bo
     const struct http_options options = { .handler = handler,
                                           .arg = arg,
                                           .max_body = max_body,
+                                          .memory_bytes = LARGE_MAX,
                                           .max_connections = CONNECTIONS_MAX,
                                           .request_s = REQUEST_S,
                                           .methods = "GET, HEAD" };

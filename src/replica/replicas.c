@@ -315,6 +315,7 @@ void replicas_init(struct replicas *r, struct loop *loop, struct diag *diag, int
     list_init(&r->scans);
     list_init(&r->pending);
     response_memory_init(&r->responses, loop);
+    r->memory_bytes = UINT64_MAX;
     loop_task_init(&r->take_roles, replicas_take_roles);
     loop_task_init(&r->loading.task, replicas_load);
     replica_scan_init(&r->configure, r, replica_take_defaults, NULL);

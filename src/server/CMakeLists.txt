@@ -8,6 +8,7 @@ chronik_layer(server
     clients/conn_quota.c
     clients/conn_request.c
     clients/framing.c
+    clients/listings.c
     clients/memory.c
     clients/memory_watch.c
     clients/server.c

@@ -10,6 +10,7 @@
 
 #include "storage/checkpoint/checkpoint.h"
 
+#include <chronik/base/budget.h>
 #include <errno.h>
 
 static const uint64_t CACHE_BYTES = UINT64_C(16) << 20, KEPT_BYTES = UINT64_C(16) << 20;
@@ -110,6 +111,7 @@ static void store_default_to(uint64_t *value, uint64_t otherwise)
 
 static void set_defaults(struct store_config *config)
 {
+    store_default_to(&config->memory_bytes, UINT64_MAX);
     store_default_to(&config->tail_bytes, MIB(64));
     store_default_to(&config->checkpoint_max_ns, 60 * NS_PER_S);
     store_default_to(&config->checkpoint_idle_ns, NS_PER_S);
@@ -211,7 +213,9 @@ struct store *store_open(struct loop *loop, const char *path, const struct store
     list_init(&store->used_logs);
     list_init(&store->cache.segments);
     list_init(&store->loads);
-    store->cache.bytes_max = CACHE_BYTES;
+    uint64_t memory = store->config.memory_bytes;
+    store->cache.bytes_max = min_u64(budget_bytes(memory, BUDGET_INDEXES), CACHE_BYTES);
+    /* A smaller pool would take more memory: freed aligned buffers fragment the heap. */
     store->recycler = recycler_new(KEPT_BYTES);
     slabs_init(&store->slabs, store->recycler, store->config.tail_bytes);
     files_init(&store->files, loop, store->config.open_files_max, &FILES_EVENTS, store);

@@ -181,14 +181,15 @@ void stream_send(struct stream *stream, struct chain *chain)
 }
 
 /* These streams have no kernel whose buffers could grow. */
-void stream_freeze_input(struct stream *stream, bool on)
-{
-    (void)stream, (void)on;
-}
-
-void stream_limit_unsent(struct stream *stream, uint32_t bytes)
+void stream_limit_buffers(struct stream *stream, uint32_t bytes)
 {
     (void)stream, (void)bytes;
+}
+
+bool stream_is_with_thread(const struct stream *stream)
+{
+    (void)stream;
+    return false;
 }
 
 size_t stream_undelivered(const struct stream *stream)

@@ -13,6 +13,7 @@ enum api_flags {
     API_METRICS = 4,         /* advertised only while there is a client metrics subscription */
     API_FIRE_AND_FORGET = 8, /* handled even if the client closes the connection right away */
     API_PRIVATE = 16,        /* advertised only to the programs of this project */
+    API_LISTING = 32, /* the response grows with the cluster, so the request waits for memory */
 };
 
 /* The lists of a request that are split into parts when they are long (src/api/long.c), so that
@@ -31,6 +32,9 @@ struct api_entry {
     struct api_needs needs; /* checked if an authorizer is enabled */
     struct api_parts parts;
 };
+
+/* Returns true if a Metadata request asks for all topics. Only then is it a listing. */
+bool metadata_asks_for_all(const struct request *request);
 
 /* In order of keys. */
 extern const struct api_entry api_table[];

@@ -51,6 +51,7 @@ struct account {
 };
 
 struct accounts {
+    uint64_t memory_bytes; /* chronik.memory.bytes */
     struct account of[ACCOUNT_KIND_COUNT];
 };
 

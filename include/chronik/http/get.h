@@ -14,7 +14,7 @@ typedef void https_done(void *arg, struct text document, const char *problem);
 bool https_url_is_valid(const char *url);
 
 /* Sends one GET. The server's certificate must match the host and be trusted by `tls`, redirects
- * are not followed, and the timeout is ten seconds in all. Unless the request is cancelled, `done`
+ * are not followed, and silence times out after 10 s. Unless the request is cancelled, `done`
  * is called exactly once, never from inside this call. An "http://" URL needs no `tls`. */
 struct https_request *https_get(struct loop *loop, const char *url, struct tls *tls,
                                 size_t max_bytes, https_done *done, void *arg);

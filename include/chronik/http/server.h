@@ -30,8 +30,9 @@ struct http_options {
     http_handler *handler;
     void *arg;
     size_t max_body;
+    uint64_t memory_bytes;    /* for large bodies and unread replies; one reply may be larger */
     unsigned max_connections; /* beyond them, a new one evicts the oldest */
-    unsigned request_s;       /* within which each request must have arrived */
+    unsigned request_s;       /* the longest silence before or within a request */
     const char *methods;      /* for the Allow header */
     /* Optional: rewrites the line of text with which the server itself refuses a request. */
     void (*format_refusal)(struct http_reply *reply);
@@ -43,7 +44,7 @@ struct http_server *http_server_new(struct loop *loop, const struct http_options
 /* Takes an accepted stream. With `tls`, a client that speaks plain HTTP is told to use https. */
 void http_accept(struct http_server *server, struct stream *stream, struct tls *tls);
 
-/* Makes a server with a listener of its own, for 64 connections and requests within 10 s. Returns 0
+/* Makes a server with a listener of its own, for 64 connections and 10 s of silence. Returns 0
  * or -errno. */
 int http_serve(struct loop *loop, const char *host, uint16_t port, size_t max_body,
                http_handler *handler, void *arg, struct http_server **ret_server);

@@ -113,6 +113,10 @@ const struct net_address *stream_peer(const struct stream *stream);
 void stream_pause(struct stream *stream);
 void stream_resume(struct stream *stream);
 
+/* Returns true while a network thread reads or writes the stream. A buffer that `room` has returned
+ * must stay valid meanwhile. */
+bool stream_is_with_thread(const struct stream *stream);
+
 /* Queues bytes: takes over all slices of the chain, which is empty afterwards. */
 void stream_send(struct stream *stream, struct chain *chain);
 
@@ -122,12 +126,10 @@ size_t stream_queued(const struct stream *stream);
 /* Like stream_queued(), plus the bytes that the peer has not acknowledged. Costs a system call. */
 size_t stream_undelivered(const struct stream *stream);
 
-/* Stops the kernel from growing the socket's receive buffer, or allows that again. A control group
- * counts socket buffers as memory of the process. */
-void stream_freeze_input(struct stream *stream, bool on);
-
-/* Limits the output that waits in the kernel and is not on its way yet. 0 lifts the limit. */
-void stream_limit_unsent(struct stream *stream, uint32_t bytes);
+/* Limits the unread input and the unsent output in the kernel to about `bytes` each; 0 lifts the
+ * limit. A control group counts socket buffers as memory of the process. Call again while much
+ * input arrives: the receive buffer approaches the limit in steps. */
+void stream_limit_buffers(struct stream *stream, uint32_t bytes);
 
 /* Closes at once (`closed` follows in a later step), or after the queue has been sent. Both stop
  * reading, and may be called again. A stream that was never started is freed without `closed`. */

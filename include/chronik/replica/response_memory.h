@@ -31,7 +31,7 @@ struct response_memory {
     struct list queue;      /* struct response_claim */
     struct loop_task grant; /* serves the queue */
     struct timer *watch;    /* the server's timer, which is set when a claim waits; or NULL */
-    uint64_t moved_ns;      /* when a claim last got its turn */
+    uint64_t moved_ns;      /* when the queue formed, or a claim last got its turn */
     uint64_t waits_total;
 };
 

@@ -34,6 +34,7 @@ struct log_retired {
 
 struct store_config {
     uint64_t tail_bytes;          /* memory for the tail of all logs; appends wait above it */
+    uint64_t memory_bytes;        /* this store's part of chronik.memory.bytes; 0: no limit */
     uint64_t journal_bytes_max;   /* all chunks together; 0: 512 MiB or an eighth of the disk */
     uint64_t journal_chunk_bytes; /* 0: 16 MiB, smaller on small file systems */
     uint64_t group_bytes_max;     /* one journal write; 0: 2 MiB, or an eighth of a chunk */

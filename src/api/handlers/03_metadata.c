@@ -190,7 +190,7 @@ static const uint8_t *metadata_find_repeats(struct request *request)
     return api_repeats(request, keys, n);
 }
 
-static bool asks_for_all(const struct request *request)
+bool metadata_asks_for_all(const struct request *request)
 {
     const struct metadata_request *in = request->body;
     return in->n_topics < 0 || (in->n_topics == 0 && request->header.api_version == 0);
@@ -208,7 +208,7 @@ static bool metadata_add_partition(struct metadata_state *state)
     state->is_open = from != NULL && state->partition < state->end;
     if (from == NULL) { /* deleted meanwhile */
         out->n_topics--;
-        if (!asks_for_all(request)) {
+        if (!metadata_asks_for_all(request)) {
             metadata_add_unknown(state, state->n_done - 1, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
         }
     } else if (state->is_open) {
@@ -249,7 +249,7 @@ static bool metadata_more(struct request *request)
     if (state->is_open) {
         return metadata_add_partition(state);
     }
-    if (asks_for_all(request)) {
+    if (metadata_asks_for_all(request)) {
         return metadata_more_of_all(state);
     }
     if (state->n_done == in->n_topics) {
@@ -287,7 +287,7 @@ static void metadata_end(struct request *request)
 
 static void metadata_answer(struct metadata_state *state)
 {
-    if (state->repeats == NULL && !asks_for_all(state->request)) {
+    if (state->repeats == NULL && !metadata_asks_for_all(state->request)) {
         state->repeats = metadata_find_repeats(state->request);
     }
     state->awaits_election = false;

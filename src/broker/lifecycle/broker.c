@@ -36,9 +36,6 @@ enum { COMPLAIN_S = 5 };
  * touching a page for the first time costs more than everything else that is done with a record. */
 enum { TAIL_BYTES = 128 * 1024 * 1024 };
 
-/* The default memory for requests in flight. */
-enum { REQUEST_BYTES = 256 * 1024 * 1024 };
-
 void broker_move(struct broker *broker, enum broker_state state)
 {
     state_move(BROKER_STATES, &broker->state, state);
@@ -219,7 +216,7 @@ static void reserve_threads(struct broker *broker)
 uint64_t broker_memory_bytes(const struct broker *broker)
 {
     uint64_t bytes = (uint64_t)broker_setting(broker, SETTING_CHRONIK_MEMORY_BYTES);
-    return bytes != 0 ? bytes : min_u64(process_memory_total() / 4, GIB(4));
+    return bytes != 0 ? bytes : min_u64(process_memory_total() / BUDGET_FACTOR, GIB(4));
 }
 
 static int listen_all(struct broker *broker)
@@ -227,10 +224,11 @@ static int listen_all(struct broker *broker)
     const struct options *options = broker->options;
     struct server_limits limits = { .pipeline_max = 64, .frame_ns = 30 * NS_PER_S };
     limits.frame_bytes_max = (uint64_t)broker_setting(broker, SETTING_SOCKET_REQUEST_MAX_BYTES);
+    uint64_t memory = broker_memory_bytes(broker);
     int64_t request_bytes = broker_setting(broker, SETTING_QUEUED_MAX_REQUEST_BYTES);
-    limits.memory_bytes = request_bytes > 0
-                              ? (uint64_t)request_bytes
-                              : min_u64(broker_memory_bytes(broker) / 2, REQUEST_BYTES);
+    limits.memory_bytes =
+        request_bytes > 0 ? (uint64_t)request_bytes : budget_bytes(memory, BUDGET_REQUESTS);
+    limits.socket_bytes = budget_bytes(memory, BUDGET_SOCKETS);
     limits.connections_max = (unsigned)broker_setting(broker, SETTING_MAX_CONNECTIONS);
     limits.connections_per_ip_max =
         (unsigned)broker_setting(broker, SETTING_MAX_CONNECTIONS_PER_IP);
@@ -301,9 +299,11 @@ static void open_stores(struct broker *broker)
 {
     uint64_t tail = (uint64_t)broker_setting(broker, SETTING_CHRONIK_TAIL_BYTES);
     int64_t reserve = broker_setting(broker, SETTING_CHRONIK_DISK_RESERVE_BYTES);
+    uint64_t memory = broker_memory_bytes(broker);
     const struct store_config config = {
+        .memory_bytes = memory / broker->options->n_data_dirs,
         .tail_bytes = tail != 0 ? tail
-                                : min_u64(broker_memory_bytes(broker) / 2,
+                                : min_u64(budget_bytes(memory, BUDGET_TAILS),
                                           (uint64_t)TAIL_BYTES * broker->options->n_data_dirs),
         .journal_bytes_max = (uint64_t)broker_setting(broker, SETTING_CHRONIK_JOURNAL_BYTES),
         .journal_chunk_bytes =
@@ -315,7 +315,7 @@ static void open_stores(struct broker *broker)
         .without_remote = broker->options->without_remote,
     };
     struct response_memory *responses = &broker->replicas.responses;
-    responses->max = max_u64(broker_memory_bytes(broker) / 4, MIB(1));
+    responses->max = budget_bytes(memory, BUDGET_RESPONSES);
     responses->stores = &broker->stores;
     responses->held_max = config.tail_bytes + responses->max;
     directories_open(broker, &config);
@@ -343,6 +343,7 @@ int broker_start(struct broker *broker, struct loop *loop, struct process_log *l
     metrics_init(&broker->metrics);
     metrics_init(&broker->cluster_metrics);
     replicas_init(&broker->replicas, loop, broker->diag, -1, &options->settings);
+    broker->replicas.memory_bytes = broker_memory_bytes(broker);
     api_init(&broker->api, loop, broker->diag, &options->settings);
     coord_init(&broker->coord, loop, broker->diag, &broker->replicas, &options->settings,
                broker_memory_bytes(broker));

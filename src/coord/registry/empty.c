@@ -46,7 +46,10 @@ struct registry *empty_registry_of(struct coord *coord)
     if (empty == NULL) {
         empty = coord->empty_registry = mem_alloc(sizeof *empty);
         *empty = (struct empty_registry){
-            .log = { .loop = coord->loop, .diag = coord->diag, .ops = &OPS },
+            .log = { .loop = coord->loop,
+                     .diag = coord->diag,
+                     .accounts = &coord->accounts,
+                     .ops = &OPS },
             .coord = coord,
             .want.done = empty_topic_created,
         };

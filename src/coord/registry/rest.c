@@ -5,12 +5,12 @@
 #include "rest.h"
 
 #include <stdarg.h>
+#include <chronik/base/budget.h>
 #include <stdio.h>
 
 enum {
     LANE_REQUESTS_MAX = 1000,
     LANE_READS_MAX = 100000,
-    LANE_BYTES_MAX = 64 << 20,
     LANE_WAIT_MS = 2500, /* half of a call's time-out: nothing starts after its sender gave up */
     REST_STEP_UNITS = 5, /* for loop_spend() */
     REST_UNIT_BYTES = 64,
@@ -304,8 +304,9 @@ void registry_serve(struct registry *registry, const struct registry_authorizer 
 
     enum lane_kind kind = rest->in != NULL ? rest_route(rest) : rest_verify_lane(rest);
     struct lane *lane = rest->lane = &registry->lanes[kind];
+    uint64_t memory = budget_bytes(registry->log->accounts->memory_bytes, BUDGET_REGISTRY_QUEUES);
     if (lane->n >= (kind == LANE_READ ? LANE_READS_MAX : LANE_REQUESTS_MAX) ||
-        lane->bytes >= LANE_BYTES_MAX) {
+        lane->bytes >= memory / LANES) {
         rest_fail(rest, REST_BUSY, "%zu requests are waiting: try again later", lane->n);
     }
     if (rest->error != REST_OK) {

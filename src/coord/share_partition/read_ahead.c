@@ -10,7 +10,6 @@
 enum {
     AHEAD_DISK_MIN = 256 * 1024,
     AHEAD_READ_MAX = 1024 * 1024,
-    AHEAD_NODE_MAX = 16 * 1024 * 1024, /* of all reads from disk that are kept */
     AHEAD_RECORD_GUESS = 1024,
     AHEAD_BATCHES_PER_UNIT = 8, /* for loop_spend() */
 };
@@ -96,10 +95,11 @@ static void read_ahead_done(struct log_read *read, int error)
     struct share_partition *sp = container_of(read, struct share_partition, ahead.read);
     struct share_manager *manager = sp->manager;
     sp->ahead.reading = false;
-    struct response_memory *memory = &manager->coord->replicas->responses;
-    response_memory_refund(memory, sp->ahead.reserved);
+    struct replicas *replicas = manager->coord->replicas;
+    response_memory_refund(&replicas->responses, sp->ahead.reserved);
     if (read_ahead_parse(sp, error)) {
-        while (manager->read_ahead_bytes > min_u64(AHEAD_NODE_MAX, memory->max)) {
+        while (manager->read_ahead_bytes >
+               budget_bytes(replicas->memory_bytes, BUDGET_READ_AHEAD)) {
             read_ahead_drop(container_of(list_first(&manager->read_aheads), struct share_partition,
                                          ahead.link));
         }

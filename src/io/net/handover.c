@@ -252,6 +252,11 @@ bool handover_receive(struct stream *stream)
     return true;
 }
 
+bool stream_is_with_thread(const struct stream *stream)
+{
+    return stream_is_handed_over(stream);
+}
+
 void handover_resume(struct stream *stream)
 {
     loop_defer(stream->loop, LOOP_ADVANCE, &stream->received->deliver);

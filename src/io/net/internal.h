@@ -52,9 +52,12 @@ struct stream {
     struct loop_task flush;
     struct net_address peer;
     int fd;
-    int error;        /* for `closed` */
-    unsigned state;   /* enum stream_state */
-    uint8_t interest; /* events that are polled for */
+    int error;           /* for `closed` */
+    unsigned state;      /* enum stream_state */
+    uint8_t interest;    /* events that are polled for */
+    uint32_t unsent_max; /* see stream_limit_buffers() */
+    bool is_input_locked;
+    bool is_input_settled; /* locked, and not to be shrunk further */
     bool polled, paused;
     bool peer_ended;    /* noticed while paused */
     bool blocked;       /* the socket buffer is full: wait until writable */

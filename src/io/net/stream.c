@@ -26,7 +26,6 @@
 #include <chronik/base/states.h>
 #include <errno.h>
 #include <linux/sockios.h>
-#include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -355,24 +354,6 @@ size_t stream_undelivered(const struct stream *stream)
     int in_kernel = 0;
     bool is_known = stream->state != STREAM_CLOSED && ioctl(stream->fd, SIOCOUTQ, &in_kernel) == 0;
     return stream_queued(stream) + (is_known ? (size_t)in_kernel : 0);
-}
-
-#ifndef SO_BUF_LOCK
-#define SO_BUF_LOCK 72
-#endif
-
-/* A smaller SO_RCVBUF would drop data within the advertised window, and the peer's retransmissions
- * would back off for minutes. Kernels before Linux 5.15 refuse the option. */
-void stream_freeze_input(struct stream *stream, bool on)
-{
-    enum { RCVBUF_LOCK = 2 };
-    int locks = on ? RCVBUF_LOCK : 0;
-    setsockopt(stream->fd, SOL_SOCKET, SO_BUF_LOCK, &locks, sizeof locks);
-}
-
-void stream_limit_unsent(struct stream *stream, uint32_t bytes)
-{
-    setsockopt(stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 }
 
 void stream_drop_sent(struct stream *stream, size_t len)

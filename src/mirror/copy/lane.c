@@ -12,7 +12,6 @@
 #include <errno.h>
 
 enum {
-    RESPONSES_MAX = 64 << 20, /* bytes of records that the lanes of a node ask for at a time */
     RESPONSE_BYTES = 8 << 20,
     PACED_BYTES_MIN = 256 << 10,
     RESPONSE_BYTES_MIN = 16 << 10,
@@ -271,7 +270,8 @@ static uint64_t lane_max_bytes(const struct lane *lane)
     const struct mirror *m = lane->router->mirror;
     uint64_t rate =
         min_u64(lane_rate(m->throttled_rate), lane_rate(mirrors_throttled_rate(m->all)));
-    uint64_t share = min_u64(rate / 4, RESPONSES_MAX) / m->all->copiers->n_lanes;
+    uint64_t memory = budget_bytes(m->all->replicas->memory_bytes, BUDGET_MIRRORS);
+    uint64_t share = min_u64(rate / 4, memory) / m->all->copiers->n_lanes;
     if (lane->kind == LANE_SLOW) {
         share = min_u64(share, lane_paced_bytes(lane));
     }

@@ -106,6 +106,9 @@ void response_claim_wait(struct response_claim *claim, struct loop_task *wake)
     if (list_empty(&claim->link)) {
         claim->since_ns = loop_now_ns(memory->loop);
         memory->waits_total++;
+        if (list_empty(&memory->queue)) {
+            memory->moved_ns = claim->since_ns;
+        }
         if (claim->missed_turn) {
             list_push_front(&memory->queue, &claim->link);
         } else {

@@ -57,10 +57,19 @@ static void feed_dismantle(struct loop_task *task)
     feed_free_entries(feed, feed_partitions_max(feed->replicas));
 }
 
+/* A link reports that it has drained only if its queue has been above NET_HIGH_WATER. */
+static void feeds_divide_memory(struct replicas *r, unsigned n_feeds)
+{
+    uint64_t part = budget_bytes(r->memory_bytes, BUDGET_FEEDS) / max_u64(n_feeds, 1);
+    r->n_feeds = n_feeds;
+    r->feed_bytes = max_u64(min_u64(part / 2, FEED_UNSENT_MAX), NET_HIGH_WATER + 1);
+}
+
 struct feed *feed_new(struct replicas *replicas, int32_t follower, bool catches_up,
                       const struct feed_transport *transport, void *link)
 {
     struct feed *feed = mem_zalloc(sizeof *feed);
+    feeds_divide_memory(replicas, replicas->n_feeds + 1);
     feed->replicas = replicas;
     feed->follower = follower;
     feed->catches_up = catches_up;
@@ -91,6 +100,7 @@ void feed_free(struct feed *feed)
     if (feed == NULL) {
         return;
     }
+    feeds_divide_memory(feed->replicas, feed->replicas->n_feeds - 1);
     feed->link = NULL;
     loop_task_cancel(&feed->run);
     timer_cancel(&feed->announce);

@@ -7,11 +7,13 @@
 #include <chronik/io/timer.h>
 #include <chronik/replica/feed.h>
 #include <chronik/replica/throttle.h>
+#include <chronik/io/net.h>
 #include <chronik/wire/api.h>
 
 enum {
     CHUNKS = 16,                  /* in flight, per partition */
     WINDOW_PER_CHUNK = 128 << 10, /* bytes of the window that allow one more */
+    FEED_UNSENT_MAX = 8 << 20,    /* the most unsent bytes, if there is enough memory */
     FEED_FRAME_BYTES = 4 << 20,   /* approximate limit of a frame; a follower may ask for less */
     FEED_ANNOUNCE_MS = 20, /* a moved high watermark without records is sent this much later */
 };

@@ -6,7 +6,6 @@
 #include <errno.h>
 
 enum {
-    QUEUED_BYTES = 8 << 20,         /* unsent bytes at which the feed waits */
     READS = 4,                      /* from disk at a time, of all partitions */
     CATCH_UP_IN_FLIGHT = 512 << 10, /* the smallest window of a feed that catches up */
 };
@@ -180,7 +179,8 @@ static bool is_held(struct feed_entry *entry, const struct partition *p)
     }
     uint64_t window = feed_window_bytes(&feed->window, loop_now_ns(feed->replicas->loop));
     bool enough = feed->catches_up && feed->in_flight >= max_u64(window, CATCH_UP_IN_FLIGHT);
-    if (enough || (feed->n_reads >= READS && entry->offset < log_memory_start(p->log))) {
+    uint64_t reads_max = min_u64(READS, feed->replicas->feed_bytes / MIB(1));
+    if (enough || (feed->n_reads >= reads_max && entry->offset < log_memory_start(p->log))) {
         feed_hold(entry);
         return true;
     }
@@ -272,7 +272,8 @@ void feed_run(struct loop_task *task)
     struct feed *feed = container_of(task, struct feed, run);
     struct feed_writer w;
     writer_init(&w, feed);
-    while (!list_empty(&feed->dirty) && feed->transport->queued(feed->link) < QUEUED_BYTES) {
+    while (!list_empty(&feed->dirty) &&
+           feed->transport->queued(feed->link) < feed->replicas->feed_bytes) {
         feed_serve(&w, container_of(list_first(&feed->dirty), struct feed_entry, dirty));
         if (w.bytes >= feed->frame_bytes) {
             feed_flush(&w);

@@ -69,7 +69,7 @@ void fetcher_request(struct partition *p)
     p->following.streaming = false;
     timer_cancel(&p->following.retry);
     p->following.no_room = false;
-    buf_release(&p->following.refused);
+    fetcher_drop_refused(p);
     list_remove(&p->following.progress);
     if (fetcher == NULL || p->following.truncation != NULL || p->following.discard.op != NULL) {
         return;
@@ -341,7 +341,7 @@ static void fetcher_leave(struct partition *p)
     p->following.fetcher = NULL;
     p->following.streaming = false;
     log_read_backup_cancel(&p->following.backup);
-    buf_release(&p->following.refused);
+    fetcher_drop_refused(p);
     if (fetcher->open) {
         fetcher->forgotten = mem_grow(fetcher->forgotten, &fetcher->cap_forgotten,
                                       fetcher->n_forgotten + 1, sizeof *fetcher->forgotten);

@@ -56,6 +56,9 @@ void fetcher_request_later(struct partition *p, unsigned ms);
 /* Returns the size limit of a fetch: no more than can be appended in one piece. */
 uint64_t fetcher_max_bytes(const struct partition *p);
 
+/* Frees the fetched records that wait for room in the log. */
+void fetcher_drop_refused(struct partition *p);
+
 /* Call after an append. Moves a partition that is far behind to the catch-up stream, and back when
  * it has caught up. */
 void fetcher_choose_stream(struct partition *p, size_t bytes, int64_t records);

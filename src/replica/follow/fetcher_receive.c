@@ -99,7 +99,9 @@ static bool append_fetched(struct partition *p, struct bytes records)
         return true;
     }
     p->following.no_room = error == -EAGAIN || error == -ENOSPC;
-    if (p->following.no_room && p->following.fetcher->kind == FETCHER_CATCH_UP) {
+    if (p->following.no_room && p->following.fetcher->kind == FETCHER_CATCH_UP &&
+        p->replicas->refused_bytes < budget_bytes(p->replicas->memory_bytes, BUDGET_FETCHERS)) {
+        p->replicas->refused_bytes += records.len;
         buf_put(&p->following.refused, records.data, records.len);
     }
     fetcher_request_later(p, REPAIR_MS);
@@ -132,10 +134,18 @@ static bool handle_records(struct partition *p, const struct fetch_response_part
     return append_fetched(p, records);
 }
 
+void fetcher_drop_refused(struct partition *p)
+{
+    check(p->following.refused.len <= p->replicas->refused_bytes);
+    p->replicas->refused_bytes -= p->following.refused.len;
+    buf_release(&p->following.refused);
+}
+
 void fetcher_retry(struct partition *p)
 {
     struct buf refused = p->following.refused;
     int64_t end = log_end(p->log);
+    p->replicas->refused_bytes -= refused.len;
     p->following.refused = (struct buf){ 0 };
     if (refused.len == 0) {
         fetcher_request(p);

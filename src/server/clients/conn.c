@@ -273,18 +273,11 @@ static uint8_t *conn_read_space(struct stream *stream, size_t *ret_len)
 {
     struct conn *conn = stream_owner(stream);
     struct framing *framing = &conn->framing;
-    if (conn->has_input_limit) {
-        conn_limit_input(conn);
-    }
     if ((framing->blob == NULL || framing->len <= SMALL_FRAME) &&
         !server_memory_is_scarce(conn->server)) {
         return NULL;
     }
     if (framing->blob == NULL) {
-        if (conn->n_requests > 0 && server_memory_is_full(conn->server)) {
-            conn_pause(conn, PAUSE_ORDER); /* short frames need no admission */
-            server_watch_memory(conn->server);
-        }
         *ret_len = FRAMING_BUFFER_MIN;
         return NULL;
     }
@@ -306,6 +299,7 @@ static void conn_sent(struct stream *stream)
     if (stream_queued(stream) == 0) {
         response_claim_sub(&conn->client.claim, conn->output.bytes);
         conn->output.bytes = 0;
+        conn_charge_listing(conn, 0);
     }
 }
 
@@ -336,6 +330,7 @@ static void conn_closed(struct stream *stream, int error)
     server_loose_sub(server, conn->stash.cap);
     buf_release(&conn->stash);
     conn_abandon_requests(conn);
+    conn_end_listing(conn, 0);
     response_claim_release(&conn->client.claim);
     loop_task_cancel(&conn->advance);
     timer_cancel(&conn->timer);
@@ -387,11 +382,13 @@ struct conn *conn_new(struct server *server, struct stream *stream, const char *
     list_init(&conn->unauthenticated);
     list_init(&conn->requests);
     list_init(&conn->waiting);
+    list_init(&conn->listing.link);
     response_claim_init(&conn->client.claim, server->responses);
     loop_task_init(&conn->advance, conn_advance);
     timer_init(&conn->timer, server->loop, conn_timed_out);
     list_push_back(&server->conns, &conn->link);
     conn_set_timer(conn);
+    conn_limit_socket(conn);
     stream_start(stream, &CONN_HANDLER, conn);
     return conn;
 }

@@ -15,7 +15,14 @@
 #include <chronik/server/server.h>
 
 /* API keys. */
-enum { PRODUCE = 0, FETCH = 1, API_VERSIONS = 18, SASL_AUTHENTICATE = 36, SHARE_FETCH = 78 };
+enum {
+    PRODUCE = 0,
+    FETCH = 1,
+    METADATA = 3,
+    API_VERSIONS = 18,
+    SASL_AUTHENTICATE = 36,
+    SHARE_FETCH = 78
+};
 
 enum { SMALL_FRAME = 64 * 1024 }; /* bytes: up to this a frame is copied to the request's arena */
 
@@ -55,10 +62,21 @@ struct conn {
     bool is_admitted;    /* the frame has memory for its whole length */
     struct list waiting; /* in the frame's class during PAUSE_MEMORY */
     uint64_t waiting_since_ns;
-    uint64_t probed_ns;   /* by when the client knows that its wait has ended */
-    bool has_input_limit; /* see conn_limit_input() */
-    struct buf stash;     /* input that arrived during a pause */
-    unsigned paused;      /* set of enum conn_pause */
+    uint64_t probed_ns; /* by when the client knows that its wait has ended */
+    struct buf stash;   /* input that arrived during a pause */
+    unsigned paused;    /* set of enum conn_pause */
+
+    struct {
+        uint64_t since_ns; /* when the measurement of an admitted frame's pace began */
+        uint32_t have;     /* framing.have at that time */
+        bool is_slow;      /* the frame belongs to FRAMES_SLOW */
+    } pace;
+
+    struct {
+        struct list link; /* in server->listings.waiting */
+        size_t bytes;     /* unsent */
+        bool is_running, is_building;
+    } listing;
 
     struct list requests; /* in flight, oldest first */
     unsigned n_requests;
@@ -70,8 +88,8 @@ struct conn {
         size_t bytes;         /* the part of client.claim that is queued on the stream */
         size_t undelivered;   /* stream_undelivered() at the last check */
         uint64_t progress_ns; /* when that number last changed */
-        bool is_limited;      /* by stream_limit_unsent() */
     } output;
+    uint64_t socket_limited_ns; /* when stream_limit_buffers() was last called; 0: no limit */
 
     struct timer timer; /* the next deadline, or the end of PAUSE_MUTED */
     uint64_t since_ns;  /* when the connection was accepted */
@@ -103,12 +121,12 @@ enum wrong_protocol {
     WRONG_PROTOCOL_KINDS
 };
 
-enum { FRAME_CLASSES = 4 };
+enum { FRAMES_SLOW, FRAMES_SMALL, FRAMES_MEDIUM, FRAMES_LARGE, FRAMES_HUGE, FRAME_CLASSES };
 
-/* The incomplete frames of one range of lengths. */
+/* The incomplete frames of one range of lengths, or of slow clients. */
 struct frame_class {
     uint64_t admitted_bytes;
-    uint64_t moved_ns;   /* when a waiting frame was last admitted */
+    uint64_t moved_ns;   /* when the queue formed, or a waiting frame was last admitted */
     struct list waiting; /* struct conn */
     unsigned n_stalls;   /* see conn_pass_to_newest() */
 };
@@ -135,6 +153,12 @@ struct server {
     unsigned n_waiting;     /* in all classes */
     struct loop_task admit; /* queued when a waiting frame may fit */
     struct response_memory *responses;
+    struct {
+        struct list waiting; /* struct conn */
+        uint64_t bytes;      /* unsent; `responses` counts them too */
+        uint64_t moved_ns;   /* when the queue formed, or a listing last started */
+        unsigned n_building;
+    } listings;
     struct timer memory_watch;  /* set while connections wait for memory */
     uint64_t memory_checked_ns; /* when that timer last fired */
 
@@ -265,9 +289,13 @@ void conn_grow_frame(struct conn *conn, size_t len);
 /* Makes room for the next read. Returns false if the connection has paused to wait for memory. */
 bool conn_grow_frame_or_wait(struct conn *conn);
 
-/* While many connections wait, limits the receive buffer of the socket, because the
- * kernel would buffer megabytes for each of them. Otherwise lifts that limit. */
-void conn_limit_input(struct conn *conn);
+/* Keeps the kernel's buffers for the socket within an equal part of limits.socket_bytes. Call again
+ * whenever the connection moves enough data to fill them. */
+void conn_limit_socket(struct conn *conn);
+
+/* Takes back the admission of a frame, which moves to FRAMES_SLOW. Returns false if the received
+ * part does not fit into the memory for loose input. */
+bool conn_yield_frame(struct conn *conn);
 
 /* Returns the class of the connection's incomplete frame. */
 struct frame_class *memory_class_of(const struct conn *conn);
@@ -281,6 +309,17 @@ void conn_pass_to_newest(const struct conn *conn);
 
 /* The callback of server->admit. */
 void server_admit_waiting(struct loop_task *task);
+
+/* ---- listings.c -------------------------------------------------------------------------------*/
+
+/* Returns false if the request has to wait. The connection advances when its turn has come. */
+bool conn_start_listing(struct conn *conn, const struct request *request);
+
+/* Sets the bytes of listings that the connection has not sent yet. */
+void conn_charge_listing(struct conn *conn, size_t bytes);
+
+/* Ends the connection's listing or its wait, and calls conn_charge_listing(). */
+void conn_end_listing(struct conn *conn, size_t bytes);
 
 /* ---- memory_watch.c ---------------------------------------------------------------------------*/
 

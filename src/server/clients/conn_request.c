@@ -17,9 +17,6 @@
 /* Bytes of arena memory above which a job does the work instead of the loop. */
 enum { DECODED_ON_LOOP = 64 * 1024, ENCODED_ON_LOOP = 256 * 1024 };
 
-/* The bytes of a response that may wait in the kernel while fetches wait for memory. */
-enum { UNSENT_WHILE_CROWDED = 64 * 1024 };
-
 /* Arena blocks that are kept for later requests. AddressSanitizer has to see every free. */
 #ifndef __has_feature
 #define __has_feature(feature) 0
@@ -32,6 +29,18 @@ enum { SPARES_MAX = 1024 };
 
 /* ---- the queue --------------------------------------------------------------------------------*/
 
+static bool request_is_pipelined(const struct request *request)
+{
+    return (request->entry->flags & API_PIPELINED) != 0;
+}
+
+/* A small request takes far more memory than its frame. That counts only for pipelined requests:
+ * a connection runs one other request at most, and idle consumers must not use up the memory. */
+static uint64_t request_memory(const struct request *request)
+{
+    return request->frame_bytes + (request_is_pipelined(request) ? ARENA_SPARE_BYTES : 0);
+}
+
 /* A request lies in its own arena. While a job works on it, the job's completion frees it. */
 static void request_free(struct request *request)
 {
@@ -43,7 +52,7 @@ static void request_free(struct request *request)
     }
     chain_release(&request->encoded);
     request_release_chains(request);
-    server_memory_sub(server, request->frame_bytes);
+    server_memory_sub(server, request_memory(request));
     blob_unref(request->frame);
     arena_release_spare(&arena, &server->spares, SPARES_MAX);
 }
@@ -67,21 +76,23 @@ static void request_held(struct request *request, bool on)
     }
 }
 
-static bool request_is_pipelined(const struct request *request)
-{
-    return (request->entry->flags & API_PIPELINED) != 0;
-}
-
+/* Short frames need no admission, so this limit is what bounds their memory. */
 static unsigned conn_pipeline_max(const struct conn *conn)
 {
-    return login_is_done(&conn->client.login) ? conn->server->limits.pipeline_max : 1;
+    const struct server *server = conn->server;
+    bool is_full = server->counters.memory_bytes >= server->limits.memory_bytes &&
+                   server_memory_is_full(server);
+    return login_is_done(&conn->client.login) && !is_full ? server->limits.pipeline_max : 1;
 }
 
-/* Starts the newest request, or blocks it behind the earlier ones. */
+/* Starts the newest request, or blocks it behind the earlier ones or until there is memory. */
 static void conn_start_request(struct conn *conn, struct request *request)
 {
-    if (list_first(&conn->requests) == &request->link ||
-        (request_is_pipelined(request) && conn->n_exclusive == 0)) {
+    bool is_first = list_first(&conn->requests) == &request->link;
+    if ((request->entry->flags & API_LISTING) != 0 && is_first &&
+        !conn_start_listing(conn, request)) {
+        conn->blocked = request;
+    } else if (is_first || (request_is_pipelined(request) && conn->n_exclusive == 0)) {
         conn->blocked = NULL;
         conn->n_exclusive += request_is_pipelined(request) ? 0 : 1;
         request_work(request, api_handle);
@@ -124,7 +135,7 @@ static struct request *request_new(struct conn *conn, const struct request_heade
     request->principal.name = conn->client.login.user != NULL
                                   ? arena_text(&request->arena, text_of(conn->client.login.user))
                                   : text_of("ANONYMOUS");
-    server_memory_add(conn->server, frame_bytes);
+    server_memory_add(conn->server, request_memory(request));
     return request;
 }
 
@@ -370,18 +381,18 @@ static void conn_charge_output(struct conn *conn, size_t queued)
     check(claim->wake == NULL);
     response_claim_end_turn(claim);
     response_claim_sub(claim, claim->bytes);
-    conn->output.bytes = 0;
-    if (queued <= RESPONSE_SMALL) {
+    conn->output.bytes = queued > RESPONSE_SMALL ? queued : 0;
+    if (conn->listing.is_running) {
+        conn_end_listing(conn, conn->output.bytes);
+    } else if (conn->listing.bytes > conn->output.bytes) {
+        conn_charge_listing(conn, conn->output.bytes);
+    }
+    if (conn->output.bytes == 0) {
         return;
     }
-    conn->output.bytes = queued;
     conn->output.undelivered = 0;
     response_claim_add(claim, queued);
-    bool is_crowded = !list_empty(&claim->memory->queue);
-    if (is_crowded != conn->output.is_limited) {
-        stream_limit_unsent(conn->stream, is_crowded ? UNSENT_WHILE_CROWDED : 0);
-        conn->output.is_limited = is_crowded;
-    }
+    conn_limit_socket(conn);
     if (claim->memory->used > claim->memory->max) {
         server_watch_memory(conn->server);
     }
@@ -398,7 +409,7 @@ bool conn_send_replies(struct conn *conn)
         conn->server->counters.bytes_out += out.len;
         stream_send(conn->stream, &out);
         size_t queued = stream_queued(conn->stream);
-        if (queued > RESPONSE_SMALL || conn->client.claim.bytes > 0) {
+        if (queued > RESPONSE_SMALL || conn->client.claim.bytes > 0 || conn->listing.is_running) {
             conn_charge_output(conn, queued);
         }
     }

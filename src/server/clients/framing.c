@@ -51,9 +51,9 @@ size_t framing_growth(const struct framing *framing, size_t len)
     return min_u64(wanted, framing->len) - framing_capacity(framing);
 }
 
-void framing_grow(struct framing *framing, size_t growth)
+void framing_resize(struct framing *framing, size_t capacity)
 {
-    struct blob *blob = blob_new(framing_capacity(framing) + growth);
+    struct blob *blob = blob_new(capacity);
     if (framing->have > 0) {
         memcpy(blob->data, framing->blob->data, framing->have);
     }

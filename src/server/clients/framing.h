@@ -23,7 +23,7 @@ enum framing_event {
     FRAMING_WHOLE,     /* the input began with a whole frame */
     FRAMING_STARTED,   /* a frame of `len` bytes has begun, and will be collected */
     FRAMING_COMPLETE,  /* it is complete: call framing_finish() */
-    FRAMING_FULL,      /* the buffer cannot take the input: call framing_grow() */
+    FRAMING_FULL,      /* the buffer cannot take the input: call framing_resize() */
     FRAMING_DRAINED,   /* the input is used up */
     FRAMING_TOO_LARGE, /* `len` is above the limit: the stream is unusable */
 };
@@ -34,7 +34,9 @@ enum framing_event framing_next(struct framing *framing, struct bytes *in, uint6
 
 /* Returns the bytes by which the buffer should grow to take `len` more of input. */
 size_t framing_growth(const struct framing *framing, size_t len);
-void framing_grow(struct framing *framing, size_t growth);
+
+/* Replaces the buffer. `capacity` is at least `have`. */
+void framing_resize(struct framing *framing, size_t capacity);
 
 /* Counts `len` bytes that were read straight into the buffer, at `have`. Returns true if they
  * complete the frame. */

@@ -10,32 +10,40 @@
  *
  * Frames wait for admission in one FIFO queue for each size class. Each class may have one admitted
  * frame beyond the limit, so a frame of any size completes, and no class starves another.
- * memory_watch.c closes the connections that hold memory and have stalled. */
+ *
+ * memory_watch.c finds the admitted frames that arrive slowly while other frames wait. Such a frame
+ * becomes loose input again, and queues in a class of its own, which gets a quarter of the memory.
+ * So slow clients wait only for each other. */
 #include "conn.h"
 
 struct frame_class *memory_class_of(const struct conn *conn)
 {
-    static const uint32_t LEN_MAX[FRAME_CLASSES] = { SMALL_FRAME, 512 << 10, 2 << 20, UINT32_MAX };
-    unsigned i = 0;
-    while (conn->framing.len > LEN_MAX[i]) {
-        i++;
-    }
-    return &conn->server->classes[i];
+    uint32_t len = conn->framing.len;
+    return &conn->server->classes[conn->pace.is_slow   ? FRAMES_SLOW
+                                  : len <= SMALL_FRAME ? FRAMES_SMALL
+                                  : len <= KIB(512)    ? FRAMES_MEDIUM
+                                  : len <= MIB(2)      ? FRAMES_LARGE
+                                                       : FRAMES_HUGE];
 }
 
-/* A huge frame counts as half of the memory at most, so that smaller frames run in parallel. */
+/* Huge and slow frames count as half of the memory at most, so that others run in parallel. */
 static bool memory_admits(const struct conn *conn)
 {
     const struct server *server = conn->server;
     const struct frame_class *class = memory_class_of(conn);
-    const struct frame_class *largest = &server->classes[FRAME_CLASSES - 1];
+    const struct frame_class *huge = &server->classes[FRAMES_HUGE];
+    const struct frame_class *slow = &server->classes[FRAMES_SLOW];
     uint64_t limit = server->limits.memory_bytes;
     uint64_t used = server->counters.memory_bytes - server->loose_bytes;
     if (class->admitted_bytes == 0) {
         return !server_memory_is_full(server);
     }
-    if (class != largest && largest->admitted_bytes > limit / 2) {
-        used -= largest->admitted_bytes - limit / 2;
+    if (class == slow && slow->admitted_bytes + conn->framing.len > limit / 4) {
+        return false;
+    }
+    uint64_t lasting = huge->admitted_bytes + slow->admitted_bytes;
+    if (class != huge && lasting > limit / 2) {
+        used -= lasting - limit / 2;
     }
     return used + conn->framing.len <= limit / 4 * 3;
 }
@@ -51,16 +59,52 @@ static void memory_admit(struct conn *conn)
     server->admitted_bytes += framing->len;
     memory_class_of(conn)->admitted_bytes += framing->len;
     server_memory_add(server, framing->len - capacity);
-    framing_grow(framing, framing->len - capacity);
+    framing_resize(framing, framing->len);
+    conn->pace.since_ns = loop_now_ns(server->loop);
+    conn->pace.have = framing->have;
 }
 
-void conn_limit_input(struct conn *conn)
+static void memory_end_admission(struct conn *conn)
 {
+    struct frame_class *class = memory_class_of(conn);
+    size_t len = conn->framing.len;
+    check(framing_capacity(&conn->framing) == len && len <= class->admitted_bytes);
+    conn->is_admitted = false;
+    class->admitted_bytes -= len;
+    conn->server->admitted_bytes -= len;
+    server_memory_sub(conn->server, len);
+}
+
+/* Waiting frames usually fill the quarter for loose input, so slow frames may exceed it. */
+bool conn_yield_frame(struct conn *conn)
+{
+    struct server *server = conn->server;
+    size_t have = conn->framing.have;
+    check(conn->is_admitted && !stream_is_with_thread(conn->stream));
+    if (server->loose_bytes + have > max_u64(server->limits.memory_bytes / 2, MIB(1))) {
+        return false;
+    }
+    conn_pass_to_newest(conn);
+    memory_end_admission(conn);
+    framing_resize(&conn->framing, have);
+    server_loose_add(server, have);
+    conn->pace.is_slow = true;
+    return true;
+}
+
+void conn_limit_socket(struct conn *conn)
+{
+    enum {
+        SOCKET_MIN = 100 << 10,      /* bytes: with less, the admitted frames cannot fill a link */
+        SOCKET_UNLIMITED = 32 << 20, /* bytes: the kernel's own limits are not higher */
+    };
     const struct server *server = conn->server;
-    bool is_crowded = server->n_waiting > server->limits.memory_bytes / MIB(1);
-    if (is_crowded != conn->has_input_limit) {
-        stream_freeze_input(conn->stream, is_crowded);
-        conn->has_input_limit = is_crowded;
+    uint64_t bytes = server->limits.socket_bytes / server->counters.connections_open;
+    uint64_t limited_ns = bytes < SOCKET_UNLIMITED ? loop_now_ns(server->loop) : 0;
+    if (limited_ns != conn->socket_limited_ns) { /* once in a turn */
+        conn->socket_limited_ns = limited_ns;
+        stream_limit_buffers(conn->stream,
+                             limited_ns != 0 ? (uint32_t)max_u64(bytes, SOCKET_MIN) : 0);
     }
 }
 
@@ -144,7 +188,7 @@ static bool memory_try_grow(struct conn *conn, size_t len)
     if (framing_capacity(framing) + growth < framing->len &&
         server->loose_bytes + growth <= server->limits.memory_bytes / 4) {
         server_loose_add(server, growth);
-        framing_grow(framing, growth);
+        framing_resize(framing, framing_capacity(framing) + growth);
         return true;
     }
     if (framing->have + len < min_u64(FRAMING_BUFFER_MIN, framing->len / 8) ||
@@ -158,11 +202,11 @@ static bool memory_try_grow(struct conn *conn, size_t len)
 void conn_grow_frame(struct conn *conn, size_t len)
 {
     struct framing *framing = &conn->framing;
+    conn_limit_socket(conn);
     if (!memory_try_grow(conn, len)) {
         size_t needed = min_u64(max_u64(framing->have + len, FRAMING_BUFFER_MIN), framing->len);
-        size_t growth = needed - framing_capacity(framing);
-        server_loose_add(conn->server, growth);
-        framing_grow(framing, growth);
+        server_loose_add(conn->server, needed - framing_capacity(framing));
+        framing_resize(framing, needed);
     }
 }
 
@@ -173,12 +217,16 @@ bool conn_grow_frame_or_wait(struct conn *conn)
     if (memory_try_grow(conn, 1)) {
         return true;
     }
-    list_push_back(&memory_class_of(conn)->waiting, &conn->waiting);
+    struct frame_class *class = memory_class_of(conn);
     conn->waiting_since_ns = loop_now_ns(server->loop);
+    if (list_empty(&class->waiting)) {
+        class->moved_ns = conn->waiting_since_ns;
+    }
+    list_push_back(&class->waiting, &conn->waiting);
     server->n_waiting++;
     server->counters.memory_waits_total++;
     conn_pause(conn, PAUSE_MEMORY);
-    conn_limit_input(conn);
+    conn_limit_socket(conn);
     server_watch_memory(server);
     return false;
 }
@@ -186,17 +234,13 @@ bool conn_grow_frame_or_wait(struct conn *conn)
 struct blob *conn_finish_frame(struct conn *conn)
 {
     struct server *server = conn->server;
-    size_t capacity = framing_capacity(&conn->framing);
     if (conn->is_admitted) {
-        struct frame_class *class = memory_class_of(conn);
-        check(capacity == conn->framing.len && capacity <= class->admitted_bytes);
-        conn->is_admitted = false;
-        class->admitted_bytes -= capacity;
-        server->admitted_bytes -= capacity;
-        server_memory_sub(server, capacity);
+        memory_end_admission(conn);
+        conn_limit_socket(conn); /* an empty buffer can shrink */
     } else {
-        server_loose_sub(server, capacity);
+        server_loose_sub(server, framing_capacity(&conn->framing));
     }
+    conn->pace.is_slow = false;
     if (!list_empty(&conn->waiting)) {
         memory_end_wait(conn);
         loop_defer(server->loop, LOOP_ADVANCE, &server->admit);

@@ -1,14 +1,20 @@
 /* The check of all connections, once a second while clients wait for memory.
  *
  * It takes back the memory that is not in use: it closes connections that have gone silent in the
- * middle of a frame or of a response, and answers fetches that are parked. It also measures the
- * longest wait, for the log, the metrics and the health check. */
+ * middle of a frame or of a response, makes slow frames yield, and answers fetches that are parked.
+ * It also measures the longest wait, for the log, the metrics and the health check. */
 #include "conn.h"
 
 #include <chronik/api/api.h>
 #include <inttypes.h>
 
-enum { STALL_S = 5, WAIT_LOG_S = 60 };
+enum {
+    SILENT_S = 2,
+    STALL_S = 5,
+    STALL_BYTES = 1024, /* a slow frame that gains less in STALL_S counts as silent */
+    SLOW_S = 30,        /* a frame is slow if its rest would take longer at its current pace */
+    WAIT_LOG_S = 60,
+};
 
 void server_watch_memory(struct server *server)
 {
@@ -35,22 +41,54 @@ static uint64_t conn_output_silence(struct conn *conn, uint64_t now)
     return now - conn->output.progress_ns;
 }
 
+/* Measures the pace of an admitted frame, and makes a slow or silent frame yield to waiting frames.
+ * Returns true if the frame has halted its queue and cannot yield.
+ *
+ * Silence is common on a congested link: if the packet that reopens the TCP window is lost, the
+ * client sends nothing until its next window probe. */
+static bool conn_check_frame(struct conn *conn, uint64_t now)
+{
+    const struct frame_class *class = memory_class_of(conn);
+    const struct framing *framing = &conn->framing;
+    bool is_halted = memory_queue_is_halted(&class->waiting, class->moved_ns, now);
+    uint64_t seconds = (now - conn->pace.since_ns) / NS_PER_S;
+    uint64_t gained = framing->have - conn->pace.have;
+    bool is_needed = !list_empty(&class->waiting);
+    if (stream_is_with_thread(conn->stream) ||
+        (is_needed && now - conn->active_ns >= SILENT_S * NS_PER_S && conn_yield_frame(conn)) ||
+        (conn->paused == 0 && seconds < STALL_S)) {
+        return false;
+    }
+    conn->pace.since_ns = now;
+    conn->pace.have = framing->have;
+    if (conn->paused != 0) {
+        return is_halted && (conn->paused & PAUSE_OUTPUT) != 0 &&
+               conn_output_silence(conn, now) >= STALL_S * NS_PER_S;
+    }
+    if (gained * SLOW_S >= (framing->len - framing->have) * seconds) {
+        return false;
+    }
+    if (conn->pace.is_slow) {
+        return is_halted && gained < STALL_BYTES;
+    }
+    return is_needed && !conn_yield_frame(conn) && is_halted;
+}
+
 /* Returns true if the connection holds memory that is needed, and makes no use of it. */
 static bool conn_has_stalled(struct conn *conn, bool lacks_response_memory, uint64_t now)
 {
     const struct server *server = conn->server;
-    const struct frame_class *class = memory_class_of(conn);
     uint64_t stall_ns = STALL_S * NS_PER_S;
-    if (conn->is_admitted && memory_queue_is_halted(&class->waiting, class->moved_ns, now) &&
-        ((conn->paused == 0 && now - conn->active_ns >= stall_ns) ||
-         ((conn->paused & PAUSE_OUTPUT) != 0 && conn_output_silence(conn, now) >= stall_ns))) {
+    if (conn->is_admitted && conn_check_frame(conn, now)) {
         return true;
     }
     if (conn->output.bytes == 0 || !lacks_response_memory) {
         return false;
     }
     bool is_halted =
-        memory_queue_is_halted(&server->responses->queue, server->responses->moved_ns, now);
+        memory_queue_is_halted(&server->responses->queue, server->responses->moved_ns, now) ||
+        (conn->listing.bytes > 0 &&
+         memory_queue_is_halted(&server->listings.waiting, server->listings.moved_ns, now));
     return conn_output_silence(conn, now) >= (is_halted ? stall_ns : server->limits.frame_ns);
 }
 
@@ -108,7 +146,7 @@ static void conn_close_stalled(struct conn *conn, uint64_t now)
     uint32_t n_suppressed;
     if (diag_allow(&server->stall_limit, now, WAIT_LOG_S * NS_PER_S, &n_suppressed)) {
         diag_warn(server->diag, DIAG_SERVER,
-                  "connection closed: it went silent while it held memory that other clients "
+                  "connection closed: it stalled while it held memory that other clients "
                   "need; check the client and its network peer=%s not_shown=%u",
                   net_format(stream_peer(conn->stream), peer), n_suppressed);
     }
@@ -125,7 +163,9 @@ void server_check_memory(struct timer *timer)
     struct response_memory *responses = server->responses;
     struct memory_wait *waits = server->counters.waits;
     uint64_t now = loop_now_ns(server->loop);
-    bool lacks_response_memory = !list_empty(&responses->queue) || responses->used > responses->max;
+    bool lacks_response_memory = !list_empty(&responses->queue) ||
+                                 responses->used > responses->max ||
+                                 !list_empty(&server->listings.waiting);
     /* After a pause of this process, input may be waiting that has not been read yet. */
     bool is_on_time = now < server->memory_checked_ns + 2 * NS_PER_S;
 
@@ -138,8 +178,10 @@ void server_check_memory(struct timer *timer)
         }
         if (!list_empty(&conn->client.claim.link)) {
             memory_wait_count(&waits[MEMORY_RESPONSES], now - conn->client.claim.since_ns);
+        } else if (!list_empty(&conn->listing.link)) {
+            memory_wait_count(&waits[MEMORY_RESPONSES], now - conn->blocked->received_ns);
         }
-        if (conn_has_stalled(conn, lacks_response_memory, now) && is_on_time) {
+        if (is_on_time && conn_has_stalled(conn, lacks_response_memory, now)) {
             conn_close_stalled(conn, now);
         } else if (conn->n_requests > 0) {
             conn_hurry_fetch(conn, lacks_response_memory);

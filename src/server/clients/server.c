@@ -168,6 +168,7 @@ struct server *server_new(struct loop *loop, struct diag *diag, struct api *api,
         list_init(&server->classes[i].waiting);
     }
     loop_task_init(&server->admit, server_admit_waiting);
+    list_init(&server->listings.waiting);
     server->responses = responses;
     responses->watch = &server->memory_watch;
     map_init(&server->ips);
@@ -208,6 +209,7 @@ void server_free(struct server *server)
     }
     check(list_empty(&server->conns));
     check(server->loose_bytes == 0 && server->admitted_bytes == 0 && server->n_waiting == 0);
+    check(server->listings.bytes == 0 && server->listings.n_building == 0);
     server->responses->watch = NULL;
     loop_task_cancel(&server->admit);
     timer_cancel(&server->memory_watch);

@@ -4,6 +4,7 @@
 #include "../../sim/world/network.h"
 #include "../../sim/world/node.h"
 
+#include <chronik/http/get.h>
 #include <chronik/http/server.h>
 #include <stdio.h>
 
@@ -51,7 +52,8 @@ static void respond_to_held(void)
 struct agent {
     struct stream *stream; /* NULL: closed */
     struct buf in;
-    size_t at; /* in `in`, after the last match */
+    size_t at;    /* in `in`, after the last match */
+    bool is_slow; /* pauses when it is an eighth of LARGE beyond `at` */
 };
 
 static void agent_opened(struct stream *stream)
@@ -63,6 +65,9 @@ static void agent_received(struct stream *stream, struct bytes data)
 {
     struct agent *agent = stream_owner(stream);
     buf_put(&agent->in, data.data, data.len);
+    if (agent->is_slow && agent->in.len > agent->at + LARGE / 8) {
+        stream_pause(stream);
+    }
 }
 
 static void agent_closed(struct stream *stream, int error)
@@ -153,14 +158,62 @@ static void oversized_body_is_read_before_the_close(void)
     check(!agent_got(a, "</b") && a->stream == NULL);
 }
 
-static void trickling_request_times_out(void)
+static void request_times_out_only_on_silence(void)
 {
     struct agent *a = agent_connect(host);
-    unsigned seconds = 0;
-    for (; a->stream != NULL && seconds < 20; seconds++) {
-        agent_send(a, "G");
+    agent_send(a, "GET /");
+    for (unsigned i = 0; i < 5; i++) {
+        pass_seconds(8);
+        check(a->stream != NULL);
+        agent_send(a, "a");
     }
-    check(seconds == 11);
+    agent_send(a, " HTTP/1.1\r\n\r\nGET /");
+    check(agent_got(a, "</aaaaa >"));
+    pass_seconds(11);
+    check(a->stream == NULL);
+}
+
+static void slow_reader_gets_the_whole_reply(void)
+{
+    struct agent *a = agent_connect(host);
+    a->is_slow = true;
+    agent_send(a, "GET /large HTTP/1.1\r\n\r\n");
+    for (unsigned i = 0; i < 4; i++) {
+        pass_seconds(40);
+        check(a->stream != NULL && a->in.len < LARGE);
+        a->at = a->in.len;
+        stream_resume(a->stream);
+    }
+    a->is_slow = false;
+    pass_seconds(20);
+    check(a->in.len > LARGE);
+}
+
+static void part_sent(void *arg)
+{
+    (void)arg;
+}
+
+static void get_ended(void *arg, struct text document, const char *problem)
+{
+    check(document.data == NULL && strstr(problem, "sent nothing") != NULL);
+    *(bool *)arg = true;
+}
+
+static void get_times_out_only_on_silence(void)
+{
+    bool has_ended = false;
+    https_get(host->loop, "http://c1:8080/hold", NULL, 100, get_ended, &has_ended);
+    for (unsigned i = 0; i < 5; i++) {
+        struct http_reply part = { 0 };
+        pass_seconds(8);
+        check(!has_ended && handled.n_held == 1);
+        buf_printf(&part.body, "a");
+        http_send_part(handled.held[0], &part, part_sent, NULL);
+    }
+    pass_seconds(11);
+    check(has_ended);
+    respond_to_held();
 }
 
 static void unread_reply_holds_the_next_request_and_times_out(void)
@@ -228,7 +281,9 @@ int main(void)
         expected_continue_is_sent_once();
         oversized_body_is_read_before_the_close();
     }
-    trickling_request_times_out();
+    request_times_out_only_on_silence();
+    slow_reader_gets_the_whole_reply();
+    get_times_out_only_on_silence();
     unread_reply_holds_the_next_request_and_times_out();
     held_requests_are_bounded_and_outlive_the_server(server);
     broker_serves_its_pages(&node);

@@ -179,6 +179,24 @@ static void so_much_is_on_the_way_and_no_more(void **state)
     end();
 }
 
+static void links_divide_their_share_of_the_memory(void **state)
+{
+    (void)state;
+    begin();
+    fx.nodes[1].replicas.memory_bytes = MIB(64);
+    struct feed *other = feed_new(&fx.nodes[1].replicas, 3, false, &TRANSPORT, &fx);
+    fetch((struct position){ .last_epoch = -1 });
+    unsent = MIB(3);
+    put_records(&fx, 1, 1);
+    run_ms(&fx, 1);
+    assert_int_equal(n_answers, 0);
+    feed_free(other);
+    feed_drained(feed);
+    run_ms(&fx, 1);
+    assert_int_equal(n_answers, 1);
+    end();
+}
+
 static void a_slow_link_is_waited_for(void **state)
 {
     (void)state;
@@ -514,6 +532,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_come_without_being_asked_for_again),
         cmocka_unit_test(so_much_is_on_the_way_and_no_more),
+        cmocka_unit_test(links_divide_their_share_of_the_memory),
         cmocka_unit_test(a_slow_link_is_waited_for),
         cmocka_unit_test(the_high_watermark_comes_without_records_too),
         cmocka_unit_test(followers_of_a_table_go_back_if_all_releases_can),

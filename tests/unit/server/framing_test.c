@@ -13,7 +13,7 @@ static void feed(struct framing *framing, struct bytes in, struct buf *out)
         enum framing_event event = framing_next(framing, &in, LEN_MAX, &frame);
         assert_int_not_equal(event, FRAMING_TOO_LARGE);
         if (event == FRAMING_FULL) {
-            framing_grow(framing, framing_growth(framing, in.len));
+            framing_resize(framing, framing_capacity(framing) + framing_growth(framing, in.len));
         } else if (event == FRAMING_WHOLE) {
             buf_printf(out, "%.*s|", (int)frame.len, (const char *)frame.data);
         } else if (event == FRAMING_COMPLETE) {

@@ -8,7 +8,6 @@
 #include <inttypes.h>
 
 enum {
-    MANIFESTS_MEMORY = 32 << 20, /* bytes; beyond it, idle manifests are dropped sooner */
     MANIFEST_IDLE_TICKS = 600,
     MANIFEST_CROWDED_TICKS = 5,
 };
@@ -200,8 +199,9 @@ const struct manifest *manifest_load_get(struct manifest_load *load, const struc
 void manifest_load_expire(struct manifest_load *load)
 {
     const struct remote_storage *storage = load->rp->storage;
+    uint64_t memory = budget_bytes(storage->replicas->memory_bytes, BUDGET_MANIFESTS);
     uint64_t ticks =
-        storage->manifest_bytes > MANIFESTS_MEMORY ? MANIFEST_CROWDED_TICKS : MANIFEST_IDLE_TICKS;
+        storage->manifest_bytes > memory ? MANIFEST_CROWDED_TICKS : MANIFEST_IDLE_TICKS;
     if (load->manifest != NULL &&
         remote_now(storage) > load->used_ns + ticks * storage->config.tick_ns) {
         manifest_load_set(load, NULL);
