@@ -11,6 +11,9 @@ target_link_libraries(pulse PRIVATE bench_client)
 # The consumer groups of tests/bench/groups.py.
 add_executable(groups fleet.c fleet_consumer.c groups.c)
 target_link_libraries(groups PRIVATE bench_client)
+# The librdkafka clients of tests/bench/overload.
+add_executable(crowd crowd.c)
+target_link_libraries(crowd PRIVATE chronik_base PkgConfig::RDKAFKA)
 add_executable(nullsink nullsink.c)
 target_link_libraries(nullsink PRIVATE bench_client)
 add_executable(diskloop diskloop.c)
