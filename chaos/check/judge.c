@@ -225,7 +225,7 @@ void judge_send(struct judge *judge, unsigned process, unsigned key, int64_t id)
         .offset = -1,
         .floor = judge->keys[key]->known_end,
         .key = key,
-        .process = process & ((1u << 28) - 1),
+        .process = process & ((1u << 27) - 1),
     };
     *table_find(judge, key, id) = (uint32_t)i + 1;
     judge_txn_send(judge, judge->processes[process]);
@@ -267,21 +267,19 @@ struct slot *judge_place(struct judge *judge, struct value *v, int64_t offset)
     if (slot->known && slot->value == index) {
         return slot;
     }
-    bool replaced = (key->allowed & KEY_REPLACED) != 0;
-    if (slot->known && !replaced) {
+    if (slot->known) {
         judge_fault(judge, FAULT_INCONSISTENT, judge->now_ns,
                     "key %" PRId64 " offset %" PRId64 ": %" PRId64 ", and %" PRId64, key->name,
                     offset, judge->values[slot->value].id, v->id);
     }
     /* A replica that begins behind deleted records does not know their producers. */
     bool is_there = v->offset >= 0 && v->offset >= key->deleted;
-    if (is_there && !(key->allowed & KEY_REPEATS) &&
-        (judge->processes[v->process]->promises & PRODUCER_ONCE)) {
+    if (is_there && (judge->processes[v->process]->promises & PRODUCER_ONCE)) {
         judge_fault(judge, FAULT_REPEATED, judge->now_ns,
                     "key %" PRId64 ": %" PRId64 " at offsets %" PRId64 " and %" PRId64, key->name,
                     v->id, v->offset, offset);
     }
-    if (offset <= v->floor && !replaced) {
+    if (offset <= v->floor) {
         judge_fault(judge, FAULT_REORDERED, judge->now_ns,
                     "key %" PRId64 ": %" PRId64 " at offset %" PRId64 ", sent when %" PRId64
                     " was known",
@@ -341,6 +339,49 @@ void judge_unknown(struct judge *judge)
 void judge_delete(struct judge *judge, unsigned key, int64_t offset)
 {
     judge->keys[key]->deleted = max_i64(judge->keys[key]->deleted, offset);
+}
+
+void judge_truncate(struct judge *judge, unsigned k, int64_t offset)
+{
+    struct key *key = judge->keys[k];
+    key->known_end = min_i64(key->known_end, offset - 1);
+    for (size_t p = 0; p < key->n_pages; p++) {
+        struct page *page = key->pages[p];
+        for (int64_t i = max_i64(offset - page->number * PAGE_SLOTS, 0); i < PAGE_SLOTS; i++) {
+            key->n_final -= page->slots[i].final;
+            page->slots[i] = (struct slot){ 0 };
+        }
+    }
+    for (size_t i = 0; i < judge->n_values; i++) {
+        struct value *v = &judge->values[i];
+        if (v->key != k) {
+            continue;
+        }
+        v->floor = min_i64(v->floor, offset - 1);
+        if (v->offset >= offset) {
+            v->offset = -1;
+            judge_excuse(judge, k, v->id);
+        }
+    }
+}
+
+void judge_give_up(struct judge *judge, unsigned key, int64_t first, int64_t end)
+{
+    judge->keys[key]->given_up = first;
+    judge->keys[key]->given_up_end = end;
+}
+
+void judge_excuse(struct judge *judge, unsigned key, int64_t id)
+{
+    struct value *v = judge_value(judge, key, id);
+    if (v == NULL) {
+        return;
+    }
+    v->unordered = 1;
+    if (v->offset < 0) {
+        judge->keys[key]->n_acknowledged -= v->acknowledged;
+        v->acknowledged = 0;
+    }
 }
 
 void judge_broken(struct judge *judge, unsigned process, struct text what, struct text why)

@@ -59,11 +59,8 @@ unsigned judge_group(struct judge *judge, struct text name);
 
 /* What is special about a key. */
 enum {
-    KEY_GAPS = 1,       /* offsets may be missing: records of transactions, compaction */
-    KEY_LOSSY = 2,      /* records may be missing: unclean elections, retention */
-    KEY_REPLACED = 4,   /* and others may be at their offsets: unclean elections */
-    KEY_REPEATS = 8,    /* PRODUCER_ONCE does not hold: a leader lacks a batch that is retried */
-    KEY_UNORDERED = 16, /* nor does PRODUCER_ORDERED */
+    KEY_GAPS = 1,  /* offsets may be missing: records of transactions, compaction */
+    KEY_LOSSY = 2, /* records may be missing: unclean elections, retention */
 };
 void judge_allow(struct judge *judge, unsigned key, unsigned allowed);
 
@@ -117,6 +114,17 @@ void judge_seek(struct judge *judge, unsigned process, unsigned key);
 
 /* A client asks for deletion of what is below `offset`. */
 void judge_delete(struct judge *judge, unsigned key, int64_t offset);
+
+/* An unclean election has dropped the records from `offset` on. What clients were told about these
+ * offsets so far is void. Lower offsets, and all that clients are told later, are checked. */
+void judge_truncate(struct judge *judge, unsigned key, int64_t offset);
+
+/* A repair has removed the offsets [first, end). A key has at most one such range. */
+void judge_give_up(struct judge *judge, unsigned key, int64_t first, int64_t end);
+
+/* The value may be anywhere in its producer's order. If it was acknowledged without an offset, it
+ * may also be missing. */
+void judge_excuse(struct judge *judge, unsigned key, int64_t value);
 
 /* A client gave up, though nothing may make it do that; and one whose end proves nothing. */
 void judge_broken(struct judge *judge, unsigned process, struct text what, struct text why);

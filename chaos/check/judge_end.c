@@ -5,14 +5,13 @@
 
 static bool may_be_gone(const struct key *key, int64_t offset)
 {
-    return (key->allowed & KEY_LOSSY) != 0 || (key->deleted > 0 && offset < key->deleted);
+    return (key->allowed & KEY_LOSSY) != 0 || (key->deleted > 0 && offset < key->deleted) ||
+           (offset >= key->given_up && offset < key->given_up_end);
 }
 
-/* An unclean election may leave nothing to read. */
 static bool is_unread(const struct key *key)
 {
-    return key->final_process < 0 && key->n_acknowledged > 0 && key->known_end >= key->deleted &&
-           (key->allowed & KEY_REPLACED) == 0;
+    return key->final_process < 0 && key->n_acknowledged > 0 && key->known_end >= key->deleted;
 }
 
 /* Values of a producer that promises it come in the order in which they were sent. `newest` has the
@@ -22,7 +21,10 @@ static void check_order(struct judge *judge, const struct key *key, int64_t offs
 {
     const struct value *v = &judge->values[index];
     bool ordered = (judge->processes[v->process]->promises & PRODUCER_ORDERED) != 0;
-    if (ordered && !(key->allowed & KEY_UNORDERED) && index + 1 < newest[v->process]) {
+    if (!ordered || v->unordered) {
+        return;
+    }
+    if (index + 1 < newest[v->process]) {
         judge_fault(judge, FAULT_REORDERED, v->acknowledged_ns,
                     "key %" PRId64 ": %" PRId64 " at offset %" PRId64 " behind %" PRId64
                     ", which its producer sent later",

@@ -27,7 +27,8 @@ struct value {
     int64_t floor;  /* all up to there was acknowledged or read before it was sent */
     uint64_t acknowledged_ns;
     uint32_t key;
-    uint32_t process : 28;
+    uint32_t process : 27;
+    uint32_t unordered : 1;    /* see judge_excuse() */
     uint32_t acknowledged : 1; /* by all */
     uint32_t refused : 1;
     uint32_t read : 1;
@@ -42,7 +43,8 @@ struct key {
     struct page **pages; /* in order of their numbers */
     size_t n_pages, cap_pages;
     int64_t known_end;
-    int64_t deleted;       /* below it records may be gone */
+    int64_t deleted; /* below it records may be gone */
+    int64_t given_up, given_up_end;
     int64_t final_process; /* of the last reading; -1: there is none */
     uint64_t n_acknowledged, n_final;
     judge_name_of *name_of; /* NULL: it is no table */

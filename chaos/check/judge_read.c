@@ -35,7 +35,8 @@ static void follow(struct judge *judge, unsigned process, unsigned k, int64_t of
     const struct key *key = judge->keys[k];
     int64_t last = at->last;
     at->last = offset;
-    if (last < 0 || offset == last + 1 || (offset > last && offset <= key->deleted)) {
+    if (last < 0 || offset == last + 1 || (offset > last && offset <= key->deleted) ||
+        (offset > last && last + 1 >= key->given_up && offset <= key->given_up_end)) {
         return;
     }
     if (offset > last && (key->allowed & KEY_GAPS)) {

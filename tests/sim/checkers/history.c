@@ -41,16 +41,74 @@ unsigned history_add_key(struct history *history, const char *topic, int32_t par
     return history->n_keys++;
 }
 
-void history_allow_loss(struct history *history, unsigned key)
+struct excused_batch *history_find_excused(const struct history_key *key, int64_t base,
+                                           int32_t epoch)
 {
-    history->keys[key].lossy = excused(EXEMPT_CLIENTS_LOSE, true);
-    judge_allow(history->judge, key, KEY_REPLACED | KEY_LOSSY | KEY_REPEATS | KEY_UNORDERED);
+    for (size_t i = 0; i < key->n_excused; i++) {
+        if (key->excused[i].base == base && key->excused[i].epoch == epoch) {
+            return &key->excused[i];
+        }
+    }
+    return NULL;
 }
 
-void history_forget_producers(struct history *history, unsigned key)
+void history_excuse_batch(struct history *history, unsigned k, const struct excused_batch *b)
 {
-    history->keys[key].forgot_producers = true;
-    judge_allow(history->judge, key, KEY_UNORDERED);
+    struct history_key *key = &history->keys[k];
+    struct excused_batch *entry = history_find_excused(key, b->base, b->epoch);
+    if (entry != NULL && entry->is_gone) {
+        return;
+    }
+    if (entry == NULL) {
+        key->excused = mem_grow(key->excused, &key->cap_excused, key->n_excused + 1, sizeof *b);
+        entry = &key->excused[key->n_excused++];
+    }
+    *entry = *b;
+    if (excused_for(b->exemption, b->first_value >= 0,
+                    "offsets %" PRId64 " to %" PRId64 " of %s-%d in epoch %d, of producer %" PRId64,
+                    b->base, b->last, key->topic, key->partition, b->epoch, b->producer)) {
+        for (int64_t i = 0; i <= b->last - b->base; i++) {
+            judge_excuse(history->judge, k, b->first_value + i);
+        }
+    }
+}
+
+/* Returns true if the value was dropped from that offset (-1: from any offset). Clients may still
+ * hear of it there, in a delayed response or from a deposed leader. */
+static bool history_is_gone(const struct history_key *key, int32_t value, int64_t offset)
+{
+    for (size_t i = 0; i < key->n_excused; i++) {
+        const struct excused_batch *b = &key->excused[i];
+        int64_t at = b->base + value - b->first_value;
+        if (b->is_gone && b->first_value >= 0 && at >= b->base && at <= b->last &&
+            (offset < 0 || offset == at)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct loss *history_find_loss(const struct history_key *key, int32_t epoch, int64_t end)
+{
+    for (size_t i = 0; i < key->n_losses; i++) {
+        if (epoch < key->losses[i].epoch && end > key->losses[i].first) {
+            return &key->losses[i];
+        }
+    }
+    return NULL;
+}
+
+bool history_is_undeleted(const struct history_key *key, int64_t offset)
+{
+    for (size_t i = 0; i < key->n_losses; i++) {
+        const struct loss *loss = &key->losses[i];
+        if (excused_for(EXEMPT_CLIENTS_LOSE, offset >= loss->start && offset < loss->deleted,
+                        "deleted offset %" PRId64 " of %s-%d", offset, key->topic,
+                        key->partition)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool history_is_given_up(const struct history_key *key, int64_t first, int64_t end)
@@ -173,7 +231,9 @@ void history_acknowledge(struct history *history, unsigned key, int32_t value, i
     note_number(hash_u64((uint64_t)offset, (uint64_t)value));
     history->n_acknowledged++;
     judge_at(history->judge, world->now_ns);
-    judge_acknowledge(history->judge, key, value, offset);
+    if (!history_is_gone(&history->keys[key], value, offset)) {
+        judge_acknowledge(history->judge, key, value, offset);
+    }
     if (history->keys[key].n_names > 0) {
         put_row(&history->keys[key], history->keys[key].rows, offset, value);
     }
@@ -183,7 +243,9 @@ void history_acknowledge_implicitly(struct history *history, unsigned key, int32
 {
     history->n_acknowledged++;
     judge_at(history->judge, world->now_ns);
-    judge_acknowledge(history->judge, key, value, -1);
+    if (!history_is_gone(&history->keys[key], value, -1)) {
+        judge_acknowledge(history->judge, key, value, -1);
+    }
 }
 
 void history_read(struct history *history, enum history_reader reader, unsigned key, int64_t offset,
@@ -191,6 +253,10 @@ void history_read(struct history *history, enum history_reader reader, unsigned 
 {
     note_number(hash_u64((uint64_t)offset, (uint64_t)value));
     history->n_reads++;
+    if (reader == READS_ALONG && history_is_gone(&history->keys[key], value, offset)) {
+        history_seek(history, reader, key);
+        return;
+    }
     judge_at(history->judge, world->now_ns);
     judge_read(history->judge, process_of(history, reader), key, offset, value,
                reader == READS_AT_THE_END);
@@ -246,7 +312,7 @@ void history_finish(struct history *history)
 {
     for (unsigned k = 0; k < history->n_keys; k++) {
         for (unsigned n = 0; n < HISTORY_TABLE_READERS; n++) {
-            if (history->keys[k].found[n] != NULL && !history->keys[k].lossy) {
+            if (history->keys[k].found[n] != NULL) {
                 check_table(&history->keys[k], n);
             }
         }

@@ -14,6 +14,7 @@
 #include <chronik/base/uuid.h>
 #include <chronik/wire/records.h>
 
+#include "../exemptions.h"
 #include "judge.h"
 
 /* The last record of a name. */
@@ -24,13 +25,33 @@ struct row {
 
 enum { HISTORY_TABLE_READERS = 7 }; /* one for each node */
 
+/* An unclean election or --accept-loss. It concerns only what leaders before `epoch` did. */
+struct loss {
+    enum exemption exemption;
+    int32_t epoch;
+    int64_t first, end;     /* the committed offsets that it has dropped */
+    int64_t start, deleted; /* the offsets whose deletion it has undone */
+};
+
+/* A batch that a leader may not know, although it was committed. */
+struct excused_batch {
+    enum exemption exemption;
+    int64_t base, last; /* offsets */
+    int32_t epoch;
+    int32_t first_value; /* the other values follow it; -1: unknown */
+    int64_t producer;
+    bool is_gone; /* false if it is committed at these offsets in the current log */
+};
+
 struct history_key {
     char topic[32];
     int32_t partition;
     struct uuid id; /* of the topic; zero: clients name it */
-    bool lossy;     /* it has had an unclean election, or lost its only copy: losses do not count */
-    bool was_untiered; /* its tiering was off at some time (rule T6) */
-    bool forgot_producers;
+    struct loss *losses;
+    size_t n_losses, cap_losses;
+    struct excused_batch *excused;
+    size_t n_excused, cap_excused;
+    int64_t elected_start; /* of an unclean leader that was away while tiering was off (rule T6) */
     int64_t given_up, given_up_end; /* offsets that a repair has taken out */
     int32_t n_values;
     int64_t delete_asked, deleted;            /* records below may be gone; and are */
@@ -51,11 +72,17 @@ void history_init(struct history *history);
 
 unsigned history_add_key(struct history *history, const char *topic, int32_t partition);
 
-/* From now on records of the key may be lost, and others take their offsets. */
-void history_allow_loss(struct history *history, unsigned key);
+void history_excuse_batch(struct history *history, unsigned key, const struct excused_batch *b);
 
-/* A leader has shown that it does not know deleted batches. */
-void history_forget_producers(struct history *history, unsigned key);
+/* Returns NULL if no exemption names the batch. */
+struct excused_batch *history_find_excused(const struct history_key *key, int64_t base,
+                                           int32_t epoch);
+
+/* Returns a loss that makes the log of `epoch` differ from a later log below `end`, or NULL. */
+const struct loss *history_find_loss(const struct history_key *key, int32_t epoch, int64_t end);
+
+/* Returns true if an unclean election has undone the deletion of the record. */
+bool history_is_undeleted(const struct history_key *key, int64_t offset);
 
 /* Returns true if a repair has named all offsets in [first, end). */
 bool history_is_given_up(const struct history_key *key, int64_t first, int64_t end);

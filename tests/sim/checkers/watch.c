@@ -40,16 +40,16 @@ static struct watched *find_partition(struct watch *watch, const struct partitio
     return w;
 }
 
-/* Returns true if the replica is excused for committed records that it lacks. */
-bool watch_may_lack(const struct watched *w, const struct replica_seen *r)
+bool watch_is_unclean_leader(struct watch *watch, const struct partition *p)
 {
-    return excused(EXEMPT_DAMAGED_LOG, r->forgiven) || excused(EXEMPT_UNCLEAN_ELECTION, w->lossy);
+    int32_t epoch = find_partition(watch, p)->unclean_epoch;
+    return epoch > 0 && p->leader_epoch <= epoch;
 }
 
 /* ---- turns ------------------------------------------------------------------------------------*/
 
 /* A replica that is neither in sync nor eligible may go on with an empty log in another directory.
- * Any other one has all that it had. */
+ * It may win an unclean election before that log is seen. Any other replica has all that it had. */
 static void follow_directory(const struct node *node, struct replica_seen *r,
                              const struct partition *p)
 {
@@ -62,9 +62,9 @@ static void follow_directory(const struct node *node, struct replica_seen *r,
     if (node->n_drives > 1 && !uuid_equal(directory, &r->directory) && state != NULL) {
         r->directory = *directory;
         r->producers_end = r->coordinator_end = -1;
-        if (!image_has(state->isr, state->n_isr, node->id) &&
-            !image_has(state->elr, state->n_elr, node->id)) {
-            r->forgiven = true;
+        if (r->elected_last > 0 || (!image_has(state->isr, state->n_isr, node->id) &&
+                                    !image_has(state->elr, state->n_elr, node->id))) {
+            watch_forgive_replica(r);
             r->mirror.n = 0;
         }
     }
@@ -251,7 +251,11 @@ void watch_forget_states(struct watch *watch)
 {
     for (size_t i = 0; i < watch->n_partitions; i++) {
         struct watched *w = watch->partitions[i];
-        w->image_epoch = 0;
+        w->image_epoch = w->unclean_epoch = 0;
+        memset(&w->election, 0, sizeof w->election);
+        for (size_t r = 0; r < NODES_MAX; r++) {
+            w->replicas[r].elected_first = w->replicas[r].elected_last = 0;
+        }
         w->moves_epoch = w->leaves = -1;
         w->n_isr = 0;
         for (size_t e = 0; e < w->n_leaders; e++) {

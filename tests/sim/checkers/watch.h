@@ -117,6 +117,9 @@ void watch_one_cluster(struct watch *watch);
 /* The topics of the history may have unclean elections. */
 void watch_allow_loss(struct watch *watch);
 
+/* Returns true if an unclean election began this leader's epoch, or has deposed the leader. */
+bool watch_is_unclean_leader(struct watch *watch, const struct partition *p);
+
 /* Topics may be mirrored. `observe` gets each replica after each turn of its node. */
 void watch_mirrors(struct watch *watch, void (*observe)(void *arg, const struct partition *p),
                    void *arg);

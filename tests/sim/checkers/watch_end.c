@@ -93,12 +93,6 @@ static bool all_have_moved(const struct image *image, bool explain)
     return whole;
 }
 
-/* Where records may be lost, what an earlier leader had committed does not count. */
-static int64_t committed_end(const struct watched *w, const struct image_partition *p)
-{
-    return w->lossy && p->leader > 0 ? w->replicas[p->leader - 1].high_watermark : w->committed_end;
-}
-
 /* Everything that was appended is committed, durably everywhere. */
 static bool all_is_committed(const struct watch *watch, const struct image *image, bool explain)
 {
@@ -108,7 +102,7 @@ static bool all_is_committed(const struct watch *watch, const struct image *imag
         const struct image_partition *p = image_partition(image, &w->topic, w->index);
         for (unsigned r = 0; p != NULL && r < p->n_replicas; r++) {
             const struct replica_seen *seen = &w->replicas[p->replicas[r] - 1];
-            int64_t end = committed_end(w, p);
+            int64_t end = w->committed_end;
             if (seen->end != end || seen->durable_end != end) {
                 whole = false;
                 if (explain) {
@@ -333,17 +327,11 @@ void watch_accept_loss(struct watch *watch, const struct node *node)
         if (!w->has_replica[node->id - 1] || kept >= w->committed_end) {
             continue;
         }
-        w->committed_end = kept;
-        w->accepts_loss = true;
-        if (watch_key(watch, w) != NULL) {
-            history_allow_loss(watch->history, w->key);
-        }
-        while (w->committed.n > 0 && w->committed.items[w->committed.n - 1].last >= kept) {
-            w->committed.n--;
-        }
-        for (size_t e = 0; e < w->n_leaders; e++) {
-            w->committed_in[e] = min_i64(w->committed_in[e], kept);
-        }
+        watch_add_loss(watch, w,
+                       (struct loss){ .exemption = EXEMPT_ACCEPTED_LOSS,
+                                      .epoch = w->election.leader_epoch + 1,
+                                      .first = kept,
+                                      .start = INT64_MAX });
     }
 }
 
@@ -403,7 +391,7 @@ static void check_equal(const struct watched *w, int32_t broker, const struct ba
         /* Of either, some may not have been seen: what is read from files only. */
         const struct seen_batch *a = i < mirror->n ? &mirror->items[i] : NULL;
         if (a != NULL && a->base <= b->last && (a->epoch != b->epoch || a->crc != b->crc) &&
-            !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy) && !watch_is_given_up(w, b)) {
+            !watch_is_given_up(w, b)) {
             world_fail("end: %s on n%" PRId32 " has something else at committed offset %" PRId64,
                        w->name, broker, b->base);
             return;

@@ -47,8 +47,10 @@ void watch_check_new_state(struct watch *watch, struct watched *w, const struct 
     w->n_isr = state->n_isr;
     memcpy(w->isr, state->isr, state->n_isr * sizeof *w->isr);
     for (unsigned i = 0; i < state->n_isr; i++) {
-        const struct replica_seen *r = watch_replica_of(watch, w, state->isr[i]);
-        if (r->durable_end < w->committed_end && !watch_may_lack(w, r)) {
+        struct replica_seen *r = watch_replica_of(watch, w, state->isr[i]);
+        r->was_removed &= r->elected_last > 0;
+        if (r->durable_end < w->committed_end &&
+            !watch_may_lack(w, r, r->durable_end, w->committed_end)) {
             world_fail("in-sync set: %s has n%" PRId32 ", durable up to %" PRId64
                        "; committed is %" PRId64 " (by n%" PRId32 ")",
                        w->name, state->isr[i], r->durable_end, w->committed_end, w->committed_by);
@@ -90,8 +92,8 @@ void watch_follow_moves(const struct watch *watch, struct watched *w, const stru
         }
         if (!has && w->has_replica[i]) {
             r->sound_from = state->epoch; /* whoever does not know it yet still counts on it */
+            r->was_removed = true;
         }
-        w->moves |= w->moves_epoch >= 0 && has != w->has_replica[i];
         w->has_replica[i] = has;
     }
     w->moves_epoch = state->epoch;

@@ -24,6 +24,7 @@ struct batch_list {
 struct known_batch {
     struct map_node node;
     struct seen_batch batch;
+    int32_t first_value; /* in the history; -1: none */
 };
 
 /* What rules deny the guest of a partition on one node (watch_rules.c). */
@@ -58,7 +59,13 @@ struct replica_seen {
     bool had_log;                   /* in any life: its node knows the topic */
     int32_t sound_from;             /* in older partition epochs its membership means nothing */
     bool forgiven;                  /* its log is known to be damaged, or was lost */
-    bool rotten;                    /* a bit has flipped in its files */
+    bool is_damaged;                /* its broker has found damage */
+    int64_t forgiven_end;           /* the highest durable end before the damage or loss */
+    int64_t highest_end, highest_watermark; /* durable end and high watermark, at any time */
+    bool was_removed; /* by a reassignment, and has not been in the ISR since */
+    /* The leader epochs of its unclean elections whose losses are not known yet; 0: none. */
+    int32_t elected_first, elected_last;
+    bool rotten;           /* a bit has flipped in its files */
     unsigned mounts;       /* of its log and of a copy that is being made: a bit for each */
     size_t lost_epochs;    /* what it had as the leader of one of the first epochs was damaged */
     struct uuid directory; /* of its log, as last seen */
@@ -70,7 +77,15 @@ struct watched {
     int32_t index;
     char *name;
     unsigned key; /* in the history; UINT_MAX: none */
-    bool lossy;   /* it has had an unclean election */
+    struct {
+        int32_t epoch, leader_epoch; /* of the newest state on any node */
+        unsigned candidates;         /* its ISR and eligible replicas: a bit for each broker id */
+        bool is_recovering;
+    } election;
+    int32_t unclean_epoch;         /* leaders of lower epochs were deposed by an unclean election */
+    struct batch_list dropped;     /* by unclean elections, in any order */
+    int64_t compacted_end;         /* no replica has compacted records from here on */
+    int64_t rested_ms, rested_end; /* the highest log end when days last went by */
     struct replica_seen replicas[NODES_MAX];
     struct map contents;                /* struct known_batch, by offset and epoch */
     struct map producers, coordinators; /* struct known_state, by the log's last batch */
@@ -86,7 +101,6 @@ struct watched {
     unsigned n_isr;      /* and the in-sync set there */
     int32_t moves_epoch; /* the same for the replicas; -1: not known */
     bool has_replica[NODES_MAX];
-    bool moves;       /* that has changed */
     int32_t leaves;   /* a replica that a move is to take away; -1: there is none */
     int32_t *leaders; /* node that leads each epoch; -1: none was seen */
     size_t n_leaders, cap_leaders, cap_ends, cap_starts;
@@ -102,8 +116,8 @@ struct watched {
     } seed;
     uint64_t purged_ns;
     bool is_compacted, was_off;
-    bool is_purged;    /* its topic is deleted, and its objects may go */
-    bool accepts_loss; /* an operator has given up committed records */
+    bool is_purged;     /* its topic is deleted, and its objects may go */
+    int64_t settle_end; /* the visible end when the bucket began to settle; 0: not yet */
 };
 
 /* One Raft replica in this life of its process. */
@@ -168,13 +182,11 @@ static inline struct history_key *watch_key(const struct watch *watch, const str
     return w->key < watch->history->n_keys ? &watch->history->keys[w->key] : NULL;
 }
 
-/* watch.c */
-bool watch_may_lack(const struct watched *w, const struct replica_seen *r);
-
 /* watch_logs.c */
 size_t batch_list_find(const struct batch_list *list, int64_t offset);
 void batch_list_add(struct batch_list *list, const struct seen_batch *b);
 int64_t batch_list_end(const struct batch_list *list);
+const struct known_batch *watch_find_content(const struct watched *w, int64_t base, int32_t epoch);
 bool watch_is_thinned(const struct watch *watch, const struct log *log);
 void watch_check_retention(const struct watch *watch, struct watched *w, const struct node *node,
                            const struct partition *p);
@@ -196,8 +208,19 @@ void watch_follow_moves(const struct watch *watch, struct watched *w, const stru
 /* watch_losses.c */
 void watch_recovered_damage(struct watch *watch, const struct node *node);
 void watch_unclean_election(struct watch *watch, struct watched *w, const struct node *node);
-void watch_repeat(struct watch *watch, const struct watched *w, const struct seen_batch *b);
+void watch_unclean_leader(struct watch *watch, struct watched *w, struct replica_seen *r,
+                          const struct partition *p);
+void watch_deposed_leader(struct watch *watch, struct watched *w, struct replica_seen *r,
+                          const struct partition *p);
+void watch_add_loss(struct watch *watch, struct watched *w, struct loss loss);
+void watch_note_damage(struct replica_seen *r);
+void watch_forgive_replica(struct replica_seen *r);
+void watch_commit_batch(struct watch *watch, struct watched *w, const struct seen_batch *b);
 void watch_dropped_are_kept(const struct watch *watch, const struct watched *w);
+
+/* Returns true if the replica is excused for lacking the committed offsets [first, end). */
+bool watch_may_lack(const struct watched *w, const struct replica_seen *r, int64_t first,
+                    int64_t end);
 
 /* Returns true if a repair has replaced the batch with an empty one. */
 bool watch_is_given_up(const struct watched *w, const struct seen_batch *b);
@@ -210,7 +233,8 @@ void watch_raft_turn(struct watch *watch, struct node *node);
 void watch_rules_turn(struct watch *watch, const struct node *node);  /* its image has changed */
 void watch_remote_turn(struct watch *watch, const struct node *node); /* likewise */
 /* Returns true for a replica that may have been away while tiering was off (rule T6). */
-bool watch_may_lack_records(const struct watched *w, const struct node *node);
+bool watch_may_begin_at(const struct watch *watch, const struct watched *w, const struct node *node,
+                        int64_t start);
 void watch_remote_replica(const struct watch *watch, struct watched *w, const struct node *node,
                           const struct partition *p);
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,

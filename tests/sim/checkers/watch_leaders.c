@@ -26,7 +26,11 @@ static void check_later_leaders(const struct watched *w, const struct node *node
         int32_t leader = w->leaders[i];
         const struct replica_seen *r = leader > 0 ? &w->replicas[leader - 1] : NULL;
         if (r != NULL && r->end < end && !excused(EXEMPT_LEADER_SKIPS, r->skips_to >= end) &&
-            !watch_may_lack(w, r) && !excused(EXEMPT_DAMAGED_LOG, i < r->lost_epochs)) {
+            !watch_may_lack(w, r, r->end, end) &&
+            !excused_range(EXEMPT_MOVED_BACK, r->was_removed && end <= r->highest_end, w->name,
+                           r->end, end) &&
+            !excused_range(EXEMPT_DAMAGED_LOG, i < r->lost_epochs && end <= r->forgiven_end,
+                           w->name, r->end, end)) {
             world_fail("high watermark: %s on n%" PRId32 " is %" PRId64 " in epoch %" PRId32
                        "; n%" PRId32 ", the leader of epoch %zu, ends at %" PRId64,
                        w->name, node->id, end, epoch, leader, i, r->end);
@@ -45,14 +49,20 @@ static void commit(struct watch *watch, struct watched *w, const struct node *no
     for (size_t i = batch_list_find(mirror, w->committed_end);
          i < mirror->n && mirror->items[i].last < end; i++) {
         if (mirror->items[i].base >= batch_list_end(&w->committed)) {
-            watch_repeat(watch, w, &mirror->items[i]);
-            batch_list_add(&w->committed, &mirror->items[i]);
+            watch_commit_batch(watch, w, &mirror->items[i]);
         }
     }
     if (end > w->committed_end) {
         w->committed_end = end;
         w->committed_by = node->id;
     }
+}
+
+/* A replica whose disk was lost or rolled back must never win a clean election. */
+static bool leader_may_lack(const struct watched *w, const struct replica_seen *r, int64_t first,
+                            int64_t end)
+{
+    return (r->is_damaged || r->elected_last > 0) && watch_may_lack(w, r, first, end);
 }
 
 /* Everything committed before its epoch must be in a new leader's log, unchanged. It may come to
@@ -62,13 +72,13 @@ static void check_has_committed(const struct watched *w, const struct node *node
 {
     int64_t committed = most_before(w, w->committed_in, epoch);
     int64_t deleted = most_before(w, w->deleted_in, epoch);
-    if (log_start_offset(log) < deleted && !watch_may_lack(w, r)) {
+    if (log_start_offset(log) < deleted && !leader_may_lack(w, r, log_start_offset(log), deleted)) {
         world_fail("election: %s on n%" PRId32 " begins at %" PRId64 ", deleted is %" PRId64
                    " before epoch %" PRId32,
                    w->name, node->id, log_start_offset(log), deleted, epoch);
         return;
     }
-    if (log_end(log) < committed && !watch_may_lack(w, r)) {
+    if (log_end(log) < committed && !leader_may_lack(w, r, log_end(log), committed)) {
         world_fail("election: %s on n%" PRId32 " ends at %" PRId64 ", committed is %" PRId64
                    " before epoch %" PRId32,
                    w->name, node->id, log_end(log), committed, epoch);
@@ -80,7 +90,7 @@ static void check_has_committed(const struct watched *w, const struct node *node
         size_t j = batch_list_find(&r->mirror, b->base);
         if (j < r->mirror.n && r->mirror.items[j].base <= b->base &&
             (r->mirror.items[j].crc != b->crc || r->mirror.items[j].epoch != b->epoch) &&
-            !watch_may_lack(w, r)) {
+            !watch_is_given_up(w, b) && !leader_may_lack(w, r, b->base, b->last + 1)) {
             world_fail("election: %s on n%" PRId32 " has something else at committed %" PRId64,
                        w->name, node->id, b->base);
         }
@@ -133,7 +143,8 @@ static void check_in_sync(struct watch *watch, struct watched *w, const struct n
     }
     for (unsigned i = 0; i < state->n_isr; i++) {
         const struct replica_seen *r = watch_replica_of(watch, w, state->isr[i]);
-        if (r->durable_end < p->high_watermark && !watch_may_lack(w, r) &&
+        if (r->durable_end < p->high_watermark &&
+            !watch_may_lack(w, r, r->durable_end, p->high_watermark) &&
             !excused(EXEMPT_FORMER_MEMBER,
                      state->epoch < r->sound_from || !is_still_in_sync(watch, w, state->isr[i]))) {
             world_fail("high watermark: %s on n%" PRId32 " is %" PRId64 ", n%" PRId32
@@ -174,14 +185,22 @@ void watch_follow_role(struct watch *watch, struct watched *w, const struct node
         check(epoch % MIRROR_EPOCH_GAP < NARROW_GAP);
         epoch = epoch / MIRROR_EPOCH_GAP * NARROW_GAP + epoch % MIRROR_EPOCH_GAP;
     }
+    bool is_deposed = p->leader_epoch < w->unclean_epoch;
     if (r->leads_epoch != epoch) {
         r->leads_epoch = epoch;
         r->high_watermark = -1;
         world->n_coordinator_loads += strcmp(p->topic->name, "__consumer_offsets") == 0;
         check_only_leader(w, node, epoch);
-        check_has_committed(w, node, r, p->log, epoch);
+        if (!is_deposed) {
+            check_has_committed(w, node, r, p->log, epoch);
+        }
     }
-    w->deleted_in[epoch] = p->low_watermark;
+    if (!is_deposed) {
+        watch_unclean_leader(watch, w, r, p);
+        w->deleted_in[epoch] = p->low_watermark;
+    } else if (p->role == PARTITION_LEADER) {
+        watch_deposed_leader(watch, w, r, p);
+    }
     check_refusal(w, node, p);
     if (p->role != PARTITION_LEADER || p->high_watermark == r->high_watermark) {
         return;
@@ -197,6 +216,8 @@ void watch_follow_role(struct watch *watch, struct watched *w, const struct node
                    w->name, node->id, r->high_watermark, p->high_watermark);
     }
     r->high_watermark = p->high_watermark;
-    commit(watch, w, node, &r->mirror, epoch, p->high_watermark);
-    check_in_sync(watch, w, node, p);
+    if (!is_deposed) {
+        commit(watch, w, node, &r->mirror, epoch, p->high_watermark);
+        check_in_sync(watch, w, node, p);
+    }
 }

@@ -26,19 +26,43 @@ static bool is_content(const struct map_node *node, const void *arg)
     return b->base == key->base && b->epoch == key->epoch;
 }
 
-/* An offset and an epoch have one content. */
-static void know(struct watched *w, const struct node *node, const struct seen_batch *b)
+const struct known_batch *watch_find_content(const struct watched *w, int64_t base, int32_t epoch)
 {
-    struct content_key key = { b->base, b->epoch };
-    uint64_t hash = hash_u64((uint64_t)b->base, (uint64_t)b->epoch);
-    struct map_node *found = map_find(&w->contents, hash, is_content, &key);
+    struct content_key key = { base, epoch };
+    struct map_node *found =
+        map_find(&w->contents, hash_u64((uint64_t)base, (uint64_t)epoch), is_content, &key);
+    return found != NULL ? container_of(found, struct known_batch, node) : NULL;
+}
+
+static int32_t first_value_of(const struct watch *watch, const struct watched *w,
+                              const struct batch *b)
+{
+    const struct history_key *key = watch_key(watch, w);
+    struct codec_scratch scratch = { 0 };
+    struct record_iter it;
+    struct record record;
+    int32_t value = -1;
+    if (key != NULL && key->n_values > 0 && record_iter_init(&it, b, MIB(16), &scratch) == 0 &&
+        record_iter_next(&it, &record) && record.offset == b->base_offset) {
+        value = record_decode(watch->history, w->key, &record);
+    }
+    codec_scratch_release(&scratch);
+    return value;
+}
+
+/* An offset and an epoch have one content. */
+static void know(const struct watch *watch, struct watched *w, const struct node *node,
+                 const struct seen_batch *b, const struct batch *raw)
+{
+    const struct known_batch *found = watch_find_content(w, b->base, b->epoch);
     if (found == NULL) {
         struct known_batch *known = mem_zalloc(sizeof *known);
         known->batch = *b;
-        map_insert(&w->contents, &known->node, hash);
+        known->first_value = first_value_of(watch, w, raw);
+        map_insert(&w->contents, &known->node, hash_u64((uint64_t)b->base, (uint64_t)b->epoch));
         return;
     }
-    const struct seen_batch *other = &container_of(found, struct known_batch, node)->batch;
+    const struct seen_batch *other = &found->batch;
     if ((other->crc != b->crc || other->last != b->last) && !watch_is_given_up(w, b)) {
         world_fail("log matching: %s offset %" PRId64 " epoch %" PRId32 " differs on n%" PRId32,
                    w->name, b->base, b->epoch, node->id);
@@ -87,7 +111,8 @@ bool watch_is_thinned(const struct watch *watch, const struct log *log)
 
 /* Reads what the log has in memory from an offset on, and calls `take` for each batch. */
 static void read_tail(struct watch *watch, struct log *log, int64_t from,
-                      void (*take)(struct watch *watch, void *arg, const struct seen_batch *b),
+                      void (*take)(struct watch *watch, void *arg, const struct seen_batch *b,
+                                   const struct batch *raw),
                       void *arg)
 {
     struct log_read read = {
@@ -112,7 +137,7 @@ static void read_tail(struct watch *watch, struct log *log, int64_t from,
             .producer = b.producer_id,
             .sequence = b.base_sequence,
         };
-        take(watch, arg, &seen);
+        take(watch, arg, &seen, &b);
         rest = bytes_part(rest, b.raw.len, rest.len - b.raw.len);
     }
     buf_release(&all);
@@ -124,37 +149,37 @@ struct taking {
     struct replica_seen *r;
 };
 
-static void take_new(struct watch *watch, void *arg, const struct seen_batch *b)
+static void take_new(struct watch *watch, void *arg, const struct seen_batch *b,
+                     const struct batch *raw)
 {
     struct taking *t = arg;
-    (void)watch;
     if (b->base >= batch_list_end(&t->r->mirror)) {
         batch_list_add(&t->r->mirror, b);
-        know(t->w, t->node, b);
+        know(watch, t->w, t->node, b, raw);
     }
 }
 
 /* After a start: what is found in memory must be what was there; below what was durable at least.
  * The rest is what the file system has kept of it, and may be anything that was ever written. */
-static void take_recovered(struct watch *watch, void *arg, const struct seen_batch *b)
+static void take_recovered(struct watch *watch, void *arg, const struct seen_batch *b,
+                           const struct batch *raw)
 {
     struct taking *t = arg;
     struct batch_list *mirror = &t->r->mirror;
     size_t i = batch_list_find(mirror, b->base);
     bool same = i < mirror->n && mirror->items[i].base == b->base &&
                 mirror->items[i].epoch == b->epoch && mirror->items[i].crc == b->crc;
-    (void)watch;
     if (same) {
         return;
     }
     if (b->base < t->r->durable_end && i < mirror->n &&
-        !excused(EXEMPT_DAMAGED_LOG, t->r->forgiven)) {
+        !(t->r->forgiven && watch_may_lack(t->w, t->r, b->base, b->base + 1))) {
         world_fail("recovery: %s on n%" PRId32 " has something else at offset %" PRId64, t->w->name,
                    t->node->id, b->base);
     }
     mirror->n = i;
     batch_list_add(mirror, b);
-    know(t->w, t->node, b);
+    know(watch, t->w, t->node, b, raw);
 }
 
 static void narrow_gap(void *arg, const struct stored_batch *found)
@@ -182,10 +207,11 @@ static void check_recovered(struct watch *watch, const struct node *node, struct
                             struct replica_seen *r, struct log *log)
 {
     struct taking taking = { node, w, r };
-    bool may_be_new = w->moves && !image_has(w->isr, w->n_isr, node->id); /* taken away, and back */
     bool ends_in_gap = r->durable_end == r->gap_end && log_durable_end(log) >= r->gap_start;
     if (log_durable_end(log) < r->durable_end && log_start_offset(log) <= r->durable_end &&
-        !excused(EXEMPT_DAMAGED_LOG, r->forgiven) && !excused(EXEMPT_MOVED_BACK, may_be_new) &&
+        !(r->forgiven && watch_may_lack(w, r, log_durable_end(log), r->durable_end)) &&
+        !excused_range(EXEMPT_MOVED_BACK, r->was_removed && log_end(log) == 0, w->name, 0,
+                       r->durable_end) &&
         !excused(EXEMPT_TRUNCATED_IN_GAP, ends_in_gap)) {
         world_fail("recovery: %s on n%" PRId32 " ends at %" PRId64 ", it was durable up to %" PRId64
                    " (%s)",
@@ -207,9 +233,9 @@ static void forgive_damage(const struct node *node, const struct watched *w, str
             world_fail("damage: %s on n%" PRId32 ", whose drive is sound: %s", w->name, node->id,
                        log_damage(log));
         }
-        r->forgiven = true;
+        watch_note_damage(r);
     } else if (r->forgiven && r->alive && !image_has(w->isr, w->n_isr, node->id)) {
-        r->forgiven = false;
+        r->forgiven = r->is_damaged = false;
         r->sound_from = w->image_epoch;
         r->lost_epochs = w->n_leaders;
     }
@@ -223,7 +249,8 @@ static void check_cut(const struct watched *w, const struct node *node,
     const struct log *log = p->log;
     bool skips = p->role == PARTITION_BECOMING && r->skips_to >= w->committed_end;
     if (log_end(log) < w->committed_end && image_has(w->isr, w->n_isr, node->id) &&
-        !excused(EXEMPT_LEADER_SKIPS, skips) && !watch_may_lack(w, r)) {
+        !excused(EXEMPT_LEADER_SKIPS, skips) &&
+        !watch_may_lack(w, r, log_end(log), w->committed_end)) {
         world_fail("truncation: %s on n%" PRId32 ", which is in sync, is cut at %" PRId64
                    ", committed is %" PRId64 " (by n%" PRId32 ")",
                    w->name, node->id, log_end(log), w->committed_end, w->committed_by);
@@ -241,8 +268,9 @@ static void check_start(const struct watched *w, const struct node *node, struct
     bool is_undone = log->first < log->start && r->start <= r->own_start &&
                      log->first >= min_i64(r->start, r->own_deleted);
     if (log_start_offset(log) < r->start && image_has(w->isr, w->n_isr, node->id) &&
-        !excused(EXEMPT_START_UNCONFIRMED, is_unconfirmed) && !watch_may_lack(w, r) &&
-        !excused(EXEMPT_START_UNDONE, is_undone)) {
+        !excused_range(EXEMPT_START_UNCONFIRMED, is_unconfirmed, w->name, log->first, r->start) &&
+        !watch_may_lack(w, r, log->first, r->start) &&
+        !excused_range(EXEMPT_START_UNDONE, is_undone, w->name, log->first, r->start)) {
         world_fail("log start: %s on n%" PRId32 ", which is in sync, goes back from %" PRId64
                    " to %" PRId64,
                    w->name, node->id, r->start, log_start_offset(log));
@@ -253,11 +281,13 @@ static void check_start(const struct watched *w, const struct node *node, struct
 }
 
 /* A damaged log may have lost its start; a log that is being set aside has no remote tier. */
-static bool may_begin_late(const struct watched *w, const struct node *node,
-                           const struct partition *p)
+static bool may_begin_late(const struct watch *watch, const struct watched *w,
+                           const struct node *node, const struct partition *p)
 {
-    return excused(EXEMPT_DAMAGED_LOG, p->log->damage != NULL || p->following.discard.op != NULL) ||
-           watch_may_lack_records(w, node);
+    return excused_range(EXEMPT_DAMAGED_LOG,
+                         p->log->damage != NULL || p->following.discard.op != NULL, w->name, 0,
+                         p->log->first) ||
+           watch_may_begin_at(watch, w, node, p->log->first);
 }
 
 /* Retention deletes what is committed, and older than the topic keeps it by a clock that is
@@ -271,7 +301,7 @@ void watch_check_retention(const struct watch *watch, struct watched *w, const s
         return;
     }
     if (start > w->committed_end) {
-        if (may_begin_late(w, node, p)) {
+        if (may_begin_late(watch, w, node, p)) {
             return;
         }
         world_fail("retention: %s on n%" PRId32 " begins at %" PRId64 ", committed is %" PRId64,
@@ -282,7 +312,7 @@ void watch_check_retention(const struct watch *watch, struct watched *w, const s
          !is_pruned && i < w->committed.n && w->committed.items[i].last < start; i++) {
         int64_t age_ms = now_ms - w->committed.items[i].timestamp;
         if (log->config.retention_ms < 0 || age_ms <= log->config.retention_ms) {
-            if (may_begin_late(w, node, p)) {
+            if (may_begin_late(watch, w, node, p)) {
                 return;
             }
             world_fail("retention: %s on n%" PRId32 " begins at %" PRId64 "; offset %" PRId64
@@ -304,7 +334,7 @@ void watch_check_deletion(const struct watch *watch, const struct watched *w,
 {
     const struct history_key *key = watch_key(watch, w);
     if (!watch->only_retention && w->prefix != NULL && key != NULL &&
-        log_start_offset(p->log) > key->delete_asked && !may_begin_late(w, node, p)) {
+        log_start_offset(p->log) > key->delete_asked && !may_begin_late(watch, w, node, p)) {
         world_fail("T3: %s on n%" PRId32 " begins at %" PRId64 ", deleted is %" PRId64, w->name,
                    node->id, log_start_offset(p->log), key->delete_asked);
     }
@@ -340,9 +370,11 @@ void watch_follow_log(struct watch *watch, const struct node *node, struct watch
     }
     r->end = log_end(log);
     r->durable_end = min_i64(log_durable_end(log), r->end - r->cut_short);
+    r->highest_end = max_i64(r->highest_end, r->durable_end);
+    r->highest_watermark = max_i64(r->highest_watermark, p->high_watermark);
     if (p->following.discard.op != NULL && p->following.fetcher == NULL &&
         (!image_has(w->isr, w->n_isr, node->id) || watch->observe != NULL ||
-         excused(EXEMPT_UNCLEAN_ELECTION, w->lossy))) {
+         excused_range(EXEMPT_UNCLEAN_ELECTION, r->elected_last > 0, w->name, 0, r->end))) {
         r->durable_end = 0; /* the log is being set aside, which a stop may finish unseen */
     }
     if (batch_list_end(&r->mirror) < log_end(log)) {

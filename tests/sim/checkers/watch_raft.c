@@ -71,8 +71,8 @@ static void check_committed(struct raft_history *history, const struct node *nod
     seen->committed = max_u64(seen->committed, committed);
 }
 
-/* A node that has not caught up yet may be fed with the whole state of another one, which is older.
- */
+/* An observer that has not used its image yet may replace it with another voter's state. That state
+ * may be older or, after a recovery of the voters, belong to the other history. */
 static void check_image(struct raft_history *history, const struct node *node,
                         const struct meta *meta, struct raft_seen *seen)
 {
@@ -81,20 +81,27 @@ static void check_image(struct raft_history *history, const struct node *node,
     if (index == seen->applied) {
         return;
     }
-    if (index < seen->applied && !excused(EXEMPT_METADATA_CATCHES_UP, !meta->caught_up)) {
+    bool is_unused = !meta->caught_up && !meta->votes && !node->broker->replicas.started;
+    if (index < seen->applied && !excused_for(EXEMPT_METADATA_CATCHES_UP, is_unused,
+                                              "indexes %" PRIu64 " to %" PRIu64 " on n%d",
+                                              index + 1, seen->applied, node->id)) {
         world_fail("metadata: n%" PRId32 " goes back from index %" PRIu64 " to %" PRIu64, node->id,
                    seen->applied, index);
     }
     seen->applied = index;
-    if (history == NULL || excused(EXEMPT_METADATA_CATCHES_UP, !seen->is_certain)) {
+    if (history == NULL) {
         return;
     }
     room_for_index(history, index);
     uint64_t hash = image_hash(image);
-    if (history->hash_of_index[index] != 0 && history->hash_of_index[index] != hash) {
+    if (history->hash_of_index[index] != 0 && history->hash_of_index[index] != hash &&
+        !excused_for(EXEMPT_METADATA_CATCHES_UP, !seen->is_certain,
+                     "the image at index %" PRIu64 " on n%d", index, node->id)) {
         world_fail("metadata: n%" PRId32 " has another image at index %" PRIu64, node->id, index);
     }
-    history->hash_of_index[index] = hash;
+    if (seen->is_certain) {
+        history->hash_of_index[index] = hash;
+    }
     note_number(hash);
 }
 

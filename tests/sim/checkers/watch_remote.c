@@ -29,6 +29,29 @@ static struct watched *watched_of_key(const struct watch *watch, const char *key
     return NULL;
 }
 
+/* Returns true if the segment's leader had committed up to `end`, and a loss has dropped that. */
+static bool was_committed(const struct watch *watch, const struct watched *w,
+                          const struct remote_name *name, int64_t end)
+{
+    const struct history_key *key = watch_key(watch, w);
+    for (size_t i = 0; key != NULL && i < key->n_losses; i++) {
+        const struct loss *loss = &key->losses[i];
+        if (excused_range(loss->exemption,
+                          name->epoch < loss->epoch && end > loss->first && end <= loss->end,
+                          w->name, loss->first, end)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_below_elected_start(const struct watch *watch, const struct watched *w, int64_t end)
+{
+    const struct history_key *key = watch_key(watch, w);
+    return excused_range(EXEMPT_ELECTED_WHILE_OFF, key != NULL && end <= key->elected_start,
+                         w->name, 0, end);
+}
+
 static void check_written(void *arg, const struct stored *object)
 {
     const struct watched *w = watched_of_key(arg, object->key);
@@ -38,7 +61,7 @@ static void check_written(void *arg, const struct stored *object)
         name.is_manifest || name.is_leaf) {
         return;
     }
-    if (name.end > w->committed_end && !excused(EXEMPT_ACCEPTED_LOSS, w->accepts_loss)) {
+    if (name.end > w->committed_end && !was_committed(arg, w, &name, name.end)) {
         world_fail("T2: %s has %s, committed is %" PRId64, w->name, object->key, w->committed_end);
     }
     const uint8_t *data = object->data.data;
@@ -52,8 +75,7 @@ static void check_written(void *arg, const struct stored *object)
         if (known != NULL && known->base <= b.base_offset &&
             (known->epoch != b.leader_epoch ||
              (known->crc != 0 && known->crc != b.crc && !w->is_compacted)) &&
-            !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy) &&
-            !excused(EXEMPT_ACCEPTED_LOSS, w->accepts_loss)) {
+            !was_committed(arg, w, &name, batch_last_offset(&b) + 1)) {
             world_fail("T2: %s has something else at committed offset %" PRId64, object->key,
                        b.base_offset);
         }
@@ -101,7 +123,8 @@ static struct stored *name_object(struct watched *w, const struct remote_name *n
     return object;
 }
 
-static void take_range(struct watched *w, const struct image_remote *range)
+static void take_range(const struct watch *watch, struct watched *w,
+                       const struct image_remote *range)
 {
     const struct remote_name name = {
         true, range->manifest, 0, range->manifest_epoch, range->manifest_mark, false
@@ -139,7 +162,8 @@ static void take_range(struct watched *w, const struct image_remote *range)
         world_fail("T9: the range of %s counts other segments than its manifest has", w->name);
     }
     for (size_t i = manifest_find(manifest, next); i < manifest->n_segments; i++) {
-        if (manifest->segments[i].name.base > next && !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy)) {
+        if (manifest->segments[i].name.base > next &&
+            !is_below_elected_start(watch, w, manifest->segments[i].name.base)) {
             world_fail("T4: the manifest of %s has a gap at %" PRId64, w->name, next);
         }
         name_object(w, &manifest->segments[i].name);
@@ -167,16 +191,20 @@ void watch_remote_turn(struct watch *watch, const struct node *node)
             if (w->prefix == NULL) {
                 w->prefix = remote_prefix(image_cluster_id(image), &w->topic, w->index);
             }
-            take_range(w, state->remote);
+            take_range(watch, w, state->remote);
         }
     }
 }
 
-bool watch_may_lack_records(const struct watched *w, const struct node *node)
+bool watch_may_begin_at(const struct watch *watch, const struct watched *w, const struct node *node,
+                        int64_t start)
 {
-    return excused(EXEMPT_AWAY_WHILE_OFF,
-                   w->was_off && w->n_isr > 0 && !image_has(w->isr, w->n_isr, node->id)) ||
-           excused(EXEMPT_ELECTED_WHILE_OFF, w->was_off && w->lossy);
+    bool is_away = !image_has(w->isr, w->n_isr, node->id) &&
+                   (w->n_isr > 0 || !(w->election.candidates >> node->id & 1));
+    bool is_elected = w->replicas[node->id - 1].elected_last > 0;
+    return excused_range(EXEMPT_AWAY_WHILE_OFF, w->was_off && is_away, w->name, 0, start) ||
+           excused_range(EXEMPT_ELECTED_WHILE_OFF, w->was_off && is_elected, w->name, 0, start) ||
+           is_below_elected_start(watch, w, start);
 }
 
 void watch_remote_replica(const struct watch *watch, struct watched *w, const struct node *node,
@@ -191,9 +219,6 @@ void watch_remote_replica(const struct watch *watch, struct watched *w, const st
     struct replica_seen *r = &w->replicas[node->id - 1];
     w->is_compacted |= p->topic->config.log.compact;
     w->was_off |= range != NULL && !image_remote_is_on(range);
-    if (w->was_off && watch_key(watch, w) != NULL) {
-        watch->history->keys[w->key].was_untiered = true;
-    }
     if (state != NULL && (range == NULL || !image_remote_is_on(range) || range->manifest == 0)) {
         r->own_start = log->start;
         r->own_deleted = watch_key(watch, w) != NULL ? watch_key(watch, w)->deleted : 0;
@@ -202,7 +227,7 @@ void watch_remote_replica(const struct watch *watch, struct watched *w, const st
         return;
     }
     if (log->first < log->start && log->start > max_i64(range->end, r->own_start) &&
-        !watch_may_lack_records(w, node)) {
+        !watch_may_begin_at(watch, w, node, log->start)) {
         world_fail("T3: %s on n%" PRId32 " has records from %" PRId64
                    " on, the bucket up to %" PRId64,
                    w->name, node->id, log->start, range->end);
@@ -235,15 +260,19 @@ static bool is_left_over(const struct watched *w, const struct stored *object)
     }
     uint64_t used_ns = max_u64(object->written_ns, object->unnamed_ns);
     return !object->is_named &&
-           !excused(EXEMPT_STILL_WRITTEN,
-                    is_written_for_ever(w) && used_ns + 30 * NS_PER_S > world->now_ns);
+           !excused_for(EXEMPT_STILL_WRITTEN,
+                        is_written_for_ever(w) && used_ns + 30 * NS_PER_S > world->now_ns,
+                        "the unnamed object %s", object->key);
 }
 
-static bool is_uploaded(const struct watched *w, const struct partition *p)
+static bool is_uploaded(struct watched *w, const struct partition *p)
 {
     int64_t end = partition_visible_end(p, true);
+    w->settle_end = w->settle_end > 0 ? w->settle_end : end;
     return w->range.end >= end ||
-           excused(EXEMPT_STILL_WRITTEN, is_written_for_ever(w) && w->range.end >= end / 2);
+           excused_range(EXEMPT_STILL_WRITTEN,
+                         is_written_for_ever(w) && w->range.end >= w->settle_end, w->name,
+                         w->range.end, end);
 }
 
 bool watch_bucket_is_settled(const struct watch *watch, bool explain)
@@ -266,7 +295,7 @@ bool watch_bucket_is_settled(const struct watch *watch, bool explain)
         }
     }
     for (size_t i = 0; i < watch->n_partitions && image != NULL; i++) {
-        const struct watched *w = watch->partitions[i];
+        struct watched *w = watch->partitions[i];
         const struct image_partition *state = image_partition(image, &w->topic, w->index);
         const struct image_topic *topic = image_topic_by_id(image, &w->topic);
         if (state == NULL || state->leader < 0 ||

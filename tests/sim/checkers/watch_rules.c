@@ -40,7 +40,8 @@ void watch_rules_turn(struct watch *watch, const struct node *node)
                 r->denial.since_ns[right] = 0;
             } else if (r->denial.since_ns[right] == 0) {
                 r->denial.since_ns[right] = world->now_ns;
-                r->denial.end = right == DENIED_READ ? r->end : r->denial.end;
+                r->denial.end =
+                    right == DENIED_READ ? max_i64(r->end, r->highest_watermark) : r->denial.end;
             }
         }
     }
@@ -72,16 +73,13 @@ static bool reaches(struct bytes records, int64_t end)
 static void judge_given(const struct given *given, enum denied right, struct text topic,
                         int32_t partition, struct bytes records)
 {
-    const struct drive *drive = &given->watch->nodes[given->node].machine.drive;
     for (size_t i = 0; i < given->watch->n_partitions; i++) {
         const struct watched *w = given->watch->partitions[i];
         const struct replica_seen *r = &w->replicas[given->node];
         uint64_t since_ns = r->denial.since_ns[right];
         if (since_ns != 0 && text_equal(topic_of(w), topic) &&
             (partition < 0 || partition == w->index) &&
-            (given->asked_ns > since_ns ||
-             (reaches(records, r->denial.end) && !excused(EXEMPT_UNCLEAN_ELECTION, w->lossy) &&
-              !excused(EXEMPT_DAMAGED_LOG, drive->harmed)))) {
+            (given->asked_ns > since_ns || reaches(records, r->denial.end))) {
             world_fail("access: n%u lets a client %s %s, and has denied it since %.6f s",
                        given->node + 1, acl_operation_word(OPERATIONS[right]), w->name,
                        (double)since_ns / 1e9);

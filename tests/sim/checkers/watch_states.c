@@ -19,6 +19,7 @@ struct known_state {
     uint64_t hash;
     int32_t seen_on;
     enum exemption exemption; /* why it may differ from others */
+    int64_t excused_end;      /* in the batches below this offset */
 };
 
 static bool is_same_log(const struct map_node *node, const void *arg)
@@ -49,8 +50,9 @@ static void know_state(struct map *states, const struct watched *w, const struct
         return;
     }
     struct known_state *known = container_of(found, struct known_state, node);
-    if (known->hash != now->hash && !excused(now->exemption, true) &&
-        !excused(known->exemption, true)) {
+    if (known->hash != now->hash &&
+        !excused_range(now->exemption, true, w->name, now->start, now->excused_end) &&
+        !excused_range(known->exemption, true, w->name, known->start, known->excused_end)) {
         world_fail("%s: %s on n%" PRId32 " does not know what n%" PRId32
                    " knew at the same end, %" PRId64,
                    of, w->name, now->seen_on, known->seen_on, now->last.last + 1);
@@ -59,6 +61,7 @@ static void know_state(struct map *states, const struct watched *w, const struct
         known->hash = now->hash;
         known->seen_on = now->seen_on;
         known->exemption = now->exemption;
+        known->excused_end = now->excused_end;
     }
 }
 
@@ -105,15 +108,24 @@ static int64_t comparable_from(struct watched *w, struct replica_seen *r, const 
     r->known_store = log->store;
     r->known_start = log->start;
     r->known_end = log->end;
-    bool is_exact = !w->seed.is_inexact && !w->lossy && log->end >= w->seed.leader_end;
+    bool is_exact = !w->seed.is_inexact && log->end >= w->seed.leader_end;
     return is_exact ? log->first : max_i64(log->first, w->seed.offset);
 }
 
+/* Replicas must know the same batches above what was seeded, compacted, or written days ago. */
 void watch_producers(struct watched *w, const struct node *node, struct replica_seen *r,
                      const struct log *log, bool is_thinned)
 {
     const struct seen_batch *last = last_batch(r, log);
-    int64_t from = comparable_from(w, r, log);
+    int64_t seeded_end = comparable_from(w, r, log);
+    for (size_t i = 0; i < NODES_MAX && w->rested_ms != world->rested_ms; i++) {
+        w->rested_end = max_i64(w->rested_end, w->replicas[i].end);
+    }
+    w->rested_ms = world->rested_ms;
+    if (is_thinned) {
+        w->compacted_end = max_i64(w->compacted_end, log_compaction_reach(log));
+    }
+    int64_t from = max_i64(seeded_end, max_i64(w->rested_end, w->compacted_end));
     if (last == NULL || (r->producers_end == log->end && r->producers_cuts == log->n_truncations)) {
         return;
     }
@@ -124,19 +136,16 @@ void watch_producers(struct watched *w, const struct node *node, struct replica_
         .start = from,
         .hash = log->producers != NULL ? hash_of(log->producers, from) : 0,
         .seen_on = node->id,
+        .exemption = r->rotten ? EXEMPT_ROTTEN_SNAPSHOT : EXEMPT_NONE,
+        .excused_end = r->rotten ? log->end : from,
     };
-    if (is_thinned) {
-        now.exemption = EXEMPT_PRODUCERS_COMPACTED;
-    } else if (world->rested_ms > 0) {
-        now.exemption = EXEMPT_PRODUCERS_EXPIRE;
-    } else if (r->rotten) {
-        now.exemption = EXEMPT_ROTTEN_SNAPSHOT;
-    }
     know_state(&w->producers, w, &now, "producers");
     if (from > log->first && now.exemption == EXEMPT_NONE) {
         now.start = log->first;
         now.hash = log->producers != NULL ? hash_of(log->producers, log->first) : 0;
-        now.exemption = EXEMPT_PRODUCERS_SEEDED;
+        now.exemption = from == w->compacted_end ? EXEMPT_PRODUCERS_COMPACTED
+                        : from == w->rested_end  ? EXEMPT_PRODUCERS_EXPIRE
+                                                 : EXEMPT_PRODUCERS_SEEDED;
         know_state(&w->producers, w, &now, "producers");
     }
 }

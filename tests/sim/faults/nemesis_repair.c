@@ -104,7 +104,6 @@ void nemesis_damage_only_copy(struct life *life)
     stored_batch_rot(&choice.chosen);
     node->machine.drive.harmed = true;
     watch_rot(life->watch, node, "t0-0");
-    judge_allow(life->history.judge, 0, KEY_GAPS | KEY_LOSSY); /* consumer.c finds other holes */
     repair_until_done(life, node, key);
 }
 
@@ -137,7 +136,6 @@ bool nemesis_repair_uncommitted(struct life *life)
     for (unsigned k = 0; k < life->history.n_keys; k++) {
         struct node *leader = find_damaged_leader(life, &life->history.keys[k]);
         if (leader != NULL) {
-            judge_allow(life->history.judge, k, KEY_GAPS | KEY_LOSSY);
             repair_until_done(life, leader, &life->history.keys[k]);
             return true;
         }

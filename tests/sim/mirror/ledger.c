@@ -40,6 +40,7 @@ struct branch *ledger_fork(struct ledger *ledger, int32_t epoch, const struct br
         link = &(*link)->older;
     }
     branch->epoch = epoch;
+    branch->start = end;
     branch->older = *link;
     *link = branch;
     for (int64_t i = 0; i < end; i++) {
@@ -129,6 +130,48 @@ bool ledger_may_lack(const struct ledger *ledger, const struct branch *branch, i
            (entry->kind != ENTRY_VALUE || !branch_is_visible(branch, offset) ||
             branch_last_of_key(branch, offset) > offset ||
             excused(EXEMPT_STALE_MIRROR, branch_key_is_in_doubt(branch, offset)));
+}
+
+bool ledger_has_dropped(const struct ledger *ledger, const struct branch *branch, int64_t offset)
+{
+    if (offset < 0 || offset >= branch->committed) {
+        return false;
+    }
+    for (const struct branch *later = ledger->newest; later != branch; later = later->older) {
+        bool lacks =
+            offset >= later->start || later->entries[offset].hash != branch->entries[offset].hash;
+        if (excused_for(EXEMPT_UNCLEAN_ELECTION, later->is_unclean && lacks,
+                        "offset %" PRId64 " of " PAIR_TOPIC "-%d of %s, dropped in epoch %d",
+                        offset, ledger->partition, ledger->site->name, later->epoch)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool ledger_forks_at(const struct ledger *ledger, int64_t offset)
+{
+    for (unsigned i = 0; i < 2; i++, ledger = ledger->other) {
+        for (const struct branch *branch = ledger->newest; branch != NULL; branch = branch->older) {
+            if (ledger_has_dropped(ledger, branch, offset)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool ledger_end_is_outdated(const struct ledger *ledger, int64_t mirrored_end)
+{
+    for (const struct branch *branch = ledger->newest; branch != NULL; branch = branch->older) {
+        if (excused_for(EXEMPT_UNCLEAN_ELECTION,
+                        branch->is_unclean && branch->inherited_end == mirrored_end,
+                        "the mirrored end %" PRId64 " of " PAIR_TOPIC "-%d of %s in epoch %d",
+                        mirrored_end, ledger->partition, ledger->site->name, branch->epoch)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void ledger_fail(const struct ledger *ledger, const char *rule, int64_t offset, const char *what)

@@ -34,8 +34,11 @@ struct branch {
     struct ledger_entry *entries; /* by offset */
     size_t cap;
     int64_t end, committed;
-    int stage;     /* enum mirror_stage, after the leader's last turn */
-    bool is_stale; /* in the leader's metadata */
+    int stage;             /* enum mirror_stage, after the leader's last turn */
+    bool is_stale;         /* in the leader's metadata */
+    bool is_unclean;       /* it began with an unclean election that was no cut */
+    int64_t start;         /* of its epoch */
+    int64_t inherited_end; /* the mirrored end that an earlier leader had reported; -1: none */
 };
 
 struct ledger {
@@ -80,6 +83,15 @@ bool branch_has_missed_marker(const struct branch *branch, int64_t offset);
 
 /* Returns true if a log of that branch may lack the record. */
 bool ledger_may_lack(const struct ledger *ledger, const struct branch *branch, int64_t offset);
+
+/* Returns true if `branch` has committed the offset, and a later unclean election dropped it. */
+bool ledger_has_dropped(const struct ledger *ledger, const struct branch *branch, int64_t offset);
+
+/* Like ledger_has_dropped(), for any branch of either site. */
+bool ledger_forks_at(const struct ledger *ledger, int64_t offset);
+
+/* Returns true if an unclean election has replaced the log for which this end was reported. */
+bool ledger_end_is_outdated(const struct ledger *ledger, int64_t mirrored_end);
 
 /* Fails the life: "R1: t-0 of west, offset 7: `what`". */
 void ledger_fail(const struct ledger *ledger, const char *rule, int64_t offset, const char *what);

@@ -10,11 +10,6 @@
 
 #include "../world/stored.h"
 
-static bool ledger_is_unclean(const struct ledger *ledger)
-{
-    return ledger->site->pair->plan.kind == PAIR_UNCLEAN;
-}
-
 /* ---- appends ----------------------------------------------------------------------------------*/
 
 /* Takes the offsets up to `end` as a hole, which `source` must be able to explain. */
@@ -168,8 +163,7 @@ static void ledger_check_dropped(const struct ledger *ledger, const struct branc
     const struct branch *before = branch->older;
     bool copies_anew = ledger->site->pair->plan.kind == PAIR_COMPACTED && branch->end == 0;
     for (int64_t i = branch->end; before != NULL && i < before->committed; i++) {
-        if (ledger_may_lack(ledger, before, i) ||
-            excused(EXEMPT_UNCLEAN_ELECTION, ledger_is_unclean(ledger))) {
+        if (ledger_may_lack(ledger, before, i) || ledger_has_dropped(ledger, before, i)) {
             continue;
         }
         if (ledger->cut < 0 || (i < ledger->cut && !copies_anew)) {
@@ -187,6 +181,10 @@ static struct branch *ledger_take_leader(struct ledger *ledger, const struct par
     bool has_records = log_local_start(p->log) < end;
     int32_t epoch = has_records ? log_epoch_at(p->log, end - 1) : p->leader_epoch;
     struct branch *branch = ledger_fork(ledger, p->leader_epoch, ledger_branch(ledger, epoch), end);
+    branch->is_unclean = ledger->site->pair->plan.kind == PAIR_UNCLEAN &&
+                         watch_is_unclean_leader(ledger->site->life.watch, p) &&
+                         (m == NULL || m->cut_epoch != p->leader_epoch || end != m->cut);
+    branch->inherited_end = m != NULL ? m->mirrored_end : -1;
     if (m != NULL && m->cut >= 0 && end > m->cut && epoch < m->cut_epoch) {
         ledger_fail(ledger, "R7", m->cut, "a leader has not made the cut");
     }
@@ -196,17 +194,29 @@ static struct branch *ledger_take_leader(struct ledger *ledger, const struct par
 
 /* ---- stages -----------------------------------------------------------------------------------*/
 
+/* Returns true if the other site has committed the record before `end`, or if the logs differ from
+ * an offset on that an unclean election has dropped. */
+static bool ledger_ends_with_copy(const struct ledger *ledger, const struct branch *branch,
+                                  int64_t end)
+{
+    int64_t fork = end;
+    while (fork > 0 &&
+           branch_find(ledger->other->newest, fork - 1, branch->entries[fork - 1].hash) == NULL) {
+        fork--;
+    }
+    return fork == end || ledger_forks_at(ledger, fork);
+}
+
 static void ledger_check_mirrored_end(const struct ledger *ledger, const struct branch *branch,
                                       int64_t end)
 {
-    if (ledger_is_unclean(ledger)) {
+    if (ledger_end_is_outdated(ledger, end)) {
         return; /* a leader may have yet to correct it */
     }
     if (end > branch->end ||
         (end > 0 && branch_find(ledger->newest, end - 1, branch->entries[end - 1].hash) == NULL)) {
         ledger_fail(ledger, "R3", end, "the mirrored end is not committed");
-    } else if (end > ledger_deleted(ledger) &&
-               branch_find(ledger->other->newest, end - 1, branch->entries[end - 1].hash) == NULL) {
+    } else if (end > ledger_deleted(ledger) && !ledger_ends_with_copy(ledger, branch, end)) {
         ledger_fail(ledger, "R6", end, "the mirrored end includes the seal");
     } else if (end < branch->end && branch->entries[end].is_copy) {
         ledger_fail(ledger, "R6", end, "copies follow the mirrored end");
@@ -229,7 +239,7 @@ void ledger_observe(void *site, const struct partition *p)
     } else if (start > ledger_deleted(ledger)) {
         ledger_fail(ledger, "R7", start, "the log starts above the source's");
     }
-    if (stage == MIRROR_STAGE_FAILED && !ledger_is_unclean(ledger)) {
+    if (stage == MIRROR_STAGE_FAILED && !ledger_forks_at(ledger, m->fork)) {
         ledger_fail(ledger, "R1", m->fork, "the partition fails, although the source is sound");
     }
     bool refetches = p->following.discard.op != NULL && p->following.fetcher == NULL;

@@ -282,7 +282,7 @@ static void admin_check_epoch(struct script *s, struct site *site, int32_t epoch
         script_call(s, site, site_leader(site, 0), &wire_offset_for_leader_epoch, 4, &request);
     const struct offset_for_leader_epoch_response_partition *p = in ? in->topics->partitions : NULL;
     if (p != NULL && p->error == KAFKA_NONE && (p->leader_epoch != epoch || p->end_offset != end) &&
-        !excused(EXEMPT_UNCLEAN_ELECTION, s->pair->plan.kind == PAIR_UNCLEAN)) {
+        !ledger_end_is_outdated(site->ledgers[0], end)) {
         ledger_fail(site->ledgers[0], "R4", p->end_offset,
                     "the source's epoch does not end at the mirrored end");
     }

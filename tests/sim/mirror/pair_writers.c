@@ -31,6 +31,7 @@ struct pair_writer {
     const char *txn_id; /* NULL: it is only idempotent */
     struct writer_session sessions[2];
     unsigned era;
+    int32_t partition; /* of the batch in flight */
     bool has_begun, has_stopped;
     struct written *written;
     size_t n_written, cap_written;
@@ -128,6 +129,32 @@ static bool written_is_in(const struct written *batch, const struct branch *bran
     return is_in;
 }
 
+/* Returns true if an unclean election on either site has dropped the batch. */
+static bool written_was_dropped(struct pair *pair, const struct written *batch)
+{
+    for (size_t i = 0; i < countof(pair->sites); i++) {
+        const struct ledger *ledger = pair->sites[i].ledgers[batch->partition];
+        for (const struct branch *branch = ledger->newest; branch != NULL; branch = branch->older) {
+            if (written_is_in(batch, branch) && ledger_has_dropped(ledger, branch, batch->offset)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Returns true if the writer's last batch in the partition that it writes to was dropped. */
+static bool writer_lost_last_batch(const struct pair_writer *w)
+{
+    for (size_t i = w->n_written; i > 0; i--) {
+        const struct written *batch = &w->written[i - 1];
+        if (batch->partition == w->partition && batch->era % 2 == w->era % 2) {
+            return written_was_dropped(w->script.pair, batch);
+        }
+    }
+    return false;
+}
+
 static void writer_acknowledged(struct pair_writer *w, const struct written *batch)
 {
     const struct ledger *ledger = pair_home(w->script.pair, w->era)->ledgers[batch->partition];
@@ -156,7 +183,7 @@ static bool writer_may_get(const struct pair_writer *w, enum kafka_error error)
     case KAFKA_INVALID_TXN_STATE:
         return w->txn_id != NULL;
     case KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER:
-        return plan->kind == PAIR_UNCLEAN;
+        return writer_lost_last_batch(w);
     case KAFKA_TOPIC_AUTHORIZATION_FAILED:
         return plan->has_fence && w->era == plan->n_handovers - 1;
     default:
@@ -183,6 +210,7 @@ static bool writer_write(struct pair_writer *w)
 {
     struct written batch = writer_draw(w);
     enum kafka_error error;
+    w->partition = batch.partition;
     while ((error = writer_send(w, &batch)) != KAFKA_NONE) {
         if (!writer_retries(w, error)) {
             return false;
@@ -287,8 +315,10 @@ static void written_judge(struct pair *pair, const struct written *batch)
         return;
     }
     if (!written_is_in(batch, branch)) {
+        /* A failover also loses a batch at whose offset the mirror had a dropped record. */
         if (!excused(EXEMPT_FAILOVER_LOSES, batch->offset >= lost_from) &&
-            !excused(EXEMPT_UNCLEAN_ELECTION, pair->plan.kind == PAIR_UNCLEAN)) {
+            !written_was_dropped(pair, batch) &&
+            !(lost_from < INT64_MAX && ledger_forks_at(ledger, batch->offset))) {
             ledger_fail(ledger, "lost", batch->offset, "an acknowledged batch is missing");
         }
     } else if (batch->offset >= lost_from || branch->entries[batch->offset].is_absent) {

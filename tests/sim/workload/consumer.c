@@ -52,7 +52,8 @@ static void take_record(struct consumer *c, unsigned k, const struct record *rec
                    key->partition, record->offset, at->next - 1);
         return;
     }
-    if (c->name == READS_AT_THE_END && record->offset < key->deleted && !key->lossy) {
+    if (c->name == READS_AT_THE_END && record->offset < key->deleted &&
+        !history_is_undeleted(key, record->offset)) {
         world_fail("deleted: %s-%" PRId32 " has offset %" PRId64 ", it was to begin at %" PRId64,
                    key->topic, key->partition, record->offset, key->deleted);
         return;
@@ -103,16 +104,17 @@ static void take_records(struct consumer *c, unsigned k, struct bytes records)
 
 static void seek(struct consumer *c, unsigned k, int64_t offset, int32_t epoch)
 {
-    c->positions[k].next = offset;
-    c->positions[k].epoch = epoch;
-    if (c->only < 0 && c->history->keys[k].lossy) {
+    if (c->only < 0 && offset < c->positions[k].next) {
         history_seek(c->history, c->name, k);
     }
+    c->positions[k].next = offset;
+    c->positions[k].epoch = epoch;
 }
 
 struct question {
     struct consumer *consumer;
     unsigned key;
+    bool is_lost; /* a loss has dropped its position */
 };
 
 /* The consumer may be behind that place by now: answers may be late. */
@@ -127,12 +129,12 @@ static void take_start(void *arg, const void *response)
         detail("consumer key %u is at %" PRId64 ", which begins at %" PRId64, k,
                c->positions[k].next, start);
         if (start > c->history->keys[k].delete_asked &&
-            !excused(EXEMPT_ELECTED_WHILE_OFF,
-                     c->history->keys[k].lossy && c->history->keys[k].was_untiered)) {
+            !excused_for(EXEMPT_ELECTED_WHILE_OFF, start <= c->history->keys[k].elected_start,
+                         "the log start %" PRId64 " of key %u", start, k)) {
             world_fail("deleted: %s-%" PRId32 " begins at %" PRId64 ", asked for was %" PRId64,
                        c->history->keys[k].topic, c->history->keys[k].partition, start,
                        c->history->keys[k].delete_asked);
-        } else if (c->positions[k].next < start || c->history->keys[k].lossy) {
+        } else if (c->positions[k].next < start || question->is_lost) {
             seek(c, k, start, -1);
         }
     }
@@ -140,11 +142,11 @@ static void take_start(void *arg, const void *response)
 }
 
 /* Its place is gone: it goes on where the log begins. */
-static void ask_for_start(struct consumer *c, unsigned node, unsigned k)
+static void ask_for_start(struct consumer *c, unsigned node, unsigned k, bool is_lost)
 {
     const struct history_key *key = &c->history->keys[k];
     struct question *question = mem_zalloc(sizeof *question);
-    *question = (struct question){ c, k };
+    *question = (struct question){ c, k, is_lost };
     struct list_offsets_request_partition partition = { .partition_index = key->partition,
                                                         .current_leader_epoch = -1,
                                                         .timestamp = EARLIEST };
@@ -164,19 +166,23 @@ static bool finds_its_place(struct consumer *c, unsigned node, unsigned k,
                             const struct fetch_response_partition *in)
 {
     const struct history_key *key = &c->history->keys[k];
-    if (c->only >= 0 && excused(EXEMPT_TABLE_REFETCHED, world->machines[c->only]->drive.harmed)) {
-        return true; /* the node repairs its log: the place will be there again */
-    }
+    const struct fetch_request_partition *asked = &c->readers[node].asked[k];
+    int32_t epoch = (int32_t)min_i64(asked->last_fetched_epoch, asked->current_leader_epoch);
+    bool is_lost =
+        excused_for(EXEMPT_CLIENTS_LOSE, history_find_loss(key, epoch, asked->fetch_offset) != NULL,
+                    "the position %" PRId64 " of %s-%d in epoch %d", asked->fetch_offset,
+                    key->topic, key->partition, epoch);
     if (key->n_names > 0 && in->diverging_epoch.epoch >= 0 &&
         in->diverging_epoch.end_offset >= c->positions[k].next) {
         seek(c, k, c->positions[k].next, -1); /* all records of the epoch were superseded */
         return true;
     }
-    if (in->diverging_epoch.epoch < 0 && (key->delete_asked > 0 || key->lossy)) {
-        ask_for_start(c, node, k);
+    if (in->diverging_epoch.epoch < 0 &&
+        (key->delete_asked > 0 || is_lost || asked->fetch_offset < key->elected_start)) {
+        ask_for_start(c, node, k, is_lost);
         return true;
     }
-    if (in->diverging_epoch.epoch >= 0 && key->lossy) {
+    if (in->diverging_epoch.epoch >= 0 && is_lost) {
         seek(c, k, min_i64(c->positions[k].next, in->diverging_epoch.end_offset),
              in->diverging_epoch.epoch);
         return true;
@@ -376,7 +382,7 @@ static bool is_done(const struct consumer *c, unsigned k)
         return true; /* it has no replica there */
     }
     return at->high_watermark >= 0 && at->next >= at->high_watermark &&
-           (c->history->keys[k].lossy || at->next > history_known_end(c->history, k));
+           at->next > history_known_end(c->history, k);
 }
 
 bool consumer_is_done(const struct consumer *c)

@@ -105,8 +105,11 @@ static struct bytes take_keys(struct member *m, struct bytes in)
             unsigned key = history_find(group->history, topic, NULL, partition);
             if (key < group->n_keys) {
                 m->mine[key] = true;
-            } else if (!excused(EXEMPT_OLD_SUBSCRIPTION,
-                                m->instance[0] != 0 && group->habits.protocols == BOTH_PROTOCOLS)) {
+            } else if (!excused_for(EXEMPT_OLD_SUBSCRIPTION,
+                                    m->instance[0] != 0 &&
+                                        group->habits.protocols == BOTH_PROTOCOLS,
+                                    "%.*s-%d for member %u of %s", TEXT_ARG(topic), partition,
+                                    m->number, group->id)) {
                 world_fail("member %u of %s gets %.*s-%" PRId32 ", which it does not subscribe to",
                            m->number, group->id, TEXT_ARG(topic), partition);
             }

@@ -184,7 +184,7 @@ static void count_calm_beat(struct member *m, bool has_news)
     bool ghost_stays = group->has_ghost && group->n_coordinator_loads != world->n_coordinator_loads;
     group->n_coordinator_loads = world->n_coordinator_loads;
     if (has_news || !m->in_order || !consumer_member_is_quiet(m) ||
-        excused(EXEMPT_GHOST_MEMBER, ghost_stays)) {
+        excused_for(EXEMPT_GHOST_MEMBER, ghost_stays, "one more session in %s", group->id)) {
         subscribers_disturb(group);
     }
     m->consumer.n_calm_beats += group->is_writable;

@@ -145,9 +145,14 @@ static bool may_be_forgotten(const struct lane *lane)
 {
     const struct history *history = lane->producer->history;
     const struct history_key *key = &history->keys[lane->key];
-    return excused(EXEMPT_CLIENTS_LOSE, key->lossy) ||
-           excused(EXEMPT_PRODUCERS_DELETED,
-                   lane->written < key->delete_asked || key->forgot_producers);
+    enum exemption why = lane->written < key->delete_asked    ? EXEMPT_PRODUCERS_DELETED
+                         : lane->written < key->elected_start ? EXEMPT_ELECTED_WHILE_OFF
+                                                              : EXEMPT_NONE;
+    for (size_t i = 0; i < key->n_excused && why == EXEMPT_NONE; i++) {
+        why = key->excused[i].producer == lane->id ? key->excused[i].exemption : EXEMPT_NONE;
+    }
+    return excused_for(why, true, "a sequence error of producer %" PRId64 " in %s-%d", lane->id,
+                       key->topic, key->partition);
 }
 
 static bool is_impossible(const struct batch_sent *b, int16_t error)
@@ -223,10 +228,14 @@ static void retry(struct timer *timer)
     struct lane *lane = container_of(timer, struct lane, retry);
     if (lane->is_broken) { /* as Kafka's clients: its batches fail, and another session begins */
         list_each (it, &lane->batches) {
-            batch_forget(container_of(it, struct batch_sent, link));
+            struct batch_sent *b = container_of(it, struct batch_sent, link);
+            for (unsigned i = 0; i < b->n; i++) { /* a delayed request may still append them */
+                judge_excuse(lane->producer->history->judge, lane->key,
+                             b->first_value + (int32_t)i);
+            }
+            batch_forget(b);
         }
         lane->id = lane->producer->id = -1;
-        history_forget_producers(lane->producer->history, lane->key);
     }
     lane->failed = lane->is_broken = false;
     send_lane(lane);

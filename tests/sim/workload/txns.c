@@ -10,6 +10,7 @@
 #include "txns_plain.h"
 #include "txns_read.h"
 #include "../checkers/watch.h"
+#include "../world/network.h"
 #include "../world/world.h"
 
 enum { FIND_VERSION = 3, INIT_VERSION = 5, ADD_VERSION = 3, FETCH_OFFSETS_VERSION = 7 };
@@ -317,6 +318,8 @@ static void go_on_writing(struct writer *w)
         }
         w->txn = seen_begin(&w->txns->seen, w->number);
         w->txn->may_be_cut = w->commit_is_late; /* in Apache Kafka, too: see KIP-890 */
+        /* The transaction after this one is safe, unless the request is still in transit. */
+        w->commit_is_late &= network_has_leftovers_of(&w->txns->client);
         w->to_write = (unsigned)between(1, 5);
         w->commits = chance(70);
         memset(w->added, 0, w->txns->history->n_keys);

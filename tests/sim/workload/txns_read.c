@@ -22,10 +22,16 @@ struct txn_seen *seen_begin(struct seen_txns *seen, unsigned writer)
     return txn;
 }
 
+static bool seen_may_be_cut(const struct txn_seen *txn)
+{
+    return excused_for(EXEMPT_LATE_COMMIT, txn->may_be_cut, "transaction %u of x%u", txn->number,
+                       txn->writer);
+}
+
 void seen_end(struct txn_seen *txn, enum txn_end end)
 {
     txn->end = end;
-    if (end == TXN_ABORTED && txn->along != 0 && !excused(EXEMPT_LATE_COMMIT, txn->may_be_cut)) {
+    if (end == TXN_ABORTED && txn->along != 0 && !seen_may_be_cut(txn)) {
         world_fail("aborted: transaction %u of x%u was aborted, and a reader has seen of it",
                    txn->number, txn->writer);
     }
@@ -48,7 +54,7 @@ static void seen_read(struct seen_txns *seen, struct bytes value, bool final, bo
     }
     struct txn_seen *txn = seen->all[number];
     uint32_t *bits = final ? &txn->final : &txn->along;
-    if ((txn->end == TXN_ABORTED || !txn->asked) && !excused(EXEMPT_LATE_COMMIT, txn->may_be_cut)) {
+    if ((txn->end == TXN_ABORTED || !txn->asked) && !seen_may_be_cut(txn)) {
         world_fail("%s: a reader has seen record %u of transaction %u of x%u",
                    txn->end == TXN_ABORTED ? "aborted" : "early", index, number, txn->writer);
     } else if ((*bits >> index & 1) != 0 && !again) {

@@ -419,17 +419,68 @@ static void a_lossy_key_may_lose(void **state)
     story_is_fine(&s);
 }
 
+/* Value 10 stays at offset 0. Value 11 is dropped, and value 12 takes its offset. */
+static void begin_with_truncation(struct story *s)
+{
+    story_begin(s);
+    story_sent(s, IDEMPOTENT, 10, 0);
+    story_sent(s, IDEMPOTENT, 11, 1);
+    story_read(s, READER, 11, 1);
+    story_send(s, IDEMPOTENT, 12);
+    judge_truncate(s->judge, s->key, 1);
+    story_ack(s, 12, 1);
+}
+
 static void after_an_unclean_election_other_records_take_the_place_of_lost_ones(void **state)
 {
     struct story s;
     (void)state;
-    story_begin(&s);
-    judge_allow(s.judge, s.key, KEY_LOSSY | KEY_REPLACED);
-    story_sent(&s, PLAIN, 10, 0);
-    story_sent(&s, PLAIN, 11, 1);
-    story_sent(&s, PLAIN, 12, 0);
-    story_read(&s, LAST_READER, 12, 0);
+    begin_with_truncation(&s);
+    story_read(&s, LAST_READER, 10, 0);
+    story_read(&s, LAST_READER, 12, 1);
     story_is_fine(&s);
+}
+
+static void a_truncation_excuses_no_earlier_or_later_record(void **state)
+{
+    struct story s;
+    (void)state;
+    begin_with_truncation(&s);
+    story_read(&s, LAST_READER, 12, 1);
+    story_says(&s, FAULT_LOST);
+
+    begin_with_truncation(&s);
+    story_read(&s, LAST_READER, 10, 0);
+    story_says(&s, FAULT_LOST);
+
+    begin_with_truncation(&s);
+    story_send(&s, IDEMPOTENT, 13);
+    story_send(&s, IDEMPOTENT, 14);
+    const int64_t values[] = { 10, 12, 12, 14, 13 };
+    for (size_t i = 0; i < countof(values); i++) {
+        story_read(&s, LAST_READER, values[i], (int64_t)i);
+    }
+    story_says(&s, FAULT_REPEATED, FAULT_REORDERED);
+}
+
+static void a_repair_excuses_only_its_offsets(void **state)
+{
+    struct story s;
+    (void)state;
+    for (int64_t end = 2; end <= 3; end++) {
+        story_begin(&s);
+        for (int64_t offset = 0; offset < 4; offset++) {
+            story_sent(&s, PLAIN, 10 + offset, offset);
+        }
+        judge_give_up(s.judge, s.key, 1, end);
+        story_read(&s, LAST_READER, 10, 0);
+        story_read(&s, LAST_READER, 13, 3);
+        if (end == 3) {
+            story_is_fine(&s);
+        } else {
+            story_says(&s, FAULT_GAP, FAULT_LOST);
+        }
+    }
 }
 
 static void nothing_is_read_beyond_the_high_watermark(void **state)
@@ -558,6 +609,8 @@ int main(void)
         cmocka_unit_test(a_key_without_any_records_left_needs_no_last_reading),
         cmocka_unit_test(a_lossy_key_may_lose),
         cmocka_unit_test(after_an_unclean_election_other_records_take_the_place_of_lost_ones),
+        cmocka_unit_test(a_truncation_excuses_no_earlier_or_later_record),
+        cmocka_unit_test(a_repair_excuses_only_its_offsets),
         cmocka_unit_test(nothing_is_read_beyond_the_high_watermark),
         cmocka_unit_test(a_high_watermark_stays_or_rises_within_an_epoch),
         cmocka_unit_test(a_client_that_gave_up_is_seen),
