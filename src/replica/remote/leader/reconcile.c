@@ -115,7 +115,8 @@ static void reconcile_adopt(struct remote_leader *leader, const struct manifest 
     part.producers = (struct buf){ 0 };
     int64_t end = manifest_end(&part);
     if (n < newest->n_segments) {
-        part.last_epoch = end > log_local_start(log) ? log_epoch_at(log, end - 1) : -1;
+        int32_t known = end == rp->range.end ? rp->range.last_epoch : -1; /* for rule T7 */
+        part.last_epoch = end > log_local_start(log) ? log_epoch_at(log, end - 1) : known;
     }
     if (end <= log_end(log)) {
         log_pack_producers_at(log, end, MANIFEST_PRODUCERS_MAX, &part.producers);
