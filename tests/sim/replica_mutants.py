@@ -50,6 +50,11 @@ MUTANTS = {
         "",
         "replica-log_dirs_test",
     ),
+    "any-follower-joins-after-an-unclean-election (14)": (
+        "src/replica/isr.c",
+        "f->durable_end >= p->high_watermark && f->durable_end >= p->epoch_start",
+        "(p->recovering || f->durable_end >= max_i64(p->high_watermark, p->epoch_start))",
+    ),
     "a-candidate-yields-for-ever (elections)": (
         "src/raft/election.c",
         "node->yielded_term != term && ",
