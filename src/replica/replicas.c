@@ -116,6 +116,8 @@ static void follow_partition(struct replicas *r, struct topic_replicas *topic, i
         return;
     }
     bool may_have_log = p != NULL || r->loading.is_running;
+    const struct log *in_isr = p != NULL && p->status.in_sync ? p->log : NULL;
+    int32_t epoch = p != NULL ? p->leader_epoch : -1;
     if (p != NULL) {
         topic->partitions[index] = NULL;
         partition_free(p, PARTITION_MOVED);
@@ -123,7 +125,7 @@ static void follow_partition(struct replicas *r, struct topic_replicas *topic, i
     for (size_t i = 0; may_have_log && i < r->stores->n; i++) {
         const struct log *log = store_find(r->stores->items[i], &topic->id, index);
         if (log != NULL) {
-            stray_add(r, log, DISCARD_MOVED, false);
+            stray_add_moved(r, log, log == in_isr ? epoch : -1);
         }
     }
 }

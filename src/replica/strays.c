@@ -2,6 +2,7 @@
 #include <chronik/replica/replicas.h>
 
 #include <chronik/meta/meta.h>
+#include <chronik/storage/backup.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -19,7 +20,8 @@ struct stray {
     struct store *store;
     struct uuid topic_id;
     int32_t index;
-    uint64_t at_ns; /* the next attempt to discard it */
+    int32_t isr_epoch; /* see stray_add_moved() */
+    uint64_t at_ns;    /* the next attempt to discard it */
     struct discard discard;
 };
 
@@ -48,6 +50,19 @@ static void stray_wait(struct stray *stray)
     }
 }
 
+/* Returns true unless the log is empty, or has matched a leader's log since the last unclean
+ * election. Otherwise it may have the last copy of records that the election dropped (rule 25). */
+static bool stray_may_have_diverged(const struct stray *stray, const struct log *log,
+                                    const struct image_partition *p)
+{
+    int32_t election = p->recovery == IMAGE_RECOVERED ? p->recovered_epoch : p->leader_epoch;
+    if (election == 0 || stray->isr_epoch >= election) {
+        return false;
+    }
+    return log_damage(log) != NULL || log_backup_dir(log) != NULL ||
+           (log_end(log) > log_local_start(log) && log_last_epoch(log) < election);
+}
+
 /* Returns false if the reason does not hold yet. */
 static bool stray_discard(struct stray *stray, struct log *log)
 {
@@ -65,11 +80,13 @@ static bool stray_discard(struct stray *stray, struct log *log)
     char *which = mem_sprintf("topic=%.*s partition=%" PRId32 " end=%" PRId64, TEXT_ARG(topic),
                               stray->index, log_end(log));
 
-    /* After an unclean election no replica is known to have all committed records. */
     const struct image_partition *p =
         image_partition(meta_image(stray->replicas->meta), &stray->topic_id, stray->index);
-    bool known = p != NULL && p->leader >= 0 && p->recovery == IMAGE_RECOVERED;
+    bool known = p != NULL && p->leader >= 0 && p->recovery != IMAGE_UNDECIDED;
     discard->n_in_sync = known ? p->n_isr : 0;
+    if (known && discard->reason == DISCARD_MOVED && stray_may_have_diverged(stray, log, p)) {
+        discard->reason = DISCARD_UNASSIGNED;
+    }
 
     check(replicas_partition_of(stray->replicas, log) == NULL); /* rule 25 */
     int error = log_discard(log, discard);
@@ -167,6 +184,7 @@ void stray_add(struct replicas *r, const struct log *log, enum discard_reason re
     stray->store = log_store(log);
     stray->topic_id = *log_topic_id(log);
     stray->index = log_partition(log);
+    stray->isr_epoch = -1;
     stray->discard = (struct discard){ .reason = reason, .done = stray_discarded };
     list_push_front(&r->strays.logs, &stray->link);
     map_insert(&r->strays.by_partition, &stray->node, stray_hash(&stray->topic_id, stray->index));
@@ -175,6 +193,12 @@ void stray_add(struct replicas *r, const struct log *log, enum discard_reason re
     } else {
         stray_wait(stray);
     }
+}
+
+void stray_add_moved(struct replicas *r, const struct log *log, int32_t isr_epoch)
+{
+    stray_add(r, log, DISCARD_MOVED, false);
+    stray_find(r, log_store(log), log_topic_id(log), log_partition(log))->isr_epoch = isr_epoch;
 }
 
 void stray_claim(struct replicas *r, const struct store *store, const struct uuid *topic_id,

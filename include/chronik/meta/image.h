@@ -134,6 +134,9 @@ struct image_partition {
     /* Raft index since which `elr` has not been empty, so that nothing was committed; 0 if that
      * index precedes the snapshot from which the image was loaded. */
     int64_t elr_since;
+    /* No completed unclean election began a later leader epoch than this. Loading a snapshot
+     * raises it to the leader epoch, so it may differ between nodes and is not hashed. */
+    int32_t recovered_epoch;
     uint8_t recovery; /* enum image_recovery */
     bool own_move;    /* the controller, not an operator, started the reassignment */
     uint8_t n_replicas, n_isr, n_elr, n_adding, n_removing;

@@ -31,6 +31,10 @@ enum discard_reason stray_reason(const struct image *image, const struct log *lo
 /* Discards a log that no partition uses: `at_once` if the reason holds, else after a delay. */
 void stray_add(struct replicas *r, const struct log *log, enum discard_reason reason, bool at_once);
 
+/* Discards the log of a replica that has moved away, after a delay. `isr_epoch` is a leader epoch
+ * in which the log was in the ISR, or -1. */
+void stray_add_moved(struct replicas *r, const struct log *log, int32_t isr_epoch);
+
 /* Cancels the discard of the log in that store, because a replica uses it again. */
 void stray_claim(struct replicas *r, const struct store *store, const struct uuid *topic_id,
                  int32_t index);

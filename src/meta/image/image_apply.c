@@ -450,6 +450,7 @@ static bool change_partition(struct image *image, const struct command_change_pa
     }
     if (c->recovery != RECOVERY_STAYS) {
         p->recovery = (uint8_t)c->recovery;
+        p->recovered_epoch = p->leader_epoch;
     }
     set_leader(p, leader);
     raise_epochs(image, p, c->leader != LEADER_STAYS);

@@ -260,10 +260,7 @@ static void a_log_that_has_moved_away_stays_until_others_are_in_sync(void **stat
     tell(&fx, 2);
     run_ms(&fx, 100000);
     assert_true(node_2_has_a_log());
-    change_uncleanly(&fx, 1);
-    run_ms(&fx, 100000);
-    assert_true(node_2_has_a_log());
-    image_topic(fx.image, text_of("t"))->partitions[0].recovery = IMAGE_RECOVERED;
+    change(&fx, 1, "1");
     run_ms(&fx, 40000);
     assert_false(node_2_has_a_log());
     end();
