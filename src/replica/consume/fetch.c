@@ -20,8 +20,18 @@ static void fetch_add_to_response(struct fetch *fetch, struct fetch_entry *entry
     }
 }
 
+/* Returns true for a follower whose log does not prove that an offset is out of range. */
+static bool fetch_may_lack_records(const struct partition *p)
+{
+    return p != NULL && p->role == PARTITION_FOLLOWER &&
+           (!p->status.in_sync || p->log == NULL || log_damage(p->log) != NULL);
+}
+
 static void fetch_refuse(struct fetch *fetch, struct fetch_entry *entry, enum kafka_error error)
 {
+    if (error == KAFKA_OFFSET_OUT_OF_RANGE && fetch_may_lack_records(entry->watch.partition)) {
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
     entry->error = error;
     entry->told_high_watermark = -1; /* as the reply says: the next good one has it again */
     fetch->any_error = true;
@@ -80,7 +90,7 @@ static enum kafka_error fetch_check_offset(const struct partition *p, struct fet
     }
     /* The leader may have the position. A client that takes this node for the leader would reset
      * its offset after OFFSET_OUT_OF_RANGE. */
-    if ((p->role == PARTITION_FOLLOWER && !p->status.in_sync) || !replicas_are_sure(p->replicas)) {
+    if (fetch_may_lack_records(p) || !replicas_are_sure(p->replicas)) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     if (epoch < 0) {

@@ -7,6 +7,7 @@
 #include <chronik/replica/fetch.h>
 #include <chronik/storage/log_remote.h>
 
+#include "storage/internal.h"
 #include "storage/transactions/log_txns.h"
 
 enum { A = 7 };
@@ -383,6 +384,22 @@ static void a_follower_that_is_not_in_sync_resets_no_reader(void **state)
     end();
 }
 
+/* The metadata still lists the follower in the ISR. */
+static void a_damaged_follower_resets_no_reader(void **state)
+{
+    (void)state;
+    begin(2);
+    change(&fx, 2, "12");
+    tell(&fx, 1);
+    log_set_damage(partition_at(&fx, 1)->log, mem_strdup("a segment is missing"));
+    start(500);
+    fetch.any_replica = true;
+    run_until(&fx, is_done);
+    assert_int_equal(entry->error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    finish();
+    end();
+}
+
 static void ignore_change(struct log_remote *remote)
 {
     (void)remote;
@@ -417,6 +434,7 @@ int main(void)
         cmocka_unit_test(records_are_not_shown_when_their_marker_is_cut_off_meanwhile),
         cmocka_unit_test(followers_know_what_is_decided),
         cmocka_unit_test(a_follower_that_is_not_in_sync_resets_no_reader),
+        cmocka_unit_test(a_damaged_follower_resets_no_reader),
         cmocka_unit_test(a_follower_reads_nothing_remote_before_its_leader_answers),
         cmocka_unit_test(a_reader_whose_log_was_replaced_is_told_where),
         cmocka_unit_test(nothing_of_a_topic_is_shown_as_of_one_that_has_its_name_since),
