@@ -61,6 +61,8 @@ unsigned judge_group(struct judge *judge, struct text name);
 enum {
     KEY_GAPS = 1,  /* offsets may be missing: records of transactions, compaction */
     KEY_LOSSY = 2, /* records may be missing: unclean elections, retention */
+    /* A value that was written twice may lose its earlier copy. */
+    KEY_COMPACTED = 4,
 };
 void judge_allow(struct judge *judge, unsigned key, unsigned allowed);
 

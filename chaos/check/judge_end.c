@@ -35,6 +35,21 @@ static void check_order(struct judge *judge, const struct key *key, int64_t offs
     }
 }
 
+/* Returns true if the key is compacted, and the last reading has the value at a higher offset. */
+static bool has_later_copy(const struct key *key, int64_t offset, uint32_t value)
+{
+    for (size_t p = 0; (key->allowed & KEY_COMPACTED) && p < key->n_pages; p++) {
+        const struct page *page = key->pages[p];
+        for (unsigned i = 0; i < PAGE_SLOTS; i++) {
+            if (page->slots[i].final && page->slots[i].value == value &&
+                page->number * PAGE_SLOTS + i > offset) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void finish_slot(struct judge *judge, const struct key *key, int64_t offset,
                         const struct slot *slot, uint32_t *newest)
 {
@@ -43,7 +58,8 @@ static void finish_slot(struct judge *judge, const struct key *key, int64_t offs
         check_order(judge, key, offset, slot->value, newest);
         v->in_final = 1;
     }
-    if (slot->read && !slot->final && !may_be_gone(key, offset)) {
+    if (slot->read && !slot->final && !may_be_gone(key, offset) &&
+        !has_later_copy(key, offset, slot->value)) {
         judge_fault(judge, FAULT_VANISHED, v->acknowledged_ns,
                     "key %" PRId64 " offset %" PRId64 ": %" PRId64, key->name, offset, v->id);
     }

@@ -67,6 +67,8 @@ static void read_key(struct judge *judge, const struct operation *op, struct sca
             allowed |= scan_bool(value) ? KEY_GAPS : 0;
         } else if (text_is(name, "lossy")) {
             allowed |= scan_bool(value) ? KEY_LOSSY : 0;
+        } else if (text_is(name, "compacted")) {
+            allowed |= scan_bool(value) ? KEY_COMPACTED : 0;
         } else {
             scan_value(value);
         }

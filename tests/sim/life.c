@@ -468,7 +468,8 @@ static void judge(struct life *life)
         txns_read(life->txns);
     }
     /* Quotas may slow it down: two readers of 10 MB share 300 KB/s. */
-    if (!run_slowly_until(life, all_is_read, EXEMPT_QUOTA, true, "reading everything")) {
+    if (!run_slowly_until(life, all_is_read, EXEMPT_QUOTA, life->plan.tune_ns > 0,
+                          "reading everything")) {
         consumer_explain(life->final);
         if (life->rules != NULL) {
             consumer_explain(life->consumer);

@@ -78,6 +78,7 @@ static bool reading_fetch(struct script *s, struct replica_reading *r, unsigned 
     const struct fetch_response *in =
         script_call(s, r->ledger->site, node, &wire_fetch, 12, &request);
     if (in != NULL && in->n_topics == 1 && in->topics->partitions->error == KAFKA_NONE) {
+        r->branch = r->ledger->newest; /* a later leader may have appended a marker */
         reading_take(r, in->topics->partitions);
     }
     r->position = max_i64(r->position, ledger_deleted(r->ledger));

@@ -78,6 +78,16 @@ static void keys_and_producers_have_their_ways(void **state)
                      1);
 }
 
+static void compaction_removes_only_the_earlier_copy_of_a_value(void **state)
+{
+    const char *key = OP(0, info, key, "{\"key\":7,\"compacted\":true}", "");
+    const char *both = OP(2, ok, poll, "[[\"poll\",7,[[0,10],[1,10]]]]", "");
+    (void)state;
+    assert_int_equal(COUNT_ONLY(FAULT_VANISHED, key, SEND(10), both, FINAL("[1,10]")), 0);
+    assert_int_equal(COUNT_ONLY(FAULT_VANISHED, key, SEND(10), both, FINAL("[0,10]")), 1);
+    assert_int_equal(COUNT_ONLY(FAULT_VANISHED, SEND(10), both, FINAL("[1,10]")), 1);
+}
+
 static void what_fails_was_refused_or_ends_a_client(void **state)
 {
     (void)state;
@@ -250,6 +260,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_are_read),
         cmocka_unit_test(keys_and_producers_have_their_ways),
+        cmocka_unit_test(compaction_removes_only_the_earlier_copy_of_a_value),
         cmocka_unit_test(what_fails_was_refused_or_ends_a_client),
         cmocka_unit_test(consumers_are_followed),
         cmocka_unit_test(groups_are_read),
