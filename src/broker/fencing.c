@@ -62,7 +62,8 @@ const struct fencing_reason *fencing_reason(const struct broker *broker)
     };
     static const struct fencing_reason EXPIRED = {
         "fenced: the controller has not renewed the lease",
-        "check the network between the nodes, and the load and the disks of the voters",
+        "check the network between the nodes, and the load and the disks of the voters; on a "
+        "slow network, raise broker.session.timeout.ms",
     };
     if (replicas_hold_lease(&broker->replicas)) {
         return NULL;
