@@ -11,6 +11,9 @@
  * milliseconds, in which this node notices the death as well; and if this node's link to the leader
  * of a requested partition has just broken, it waits up to a second for the election.
  *
+ * Clients keep asking a node that answers. So a node that cannot apply the metadata does not name
+ * itself as a leader, and closes the connection after a response about named topics.
+ *
  * A request for all topics omits those that the client may not describe. A named one gets
  * TOPIC_AUTHORIZATION_FAILED, whether it exists or not.
  *
@@ -19,6 +22,7 @@
 #include "changes.h"
 #include "handlers.h"
 
+#include <chronik/api/connections.h>
 #include <chronik/meta/topic_kind.h>
 #include <chronik/wire/api.h>
 
@@ -104,9 +108,11 @@ static void metadata_fill_partition(struct request *request, const struct image_
     }
     enum kafka_error missing =
         sets.n_replicas < from->n_replicas ? KAFKA_REPLICA_NOT_AVAILABLE : KAFKA_NONE;
-    to->error = from->leader < 0 ? KAFKA_LEADER_NOT_AVAILABLE : missing;
+    bool has_resigned =
+        request->api->replicas->is_outdated && from->leader == request->api->node_id;
+    to->leader_id = has_resigned ? -1 : from->leader;
+    to->error = to->leader_id < 0 ? KAFKA_LEADER_NOT_AVAILABLE : missing;
     to->partition_index = index;
-    to->leader_id = from->leader;
     const struct image_broker *leader = image_broker(meta_image(request->api->meta), from->leader);
     if (leader != NULL && api_endpoint(leader, request->listener) == NULL) {
         to->leader_id = -1;
@@ -267,6 +273,16 @@ static bool metadata_more(struct request *request)
     return true;
 }
 
+/* A new connection stays open, because a client may give up if it loses its only connection before
+ * it has learned of the other brokers. */
+static bool metadata_sends_away(const struct request *request)
+{
+    const struct metadata_request *in = request->body;
+    const struct api_connection *connection = request_connection(request);
+    return request->api->replicas->is_outdated && in->n_topics > 0 && connection != NULL &&
+           loop_now_ns(request->api->loop) > connection->traffic.since_ns + NS_PER_S;
+}
+
 static void metadata_end(struct request *request)
 {
     enum { RECHECK_MS = 5 };
@@ -282,7 +298,7 @@ static void metadata_end(struct request *request)
         out->cluster_authorized_operations =
             authorized_operations(request, ACL_CLUSTER, text_of(ACL_CLUSTER_NAME));
     }
-    request_reply(request);
+    request_finish(request, metadata_sends_away(request) ? REQUEST_LAST : REQUEST_REPLY);
 }
 
 static void metadata_answer(struct metadata_state *state)
