@@ -90,8 +90,13 @@ static void isr_rebuild(struct partition *p, const struct image_partition *state
         if (broker == p->replicas->node_id) {
             continue;
         }
-        const struct follower *known = forget ? NULL : isr_find(p, broker);
-        followers[n++] = known ? *known : follower_init(p, broker);
+        const struct follower *known = isr_find(p, broker);
+        followers[n] = known != NULL && !forget ? *known : follower_init(p, broker);
+        if (known != NULL && known->in_isr) {
+            /* Otherwise frequent epochs would keep a stalled follower in the ISR forever. */
+            followers[n].caught_up_ns = known->caught_up_ns;
+        }
+        n++;
     }
     free(isr->followers);
     isr->followers = followers;

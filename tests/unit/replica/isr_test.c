@@ -309,6 +309,27 @@ static void a_member_that_lags_counts_until_it_has_left(void **state)
     end();
 }
 
+static void lag_continues_in_the_next_epoch_of_the_same_leader(void **state)
+{
+    (void)state;
+    begin(1, true);
+    config_set_put(&fx.file, text_of("replica.lag.time.max.ms"), text_of("1000"));
+    run_ms(&fx, 600); /* node 3 never fetches */
+    int32_t epoch = p->leader_epoch;
+    ((struct image_partition *)partition_metadata(p))->leader_epoch++;
+    tell(&fx, 1);
+    run_ms(&fx, 420);
+    assert_int_equal(p->leader_epoch, epoch + 1);
+    begins(2, 10);
+    says(2, 10, 10);
+    isr_check_lag(&fx.nodes[1].replicas);
+    run_ms(&fx, 1);
+    assert_int_equal(fx.nodes[1].meta.n_asked, 1);
+    assert_int_equal(proposal(0)->partition.n_isr, 2);
+    assert_int_equal(proposal(0)->members[1].broker, 2);
+    end();
+}
+
 static void an_idle_time_is_no_lag(void **state)
 {
     (void)state;
@@ -485,6 +506,7 @@ int main(void)
         cmocka_unit_test(a_dead_follower_that_may_have_joined_is_asked_about),
         cmocka_unit_test(consent_that_changes_nothing_is_none),
         cmocka_unit_test(a_member_that_lags_counts_until_it_has_left),
+        cmocka_unit_test(lag_continues_in_the_next_epoch_of_the_same_leader),
         cmocka_unit_test(an_idle_time_is_no_lag),
         cmocka_unit_test(a_member_that_stalls_at_the_high_watermark_stays_out),
         cmocka_unit_test(what_an_earlier_life_had_does_not_count),
