@@ -217,7 +217,8 @@ static void wait_for_successors(struct event *event)
     }
 }
 
-/* Returns true if none of the node's replicas can commit a record alone. */
+/* Returns true if none of the node's replicas can commit a record alone, or is the only replica
+ * that may lead: setting min.insync.replicas empties the eligible set. */
 static bool commits_need_others(const struct node *node)
 {
     if (!node_serves(node)) {
@@ -225,7 +226,9 @@ static bool commits_need_others(const struct node *node)
     }
     list_each (it, &node->broker->replicas.partitions) {
         const struct partition *p = container_of(it, struct partition, link);
-        if (topic_config_need(&p->topic->config, p->status.n_replicas, p->status.n_adding) < 2) {
+        const struct image_partition *state = partition_metadata(p);
+        if (topic_config_need(&p->topic->config, p->status.n_replicas, p->status.n_adding) < 2 ||
+            (state != NULL && state->leader == node->id && state->n_isr + state->n_elr < 2)) {
             return false;
         }
     }
