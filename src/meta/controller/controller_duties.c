@@ -35,6 +35,25 @@ static bool no_peer_heard_yet(const struct controller *c)
     return expects;
 }
 
+/* Returns true if this node has restarted, and a silent broker may have ended at the same time, as
+ * in a power loss. Brokers that are fenced together all stay eligible. Otherwise the brokers that
+ * return first would yield to brokers that may never return. The wait lasts at most a session. */
+static bool others_may_have_ended_too(const struct controller *c)
+{
+    const struct image_broker *self = image_broker(c->image, c->node_id);
+    if (self == NULL || self->fenced || !controller_broker_is_gone(c, self)) {
+        return false;
+    }
+    for (size_t i = 0; i < image_broker_count(c->image); i++) {
+        const struct image_broker *b = image_broker_at(c->image, i);
+        if (!b->fenced && !controller_broker_is_gone(c, b) &&
+            controller_find_node(c, b->id)->silent) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool controller_prepare_fencing(struct controller *c, struct decision *d, struct elector *e)
 {
     elector_fence(e);
@@ -56,7 +75,7 @@ static void fence_gone_brokers(struct controller *c, struct decision *d)
 {
     struct elector e;
     size_t n = 0;
-    if (no_peer_heard_yet(c)) {
+    if (no_peer_heard_yet(c) || others_may_have_ended_too(c)) {
         return;
     }
     for (size_t i = 0; i < image_broker_count(c->image); i++) {
