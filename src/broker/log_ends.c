@@ -67,6 +67,7 @@ static bool ends_read_watermark(const struct broker *broker, const struct image_
     }
     end->last_epoch = p->leader_epoch;
     end->end_offset = p->high_watermark;
+    end->committed_epoch = log_epoch_at(p->log, p->high_watermark - 1);
     return true;
 }
 

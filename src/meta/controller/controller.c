@@ -475,6 +475,7 @@ void controller_note_ends(struct controller *c, int32_t node,
                                         .leader_epoch = p != NULL ? p->leader_epoch : -1 };
         if (p != NULL && p->leader == node && p->leader_epoch == from->last_epoch) {
             reported[i].led_at = (int64_t)image_index(c->image);
+            reported[i].committed_epoch = from->committed_epoch;
         }
     }
     qsort(reported, n, sizeof *reported, log_end_compare);

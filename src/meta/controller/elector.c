@@ -206,18 +206,26 @@ static bool is_final_watermark(const struct plan *plan, const struct log_end *en
     return end != NULL && end->led_at > 0 && end->led_at >= plan->now->elr_since;
 }
 
+/* Offsets alone prove nothing: an older disk may have records that a later leader has replaced. */
+static bool reaches_report(const struct log_end *log, const struct log_end *report)
+{
+    int32_t epoch = report->led_at > 0 ? report->committed_epoch : report->last_epoch;
+    return log->offset >= report->offset && log->last_epoch >= epoch;
+}
+
 /* Returns true if a restarted replica that has reported its end has all committed records, even if
  * the disk of any one replica was rolled back. */
 static bool is_proven_complete(const struct elector *e, const struct plan *plan, int32_t id)
 {
-    int64_t clean_since = find_ends(e, id)->clean_since, offset = find_end(e, plan, id)->offset;
+    int64_t clean_since = find_ends(e, id)->clean_since;
+    const struct log_end *own = find_end(e, plan, id);
     if (clean_since > 0 && clean_since < plan->now->elr_since) {
         return true;
     }
     for (unsigned i = 0; i < plan->now->n_replicas; i++) {
         int32_t other = plan->now->replicas[i];
         const struct log_end *end = find_end(e, plan, other);
-        if (other != id && end != NULL && end->offset <= offset &&
+        if (other != id && end != NULL && reaches_report(own, end) &&
             (restarted_while_eligible(e, plan, other) || is_final_watermark(plan, end))) {
             return true;
         }

@@ -14,8 +14,8 @@
  *
  * A restarted broker may have an older copy of its disk. At most one replica is assumed to, so a
  * log is proven if it reaches the end that another eligible replica, or the leader, has reported
- * since the last commit. A clean restart is a proof too. Without a proof the election waits
- * indefinitely.
+ * since the last commit, both in offset and in epoch. A clean restart is a proof too. Without a
+ * proof the election waits indefinitely.
  *
  * After an unsafe recovery of the metadata, or the loss of an only copy, a partition is undecided
  * (IMAGE_UNDECIDED): the election waits without a limit for all eligible replicas, on whichever
@@ -50,8 +50,9 @@ struct log_end {
     struct uuid topic_id;
     int32_t partition, last_epoch;
     int64_t offset;
-    int32_t leader_epoch; /* of the partition, when that was reported */
-    int64_t led_at;       /* Raft index at which a leader's report arrived; 0 for other reports */
+    int32_t leader_epoch;    /* of the partition, when that was reported */
+    int64_t led_at;          /* Raft index at which a leader's report arrived; otherwise 0 */
+    int32_t committed_epoch; /* in a leader's report: the epoch of the last committed record */
 };
 
 /* The log ends that a broker has reported in one broker epoch, sorted by topic and partition. */

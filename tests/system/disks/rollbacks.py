@@ -12,7 +12,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "chaos"))
 import wire  # noqa: E402
 from broker import wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from history_case import ALL, SETTINGS, Case, expect, scenario  # noqa: E402
+from history_case import ALL, PARTITIONS, SETTINGS, Case, expect, scenario  # noqa: E402
 from network import Network  # noqa: E402
 
 FIVE = (1, 2, 3, 4, 5)  # a majority remains without both replicas
@@ -172,21 +172,84 @@ def cleanly_restarted_replica_leads_alone(case: Case) -> None:
     case.check()
 
 
-@scenario
-def restarted_follower_that_reaches_the_high_watermark_stays_eligible(case: Case) -> None:
+def start_with_network(case: Case) -> Network:
     network = case.enter_context(Network(FIVE))
     case.cluster = Cluster(str(case.work), case.options.binary, FIVE, SETTINGS, network=network)
     case.callback(case.cluster.kill_all)
+    for node in FIVE:
+        case.use("am", node)
     case.cluster.start()
+    return network
+
+
+def wait_for_report(case: Case, leader: int) -> None:
+    for name in ("applied", "reported"):  # the leader's report precedes the second request
+        with case.cluster.connect(leader) as connection:
+            expect(wire.create_topic(connection, name + str(leader), 1, 1) == 0, "no topic")
+
+
+@scenario
+def restarted_follower_that_reaches_the_high_watermark_stays_eligible(case: Case) -> None:
+    network = start_with_network(case)
     leader, follower = make_pair(case)
     kill(case, follower)
     network.isolate([leader], [follower])
     start_unready(case, follower)
-    for name in ("applied", "reported"):  # the leader's report precedes the second request
-        with case.cluster.connect(leader) as connection:
-            expect(wire.create_topic(connection, name, 1, 1) == 0, "no topic")
+    wait_for_report(case, leader)
     kill(case, leader)
     expect_successor(case, follower)
     network.heal()
     case.cluster.start([leader])
+    case.check()
+
+
+@scenario
+def truncated_records_on_a_rolled_back_disk_prove_nothing(case: Case) -> None:
+    network = start_with_network(case)
+    first, second = make_pair(case)
+    kill(case, second)
+    with case.cluster.connect(first) as connection:
+        for partition in PARTITIONS * 5:
+            error, _ = wire.produce(connection, "pair", partition, wire.batch(b"tail"), acks=1)
+            expect(error == 0, error)
+    snapshot(case, first)
+    network.isolate([first], [second])
+    start_unready(case, second)
+    wait_for_report(case, first)
+    case.cluster.pause(first)  # a restart would make the snapshot's stamp older
+    wait_until(case.cluster[first].is_paused, WAIT_S, "the node is paused")
+    expect_successor(case, second)
+    network.heal()
+    case.cluster.resume(first)
+    case.cluster.wait_for_isr("pair", 2)
+    case.write("pair")
+
+    kill(case, first)
+    case.swap("a", first)
+    network.isolate([first], [second])
+    start_unready(case, first)
+    wait_for_report(case, second)
+    kill(case, second)
+    expect_no_election(case)
+    network.heal()
+    case.cluster.start([second])
+    case.check()
+
+
+@scenario
+def two_of_three_replicas_suffice_if_they_return_one_after_the_other(case: Case) -> None:
+    case.start("a", FIVE)
+    with case.cluster.connect(1) as connection:
+        expect(wire.create_topic(connection, "three", [[3, 4, 5]] * 2) == 0, "no topic")
+    case.cluster.wait_for_isr("three", 3)
+    case.written = {"three": []}
+    case.write("three")
+    for node in FIVE:
+        case.cluster.pause(node)  # a node without power does not refuse connections
+    for node in (1, 2, 3):
+        case.cluster[node].kill()
+    case.cluster.start([1, 2, 3])
+    case.cluster[4].kill()
+    start_unready(case, 4)
+    case.cluster.wait_for_isr("three", 2)
     case.check()

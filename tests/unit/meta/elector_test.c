@@ -253,7 +253,8 @@ static void an_unclean_election_prefers_the_longest_log(void **state)
 {
     (void)state;
     struct elector_case t;
-    struct log_end logs[] = { { { { 1 } }, 0, 4, 100, 0, 0 }, { { { 1 } }, 0, 4, 120, 0, 0 } };
+    struct log_end logs[] = { { { { 1 } }, 0, 4, 100, 0, 0, 0 },
+                              { { { 1 } }, 0, 4, 120, 0, 0, 0 } };
     begin(&t, 3);
     apply_topic(t.image, "t", 1, 1, ABC, 3);
     restart(&t, 2, false);
@@ -484,7 +485,8 @@ static void after_a_power_cut_the_longest_log_leads(void **state)
 {
     (void)state;
     struct elector_case t;
-    struct log_end logs[2] = { { { { 1 } }, 0, 4, 100, 0, 0 }, { { { 1 } }, 0, 5, 90, 0, 0 } };
+    struct log_end logs[2] = { { { { 1 } }, 0, 4, 100, 0, 0, 0 },
+                               { { { 1 } }, 0, 5, 90, 0, 0, 0 } };
     struct log_ends ends[2] = { { .items = &logs[0], .n = 1 }, { .items = &logs[1], .n = 1 } };
     begin_after_a_cut(&t, ends);
     unfence_with_ends(&t, 2, ends, 1);
@@ -503,7 +505,7 @@ static void a_single_report_needs_an_unclean_election(void **state)
 {
     (void)state;
     struct elector_case t;
-    struct log_end log = { { { 1 } }, 0, 4, 100, 0, 0 };
+    struct log_end log = { { { 1 } }, 0, 4, 100, 0, 0, 0 };
     struct log_ends ends[2] = { { .items = &log, .n = 1 } };
     begin_after_a_cut(&t, ends);
     unfence_with_ends(&t, 2, ends, 1);
@@ -541,10 +543,11 @@ static void a_restart_without_a_report_is_no_proof(void **state)
 static void a_log_is_proven_by_the_report_of_another_replica(void **state)
 {
     (void)state;
-    for (int64_t offset = 99; offset <= 101; offset++) {
+    for (int32_t i = 0; i < 9; i++) {
+        int32_t epoch = 3 + i / 3, offset = 99 + i % 3;
         struct elector_case t;
-        struct log_end logs[2] = { { { { 1 } }, 0, 4, offset, 0, 0 },
-                                   { { { 1 } }, 0, 4, 100, 0, 0 } };
+        struct log_end logs[2] = { { { { 1 } }, 0, epoch, offset, 0, 0, 0 },
+                                   { { { 1 } }, 0, 4, 100, 0, 0, 0 } };
         struct log_ends ends[2] = { { .items = &logs[0], .n = 1 }, { .items = &logs[1], .n = 1 } };
         begin_after_a_cut(&t, ends);
         unfence_with_ends(&t, 2, ends, 2);
@@ -553,7 +556,7 @@ static void a_log_is_proven_by_the_report_of_another_replica(void **state)
         t.e.ends_timed_out = true;
         elector_elect_leaderless(&t.e);
         apply_changes(&t);
-        assert_int_equal(partition_of(t.image, "t", 0)->leader, offset < 100 ? -1 : 2);
+        assert_int_equal(partition_of(t.image, "t", 0)->leader, offset < 100 || epoch < 4 ? -1 : 2);
         end(&t);
     }
 }
@@ -562,7 +565,7 @@ static void an_eligible_replica_that_was_up_all_the_time_leads_at_once(void **st
 {
     (void)state;
     struct elector_case t;
-    struct log_end at_start = { { { 1 } }, 0, 4, 100, 0, 0 };
+    struct log_end at_start = { { { 1 } }, 0, 4, 100, 0, 0, 0 };
     begin(&t, 2);
     apply_topic(t.image, "t", 1, 1, ABC, 2);
     const struct log_ends ends = { 2, image_broker(t.image, 2)->epoch, &at_start, 1, 0 };
@@ -585,9 +588,9 @@ static void settle_directory(struct elector_case *t, int32_t id)
 /* As after a recovery of the metadata: t-0 is on all three brokers, and 2 had been away. */
 static void begin_undecided(struct elector_case *t, struct log_ends ends[3])
 {
-    static struct log_end logs[] = { { { { 1 } }, 0, 5, 110, 1, 0 },
-                                     { { { 1 } }, 0, 4, 900, 1, 0 },
-                                     { { { 1 } }, 0, 5, 100, 1, 0 } };
+    static struct log_end logs[] = { { { { 1 } }, 0, 5, 110, 1, 0, 0 },
+                                     { { { 1 } }, 0, 4, 900, 1, 0, 0 },
+                                     { { { 1 } }, 0, 5, 100, 1, 0, 0 } };
     struct command_change_partitions_change change = command_change_partitions_change_default;
     begin(t, 3);
     apply_topic(t->image, "t", 1, 1, ABC, 3);
@@ -650,7 +653,7 @@ static void reports_from_before_the_last_leader_do_not_count(void **state)
     (void)state;
     struct elector_case t;
     struct log_ends ends[3];
-    struct log_end old = { { { 1 } }, 0, 5, 110, 0, 0 };
+    struct log_end old = { { { 1 } }, 0, 5, 110, 0, 0, 0 };
     begin_undecided(&t, ends);
     ends[0].items = &old;
     elect_undecided(&t, ends, 3, true);
