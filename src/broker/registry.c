@@ -4,7 +4,7 @@
  *
  * What can go wrong: no leader answers in time, and the client gets 50004; if it has parts of the
  * response by then, its connection is closed. */
-#include <chronik/broker/broker.h>
+#include "internal.h"
 
 #include <chronik/base/base64.h>
 #include <chronik/base/json.h>
