@@ -127,24 +127,26 @@ static void open_producers(struct load *load, struct producer *producers)
     free(leaders);
 }
 
-/* Open loop: sends all that is due, in turn over the connections; returns when the next one is. */
+/* Open loop: sends the requests that are due at the call, in turn over the connections, with one
+ * write for each connection. Returns when the next request is due. */
 static uint64_t send_due(struct load *load, struct producer *producers, uint64_t begin,
                          uint64_t *n_sent)
 {
     const uint64_t n = (uint64_t)load->options->connections, rate = (uint64_t)load->options->rate;
-    for (;;) {
-        uint64_t due = begin + (uint64_t)((double)*n_sent * 1e9 / (double)rate);
+    const uint64_t now = now_ns(), first = *n_sent;
+    uint64_t due;
+    for (;; ++*n_sent) {
         struct producer *p = &producers[*n_sent % n];
-        if (due > now_ns()) {
-            return due;
-        }
-        if (in_flight(p) >= p->room) {
-            return UINT64_MAX; /* until an answer comes */
+        due = begin + (uint64_t)((double)*n_sent * 1e9 / (double)rate);
+        if (due > now || in_flight(p) >= p->room) {
+            break;
         }
         send_one(p, due);
-        poller_flush(&load->poller, &p->conn);
-        ++*n_sent;
     }
+    for (uint64_t i = first; i < min_u64(*n_sent, first + n); i++) {
+        poller_flush(&load->poller, &producers[i % n].conn);
+    }
+    return due > now ? due : UINT64_MAX; /* until a response arrives */
 }
 
 static void run_load(struct load *load, struct producer *producers)
