@@ -214,13 +214,12 @@ static size_t conn_take(struct conn *conn, struct bytes in)
 
 static void conn_take_stash(struct conn *conn)
 {
-    size_t taken = conn_take(conn, buf_bytes(&conn->stash));
-    if (taken == conn->stash.len) {
+    size_t at = conn->stash_taken;
+    conn->stash_taken += conn_take(conn, bytes_of(conn->stash.data + at, conn->stash.len - at));
+    if (conn->stash_taken == conn->stash.len) {
         server_loose_sub(conn->server, conn->stash.cap);
         buf_release(&conn->stash);
-    } else if (taken > 0) {
-        memmove(conn->stash.data, conn->stash.data + taken, conn->stash.len - taken);
-        conn->stash.len -= taken;
+        conn->stash_taken = 0;
     }
 }
 

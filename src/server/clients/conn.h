@@ -64,6 +64,7 @@ struct conn {
     uint64_t waiting_since_ns;
     uint64_t probed_ns; /* by when the client knows that its wait has ended */
     struct buf stash;   /* input that arrived during a pause */
+    size_t stash_taken; /* its leading bytes that have been parsed */
     unsigned paused;    /* set of enum conn_pause */
 
     struct {
