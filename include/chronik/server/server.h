@@ -24,6 +24,7 @@ struct server_limits {
     uint64_t login_bytes_max;        /* of a frame before the login: sasl.server.max.receive.size */
     uint64_t memory_bytes;           /* of all requests under way: queued.max.request.bytes */
     uint64_t socket_bytes;           /* of the kernel's buffers for all connections */
+    uint64_t socket_bytes_min;       /* for each connection: socket.receive.buffer.bytes */
     unsigned connections_max;        /* max.connections; at most half of all open files */
     unsigned connections_per_ip_max; /* max.connections.per.ip */
     unsigned pipeline_max;           /* requests of one connection under way */

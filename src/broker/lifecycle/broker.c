@@ -229,6 +229,8 @@ static int listen_all(struct broker *broker)
     limits.memory_bytes =
         request_bytes > 0 ? (uint64_t)request_bytes : budget_bytes(memory, BUDGET_REQUESTS);
     limits.socket_bytes = budget_bytes(memory, BUDGET_SOCKETS);
+    int64_t buffer_bytes = broker_setting(broker, SETTING_SOCKET_RECEIVE_BUFFER_BYTES);
+    limits.socket_bytes_min = buffer_bytes < 0 ? UINT64_MAX : (uint64_t)buffer_bytes;
     limits.connections_max = (unsigned)broker_setting(broker, SETTING_MAX_CONNECTIONS);
     limits.connections_per_ip_max =
         (unsigned)broker_setting(broker, SETTING_MAX_CONNECTIONS_PER_IP);

@@ -99,7 +99,8 @@ void conn_limit_socket(struct conn *conn)
         SOCKET_UNLIMITED = 32 << 20, /* bytes: the kernel's own limits are not higher */
     };
     const struct server *server = conn->server;
-    uint64_t bytes = server->limits.socket_bytes / server->counters.connections_open;
+    uint64_t bytes = max_u64(server->limits.socket_bytes / server->counters.connections_open,
+                             server->limits.socket_bytes_min);
     uint64_t limited_ns = bytes < SOCKET_UNLIMITED ? loop_now_ns(server->loop) : 0;
     if (limited_ns != conn->socket_limited_ns) { /* once in a turn */
         conn->socket_limited_ns = limited_ns;
