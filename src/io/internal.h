@@ -119,6 +119,8 @@ void offload_turn_ended(struct loop *loop, uint64_t began_ns, uint64_t ended_ns)
 /* Frees the spare ones. */
 void handovers_release(struct loop *loop);
 
+enum { SMALL_SENDS = 64 }; /* small responses per turn: each costs a system call */
+
 struct loop {
     uv_loop_t uv;
     uv_prepare_t before_sleep;
@@ -126,6 +128,7 @@ struct loop {
     struct list steps[LOOP_SEND + 1];  /* deferred tasks */
     uint64_t budget, left;             /* units per turn, and left in this turn */
     unsigned n_small_sends, n_hangups; /* of clients, in this turn */
+    struct list small_sends;           /* flush tasks beyond SMALL_SENDS, the oldest first */
     uint64_t now_ns;                   /* 0: not read in this turn */
     bool running;
     void (*turn_ended)(void *arg, uint64_t ns); /* or NULL */

@@ -51,6 +51,16 @@ static void run_tasks_within_budget(struct loop *loop, enum loop_step step)
     list_splice_back(tasks, &now);
 }
 
+/* Small responses of earlier turns are sent before those of this turn. */
+static void run_small_sends(struct loop *loop)
+{
+    while (loop->n_small_sends < SMALL_SENDS && !list_empty(&loop->small_sends)) {
+        struct loop_task *task =
+            container_of(list_pop_front(&loop->small_sends), struct loop_task, link);
+        task->run(task);
+    }
+}
+
 /* Steps 2 to 4. A step is drained before the next one begins; what a later step defers to an
  * earlier one runs in the next round. */
 static void run_steps(struct loop *loop)
@@ -58,6 +68,7 @@ static void run_steps(struct loop *loop)
     bool first = true;
     do {
         run_tasks(&loop->steps[LOOP_ADVANCE]);
+        run_small_sends(loop);
         loop->left = first ? loop->budget : loop->left;
         run_tasks(&loop->steps[LOOP_FLUSH]);
         if (!list_empty(&loop->steps[LOOP_SEND])) {
@@ -86,7 +97,7 @@ static void before_sleep(uv_prepare_t *prepare)
 {
     struct loop *loop = loop_of(prepare->loop);
     run_steps(loop);
-    if (!list_empty(&loop->steps[LOOP_SEND])) {
+    if (!list_empty(&loop->steps[LOOP_SEND]) || !list_empty(&loop->small_sends)) {
         uv_idle_start(&loop->next, run_next);
     }
     timers_arm(loop);
@@ -159,6 +170,7 @@ int loop_new(enum loop_backend backend, struct loop **ret_loop)
     for (unsigned step = 0; step < countof(loop->steps); step++) {
         list_init(&loop->steps[step]);
     }
+    list_init(&loop->small_sends);
     list_init(&loop->signals);
     timers_open(loop);
     pool_init(loop);

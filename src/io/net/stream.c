@@ -36,7 +36,6 @@ enum {
     SEND_BYTES = 1024 * 1024,   /* per system call */
     SEND_PER_TURN = 512 * 1024, /* bytes for all clients, after which no large send begins */
     SEND_FEW = 16 * 1024,       /* bytes that are sent regardless of the turn's budget */
-    SMALL_SENDS = 64,           /* of those, per turn: each costs a system call */
     HANGUPS = 128,              /* clients that have ended their side, and are read in one turn */
     CLOSE_UNITS = 100,          /* of that budget: a thousand clients may leave at once */
 };
@@ -469,7 +468,7 @@ static void stream_flush(struct loop_task *task)
     }
     if (stream->handler->is_budgeted && !stream->send_deferred && sends && sendable(stream) > 0 &&
         ++stream->loop->n_small_sends > SMALL_SENDS) {
-        loop_defer(stream->loop, LOOP_NEXT, &stream->flush);
+        list_push_back(&stream->loop->small_sends, &task->link);
         return;
     }
     while (sends && takes && sendable(stream) > 0) {

@@ -414,7 +414,8 @@ struct many {
     struct loop *loop;
     struct stream *streams[MANY];
     struct loop_task look;
-    unsigned n, n_sent, most_in_a_turn;
+    unsigned n, n_sent, most_in_a_turn, n_turns;
+    bool was_served[MANY];
 };
 
 static void many_closed(struct stream *stream, int error)
@@ -446,12 +447,33 @@ static void many_look(struct loop_task *task)
     }
 }
 
-static void small_answers_to_many_clients_take_several_turns(void **state)
+/* Uses up each turn, and queues another response for each client that has been served. */
+static void many_refill(struct loop_task *task)
+{
+    struct many *many = container_of(task, struct many, look);
+    for (unsigned i = 0; i < MANY; i++) {
+        if (stream_queued(many->streams[i]) == 0) {
+            struct chain response = { 0 };
+            chain_put(&response, "more", 4);
+            stream_send(many->streams[i], &response);
+            many->n_sent += !many->was_served[i];
+            many->was_served[i] = true;
+        }
+    }
+    loop_spend(many->loop, loop_budget(many->loop));
+    if (++many->n_turns == MANY) {
+        loop_stop(many->loop);
+    } else {
+        loop_defer(many->loop, LOOP_NEXT, task);
+    }
+}
+
+/* Every client must get its response. Returns the highest number of responses in a turn. */
+static unsigned respond_to_many(void (*look)(struct loop_task *task))
 {
     struct many many = { .loop = new_loop() };
     struct listener *listener;
     int fds[MANY];
-    (void)state;
     assert_int_equal(listener_open(many.loop, "127.0.0.1", 0, many_accepted, &many, &listener), 0);
     for (unsigned i = 0; i < MANY; i++) {
         fds[i] = raw_connect(listener_port(listener));
@@ -462,17 +484,29 @@ static void small_answers_to_many_clients_take_several_turns(void **state)
         chain_put(&answer, "little", 6);
         stream_send(many.streams[i], &answer);
     }
-    loop_task_init(&many.look, many_look);
-    many_look(&many.look);
+    loop_task_init(&many.look, look);
+    look(&many.look);
     loop_run(many.loop);
     assert_int_equal(many.n_sent, MANY);
-    assert_int_equal(many.most_in_a_turn, 64);
     for (unsigned i = 0; i < MANY; i++) {
         stream_close(many.streams[i]);
         close(fds[i]);
     }
     listener_close(listener);
     loop_free(many.loop);
+    return many.most_in_a_turn;
+}
+
+static void small_answers_to_many_clients_take_several_turns(void **state)
+{
+    (void)state;
+    assert_int_equal(respond_to_many(many_look), 64);
+}
+
+static void small_responses_do_not_starve_on_a_busy_loop(void **state)
+{
+    (void)state;
+    respond_to_many(many_refill);
 }
 
 /* ---- the end ----------------------------------------------------------------------------------*/
@@ -686,6 +720,7 @@ int main(void)
         cmocka_unit_test(large_answers_take_turns_and_small_ones_do_not),
         cmocka_unit_test(a_stream_without_a_budget_sends_in_a_turn_that_has_none_left),
         cmocka_unit_test(small_answers_to_many_clients_take_several_turns),
+        cmocka_unit_test(small_responses_do_not_starve_on_a_busy_loop),
         cmocka_unit_test(closing_one_end_ends_the_other),
         cmocka_unit_test(closing_after_the_flush_sends_everything_first),
         cmocka_unit_test(a_peer_that_half_closes_still_gets_the_answer_of_that_turn),
