@@ -238,6 +238,7 @@ int log_append(struct log *log, struct log_append *append)
     if (error != 0) {
         return error;
     }
+    direct_count_append(store, rest.len);
     append->base_offset = -1;
     while (rest.len > 0) {
         struct batch b;

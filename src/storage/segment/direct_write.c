@@ -133,7 +133,18 @@ static bool direct_rolls(const struct log *log, const struct segment *segment, u
            direct_segment_is_large(log) && !store_is_alone(log->store);
 }
 
-/* Returns true if a large append has to yield to small ones. */
+void direct_count_append(struct store *store, uint64_t len)
+{
+    struct direct_writes *direct = &store->direct;
+    if (len >= store->config.direct_bytes) {
+        direct->overtaken -= min_u64(len, direct->overtaken);
+    } else if (direct->yielded) {
+        direct->overtaken += len;
+    }
+}
+
+/* Returns true if a large append has to yield to small appends. Small appends alone can congest the
+ * store, so large appends get at least as many bytes as have overtaken them. */
 static bool direct_is_congested(struct store *store, bool journalled)
 {
     /* Small appends would soon find no room; they would wait behind large ones in the journal. */
@@ -142,7 +153,8 @@ static bool direct_is_congested(struct store *store, bool journalled)
         journalled && (journal_in_flight(store->journal) > QUEUED_MAX ||
                        !governor_bulk_is_due(&store->governor, loop_now_ns(store->loop)));
 
-    if (store_is_alone(store) || !(is_full || is_crowded)) {
+    if (store_is_alone(store) || !(is_full || is_crowded) ||
+        store->direct.overtaken >= QUEUED_MAX) {
         return false;
     }
     writer_await_rate(store);

@@ -20,6 +20,7 @@ struct direct_writes {
     /* while set, large appends wait for a checkpoint that covers their segment */
     struct timer timeout;
     bool yielded;       /* an append has yielded, and waits for direct_resume() */
+    uint64_t overtaken; /* bytes of small appends meanwhile, less those of large appends */
     uint64_t in_flight; /* recent peak of bytes that were not durable, of all logs */
 };
 
@@ -29,6 +30,9 @@ void direct_init(struct store *store);
  * would have to be journalled, and small appends would wait behind them or find no room. A follower
  * has to fetch the batches again, so it yields only where a segment begins. */
 bool direct_must_yield(struct log *log, uint64_t len, bool as_leader);
+
+/* Counts an admitted append, so that small appends cannot overtake large appends without limit. */
+void direct_count_append(struct store *store, uint64_t len);
 
 /* Returns true if an append of `len` bytes is to be written directly. After a direct append the
  * following ones are direct too, until all have their records. */

@@ -185,6 +185,26 @@ static void small_appends_find_room_beside_large_ones(void **state)
     fixture_close(fx);
 }
 
+/* The loop does not run, so the store stays congested. */
+static void small_appends_do_not_starve_large_appends(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.direct_writes = true;
+    begin_log(fx);
+    struct log_config config = LOG_CONFIG_DEFAULT;
+    config.segment_bytes = MIB(8);
+    struct log *large = fixture_create(fx, "large", 2, 0, &config);
+    fx->store->slabs.budget = MIB(64);
+    append_until_it_yields(fx, large, 0);
+    uint64_t refused = fx->store->stats.refused;
+    for (uint64_t i = 1; i <= 400; i++) {
+        assert_int_equal(fixture_append(fx, fx->log, i, 1, 3000), 0);
+    }
+    assert_int_equal(fx->store->stats.refused, refused);
+    assert_in_range(append_until_it_yields(fx, large, 0), 1, 12);
+    fixture_close(fx);
+}
+
 static void small_batches_behind_large_ones_keep_their_order(void **state)
 {
     struct fixture *fx = *state;
@@ -489,6 +509,7 @@ int main(void)
         BOTH_BACKENDS(beside_small_ones_large_appends_wait_until_they_are_due),
         BOTH_BACKENDS(small_appends_pass_what_the_journal_would_carry),
         BOTH_BACKENDS(small_appends_find_room_beside_large_ones),
+        BOTH_BACKENDS(small_appends_do_not_starve_large_appends),
         BOTH_BACKENDS(small_batches_behind_large_ones_keep_their_order),
         BOTH_BACKENDS(large_appends_wait_for_a_checkpoint_and_small_ones_do_not),
         BOTH_BACKENDS(a_checkpoint_journals_a_few_direct_appends),
