@@ -76,13 +76,26 @@ static void request_held(struct request *request, bool on)
     }
 }
 
-/* Short frames need no admission, so this limit is what bounds their memory. */
+/* Short frames need no admission, so this limit is what bounds their memory. Once requests hold a
+ * third of the memory, each connection gets an equal part of that third. Otherwise the deepest
+ * pipelines would take back all that they free, and the frames that wait would starve. */
 static unsigned conn_pipeline_max(const struct conn *conn)
 {
     const struct server *server = conn->server;
-    bool is_full = server->counters.memory_bytes >= server->limits.memory_bytes &&
-                   server_memory_is_full(server);
-    return login_is_done(&conn->client.login) && !is_full ? server->limits.pipeline_max : 1;
+    uint64_t used = server->counters.memory_bytes - server->loose_bytes - server->admitted_bytes;
+    unsigned max = login_is_done(&conn->client.login) ? server->limits.pipeline_max : 1;
+    if (3 * used < server->limits.memory_bytes || conn->n_requests == 0) {
+        return max;
+    }
+    if (server_memory_is_full(server)) {
+        return 1;
+    }
+    const struct request *newest = container_of(list_last(&conn->requests), struct request, link);
+    if (!request_is_pipelined(newest) || newest->frame_bytes > SMALL_FRAME) {
+        return max;
+    }
+    uint64_t part = server->limits.memory_bytes / 3 / server->counters.connections_open;
+    return (unsigned)min_u64(1 + part / request_memory(newest), max);
 }
 
 /* Starts the newest request, or blocks it behind the earlier ones or until there is memory. */
