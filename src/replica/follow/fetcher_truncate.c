@@ -154,14 +154,17 @@ void fetcher_truncate_checked(struct partition *p, int64_t offset)
 
 /* Returns true if the logs only seem to diverge, because the leader's log is a copy of a compacted
  * one and lacks the epochs without remaining records. This replica's committed records match the
- * leader's if that log is long enough, and no unclean election but a cut has changed it. */
+ * leader's if that log is long enough, and no unclean election but a cut has changed it.
+ *
+ * Only a leader whose log may have holes responds without an epoch. This node may not have applied
+ * the metadata that says so: a new cleanup policy or an attached mirror begins no leader epoch. */
 static bool epochs_are_compacted(const struct partition *p, int32_t epoch, int64_t divergence,
                                  int64_t leader_end)
 {
     bool is_clean =
         (!p->recovering && !is_being_added(p)) || (epoch < 0 && mirrored_ends_at_cut(p));
-    return partition_may_have_holes(p) && is_clean && divergence < p->high_watermark &&
-           leader_end >= p->high_watermark;
+    return (epoch < 0 || partition_may_have_holes(p)) && is_clean &&
+           divergence < p->high_watermark && leader_end >= p->high_watermark;
 }
 
 void fetcher_diverged(struct partition *p, int32_t epoch, int64_t end)

@@ -378,6 +378,29 @@ static void a_table_has_nothing_that_was_never_committed(void **state)
     end();
 }
 
+/* Only the leader has applied the metadata that makes the topic compacted. */
+static void a_follower_with_older_settings_keeps_its_committed_records(void **state)
+{
+    (void)state;
+    begin(true);
+    set_level(&fx, LEVEL_OF_TRUNCATE_TO_COMMITTED);
+    connect_nodes(&fx);
+    put_records(&fx, 1, 3);
+    run_until(&fx, all_committed);
+    change(&fx, 2, "23");
+    tell_all(&fx);
+    partition_at(&fx, 2)->topic->config.log.compact = true;
+    fx.said[0] = '\0';
+    run_durable(&fx, 2);
+    put_records(&fx, 2, 2);
+    connect_nodes(&fx);
+    run_until(&fx, node_1_follows);
+    assert_string_equal(fx.said, "");
+    assert_int_equal(partition_at(&fx, 1)->following.same_end, 3);
+    assert_same_logs(&fx, 1, 2);
+    end();
+}
+
 static void committed_records_that_the_leader_lacks_are_kept(void **state)
 {
     (void)state;
@@ -699,6 +722,7 @@ int main(void)
         cmocka_unit_test(logs_part_at_the_last_epoch_that_both_have),
         cmocka_unit_test(logs_of_a_table_do_not_part_where_epochs_were_compacted_away),
         cmocka_unit_test(a_table_has_nothing_that_was_never_committed),
+        cmocka_unit_test(a_follower_with_older_settings_keeps_its_committed_records),
         cmocka_unit_test(committed_records_that_the_leader_lacks_are_kept),
         cmocka_unit_test(an_unclean_election_truncates_committed_records),
         cmocka_unit_test(records_below_an_unclean_leaders_start_are_kept),
