@@ -1,7 +1,7 @@
 /* The replica of a mirrored partition (chronik/replica/mirrored.h).
  *
- * Every decision follows from the metadata and the log alone, so a new leader continues where the
- * last one stopped. */
+ * Every step follows from the metadata and the log alone, so a new leader continues where the last
+ * one stopped. */
 #include <chronik/replica/mirrored.h>
 
 #include <chronik/meta/meta.h>
@@ -38,6 +38,24 @@ static const struct image_topic *mirrored_topic(const struct partition *p)
 static bool mirrored_predates(const struct log *log, int32_t epoch)
 {
     return log_local_start(log) < log_end(log) && log_epoch_at(log, log_end(log) - 1) < epoch;
+}
+
+void mirrored_follow(struct partition *p, const struct image_partition *state)
+{
+    const struct image_mirrored *m = state->mirror;
+    if (m == NULL) {
+        return;
+    }
+    if (m->cut >= 0 && state->leader_epoch >= m->cut_epoch && state->n_isr > 1 &&
+        image_has(state->isr, state->n_isr, p->replicas->node_id)) {
+        p->synced_cut_epoch = m->cut_epoch;
+    }
+    /* Only an attached topic has leader epochs of its own below `foreign_from`. */
+    if (m->stage == MIRROR_STAGE_STOPPED && m->sealed_epoch != p->failback_epoch &&
+        mirrored_topic(p)->foreign_from > 0) {
+        p->failback_epoch = m->sealed_epoch;
+        p->failback_ns = loop_now_ns(p->replicas->loop);
+    }
 }
 
 /* ---- other writers, and readers ---------------------------------------------------------------*/
@@ -290,14 +308,24 @@ static bool mirrored_is_spoiled(const struct partition *p, int64_t cut)
     return is_spoiled;
 }
 
+/* Returns true if a leader has served this log, or the log that it copied, since the cut. That
+ * leader has found the log unspoiled, whereas a copy or a restart overestimates compaction. An
+ * unclean election leaves no other replica in the ISR or eligible. */
+static bool mirrored_cut_is_verified(const struct partition *p, const struct image_mirrored *m)
+{
+    const struct image_partition *state = partition_metadata(p);
+    return !p->recovering || state->n_isr + state->n_elr > 1 ||
+           p->synced_cut_epoch == m->cut_epoch || log_last_epoch(p->log) >= m->cut_epoch;
+}
+
 int64_t mirrored_pending_cut(const struct partition *p)
 {
     const struct image_mirrored *m = mirrored_metadata(p);
     if (m == NULL || m->cut < 0 || !mirrored_predates(p->log, m->cut_epoch)) {
         return -1;
     }
-    bool may_copy_anew = p->role == PARTITION_BECOMING && p->recovering &&
-                         partition_metadata(p)->n_isr == 1 && m->stage == MIRROR_STAGE_COPYING &&
+    bool may_copy_anew = p->role == PARTITION_BECOMING && !mirrored_cut_is_verified(p, m) &&
+                         m->stage == MIRROR_STAGE_COPYING &&
                          mirrored_topic(p)->mirror_state < MIRROR_STOPPING;
     if (may_copy_anew && mirrored_is_spoiled(p, m->cut)) {
         return log_local_start(p->log);

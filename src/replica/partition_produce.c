@@ -236,6 +236,11 @@ enum produce_outcome partition_produce(struct partition *p, struct produce *prod
     if (!is_admitted(p, produce, &verdict)) {
         return PRODUCE_NEEDS_PERMIT;
     }
+    /* R6: a delayed request may repeat a first batch that the seal has made the log forget. If each
+     * transaction has its own producer epoch, the coordinator has refused such a request. */
+    if (verdict.is_unknown && produce->since_ns < p->failback_ns && !produce->from_zero) {
+        verdict.begins_late = true;
+    }
     error = partition_check_sequence(p, produce, &verdict);
     if (error != KAFKA_NONE) {
         return partition_refuse(produce, error, produce->message);

@@ -421,7 +421,8 @@ struct producer_verdict producers_decide(const struct producers *producers, cons
     const struct producer *p =
         b->producer_id >= 0 ? producers_find(producers, b->producer_id) : NULL;
     if (p == NULL) {
-        verdict.begins_late = b->producer_id >= 0 && b->base_sequence > 0;
+        verdict.is_unknown = b->producer_id >= 0;
+        verdict.begins_late = verdict.is_unknown && b->base_sequence > 0;
         return verdict;
     }
     if (is_control_batch(b)) {

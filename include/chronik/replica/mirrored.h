@@ -7,6 +7,9 @@
 
 #include <chronik/replica/partition.h>
 
+/* Notes cuts and failbacks. Called whenever the metadata of any partition is applied. */
+void mirrored_follow(struct partition *p, const struct image_partition *state);
+
 /* ---- other writers, and readers ---------------------------------------------------------------*/
 
 /* Returns true until the partition has stopped, and this log has the reset record (R2, R6).

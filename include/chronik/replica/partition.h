@@ -46,6 +46,9 @@ struct partition {
     struct remote_partition *remote; /* NULL unless it is tiered, was, or is to be */
     struct copier *copier;           /* the mirror layer's, while this node leads; or NULL */
     struct partition_cut *cut;       /* NULL unless a leader is cutting its log (mirrored.h) */
+    int32_t synced_cut_epoch;        /* of the last cut after which it shared the ISR, or 0 */
+    int32_t failback_epoch;          /* the leader epoch of the seal of the last failback, or 0 */
+    uint64_t failback_ns;            /* when this replica learned of that seal, or 0 */
 
     int32_t leader; /* node id, -1: none */
     int32_t leader_epoch;
@@ -194,6 +197,7 @@ struct txn_marker {
 struct produce {
     struct list link;                      /* in a waiting list of the partition */
     const struct batch *batch;             /* in: validated; its bytes are stamped in place */
+    uint64_t since_ns;                     /* in: when the connection was accepted */
     int16_t acks;                          /* in: 0, 1, -1 */
     bool from_zero;                        /* in: sequences begin at 0 with each transaction */
     bool is_rewind;                        /* in: no earlier batch awaits a retry (rewinds.h) */

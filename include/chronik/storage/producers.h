@@ -37,6 +37,7 @@ void producers_release(struct producers *producers);
 struct producer_verdict {
     enum kafka_error error; /* KAFKA_NONE: append it, unless it is a duplicate */
     bool gap;               /* OUT_OF_ORDER_SEQUENCE_NUMBER because earlier batches are missing */
+    bool is_unknown;        /* the batch has a producer id that the log does not know */
     bool begins_late;       /* the producer is unknown, and the sequence is above 0 */
     bool duplicate;         /* the batch is in the log: answer with the offsets below once they are
                                committed, append nothing */

@@ -52,6 +52,7 @@ static enum produce_outcome append_part(struct produce_state *state, struct prod
     const struct request *request = state->request;
     struct topic_traffic *traffic = &part->topic->traffic;
     part->produce.acks = state->in->acks;
+    part->produce.since_ns = request->since_ns;
     part->produce.done = done;
     part->produce.from_zero =
         request->header.api_version >= 12 && (part->batch.attributes & BATCH_TRANSACTIONAL) != 0;

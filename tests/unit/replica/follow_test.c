@@ -7,6 +7,8 @@
 #include "replica/follow/fetcher_internal.h"
 #include "storage/internal.h"
 
+#include <chronik/meta/mirror.h>
+
 static struct replica_fixture fx;
 
 static void begin(bool in_sync)
@@ -401,6 +403,64 @@ static void a_follower_with_older_settings_keeps_its_committed_records(void **st
     end();
 }
 
+static bool node_2_leads(struct replica_fixture *b)
+{
+    return partition_at(b, 2)->role == PARTITION_LEADER;
+}
+
+/* The log of node 2 ends at a mirror's cut, in a transaction that compaction may have passed. */
+static void begin_at_cut(int32_t leader)
+{
+    begin(true);
+    struct batch_builder b;
+    batch_builder_init(&b);
+    b.attributes = BATCH_TRANSACTIONAL;
+    b.producer_id = b.producer_epoch = b.base_sequence = 0;
+    batch_builder_add(&b, 0, bytes_of("k", 1), bytes_of("v", 1), bytes_of(NULL, 0), 0);
+    struct log_append in = { .batches = batch_builder_finish(&b),
+                             .mode = APPEND_ASSIGN,
+                             .log_append_ms = -1 };
+    assert_int_equal(log_append(partition_at(&fx, 2)->log, &in), 0);
+    batch_builder_release(&b);
+    run_durable(&fx, 2);
+    change_uncleanly(&fx, leader);
+    struct image_partition *state = image_topic(fx.image, text_of("t"))->partitions;
+    state->mirror = mem_zalloc(sizeof *state->mirror);
+    *state->mirror = (struct image_mirrored){ .stage = MIRROR_STAGE_COPYING,
+                                              .cut = 1,
+                                              .cut_epoch = state->leader_epoch };
+    tell(&fx, 2);
+}
+
+/* Elects node 2, and returns the end of its log once it leads. */
+static int64_t end_after_election(void)
+{
+    partition_at(&fx, 2)->log->compacted = 1;
+    change(&fx, 2, "2");
+    tell(&fx, 2);
+    run_until(&fx, node_2_leads);
+    int64_t result = end_at(&fx, 2);
+    end();
+    return result;
+}
+
+static void only_the_first_leader_after_a_cut_discards_its_log(void **state)
+{
+    (void)state;
+    begin_at_cut(3);
+    assert_int_equal(end_after_election(), 0);
+
+    begin_at_cut(3);
+    make_eligible(&fx, 1);
+    assert_int_equal(end_after_election(), 1);
+
+    begin_at_cut(2);
+    run_until(&fx, node_2_leads);
+    change(&fx, -1, "");
+    tell(&fx, 2);
+    assert_int_equal(end_after_election(), 1);
+}
+
 static void committed_records_that_the_leader_lacks_are_kept(void **state)
 {
     (void)state;
@@ -723,6 +783,7 @@ int main(void)
         cmocka_unit_test(logs_of_a_table_do_not_part_where_epochs_were_compacted_away),
         cmocka_unit_test(a_table_has_nothing_that_was_never_committed),
         cmocka_unit_test(a_follower_with_older_settings_keeps_its_committed_records),
+        cmocka_unit_test(only_the_first_leader_after_a_cut_discards_its_log),
         cmocka_unit_test(committed_records_that_the_leader_lacks_are_kept),
         cmocka_unit_test(an_unclean_election_truncates_committed_records),
         cmocka_unit_test(records_below_an_unclean_leaders_start_are_kept),
