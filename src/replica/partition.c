@@ -530,6 +530,7 @@ void partition_apply_metadata(struct partition *p, const struct image_partition 
     p->partition_epoch = state->epoch;
     p->recovering = state->recovery == IMAGE_RECOVERING;
     p->was_mirrored = state->mirror != NULL;
+    mirrored_follow(p, state);
     if (p->replicas->log_dirs.several) {
         follow_directory(p, state);
     }

@@ -459,6 +459,11 @@ static void only_the_first_leader_after_a_cut_discards_its_log(void **state)
     change(&fx, -1, "");
     tell(&fx, 2);
     assert_int_equal(end_after_election(), 1);
+
+    begin_at_cut(3);
+    change(&fx, 3, "32");
+    tell(&fx, 2);
+    assert_int_equal(end_after_election(), 1);
 }
 
 static void committed_records_that_the_leader_lacks_are_kept(void **state)
