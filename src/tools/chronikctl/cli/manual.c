@@ -8,38 +8,38 @@ static const struct {
     const char *title, *text;
 } SECTIONS[] = {
     { "Which cluster",
-      "The brokers to connect to are those of `--bootstrap-server`, else those of the file of "
-      "`--command-config` or of `--profile`, else `$CHRONIK_BROKERS`, else those of "
-      "`$CHRONIK_PROFILE`, else those of the profile in use, else `localhost:9092`. One that runs "
-      "is enough. The file is the properties file of any Kafka client: with "
-      "`security.protocol=SSL` its `ssl.truststore` and `ssl.keystore` count. With "
-      "`SASL_PLAINTEXT` or `SASL_SSL` it logs in, by SCRAM, PLAIN or GSSAPI. A profile is such a "
-      "file, "
-      "too: "
-      "`~/.config/chronikctl/NAME.properties`." },
+      "chronikctl takes the brokers' addresses from the first of these sources that is set: "
+      "`--bootstrap-server`, the file of `--command-config` or `--profile`, `$CHRONIK_BROKERS`, "
+      "the profile in `$CHRONIK_PROFILE`, and the current profile. The default is "
+      "`localhost:9092`. One reachable broker is sufficient. `--command-config` takes the "
+      "properties file of any Kafka client. With `security.protocol=SSL`, chronikctl uses the "
+      "file's `ssl.truststore` and `ssl.keystore` settings. With `SASL_PLAINTEXT` or `SASL_SSL`, "
+      "it authenticates with SCRAM, PLAIN or GSSAPI. A profile is a file of the same format, "
+      "stored as `~/.config/chronikctl/NAME.properties`." },
     { "Words",
-      "A command is a noun and a verb: `topic create`. Nouns may be plural, the two may come in "
-      "either order, and the usual synonyms and the flags of rpk, kubectl, docker and Kafka's "
-      "scripts are understood: `get topics -o wide`, `topic rm -f x` and `consumer-groups "
-      "--describe --group g` all work, and so do the names of earlier releases. A line that only "
-      "one of Kafka's scripts understands is passed to the built-in script, unless it deletes or "
-      "replaces something. A typo or an "
-      "ambiguous line prints the commands that may be meant, and does nothing. Names of topics, "
-      "groups, clients and settings may be glob patterns, in quotes." },
+      "A command consists of a noun and a verb, in either order, as in `topic create`. The noun "
+      "may be plural. chronikctl also accepts common synonyms, the command names of earlier "
+      "releases, and the flags of rpk, kubectl, docker and Kafka's scripts. For example, `get "
+      "topics -o wide`, `topic rm -f x` and `consumer-groups --describe --group g` all work. If "
+      "only one of Kafka's scripts understands a command line, chronikctl runs its built-in "
+      "version of that script, unless the command would delete or replace something. If a command "
+      "is misspelled or ambiguous, chronikctl prints suggestions and does nothing. Names of "
+      "topics, groups, clients and settings may be quoted glob patterns." },
     { "Positions in a log", HELP_POSITIONS },
     { "Output",
-      "Data goes to standard output, everything else to standard error. With `--json` each line is "
-      "an object, whose fields `chronikctl help COMMAND` lists; fields may be added, but are never "
-      "renamed. Times end in `_ms`, sizes in `_bytes`; null means unknown. A failure is an object "
-      "with `error` and `message`. On a terminal a list is made to fit: long names are shortened "
-      "in the middle, the last columns are left out, and many rows go to `$PAGER`. In a pipe "
-      "nothing is left out." },
+      "Data goes to standard output, and all other messages go to standard error. With `--json`, "
+      "each line is a JSON object, whose fields `chronikctl help COMMAND` lists. Later releases "
+      "may add fields, but never rename them. Field names end in `_ms` for times and in `_bytes` "
+      "for sizes, and null means that a value is unknown. A failure is an object with the fields "
+      "`error` and `message`. To fit a list into a terminal, chronikctl shortens long names in the "
+      "middle, omits the last columns, and sends long lists to `$PAGER`. Output to a pipe is "
+      "always complete." },
     { "Waiting",
-      "A command that has waited for a second says on standard error what it waits for, and which "
-      "brokers it has reached. Ctrl-C ends it within two seconds." },
-    { "Confirmation",
-      "Commands that take `--yes` show what they will do, and ask. Without a terminal the flag is "
-      "required. `--plan` only shows it." },
+      "After a command has waited for a second, it reports on standard error what it is waiting "
+      "for, and which brokers it has reached. Ctrl-C ends the command within two seconds." },
+    { "Confirmation", "A command that accepts `--yes` shows its planned changes, and asks for "
+                      "confirmation. `--yes` skips the prompt, and is required if there is no "
+                      "terminal. `--plan` shows the changes without making them." },
 };
 
 /* ---- Markdown ---------------------------------------------------------------------------------*/
@@ -73,10 +73,11 @@ static void manual_put_markdown_command(const struct command *command, struct bu
 }
 
 static const char MANUAL_KAFKA[] =
-    "Called by the name of one of these scripts, as a link to it or as its first word, chronikctl "
-    "takes the arguments of that script, prints what it prints, and ends with the same code, "
-    "without starting Java: `chronikctl kafka-topics --bootstrap-server localhost:9092 --list`. An "
-    "option that is not there is refused by name; `--help` lists those that are.";
+    "chronikctl can replace the following scripts without starting Java. Call it through a link "
+    "with the script's name, or give that name as the first argument: `chronikctl kafka-topics "
+    "--bootstrap-server localhost:9092 --list`. The arguments, output and exit codes are the same "
+    "as the script's. An unsupported option causes an error that names the option, and `--help` "
+    "lists the supported options.";
 
 static void manual_put_index(struct buf *out)
 {
