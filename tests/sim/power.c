@@ -453,6 +453,36 @@ static bool cut_after(struct world *w, uint64_t seed, uint64_t n)
     return ok;
 }
 
+/* Kills the first start after each of its events. The second start must not rely on anything that
+ * the first start has left unsynced, which a power cut after the first durable append shows. */
+static bool kill_first_start(struct world *w, uint64_t seed)
+{
+    enum { TRIES = 8 }; /* chance decides what a power cut keeps */
+    bool ok = true, has_opened = false;
+    for (uint64_t i = TRIES; ok && !has_opened; i++) {
+        begin(w, seed);
+        run(i / TRIES);
+        has_opened = life.log != NULL;
+        if (!has_opened) {
+            prng_init(&w->prng, seed + i);
+            machine_kill(&life.machine);
+            start(false);
+            while (life.now.durable == 0 && run(1) > 0) {
+            }
+            lose_power();
+            start(true);
+            run(UINT64_MAX);
+            ok = !w->failed && life.done;
+        }
+        if (!ok) {
+            printf("seed %llu: kill after event %llu: %s\n", (unsigned long long)seed,
+                   (unsigned long long)i / TRIES, w->why);
+        }
+        end(w);
+    }
+    return ok;
+}
+
 int main(int argc, char **argv)
 {
     struct world *w = calloc(1, sizeof *w);
@@ -477,7 +507,7 @@ int main(int argc, char **argv)
         for (uint64_t i = only > 0 ? only : 1; ok && i <= (only > 0 ? only : n); i++, cuts++) {
             ok = cut_after(w, seed, i);
         }
-        if (!ok) {
+        if (!ok || !kill_first_start(w, seed)) {
             return 1;
         }
     }

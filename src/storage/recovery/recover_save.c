@@ -176,6 +176,9 @@ static int begin_chunk(struct recovery *r)
 int recovery_open_journal(struct recovery *r)
 {
     int error = dir_create(r->journal_dir);
+    if (error == 0 && r->reader.n > 0) {
+        error = dir_sync(r->journal_dir); /* a killed process may not have synced a chunk's name */
+    }
     if (error != 0) {
         return recovery_fail(r, error, "%s cannot be created", r->journal_dir);
     }
