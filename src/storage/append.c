@@ -238,7 +238,7 @@ int log_append(struct log *log, struct log_append *append)
     if (error != 0) {
         return error;
     }
-    direct_count_append(store, rest.len);
+    direct_count_append(store, rest.len, append->mode != APPEND_COPY);
     append->base_offset = -1;
     while (rest.len > 0) {
         struct batch b;

@@ -16,6 +16,7 @@
 enum {
     /* bytes that a checkpoint may journal, without small appends */
     FALL_BACK_MAX = 2 * 1024 * 1024,
+    OVERTAKEN_MAX = 2 * 1024 * 1024, /* limits the burst of large appends after a long wait */
     QUEUED_MAX = 1024 * 1024, /* bytes in the journal at which large appends yield to small ones */
     PEAK_DECAY = 16,          /* a peak falls by 1/16 with each append */
     LARGE_SEGMENT = 5000,     /* times `direct_bytes`: smaller segments fill too soon */
@@ -133,13 +134,13 @@ static bool direct_rolls(const struct log *log, const struct segment *segment, u
            direct_segment_is_large(log) && !store_is_alone(log->store);
 }
 
-void direct_count_append(struct store *store, uint64_t len)
+void direct_count_append(struct store *store, uint64_t len, bool as_leader)
 {
     struct direct_writes *direct = &store->direct;
     if (len >= store->config.direct_bytes) {
-        direct->overtaken -= min_u64(len, direct->overtaken);
+        direct->overtaken -= as_leader ? min_u64(len, direct->overtaken) : 0;
     } else if (direct->yielded) {
-        direct->overtaken += len;
+        direct->overtaken = min_u64(direct->overtaken + len, OVERTAKEN_MAX);
     }
 }
 

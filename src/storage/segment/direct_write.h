@@ -31,8 +31,9 @@ void direct_init(struct store *store);
  * has to fetch the batches again, so it yields only where a segment begins. */
 bool direct_must_yield(struct log *log, uint64_t len, bool as_leader);
 
-/* Counts an admitted append, so that small appends cannot overtake large appends without limit. */
-void direct_count_append(struct store *store, uint64_t len);
+/* Counts an admitted append, so that small appends cannot overtake large appends without limit.
+ * A follower's large appends do not count, because they never yield to congestion. */
+void direct_count_append(struct store *store, uint64_t len, bool as_leader);
 
 /* Returns true if an append of `len` bytes is to be written directly. After a direct append the
  * following ones are direct too, until all have their records. */

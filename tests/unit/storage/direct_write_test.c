@@ -185,10 +185,10 @@ static void small_appends_find_room_beside_large_ones(void **state)
     fixture_close(fx);
 }
 
-/* The loop does not run, so the store stays congested. */
-static void small_appends_do_not_starve_large_appends(void **state)
+/* Returns a log whose large append has yielded to `n` small appends. The loop does not run, so the
+ * store stays congested. */
+static struct log *overtake_large_append(struct fixture *fx, uint64_t n)
 {
-    struct fixture *fx = *state;
     fx->config.direct_writes = true;
     begin_log(fx);
     struct log_config config = LOG_CONFIG_DEFAULT;
@@ -197,10 +197,31 @@ static void small_appends_do_not_starve_large_appends(void **state)
     fx->store->slabs.budget = MIB(64);
     append_until_it_yields(fx, large, 0);
     uint64_t refused = fx->store->stats.refused;
-    for (uint64_t i = 1; i <= 400; i++) {
+    for (uint64_t i = 1; i <= n; i++) {
         assert_int_equal(fixture_append(fx, fx->log, i, 1, 3000), 0);
     }
     assert_int_equal(fx->store->stats.refused, refused);
+    return large;
+}
+
+static void small_appends_do_not_starve_large_appends(void **state)
+{
+    struct fixture *fx = *state;
+    struct log *large = overtake_large_append(fx, 1000);
+    assert_in_range(append_until_it_yields(fx, large, 0), 1, 12); /* a burst of about 1 MiB */
+    fixture_close(fx);
+}
+
+static void followers_do_not_use_up_the_share_of_large_appends(void **state)
+{
+    struct fixture *fx = *state;
+    struct log *large = overtake_large_append(fx, 400);
+    struct buf batch = fixture_batch(fx, 0, 3 * RECORDS, LEN);
+    store_be64(batch.data, (uint64_t)log_end(fx->log));
+    store_be32(batch.data + 12, 1); /* the leader epoch */
+    struct log_append copy = { .batches = buf_bytes(&batch), .log_append_ms = -1 };
+    assert_int_equal(log_append(fx->log, &copy), 0);
+    buf_release(&batch);
     assert_in_range(append_until_it_yields(fx, large, 0), 1, 12);
     fixture_close(fx);
 }
@@ -510,6 +531,7 @@ int main(void)
         BOTH_BACKENDS(small_appends_pass_what_the_journal_would_carry),
         BOTH_BACKENDS(small_appends_find_room_beside_large_ones),
         BOTH_BACKENDS(small_appends_do_not_starve_large_appends),
+        BOTH_BACKENDS(followers_do_not_use_up_the_share_of_large_appends),
         BOTH_BACKENDS(small_batches_behind_large_ones_keep_their_order),
         BOTH_BACKENDS(large_appends_wait_for_a_checkpoint_and_small_ones_do_not),
         BOTH_BACKENDS(a_checkpoint_journals_a_few_direct_appends),
