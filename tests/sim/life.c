@@ -467,6 +467,9 @@ static void judge(struct life *life)
     if (life->txns != NULL) {
         txns_read(life->txns);
     }
+    if (life->plan.tiering.is_on) { /* an object may hold a single batch, and takes a round trip */
+        life->plan.liveness_ns += life->history.n_acknowledged * 5 * NS_PER_MS;
+    }
     /* Quotas may slow it down: two readers of 10 MB share 300 KB/s. */
     if (!run_slowly_until(life, all_is_read, EXEMPT_QUOTA, life->plan.tune_ns > 0,
                           "reading everything")) {
