@@ -207,6 +207,11 @@ void stream_close(struct stream *stream)
     stream->closing = true;
 }
 
+void stream_reset(struct stream *stream)
+{
+    stream_close(stream);
+}
+
 void stream_close_after_flush(struct stream *stream)
 {
     stream->flushing = true;
