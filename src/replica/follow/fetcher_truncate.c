@@ -127,10 +127,17 @@ static bool is_being_added(const struct partition *p)
            !image_has(state->isr, state->n_isr, self) && !image_has(state->elr, state->n_elr, self);
 }
 
+/* Returns true if an unclean election may have dropped records of this log. */
+static bool predates_unclean_election(const struct partition *p)
+{
+    return p->recovering ||
+           (is_being_added(p) && log_last_epoch(p->log) < partition_metadata(p)->recovered_epoch);
+}
+
 void fetcher_truncate_checked(struct partition *p, int64_t offset)
 {
     /* The high watermark is saved with a delay, so more may be committed. */
-    if (offset < log_end(p->log) && (p->recovering || p->replicas->returned)) {
+    if (offset < log_end(p->log) && (predates_unclean_election(p) || p->replicas->returned)) {
         keep_and_truncate(p, offset);
         return;
     }

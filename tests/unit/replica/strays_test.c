@@ -78,6 +78,37 @@ static void a_log_that_was_in_the_isr_after_the_election_is_removed(void **state
     end_with_kept_records(0);
 }
 
+static bool log_is_empty(struct replica_fixture *f)
+{
+    const struct log *log = partition_at(f, 2)->log;
+    return log != NULL && log_end(log) == 0 && stray_dirs_are_settled(f->nodes[2].store);
+}
+
+/* The saved high watermark is still 0. */
+static void a_log_that_is_added_again_keeps_the_records_that_the_election_dropped(void **state)
+{
+    size_t n;
+    (void)state;
+    begin();
+    complete_election();
+    const struct image_topic *topic = image_topic(fx.image, text_of("t"));
+    struct command_change_partitions_change c = command_change_partitions_change_default;
+    c.n_isr = c.n_elr = c.n_replicas = c.n_removing = c.n_directories = -1;
+    c.topic_id = topic->id;
+    c.leader_epoch = topic->partitions[0].leader_epoch;
+    c.partition_epoch = topic->partitions[0].epoch;
+    c.adding = &(int32_t){ 2 };
+    c.n_adding = 1;
+    const struct command_change_partitions command = { .changes = &c, .n_changes = 1 };
+    assert_int_equal(apply_one(fx.image, COMMAND_CHANGE_PARTITIONS, &command).error, KAFKA_NONE);
+    tell_all(&fx);
+    connect_nodes(&fx);
+    run_until(&fx, log_is_empty);
+    const struct stray_dir *dirs = stray_dirs(fx.nodes[2].store, &n);
+    assert_int_equal(n > 0 ? dirs[0].end - dirs[0].start : 0, 5);
+    replica_fixture_release(&fx);
+}
+
 static void a_snapshot_does_not_hide_an_unclean_election(void **state)
 {
     struct buf snapshot = { 0 };
@@ -99,6 +130,7 @@ int main(void)
         cmocka_unit_test(a_log_from_before_a_completed_unclean_election_is_kept),
         cmocka_unit_test(a_log_from_before_an_ongoing_unclean_election_is_listed),
         cmocka_unit_test(a_log_that_was_in_the_isr_after_the_election_is_removed),
+        cmocka_unit_test(a_log_that_is_added_again_keeps_the_records_that_the_election_dropped),
         cmocka_unit_test(a_snapshot_does_not_hide_an_unclean_election),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
