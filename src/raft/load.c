@@ -156,6 +156,7 @@ int raft_store_forbid(const char *path)
     raft_vote_put_none(content);
     raft_vote_put_none(content + RAFT_BLOCK);
     int error = dir_create(path);
+    error = error ? error : dir_sync_parents(path);
     error = error ? error : file_replace(vote, bytes_of(content, sizeof content));
     free(vote);
     return error;
@@ -547,11 +548,16 @@ static bool has_state(const struct dir_entry *entries, size_t n)
 static void load_entries(struct raft_load *load, const char *vote, const struct dir_entry *entries,
                          size_t n)
 {
-    if (!file_exists(vote)) {
+    /* A killed process may not have synced the names of the files, or of a new directory. */
+    bool has_vote = file_exists(vote);
+    int error = has_vote ? dir_sync(load->path) : dir_sync_parents(load->path);
+    if (error != 0) {
+        io_failed(load, load->path, error);
+    } else if (!has_vote) {
         (void)(has_state(entries, n) ? raft_load_damaged(load, vote, "the vote is missing")
                                      : load_empty_directory(load));
     } else if (load_vote(load, vote) && raft_load_files(load, entries, n)) {
-        int error = dir_sync(load->path);
+        error = dir_sync(load->path);
         (void)(error == 0 || io_failed(load, load->path, error));
     }
 }

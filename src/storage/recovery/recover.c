@@ -207,6 +207,10 @@ static int prepare(struct recovery *r)
     if (error != 0) {
         return error;
     }
+    error = dir_sync(store->path); /* a killed process may not have synced the checkpoint's name */
+    if (error != 0) {
+        return recovery_fail(r, error, "%s cannot be synced", store->path);
+    }
     error = dir_space(store->path, &space);
     if (error != 0) {
         recovery_fail(r, error, "the size of the file system of %s cannot be read", store->path);

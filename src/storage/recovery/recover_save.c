@@ -180,7 +180,7 @@ int recovery_open_journal(struct recovery *r)
         error = dir_sync(r->journal_dir); /* a killed process may not have synced a chunk's name */
     }
     if (error != 0) {
-        return recovery_fail(r, error, "%s cannot be created", r->journal_dir);
+        return recovery_fail(r, error, "%s cannot be created or synced", r->journal_dir);
     }
     error = sort_chunks(r);
     if (error == 0) {

@@ -69,10 +69,7 @@ int recovery_trim_journal(struct recovery *r)
     if (r->damage != NULL || recovery_measure(r) >= r->reader.bytes + recovery_margin(r)) {
         return 0;
     }
-    int error = dir_sync(r->store->path); /* the checkpoint says which groups are needed */
-    if (error == 0) {
-        error = journal_reader_trim(&r->reader);
-    }
+    int error = journal_reader_trim(&r->reader);
     if (error != 0) {
         recovery_fail(r, error, "the journal in %s cannot be truncated", r->journal_dir);
     }
