@@ -168,7 +168,7 @@ static void handle_out_of_range(struct partition *p, int64_t start)
                                "the leader's log ends below this replica's log start offset")) {
             fetcher_request_later(p, REPAIR_MS);
         }
-    } else if (p->high_watermark > start) {
+    } else if (log_end(p->log) > start) {
         fetcher_truncate_checked(p, max_i64(start, log_local_start(p->log)));
     } else {
         fetcher_truncate(p, log_local_start(p->log));
