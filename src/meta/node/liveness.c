@@ -251,6 +251,7 @@ void meta_peer_opened(struct meta *meta, int32_t id, const struct uuid *incarnat
         meta_controller_recheck(meta);
     }
     peer->process_exited = false;
+    peer->n_links++;
     peer->disconnected_ns = peer->reported_starting_ns = 0;
     peer->heard_ns = loop_now_ns(meta->loop);
     meta_heartbeat_soon(meta); /* tells the peer which node is the controller */
@@ -262,6 +263,7 @@ void meta_peer_closed(struct meta *meta, int32_t id)
 {
     struct meta_peer *peer = meta_peer(meta, id);
     if (peer != NULL) {
+        peer->n_links -= peer->n_links > 0;
         peer->disconnected_ns = loop_now_ns(meta->loop);
     }
     meta_voters_closed(meta, id);

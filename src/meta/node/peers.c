@@ -49,7 +49,7 @@ void meta_peers_release(struct meta *meta)
 static bool is_forgotten(const struct meta *meta, const struct meta_peer *peer)
 {
     return !peer->votes && peer->id != meta->node_id && peer->disconnected_ns != 0 &&
-           image_broker(meta->image, peer->id) == NULL;
+           peer->n_links == 0 && image_broker(meta->image, peer->id) == NULL;
 }
 
 void meta_peers_work(struct meta *meta)

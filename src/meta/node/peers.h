@@ -23,6 +23,7 @@ struct meta_peer {
     uint64_t heard_ns;        /* time of its last response or request; 0: never */
     uint64_t returned_index;  /* the entry that was in flight when it last ceased to be gone */
     bool process_exited;      /* it has closed its connections, and its port does not answer */
+    unsigned n_links;         /* open connections to it and from it */
     uint64_t disconnected_ns; /* when a connection to it broke; 0 if one was made since */
     uint64_t
         reported_starting_ns; /* when a process there last reported that it is starting; 0: never */

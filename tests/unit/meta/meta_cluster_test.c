@@ -29,6 +29,24 @@ static void three_nodes_form_one_cluster(void **state)
     }
 }
 
+/* The peer's incarnation is learned only when a link opens. */
+static void an_unregistered_peer_is_known_until_its_last_link_closes(void **state)
+{
+    enum { PEER = 99 };
+    struct cluster *k = *state;
+    const struct uuid incarnation = { { 1 } };
+    form(k);
+    struct meta *meta = k->nodes[0].c.meta;
+    meta_peer_opened(meta, PEER, &incarnation, LEVEL_MAX);
+    meta_peer_opened(meta, PEER, &incarnation, LEVEL_MAX);
+    for (int n_links = 1; n_links >= 0; n_links--) {
+        meta_peer_closed(meta, PEER);
+        meta->peers.index = 0; /* as if an entry had been applied */
+        meta_peers_work(meta);
+        assert_int_equal(meta_peer(meta, PEER) != NULL, n_links > 0);
+    }
+}
+
 static void a_lone_node_of_three_forms_nothing(void **state)
 {
     struct cluster *k = *state;
@@ -605,6 +623,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CLUSTER(three_nodes_form_one_cluster),
+        CLUSTER(an_unregistered_peer_is_known_until_its_last_link_closes),
         CLUSTER(a_lone_node_of_three_forms_nothing),
         CLUSTER(a_voter_that_is_starting_is_waited_for),
         CLUSTER(requests_are_answered_on_every_node_when_applied_there),
