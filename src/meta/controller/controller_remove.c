@@ -98,8 +98,8 @@ enum decide_result decide_remove_broker(struct controller *c, const void *in, st
                     LEVEL_OF_MOVES);
         return DECIDE_DONE;
     }
-    if (!b->fenced && (controller_broker_is_gone(c, b) || controller_find_node(c, b->id)->silent)) {
-        return DECIDE_LATER; /* the broker is heard or fenced within a session */
+    if (controller_broker_is_gone(c, b) ? !b->fenced : controller_find_node(c, b->id)->silent) {
+        return DECIDE_LATER; /* within a session the broker is heard, or is gone and fenced */
     }
     if (!may_remove(c, d, b, r)) {
         return DECIDE_DONE;
