@@ -57,12 +57,14 @@ class Cluster:
         return [node for node, broker in self.nodes.items()
                 if broker.alive() and not broker.is_paused()]
 
-    def kill_all(self):
-        """SIGKILL to all at once."""
-        for broker in self.nodes.values():
-            if broker.alive():
-                os.kill(broker.pid(), signal.SIGKILL)
-        for broker in self.nodes.values():
+    def kill_all(self, nodes=None):
+        """SIGKILL to these nodes, or to all. They stop first, so that none sees another die."""
+        brokers = [self.nodes[node] for node in nodes or self.nodes]
+        pids = [broker.pid() for broker in brokers if broker.alive()]
+        for number in (signal.SIGSTOP, signal.SIGKILL):
+            for pid in pids:
+                os.kill(pid, number)
+        for broker in brokers:
             broker.kill()
 
     def explain(self):
