@@ -17,6 +17,7 @@ struct rules {
     char host[NET_ADDRESS_TEXT], guest[NET_ADDRESS_TEXT]; /* the client's own, and the guest's */
     uint64_t pause_ns;
     bool settled;
+    bool is_supported; /* a rule was created, so the level cannot rise within a later request */
     struct timer next;
 };
 
@@ -41,8 +42,9 @@ static void judge(int16_t error)
 static void created(void *arg, const void *response)
 {
     const struct create_acls_response *in = response;
-    (void)arg;
+    struct rules *rules = arg;
     for (int32_t i = 0; in != NULL && i < in->n_results; i++) {
+        rules->is_supported |= in->results[i].error == KAFKA_NONE;
         judge(in->results[i].error);
     }
 }
@@ -78,9 +80,12 @@ static struct create_acls_request_creation all_topics_for(const char *host)
 static void create(struct rules *rules, struct create_acls_request_creation rule)
 {
     struct create_acls_request_creation both[] = { all_topics_for(rules->host), rule };
-    const struct create_acls_request request = { .creations = both, .n_creations = 2 };
-    note("%s %s: %s %s", rules->guest, rule.permission_type == ACL_DENY ? "may not" : "may",
-         acl_operation_word(rule.operation), rule.resource_name.data);
+    const struct create_acls_request request = { .creations = both,
+                                                 .n_creations = rules->is_supported ? 2 : 1 };
+    if (rules->is_supported) {
+        note("%s %s: %s %s", rules->guest, rule.permission_type == ACL_DENY ? "may not" : "may",
+             acl_operation_word(rule.operation), rule.resource_name.data);
+    }
     client_ask(&rules->client, rules_node(rules), &wire_create_acls, CREATE_VERSION, &request,
                1200 * NS_PER_MS, created, rules);
 }
