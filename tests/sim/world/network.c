@@ -180,11 +180,10 @@ static void be_reset(struct side *side)
 /* Something came for a connection that this end does not know (any more). */
 static void answer_with_reset(struct side *from, struct side *to)
 {
-    (void)to;
-    if (!from->closed) {
-        be_reset(from);
-    } else {
+    if (from->closed) {
         forget_sent(from);
+    } else if (list_empty(&to->sent)) { /* a reset cannot overtake the last replies and the FIN */
+        be_reset(from);
     }
 }
 
