@@ -230,8 +230,10 @@ static void writer_submit(struct loop_task *task)
         } else if (has_to_gather(log, batch_is_busy)) {
             writer_move(log, WRITE_GATHERING);
         } else if (writer_may_write(log) && !log->has_dir &&
-                   log_ops_deleting(store, log->topic, log->partition)) {
-            writer_age(log); /* a deleted log of the same name still has the directory */
+                   (log_op_is_running(log) ||
+                    log_ops_deleting(store, log->topic, log->partition))) {
+            /* A restart is creating the directory, or a deleted log of this name still has it. */
+            writer_age(log);
         } else if (writer_may_write(log)) {
             writer_start(log, alone);
         } else {

@@ -493,6 +493,7 @@ void writer_start(struct log *log, bool alone)
     if (log->has_dir) {
         open_segment(w);
     } else {
+        check(!log_op_is_running(log));
         w->path = log_dir_path(log);
         w->stray_path = log_renamed_path(log, LOG_DIR_STRAY);
         list_push_back(&store->writer.dirs_waiting, &w->dir_link);

@@ -338,6 +338,12 @@ bool log_ops_running(const struct store *store)
     return false;
 }
 
+bool log_op_is_running(const struct log *log)
+{
+    struct list *first = list_first(&log->ops);
+    return first != NULL && container_of(first, struct log_op, of_log)->running;
+}
+
 bool log_ops_truncating(const struct store *store)
 {
     list_each (link, &store->log_ops) {

@@ -55,4 +55,7 @@ bool log_ops_running(const struct store *store);
 bool log_ops_truncating(const struct store *store);
 bool log_ops_deleting(const struct store *store, const char *topic, int32_t partition);
 
+/* Returns true while an operation of this log changes its files, or creates its directory. */
+bool log_op_is_running(const struct log *log);
+
 #endif
