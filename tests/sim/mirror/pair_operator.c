@@ -178,9 +178,13 @@ static bool admin_recover(struct script *s, struct site *site)
     return true;
 }
 
-/* The condition of `promote --fence`, with the ledger for the source's log end. */
-static bool admin_is_caught_up(struct script *s, struct site *site, int32_t partition)
+/* The condition of `promote --fence`, with the ledger for the source's log end. The source
+ * must have confirmed its end after `since_ns`, because it can reach the same end with different
+ * records after an unclean election. */
+static bool admin_is_caught_up(struct script *s, struct site *site, int32_t partition,
+                               uint64_t since_ns)
 {
+    int64_t waited_ms = (int64_t)((world->now_ns - since_ns) / NS_PER_MS);
     const struct describe_mirrors_request request = { .mirror = text_of(PAIR_MIRROR) };
     const struct ledger *ledger = site->ledgers[partition];
     const struct describe_mirrors_response *in =
@@ -196,13 +200,14 @@ static bool admin_is_caught_up(struct script *s, struct site *site, int32_t part
         ledger_fail(ledger, "R3", p->high_watermark, "the lag counts uncommitted records");
     }
     return p->high_watermark == p->source_end && p->source_stable_end == p->source_end &&
-           p->source_end == ledger->other->newest->end;
+           p->source_end == ledger->other->newest->end && p->silent_ms < waited_ms;
 }
 
 static void admin_await_copy(struct script *s, struct site *site)
 {
+    uint64_t since_ns = world->now_ns;
     for (int32_t i = 0; i < s->pair->plan.n_partitions; i++) {
-        while (!admin_is_caught_up(s, site, i)) {
+        while (!admin_is_caught_up(s, site, i, since_ns)) {
             admin_recover(s, site);
             script_wait(s, "the copy to catch up");
         }
