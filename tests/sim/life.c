@@ -130,6 +130,10 @@ static bool run_slowly_until(struct life *life, bool (*done)(struct life *life),
 
 static bool topics_are_there(struct life *life)
 {
+    /* A tiered topic needs a bucket that has answered once, and every retry may meet an outage. */
+    if (life->plan.tiering.is_on && world->now_ns > life->plan.liveness_ns) {
+        store_service_heal();
+    }
     for (unsigned i = 0; i < life->plan.n_topics; i++) {
         if (!topic_maker_is_done(life->topics[i])) {
             return false;
