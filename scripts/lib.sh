@@ -13,7 +13,7 @@
 BUILD_PACKAGES=(
     gcc g++ libc6-dev make cmake ninja-build pkg-config python3 libuv1-dev liburing-dev libraft-dev
     libzstd-dev liblz4-dev libsnappy-dev zlib1g-dev libisal-dev libxxhash-dev
-    libssl-dev libpcre2-dev libjansson-dev libcmocka-dev librdkafka-dev
+    libssl-dev libpcre2-dev libjansson-dev libyaml-dev libcmocka-dev librdkafka-dev
     libcurl4-openssl-dev libkrb5-dev esbuild
 )
 RUN_PACKAGES=(kcat)

@@ -40,6 +40,7 @@ chronik_find_library(SSL openssl 3.0 libssl-dev)
 chronik_find_library(URING liburing 2.3 liburing-dev)
 chronik_find_library(UV libuv 1.44 libuv1-dev)
 chronik_find_library(XXHASH libxxhash 0.8 libxxhash-dev)
+chronik_find_library(YAML yaml-0.1 0.2.2 libyaml-dev)
 chronik_find_library(ZLIB zlib 1.2 zlib1g-dev)
 chronik_find_library(ZSTD libzstd 1.5 libzstd-dev)
 

@@ -4,7 +4,7 @@
 #     docker compose -f packaging/container/compose.yaml up -d
 #
 # Clients use localhost:19092, and in other containers one:9092. The image is the one that
-# `scripts/package image` makes.
+# `scripts/package image` makes. With `--profile console`, http://localhost:8080 is the web console.
 
 x-node: &node
   image: chronikd
@@ -45,6 +45,14 @@ services:
       <<: *settings
       CHRONIKD_NODE_ID: 3
       CHRONIKD_ADVERTISED_LISTENERS: INSIDE://three:9092,OUTSIDE://localhost:39092
+  # This cluster has no logins, so everyone who reaches the published port can change the cluster.
+  console:
+    <<: *node
+    profiles: [console]
+    command: chronikctl console --listen 0.0.0.0:8080 --no-login -b one:9092,two:9092,three:9092
+    ports: ["127.0.0.1:8080:8080"]
+    healthcheck:
+      test: [CMD, wget, -Y, "off", -qO, /dev/null, "http://127.0.0.1:8080/"]
 
 volumes:
   one:

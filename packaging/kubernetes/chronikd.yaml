@@ -185,6 +185,10 @@ spec:
                   mkdir -p "$XDG_CONFIG_HOME/chronikctl"
                   echo "$ADMIN_PROPERTIES" >"$XDG_CONFIG_HOME/chronikctl/$CHRONIK_PROFILE.properties"
               fi
+              # Pod 0 applies the resource file.
+              if [ -n "${CHRONIK_APPLY:-}" ] && [ "$INDEX" = 0 ]; then
+                  TMPDIR=/run/chronikd apply-at-start $$ &
+              fi
               # shellcheck disable=SC2086 # several words
               exec chronikd "$@" $flags
             - start

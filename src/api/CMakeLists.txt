@@ -9,6 +9,10 @@ chronik_layer(api
     table.c
     turns.c
     watch.c
+    audit/describe.c
+    audit/requests.c
+    audit/summaries.c
+    audit/writer.c
     auth/access.c
     auth/authorize.c
     auth/bearer.c
@@ -77,6 +81,7 @@ chronik_layer(api
     handlers/91_alter_share_group_offsets.c
     handlers/92_delete_share_group_offsets.c
     handlers/94_unregister_controller.c
+    handlers/32119_describe_events.c
     handlers/32120_describe_connections.c
     handlers/32121_describe_health.c
     handlers/32122_repair_partition.c

@@ -164,6 +164,7 @@ static double read_session_partitions(const void *arg)
 void api_metrics(struct api *api, struct metrics *metrics)
 {
     metrics_collector(metrics, collect_requests, api);
+    audit_metrics(api, metrics);
 
     /* Under the names of Apache Kafka's metrics for queues and caches. */
     static const char WAITING[] = "kafka_server_delayedoperationpurgatory_purgatorysize";

@@ -1,5 +1,6 @@
 /* Helpers that several handlers share: coordinators, duplicates in requests, names of topics and
  * brokers, limits, and the log of changes. */
+#include "api/audit/internal.h"
 #include "api/handlers/changes.h"
 #include "api/handlers/handlers.h"
 
@@ -202,6 +203,7 @@ void changes_init(struct changes *changes, struct request *request)
     buf_printf(&origin, " address=%s listener=%s", net_format(request->peer, address),
                request->listener);
     *changes = (struct changes){
+        .request = request,
         .diag = request->api->diag,
         .origin = arena_text(&request->arena, text_part((const char *)origin.data, origin.len)),
     };
@@ -212,6 +214,7 @@ void changes_log(struct changes *changes, const char *fmt, ...)
 {
     char text[700];
     va_list args;
+    changes->request->audit.has_changed = true;
     if (changes->n++ >= LOGGED_MAX) {
         return;
     }
@@ -226,6 +229,9 @@ void changes_log_created(struct changes *changes, struct text name,
 {
     changes_log(changes, "topic created topic=%.*s partitions=%" PRId32 " replicas=%d",
                 TEXT_ARG(name), topic->partitions, (int)topic->replication);
+    if (changes->request->entry->wire != &wire_create_topics) {
+        audit_note_auto_creation(changes->request, name);
+    }
 }
 
 void changes_end(struct changes *changes)

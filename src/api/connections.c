@@ -13,6 +13,8 @@ static void traffic_counts_add(struct traffic_counts *to, const struct traffic_c
     to->bytes_in += from->bytes_in;
     to->bytes_out += from->bytes_out;
     to->data_ops += from->data_ops;
+    to->timed += from->timed;
+    to->latency_ns += from->latency_ns;
 }
 
 static void traffic_start(struct traffic_window *window, uint64_t now_ns)
@@ -45,7 +47,10 @@ struct traffic_rates traffic_rates(struct traffic_window *window, uint64_t now_n
     double seconds = (double)max_u64(span_ns, NS_PER_S) / (double)NS_PER_S;
     return (struct traffic_rates){ .requests = (double)sum.requests / seconds,
                                    .bytes_in = (double)sum.bytes_in / seconds,
-                                   .bytes_out = (double)sum.bytes_out / seconds };
+                                   .bytes_out = (double)sum.bytes_out / seconds,
+                                   .timed = (double)sum.timed / seconds,
+                                   .latency_ms = (double)sum.latency_ns /
+                                                 (double)(max_u64(sum.timed, 1) * NS_PER_MS) };
 }
 
 struct traffic_counts traffic_totals(const struct traffic_window *window)
@@ -66,6 +71,14 @@ static bool connection_api_is_data_op(const struct wire_api *api)
            api == &wire_end_txn || api == &wire_share_acknowledge;
 }
 
+/* Returns true for requests that wait on purpose, so that their latency indicates no problem. */
+static bool connection_api_is_long_poll(const struct wire_api *api)
+{
+    return api == &wire_fetch || api == &wire_share_fetch || api == &wire_join_group ||
+           api == &wire_sync_group || api == &wire_consumer_group_heartbeat ||
+           api == &wire_share_group_heartbeat || api == &wire_streams_group_heartbeat;
+}
+
 void connection_refresh(struct api_connection *connection, const struct request *request,
                         uint64_t now_ns)
 {
@@ -77,7 +90,10 @@ void connection_refresh(struct api_connection *connection, const struct request 
     if (connection_is_hammering(connection, now_ns) && list_empty(&connection->busy)) {
         list_push_back(&request->api->connections.busy, &connection->busy);
     }
-    connection->last_api = request->entry;
+    if (connection->last_api != request->entry) {
+        connection->last_api = request->entry;
+        connection->is_long_poll = connection_api_is_long_poll(request->entry->wire);
+    }
     connection->traffic.current.data_ops += connection_api_is_data_op(request->entry->wire);
 }
 

@@ -2,6 +2,8 @@
  * that handlers share. */
 #include "long.h"
 
+#include "api/audit/internal.h"
+
 #include <chronik/meta/features.h>
 #include <chronik/meta/site.h>
 #include <chronik/coord/coord.h>
@@ -19,7 +21,7 @@ static void api_begin(struct request *request)
     enum { REQUEST_COSTS = 10 }; /* units charged for any request */
     bool may = !request->api->authorizer.is_on || authorize_request(request);
     loop_spend(request->api->loop, REQUEST_COSTS);
-    if (may && !long_begin(request)) {
+    if (may && (!audit_may_concern(request) || audit_begin(request)) && !long_begin(request)) {
         request->entry->handle(request);
     }
 }
@@ -138,6 +140,7 @@ void api_init(struct api *api, struct loop *loop, struct diag *diag,
     list_init(&api->early);
     list_init(&api->waiting);
     loop_task_init(&api->begin_waiting, api_begin_waiting);
+    audit_writer_init(api);
     turns_init(api);
     validation_queue_init(&api->validation);
     list_init(&api->no_room);

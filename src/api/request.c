@@ -1,9 +1,12 @@
 /* Finishing and timing a request, and allocating in its arena. */
-#include <chronik/api/api.h>
+#include "api/audit/internal.h"
 
 void request_finish(struct request *request, enum request_outcome outcome)
 {
     check(request->outcome == REQUEST_OPEN && outcome != REQUEST_OPEN);
+    if (request->audit.is_watched && audit_end(request, outcome)) {
+        return;
+    }
     request->outcome = outcome;
     request->cancel = request->hurry = NULL;
     if (request->whole == NULL) {

@@ -26,6 +26,7 @@ chronik_layer(options
 
 chronik_layer(broker
   SOURCES
+    audit.c
     cluster_ca.c
     fencing.c
     first_user.c

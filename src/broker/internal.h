@@ -138,6 +138,11 @@ bool first_user_has_file(const struct options *options);
 void scrape_start(struct broker *broker, struct http_request *request, bool each);
 void scrapes_end(struct broker *broker);
 
+/* Answers DescribeHealth with the pages /readyz and /metrics. scrape_describe() adds the metrics,
+ * and finishes the request. */
+void admin_describe_pages(struct broker *broker, struct request *request);
+void scrape_describe(struct broker *broker, struct request *request);
+
 /* report.c. report_start() reports the topics of a directory that the cluster does not know, and
  * ends the step when they are adopted. report_explain() appends what the adoption waits for. */
 void report_start(struct broker *broker);

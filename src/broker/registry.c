@@ -4,6 +4,7 @@
  *
  * What can go wrong: no leader answers in time, and the client gets 50004; if it has parts of the
  * response by then, its connection is closed. */
+#include "audit.h"
 #include "internal.h"
 
 #include <chronik/base/base64.h>
@@ -35,6 +36,8 @@ struct exchange {
     struct timer delay; /* of a refused login */
     struct registry_rest_request rest;
     struct registry_query query;
+    struct audit_wait audit;
+    struct bytes held; /* the body of a response that waits for the audit trail */
 };
 
 static bool registry_word_is(struct text word, const char *expected)
@@ -90,6 +93,7 @@ static void exchange_end(struct exchange *x, struct http_reply *reply)
     }
     list_remove(&x->link);
     timer_cancel(&x->delay);
+    audit_wait_cancel(&x->audit);
     buf_release(&x->credentials);
     arena_release(&x->arena);
     free(x);
@@ -116,17 +120,36 @@ static void exchange_continue(void *arg)
     }
 }
 
+static void exchange_audited(struct audit_wait *wait, bool is_committed)
+{
+    struct exchange *x = container_of(wait, struct exchange, audit);
+    struct http_reply reply = { .status = 200, .content_type = REGISTRY_MEDIA_TYPE };
+    if (is_committed) {
+        buf_put(&reply.body, x->held.data, x->held.len);
+    }
+    exchange_end(x, is_committed ? &reply : NULL);
+}
+
 static void exchange_answered(struct registry_query *query, const void *answer)
 {
     struct exchange *x = container_of(query, struct exchange, query);
     const struct registry_rest_response *response = answer;
-    if (x->rest.cursor.len > 0 && (response == NULL || response->status != 200)) {
+    enum audit_response verdict =
+        broker_audit_registry(x->broker, &x->http->peer, &x->rest, response);
+    if (verdict == AUDIT_DO_NOT_RESPOND ||
+        (x->rest.cursor.len > 0 && (response == NULL || response->status != 200))) {
         exchange_end(x, NULL);
         return;
     }
     if (response == NULL) {
         exchange_refuse(x, 500, REGISTRY_NO_LEADER,
                         "No leader of _schemas has answered in time; see chronikctl status");
+        return;
+    }
+    if (verdict == AUDIT_RESPOND_LATER) { /* the response to a write has a single part */
+        x->held = bytes_of(arena_dup(&x->arena, response->body.data, response->body.len),
+                           response->body.len);
+        audit_wait(&x->broker->api, &x->audit, AUDIT_WAIT_S, exchange_audited);
         return;
     }
     struct http_reply reply = { .status = (uint16_t)response->status,
@@ -166,6 +189,10 @@ static void exchange_forward(struct exchange *x, struct text user)
         exchange_refuse(x, 415, 415, "The Content-Type must be " REGISTRY_MEDIA_TYPE);
         return;
     }
+    if (audit_is_congested(&x->broker->api) && strcmp(http->method, "GET") != 0) {
+        exchange_refuse(x, 503, 503, "The audit trail cannot be written; see chronikctl status");
+        return;
+    }
     if (text_starts_with(text_of(http->path), "/associations")) { /* new clients ask this first */
         exchange_refuse(x, 404, 404, "Associations are not supported");
         return;
@@ -174,6 +201,7 @@ static void exchange_forward(struct exchange *x, struct text user)
     if (http->query != NULL) {
         target = arena_printf(&x->arena, "%s?%s", http->path, http->query);
     }
+    struct text groups = auth_effective_groups(&x->broker->api, x->attempt.client.groups);
     x->rest = (struct registry_rest_request){
         .method = text_of(strcmp(http->method, "HEAD") == 0 ? "GET" : http->method),
         .target = bytes_of(target.data, target.len),
@@ -182,6 +210,7 @@ static void exchange_forward(struct exchange *x, struct text user)
         .new_fields = http_header(http, "Confluent-Accept-Unknown-Properties").data != NULL ||
                       http_header(http, "Confluent-Client-Version").data != NULL,
         .user = arena_text(&x->arena, user),
+        .groups = bytes_of(groups.data, groups.len),
         .address = text_of(net_format_ip(&http->peer, arena_alloc(&x->arena, NET_ADDRESS_TEXT))),
     };
     x->query = (struct registry_query){ .rest = &x->rest, .done = exchange_answered };
@@ -208,6 +237,7 @@ static void exchange_checked(struct auth_attempt *attempt, enum auth_result resu
     if (result == AUTH_ABANDONED || x->broker->registry.http == NULL) {
         exchange_end(x, NULL);
     } else if (result == AUTH_ACCEPTED) {
+        audit_note_login(attempt->api, &attempt->client, sasl_mechanism_name(attempt->mechanism));
         exchange_forward(x, attempt->client.user);
     } else {
         if (attempt->rules != NULL) {
@@ -229,7 +259,7 @@ static void exchange_log_in(struct exchange *x)
         .arena = &x->arena,
         .is_connected = exchange_is_connected,
         .done = exchange_checked,
-        .client = { text_of(""), &x->http->peer, listener->options->name },
+        .client = { text_of(""), &x->http->peer, listener->options->name, TEXT_NULL },
     };
     value = text_trim(value);
     if (listener->tokens != NULL && registry_word_is(scheme, "Bearer") && value.len > 0) {
@@ -367,7 +397,7 @@ static bool registry_listener_permits(void *arg, const struct registry_access *a
 {
     struct api *api = arg;
     struct net_address address = { 0 };
-    const struct auth_client client = { access->user, &address, "REGISTRY" };
+    const struct auth_client client = { access->user, &address, "REGISTRY", access->groups };
     struct cidr host;
     if (cidr_parse(access->address, &host)) {
         memcpy(address.ip, host.ip, sizeof address.ip);

@@ -30,6 +30,7 @@ static const struct wire_api *const READS[] = {
     &wire_describe_cluster,
     &wire_describe_configs,
     &wire_describe_connections,
+    &wire_describe_events,
     &wire_describe_groups,
     &wire_describe_health,
     &wire_describe_log_dirs,

@@ -16,10 +16,12 @@ chronik_layer(coord
     machines.c
     producer_ids.c
     shard.c
+    groups/assign/assign_racks.c
     groups/assign/assign_range.c
     groups/assign/assign_run.c
     groups/assign/assign_uniform.c
     groups/assign/assignment.c
+    groups/assign/min_cost.c
     groups/classic/classic.c
     groups/classic/join.c
     groups/classic/member.c
@@ -30,11 +32,13 @@ chronik_layer(coord
     groups/consumer/consumer_heartbeat.c
     groups/consumer/consumer_records.c
     groups/consumer/convert.c
+    groups/consumer/group_racks.c
     groups/consumer/membership.c
     groups/consumer/mixed.c
     groups/consumer/reconcile.c
     groups/consumer/regex.c
     groups/consumer/target.c
+    groups/changes.c
     groups/describe.c
     groups/epoch/epoch_group.c
     groups/epoch/epoch_records.c
@@ -69,6 +73,7 @@ chronik_layer(coord
     groups/txn_offsets.c
     registry/candidate.c
     registry/catalog.c
+    registry/changes.c
     registry/client.c
     registry/contract.c
     registry/deletes.c
@@ -88,6 +93,8 @@ chronik_layer(coord
     registry/verify.c
     registry/view.c
     share_partition/dead_letters.c
+    share_partition/delays.c
+    share_partition/excerpts.c
     share_partition/in_flight.c
     share_partition/read_ahead.c
     share_partition/share_metrics.c

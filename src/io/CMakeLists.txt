@@ -25,6 +25,7 @@ chronik_layer(io
     loop/loop.c
     loop/offload.c
     loop/pool.c
+    loop/thread.c
     loop/process.c
     loop/process_log.c
     loop/timer.c

@@ -20,6 +20,7 @@ chronik_layer(meta
     mirror_omissions.c
     quota.c
     topic_kind.c
+    trail.c
     backup/backup_compare.c
     backup/backup_format.c
     backup/backup_keys.c
@@ -34,6 +35,7 @@ chronik_layer(meta
     config/config_value.c
     config/defaults.c
     config/duty.c
+    config/topic_policy.c
     config/topic_settings.c
     controller/controller.c
     controller/controller_admit.c
@@ -52,14 +54,17 @@ chronik_layer(meta
     controller/controller_moves.c
     controller/controller_partitions.c
     controller/controller_quotas.c
+    controller/controller_racks.c
     controller/controller_reassign.c
     controller/controller_registry.c
     controller/controller_kept.c
+    controller/controller_policy.c
     controller/controller_protection.c
     controller/controller_remote.c
     controller/controller_restore.c
     controller/controller_tokens.c
     controller/controller_topics.c
+    controller/controller_trail.c
     controller/controller_remove.c
     controller/controller_disk_space.c
     controller/controller_plan.c
@@ -91,6 +96,7 @@ chronik_layer(meta
     image/image_users.c
     image/kafka_metadata.c
     image/layout.c
+    image/leader_racks.c
     node/divergence.c
     node/heartbeat.c
     node/observer_feed.c

@@ -6,7 +6,8 @@
  *
  * A decision looks up the resources that match a name: the name itself, "*", and those of its
  * prefixes whose length occurs in a rule. In each it checks the grants of the client's principal
- * and of "User:*". */
+ * and of "User:*". For groups it walks the resource's grants to groups or the client's groups,
+ * whichever list is shorter. */
 #include <chronik/base/map.h>
 
 #include "meta/sorted.h"
@@ -14,10 +15,13 @@
 #include <chronik/io/cidr.h>
 #include <chronik/meta/acl.h>
 
+#define ACL_GROUP_TYPE "Group"
+
 struct acl_resource {
     struct map_node node;
-    struct list grants;
+    struct list grants, group_grants;
     struct text name;
+    uint32_t n_group_grants;
     int8_t type, pattern;
 };
 
@@ -30,6 +34,7 @@ struct acl_principal {
 struct acl_grant {
     struct map_node node;
     struct list of_resource, of_principal;
+    struct list of_groups; /* in `group_grants`, if the principal is a group */
     struct acl_resource *resource;
     struct acl_principal *principal;
     struct list entries;
@@ -126,6 +131,7 @@ static struct acl_resource *acl_add_resource(struct acl *acl, struct acl_resourc
     if (resource == NULL) {
         resource = mem_zalloc(sizeof *resource);
         list_init(&resource->grants);
+        list_init(&resource->group_grants);
         resource->name = text_part(text_dup(key.name), key.name.len);
         resource->type = key.type;
         resource->pattern = key.pattern;
@@ -214,6 +220,11 @@ static struct acl_grant *find_grant(const struct acl *acl, const struct acl_reso
     return node ? container_of(node, struct acl_grant, node) : NULL;
 }
 
+static bool grant_is_to_group(const struct acl_grant *grant)
+{
+    return text_starts_with(grant->principal->name, ACL_GROUP_TYPE ":");
+}
+
 static struct acl_grant *add_grant(struct acl *acl, struct acl_resource *resource,
                                    struct acl_principal *principal)
 {
@@ -225,6 +236,10 @@ static struct acl_grant *add_grant(struct acl *acl, struct acl_resource *resourc
         list_init(&grant->entries);
         list_push_back(&resource->grants, &grant->of_resource);
         list_push_back(&principal->grants, &grant->of_principal);
+        if (grant_is_to_group(grant)) {
+            list_push_back(&resource->group_grants, &grant->of_groups);
+            resource->n_group_grants++;
+        }
         map_insert(&acl->grants, &grant->node,
                    grant_hash(&(struct acl_grant_key){ resource, principal }));
     }
@@ -237,6 +252,11 @@ static void drop_grant(struct acl *acl, struct acl_grant *grant)
     struct acl_principal *principal = grant->principal;
     list_remove(&grant->of_resource);
     list_remove(&grant->of_principal);
+    if (grant_is_to_group(grant)) {
+        check(resource->n_group_grants > 0);
+        list_remove(&grant->of_groups);
+        resource->n_group_grants--;
+    }
     map_remove(&acl->grants, &grant->node);
     free(grant);
     if (list_empty(&resource->grants)) {
@@ -475,29 +495,85 @@ static bool entry_matches(const struct acl_entry *entry, enum acl_operation oper
     }
 }
 
+/* A binary search over the bytes of the sorted names. */
+static bool acl_client_is_in(const struct acl_client *client, struct text group)
+{
+    const char *names = client->groups.data;
+    size_t low = 0, high = client->groups.len;
+    while (low < high) {
+        const char *separator = memrchr(names + low, '\0', (high - low) / 2);
+        size_t at = separator != NULL ? (size_t)(separator + 1 - names) : low;
+        size_t len = strnlen(names + at, high - at);
+        int order = text_compare(group, text_part(names + at, len));
+        if (order == 0) {
+            return true;
+        }
+        if (order < 0) {
+            high = at;
+        } else {
+            low = at + len + 1;
+        }
+    }
+    return false;
+}
+
+static const struct acl_principal *acl_find_group(const struct acl *acl, struct text name)
+{
+    return acl_find_principal(acl, (struct acl_principal_key){ text_of(ACL_GROUP_TYPE), name });
+}
+
+static inline void query_grant(struct acl_query *q, const struct acl_grant *grant)
+{
+    if (grant == NULL) {
+        return;
+    }
+    list_each (it, &grant->entries) {
+        const struct acl_entry *entry = container_of(it, struct acl_entry, link);
+        if (!entry_matches(entry, q->operation) ||
+            !cidr_contains(&entry->range, q->client->address)) {
+            continue;
+        }
+        if (entry->permission == ACL_DENY) {
+            q->denies = entry;
+            q->denies_in = grant;
+        } else {
+            q->allows = entry;
+            q->allows_in = grant;
+        }
+    }
+}
+
+static void acl_query_groups(struct acl_query *q, const struct acl_resource *resource)
+{
+    enum { TYPICAL_NAME_BYTES = 32 };
+    if (resource->n_group_grants <= 1 + q->client->groups.len / TYPICAL_NAME_BYTES) {
+        list_each (it, &resource->group_grants) {
+            const struct acl_grant *grant = container_of(it, struct acl_grant, of_groups);
+            struct text name = acl_principal_key(grant->principal->name).name;
+            if (text_is(name, "*") || acl_client_is_in(q->client, name)) {
+                query_grant(q, grant);
+            }
+        }
+        return;
+    }
+    query_grant(q, find_grant(q->acl, resource, acl_find_group(q->acl, text_of("*"))));
+    for (struct text rest = q->client->groups; rest.len > 0;) {
+        query_grant(q, find_grant(q->acl, resource, acl_find_group(q->acl, text_cut(&rest, '\0'))));
+    }
+}
+
 static void query_resource(struct acl_query *q, struct acl_resource_key key)
 {
     const struct acl_resource *resource = acl_find_resource(q->acl, key);
-    q->has_rules = q->has_rules || resource != NULL;
+    if (resource == NULL) {
+        return;
+    }
+    q->has_rules = true;
     for (size_t i = 0; i < countof(q->principals); i++) {
-        const struct acl_grant *grant = find_grant(q->acl, resource, q->principals[i]);
-        if (grant == NULL) {
-            continue;
-        }
-        list_each (it, &grant->entries) {
-            const struct acl_entry *entry = container_of(it, struct acl_entry, link);
-            if (!entry_matches(entry, q->operation) ||
-                !cidr_contains(&entry->range, q->client->address)) {
-                continue;
-            }
-            if (entry->permission == ACL_DENY) {
-                q->denies = entry;
-                q->denies_in = grant;
-            } else {
-                q->allows = entry;
-                q->allows_in = grant;
-            }
-        }
+        query_grant(q, find_grant(q->acl, resource, q->principals[i]));
+    }
+    if (q->client->groups.len > 0) {
+        acl_query_groups(q, resource);
     }
 }
 
@@ -512,12 +588,13 @@ static void query_wildcards(struct acl_query *q, enum acl_type type, struct text
     }
 }
 
-static bool is_super_user(const struct acl_policy *policy, struct text user)
+static bool is_super_user(const struct acl_policy *policy, const struct acl_client *client)
 {
     struct text rest = policy->super_users;
     while (rest.len > 0) {
         struct acl_principal_key one = acl_principal_key(text_trim(text_cut(&rest, ';')));
-        if (text_is(one.type, "User") && text_equal(one.name, user)) {
+        if ((text_is(one.type, "User") && text_equal(one.name, client->user)) ||
+            (acl_client_is_in(client, one.name) && text_is(one.type, ACL_GROUP_TYPE))) {
             return true;
         }
     }
@@ -530,7 +607,7 @@ bool acl_allows(const struct acl *acl, const struct acl_policy *policy,
 {
     struct acl_query q = acl_query_of(acl, client, operation);
     struct acl_rule rule = { .type = 0 };
-    bool allowed = is_super_user(policy, client->user);
+    bool allowed = is_super_user(policy, client);
     if (!allowed) {
         query_resource(&q, (struct acl_resource_key){ (int8_t)type, ACL_LITERAL, name });
         query_wildcards(&q, type, name);
@@ -573,6 +650,22 @@ static bool grant_allows(const struct acl_query *q, const struct acl_grant *gran
     return false;
 }
 
+static bool principal_allows_any(const struct acl_query *q, const struct acl_principal *principal,
+                                 enum acl_type type)
+{
+    if (principal == NULL) {
+        return false;
+    }
+    list_each (it, &principal->grants) {
+        const struct acl_grant *grant = container_of(it, struct acl_grant, of_principal);
+        if (grant->resource->type == (int8_t)type && grant_allows(q, grant) &&
+            covers_allowed_name(q, grant->resource)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool acl_allows_any(const struct acl *acl, const struct acl_policy *policy,
                     const struct acl_client *client, enum acl_type type,
                     enum acl_operation operation)
@@ -582,16 +675,15 @@ bool acl_allows_any(const struct acl *acl, const struct acl_policy *policy,
         return true; /* every name without a rule of its own is allowed */
     }
     for (size_t i = 0; i < countof(q.principals); i++) {
-        if (q.principals[i] == NULL) {
-            continue;
-        }
-        list_each (it, &q.principals[i]->grants) {
-            const struct acl_grant *grant = container_of(it, struct acl_grant, of_principal);
-            if (grant->resource->type == (int8_t)type && grant_allows(&q, grant) &&
-                covers_allowed_name(&q, grant->resource)) {
-                return true;
-            }
+        if (principal_allows_any(&q, q.principals[i], type)) {
+            return true;
         }
     }
-    return false;
+    for (struct text rest = client->groups; rest.len > 0;) {
+        if (principal_allows_any(&q, acl_find_group(acl, text_cut(&rest, '\0')), type)) {
+            return true;
+        }
+    }
+    return client->groups.len > 0 &&
+           principal_allows_any(&q, acl_find_group(acl, text_of("*")), type);
 }

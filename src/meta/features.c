@@ -51,6 +51,7 @@ const char *meta_level_adds(int16_t level)
         [11] = "mirrors of other clusters; a schema registry",
         [12] = "deleted topics can be restored without a bucket; topics can be protected",
         [13] = "a promoted topic has exactly the records and end offsets of its source",
+        [14] = "audit trail, topic policies, group ACLs, share group delays, leader racks",
     };
     return level >= 0 && level <= LEVEL_MAX ? ADDS[level] : NULL;
 }

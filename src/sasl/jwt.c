@@ -1,5 +1,5 @@
-/* Verifies tokens, in this order: form, key, signature, times, issuer and audience, user. No claim
- * is trusted before the signature is verified.
+/* Verifies tokens, in this order: form, key, signature, times, issuer and audience, user, groups.
+ * No claim is trusted before the signature is verified.
  *
  * What can go wrong: the sender chooses the algorithm that a token names, so a key is used only
  * with the algorithms that it is for. */
@@ -272,6 +272,76 @@ static bool jwt_check_claims(const json_t *claims, const struct jwt_rules *rules
     return user[0] != '\0';
 }
 
+/* Follows a path of names that are separated by dots. A name may contain dots itself, as a URL
+ * does, so the longest name that exists is taken. Returns NULL if the claim is missing. */
+static const json_t *jwt_find_claim(const json_t *object, const char *path)
+{
+    for (size_t len = strlen(path); len > 0; len--) {
+        if (path[len] != '.' && path[len] != '\0') {
+            continue;
+        }
+        char *name = text_dup(text_part(path, len));
+        const json_t *value = json_object_get(object, name);
+        free(name);
+        if (value != NULL && path[len] == '.') {
+            value = jwt_find_claim(value, path + len + 1);
+        }
+        if (value != NULL) {
+            return value;
+        }
+    }
+    return NULL;
+}
+
+static int jwt_compare_groups(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Takes all groups or refuses the token, because any omitted group could have a deny ACL. Names
+ * have no NUL bytes: the JSON parser refuses them. */
+static bool jwt_read_groups(const json_t *claims, const char *claim, struct buf *groups,
+                            struct buf *why)
+{
+    const char *names[JWT_GROUPS_MAX];
+    const json_t *value = jwt_find_claim(claims, claim);
+    /* Distributed claims (OpenID Connect Core, 5.6.2), and Entra ID's shorter form of them. */
+    if (json_object_get(json_object_get(claims, "_claim_names"), claim) != NULL ||
+        (value == NULL && strcmp(claim, "groups") == 0 &&
+         json_object_get(claims, "hasgroups") != NULL)) {
+        buf_printf(why, "the issuer has left the groups out of the token (overage): let the issuer "
+                        "include only the groups that are assigned to this application");
+        return false;
+    }
+    if (value == NULL || json_is_null(value)) {
+        return true;
+    }
+    size_t n = json_is_array(value) ? json_array_size(value) : 1;
+    if (n > JWT_GROUPS_MAX) {
+        buf_printf(why, "the token has more than %d groups: let its issuer filter them",
+                   JWT_GROUPS_MAX);
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        names[i] = json_string_value(json_is_array(value) ? json_array_get(value, i) : value);
+        if (names[i] == NULL) {
+            buf_printf(why,
+                       "the token's claim %s is neither a string nor a list of strings: "
+                       "check chronik.oauth.groups.claim",
+                       claim);
+            return false;
+        }
+    }
+    qsort(names, n, sizeof *names, jwt_compare_groups);
+    for (size_t i = 0; i < n; i++) {
+        if (groups->len > 0) {
+            buf_put_u8(groups, '\0');
+        }
+        buf_put(groups, names[i], strlen(names[i]));
+    }
+    return true;
+}
+
 enum jwt_result jwt_check(struct text token, const struct jwk_set *keys,
                           const struct jwt_rules *rules, int64_t now_s, struct jwt *ret_jwt,
                           struct buf *why)
@@ -295,9 +365,14 @@ enum jwt_result jwt_check(struct text token, const struct jwk_set *keys,
     if (result == JWT_GOOD && !jwt_check_claims(claims, rules, now_s, why)) {
         result = JWT_BAD;
     }
+    struct buf groups = { 0 };
+    if (result == JWT_GOOD && rules->groups_claim != NULL &&
+        !jwt_read_groups(claims, rules->groups_claim, &groups, why)) {
+        result = JWT_BAD;
+    }
     if (result == JWT_GOOD) {
         *ret_jwt = (struct jwt){ mem_strdup(json_text(claims, rules->user_claim)),
-                                 jwt_time(claims, "exp") + rules->skew_s };
+                                 jwt_time(claims, "exp") + rules->skew_s, groups };
     }
     json_decref(header);
     json_decref(claims);

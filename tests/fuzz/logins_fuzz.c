@@ -84,9 +84,9 @@ static void fuzz_jaas(struct text line, struct arena *arena)
 /* Header and claims, signed as they are by a key that is known. */
 static void fuzz_token(struct text header, struct arena *arena)
 {
-    static const struct jwt_rules RULES = { .issuer = "i",
-                                            .audiences = "a,b",
-                                            .user_claim = "sub" };
+    static const struct jwt_rules RULES = {
+        .issuer = "i", .audiences = "a,b", .user_claim = "sub", .groups_claim = "a.g"
+    };
     static struct signer signer;
     static struct jwk_set *keys;
     struct text claims = header;
@@ -106,6 +106,7 @@ static void fuzz_token(struct text header, struct arena *arena)
     if (jwt_check(token, keys, &RULES, 1700000000, &jwt, &why) == JWT_GOOD) {
         check(jwt.user[0] != '\0' && jwt.ends_s > 1700000000);
         free(jwt.user);
+        buf_release(&jwt.groups);
     } else {
         check(why.len > 0);
     }

@@ -21,6 +21,16 @@ MUTANTS = {
         "    if (response != NULL && response->error == KAFKA_NONE) {",
         "    if (response == NULL || response->error != KAFKA_MESSAGE_TOO_LARGE) {",
     ),
+    "a-new-leader-forgets-the-back-off (queues)": (
+        "src/coord/share_partition/share_partition.c",
+        "b->due_ms <= sp->clock_ms) {",
+        "b->due_ms <= sp->clock_ms || b->count > 0) {",
+    ),
+    "a-new-leader-forgets-the-delivery-delay (queues)": (
+        "src/coord/share_partition/share_partition.c",
+        "b->due_ms <= sp->clock_ms) {",
+        "b->due_ms <= sp->clock_ms || b->count == 0) {",
+    ),
     "a-lock-is-written-down (queues)": (
         "src/coord/share_partition/in_flight.c",
         ".state = DELIVERY_ACQUIRED });",

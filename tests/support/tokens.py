@@ -26,12 +26,12 @@ class Issuer:
         with open(self.keys, "w") as file:
             json.dump({"keys": [key]}, file)
 
-    def token(self, user: str, audience: str) -> str:
+    def token(self, user: str, audience: str, **claims: object) -> str:
         """For an hour."""
         now = int(time.time())
         parts = ({"alg": "RS256", "kid": "one"},
                  {"iss": self.name, "sub": user, "aud": audience, "iat": now, "exp": now + 3600,
-                  "scope": "kafka"})
+                  "scope": "kafka", **claims})
         text = ".".join(digits(json.dumps(part).encode()) for part in parts)
         path = os.path.join(self.work, "to-sign")
         with open(path, "w") as file:

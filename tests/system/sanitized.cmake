@@ -18,6 +18,7 @@ set(chronik_sanitized_tests
   cluster/the_controller_is_killed
   cluster/transactions_end_in_topics_that_are_made_anew_meanwhile
   console/answers
+  console/shared
   crash/journal_torn
   crash/kill9
   crash/power_cut

@@ -5,6 +5,7 @@
 #ifndef CHRONIK_API_API_H
 #define CHRONIK_API_API_H
 
+#include <chronik/api/audit.h>
 #include <chronik/api/auth.h>
 #include <chronik/api/connections.h>
 #include <chronik/api/login.h>
@@ -83,6 +84,7 @@ struct api {
     struct codec_scratch scratch;    /* for decompressing batches on the loop */
     struct diag_limit clock_limit;   /* rate limit for logging rejected timestamps */
     struct diag_limit group_limit;   /* and for logging requests of disabled group protocols */
+    struct diag_limit policy_limit;  /* and for logging automatic creations that a policy refuses */
     struct api_broker *brokers;
     size_t n_brokers, brokers_cap;
     struct metric_histogram latency[WIRE_KEY_SLOTS]; /* of answered requests, by API key */
@@ -90,6 +92,7 @@ struct api {
     uint64_t requests[WIRE_KEY_SLOTS][API_VERSIONS_MAX];
     struct api_errors *errors;
     size_t n_errors, errors_cap;
+    struct audit_writer audit;
 };
 
 void api_init(struct api *api, struct loop *loop, struct diag *diag,

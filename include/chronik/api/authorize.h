@@ -38,6 +38,9 @@ struct authorizer {
 /* Reads the settings, which are kept by reference. */
 void authorizer_init(struct authorizer *authorizer, const struct image_configs *file);
 
+/* Returns the groups whose ACLs apply to the request, as in struct acl_client. */
+struct text authorize_groups_of(const struct request *request);
+
 /* Checks the `whole` right. Returns false if the request was denied; it is answered then. */
 bool authorize_request(struct request *request);
 

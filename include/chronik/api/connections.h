@@ -23,7 +23,8 @@ enum {
 
 struct traffic_counts {
     uint64_t requests, bytes_in, bytes_out;
-    uint64_t data_ops; /* useful work: batches, offset commits and steps of transactions */
+    uint64_t data_ops;          /* useful work: batches, offset commits and steps of transactions */
+    uint64_t timed, latency_ns; /* requests that are not long polls, and their total latency */
 };
 
 /* Counts in two consecutive windows, and in all before them. */
@@ -34,6 +35,7 @@ struct traffic_window {
 
 struct traffic_rates {
     double requests, bytes_in, bytes_out; /* a second, over the last five to ten seconds */
+    double timed, latency_ms;             /* the rate of timed requests, and their mean latency */
 };
 
 /* A set of topics. When it is full, a new topic replaces the one that was added first. */
@@ -41,6 +43,12 @@ struct topic_set {
     struct uuid *ids;
     unsigned n;
     uint64_t n_added;
+};
+
+/* What the audit trail needs to tell a reset of offsets from a consumer's commit. */
+struct connection_commits {
+    bool inspects_groups, has_committed;
+    uint64_t rewound_ns; /* loop time of the last rewind that counted as a reset, or 0 */
 };
 
 struct api_connection {
@@ -53,9 +61,15 @@ struct api_connection {
     char *client_id;                  /* NULL before the first request */
     const struct api_entry *last_api; /* of the last request */
     uint64_t answered_ns;             /* loop time of the last request's end */
+    bool is_long_poll;      /* requests of `last_api` wait for records or for other clients */
+    int16_t last_error;     /* enum kafka_error */
+    uint64_t errors;        /* responses with an error code */
+    uint64_t last_error_ns; /* loop time */
+    uint64_t throttled_ns;  /* total delay that quotas have imposed */
     struct traffic_window traffic;
     struct topic_set written, read;
     struct rewinds rewinds;
+    struct connection_commits commits;
     struct list share_sessions;  /* opened by this connection, and ended with it */
     struct response_claim claim; /* the server initialises and releases it */
 };
@@ -113,6 +127,10 @@ static inline void connection_count(struct api_connection *connection,
     counts->requests++;
     counts->bytes_in += request->frame_bytes + FRAME_PREFIX;
     counts->bytes_out += reply_len;
+    if (!connection->is_long_poll) {
+        counts->timed++;
+        counts->latency_ns += now_ns - request->received_ns;
+    }
 }
 
 /* The connection of a request; NULL once it has closed. */

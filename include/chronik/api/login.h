@@ -11,6 +11,7 @@
 #ifndef CHRONIK_API_LOGIN_H
 #define CHRONIK_API_LOGIN_H
 
+#include <chronik/base/blob.h>
 #include <chronik/base/diag.h>
 #include <chronik/meta/image.h>
 
@@ -49,6 +50,7 @@ struct login {
     struct scram_login *scram;          /* the exchange in progress */
     struct kerberos_exchange *kerberos; /* likewise */
     char *user;                         /* from SASL or a certificate; NULL: not authenticated */
+    struct blob *groups;                /* of the latest OAuth token (meta/acl.h), or NULL */
     enum login_source source;
     char *token;      /* id of the delegation token; NULL: none was used */
     char *software;   /* as reported by the client: "librdkafka 2.0.2"; or NULL */
@@ -93,7 +95,8 @@ struct logins {
     uint64_t served[256]; /* `n_compared` at the last job, by hash of the client's address */
     uint64_t n_compared;
     uint64_t accepted_total, refused_total;
-    struct diag_limit limit; /* rate limit for logging failed logins */
+    struct diag_limit limit;        /* rate limit for logging failed logins */
+    struct diag_limit groups_limit; /* rate limit for logging that groups are ignored */
 };
 
 #endif

@@ -34,7 +34,8 @@ enum request_outcome {
 
 /* The authenticated client: "User:NAME" in Apache Kafka. */
 struct principal {
-    struct text name; /* "ANONYMOUS" without authentication */
+    struct text name;    /* "ANONYMOUS" without authentication */
+    struct blob *groups; /* a reference to the login's groups at the request's arrival, or NULL */
 };
 
 struct request {
@@ -78,6 +79,14 @@ struct request {
     void (*finished)(struct request *request);      /* set by the server: takes the request back */
     void (*hold)(struct request *request, bool on); /* set by the server: request_hold() */
     enum request_outcome outcome;
+    struct {
+        uint8_t flags;        /* enum audit_flags */
+        bool is_watched : 1;  /* request_finish() calls audit_end() */
+        bool was_enabled : 1; /* the audit trail, when the request began */
+        bool has_changed : 1; /* the handler has called changes_log() */
+        bool is_split : 1;    /* the parts have been recorded instead */
+        bool is_reset : 1;    /* of an OffsetCommit */
+    } audit;
 };
 
 /* Ends a request; it must not be used any more. May be called from inside the handler. */

@@ -82,6 +82,7 @@ struct coord_wait {
 struct coord_work {
     uint64_t offset_commits, rebalances;
     uint64_t members, parked; /* of consumer and streams groups, and their parked heartbeats */
+    struct diag_limit change_lines; /* log lines about joins, leaves and rebalances */
 };
 
 struct coord_calls;

@@ -11,7 +11,7 @@ enum registry_verdict { REGISTRY_ID_VALID, REGISTRY_ID_UNKNOWN, REGISTRY_ID_OTHE
 
 /* A right that a client needs. */
 struct registry_access {
-    struct text user, address; /* as in the call */
+    struct text user, groups, address; /* as in the call */
     enum acl_type type;
     struct text name;
     enum acl_operation operation;

@@ -56,7 +56,7 @@ struct share_result {
     struct uuid topic_id;
     int32_t partition;
     enum kafka_error error, ack_error;
-    struct chain batches; /* whole batches of the log; the caller may take them */
+    struct chain batches; /* batches of the log, or excerpts of them; the caller may take them */
     struct share_acquired *acquired;
     size_t n_acquired;
 

@@ -34,11 +34,12 @@ enum delivery_state {
 };
 
 /* Offsets `first` to `last`, both included. Where batches overlap, the higher count wins, then the
- * higher state. */
+ * higher state, then the later due time. */
 struct state_batch {
     int64_t first, last;
     int8_t state; /* enum delivery_state */
     int16_t count;
+    int64_t due_ms; /* AVAILABLE: not delivered until the delay clock shows this time */
 };
 
 /* The state epoch of a state that replaces a lost one. It is below every group epoch, so that an
@@ -63,6 +64,10 @@ struct share_state {
         int32_t epoch;
         int64_t offset;
     } previous;
+
+    /* The delay clock. It runs only at a leader that has loaded the state, and the next leader
+     * resumes from the stored value, so it never gains on real time. 0 in a WRITE: as before. */
+    int64_t clock_ms;
 };
 
 enum share_op {

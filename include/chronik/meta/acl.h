@@ -9,6 +9,9 @@
  * denied. Allowing read, write, delete or alter implies describe, and alter-configs implies
  * describe-configs; a deny rule implies nothing.
  *
+ * A client also has the principal Group:NAME for each group in its OAuth token. A deny rule for any
+ * of its principals wins.
+ *
  * All functions are pure. The cluster's rules are part of its image (meta/image.h). They are
  * indexed by resource and principal, so a decision costs the same with ten rules as with a hundred
  * thousand. */
@@ -64,7 +67,7 @@ enum acl_permission { ACL_ANY_PERMISSION = 1, ACL_DENY, ACL_ALLOW };
 struct acl_rule {
     int8_t type, pattern, operation, permission;
     struct text name;      /* of the resource */
-    struct text principal; /* "User:app"; "User:*" matches all users */
+    struct text principal; /* "User:app" or "Group:ops"; the name "*" matches all of the type */
     struct text host;      /* as in io/cidr.h */
 };
 
@@ -115,13 +118,14 @@ size_t acl_find(const struct acl *acl, const struct acl_rule *filter, struct are
 
 /* The authorizer's settings. */
 struct acl_policy {
-    struct text super_users; /* "User:a;User:b" */
+    struct text super_users; /* "User:a;Group:b" */
     bool allow_everyone;     /* allow.everyone.if.no.acl.found */
 };
 
 struct acl_client {
     struct text user; /* without "User:" */
     const struct net_address *address;
+    struct text groups; /* names without "Group:", sorted by bytes and separated by NUL bytes */
 };
 
 /* Returns true if the client may perform the operation on the resource. `*ret_rule`, unless NULL,

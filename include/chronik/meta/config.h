@@ -282,9 +282,17 @@ void config_group_bounds(const struct config_def *def, const struct config_layer
 
 enum share_reset { SHARE_RESET_LATEST, SHARE_RESET_EARLIEST, SHARE_RESET_BY_DURATION };
 
+/* How long a share group's records wait before their first delivery, and before a retry. */
+struct share_delays {
+    int32_t delivery_ms, backoff_ms; /* 0: no delay */
+    int32_t backoff_max_ms;          /* at least `backoff_ms`; 0 without back-off */
+    int32_t backoff_multiplier;
+};
+
 /* The settings of a group that its share partitions act on. */
 struct share_config {
     int32_t lock_duration_ms, delivery_count_limit, max_record_locks;
+    struct share_delays delays;
     enum share_reset reset;
     int64_t reset_duration_ms; /* of SHARE_RESET_BY_DURATION */
     bool read_committed, renew_enabled;
@@ -351,6 +359,10 @@ struct config_changes {
     struct config_change *items; /* sorted by name; only what differs from what is set now */
     size_t n;
 };
+
+/* Returns a copy of the set, which may be NULL, with the changes. The caller releases the copy. */
+struct image_configs config_set_changed(const struct image_configs *set,
+                                        const struct config_changes *changes);
 
 /* Works out what the operations change, all or nothing. KAFKA_NONE and `*ret_changes`, or a message
  * and INVALID_CONFIG (unknown name, bad value, contradiction, list operation on something else) or

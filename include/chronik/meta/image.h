@@ -149,7 +149,10 @@ struct image_partition {
     bool own_move;    /* the controller, not an operator, started the reassignment */
     uint8_t n_replicas, n_isr, n_elr, n_adding, n_removing;
     bool is_counted; /* private */
-    /* Broker ids, in one allocation; the first replica is the preferred leader. `elr` holds the
+    /* These two are derived from the settings and the brokers (meta/leader_racks.h). */
+    bool has_leader_racks;
+    uint8_t preferred; /* the index of the preferred leader in `replicas` */
+    /* Broker ids, in one allocation; `replicas` ends with those in `removing`. `elr` holds the
      * eligible leader replicas (KIP-966), which left the in-sync set while it was below
      * min.insync.replicas. `adding` and `removing` describe a reassignment in progress. */
     int32_t *replicas, *isr, *elr, *adding, *removing;
@@ -157,6 +160,11 @@ struct image_partition {
     struct image_remote *remote;   /* NULL: it was never tiered */
     struct image_mirrored *mirror; /* NULL: it was never mirrored (meta/mirror.h) */
 };
+
+static inline int32_t image_preferred_leader(const struct image_partition *p)
+{
+    return p->replicas[p->preferred];
+}
 
 /* Returns true if an epoch has only the step left that takes the leader away. The controller then
  * changes the partition no more. */
@@ -291,6 +299,10 @@ const char *image_cluster_id(const struct image *image);
  * of the state, and is 0 after a snapshot. */
 uint64_t image_revision(const struct image *image);
 
+/* Index of the last entry that reassigned replicas or changed a broker's rack, or of a later
+ * snapshot. It is not part of the state. */
+uint64_t image_placement_index(const struct image *image);
+
 /* No broker serves in a cluster that is IMAGE_RESTORING. */
 enum image_restore_stage { IMAGE_NOT_RESTORED, IMAGE_RESTORING, IMAGE_RESTORED };
 enum image_restore_stage image_restore_stage(const struct image *image);
@@ -334,13 +346,13 @@ const struct image_topic *image_topic_by_id(const struct image *image, const str
 const struct image_topic *image_colliding_topic(const struct image *image, struct text name);
 
 /* Counts of partitions, which the image keeps up to date: those with a replica on a broker, with it
- * as their first replica, and with it as their leader (-1: those without one). */
+ * as their preferred leader, and with it as their leader (-1: those without one). */
 size_t image_replica_count(const struct image *image, int32_t broker);
 size_t image_preferred_count(const struct image *image, int32_t broker);
 size_t image_leader_count(const struct image *image, int32_t broker);
 
-/* Likewise: partitions whose replicas begin with these two, those that their first replica does not
- * lead, and those that are being reassigned; and replicas on brokers that were removed. */
+/* Likewise: partitions whose replicas begin with these two, those that their preferred leader does
+ * not lead, and those that are being reassigned; and replicas on brokers that were removed. */
 size_t image_successor_count(const struct image *image, int32_t first, int32_t second);
 size_t image_imbalance_count(const struct image *image);
 size_t image_reassignment_count(const struct image *image);

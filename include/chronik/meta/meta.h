@@ -238,6 +238,7 @@ enum meta_request_kind {
     META_REPORT_MIRRORED,
     META_MIRROR_TOPICS,
     META_MIRROR_RULES,
+    META_APPEND_EVENTS,
 };
 
 /* The untyped form of the functions below. */
@@ -455,6 +456,13 @@ meta_mirror_rules(struct meta *meta, const struct meta_mirror_rules_request *req
                   uint64_t deadline_ns, meta_done *done, void *arg)
 {
     return meta_ask(meta, META_MIRROR_RULES, request, deadline_ns, done, arg);
+}
+
+static inline struct meta_request *
+meta_append_events(struct meta *meta, const struct meta_append_events_request *request,
+                   uint64_t deadline_ns, meta_done *done, void *arg)
+{
+    return meta_ask(meta, META_APPEND_EVENTS, request, deadline_ns, done, arg);
 }
 
 /* ---- other nodes ------------------------------------------------------------------------------*/

@@ -31,7 +31,6 @@ struct replica_status {
     uint8_t n_replicas, n_isr, n_adding;
     bool known;             /* metadata has been applied since this process started */
     bool in_sync, eligible; /* this node's replica */
-    bool is_preferred;      /* its first replica leads */
     bool adding;            /* a reassignment adds this replica */
     bool moves;
     bool failed; /* cleared by the next change of the metadata */

@@ -8,9 +8,11 @@
 #ifndef CHRONIK_SASL_JWT_H
 #define CHRONIK_SASL_JWT_H
 
+#include <chronik/base/bytes.h>
 #include <chronik/base/text.h>
 
 enum { JWT_MAX = 16 * 1024 }; /* bytes */
+enum { JWT_GROUPS_MAX = 1000 };
 
 /* Public keys of an issuer. Immutable. */
 struct jwk_set;
@@ -22,10 +24,11 @@ void jwk_set_free(struct jwk_set *set); /* NULL is allowed */
 
 /* The rules for accepting a token. */
 struct jwt_rules {
-    const char *issuer;     /* "iss"; NULL: any */
-    const char *audiences;  /* accepted values of "aud", separated by commas; NULL: any */
-    const char *user_claim; /* the claim with the user's name: "sub" */
-    int64_t skew_s;         /* allowed difference between clocks */
+    const char *issuer;       /* "iss"; NULL: any */
+    const char *audiences;    /* accepted values of "aud", separated by commas; NULL: any */
+    const char *user_claim;   /* the claim with the user's name: "sub" */
+    const char *groups_claim; /* a name, or a path such as "realm_access.roles"; NULL: none */
+    int64_t skew_s;           /* allowed difference between clocks */
 };
 
 enum jwt_result {
@@ -34,10 +37,12 @@ enum jwt_result {
     JWT_KEY_UNKNOWN, /* the issuer may have published a new key */
 };
 
-/* The user a token stands for, and its expiry in seconds since 1970. The caller frees the user. */
+/* The user a token stands for, and its expiry in seconds since 1970. The caller frees the user
+ * and releases the groups. */
 struct jwt {
     char *user;
     int64_t ends_s;
+    struct buf groups; /* sorted by bytes, and separated by NUL bytes */
 };
 
 /* Verifies a token at that time. If it is refused, appends a sentence that says why. Takes up to

@@ -235,4 +235,8 @@ int batch_recompress(const struct batch *b, enum codec codec, size_t max_inflate
 void batch_filter(const struct batch *b, struct record_iter records, const bool *keep,
                   int64_t delete_horizon_ms, struct buf *scratch, struct buf *out);
 
+/* Completes a batch that consists of another batch's header and `count` of its records, not
+ * compressed: sets the codec, the count, the length and the CRC. */
+void batch_seal_excerpt(struct buf *batch, int32_t count);
+
 #endif

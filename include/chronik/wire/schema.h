@@ -90,7 +90,7 @@ struct wire_api {
 
 /* APIs from WIRE_PRIVATE_KEY on are chronikd's own; only its own programs are told of them. The
  * keys of all APIs here differ in their slots, which index tables. */
-enum { WIRE_PRIVATE_KEY = 32120, WIRE_KEY_SLOTS = 128 };
+enum { WIRE_PRIVATE_KEY = 32112, WIRE_KEY_SLOTS = 128 };
 
 static inline unsigned wire_key_slot(int16_t key)
 {

@@ -67,6 +67,22 @@ bucket:
 registry:
   enabled: false
 
+# The shared web console, on port 8080 of the service NAME-console. The manual's page is
+# docs/operate/shared-console.md.
+console:
+  enabled: false
+  authority: "" # by --set-file: /var/lib/chronikd/authority.pem of a node
+  tlsSecret: "" # a secret with tls.key and tls.crt, for HTTPS
+  plainHttp: false # instead of tlsSecret, behind an ingress that provides TLS
+  noLogin: false # required with secure=false: every visitor can then use the cluster
+  readOnly: false
+  hostNames: [] # the DNS names under which browsers open the console
+  sessionIdle: 30m
+  sessionLifetime: 8h
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 1Gi}
+
 prometheus:
   namespace: monitoring # the network policy admits it to the metrics
   # The rest needs the Prometheus Operator.
@@ -91,6 +107,13 @@ preflight: true
 
 # Broker settings, such as `num.partitions: 6`.
 config: {}
+
+# Topics, schemas, quotas, users and ACLs, as described in docs/operate/apply.md. Pod 0 applies
+# them when it starts, and whenever they change.
+apply:
+  file: "" # by --set-file, or as a block of text
+  passwordsSecret: "" # a secret whose key NAME becomes the file passwords/NAME
+  flags: [] # further flags of `chronikctl apply`
 
 # The name of all objects. By default the release's, with "-chronikd" unless it has that word.
 # Another name is another cluster, with other volumes.

@@ -92,6 +92,22 @@ static void audit_put_rule(struct buf *to, const struct acl_rule *rule)
     diag_put_value(to, rule->host);
 }
 
+static void audit_put_groups(struct buf *to, struct text groups)
+{
+    enum { GROUPS_SHOWN_BYTES = 200 };
+    struct text shown = text_head(groups, GROUPS_SHOWN_BYTES);
+    struct buf list = { 0 };
+    for (size_t i = 0; i < shown.len; i++) {
+        buf_put_u8(&list, shown.data[i] != '\0' ? (uint8_t)shown.data[i] : ',');
+    }
+    if (shown.len < groups.len) {
+        buf_printf(&list, "...");
+    }
+    buf_printf(to, " oauth_groups=");
+    diag_put_value(to, text_part((const char *)list.data, list.len));
+    buf_release(&list);
+}
+
 /* Returns the rate limit of the line with this hash. A new line takes the one that ends first, so
  * it is suppressed only while all are in use. */
 static struct diag_limit *audit_limit_of(struct authorizer *a, uint64_t hash)
@@ -131,6 +147,9 @@ static void audit_log(struct api *api, const struct auth_client *client, const c
     diag_put_value(&line, name);
     buf_printf(&line, " address=%s listener=%s request=%s", net_format_ip(client->address, ip),
                client->listener, request_name);
+    if (client->groups.len > 0) {
+        audit_put_groups(&line, client->groups);
+    }
     struct diag_limit *limit = audit_limit_of(a, hash_bytes(0, line.data, line.len));
     if (diag_allow(limit, loop_now_ns(api->loop), LOG_AGAIN_S * NS_PER_S, &suppressed)) {
         diag_info(api->diag, DIAG_AUDIT, "access denied: %.*s not_shown=%u", (int)line.len,
@@ -164,7 +183,7 @@ static bool access_decide(const struct api *api, const struct auth_client *clien
                           enum acl_type type, struct text name, enum acl_operation operation,
                           struct acl_rule *ret_rule)
 {
-    const struct acl_client subject = { client->user, client->address };
+    const struct acl_client subject = { client->user, client->address, client->groups };
     return !api->authorizer.is_on ||
            acl_allows(image_acl(meta_image(api->meta)), &api->authorizer.policy, &subject, type,
                       name, operation, ret_rule);
@@ -185,13 +204,14 @@ bool auth_permits_or_logs(struct api *api, const struct auth_client *client,
         return true;
     }
     audit_log(api, client, request_name, &rule, type, name, operation);
+    audit_note_denial(api, client, request_name, type, name, operation);
     return false;
 }
 
 bool auth_permits_any_producer(const struct api *api, const struct auth_client *client,
                                struct text topic, enum acl_operation operation)
 {
-    const struct acl_client subject = { client->user, client->address };
+    const struct acl_client subject = { client->user, client->address, client->groups };
     struct acl_rule denial;
     return access_decide(api, client, ACL_TOPIC, topic, operation, &denial) ||
            (denial.type == 0 &&

@@ -12,9 +12,19 @@ static bool needs_have(const struct api_needs *needs, enum acl_type type,
     return right->type != 0;
 }
 
+struct text authorize_groups_of(const struct request *request)
+{
+    const struct blob *groups = request->principal.groups;
+    if (groups == NULL) {
+        return TEXT_NULL;
+    }
+    return auth_effective_groups(request->api, text_part((const char *)groups->data, groups->len));
+}
+
 static struct auth_client authorize_client_of(const struct request *request)
 {
-    return (struct auth_client){ request->principal.name, request->peer, request->listener };
+    return (struct auth_client){ request->principal.name, request->peer, request->listener,
+                                 authorize_groups_of(request) };
 }
 
 static bool authorize_check(struct request *request, enum acl_type type, struct text name,
@@ -76,7 +86,8 @@ int32_t authorized_operations(struct request *request, enum acl_type type, struc
 enum kafka_error authorize_producer(struct request *request)
 {
     const struct api *api = request->api;
-    const struct acl_client client = { request->principal.name, request->peer };
+    const struct acl_client client = { request->principal.name, request->peer,
+                                       authorize_groups_of(request) };
     if (!api->authorizer.is_on || permits_cluster(request, ACL_IDEMPOTENT_WRITE) ||
         acl_allows_any(image_acl(meta_image(api->meta)), &api->authorizer.policy, &client,
                        ACL_TOPIC, ACL_WRITE)) {

@@ -18,6 +18,8 @@ void login_release(struct login *login)
     free(login->user);
     free(login->token);
     free(login->software);
+    blob_unref(login->groups);
+    login->groups = NULL;
     login->scram = NULL;
     login->kerberos = NULL;
     login->token = login->software = NULL;

@@ -37,12 +37,26 @@ static void login_explain(const struct auth_attempt *attempt, struct buf *out)
     }
 }
 
+/* An unknown user's name is left out, since it may be a password in the wrong field. */
+static void login_audit_refusal(const struct auth_attempt *attempt)
+{
+    const struct image *image = meta_image(attempt->api->meta);
+    struct auth_client client = attempt->client;
+    if (client.user.len > 0 && image_credential(image, client.user, SASL_SCRAM_256) == NULL &&
+        image_credential(image, client.user, SASL_SCRAM_512) == NULL &&
+        config_set_get(attempt->rules->passwords, client.user) == NULL) {
+        client.user = text_of("");
+    }
+    audit_note_failed_login(attempt->api, &client, sasl_mechanism_name(attempt->mechanism));
+}
+
 void auth_log_refusal(const struct auth_attempt *attempt)
 {
     struct api *api = attempt->api;
     struct buf line = { 0 };
     char peer[NET_ADDRESS_TEXT];
     uint32_t suppressed;
+    login_audit_refusal(attempt);
     if (diag_allow(&api->logins.limit, loop_now_ns(api->loop), NS_PER_S, &suppressed)) {
         if (attempt->why.data != NULL) {
             buf_put(&line, attempt->why.data, attempt->why.len);

@@ -317,6 +317,20 @@ static void metadata_timer_fired(struct timer *timer)
 
 /* ---- auto-creation ----------------------------------------------------------------------------*/
 
+/* The response has no field for the message that names the rule. */
+static void metadata_log_violation(const struct metadata_state *state,
+                                   const struct meta_create_topics_response_topic *topic)
+{
+    struct api *api = state->request->api;
+    uint32_t suppressed;
+    if (diag_allow(&api->policy_limit, loop_now_ns(api->loop), 10 * NS_PER_S, &suppressed)) {
+        diag_info(api->diag, DIAG_API,
+                  "topic not created automatically: %.*s topic=%.*s %.*s not_shown=%u",
+                  TEXT_ARG(topic->message), TEXT_ARG(topic->name), TEXT_ARG(state->changes.origin),
+                  suppressed);
+    }
+}
+
 static void metadata_created(void *arg, enum kafka_error error, const void *response)
 {
     struct metadata_state *state = arg;
@@ -333,6 +347,8 @@ static void metadata_created(void *arg, enum kafka_error error, const void *resp
         state->create_errors[state->indexes[i]] = retry ? KAFKA_LEADER_NOT_AVAILABLE : result;
         if (result == KAFKA_NONE) {
             changes_log_created(&state->changes, state->create.topics[i].name, &out->topics[i]);
+        } else if (error == KAFKA_NONE && result == KAFKA_POLICY_VIOLATION) {
+            metadata_log_violation(state, &out->topics[i]);
         }
     }
     changes_end(&state->changes);

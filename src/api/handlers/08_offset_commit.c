@@ -8,6 +8,8 @@
  * Version notes: a retention of its own up to 4; topics by id from 10 on. */
 #include "handlers.h"
 
+#include "api/audit/internal.h"
+
 struct commit_state {
     struct coord_wait wait;
     struct request *request;
@@ -105,6 +107,18 @@ static void committed(struct coord_wait *wait, enum kafka_error error)
     offset_commit_answer(container_of(wait, struct commit_state, wait), error);
 }
 
+static bool offset_commit_rewinds(const struct groups *groups, const struct group_commit *commit)
+{
+    for (const struct group_offset *to = commit->offsets; to < commit->offsets + commit->n; to++) {
+        struct group_offset from;
+        if (groups_offset(groups, commit->group_id, to->topic, to->partition, &from) &&
+            to->offset < from.offset) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void handle_offset_commit(struct request *request)
 {
     const struct offset_commit_request *in = request->body;
@@ -137,6 +151,9 @@ void handle_offset_commit(struct request *request)
         return;
     }
     if (groups != NULL) {
+        if (commit.generation < 0) {
+            audit_note_commit(request, offset_commit_rewinds(groups, &commit));
+        }
         error = groups_commit(groups, &commit);
     }
     if (error != KAFKA_NONE || coord_wait(groups_log(groups), &state->wait)) {

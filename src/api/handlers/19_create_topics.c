@@ -11,6 +11,7 @@
 #include "handlers.h"
 
 #include <chronik/meta/features.h>
+#include <chronik/meta/stray_restore.h>
 #include <chronik/wire/api.h>
 
 struct create_state {
@@ -199,6 +200,20 @@ static bool create_topics_reads_others(const struct create_topics_request_topic 
     return false;
 }
 
+/* Returns true for the topic of `chronikctl stray restore`, which has to fit the stray logs. */
+static bool create_topics_restores_strays(struct request *request,
+                                          const struct create_topics_request_topic *topic)
+{
+    for (int32_t i = 0; i < topic->n_configs; i++) {
+        int64_t bytes;
+        if (text_is(topic->configs[i].name, "max.message.bytes") &&
+            text_to_i64(topic->configs[i].value, &bytes) && bytes == STRAY_RESTORING_BYTES) {
+            return permits_cluster(request, ACL_ALTER);
+        }
+    }
+    return false;
+}
+
 /* Adds the topics that the client may create to `ask`. */
 static void create_topics_take(struct create_state *state)
 {
@@ -223,6 +238,8 @@ static void create_topics_take(struct create_state *state)
             state->ask.topics[at].name = name;
             state->ask.topics[at].partitions = in->topics[i].num_partitions;
             state->ask.topics[at].replication = in->topics[i].replication_factor;
+            state->ask.topics[at].skips_policy =
+                create_topics_restores_strays(request, &in->topics[i]);
             copy_assignments(request, &in->topics[i], &state->ask.topics[at]);
             copy_configs(request, &in->topics[i], &state->ask.topics[at]);
         } else if (state->to[i] != NULL) {

@@ -55,6 +55,12 @@ static struct describe_connections_response_connection connection_describe(struc
         .bytes_out_per_s = rates.bytes_out,
         .is_hammering = connection_is_hammering(c, now_ns),
         .has_more_topics = c->written.n_added > c->written.n || c->read.n_added > c->read.n,
+        .timed_per_s = rates.timed,
+        .latency_ms = rates.latency_ms,
+        .errors = (int64_t)c->errors,
+        .last_error = c->last_error,
+        .last_error_age_ms = c->errors > 0 ? (int64_t)((now_ns - c->last_error_ns) / NS_PER_MS) : 0,
+        .throttled_ms = (int64_t)(c->throttled_ns / NS_PER_MS),
     };
     row.topics_written = connection_topic_names(request, &c->written, &row.n_topics_written);
     row.topics_read = connection_topic_names(request, &c->read, &row.n_topics_read);

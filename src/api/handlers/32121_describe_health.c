@@ -14,7 +14,7 @@
 #include <chronik/storage/repair.h>
 #include <chronik/wire/api.h>
 
-enum { HEALTH_COPIES_MAX = 1000 };
+enum { HEALTH_COPIES_MAX = 1000, HEALTH_GROUPS_MAX = 100 };
 
 struct health_listing {
     struct text topic; /* being scanned; null: none yet */
@@ -174,13 +174,41 @@ static bool health_list_copy(struct request *request)
     return true;
 }
 
+static bool health_list_rebalance(struct request *request)
+{
+    const struct describe_health_request *in = request->body;
+    struct describe_health_response *out = request->reply;
+    enum kafka_error error;
+    if (out->n_rebalances == min_i64(in->n_groups, HEALTH_GROUPS_MAX)) {
+        return false;
+    }
+    struct text id = in->groups[out->n_rebalances];
+    struct describe_health_response_rebalance *to = &out->rebalances[out->n_rebalances++];
+    const struct groups *groups = api_groups(request, id, ACL_DESCRIBE, &error);
+    const char *reason = groups != NULL ? groups_last_rebalance(groups, id, &to->age_ms) : NULL;
+    if (reason != NULL) {
+        to->reason = request_text(request, reason);
+    }
+    return true;
+}
+
 void handle_describe_health(struct request *request)
 {
     const struct describe_health_request *in = request->body;
     struct describe_health_response *out = request->reply;
     struct api *api = request->api;
+    if (api->ready && in->n_groups > 0) { /* needs no permission on the cluster */
+        out->rebalances = request_items(request, (size_t)min_i64(in->n_groups, HEALTH_GROUPS_MAX),
+                                        describe_health_response_rebalance);
+        api_while(request, health_list_rebalance, request_reply);
+        return;
+    }
     if (api->ready) {
         out->error = (int16_t)authorize_cluster(request, ACL_DESCRIBE);
+    }
+    /* Metrics name all topics and groups, so they need the same permissions as the node's log. */
+    if (out->error == KAFKA_NONE && api->ready && in->pages) {
+        out->error = (int16_t)authorize_cluster(request, ACL_DESCRIBE_CONFIGS);
     }
     if (out->error == KAFKA_NONE && api->ready && (in->lists_open || in->lists_live)) {
         health_list_transactions(request);

@@ -219,6 +219,7 @@ static void acls_deleted(void *arg, enum kafka_error error, const void *response
         }
     }
     changes_end(&state->changes);
+    request_hold(state->request, false);
     request_reply(state->request);
 }
 
@@ -252,6 +253,9 @@ void handle_delete_acls(struct request *request)
         request_reply(request);
         return;
     }
+    /* The parts of a long request run one at a time. Parts that queued up behind another entry, and
+     * match nothing, would otherwise all scan the ACLs in one turn. */
+    request_hold(request, true);
     meta_remove_rules(request->api->meta, &ask, api_deadline(request->api, ACLS_TIMEOUT_MS),
                       acls_deleted, acls_state_new(request));
 }

@@ -6,6 +6,7 @@
 #include <chronik/api/api.h>
 
 struct changes {
+    struct request *request;
     struct diag *diag;
     struct text origin; /* user, client id and address; copied, as the connection may close */
     unsigned n;

@@ -65,7 +65,7 @@ void api_heartbeat_init(struct request *request, struct group_heartbeat *heartbe
         .version = request->header.api_version,
         .client_id = request->header.client_id,
         .client_host = api_client_host(request),
-        .client = { request->principal.name, request->peer },
+        .client = { request->principal.name, request->peer, authorize_groups_of(request) },
         .policy = authorizer->is_on ? &authorizer->policy : NULL,
         .received_ns = request->received_ns,
         .waits_long = text_starts_with(text_of(software), "apache-kafka-java "),

@@ -94,6 +94,10 @@ void handle_alter_stray(struct request *request);
 void handle_describe_remote(struct request *request);
 void handle_alter_mirrors(struct request *request);
 void handle_describe_mirrors(struct request *request);
+void handle_describe_events(struct request *request);
+
+/* Returns the id of the token that a request creates, renews or expires; null if there is none. */
+struct text tokens_changed_id(const struct request *request);
 
 /* Names the client for the controller's mutation quota; `since` is the first version that knows
  * THROTTLING_QUOTA_EXCEEDED. api_throttle() applies the resulting delay. */

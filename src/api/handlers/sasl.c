@@ -93,7 +93,7 @@ void sasl_refuse(struct attempt *attempt)
     sasl_answer_refusal(attempt);
 }
 
-/* Re-authentication must be as the same user. */
+/* Re-authentication must be as the same user, and replaces the groups. */
 void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left_ms)
 {
     struct request *request = attempt->request;
@@ -111,6 +111,9 @@ void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left
     if (login->user == NULL) {
         login->user = text_dup(attempt->auth.client.user);
     }
+    struct text groups = attempt->auth.client.groups;
+    blob_unref(login->groups);
+    login->groups = groups.len > 0 ? blob_adopt(text_dup(groups), groups.len) : NULL;
     login->source = source;
     if (source != LOGIN_BY_TOKEN) {
         free(login->token);
@@ -118,6 +121,7 @@ void sasl_accept(struct attempt *attempt, enum login_source source, int64_t left
     }
     login->state = LOGIN_DONE;
     login->ends_ns = session_ms > 0 ? loop_now_ns(request->api->loop) + ms_to_ns(session_ms) : 0;
+    audit_note_login(request->api, &attempt->auth.client, sasl_mechanism_name(login->mechanism));
     sasl_wipe_message(request);
     request->api->logins.accepted_total++;
     out->session_lifetime_ms = session_ms;
@@ -258,7 +262,7 @@ void handle_sasl_authenticate(struct request *request)
         .mechanism = login->mechanism,
         .is_connected = sasl_is_connected,
         .done = sasl_checked,
-        .client = { text_of(""), request->peer, request->listener },
+        .client = { text_of(""), request->peer, request->listener, TEXT_NULL },
     };
     if (login->mechanism == SASL_PLAIN) {
         plain_take(attempt, in->auth_bytes);

@@ -70,6 +70,12 @@ static void tokens_submit(struct request *request, struct token_change *t, meta_
                        done, request);
 }
 
+struct text tokens_changed_id(const struct request *request)
+{
+    const struct token_change *t = request->state;
+    return t != NULL ? t->token.id : TEXT_NULL;
+}
+
 /* Logs the change if it has succeeded, and returns its result. */
 static enum kafka_error tokens_finish(struct request *request, enum kafka_error error,
                                       const struct meta_change_tokens_response *response)
@@ -120,7 +126,8 @@ void handle_create_delegation_token(struct request *request)
     out->token_requester_principal_name = own;
 
     enum kafka_error error = tokens_refusal(request);
-    if (error == KAFKA_NONE && !text_equal(owner, request->principal.name)) {
+    /* A delegation token has no groups, so a member could use it to escape a group's deny ACLs. */
+    if (error == KAFKA_NONE && (!text_equal(owner, own) || request->principal.groups != NULL)) {
         error = authorize(request, ACL_USER, tokens_resource(request, owner), ACL_CREATE_TOKENS);
     }
     if (error == KAFKA_NONE && request->frame_bytes > KIB(64)) {

@@ -3,6 +3,7 @@
 
 #include <chronik/base/version.h>
 #include <chronik/io/offload.h>
+#include <chronik/wire/api.h>
 #include <errno.h>
 #include <inttypes.h>
 
@@ -29,7 +30,7 @@ static const char *admin_not_ready_reason(const struct broker *broker, bool has_
     return has_listener ? NULL : "waiting for a certificate: no client can connect";
 }
 
-static void admin_answer_probe(struct broker *broker, struct http_request *request, bool is_in_sync)
+static struct http_reply admin_probe(struct broker *broker, bool is_in_sync)
 {
     const struct replicas *r = &broker->replicas;
     struct http_reply reply = { 0 };
@@ -52,19 +53,30 @@ static void admin_answer_probe(struct broker *broker, struct http_request *reque
     buf_printf(&reply.body, "%s\n",
                disk_is_full(r) ? "; the disk is full: produce requests are refused" : "");
     consent_describe(broker, &reply.body);
-    http_respond(request, &reply);
+    return reply;
+}
+
+void admin_describe_pages(struct broker *broker, struct request *request)
+{
+    struct describe_health_response *out = request->reply;
+    struct buf page = admin_probe(broker, broker->replicas.catch_up.done).body;
+    out->readiness = bytes_of(arena_dup(&request->arena, page.data, page.len), page.len);
+    buf_release(&page);
+    scrape_describe(broker, request);
 }
 
 static void admin_readyz(struct broker *broker, struct http_request *request)
 {
-    admin_answer_probe(broker, request, broker->replicas.catch_up.done);
+    struct http_reply reply = admin_probe(broker, broker->replicas.catch_up.done);
+    http_respond(request, &reply);
 }
 
 /* A container has one health check, which both paces rollouts and causes restarts. A restart would
  * not help a replica that has fallen behind. */
 static void admin_healthz(struct broker *broker, struct http_request *request)
 {
-    admin_answer_probe(broker, request, broker->replicas.catch_up.has_been_done);
+    struct http_reply reply = admin_probe(broker, broker->replicas.catch_up.has_been_done);
+    http_respond(request, &reply);
 }
 
 static void admin_metrics(struct broker *broker, struct http_request *request)

@@ -376,6 +376,7 @@ static const struct {
     { "mirrors", mirrors_check_health, false },
     { "bucket", bucket_check_health, false },
     { "backup", backup_check_health, true },
+    { "audit", audit_check_health, false },
     { "tokens", health_check_tokens, true },
     { "dead-letters", queues_check_health, true },
     { "clients", health_check_clients, false },
@@ -493,7 +494,9 @@ static void health_describe(struct request *request)
 {
     struct broker *broker = container_of(request->api, struct broker, api);
     const struct describe_health_request *in = request->body;
-    if (in->probes && broker->state == BROKER_SERVING) {
+    if (in->pages && broker->api.ready) { /* ACLs are not checked earlier */
+        admin_describe_pages(broker, request);
+    } else if (in->probes && broker->state == BROKER_SERVING) {
         health_probe_disks(broker, request);
     } else {
         health_respond(request);

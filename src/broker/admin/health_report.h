@@ -80,6 +80,9 @@ void health_check_strays(struct health_report *report);
 /* health_mirrors.c */
 void mirrors_check_health(struct health_report *report);
 
+/* ../audit.c */
+void audit_check_health(struct health_report *report);
+
 /* health_queues.c */
 void queues_check_health(struct health_report *report);
 

@@ -1,4 +1,4 @@
-/* Responses to /metrics.
+/* Responses to /metrics, and to a DescribeHealth request for that page.
  *
  * The series of topics and groups are written in steps, between which the loop serves clients. A
  * job joins a large page, and compresses it if the client accepts gzip, as Prometheus does:
@@ -8,6 +8,7 @@
 
 #include <chronik/coord/group_page.h>
 #include <chronik/replica/topic_metrics.h>
+#include <chronik/wire/api.h>
 #include <chronik/wire/compress.h>
 
 enum { STEP_NS = 500000 };          /* of the loop's time */
@@ -16,7 +17,9 @@ enum { JOIN_INLINE_MAX = 1 << 20 }; /* bytes of the groups */
 struct scrape {
     struct list link; /* in broker->scrapes */
     struct broker *broker;
-    struct http_request *request; /* NULL: the broker has stopped, only the job goes on */
+    /* One of these requests is set, until the broker stops and only the job goes on. */
+    struct http_request *request;
+    struct request *describe;
     struct topic_metrics topics;
     struct group_page groups;
     struct timer next;
@@ -41,7 +44,19 @@ static void scrape_respond(struct scrape *scrape, struct buf *page, bool is_gzip
     if (scrape->groups.coord != NULL) {
         group_page_release(&scrape->groups);
     }
-    http_respond(scrape->request, &reply);
+    if (scrape->describe != NULL) {
+        struct describe_health_response *out = scrape->describe->reply;
+        if (reply.body.len > 0) {
+            out->metrics =
+                bytes_of(arena_dup(&scrape->describe->arena, reply.body.data, reply.body.len),
+                         reply.body.len);
+        }
+        buf_release(&reply.body);
+        request_reply(scrape->describe);
+    } else {
+        http_respond(scrape->request, &reply);
+    }
+    scrape->describe = NULL;
     scrape->request = NULL;
 }
 
@@ -63,7 +78,7 @@ static void scrape_assemble(struct job *job)
 static void scrape_assembled(struct job *job)
 {
     struct scrape *scrape = container_of(job, struct scrape, job);
-    if (scrape->request != NULL) {
+    if (scrape->request != NULL || scrape->describe != NULL) {
         scrape_respond(scrape, &scrape->page, scrape->is_gzip);
     }
     buf_release(&scrape->page);
@@ -90,7 +105,7 @@ static void scrape_step(struct timer *timer)
     for (size_t i = 0; i < countof(scrape->parts); i++) {
         bytes += scrape->parts[i].len;
     }
-    scrape->is_gzip = scrape_accepts_gzip(scrape);
+    scrape->is_gzip = scrape->describe != NULL || scrape_accepts_gzip(scrape);
     scrape->in_job = scrape->is_gzip || bytes > JOIN_INLINE_MAX;
     if (scrape->in_job) {
         job_start(scrape->broker->loop, &scrape->job, scrape_assemble, scrape_assembled);
@@ -114,28 +129,49 @@ static void scrape_fetch_offsets(struct timer *timer)
                     scrape_offsets_fetched);
 }
 
-void scrape_start(struct broker *broker, struct http_request *request, bool per_partition)
+/* Returns NULL if `max` scrapes are running. The scrape continues in a later turn. */
+static struct scrape *scrape_new(struct broker *broker, bool per_partition, unsigned max)
 {
-    enum { SCRAPES_MAX = 16 }; /* at a time: the other connections remain for probes */
     unsigned n = 0;
     list_each (link, &broker->scrapes) {
         n++;
     }
-    if (n == SCRAPES_MAX) {
-        struct http_reply reply = { .status = 503 };
-        buf_printf(&reply.body, "too many scrapes at a time\n");
-        http_respond(request, &reply);
-        return;
+    if (n >= max) {
+        return NULL;
     }
     struct scrape *scrape = mem_zalloc(sizeof *scrape);
     scrape->broker = broker;
-    scrape->request = request;
     scrape->per_partition = per_partition;
     metrics_render(&broker->metrics, &scrape->page);
     metrics_render(&broker->cluster_metrics, &scrape->page);
     list_push_back(&broker->scrapes, &scrape->link);
     timer_init(&scrape->next, broker->loop, scrape_fetch_offsets);
     timer_set_in(&scrape->next, 0);
+    return scrape;
+}
+
+void scrape_start(struct broker *broker, struct http_request *request, bool per_partition)
+{
+    enum { SCRAPES_MAX = 16 }; /* at a time: the other connections remain for probes */
+    struct scrape *scrape = scrape_new(broker, per_partition, SCRAPES_MAX);
+    if (scrape == NULL) {
+        struct http_reply reply = { .status = 503 };
+        buf_printf(&reply.body, "too many scrapes at a time\n");
+        http_respond(request, &reply);
+        return;
+    }
+    scrape->request = request;
+}
+
+void scrape_describe(struct broker *broker, struct request *request)
+{
+    enum { SCRAPES_MAX = 8 }; /* lower, so that clients cannot lock Prometheus out */
+    struct scrape *scrape = scrape_new(broker, false, SCRAPES_MAX);
+    if (scrape == NULL) {
+        request_reply(request);
+        return;
+    }
+    scrape->describe = request;
 }
 
 void scrapes_end(struct broker *broker)

@@ -29,6 +29,7 @@ void shutdown_cluster(struct broker *broker)
 {
     check(broker->state == BROKER_STOPPING && broker->directories.are_closed);
     lease_stop(broker);
+    audit_writer_stop(&broker->api);
     if (broker->membership.disconnecting) {
         return; /* a rejoin is closing them, and calls this function again */
     }

@@ -3,6 +3,7 @@
  * A step ends with startup_next(), perhaps at once. A step that has to wait sets `step_again`. A
  * step that refuses the node publishes a plan (chronik/broker/consent.h). The only way back is a
  * rejoin, which closes the metadata and returns to STARTUP_JOIN (membership/rejoin.c). */
+#include "broker/audit.h"
 #include "broker/internal.h"
 
 #include <chronik/broker/inventory.h>
@@ -244,6 +245,7 @@ static void log_serving(struct broker *broker)
 
 static void startup_serve(struct broker *broker)
 {
+    broker_audit_start(broker);
     consent_expire(broker);
     timer_cancel(&broker->watchdog);
     struct config_layers config = api_config(&broker->api);

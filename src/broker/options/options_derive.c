@@ -151,7 +151,8 @@ static const struct {
     const char *name, *why;
 } GUARDS[] = {
     { "alter.config.policy.class.name", "classes cannot be loaded, and every change of a setting "
-                                        "would be allowed: remove the line" },
+                                        "would be allowed: replace the line with the settings "
+                                        "chronik.topic.policy.*" },
     { "chronik.authority",
       "the cluster makes it, and a file has no say in it: remove the line; keys "
       "of your own belong into ssl.keystore.location" },
@@ -162,7 +163,8 @@ static const struct {
     { "client.quota.callback.class", "classes cannot be loaded, and no client would be slowed "
                                      "down: remove the line" },
     { "create.topic.policy.class.name",
-      "classes cannot be loaded, and every topic would be allowed: remove the line" },
+      "classes cannot be loaded, and every topic would be allowed: replace the line with the "
+      "settings chronik.topic.policy.*" },
     { "max.connections.per.ip.overrides", "one limit holds for all addresses: use "
                                           "max.connections.per.ip" },
     { "quota.consumer.default", OLD_QUOTA },

@@ -1,6 +1,8 @@
-/* The settings of the authorizer and its super users, and mistakes that would make it useless. The
- * ACLs themselves are in the metadata. */
+/* The settings of the authorizer, its super users and the topic policy, and mistakes that would
+ * make them useless. The ACLs themselves are in the metadata. */
 #include "internal.h"
+
+#include <chronik/meta/topic_policy.h>
 
 static const char *const AUTHORIZERS[] = {
     "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -21,16 +23,32 @@ static void check_super_users(struct options *o, struct text users)
 {
     while (users.len > 0) {
         struct text one = text_trim(text_cut(&users, ';'));
-        if (one.len > 0 && (!text_starts_with(one, "User:") || one.len == 5)) {
-            options_refuse(
-                o, "super.users",
-                "%.*s is not a principal: write User:NAME, and separate several with ';'",
-                TEXT_ARG(one));
-        } else if (memmem(one.data, one.len, ",User:", 6) != NULL) {
+        struct text name = one, type = text_cut(&name, ':');
+        bool is_principal = name.len > 0 && (text_is(type, "User") || text_is(type, "Group"));
+        if (one.len > 0 && !is_principal) {
+            options_refuse(o, "super.users",
+                           "%.*s is not a principal: write User:NAME or Group:NAME, and "
+                           "separate several with ';'",
+                           TEXT_ARG(one));
+        } else if (memmem(one.data, one.len, ",User:", 6) != NULL ||
+                   memmem(one.data, one.len, ",Group:", 7) != NULL) {
             options_refuse(o, "super.users", "%.*s is one name; separate users with ';'",
                            TEXT_ARG(one));
         }
     }
+}
+
+static void options_check_topic_policy(struct options *o)
+{
+    const struct config_layers layers = { .file = &o->settings };
+    struct arena arena;
+    const char *setting;
+    arena_init(&arena, 0);
+    const char *fault = topic_policy_fault(&layers, &arena, &setting);
+    if (fault != NULL) {
+        options_refuse(o, setting, "%s", fault);
+    }
+    arena_release(&arena);
 }
 
 void options_check_rules(struct options *o)
@@ -48,6 +66,7 @@ void options_check_rules(struct options *o)
     struct text class = options_get(o, SETTING_AUTHORIZER_CLASS_NAME);
     struct text users = options_get(o, SETTING_SUPER_USERS);
     check_super_users(o, users);
+    options_check_topic_policy(o);
     if (class.len > 0) {
         check_authorizer(o, class);
     } else if (users.len > 0) {

@@ -112,6 +112,7 @@ static void group_free(struct group *group)
     group->kind->free(group);
     offsets_free(group);
     pending_forget(group);
+    group_forget_rebalance(group);
     expire_group_gone(group->groups, group);
     account_refund(&group->kept, group_cost(group->id));
     check(group->n_offsets + group->topics.n + group->pending_offsets.n == 0);
@@ -171,6 +172,7 @@ enum kafka_error groups_append(struct groups *groups, const struct coord_batch *
         }
         error = coord_append(groups->log, &part);
     }
+    groups->raised_epoch = groups->began_rebalance = false;
     return error;
 }
 

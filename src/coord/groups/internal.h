@@ -22,6 +22,10 @@ struct groups {
     struct diag_limit silent; /* lines about silent members */
     bool is_serving;          /* loaded, and not being freed: timers run */
 
+    /* The batch that is being appended has raised a group epoch, and has thereby begun a rebalance.
+     * The batch's member records then show the cause. */
+    bool raised_epoch, began_rebalance;
+
     /* The heartbeat whose topology is being appended for a new streams group, or NULL. */
     struct streams_heartbeat *streams_founder;
 
@@ -78,6 +82,9 @@ struct group {
     struct map topics; /* struct offset_topic, by name */
     size_t n_offsets;
     struct map pending_offsets; /* partitions with offsets of open transactions (txn_offsets.c) */
+
+    char *rebalance_reason; /* of the last rebalance, or NULL; not in the log */
+    uint64_t rebalance_ns;  /* loop time at which that rebalance began */
 
     struct account_owner kept;   /* what the log says, and the group itself */
     struct account_owner joined; /* members, pending ones, and offsets of open transactions */
@@ -164,6 +171,40 @@ bool group_may_change_kind(const struct group *group);
 
 /* Returns true if the group's members subscribe to topics. */
 bool group_is_of_consumers(const struct group *group);
+
+/* ---- changes.c --------------------------------------------------------------------------------*/
+
+enum group_cause {
+    CAUSE_LEFT,
+    CAUSE_JOINED,
+    CAUSE_REPLACED,
+    CAUSE_REJOINED,
+    CAUSE_RESUBSCRIBED,
+    CAUSE_SESSION_TIMEOUT,
+    CAUSE_REVOKE_TIMEOUT,
+    CAUSE_JOIN_TIMEOUT,
+    CAUSE_SYNC_TIMEOUT,
+    CAUSE_GROUP_FULL,
+    CAUSE_EPOCH_LIMIT,
+    CAUSE_TOPICS,
+    CAUSE_SAVE_FAILED,
+    CAUSE_CONVERTED,
+};
+
+/* A change of a group's members, or another cause of a rebalance. Each text may be empty. */
+struct group_change {
+    enum group_cause cause;
+    struct text member_id, client_id, client_host;
+    struct text reason; /* from the client (KIP-800) */
+    bool begins_rebalance;
+};
+
+/* Logs the change, and remembers the change if it begins a rebalance. */
+void group_note_change(struct group *group, const struct group_change *change);
+
+/* Like group_note_change(), for a rebalance that no single member has caused. */
+void group_note_rebalance(struct group *group, enum group_cause cause);
+void group_forget_rebalance(struct group *group);
 
 /* ---- offsets.c --------------------------------------------------------------------------------*/
 

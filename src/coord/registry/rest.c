@@ -109,12 +109,13 @@ void rest_abort(struct rest *rest)
 void rest_respond(struct rest *rest)
 {
     int status = rest->error >= 1000 ? (int)rest->error / 100 : (int)rest->error;
-    const struct registry_rest_response response = {
+    struct registry_rest_response response = {
         .status = (int16_t)(rest->error == REST_OK ? 200 : status),
         .body = buf_bytes(&rest->body),
         .cursor = rest->cursor,
     };
     if (rest->in != NULL) {
+        rest_describe_change(rest, &response);
         coord_answer(rest->call, &response);
     } else if (rest->error == REST_OK) {
         coord_answer(rest->call, &rest->verified);

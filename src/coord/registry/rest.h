@@ -205,6 +205,22 @@ const char *registry_write_fault(struct registry *registry, struct arena *arena)
 /* Parses the target, and sets the first step. Returns the lane, unless the request has failed. */
 enum lane_kind rest_route(struct rest *rest);
 
+struct rest_route {
+    const char *method, *path;
+    rest_step *handler;
+    enum lane_kind lane;
+    enum acl_operation right; /* on the subject's topic; 0: none, or the handler checks */
+};
+
+/* Returns NULL after the last route. */
+const struct rest_route *rest_route_at(size_t i);
+
+/* Returns the route's action in the audit trail, or NULL if the route only reads. */
+const char *rest_action(const struct rest_route *route);
+
+/* Fills the response's fields for the audit trail, if the request has to be recorded. */
+void rest_describe_change(struct rest *rest, struct registry_rest_response *response);
+
 /* Return a parameter of the query. An absent one is null, false, or `fallback`. */
 struct text rest_text(const struct rest *rest, const char *name);
 bool rest_flag(const struct rest *rest, const char *name);

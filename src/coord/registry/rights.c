@@ -23,6 +23,7 @@ static struct registry_access rest_access(const struct rest *rest, struct text s
     }
     return (struct registry_access){
         .user = rest->in->user,
+        .groups = text_part((const char *)rest->in->groups.data, rest->in->groups.len),
         .address = rest->in->address,
         .type = topic.len > 0 ? ACL_TOPIC : ACL_CLUSTER,
         .name = topic.len > 0 ? topic : text_of(ACL_CLUSTER_NAME),

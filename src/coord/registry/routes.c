@@ -9,12 +9,7 @@
 enum { ROUTE_SEGMENTS_MAX = 8, ROUTE_PARAMETERS_MAX = 64 };
 
 /* {subject} follows an alias. {scope} is a subject or a context, and does not. */
-static const struct rest_route {
-    const char *method, *path;
-    rest_step *handler;
-    enum lane_kind lane;
-    enum acl_operation right; /* on the subject's topic; 0: none, or the handler checks */
-} REST_ROUTES[] = {
+static const struct rest_route REST_ROUTES[] = {
     /* clang-format off */
     { "GET",    "schemas/ids/{id}",                     rest_get_id,           LANE_READ,  0 },
     { "GET",    "schemas/ids/{id}/schema",              rest_get_id_text,      LANE_PARSE, 0 },
@@ -67,6 +62,11 @@ static const struct rest_route {
     { "POST",   "",                    rest_get_root,       LANE_READ,  0 },
     /* clang-format on */
 };
+
+const struct rest_route *rest_route_at(size_t i)
+{
+    return i < countof(REST_ROUTES) ? &REST_ROUTES[i] : NULL;
+}
 
 /* ---- the query --------------------------------------------------------------------------------*/
 

@@ -350,7 +350,12 @@ static void dead_letters_create_topic(struct dead_letters *letters, struct text 
         .name = text_of("errors.deadletterqueue.group.enable"), .value = text_of("true")
     };
     struct meta_create_topics_request_topic topic = {
-        .name = name, .partitions = -1, .replication = -1, .configs = &enable, .n_configs = 1
+        .name = name,
+        .partitions = -1,
+        .replication = -1,
+        .configs = &enable,
+        .n_configs = 1,
+        .skips_policy = true, /* a refusal would drop the dead letters */
     };
     letters->creating = meta_create_topics(
         coord->meta, &(const struct meta_create_topics_request){ .topics = &topic, .n_topics = 1 },

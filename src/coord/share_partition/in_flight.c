@@ -24,11 +24,6 @@ static const struct state DELIVERY_STATES[] = {
 
 /* ---- runs -------------------------------------------------------------------------------------*/
 
-static int64_t run_len(const struct run *run)
-{
-    return run->last - run->first + 1;
-}
-
 static bool run_is_finished(const struct run *run)
 {
     return run->state == DELIVERY_ACKNOWLEDGED || run->state == DELIVERY_ARCHIVED;
@@ -36,7 +31,7 @@ static bool run_is_finished(const struct run *run)
 
 static bool run_is_available(const struct run *run)
 {
-    return run->state == DELIVERY_AVAILABLE && run->write == RUN_CLEAN;
+    return run->state == DELIVERY_AVAILABLE && run->write == RUN_CLEAN && run->deadline_ns == 0;
 }
 
 /* Returns the part of the run within these offsets. */
@@ -61,7 +56,7 @@ static bool run_continues(const struct run *a, const struct run *b)
 {
     return a->last + 1 == b->first && a->state == b->state && a->count == b->count &&
            a->write == b->write && a->owner == b->owner && a->deadline_ns == b->deadline_ns &&
-           a->rejected == b->rejected;
+           a->rejected == b->rejected && a->singled_out == b->singled_out;
 }
 
 void runs_push(struct runs *runs, struct run run)
@@ -102,7 +97,14 @@ static void run_check_change(const struct run *old, const struct run *change)
     check(old->write == RUN_CLEAN);
     check((change->write == RUN_DIRTY) == (change->state != DELIVERY_ACQUIRED));
     check(change->count >= old->count);
+    check(!run_is_delayed(old) || change->state == DELIVERY_ARCHIVED);
     check(old->owner == 0 || change->owner == 0 || old->owner == change->owner);
+}
+
+static void in_flight_mark_dirty(struct in_flight *f, int64_t offset)
+{
+    f->dirty_from = f->dirty ? min_i64(f->dirty_from, offset) : offset;
+    f->dirty = true;
 }
 
 /* Replaces the records that the changes cover, and releases the list. */
@@ -129,6 +131,7 @@ static void in_flight_apply(struct in_flight *f, struct runs *changes)
             if (replaced.first <= replaced.last) {
                 run_check_change(old, change);
                 f->n_records[old->state] -= run_len(&replaced);
+                f->n_backing_off -= run_is_delayed(old) ? run_len(&replaced) : 0;
                 n_replaced += run_len(&replaced);
             }
             if (old->last > change->last) {
@@ -140,7 +143,13 @@ static void in_flight_apply(struct in_flight *f, struct runs *changes)
         runs_push(&merged, *change);
         at = change->last + 1;
         f->n_records[change->state] += run_len(change);
-        f->dirty |= change->write == RUN_DIRTY;
+        if (change->write == RUN_DIRTY) {
+            in_flight_mark_dirty(f, change->first);
+        }
+        if (run_is_delayed(change)) {
+            f->n_backing_off += run_len(change);
+            in_flight_note_due(f, change->deadline_ns);
+        }
         f->count_max = (int16_t)max_i64(f->count_max, change->count);
     }
     if (to < runs->n) {
@@ -161,7 +170,8 @@ static void in_flight_apply(struct in_flight *f, struct runs *changes)
 void in_flight_clear(struct in_flight *f)
 {
     runs_release(&f->runs);
-    *f = (struct in_flight){ .rules = f->rules, .totals = f->totals };
+    runs_release(&f->arrivals);
+    *f = (struct in_flight){ .rules = f->rules, .totals = f->totals, .now_ns = f->now_ns };
 }
 
 void in_flight_load(struct in_flight *f, int64_t start, const struct runs *stored)
@@ -169,7 +179,12 @@ void in_flight_load(struct in_flight *f, int64_t start, const struct runs *store
     struct runs unfinished = { 0 };
     in_flight_clear(f);
     int64_t end = start;
-    for (size_t i = 0; i < stored->n; i++) {
+    size_t n = stored->n; /* the arrivals begin here */
+    while (n > 0 && stored->items[n - 1].state == DELIVERY_AVAILABLE &&
+           stored->items[n - 1].count == 0) {
+        n--;
+    }
+    for (size_t i = 0; i < n; i++) {
         struct run run = run_clip(stored->items[i], end, INT64_MAX - 1);
         if (run.first > run.last) {
             continue;
@@ -189,6 +204,16 @@ void in_flight_load(struct in_flight *f, int64_t start, const struct runs *store
     }
     in_flight_apply(f, &unfinished);
     f->end = end;
+    for (size_t i = n; i < stored->n; i++) {
+        struct run run = run_clip(stored->items[i], end, INT64_MAX - 1);
+        if (run.first <= run.last) {
+            run.first = end; /* the records in a gap have arrived earlier */
+            runs_push(&f->arrivals, run);
+            end = run.last + 1;
+        }
+    }
+    f->arrivals_written = end;
+    in_flight_limit_delays(f);
 }
 
 int64_t in_flight_start(const struct in_flight *f)
@@ -205,17 +230,27 @@ int64_t in_flight_start(const struct in_flight *f)
 static int64_t in_flight_room(const struct in_flight *f)
 {
     return f->rules.max_locks - in_flight_unfinished(f) - f->n_records[DELIVERY_ACKNOWLEDGED] -
-           f->n_records[DELIVERY_ARCHIVED];
+           f->n_records[DELIVERY_ARCHIVED] + min_i64(f->n_backing_off, BACKOFF_RECORDS_MAX);
+}
+
+/* Like in_flight_room(), for redeliveries: very many records may leave back-off at once. */
+static int64_t in_flight_retry_room(const struct in_flight *f)
+{
+    return f->rules.delays.backoff_ms > 0 ? f->rules.max_locks - f->n_records[DELIVERY_ACQUIRED]
+                                          : INT64_MAX;
 }
 
 int64_t in_flight_next(const struct in_flight *f)
 {
-    for (size_t i = 0; f->n_records[DELIVERY_AVAILABLE] > 0 && i < f->runs.n; i++) {
+    if (in_flight_retry_room(f) <= 0) {
+        return -1;
+    }
+    for (size_t i = 0; in_flight_ready(f) > 0 && i < f->runs.n; i++) {
         if (run_is_available(&f->runs.items[i])) {
             return f->runs.items[i].first;
         }
     }
-    return in_flight_room(f) > 0 ? f->end : -1;
+    return in_flight_room(f) > 0 && f->end < in_flight_due_end(f) ? f->end : -1;
 }
 
 /* ---- acquiring --------------------------------------------------------------------------------*/
@@ -224,7 +259,7 @@ struct acquiring {
     const struct in_flight *f;
     struct acquisition *a;
     struct runs changes;
-    int64_t room;
+    int64_t room, retry_room, due_end;
 };
 
 /* Returns how many records with this delivery count may be acquired together, or 0 for any number.
@@ -254,10 +289,12 @@ static bool acquire_run(struct acquiring *s, struct run run, const struct batch_
         runs_push(&s->changes, run_moved(run, DELIVERY_ARCHIVED));
         return true;
     }
-    int64_t isolated = isolation_limit(rules, run.count, batch);
+    int64_t isolated = run.singled_out ? 0 : isolation_limit(rules, run.count, batch);
     int64_t most = a->exact ? a->max_records - a->n_records : INT64_MAX;
     if (is_new) {
         most = min_i64(most, a->exact ? s->room : s->room + rules->max_locks);
+    } else {
+        most = min_i64(most, s->retry_room);
     }
     if (most <= 0 || (isolated > 0 && a->n_records > 0)) {
         return false;
@@ -268,9 +305,11 @@ static bool acquire_run(struct acquiring *s, struct run run, const struct batch_
                                          .deadline_ns = a->deadline_ns,
                                          .owner = a->owner,
                                          .count = (int16_t)min_i64(run.count + 1, INT16_MAX),
+                                         .singled_out = run.singled_out,
                                          .state = DELIVERY_ACQUIRED });
     a->n_records += n;
     s->room -= is_new ? n : 0;
+    s->retry_room -= n;
     a->isolated = isolated > 0;
     return n == run_len(&run) && !a->isolated;
 }
@@ -285,13 +324,18 @@ static bool acquire_batch(struct acquiring *s, const struct batch_span *batch)
             return false;
         }
     }
-    const struct run fresh = { .first = max_i64(batch->first, s->f->end), .last = batch->last };
-    return fresh.first > fresh.last || acquire_run(s, fresh, batch);
+    const struct run fresh = { .first = max_i64(batch->first, s->f->end),
+                               .last = min_i64(batch->last, s->due_end - 1) };
+    return (fresh.first > fresh.last || acquire_run(s, fresh, batch)) && batch->last < s->due_end;
 }
 
 void in_flight_acquire(struct in_flight *f, struct acquisition *a, struct runs *acquired)
 {
-    struct acquiring s = { .f = f, .a = a, .room = in_flight_room(f) };
+    struct acquiring s = { .f = f,
+                           .a = a,
+                           .room = in_flight_room(f),
+                           .retry_room = in_flight_retry_room(f),
+                           .due_end = in_flight_due_end(f) };
     int64_t at = a->from;
     check(at <= f->end);
     a->isolated = false;
@@ -319,9 +363,9 @@ void in_flight_acquire(struct in_flight *f, struct acquisition *a, struct runs *
 
 /* Returns acquired records as an acknowledgement other than a renewal leaves them. */
 static struct run run_acknowledged(struct run run, enum share_ack_type type,
-                                   const struct in_flight_rules *rules,
-                                   struct in_flight_totals *totals)
+                                   const struct in_flight *f, struct in_flight_totals *totals)
 {
+    const struct in_flight_rules *rules = &f->rules;
     uint64_t n = (uint64_t)run_len(&run);
     if (type == SHARE_ACK_GAP) {
         return run_moved(run, DELIVERY_ARCHIVED);
@@ -332,7 +376,10 @@ static struct run run_acknowledged(struct run run, enum share_ack_type type,
     }
     if (type == SHARE_ACK_RELEASE && run.count < rules->delivery_limit) {
         totals->released += n;
-        return run_moved(run, DELIVERY_AVAILABLE);
+        struct run released = run_moved(run, DELIVERY_AVAILABLE);
+        released.deadline_ns = in_flight_due(f, run.count);
+        released.singled_out = run.singled_out;
+        return released;
     }
     totals->archived += n;
     run = run_moved(run, rules->dead_letters ? DELIVERY_ARCHIVING : DELIVERY_ARCHIVED);
@@ -365,13 +412,25 @@ static enum kafka_error acknowledge_batch(struct acknowledging *s, const struct 
         struct run run = run_clip(runs->items[i], at, ack->n_types > 1 ? at : ack->last);
         run.deadline_ns = s->deadline_ns;
         if (type != SHARE_ACK_RENEW) {
-            run = run_acknowledged(run, (enum share_ack_type)type, &s->f->rules, &s->totals);
+            run = run_acknowledged(run, (enum share_ack_type)type, s->f, &s->totals);
         }
         runs_push(&s->changes, run);
         at = run.last + 1;
         i += run.last == runs->items[i].last;
     }
     return KAFKA_NONE;
+}
+
+/* A consumer that releases a record and accepts a later record handles failures individually. The
+ * released record needs no isolation, which would cost a request for each retry. */
+static void acknowledge_single_out(struct runs *changes)
+{
+    bool accepts_later = false;
+    for (size_t i = changes->n; i-- > 0;) {
+        struct run *run = &changes->items[i];
+        accepts_later |= run->state == DELIVERY_ACKNOWLEDGED;
+        run->singled_out |= accepts_later && run_is_delayed(run);
+    }
 }
 
 enum kafka_error in_flight_acknowledge(struct in_flight *f, uint32_t owner,
@@ -397,6 +456,7 @@ enum kafka_error in_flight_acknowledge(struct in_flight *f, uint32_t owner,
     }
     if (error == KAFKA_NONE) {
         f->totals = s.totals;
+        acknowledge_single_out(&s.changes);
         in_flight_apply(f, &s.changes);
     }
     runs_release(&s.changes);
@@ -413,7 +473,9 @@ uint64_t in_flight_unlock(struct in_flight *f, uint32_t owner, uint64_t now_ns)
             continue;
         }
         if (run->owner == owner || run->deadline_ns <= now_ns) {
-            runs_push(&changes, run_acknowledged(*run, SHARE_ACK_RELEASE, &f->rules, &f->totals));
+            struct run released = run_acknowledged(*run, SHARE_ACK_RELEASE, f, &f->totals);
+            released.singled_out = false; /* the record may have crashed its consumer */
+            runs_push(&changes, released);
         } else if (earliest == 0 || run->deadline_ns < earliest) {
             earliest = run->deadline_ns;
         }
@@ -426,7 +488,7 @@ void in_flight_trim(struct in_flight *f, int64_t log_start)
 {
     struct runs changes = { 0 };
     for (size_t i = 0; i < f->runs.n && f->runs.items[i].first < log_start; i++) {
-        if (run_is_available(&f->runs.items[i])) {
+        if (f->runs.items[i].state == DELIVERY_AVAILABLE && f->runs.items[i].write == RUN_CLEAN) {
             struct run run = run_clip(f->runs.items[i], 0, log_start - 1);
             runs_push(&changes, run_moved(run, DELIVERY_ARCHIVED));
         }
@@ -469,7 +531,9 @@ void in_flight_write(struct in_flight *f, struct runs *out)
     bool coalesces = f->n_scattered >= SCATTERED_MAX;
     int64_t start = in_flight_start(f);
     struct run finished = { .first = start, .count = f->count_max, .state = DELIVERY_ARCHIVED };
-    for (size_t i = 0; i < f->runs.n; i++) {
+    /* Most writes need not visit the many runs that are in back-off. */
+    f->writing_from = coalesces || f->n_backing_off == 0 ? 0 : f->dirty_from;
+    for (size_t i = runs_find(&f->runs, f->writing_from); i < f->runs.n; i++) {
         struct run *run = &f->runs.items[i];
         bool is_finished = run_is_finished(run);
         check(run->write != RUN_WRITING);
@@ -492,6 +556,11 @@ void in_flight_write(struct in_flight *f, struct runs *out)
     if (coalesces && finished.first <= finished.last) {
         runs_push(out, finished);
     }
+    int64_t unwritten = max_i64(f->arrivals_written, f->end);
+    for (size_t i = runs_find(&f->arrivals, unwritten); i < f->arrivals.n; i++) {
+        runs_push(out, run_clip(f->arrivals.items[i], unwritten, INT64_MAX));
+        f->arrivals_written = f->arrivals.items[i].last + 1;
+    }
     f->n_scattered = coalesces || start == f->end ? 0 : f->n_scattered;
     f->dirty = false;
 }
@@ -499,14 +568,17 @@ void in_flight_write(struct in_flight *f, struct runs *out)
 void in_flight_written(struct in_flight *f, bool committed)
 {
     struct runs *runs = &f->runs;
-    size_t n = runs->n;
+    size_t n = runs->n, from = runs_find(runs, f->writing_from);
     int64_t n_records[countof(f->n_records)] = { 0 };
-    runs->n = 0; /* the array is rebuilt in place */
-    for (size_t i = 0; i < n; i++) {
+    f->arrivals_written = committed ? f->arrivals_written : 0;
+    runs->n = from; /* the array is rebuilt in place */
+    for (size_t i = from; i < n; i++) {
         struct run run = runs->items[i];
         if (run.write == RUN_WRITING) {
             run.write = committed ? RUN_CLEAN : RUN_DIRTY;
-            f->dirty |= !committed;
+            if (!committed) {
+                in_flight_mark_dirty(f, run.first);
+            }
         }
         if (run.write == RUN_CLEAN && run_is_finished(&run)) {
             f->n_records[run.state] -= run_len(&run);
@@ -515,7 +587,8 @@ void in_flight_written(struct in_flight *f, bool committed)
             runs_push(runs, run);
         }
     }
-    check(memcmp(n_records, f->n_records, sizeof n_records) == 0);
+    check(f->n_backing_off >= 0 && in_flight_ready(f) >= 0);
+    check(from > 0 || memcmp(n_records, f->n_records, sizeof n_records) == 0);
     if (runs->n == 0) {
         runs_release(runs);
     }

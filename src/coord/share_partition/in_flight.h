@@ -11,6 +11,9 @@
  * in runs, not the distance from the oldest one as Apache Kafka does, so a slow record does not
  * stop the partition.
  *
+ * An AVAILABLE run with a deadline is in back-off, and cannot be acquired before that deadline.
+ * With a delivery delay, the records from `end` on wait likewise, as `arrivals`.
+ *
  * Every change but an acquisition or a renewal has to be written to the share coordinator. Until
  * that write is committed the run cannot change again, and a finished run is kept. Nothing is ever
  * rolled back: a failed write is repeated, or the whole state is dropped. */
@@ -18,20 +21,36 @@
 #define CHRONIK_SRC_COORD_SHARE_PARTITION_IN_FLIGHT_H
 
 #include <chronik/coord/share_fetch.h>
+#include <chronik/meta/config.h>
+
+/* This many records in back-off do not count against the lock limit. Each may take two batches of
+ * the stored state, which has to fit into one record. */
+enum { BACKOFF_RECORDS_MAX = 10000 };
 
 enum run_write { RUN_CLEAN, RUN_DIRTY, RUN_WRITING };
 
 struct run {
     int64_t first, last;
-    uint64_t deadline_ns; /* of the lock; 0 unless ACQUIRED */
+    uint64_t deadline_ns; /* ACQUIRED: of the lock; AVAILABLE: of the delay, or 0 */
     uint32_t owner;       /* of the lock; 0 unless ACQUIRED */
     int16_t count;        /* of deliveries */
     uint8_t state;        /* enum delivery_state */
     uint8_t write : 2;    /* enum run_write */
     bool rejected : 1;    /* ARCHIVING because of a consumer, not the delivery limit */
+    bool singled_out : 1; /* released by a consumer that accepted later records */
 };
 
 _Static_assert(sizeof(struct run) == 32, "a lock takes at most 64 bytes of a half-full array");
+
+static inline int64_t run_len(const struct run *run)
+{
+    return run->last - run->first + 1;
+}
+
+static inline bool run_is_delayed(const struct run *run)
+{
+    return run->state == DELIVERY_AVAILABLE && run->deadline_ns != 0;
+}
 
 /* Ascending and disjoint. Zero-initialised is empty and valid. */
 struct runs {
@@ -49,6 +68,7 @@ struct in_flight_rules {
     int16_t delivery_limit;
     bool dead_letters; /* records pass through ARCHIVING */
     bool renews;
+    struct share_delays delays;
 };
 
 /* Numbers of records, for the metrics. */
@@ -65,19 +85,26 @@ struct in_flight {
     int16_t count_max;                        /* the highest delivery count so far */
     size_t n_scattered; /* finished runs written since the last coalescing write */
     struct in_flight_totals totals;
+    int64_t dirty_from, writing_from; /* no run below is RUN_DIRTY, or RUN_WRITING */
+
+    uint64_t now_ns;                   /* of the last in_flight_tick() */
+    uint64_t next_due_ns, last_due_ns; /* no delay ends earlier, or later; 0: there is no delay */
+    int64_t n_backing_off;             /* AVAILABLE records in `runs` that have a deadline */
+    struct runs arrivals;              /* AVAILABLE, with the count 0; they may begin below `end` */
+    int64_t arrivals_written;          /* the arrivals below this offset need no write */
 };
 
-/* Replaces the state by the stored one, whose runs have only offsets, state and count. Offsets
- * between stored runs are available. */
+/* Replaces the state by the stored one, whose runs have only offsets, state, count and the
+ * deadline of a delay. Offsets between stored runs are available. */
 void in_flight_load(struct in_flight *f, int64_t start, const struct runs *stored);
 
-/* Drops all runs; rules and totals stay. */
+/* Drops all runs; rules, totals and the time stay. */
 void in_flight_clear(struct in_flight *f);
 
 /* Returns the first offset that is not finished: the share-partition start offset. */
 int64_t in_flight_start(const struct in_flight *f);
 
-/* Returns the lowest offset that may be acquired, or -1 at the lock limit. */
+/* Returns the lowest offset that may be acquired, or -1 at the lock limit or during a delay. */
 int64_t in_flight_next(const struct in_flight *f);
 
 /* The offsets of a batch in the log. */
@@ -135,5 +162,31 @@ static inline int64_t in_flight_unfinished(const struct in_flight *f)
     return f->n_records[DELIVERY_AVAILABLE] + f->n_records[DELIVERY_ACQUIRED] +
            f->n_records[DELIVERY_ARCHIVING];
 }
+
+/* Returns the number of available records below `end` that are not in back-off. */
+static inline int64_t in_flight_ready(const struct in_flight *f)
+{
+    return f->n_records[DELIVERY_AVAILABLE] - f->n_backing_off;
+}
+
+/* ---- delays.c ---------------------------------------------------------------------------------*/
+
+/* Sets the time at which later operations happen, and ends the delays that are due. */
+void in_flight_tick(struct in_flight *f, uint64_t now_ns);
+
+/* Returns the deadline of a delay that begins now, after `count` deliveries; 0: there is none. */
+uint64_t in_flight_due(const struct in_flight *f, int16_t count);
+
+/* Includes a new delay in `next_due_ns` and `last_due_ns`. */
+void in_flight_note_due(struct in_flight *f, uint64_t due_ns);
+
+/* Limits each delay to what the current rules would impose from now on. */
+void in_flight_limit_delays(struct in_flight *f);
+
+/* Begins the delivery delay of the records below `visible_end` that have not had one. */
+void in_flight_arrive(struct in_flight *f, int64_t visible_end);
+
+/* Returns the offset from which the delivery delay withholds records, or INT64_MAX. */
+int64_t in_flight_due_end(const struct in_flight *f);
 
 #endif

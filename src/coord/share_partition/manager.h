@@ -79,6 +79,11 @@ struct share_partition {
     struct log_find find;
     struct read_ahead ahead;
 
+    struct timer delays; /* a delay ends, or the delay clock has to be written */
+    int64_t clock_ms;    /* the delay clock (struct share_state) at `loaded_ns` */
+    uint64_t loaded_ns;
+    uint64_t written_ns; /* when the last write began; 0: there was none, or it failed */
+
     struct loop_task advance;
     struct timer pause;     /* after a failure: nothing is loaded, read or written until it fires */
     enum kafka_error error; /* for fetches during the pause */
@@ -112,7 +117,7 @@ void share_partition_changed(struct share_partition *sp);
 /* Stops work for a moment; fetches get the error meanwhile, or wait if it is KAFKA_NONE. */
 void share_partition_pause(struct share_partition *sp, enum kafka_error error);
 
-/* Returns the group's current settings, and applies them to `records`. */
+/* Returns the group's current settings, and applies them and the time to `records`. */
 const struct share_config *share_partition_config(struct share_partition *sp);
 
 /* Begins to load the state from the coordinator if necessary. This node leads `p`. */
@@ -139,6 +144,22 @@ void read_ahead_trim(struct share_partition *sp);
 
 /* Drops the batches, and cancels a read. */
 void read_ahead_drop(struct share_partition *sp);
+
+/* Copies retried records out of their batches, for one visit of a partition. Zero-initialised is
+ * valid. */
+struct excerpts {
+    struct codec_scratch codec;
+    struct buf batch;
+    size_t scanned_bytes;
+};
+
+/* Returns a batch with only the records of `runs`, of which the first overlaps the batch `whole`.
+ * The result is valid until the next call, and empty if the whole batch should be sent. */
+struct bytes excerpts_make(struct excerpts *e, struct bytes whole, const struct run *runs,
+                           size_t n);
+
+/* Also charges the work to the loop's turn. */
+void excerpts_release(struct excerpts *e, struct loop *loop);
 
 /* Sends the next ARCHIVING records to the dead-letter queue, unless some are on their way. */
 void dead_letters_send(struct share_partition *sp);

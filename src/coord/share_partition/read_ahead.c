@@ -34,8 +34,8 @@ void read_ahead_drop(struct share_partition *sp)
 
 void read_ahead_trim(struct share_partition *sp)
 {
-    if (list_empty(&sp->ahead.link) || (sp->ahead.read.next <= sp->records.end &&
-                                        sp->records.n_records[DELIVERY_AVAILABLE] == 0)) {
+    if (list_empty(&sp->ahead.link) ||
+        (sp->ahead.read.next <= sp->records.end && in_flight_ready(&sp->records) == 0)) {
         read_ahead_drop(sp);
     }
 }

@@ -6,19 +6,22 @@
 
 enum { SHARE_SERIES_MAX = 1000, SHARE_LABEL_MAX = 255 };
 
-/* Records that a consumer could get: new ones, and released ones. */
-static uint64_t share_waiting(const struct share_partition *sp)
+/* Returns the number of visible records from this offset on. */
+static int64_t share_visible_from(const struct share_partition *sp, int64_t offset)
 {
     const struct partition *p = sp->watch.partition;
     int64_t end = partition_visible_end(p, sp->settings.config.read_committed);
-    int64_t n_new = end - max_i64(sp->records.end, log_start_offset(p->log));
-    return (uint64_t)(max_i64(n_new, 0) + sp->records.n_records[DELIVERY_AVAILABLE]);
+    return end - min_i64(max_i64(offset, log_start_offset(p->log)), end);
 }
 
 static const struct {
     const char *name, *type, *help;
 } SHARE_FAMILIES[] = {
     { "chronikd_share_waiting_records", "gauge", "Records that wait for a share consumer." },
+    { "chronikd_share_delayed_records", "gauge",
+      "Records that wait for the end of the delivery delay." },
+    { "chronikd_share_backoff_records", "gauge",
+      "Records that wait for the end of a retry back-off." },
     { "chronikd_share_acquired_records", "gauge", "Records that share consumers hold." },
     { "chronikd_share_accepted_records_total", "counter",
       "Records that share consumers have accepted." },
@@ -54,10 +57,17 @@ static void share_collect(struct buf *out, void *arg)
         if (sp->phase != SHARE_ACTIVE || share_partition_log(sp) == NULL) {
             continue;
         }
+        int64_t n_delayed = share_visible_from(sp, in_flight_due_end(records));
+        int64_t n_new = share_visible_from(sp, records->end) - n_delayed;
         const uint64_t values[N] = {
-            share_waiting(sp),        (uint64_t)records->n_records[DELIVERY_ACQUIRED],
-            records->totals.accepted, records->totals.released,
-            records->totals.archived, sp->dead_letters_total,
+            (uint64_t)(n_new + in_flight_ready(records)),
+            (uint64_t)n_delayed,
+            (uint64_t)records->n_backing_off,
+            (uint64_t)records->n_records[DELIVERY_ACQUIRED],
+            records->totals.accepted,
+            records->totals.released,
+            records->totals.archived,
+            sp->dead_letters_total,
         };
         bool has_series = n_series < SHARE_SERIES_MAX && sp->key.group_id.len <= SHARE_LABEL_MAX;
         n_active++;

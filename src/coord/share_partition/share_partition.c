@@ -14,7 +14,11 @@
 #include <chronik/meta/features.h>
 #include <errno.h>
 
-enum { SHARE_PAUSE_MS = 100 };
+enum {
+    SHARE_PAUSE_MS = 100,
+    SHARE_CLOCK_WRITES = 100, /* of the delay clock, during the longest delay */
+    SHARE_CLOCK_INTERVAL_MIN_MS = 1000,
+};
 
 static const struct state SHARE_PHASES[] = {
     [SHARE_UNLOADED] = { .name = "unloaded", .next = STATE(SHARE_LOADING), .initial = true },
@@ -44,6 +48,9 @@ bool share_settings_refresh(struct share_settings *settings, const struct coord 
     if (image_feature(image, text_of(SHARE_FEATURE)) < SHARE_VERSION_DLQ) {
         settings->config.dlq_topic = TEXT_NULL;
     }
+    if (image_level(image) < LEVEL_OF_TEAMS) { /* a restore may bring the settings */
+        settings->config.delays = (struct share_delays){ 0 };
+    }
     settings->image = image;
     settings->index = image_index(image);
     return true;
@@ -52,13 +59,20 @@ bool share_settings_refresh(struct share_settings *settings, const struct coord 
 const struct share_config *share_partition_config(struct share_partition *sp)
 {
     const struct share_config *config = &sp->settings.config;
+    in_flight_tick(&sp->records, loop_now_ns(sp->manager->loop));
     if (share_settings_refresh(&sp->settings, sp->manager->coord, sp->key.group_id)) {
+        const struct share_delays before = sp->records.rules.delays;
         sp->records.rules = (struct in_flight_rules){
             .max_locks = config->max_record_locks,
             .delivery_limit = (int16_t)config->delivery_count_limit,
             .dead_letters = config->dlq_topic.len > 0,
             .renews = config->renew_enabled,
+            .delays = config->delays,
         };
+        if (memcmp(&before, &config->delays, sizeof before) != 0) {
+            in_flight_limit_delays(&sp->records);
+            share_partition_changed(sp);
+        }
     }
     return config;
 }
@@ -146,6 +160,41 @@ static void share_partition_expire(struct timer *timer)
     share_partition_changed(sp);
 }
 
+/* ---- delays -----------------------------------------------------------------------------------*/
+
+/* Returns the delay clock at a time of the loop, rounded down. */
+static int64_t share_clock_at(const struct share_partition *sp, uint64_t ns)
+{
+    return sp->clock_ms + (int64_t)((ns - sp->loaded_ns) / NS_PER_MS);
+}
+
+/* Returns the deadline of a stored batch's delay, or 0. */
+static uint64_t share_clock_deadline(const struct share_partition *sp, const struct state_batch *b)
+{
+    if (b->state != DELIVERY_AVAILABLE || b->due_ms <= sp->clock_ms) {
+        return 0;
+    }
+    return sp->loaded_ns + ms_to_ns(min_i64(b->due_ms - sp->clock_ms, UINT32_MAX));
+}
+
+/* Returns the time by which the delay clock has to be written, or UINT64_MAX if no delay has run
+ * since the last write. The next leader repeats the part of a delay that follows that write. */
+static uint64_t share_clock_write_ns(const struct share_partition *sp)
+{
+    const struct share_delays *delays = &sp->records.rules.delays;
+    if (sp->records.last_due_ns <= sp->written_ns) {
+        return UINT64_MAX;
+    }
+    int64_t longest_ms = max_i64(delays->delivery_ms, delays->backoff_max_ms);
+    int64_t interval_ms = max_i64(longest_ms / SHARE_CLOCK_WRITES, SHARE_CLOCK_INTERVAL_MIN_MS);
+    return sp->written_ns != 0 ? sp->written_ns + ms_to_ns(interval_ms) : 0;
+}
+
+static void share_partition_due(struct timer *timer)
+{
+    share_partition_changed(container_of(timer, struct share_partition, delays));
+}
+
 /* ---- writing ----------------------------------------------------------------------------------*/
 
 static void share_results_committed(struct list *results, enum kafka_error error)
@@ -176,10 +225,12 @@ static void share_partition_written(struct share_state_call *call, enum kafka_er
     }
     in_flight_written(&sp->records, error == KAFKA_NONE);
     if (error != KAFKA_NONE) {
+        sp->written_ns = 0;
         share_partition_pause(sp, KAFKA_NONE);
         share_results_committed(&sp->uncommitted, error);
     } else if (sp->phase == SHARE_RESETTING) {
         state_move(SHARE_PHASES, &sp->phase, SHARE_ACTIVE);
+        sp->written_ns = 0; /* the first arrivals are written at once */
     }
     share_partition_wake(sp); /* before the requests that go on to fetch */
     share_results_committed(&sp->committing, error);
@@ -197,8 +248,13 @@ static void share_partition_write(struct share_partition *sp)
     for (size_t i = 0; i < changes.n; i++) {
         const struct run *run = &changes.items[i];
         check(run->state != DELIVERY_ACQUIRED);
-        batches[i] = (struct state_batch){ run->first, run->last, (int8_t)run->state, run->count };
+        int64_t due_ms = run_is_delayed(run) ? share_clock_at(sp, run->deadline_ns) + 1 : 0;
+        batches[i] =
+            (struct state_batch){ run->first, run->last, (int8_t)run->state, run->count, due_ms };
     }
+    int64_t clock_ms =
+        share_clock_write_ns(sp) != UINT64_MAX ? share_clock_at(sp, records->now_ns) : 0;
+    sp->written_ns = records->now_ns;
     int64_t start = in_flight_start(records);
     int64_t n_completed = records->end - start - in_flight_unfinished(records);
     check(n_completed >= 0);
@@ -207,7 +263,8 @@ static void share_partition_write(struct share_partition *sp)
                                        .start_offset = start,
                                        .n_completed = (int32_t)min_i64(n_completed, INT32_MAX),
                                        .batches = batches,
-                                       .n_batches = changes.n };
+                                       .n_batches = changes.n,
+                                       .clock_ms = clock_ms };
     list_splice_back(&sp->committing, &sp->uncommitted);
     sp->call.done = share_partition_written;
     share_state_call(&sp->manager->coord->persister, &sp->call, SHARE_WRITE, &sp->key, &state);
@@ -215,11 +272,11 @@ static void share_partition_write(struct share_partition *sp)
     runs_release(&changes);
 }
 
-/* The memory of records is charged without admission: the lock limit bounds it. */
+/* The memory of records is charged without admission: the lock and back-off limits bound it. */
 static void share_partition_account(struct share_partition *sp)
 {
-    size_t bytes =
-        mem_cost(sizeof *sp + sp->key.group_id.len) + sp->records.runs.cap * sizeof(struct run);
+    size_t n_runs = sp->records.runs.cap + sp->records.arrivals.cap;
+    size_t bytes = mem_cost(sizeof *sp + sp->key.group_id.len) + n_runs * sizeof(struct run);
     if (bytes > sp->memory.bytes) {
         account_charge(&sp->memory, bytes - sp->memory.bytes);
     } else if (bytes < sp->memory.bytes) {
@@ -234,6 +291,13 @@ static void share_partition_advance(struct loop_task *task)
         share_partition_free(sp);
         return;
     }
+    if (sp->phase == SHARE_ACTIVE) {
+        const struct share_config *config = share_partition_config(sp);
+        if (config->delays.delivery_ms > 0 && share_partition_log(sp) != NULL) {
+            in_flight_arrive(&sp->records,
+                             partition_visible_end(sp->watch.partition, config->read_committed));
+        }
+    }
     share_partition_account(sp);
     if (timer_is_set(&sp->pause)) {
         return;
@@ -242,8 +306,16 @@ static void share_partition_advance(struct loop_task *task)
     if (sp->records.n_records[DELIVERY_ARCHIVING] > 0 && share_partition_log(sp) != NULL) {
         dead_letters_send(sp);
     }
-    if (sp->call.pending == NULL && (sp->records.dirty || sp->phase == SHARE_RESETTING)) {
+    if (sp->call.pending == NULL && (sp->records.dirty || sp->phase == SHARE_RESETTING ||
+                                     share_clock_write_ns(sp) <= sp->records.now_ns)) {
         share_partition_write(sp);
+    }
+    uint64_t due_ns = sp->call.pending == NULL ? share_clock_write_ns(sp) : UINT64_MAX;
+    if (sp->records.next_due_ns != 0) {
+        due_ns = min_u64(due_ns, sp->records.next_due_ns);
+    }
+    if (due_ns != UINT64_MAX) {
+        timer_set_at(&sp->delays, due_ns);
     }
 }
 
@@ -324,6 +396,9 @@ static void share_partition_loaded(struct share_state_call *call, enum kafka_err
         return;
     }
     sp->state_epoch = state->state_epoch;
+    sp->clock_ms = min_i64(max_i64(state->clock_ms, 1), INT64_MAX / 2);
+    sp->loaded_ns = loop_now_ns(sp->manager->loop);
+    sp->written_ns = 0;
     if (state->start_offset < 0) {
         share_partition_find_start(sp);
         return;
@@ -342,6 +417,7 @@ static void share_partition_loaded(struct share_state_call *call, enum kafka_err
         const struct state_batch *b = &state->batches[i];
         runs_push(&stored, (struct run){ .first = b->first,
                                          .last = b->last,
+                                         .deadline_ns = share_clock_deadline(sp, b),
                                          .count = b->count,
                                          .state = (uint8_t)b->state });
     }
@@ -401,6 +477,7 @@ void share_partition_unload(struct share_partition *sp, enum kafka_error error)
     dead_letters_cancel(sp);
     partition_watch_stop(&sp->watch);
     timer_cancel(&sp->locks);
+    timer_cancel(&sp->delays);
     timer_cancel(&sp->pause);
     sp->error = KAFKA_NONE;
     in_flight_clear(&sp->records);
@@ -416,7 +493,7 @@ static void share_partition_watched(struct partition_watch *watch)
     struct share_partition *sp = container_of(watch, struct share_partition, watch);
     if (share_partition_log(sp) == NULL) {
         share_partition_unload(sp, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    } else if (!list_empty(&sp->waiters)) {
+    } else if (!list_empty(&sp->waiters) || share_partition_config(sp)->delays.delivery_ms > 0) {
         share_partition_changed(sp);
     }
 }
@@ -455,6 +532,7 @@ struct share_partition *share_partition_new(struct share_manager *manager,
     sp->watch.changed = share_partition_watched;
     state_start(SHARE_PHASES, &sp->phase, SHARE_UNLOADED);
     timer_init(&sp->locks, manager->loop, share_partition_expire);
+    timer_init(&sp->delays, manager->loop, share_partition_due);
     timer_init(&sp->pause, manager->loop, share_partition_resume);
     loop_task_init(&sp->advance, share_partition_advance);
     list_init(&sp->ahead.link);

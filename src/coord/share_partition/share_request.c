@@ -7,10 +7,11 @@
 #include "manager.h"
 
 enum {
-    SHARE_VISIT_UNITS = 2,       /* for loop_spend() */
-    SHARE_ITEMS_PER_UNIT = 8,    /* acknowledged offsets, or batches of a response */
-    SHARE_HOLD_DIVISOR = 10,     /* acquired records wait for min_bytes a tenth of their lock */
-    SHARE_PINNED_MAX = 16 << 20, /* bytes of reads for one response, unless it may be larger */
+    SHARE_VISIT_UNITS = 2,        /* for loop_spend() */
+    SHARE_ITEMS_PER_UNIT = 8,     /* acknowledged offsets, or batches of a response */
+    SHARE_DELAYED_PER_UNIT = 128, /* records in back-off that a visit passes over */
+    SHARE_HOLD_DIVISOR = 10,      /* acquired records wait for min_bytes a tenth of their lock */
+    SHARE_PINNED_MAX = 16 << 20,  /* bytes of reads for one response, unless it may be larger */
 };
 
 /* ---- results ----------------------------------------------------------------------------------*/
@@ -142,14 +143,27 @@ static void share_result_add_batch(struct share_result *result, struct slice bat
 
 /* Adds the acquired runs to the result, with the batches from `i` on that have records of them. */
 static void share_result_add(struct share_result *result, const struct runs *acquired,
-                             const struct read_ahead *ahead, size_t i)
+                             const struct share_partition *sp, size_t i)
 {
-    for (const struct run *run = acquired->items; run < acquired->items + acquired->n;) {
+    const struct read_ahead *ahead = &sp->ahead;
+    const struct run *end = acquired->items + acquired->n;
+    struct excerpts excerpts = { 0 };
+    for (const struct run *run = acquired->items; run < end;) {
         const struct batch_span *batch = &ahead->spans[i];
         if (run->first <= batch->last) {
             share_result_add_range(result, run, batch);
             if (result->end <= batch->last) {
-                share_result_add_batch(result, ahead->slices[i]);
+                struct bytes excerpt = { 0 };
+                if (run->count > 1 && sp->records.rules.delays.backoff_ms > 0) {
+                    excerpt =
+                        excerpts_make(&excerpts, ahead->slices[i].bytes, run, (size_t)(end - run));
+                }
+                if (excerpt.len > 0) {
+                    chain_put(&result->batches, excerpt.data, excerpt.len);
+                    result->request->bytes += excerpt.len;
+                } else {
+                    share_result_add_batch(result, ahead->slices[i]);
+                }
                 result->end = batch->last + 1;
             }
         }
@@ -159,6 +173,7 @@ static void share_result_add(struct share_result *result, const struct runs *acq
             i++;
         }
     }
+    excerpts_release(&excerpts, sp->manager->loop);
 }
 
 /* Acquires from the batches that were read, beginning with `first`, which has the offset `from`.
@@ -190,7 +205,7 @@ static void share_entry_acquire(struct share_entry *entry, int64_t from, size_t 
     in_flight_acquire(&sp->records, &acquisition, &acquired);
     if (acquired.n > 0) {
         uint64_t before = request->bytes;
-        share_result_add(share_entry_result(entry), &acquired, ahead, first);
+        share_result_add(share_entry_result(entry), &acquired, sp, first);
         response_claim_add(request->claim, request->bytes - before);
         map_move_to_back(&entry->session->entries, &entry->node);
         request->pinned += ahead->read.batches.len;
@@ -203,7 +218,8 @@ static void share_entry_acquire(struct share_entry *entry, int64_t from, size_t 
                     request->pinned >= max_u64(request->max_bytes, SHARE_PINNED_MAX);
     runs_release(&acquired);
     read_ahead_trim(sp);
-    loop_spend(sp->manager->loop, (end - first) / SHARE_ITEMS_PER_UNIT);
+    loop_spend(sp->manager->loop, (end - first) / SHARE_ITEMS_PER_UNIT +
+                                      (uint64_t)sp->records.n_backing_off / SHARE_DELAYED_PER_UNIT);
 }
 
 /* Returns true if there is memory for the records from `next` on, and limits the response to that

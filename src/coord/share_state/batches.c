@@ -15,6 +15,9 @@ static int state_batch_order(const void *a, const void *b)
 
 static bool state_batch_beats(const struct state_batch *a, const struct state_batch *b)
 {
+    if (a->count == b->count && a->state == b->state) {
+        return a->due_ms > b->due_ms;
+    }
     return a->count != b->count ? a->count > b->count : a->state > b->state;
 }
 
@@ -24,10 +27,11 @@ static void batch_list_push(struct batch_list *list, const struct state_batch *l
     struct state_batch *previous = &list->at[list->n - (list->n > 0)];
     check(first <= last && (list->n == 0 || previous->last < first));
     if (list->n > 0 && previous->last + 1 == first && previous->state == like->state &&
-        previous->count == like->count) {
+        previous->count == like->count && previous->due_ms == like->due_ms) {
         previous->last = last;
     } else {
-        list->at[list->n++] = (struct state_batch){ first, last, like->state, like->count };
+        list->at[list->n++] =
+            (struct state_batch){ first, last, like->state, like->count, like->due_ms };
     }
 }
 
@@ -50,6 +54,38 @@ static void batch_list_merge(struct batch_list a, struct batch_list b, int64_t f
         batch_list_push(out, !in_y || (in_x && state_batch_beats(x, y)) ? x : y, from, last);
         from = last + 1;
     }
+}
+
+size_t state_batches_unchanged(const struct share_state *old, const struct share_state *changes,
+                               int64_t start)
+{
+    if (old->n_batches == 0 || old->batches[0].first < start) {
+        return 0;
+    }
+    int64_t lowest = INT64_MAX;
+    for (size_t i = 0; i < changes->n_batches; i++) {
+        lowest = min_i64(lowest, changes->batches[i].first);
+    }
+    size_t n = old->n_batches;
+    while (n > 0 && old->batches[n - 1].last + 1 >= lowest) {
+        n--;
+    }
+    return n;
+}
+
+size_t state_batches_join_due(struct state_batch *batches, size_t n, int64_t clock_ms)
+{
+    struct batch_list list = { batches, n };
+    while (list.n > 0 && batches[list.n - 1].state == DELIVERY_AVAILABLE &&
+           batches[list.n - 1].count == 0) {
+        list.n--;
+    }
+    for (size_t i = list.n; i < n; i++) {
+        struct state_batch batch = batches[i];
+        batch.due_ms = batch.due_ms > clock_ms ? batch.due_ms : 0;
+        batch_list_push(&list, &batch, batch.first, batch.last);
+    }
+    return list.n;
 }
 
 struct state_batch *state_batches_merge(const struct share_state *old,

@@ -102,6 +102,7 @@ static void persist_answered(struct coord_call *call, const void *answer)
                                       .leader_epoch = out->leader_epoch,
                                       .start_offset = out->start_offset,
                                       .n_completed = out->completed,
+                                      .clock_ms = out->clock_ms,
                                       .end_offset = -1 };
     p->is_committed = out->error == KAFKA_NONE;
     bool replaces = op == SHARE_INITIALIZE && p->request.state_epoch != SHARE_EPOCH_OF_REPAIR;
@@ -223,6 +224,7 @@ void share_state_call(struct share_persister *persister, struct share_state_call
         .leader_epoch = state->leader_epoch,
         .start_offset = state->start_offset,
         .completed = state->n_completed,
+        .clock_ms = state->clock_ms,
         .batches = p->batches,
         .n_batches = (int32_t)state->n_batches,
         .previous_epoch = state->previous.is_known ? state->previous.epoch : -1,
@@ -282,6 +284,7 @@ static enum kafka_error persist_decide(struct share_coordinator *coordinator,
         .leader_epoch = in->leader_epoch,
         .start_offset = in->start_offset,
         .n_completed = in->completed,
+        .clock_ms = in->clock_ms,
         .batches = STATE_BATCHES_COPY(arena, in->batches, in->n_batches),
         .n_batches = (size_t)in->n_batches,
         .previous = { in->previous_end >= 0, in->previous_epoch, in->previous_end },
@@ -302,6 +305,7 @@ static enum kafka_error persist_decide(struct share_coordinator *coordinator,
     if (error == KAFKA_NONE && state != NULL && in->op == SHARE_READ) {
         out->batches = STATE_BATCHES_COPY(arena, state->batches, state->n_batches);
         out->n_batches = (int32_t)state->n_batches;
+        out->clock_ms = state->clock_ms;
     }
     return error;
 }

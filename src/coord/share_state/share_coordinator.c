@@ -116,20 +116,27 @@ static void share_entry_merge(struct share_coordinator *c, struct share_entry *e
     state->leader_epoch = changes->leader_epoch != -1 ? changes->leader_epoch : state->leader_epoch;
     state->start_offset = changes->start_offset != -1 ? changes->start_offset : state->start_offset;
     state->n_completed = changes->n_completed;
+    /* An overtaken write sets the clock back, which can only lengthen delays. */
+    state->clock_ms = changes->clock_ms != 0 ? changes->clock_ms : state->clock_ms;
+    size_t n_kept = state_batches_unchanged(state, changes, state->start_offset);
+    const struct share_state rest = { .batches =
+                                          n_kept > 0 ? state->batches + n_kept : state->batches,
+                                      .n_batches = state->n_batches - n_kept };
     const struct state_batch *merged =
-        state_batches_merge(state, changes, state->start_offset, &c->scratch, &n);
+        state_batches_merge(&rest, changes, state->start_offset, &c->scratch, &n);
+    n += n_kept;
     if (n > entry->cap || entry->cap > 4 * n + SPARE) {
         account_refund(&c->memory, entry->cap * sizeof *merged);
         entry->cap = n + n / 2 + SPARE / 2;
         entry->batches = mem_realloc_array(entry->batches, entry->cap, sizeof *merged);
         account_charge(&c->memory, entry->cap * sizeof *merged);
     }
-    if (n > 0) {
-        memcpy(entry->batches, merged, n * sizeof *merged);
+    if (n > n_kept) {
+        memcpy(entry->batches + n_kept, merged, (n - n_kept) * sizeof *merged);
     }
-    check(n == 0 || merged[0].first >= state->start_offset);
+    check(n == 0 || entry->batches[0].first >= state->start_offset);
     state->batches = entry->batches;
-    state->n_batches = n;
+    state->n_batches = state_batches_join_due(entry->batches, n, state->clock_ms);
 }
 
 /* Drops what the state and its batches have from `limit` on. Returns false if that is nothing. */
@@ -190,6 +197,7 @@ static void share_apply_snapshot(struct share_coordinator *c, const struct share
         .leader_epoch = value->leader_epoch,
         .start_offset = value->start_offset,
         .n_completed = value->completed,
+        .clock_ms = value->clock_ms,
         .batches = STATE_BATCHES_COPY(&c->scratch, value->batches, value->n_batches),
         .n_batches = (size_t)value->n_batches,
     };
@@ -231,6 +239,7 @@ void share_coordinator_apply(void *state, const struct coord_record *record)
             .leader_epoch = update.leader_epoch,
             .start_offset = update.start_offset,
             .n_completed = update.completed,
+            .clock_ms = update.clock_ms,
             .batches = STATE_BATCHES_COPY(&c->scratch, update.batches, update.n_batches),
             .n_batches = (size_t)update.n_batches,
         };
@@ -247,11 +256,12 @@ uint64_t share_coordinator_hash(const void *state)
     map_each (node, &c->entries) {
         const struct share_entry *entry = container_of(node, struct share_entry, node);
         const struct share_state *s = &entry->state;
-        const int64_t head[] = { s->state_epoch, s->leader_epoch, s->start_offset, s->n_completed };
+        const int64_t head[] = { s->state_epoch, s->leader_epoch, s->start_offset, s->n_completed,
+                                 s->clock_ms };
         uint64_t hash = hash_bytes(share_key_hash(0, &entry->key), head, sizeof head);
         for (const struct state_batch *b = s->batches; b != NULL && b < s->batches + s->n_batches;
              b++) {
-            const int64_t fields[] = { b->first, b->last, b->state, b->count };
+            const int64_t fields[] = { b->first, b->last, b->state, b->count, b->due_ms };
             hash = hash_bytes(hash, fields, sizeof fields);
         }
         sum += hash;
@@ -279,6 +289,7 @@ static enum kafka_error share_append_snapshot(struct share_coordinator *c,
             .leader_epoch = state->leader_epoch,
             .start_offset = state->start_offset,
             .completed = state->n_completed,
+            .clock_ms = state->clock_ms,
             .create_timestamp = entry != NULL ? entry->created_ms : now_ms,
             .write_timestamp = now_ms,
             .batches = STATE_BATCHES_COPY(&batch.arena, state->batches, state->n_batches),
@@ -313,6 +324,7 @@ static enum kafka_error share_append_update(struct share_coordinator *c, struct 
         .leader_epoch = changes->leader_epoch,
         .start_offset = max_i64(start, now->start_offset),
         .completed = n_completed,
+        .clock_ms = changes->clock_ms,
         .batches = STATE_BATCHES_COPY(&batch.arena, changes->batches, changes->n_batches),
         .n_batches = (int32_t)changes->n_batches,
     };

@@ -39,6 +39,14 @@ struct state_batch *state_batches_merge(const struct share_state *old,
                                         const struct share_state *changes, int64_t start,
                                         struct arena *arena, size_t *ret_n);
 
+/* Returns the number of leading batches of `old` that such a merge would leave as they are. */
+size_t state_batches_unchanged(const struct share_state *old, const struct share_state *changes,
+                               int64_t start);
+
+/* Joins the undelivered batches at the end whose delivery delay is over, so that a backlog takes
+ * one batch. Returns the new number of batches. */
+size_t state_batches_join_due(struct state_batch *batches, size_t n, int64_t clock_ms);
+
 /* Converts between struct state_batch and the batches of a schema, which have the same layout. */
 #define STATE_BATCHES_COPY(arena, batches, n)                                                      \
     arena_dup(arena, batches, (size_t)(n) * sizeof(struct state_batch))
@@ -46,7 +54,8 @@ struct state_batch *state_batches_merge(const struct share_state *old,
     _Static_assert(sizeof(type) == sizeof(struct state_batch) &&                                   \
                        offsetof(type, last) == offsetof(struct state_batch, last) &&               \
                        offsetof(type, state) == offsetof(struct state_batch, state) &&             \
-                       offsetof(type, count) == offsetof(struct state_batch, count),               \
+                       offsetof(type, count) == offsetof(struct state_batch, count) &&             \
+                       offsetof(type, due_ms) == offsetof(struct state_batch, due_ms),             \
                    "the layout of struct state_batch")
 
 /* ---- persister.c ------------------------------------------------------------------------------*/

@@ -109,7 +109,7 @@ void backup_encoder_init(struct backup_encoder *e, const struct image *image, in
     buf_put_be32(&head, backup_count_users(&secret));
     buf_put_be32(&head, (uint32_t)secret.n_credentials + (uint32_t)secret.n_tokens + n_passwords);
     buf_put_be32(&head, 0);
-    e->open = image_encoder_of_state(image, &open, version, buf_bytes(&head));
+    e->open = image_encoder_of_state(image, &open, version, buf_bytes(&head), NULL);
     e->sealed = (struct buf){ 0 };
     crypto_seal(key, BACKUP_PURPOSE, salt, second, &e->sealed);
     buf_release(&head);

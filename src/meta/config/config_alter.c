@@ -353,19 +353,7 @@ static enum kafka_error check_group_bounds(struct alter *a, const struct config_
 /* Settings that must fit each other, as they would be afterwards. */
 static enum kafka_error check_together(struct alter *a)
 {
-    struct image_configs after = { 0 };
-    const struct image_configs *own = a->target->own;
-    for (size_t i = 0; own != NULL && i < own->n; i++) {
-        config_set_put(&after, text_of(own->items[i].name), text_of(own->items[i].value));
-    }
-    for (size_t i = 0; i < a->changes.n; i++) {
-        struct config_change *c = &a->changes.items[i];
-        if (c->value.data != NULL) {
-            config_set_put(&after, c->name, c->value);
-        } else {
-            config_set_remove(&after, c->name);
-        }
-    }
+    struct image_configs after = config_set_changed(a->target->own, &a->changes);
     struct config_layers layers = layers_with(a->target, &after);
     enum kafka_error error = a->target->scope == CONFIG_GROUP ? check_group_bounds(a, &layers)
                                                               : check_log_settings(a, &layers);

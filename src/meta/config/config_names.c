@@ -50,6 +50,7 @@ static bool is_of_listeners(struct text setting)
            text_is(setting, "sasl.jaas.config") || text_is(setting, "connections.max.reauth.ms") ||
            text_starts_with(setting, "sasl.oauthbearer.") ||
            text_starts_with(setting, "sasl.kerberos.") ||
+           text_is(setting, "chronik.oauth.groups.claim") ||
            text_is(setting, "chronik.proxy.networks");
 }
 

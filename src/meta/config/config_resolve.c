@@ -260,6 +260,15 @@ void share_config_resolve(const struct config_layers *layers, struct share_confi
         .dlq_copies_record = bool_of(ROW(ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE)),
         .dlq_topic = origin_text(ROW(ERRORS_DEADLETTERQUEUE_TOPIC_NAME)),
     };
+    struct share_delays *delays = &ret_config->delays;
+    delays->delivery_ms = (int32_t)number_of(ROW(CHRONIK_SHARE_DELIVERY_DELAY_MS));
+    delays->backoff_ms = (int32_t)number_of(ROW(CHRONIK_SHARE_RETRY_BACKOFF_MS));
+    if (delays->backoff_ms > 0) {
+        int64_t max_ms = number_of(ROW(CHRONIK_SHARE_RETRY_BACKOFF_MAX_MS));
+        delays->backoff_max_ms = (int32_t)max_i64(max_ms, delays->backoff_ms);
+        delays->backoff_multiplier =
+            (int32_t)number_of(ROW(CHRONIK_SHARE_RETRY_BACKOFF_MULTIPLIER));
+    }
     share_reset_parse(origin_text(ROW(SHARE_AUTO_OFFSET_RESET)), ret_config);
 #undef ROW
 }

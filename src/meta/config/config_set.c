@@ -2,6 +2,23 @@
  * properties file some dozens. */
 #include <chronik/meta/config.h>
 
+struct image_configs config_set_changed(const struct image_configs *set,
+                                        const struct config_changes *changes)
+{
+    struct image_configs changed = { 0 };
+    for (size_t i = 0; set != NULL && i < set->n; i++) {
+        config_set_put(&changed, text_of(set->items[i].name), text_of(set->items[i].value));
+    }
+    for (size_t i = 0; i < changes->n; i++) {
+        if (changes->items[i].value.data != NULL) {
+            config_set_put(&changed, changes->items[i].name, changes->items[i].value);
+        } else {
+            config_set_remove(&changed, changes->items[i].name);
+        }
+    }
+    return changed;
+}
+
 void config_set_release(struct image_configs *set)
 {
     for (size_t i = 0; i < set->n; i++) {

@@ -88,6 +88,7 @@ static const struct request_row {
     [META_MIRROR_TOPICS] = { decide_mirror_topics, "topics", "topics", .level = LEVEL_OF_MIRRORS,
                              "mirrors" },
     [META_MIRROR_RULES] = { decide_mirror_rules, .level = LEVEL_OF_MIRRORS, "mirrors" },
+    [META_APPEND_EVENTS] = { decide_append_events, .level = LEVEL_OF_TEAMS, "audit events" },
 };
 
 const struct wire_api *meta_request_schema(enum meta_request_kind kind)

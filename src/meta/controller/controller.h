@@ -31,6 +31,7 @@
  *   controller_keys.c        the cluster's certificate authorities
  *   controller_quotas.c      quotas
  *   controller_remote.c      tiered storage
+ *   controller_trail.c       the audit trail
  *   controller_restore.c     filling a new cluster from a backup
  *   controller_mount.c       read-only topics of other clusters
  *   controller_mirror*.c     mirrors of other clusters
@@ -314,6 +315,13 @@ bool controller_prepare_mount(const struct controller *c, struct decision *d,
                               struct command_create_partitions_made *made,
                               struct meta_create_topics_response_topic *out);
 
+/* Returns false, with the error, if the changes give chronik.leader.racks a value that is
+ * refused. */
+bool decide_leader_racks(struct decision *d, const struct config_target *target,
+                         const struct config_changes *changes, int16_t *error,
+                         struct text *message);
+void controller_sync_leader_racks(struct controller *c, struct decision *d);
+
 /* Place the partitions of a request. The second returns NULL, with the error in `out`, if the
  * topic's numbers of partitions and replicas are impossible. */
 struct placement;
@@ -489,6 +497,8 @@ enum decide_result decide_set_remote(struct controller *c, const void *request, 
                                      void *response);
 enum decide_result decide_purge_topic(struct controller *c, const void *request, struct decision *d,
                                       void *response);
+enum decide_result decide_append_events(struct controller *c, const void *request,
+                                        struct decision *d, void *response);
 enum decide_result decide_restore(struct controller *c, const void *request, struct decision *d,
                                   void *response);
 enum decide_result decide_report_damage(struct controller *c, const void *request,

@@ -8,10 +8,13 @@
  * metadata, where the controller puts the value from its own file. */
 #include "controller.h"
 
+#include "controller_policy.h"
+
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/client_metrics.h>
 #include <chronik/meta/defaults.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/leader_racks.h>
 #include <chronik/meta/registry_record.h>
 
 static const char MIN_ISR[] = "min.insync.replicas";
@@ -46,6 +49,14 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
                         TEXT_ARG(asked->name));
             return false;
         }
+        for (int32_t i = 0; d->level < LEVEL_OF_TEAMS && i < asked->n_changes; i++) {
+            if (text_starts_with(asked->changes[i].name, "chronik.audit.")) {
+                REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
+                            "Older nodes keep no audit trail: finish the upgrade first "
+                            "(chronikctl upgrade).");
+                return false;
+            }
+        }
         return true;
     case IMAGE_GROUP:
         target->scope = CONFIG_GROUP;
@@ -59,6 +70,14 @@ static bool decide_configs_find_target(const struct controller *c, struct decisi
                         "(chronikctl upgrade).",
                         LEVEL_OF_GROUPS);
             return false;
+        }
+        for (int32_t i = 0; i < asked->n_changes && d->level < LEVEL_OF_TEAMS; i++) {
+            if (text_starts_with(asked->changes[i].name, "chronik.share.")) {
+                REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
+                            "Older nodes would ignore the delays of share groups: finish the "
+                            "upgrade first (chronikctl upgrade).");
+                return false;
+            }
         }
         return true;
     case IMAGE_CLIENT_METRICS:
@@ -195,6 +214,8 @@ static void change_resource(struct controller *c, struct decision *d,
         return;
     }
     if (!decide_protection_allows(c, d, asked, &changes, out) ||
+        !decide_policy_allows_configs(c, d, asked, &changes, out) ||
+        !decide_leader_racks(d, &target, &changes, &out->error, &out->message) ||
         !controller_check_duty(c, d, request, item, &changes, out) || request->validate_only ||
         changes.n == 0) {
         return;
@@ -207,6 +228,7 @@ static void change_resource(struct controller *c, struct decision *d,
     for (size_t i = 0; i < changes.n; i++) {
         adds |= changes.items[i].value.data != NULL;
         concerns_eligible |= text_is(changes.items[i].name, MIN_ISR);
+        c->balance_soon |= text_is(changes.items[i].name, LEADER_RACKS_CONFIG);
         /* With this change, replicas may become electable. */
         c->election_due |= text_is(changes.items[i].name, "unclean.leader.election.enable");
         command.changes[command.n_changes++] =

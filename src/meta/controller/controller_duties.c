@@ -9,6 +9,7 @@
  *   stopping   the further batches of a controlled shutdown
  *   electing   for elections that waited for replicas that may return (rule 17)
  *   min ISR    the value from the controller's file is stored (controller_configs.c)
+ *   racks      the default leader racks from that file are stored too (controller_racks.c)
  *   bucket     a new stamp is recorded (controller_bucket.c)
  *   moving     replicas leave brokers that are drained, absent or removed (moves.h)
  *   balance    leadership returns to preferred replicas that are in sync, in batches so that
@@ -176,10 +177,9 @@ static void balance_leaders(struct controller *c, struct decision *d)
 /* ---- the table --------------------------------------------------------------------------------*/
 
 static void (*const DUTIES[])(struct controller *c, struct decision *d) = {
-    fence_gone_brokers,      relieve_stopping_brokers,
-    controller_sync_min_isr, controller_remember_defaults,
-    elect_leaderless,        controller_record_bucket,
-    controller_move,         balance_leaders,
+    fence_gone_brokers,           relieve_stopping_brokers, controller_sync_min_isr,
+    controller_remember_defaults, elect_leaderless,         controller_record_bucket,
+    controller_sync_leader_racks, controller_move,          balance_leaders,
 };
 
 void controller_decide_duty(struct controller *c, struct decision *d)

@@ -19,18 +19,8 @@ static size_t protection_find_lowered(struct config_layers *layers,
                                       const char *names[PROTECTED_SETTINGS])
 {
     const struct image_configs *own = *layer;
-    struct image_configs changed = { 0 };
+    struct image_configs changed = config_set_changed(own, changes);
     struct topic_config before, after;
-    for (size_t i = 0; own != NULL && i < own->n; i++) {
-        config_set_put(&changed, text_of(own->items[i].name), text_of(own->items[i].value));
-    }
-    for (size_t i = 0; i < changes->n; i++) {
-        if (changes->items[i].value.data != NULL) {
-            config_set_put(&changed, changes->items[i].name, changes->items[i].value);
-        } else {
-            config_set_remove(&changed, changes->items[i].name);
-        }
-    }
     topic_config_resolve(layers, &before);
     *layer = &changed;
     topic_config_resolve(layers, &after);

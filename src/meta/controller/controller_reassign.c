@@ -6,6 +6,8 @@
  * changes of a request are one command. */
 #include "controller.h"
 
+#include "controller_policy.h"
+
 static enum kafka_error check_move(const struct controller *c, struct arena *arena,
                                    bool allow_factor_change, const struct image_partition *now,
                                    const struct meta_reassign_request_partition *asked,
@@ -51,12 +53,18 @@ static enum kafka_error move_one(struct controller *c, struct arena *arena, stru
                            : NULL;
         return error;
     }
-    error = check_move(c, arena, request->allow_factor_change, &topic->partitions[asked->partition],
-                       asked, ret_message);
-    if (error == KAFKA_NONE) {
-        elector_reassign(e, topic, asked->partition, asked->replicas, asked->n_replicas);
+    const struct image_partition *now = &topic->partitions[asked->partition];
+    error = check_move(c, arena, request->allow_factor_change, now, asked, ret_message);
+    if (error != KAFKA_NONE) {
+        return error;
     }
-    return error;
+    *ret_message = controller_policy_check(c, arena, topic, TOPIC_POLICY_REPLICATION,
+                                           now->n_replicas - now->n_adding, asked->n_replicas);
+    if (*ret_message != NULL) {
+        return KAFKA_POLICY_VIOLATION;
+    }
+    elector_reassign(e, topic, asked->partition, asked->replicas, asked->n_replicas);
+    return KAFKA_NONE;
 }
 
 static void move_topic(struct controller *c, struct elector *e,

@@ -46,6 +46,7 @@ static void restore_place(struct restoration *r, const struct image_topic *topic
 {
     int32_t ids[IMAGE_REPLICAS_MAX];
     size_t n = min_u64((uint64_t)image_replication(topic), r->placement.n);
+    placement_prefer(&r->placement, leader_racks_of(r->backup, topic));
     check(placement_choose(&r->placement, (unsigned)n, ids));
     *to = (struct command_create_partitions_partition){
         .leader = -1,

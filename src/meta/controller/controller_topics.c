@@ -6,6 +6,7 @@
 #include "controller.h"
 
 #include "controller_mirror.h"
+#include "controller_policy.h"
 #include "placement.h"
 #include "topic_name.h"
 
@@ -62,6 +63,24 @@ static void decide_fill(const struct controller *c, struct arena *arena, const i
     }
 
     to->leader = to->n_isr > 0 ? to->isr[0] : -1;
+}
+
+/* A manual assignment keeps its order, but its first leaders follow the leader racks too. */
+static void decide_first_leaders(const struct placement *placement,
+                                 struct command_create_partitions_partition *partitions, int32_t n)
+{
+    for (int32_t i = 0; i < n && placement->leader_racks.len > 0; i++) {
+        struct command_create_partitions_partition *p = &partitions[i];
+        int32_t order[IMAGE_REPLICAS_MAX];
+        leader_racks_sort(placement->image, placement->leader_racks, p->isr, (unsigned)p->n_isr, 0,
+                          order);
+        for (int32_t k = 0; k < p->n_isr; k++) {
+            if (broker_duty(placement->image, order[k]) == DUTY_ACTIVE) {
+                p->leader = order[k];
+                break;
+            }
+        }
+    }
 }
 
 /* Places `n` partitions with `replication` replicas each; returns NULL if that is impossible. */
@@ -260,6 +279,9 @@ static bool creation_configs(struct controller *c, struct decision *d,
         out->message = message;
         return false;
     }
+    if (!decide_leader_racks(d, &target, &changes, &out->error, &out->message)) {
+        return false;
+    }
     made->configs = arena_zalloc_array(d->arena, changes.n, sizeof *made->configs);
     for (size_t i = 0; i < changes.n; i++) {
         made->configs[made->n_configs++] =
@@ -267,6 +289,17 @@ static bool creation_configs(struct controller *c, struct decision *d,
                                                        .value = changes.items[i].value };
     }
     return true;
+}
+
+static struct text creation_leader_racks(const struct image *image,
+                                         const struct command_create_partitions_made *made)
+{
+    for (int32_t i = 0; i < made->n_configs; i++) {
+        if (text_is(made->configs[i].name, LEADER_RACKS_CONFIG)) {
+            return made->configs[i].value;
+        }
+    }
+    return leader_racks_of(image, NULL);
 }
 
 /* What all topics of a request share. */
@@ -357,12 +390,14 @@ static void create_topic(struct creation *k, int32_t item,
     if (!creation_configs(k->c, k->d, topic, &made, out)) {
         return;
     }
+    placement_prefer(&k->placement, creation_leader_racks(k->c->image, &made));
     struct command_create_partitions_partition *partitions =
         topic->n_assignments > 0 ? assign_replicas(k->c, k->d, topic, out)
                                  : controller_place_replicas(k->c, k->d, &k->placement, topic, out);
-    if (partitions == NULL) {
+    if (partitions == NULL || !decide_policy_allows_topic(k->c, k->d, topic, &made, deleted, out)) {
         return;
     }
+    decide_first_leaders(&k->placement, partitions, out->partitions);
     k->d->n_placed += out->partitions;
     if (k->request->validate_only) {
         return;
@@ -588,11 +623,19 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
         !decide_registry_allows(c, d, now, &out->error, &out->message)) {
         return;
     }
+    placement_prefer(placement, leader_racks_of(c->image, now));
     struct command_create_partitions_partition *partitions =
         place_added_partitions(c, d, placement, topic, now, out);
     if (partitions == NULL) {
         return;
     }
+    const char *violation = controller_policy_check(c, d->arena, now, TOPIC_POLICY_PARTITIONS,
+                                                    now->n_partitions, topic->count);
+    if (violation != NULL) {
+        REFUSE_ITEM(d, out, KAFKA_POLICY_VIOLATION, "%s", violation);
+        return;
+    }
+    decide_first_leaders(placement, partitions, topic->count - now->n_partitions);
     d->n_placed += topic->count - now->n_partitions;
     if (request->validate_only) {
         return;

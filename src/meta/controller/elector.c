@@ -11,6 +11,7 @@
 
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/leader_racks.h>
 
 enum { WAITS = -2 }; /* beside NO_LEADER: the election waits for reports of log ends */
 
@@ -131,10 +132,18 @@ static void update_eligible(const struct elector *e, struct plan *plan)
     }
 }
 
-static const int32_t *replicas_of(const struct plan *plan, unsigned *ret_n)
+/* Returns the replicas in order of preference. */
+static const int32_t *replicas_of(const struct elector *e, const struct plan *plan,
+                                  int32_t room[IMAGE_REPLICAS_MAX], unsigned *ret_n)
 {
     *ret_n = plan->move ? plan->move->replicas.n : plan->now->n_replicas;
-    return plan->move ? plan->move->replicas.ids : plan->now->replicas;
+    const int32_t *replicas = plan->move ? plan->move->replicas.ids : plan->now->replicas;
+    if (!plan->now->has_leader_racks) {
+        return replicas;
+    }
+    leader_racks_sort(e->image, leader_racks_of(e->image, plan->topic), replicas, *ret_n,
+                      plan->move ? plan->move->removing.n : plan->now->n_removing, room);
+    return room;
 }
 
 int32_t plan_first_serving(const struct elector *e, const struct plan *plan,
@@ -142,7 +151,8 @@ int32_t plan_first_serving(const struct elector *e, const struct plan *plan,
 {
     unsigned n;
     int32_t resting = NO_LEADER;
-    const int32_t *replicas = replicas_of(plan, &n);
+    int32_t room[IMAGE_REPLICAS_MAX];
+    const int32_t *replicas = replicas_of(e, plan, room, &n);
     for (unsigned i = 0; i < n; i++) {
         int32_t id = replicas[i];
         bool fits = (set == NULL || has(set, id)) && plan_serves(e, plan, id);
@@ -307,7 +317,8 @@ static int32_t first_eligible(struct elector *e, struct plan *plan)
     const struct log_end *best_end = NULL;
     int32_t best = NO_LEADER;
     unsigned n_reported = 0, n;
-    const int32_t *replicas = replicas_of(plan, &n);
+    int32_t room[IMAGE_REPLICAS_MAX];
+    const int32_t *replicas = replicas_of(e, plan, room, &n);
     for (unsigned i = 0; i < n; i++) {
         int32_t id = replicas[i];
         if (!has(&plan->elr, id) || !plan_serves(e, plan, id)) {
@@ -369,7 +380,8 @@ static int32_t furthest_serving(const struct elector *e, const struct plan *plan
     const struct log_end *best_end = NULL;
     int32_t best = NO_LEADER;
     unsigned n;
-    const int32_t *replicas = replicas_of(plan, &n);
+    int32_t room[IMAGE_REPLICAS_MAX];
+    const int32_t *replicas = replicas_of(e, plan, room, &n);
     for (unsigned i = 0; i < n; i++) {
         const struct log_end *end = find_present_end(e, plan, replicas[i]);
         if (end != NULL && plan_serves(e, plan, replicas[i]) &&
@@ -812,17 +824,23 @@ void elector_set_isr(struct elector *e, const struct image_topic *topic, int32_t
     elector_propose(e, &plan);
 }
 
+/* Leadership only moves forward in the order of preference, so it cannot flap. */
 static enum kafka_error elect_preferred(struct elector *e, struct plan *plan)
 {
-    int32_t preferred = plan->now->replicas[0];
-    if (plan->now->leader == preferred) {
+    const struct image_partition *now = plan->now;
+    int32_t preferred = image_preferred_leader(now);
+    if (now->leader == preferred) {
         return KAFKA_ELECTION_NOT_NEEDED;
     }
-    if (!has(&plan->isr, preferred) || !plan_serves(e, plan, preferred) ||
-        is_among(&e->resting, preferred)) {
+    struct text racks = leader_racks_of(e->image, plan->topic);
+    int32_t best = plan_first_serving(e, plan, &plan->isr);
+    bool has_better_rack = !image_has(now->removing, now->n_removing, best) &&
+                           leader_racks_broker_rank(e->image, racks, best) <
+                               leader_racks_broker_rank(e->image, racks, now->leader);
+    if ((best != preferred && !has_better_rack) || is_among(&e->resting, best)) {
         return KAFKA_PREFERRED_LEADER_NOT_AVAILABLE;
     }
-    plan->leader = preferred;
+    plan->leader = best;
     return KAFKA_NONE;
 }
 
@@ -831,8 +849,10 @@ static bool is_imbalanced(const struct image_partition *p, const struct elector_
     if (p->remote != NULL && p->remote->on_hold) {
         return false; /* a change of the leader would abort the rewrite of the bucket's copy */
     }
-    return p->leader != p->replicas[0] && image_has(p->isr, p->n_isr, p->replicas[0]) &&
-           !is_among(resting, p->replicas[0]);
+    int32_t preferred = image_preferred_leader(p);
+    return p->leader != preferred &&
+           (p->has_leader_racks ||
+            (image_has(p->isr, p->n_isr, preferred) && !is_among(resting, preferred)));
 }
 
 static void plan_balance(struct elector *e, struct plan *plan,

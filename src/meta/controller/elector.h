@@ -22,7 +22,8 @@
  * (IMAGE_UNDECIDED): the election waits without a limit for all eligible replicas, on whichever
  * broker, and the longest log wins.
  *
- * A resting broker (meta/duty.h) comes last in each of these steps.
+ * meta/leader_racks.h defines the order of preference. A resting broker (meta/duty.h) comes last in
+ * each of these steps.
  *
  * A replica that leaves the in-sync set while that is smaller than min.insync.replicas becomes
  * eligible, since it has all acknowledged records. */
@@ -188,8 +189,8 @@ void elector_forget_eligible(struct elector *e, struct text topic);
 /* A broker is about to stop: other replicas take over where they can. */
 void elector_stop(struct elector *e, int32_t broker);
 
-/* Gives partitions back to their preferred leaders where these are in sync; at most `max`
- * changes. */
+/* Gives partitions back to their preferred leaders where these are in sync, or else to a replica in
+ * a better leader rack than the leader's; at most `max` changes. */
 void elector_balance(struct elector *e, size_t max);
 
 /* Moves leadership away from resting brokers where another replica can lead; at most `max`

@@ -8,6 +8,7 @@
 
 #include "move_brokers.h"
 
+#include <chronik/meta/leader_racks.h>
 #include <chronik/meta/registry_record.h>
 
 /* A partition that needs a move. */
@@ -270,10 +271,10 @@ static bool rack_is_taken(const struct planner *p, const struct target *t, unsig
 
 /* Returns the broker for the replica at this position; NULL if none can take it. */
 static struct move_broker *choose_broker(const struct planner *p, const struct target *t,
-                                         unsigned place)
+                                         struct text leader_racks, unsigned place)
 {
     struct move_broker *best = NULL;
-    bool best_taken = false;
+    unsigned best_rank = 0;
     for (size_t i = 0; i < p->brokers.n; i++) {
         struct move_broker *m = &p->brokers.items[i];
         if (!m->accepts_replicas || m->leave_reason != MOVE_NONE ||
@@ -281,13 +282,16 @@ static struct move_broker *choose_broker(const struct planner *p, const struct t
             image_has(t->now->replicas, t->now->n_replicas, m->id)) {
             continue;
         }
-        bool taken = rack_is_taken(p, t, place, m->rack);
-        bool less = best != NULL && (place == 0 && m->n_preferred != best->n_preferred
-                                         ? m->n_preferred < best->n_preferred
-                                         : m->n_replicas < best->n_replicas);
-        if (best == NULL || taken < best_taken || (taken == best_taken && less)) {
+        unsigned rank = rack_is_taken(p, t, place, m->rack)
+                            ? LEADER_RANK_UNLISTED + 1
+                            : leader_racks_broker_rank(p->c->image, leader_racks, m->id);
+        bool less =
+            best != NULL && (place == t->now->preferred && m->n_preferred != best->n_preferred
+                                 ? m->n_preferred < best->n_preferred
+                                 : m->n_replicas < best->n_replicas);
+        if (best == NULL || rank < best_rank || (rank == best_rank && less)) {
             best = m;
-            best_taken = taken;
+            best_rank = rank;
         }
     }
     return best;
@@ -307,7 +311,7 @@ static enum verdict fill_place(struct planner *p, const struct need *need, struc
                                unsigned place)
 {
     struct move_broker *leader = move_brokers_find(&p->brokers, t->now->leader);
-    struct move_broker *to = choose_broker(p, t, place);
+    struct move_broker *to = choose_broker(p, t, leader_racks_of(p->c->image, need->topic), place);
     if (to == NULL || t->now->n_replicas == IMAGE_REPLICAS_MAX) {
         return NO_DESTINATION;
     }
@@ -318,7 +322,7 @@ static enum verdict fill_place(struct planner *p, const struct need *need, struc
     t->n = place == t->n ? place + 1 : t->n;
     to->busy++;
     to->n_replicas++;
-    to->n_preferred += place == 0;
+    to->n_preferred += place == t->now->preferred;
     if (leader != NULL) {
         leader->busy++;
     }

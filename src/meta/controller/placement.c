@@ -82,6 +82,16 @@ void placement_drop_cordoned(struct placement *p)
     p->n = n;
 }
 
+void placement_prefer(struct placement *p, struct text leader_racks)
+{
+    if (!text_equal(p->leader_racks, leader_racks)) {
+        p->leader_racks = leader_racks;
+        for (size_t i = 0; i < p->n; i++) {
+            p->brokers[i].rank = leader_racks_broker_rank(p->image, leader_racks, p->brokers[i].id);
+        }
+    }
+}
+
 /* Returns, for each broker, the partitions in which it is the replica after `leader`. */
 static uint64_t *placement_successions(struct placement *p, struct placement_broker *leader)
 {
@@ -98,6 +108,7 @@ static uint64_t *placement_successions(struct placement *p, struct placement_bro
 /* The cost of a broker as the next replica; the members are compared in order. */
 struct cost {
     bool unusable, resting, rack_taken;
+    unsigned rank; /* counts only if the rack is not taken */
     uint64_t first, second, third;
 };
 
@@ -111,6 +122,9 @@ static bool is_less(const struct cost *a, const struct cost *b)
     }
     if (a->rack_taken != b->rack_taken) {
         return b->rack_taken;
+    }
+    if (a->rank != b->rank && !a->rack_taken) {
+        return a->rank < b->rank;
     }
     if (a->first != b->first) {
         return a->first < b->first;
@@ -142,7 +156,7 @@ static struct placement_broker *cheapest(struct placement *p, struct placement_b
     for (size_t k = 0; k < p->n; k++) {
         size_t at = (p->turn + k) % p->n;
         struct placement_broker *b = &p->brokers[at];
-        struct cost cost = { .unusable = !b->usable, .resting = b->resting };
+        struct cost cost = { .unusable = !b->usable, .resting = b->resting, .rank = b->rank };
         bool is_chosen = false;
         for (unsigned i = 0; i < n; i++) {
             is_chosen |= chosen[i] == b;

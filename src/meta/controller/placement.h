@@ -6,13 +6,16 @@
  * fewest replicas. The second replica takes over when the leader dies, so among equals it goes to
  * the broker that follows this leader least often. Other ties are broken round-robin from a random
  * start. Resting brokers get replicas only when there are not enough others, and fenced brokers
- * follower replicas only after that; draining brokers get none (meta/duty.h). */
+ * follower replicas only after that; draining brokers get none (meta/duty.h).
+ *
+ * Among the racks that a partition does not use yet, the topic's leader racks come first. */
 #ifndef CHRONIK_SRC_META_CONTROLLER_PLACEMENT_H
 #define CHRONIK_SRC_META_CONTROLLER_PLACEMENT_H
 
 #include <chronik/base/arena.h>
 #include <chronik/base/random.h>
 #include <chronik/meta/image.h>
+#include <chronik/meta/leader_racks.h>
 
 /* Returns a number for the rack of the i-th broker; a broker without a rack has a number of its
  * own. */
@@ -23,6 +26,7 @@ struct placement_broker {
     bool usable;   /* serves, and is not about to stop */
     bool resting;  /* used only if there are not enough other brokers */
     unsigned rack; /* as from placement_rack_of() */
+    unsigned rank; /* of its rack among the leader racks */
     uint64_t n_preferred,
         n_replicas;          /* partitions that prefer it as leader, and all its replicas */
     uint64_t n_chosen;       /* of `n_preferred`, by this placement */
@@ -34,6 +38,7 @@ struct placement {
     struct arena *arena;
     struct placement_broker *brokers;
     size_t n, n_usable;
+    struct text leader_racks;
     size_t turn; /* the broker that wins the next tie */
 };
 
@@ -48,6 +53,9 @@ void placement_expect(struct placement *p, int32_t id, struct arena *arena);
 
 /* Removes the brokers whose log directories are all cordoned. Call it before the first choice. */
 void placement_drop_cordoned(struct placement *p);
+
+/* Sets the leader racks for the following choices. The text is kept by reference. */
+void placement_prefer(struct placement *p, struct text leader_racks);
 
 /* Chooses `n` different brokers, the preferred leader first. Returns false if there are not that
  * many, or none serves. */

@@ -31,6 +31,7 @@ enum command_kind {
     COMMAND_CHANGE_MIRROR_LISTS = 26,
     COMMAND_SET_TOPIC_MIRROR = 27,
     COMMAND_SET_MIRRORED = 28,
+    COMMAND_APPEND_EVENTS = 29,
 };
 
 /* Values of command_change_partitions that leave a field unchanged. */

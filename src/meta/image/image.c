@@ -70,6 +70,7 @@ void image_free(struct image *image)
     image_free_credentials(image);
     image_free_tokens(image);
     image_free_mirrors(image);
+    trail_release(&image->trail);
     arena_release(&image->authorities_memory);
     acl_free(image->acl);
     quotas_free(image->quotas);
@@ -169,6 +170,11 @@ void image_remove_broker(struct image *image, struct broker_entry *entry)
     layout_release(&BROKER_LAYOUT, &entry->broker);
     free(entry->results);
     free(entry);
+}
+
+uint64_t image_placement_index(const struct image *image)
+{
+    return image->placement_index;
 }
 
 size_t image_broker_count(const struct image *image)
@@ -647,4 +653,9 @@ void image_put_feature(struct image *image, struct text name, int16_t level)
         SORTED_OPEN(image->features, image->n_features, at);
         image->features[at] = (struct image_feature){ .name = text_dup(name), .level = level };
     }
+}
+
+const struct trail *image_trail(const struct image *image)
+{
+    return &image->trail;
 }

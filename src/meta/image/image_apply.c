@@ -14,6 +14,7 @@
 #include <chronik/meta/agreed.h>
 #include <chronik/meta/command.h>
 #include <chronik/meta/features.h>
+#include <chronik/meta/leader_racks.h>
 #include <chronik/wire/codec.h>
 
 #include <errno.h>
@@ -119,6 +120,7 @@ static struct apply_result register_broker(struct image *image, const void *body
     struct broker_entry *entry = image_add_broker(image, c->id);
     struct image_broker *b = &entry->broker;
     struct image_directory *directories = apply_directories_of(image, b, c);
+    bool changes_rack = !text_equal(text_of(b->rack), c->rack);
     layout_release(&BROKER_LAYOUT, b);
     if (!uuid_equal(&b->incarnation, &c->incarnation)) {
         entry->open = 0;
@@ -131,6 +133,10 @@ static struct apply_result register_broker(struct image *image, const void *body
     layout_import(&BROKER_LAYOUT, b, meta_command_register_broker.request, c);
     apply_offline(b, c->offline, c->n_offline);
     image_unreserve_id(image, c->id);
+    if (changes_rack) {
+        image->placement_index = image->index;
+        image_leader_racks_changed(image, NULL);
+    }
     depose(image, c->id);
     if (c->is_ahead) {
         image_skip_history_of(image, b);
@@ -217,6 +223,8 @@ static struct apply_result remove_broker(struct image *image, const void *body)
     image_tidy_configs(image, IMAGE_BROKER, text_of(name));
     depose(image, c->id);
     image_remove_broker(image, entry);
+    image->placement_index = image->index;
+    image_leader_racks_changed(image, NULL);
     return APPLIED;
 }
 
@@ -481,6 +489,7 @@ static bool change_partition(struct image *image, const struct command_change_pa
         p->confirmed_epoch = p->leader_epoch;
     }
     image_set_lists(p, replicas, isr, elr, adding, removing);
+    image->placement_index = moved ? image->index : image->placement_index;
     if (c->n_directories >= 0 || moved) {
         image_set_directories(p, c->n_directories >= 0 ? c->directories : kept);
     }
@@ -541,6 +550,9 @@ static struct apply_result change_configs(struct image *image, const void *body)
             config_set_put(configs, change->name, change->value);
         } else {
             config_set_remove(configs, change->name);
+        }
+        if (text_is(change->name, LEADER_RACKS_CONFIG)) {
+            image_leader_racks_changed(image, topic);
         }
     }
     if (topic != NULL) {
@@ -675,6 +687,16 @@ static struct apply_result set_token(struct image *image, const void *body)
     return image_put_token(image, body) ? APPLIED : refused(KAFKA_INVALID_REQUEST);
 }
 
+static struct apply_result apply_append_events(struct image *image, const void *body)
+{
+    const struct command_append_events *c = body;
+    if (image_level(image) < LEVEL_OF_TEAMS || !trail_append(&image->trail, c->events)) {
+        return refused(KAFKA_INVALID_REQUEST);
+    }
+    trail_trim(&image->trail, c->before_ms, (uint64_t)c->max_bytes);
+    return (struct apply_result){ .error = KAFKA_NONE };
+}
+
 static struct apply_result remove_token(struct image *image, const void *body)
 {
     const struct command_remove_token *c = body;
@@ -716,6 +738,7 @@ static struct apply_result (*const APPLY[])(struct image *image, const void *bod
     [COMMAND_CHANGE_MIRROR_LISTS] = image_apply_change_mirror_lists,
     [COMMAND_SET_TOPIC_MIRROR] = image_apply_set_topic_mirror,
     [COMMAND_SET_MIRRORED] = image_apply_set_mirrored,
+    [COMMAND_APPEND_EVENTS] = apply_append_events,
 };
 
 /* The commands that always count for image_revision(). */

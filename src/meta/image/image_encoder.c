@@ -2,7 +2,7 @@
  *
  * The result is the record of schema/state.api for the moment at which the encoder was made. All
  * but the topics is encoded at that moment. A topic or partition is encoded when its turn comes, or
- * just before its first change (copy on write).
+ * just before its first change (copy on write). The audit trail's chunks are copied last.
  *
  *   fields before `topics` | for each topic: head, partitions, no tags | fields after `topics` */
 #include "internal.h"
@@ -24,7 +24,7 @@ struct encoder_copy {
 };
 
 struct image_encoder {
-    struct list link;          /* in image->encoders, until all is encoded */
+    struct list link;          /* in image->encoders, until the topics are encoded */
     const struct image *image; /* NULL from then on */
     int16_t version;
     const struct wire_struct *partition_schema;
@@ -35,7 +35,9 @@ struct image_encoder {
 
     size_t topic;                /* the next part is of this topic, */
     int32_t index, n_partitions; /* and has this index */
-    struct buf out, tail;
+    struct buf out;
+    struct chain tail;
+    size_t n_copied; /* slices of the tail */
 };
 
 /* ---- parts of the record ----------------------------------------------------------------------*/
@@ -172,7 +174,6 @@ static void encoder_advance(struct image_encoder *e, size_t len)
     }
     encoder_drain(&parts, &e->out);
     if (e->topic == e->n_topics) {
-        buf_put(&e->out, e->tail.data, e->tail.len);
         list_remove(&e->link);
         e->image = NULL;
     }
@@ -185,6 +186,14 @@ bool image_encoder_step(struct image_encoder *e, size_t len, struct buf *ret_enc
     }
     if (e->image != NULL) {
         return false;
+    }
+    for (size_t copied = 0; e->n_copied < e->tail.n; e->n_copied++) {
+        struct bytes part = e->tail.slices[e->n_copied].bytes;
+        if (copied > max_u64(len, IMAGE_STEP_BYTES)) {
+            return false;
+        }
+        buf_put(&e->out, part.data, part.len);
+        copied += part.len;
     }
     *ret_encoded = e->out;
     e->out = (struct buf){ 0 };
@@ -200,9 +209,35 @@ void image_encoders_finish(struct image *image)
 
 /* ---- life cycle -------------------------------------------------------------------------------*/
 
+static void encoder_put_tail(struct image_encoder *e, const struct image_state *state,
+                             const struct trail *trail)
+{
+    const struct wire_struct *schema = meta_image_state.request;
+    const struct wire_field *rings = message_field(schema, "trail");
+    size_t n_rings = trail != NULL && e->version >= rings->since ? TRAIL_RINGS : 0;
+    struct buf fields = { 0 };
+    check(rings == &schema->fields[schema->n_fields - 1]);
+    encoder_put_fields(message_field(schema, "topics") + 1, rings, e->version, state, &fields);
+    if (e->version >= rings->since) {
+        encoder_put_count(n_rings, &fields);
+    }
+    for (size_t i = 0; i < n_rings; i++) {
+        const struct trail_ring *ring = &trail->rings[i];
+        encoder_put_count(ring->len, &fields);
+        chain_put(&e->tail, fields.data, fields.len);
+        buf_clear(&fields);
+        for (size_t k = 0; k < ring->n; k++) {
+            chain_add(&e->tail, ring->chunks[k].blob, ring->chunks[k].bytes);
+        }
+    }
+    buf_put_u8(&fields, 0); /* no tags */
+    chain_put(&e->tail, fields.data, fields.len);
+    buf_release(&fields);
+}
+
 struct image_encoder *image_encoder_of_state(const struct image *image,
                                              const struct image_state *state, int16_t version,
-                                             struct bytes prefix)
+                                             struct bytes prefix, const struct trail *trail)
 {
     enum { PARTITION_BYTES = 64 }; /* an estimate, which spares the copies of a growing buffer */
     const struct wire_struct *schema = meta_image_state.request;
@@ -221,12 +256,11 @@ struct image_encoder *image_encoder_of_state(const struct image *image,
     list_push_back(image->encoders, &e->link);
 
     check(schema->n_untagged == schema->n_fields);
-    buf_reserve(&e->out, prefix.len + image->n_partitions * PARTITION_BYTES);
+    encoder_put_tail(e, state, trail);
+    buf_reserve(&e->out, prefix.len + e->tail.len + image->n_partitions * PARTITION_BYTES);
     buf_put(&e->out, prefix.data, prefix.len);
     encoder_put_fields(schema->fields, topics, version, state, &e->out);
     encoder_put_count(e->n_topics, &e->out);
-    encoder_put_fields(topics + 1, schema->fields + schema->n_fields, version, state, &e->tail);
-    buf_put_u8(&e->tail, 0); /* no tags */
     return e;
 }
 
@@ -241,6 +275,6 @@ void image_encoder_free(struct image_encoder *e)
     map_release(&e->copies);
     arena_release(&e->arena);
     buf_release(&e->out);
-    buf_release(&e->tail);
+    chain_release(&e->tail);
     free(e);
 }

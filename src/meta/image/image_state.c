@@ -191,6 +191,7 @@ void image_to_state(const struct image *image, struct arena *arena, struct image
                                 .n_authorities = (int32_t)image->n_authorities,
                                 .quotas = put_quotas(arena, image),
                                 .n_quotas = (int32_t)quotas_count(image->quotas) };
+    to->last_event_id = image->trail.last_id;
     to->tombstones = image->tombstones;
     to->n_tombstones = (int32_t)image->n_tombstones;
     to->mirrors = layout_export_array(&MIRROR_LAYOUT, image->mirrors, image->n_mirrors,
@@ -245,8 +246,8 @@ struct image_encoder *image_encoder_new(const struct image *image)
     struct arena arena = { 0 };
     store_be16(prefix, (uint16_t)version);
     image_to_state(image, &arena, &state);
-    struct image_encoder *e =
-        image_encoder_of_state(image, &state, version, bytes_of(prefix, sizeof prefix));
+    struct image_encoder *e = image_encoder_of_state(
+        image, &state, version, bytes_of(prefix, sizeof prefix), &image->trail);
     arena_release(&arena);
     return e;
 }
@@ -459,6 +460,17 @@ static bool get_mirrors(struct image *image, const struct image_state *from)
     return true;
 }
 
+static bool get_trail(struct trail *trail, const struct image_state *from)
+{
+    trail->last_id = from->last_event_id;
+    for (int32_t i = 0; i < from->n_trail; i++) {
+        if (i >= TRAIL_RINGS || !trail_load(trail, (enum trail_ring_id)i, from->trail[i])) {
+            return false;
+        }
+    }
+    return trail->last_id >= 0 && trail->last_id < INT64_MAX / 2;
+}
+
 static bool get_all(struct image *image, const struct image_state *from)
 {
     image->index = (uint64_t)from->index;
@@ -500,9 +512,14 @@ static bool get_all(struct image *image, const struct image_state *from)
             return false;
         }
     }
+    image->placement_index = image->index;
+    if (image_default_leader_racks(image).len > 0) {
+        image_leader_racks_changed(image, NULL);
+    }
     return get_credentials(image, from) && get_rules(image, from) && get_authorities(image, from) &&
            get_quotas(image, from) && get_tokens(image, from) && get_mirrors(image, from) &&
-           from->base >= 0 && from->index >= from->base && from->index < INT64_MAX;
+           get_trail(&image->trail, from) && from->base >= 0 && from->index >= from->base &&
+           from->index < INT64_MAX;
 }
 
 struct image *image_from_state(const struct image_state *from)

@@ -6,6 +6,7 @@
 #include "meta/sorted.h"
 
 #include <chronik/meta/features.h>
+#include <chronik/meta/leader_racks.h>
 
 /* ---- counts -----------------------------------------------------------------------------------*/
 
@@ -176,6 +177,46 @@ uint64_t image_hash(const struct image *image)
 
 /* ---- changes ----------------------------------------------------------------------------------*/
 
+static void tally_preferred(struct image_sums *sums, const struct image_partition *p, int sign)
+{
+    tally_add(&sums->preferred, (uint32_t)image_preferred_leader(p), sign);
+    if (p->leader != image_preferred_leader(p)) {
+        sums->n_imbalanced += (size_t)sign;
+    }
+}
+
+static void tally_derive_preferred(const struct image *image, struct text racks,
+                                   struct image_partition *p)
+{
+    p->has_leader_racks = racks.len > 0;
+    p->preferred = 0;
+    if (p->has_leader_racks) {
+        int32_t order[IMAGE_REPLICAS_MAX];
+        leader_racks_sort(image, racks, p->replicas, p->n_replicas, p->n_removing, order);
+        while (image_preferred_leader(p) != order[0]) {
+            p->preferred++;
+        }
+    }
+}
+
+void image_leader_racks_changed(struct image *image, struct image_topic *topic)
+{
+    image->has_default_racks = image_default_leader_racks(image).len > 0;
+    for (size_t t = 0; t < (topic != NULL ? 1 : image->n_topics); t++) {
+        struct image_topic *changed = topic != NULL ? topic : image->topics[t];
+        struct text racks = leader_racks_of(image, changed);
+        for (int32_t i = 0; i < changed->n_partitions; i++) {
+            struct image_partition *p = &changed->partitions[i];
+            if (!p->is_counted || (racks.len == 0 && !p->has_leader_racks)) {
+                break;
+            }
+            tally_preferred(&image->sums, p, -1);
+            tally_derive_preferred(image, racks, p);
+            tally_preferred(&image->sums, p, 1);
+        }
+    }
+}
+
 static void tally_partition(struct image_sums *sums, const struct image_topic *topic, int32_t index,
                             int sign)
 {
@@ -183,13 +224,10 @@ static void tally_partition(struct image_sums *sums, const struct image_topic *t
     for (unsigned i = 0; i < p->n_replicas; i++) {
         tally_add(&sums->replicas, (uint32_t)p->replicas[i], sign);
     }
-    tally_add(&sums->preferred, (uint32_t)p->replicas[0], sign);
+    tally_preferred(sums, p, sign);
     tally_add(&sums->leaders, (uint32_t)p->leader, sign);
     if (p->n_replicas > 1) {
         tally_add(&sums->successors, tally_pair(p->replicas[0], p->replicas[1]), sign);
-    }
-    if (p->leader != p->replicas[0]) {
-        sums->n_imbalanced += (size_t)sign;
     }
     if (p->n_adding + p->n_removing > 0) {
         sums->n_reassigning += (size_t)sign;
@@ -211,6 +249,7 @@ void image_partition_changed(struct image *image, struct image_topic *topic, int
 {
     struct image_partition *p = &topic->partitions[index];
     check(!p->is_counted && p->n_replicas > 0);
+    tally_derive_preferred(image, leader_racks_of(image, topic), p);
     tally_partition(&image->sums, topic, index, 1);
     p->is_counted = true;
     topic->fewest_replicas = (uint8_t)min_u64(topic->fewest_replicas, p->n_replicas);

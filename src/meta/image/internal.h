@@ -12,6 +12,7 @@
 #include <chronik/meta/image.h>
 #include <chronik/meta/kept.h>
 #include <chronik/meta/mirror.h>
+#include <chronik/meta/trail.h>
 
 struct image_result {
     int64_t sequence;
@@ -55,7 +56,8 @@ struct image_sums {
 };
 
 struct image {
-    uint64_t index, base, revision;
+    uint64_t index, base, revision, placement_index;
+    bool has_default_racks; /* image_default_leader_racks() is not empty */
     enum image_restore_stage restore_stage;
     char *cluster_id;
     int64_t next_producer_id;
@@ -93,6 +95,7 @@ struct image {
     struct quotas *quotas;
     struct image_mirror *mirrors; /* by name */
     size_t n_mirrors;
+    struct trail trail;
     const struct image_listener *listener;
     void *listener_arg;
 };
@@ -133,6 +136,11 @@ void image_partition_changed(struct image *image, struct image_topic *topic, int
 void image_topic_changing(struct image *image, struct image_topic *topic);
 void image_topic_changed(struct image *image, struct image_topic *topic);
 void image_sums_release(struct image_sums *sums);
+
+/* Derives the preferred leaders again, after chronik.leader.racks or a broker's rack has changed.
+ * `topic` NULL: of all topics. */
+void image_leader_racks_changed(struct image *image, struct image_topic *topic);
+struct text image_default_leader_racks(const struct image *image);
 
 /* image_unlist_topic() takes a topic out of the live ones; image_keep_topic() then puts it into
  * `deleted` or `kept`, or frees it. image_remove_topic() does both. */
@@ -225,10 +233,11 @@ void image_encode_without_topics(const struct image *image, struct buf *to);
 /* Returns NULL if the record is invalid. */
 struct image *image_from_state(const struct image_state *from);
 
-/* image_encoder.c: an encoder of `prefix`, and then of `state` with the image's topics. */
+/* image_encoder.c: an encoder of `prefix`, and then of `state` with the image's topics, and
+ * with the events of `trail` unless that is NULL. */
 struct image_encoder *image_encoder_of_state(const struct image *image,
                                              const struct image_state *state, int16_t version,
-                                             struct bytes prefix);
+                                             struct bytes prefix, const struct trail *trail);
 
 /* Appends a topic's head: its record up to the first partition. */
 void image_encode_topic_head(const struct image_topic *topic, int16_t version, struct buf *to);

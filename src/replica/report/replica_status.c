@@ -132,7 +132,6 @@ void replica_status_update(struct partition *p, const struct image_partition *st
         .known = true,
         .in_sync = image_has(state->isr, state->n_isr, self),
         .eligible = image_has(state->elr, state->n_elr, self),
-        .is_preferred = state->leader == state->replicas[0],
         .adding = image_has(state->adding, state->n_adding, self),
         .moves = state->n_adding + state->n_removing > 0,
     };

@@ -60,6 +60,14 @@ static void traffic_add(struct topic_traffic *to, const struct topic_traffic *fr
         return (uint64_t)(expression);                                                             \
     }
 
+/* A setting can change the preferred leader without a change of the partition. */
+static uint64_t read_preferred(const struct partition *p)
+{
+    const struct image_partition *state =
+        image_partition(meta_image(p->replicas->meta), &p->topic->id, p->index);
+    return state != NULL && state->leader == image_preferred_leader(state);
+}
+
 READ(read_under_replicated, p->status.conditions >> REPLICA_UNDER_REPLICATED & 1)
 READ(read_under_min_isr, p->status.conditions >> REPLICA_UNDER_MIN_ISR & 1)
 READ(read_at_min_isr, p->status.conditions >> REPLICA_AT_MIN_ISR & 1)
@@ -67,7 +75,6 @@ READ(read_replicas, p->status.n_replicas)
 READ(read_in_sync, p->status.n_isr)
 READ(read_not_stable, log_end(p->log) - partition_visible_end(p, true))
 READ(read_leader, p->leader)
-READ(read_preferred, p->status.is_preferred)
 READ(read_committed, p->high_watermark)
 READ(read_size, log_size(p->log))
 READ(read_start, log_start_offset(p->log))
@@ -123,7 +130,7 @@ static bool is_healthy(const struct partition *p)
 {
     enum { UNHEALTHY = 1 << REPLICA_UNDER_REPLICATED | 1 << REPLICA_UNDER_MIN_ISR };
     return (p->status.conditions & UNHEALTHY) == 0 &&
-           (!topic_metrics_leads(p) || p->status.is_preferred);
+           (!topic_metrics_leads(p) || read_preferred(p) != 0);
 }
 
 /* ---- writing ----------------------------------------------------------------------------------*/

@@ -127,6 +127,7 @@ void conn_mute(struct conn *conn, uint64_t ns)
     if (ns == 0 || now + ns <= conn->muted_until_ns || conn->half_closed) {
         return;
     }
+    conn->client.throttled_ns += now + ns - max_u64(now, conn->muted_until_ns);
     conn->muted_until_ns = now + ns;
     conn_pause(conn, PAUSE_MUTED);
     timer_set_at(&conn->timer, conn->muted_until_ns);
@@ -379,12 +380,17 @@ static void conn_opened(struct stream *stream)
     conn->server->counters.tls_opened_total++;
     if (user != NULL) {
         struct api *api = conn->server->api;
+        const struct auth_client client = { .user = text_of(user),
+                                            .address = stream_peer(stream),
+                                            .listener = conn->listener };
         if (conn->client.login.rules == NULL && auth_needs_password(api, text_of(user))) {
             auth_log_reserved_certificate(api, conn->listener);
+            audit_note_failed_login(api, &client, "SSL");
             conn_abort(conn);
             return;
         }
         login_certify(&conn->client.login, user);
+        audit_note_login(api, &client, "SSL");
     }
     if (login_is_done(&conn->client.login)) {
         server_drop_unauthenticated(conn->server, conn);

@@ -54,6 +54,7 @@ static void request_free(struct request *request)
     request_release_chains(request);
     server_memory_sub(server, request_memory(request));
     blob_unref(request->frame);
+    blob_unref(request->principal.groups);
     arena_release_spare(&arena, &server->spares, SPARES_MAX);
 }
 
@@ -147,9 +148,12 @@ static struct request *request_new(struct conn *conn, const struct request_heade
     request->finished = request_finished;
     request->hold = request_held;
     request->login = &conn->client.login;
-    request->principal.name = conn->client.login.user != NULL
-                                  ? arena_text(&request->arena, text_of(conn->client.login.user))
-                                  : text_of("ANONYMOUS");
+    request->principal.name = text_of("ANONYMOUS");
+    if (request->login->user != NULL) {
+        struct blob *groups = request->login->groups;
+        request->principal.name = arena_text(&request->arena, text_of(request->login->user));
+        request->principal.groups = groups != NULL ? blob_ref(groups) : NULL;
+    }
     server_memory_add(conn->server, request_memory(request));
     return request;
 }
@@ -378,6 +382,9 @@ static enum request_outcome conn_take_replies(struct conn *conn, struct chain *o
         if (request->encoded_error != 0) {
             api_count_error(request->api, request->header.api_key,
                             (enum kafka_error)request->encoded_error);
+            conn->client.errors++;
+            conn->client.last_error = request->encoded_error;
+            conn->client.last_error_ns = loop_now_ns(conn->server->loop);
         }
         outcome = request->outcome;
         list_remove(&request->link);

@@ -4,10 +4,12 @@ chronik_layer(admin
     await.c
     balance.c
     cluster_view.c
+    events.c
     fetch.c
     groups.c
     hanging.c
     lag.c
+    leader_ranks.c
     mirrors.c
     moves.c
     names.c

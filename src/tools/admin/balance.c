@@ -44,6 +44,21 @@ static int32_t *balance_of_topic(const struct balancer *r, const struct balance_
     return &r->of_topics[(size_t)p->topic * r->b->n_nodes + (size_t)node];
 }
 
+static unsigned balance_rank(const struct balance_partition *p, int32_t node)
+{
+    return p->ranks != NULL ? p->ranks[node] : 0;
+}
+
+/* Returns the index of the preferred leader. */
+static int32_t balance_preferred(const struct balance_partition *p)
+{
+    int32_t best = 0;
+    for (int32_t i = 1; i < p->n_nodes && p->ranks != NULL; i++) {
+        best = p->ranks[p->nodes[i]] < p->ranks[p->nodes[best]] ? i : best;
+    }
+    return best;
+}
+
 void balance_count(struct balance *balance)
 {
     for (size_t i = 0; i < balance->n_nodes; i++) {
@@ -56,7 +71,7 @@ void balance_count(struct balance *balance)
             struct balance_node *node = &balance->nodes[p->nodes[k]];
             node->bytes += p->bytes;
             node->replicas++;
-            node->leaders += k == 0;
+            node->leaders += k == balance_preferred(p);
         }
     }
 }
@@ -121,6 +136,11 @@ static bool balance_has_replica(const struct balance_partition *p, int32_t node)
 static bool balance_may_go(const struct balancer *r, const struct balance_partition *p,
                            int32_t replica, int32_t to)
 {
+    int32_t from = p->nodes[replica];
+    if (balance_rank(p, to) > balance_rank(p, from) &&
+        !balance_is_in_rack(r, p, r->b->nodes[from].rack, replica)) {
+        return false;
+    }
     return r->shares[to] > 0 && !balance_has_replica(p, to) && p->bytes <= r->b->nodes[to].room &&
            p->bytes <= r->b->max_bytes - r->copied && balance_racks_won(r, p, replica, to) >= 0;
 }
@@ -162,23 +182,25 @@ static void balance_take(struct balancer *r, const struct step *step)
 
 /* ---- copies -----------------------------------------------------------------------------------*/
 
-/* Moves replicas of partitions that could span more racks. */
+/* Moves replicas of partitions that could span more racks, or be led from a better rack. */
 static void balance_share_racks(struct balancer *r)
 {
     for (size_t i = 0; i < r->b->n_partitions; i++) {
         struct balance_partition *p = &r->b->partitions[i];
-        struct step best = { .partition = p };
+        struct step best = { .partition = NULL };
         for (int32_t k = 0; k < p->n_nodes && !p->stays; k++) {
             for (int32_t to = 0; to < (int32_t)r->b->n_nodes && r->shares[p->nodes[k]] > 0; to++) {
-                if (balance_may_go(r, p, k, to) && balance_racks_won(r, p, k, to) > 0) {
+                if (balance_may_go(r, p, k, to) &&
+                    (balance_racks_won(r, p, k, to) > 0 ||
+                     balance_rank(p, to) < balance_rank(p, p->nodes[balance_preferred(p)]))) {
                     double gain = balance_gain(r, p, p->nodes[k], to);
-                    if (best.gain == 0 || gain > best.gain) {
+                    if (best.partition == NULL || gain > best.gain) {
                         best = (struct step){ p, k, to, gain };
                     }
                 }
             }
         }
-        if (best.gain != 0) {
+        if (best.partition != NULL) {
             balance_take(r, &best);
             i--; /* there may be another rack */
         }
@@ -269,6 +291,7 @@ static bool balance_lead(const struct balancer *r, struct balance_partition *p, 
     int32_t least = 0;
     for (int32_t i = 1; i < p->n_nodes; i++) {
         if (r->shares[p->nodes[i]] > 0 &&
+            balance_rank(p, p->nodes[i]) == balance_rank(p, p->nodes[0]) &&
             nodes[p->nodes[i]].leaders < nodes[p->nodes[least]].leaders) {
             least = i;
         }
@@ -288,6 +311,15 @@ static bool balance_lead(const struct balancer *r, struct balance_partition *p, 
 static void balance_share_leaders(struct balancer *r)
 {
     double leaders = 0, n = 0;
+    for (size_t i = 0; i < r->b->n_partitions; i++) {
+        struct balance_partition *p = &r->b->partitions[i];
+        int32_t at = p->stays ? 0 : balance_preferred(p);
+        if (at > 0) {
+            int32_t node = p->nodes[at];
+            p->nodes[at] = p->nodes[0];
+            p->nodes[0] = node;
+        }
+    }
     balance_count(r->b);
     for (size_t i = 0; i < r->b->n_nodes; i++) {
         leaders += r->shares[i] > 0 ? r->b->nodes[i].leaders : 0;

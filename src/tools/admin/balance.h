@@ -17,12 +17,12 @@ struct balance_node {
 };
 
 struct balance_partition {
-    int32_t topic; /* its number, from 0 */
-    bool stays;    /* the partition must not move */
-    int32_t
-        *nodes; /* places in the array of nodes, the preferred leader first; changed by a plan */
+    int32_t topic;  /* its number, from 0 */
+    bool stays;     /* the partition must not move */
+    int32_t *nodes; /* places in the array of nodes, in the assignment's order; changed by a plan */
     int32_t n_nodes;
-    int64_t bytes; /* of one replica */
+    int64_t bytes;        /* of one replica */
+    const uint8_t *ranks; /* of each node among the topic's leader racks; NULL: it has none */
 };
 
 struct balance {
@@ -39,7 +39,8 @@ void balance_count(struct balance *balance);
 
 /* Replicas move if a node has a fifth more than its share, or less than half of it, or if a
  * partition could span more racks, until all nodes are within 7 %. No partition ends up in fewer
- * racks than before. */
+ * racks than before. A partition gets a replica in its best leader rack, which becomes the first
+ * replica, and gives up no leader rack for a worse rack. */
 void balance_plan(struct balance *balance);
 
 #endif

@@ -155,7 +155,6 @@ static void cluster_view_count_replicas(struct admin *admin, struct cluster_view
             for (int32_t r = 0; r < p->n_replica_nodes; r++) {
                 struct node_view *node = cluster_view_add(admin, view, p->replica_nodes[r]);
                 node->holds++;
-                node->prefers += r == 0;
                 node->lacks += p->n_isr_nodes < p->n_replica_nodes &&
                                cluster_view_is_out_of_sync(topic, p, node->id, view);
             }

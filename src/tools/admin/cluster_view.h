@@ -26,7 +26,6 @@ struct node_view {
     struct text fullest;  /* its path */
     int64_t disk_limit;   /* chronik.disk.limit: how full that may get, in % */
     int32_t leads, holds; /* partitions */
-    int32_t prefers;      /* partitions whose preferred leader it is */
     int32_t lacks;        /* partitions of which its replica should be in sync, and is not */
     int64_t behind;       /* largest lag of those replicas, in records; -1: unknown */
 

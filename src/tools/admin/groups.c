@@ -602,3 +602,22 @@ int32_t group_assignment_size(const struct group_assignment *assignment)
     }
     return n;
 }
+
+void groups_read_rebalances(struct admin *admin, const struct groups *groups)
+{
+    struct client_call **calls = arena_zalloc_array(&admin->arena, groups->n, sizeof *calls);
+    for (size_t i = 0; i < groups->n; i++) {
+        struct group *group = &groups->items[i];
+        const struct describe_health_request request = { .groups = &group->id, .n_groups = 1 };
+        if (group->state.data != NULL) { /* the coordinator has responded before */
+            calls[i] = admin_begin(admin, &wire_describe_health, 1, group->node, &request);
+        }
+    }
+    for (size_t i = 0; i < groups->n; i++) {
+        const struct describe_health_response *response =
+            calls[i] != NULL ? admin_try(admin, calls[i]) : NULL;
+        if (response != NULL && response->n_rebalances == 1 && response->rebalances->age_ms >= 0) {
+            groups->items[i].rebalance = response->rebalances;
+        }
+    }
+}

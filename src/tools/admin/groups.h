@@ -41,6 +41,7 @@ struct group {
     int32_t n_members; /* -1: its coordinator does not know the group */
     struct group_commit *commits;
     int32_t n_commits;
+    const struct describe_health_response_rebalance *rebalance; /* NULL: unknown */
 };
 
 struct groups {
@@ -69,6 +70,9 @@ void groups_measure(struct admin *admin, const struct topics *topics, const stru
 /* Sets `behind_ms` of the partitions whose lag exceeds `lag_above`. */
 void groups_measure_time_lag(struct admin *admin, const struct topics *topics,
                              const struct groups *groups, int64_t lag_above);
+
+/* Sets `rebalance` where the coordinator knows the last rebalance. Reports no failures. */
+void groups_read_rebalances(struct admin *admin, const struct groups *groups);
 
 /* Returns true if the group has neither members nor offsets. Coordinators describe unknown groups
  * as empty ones. */

@@ -30,6 +30,7 @@ chronik_layer(ctl
     cli/resolve.c
     cli/table.c
     cli/words.c
+    commands/console_command.c
     commands/profiles.c
     commands/settings.c
     commands/warnings.c
@@ -38,6 +39,7 @@ chronik_layer(ctl
     commands/cluster/clients.c
     commands/cluster/cluster.c
     commands/cluster/duty.c
+    commands/cluster/events.c
     commands/cluster/findings.c
     commands/cluster/invite.c
     commands/cluster/page.c
@@ -47,6 +49,11 @@ chronik_layer(ctl
     commands/cluster/top.c
     commands/cluster/top_sample.c
     commands/cluster/upgrade.c
+    commands/copy/dump.c
+    commands/copy/progress.c
+    commands/copy/sink.c
+    commands/copy/target.c
+    commands/copy/topic_copy.c
     commands/generate/client_config.c
     commands/generate/deploy.c
     commands/generate/generate.c
@@ -77,6 +84,15 @@ chronik_layer(ctl
     commands/recover/recover_cluster.c
     commands/recover/recover_node.c
     commands/recover/report.c
+    commands/resources/apply.c
+    commands/resources/declared_acls.c
+    commands/resources/declared_quotas.c
+    commands/resources/declared_schemas.c
+    commands/resources/declared_topics.c
+    commands/resources/declared_users.c
+    commands/resources/declared_versions.c
+    commands/resources/resource.c
+    commands/resources/yaml_tree.c
     commands/schemas/inventory.c
     commands/schemas/schema_copy.c
     commands/schemas/schema_file.c
@@ -110,4 +126,5 @@ chronik_layer(ctl
     output/output_query.c
     output/output_table.c
     ${CMAKE_BINARY_DIR}/generated/deployment.c
-  USES chronik_shell chronik_bucket chronik_http)
+  USES chronik_shell chronik_bucket chronik_http
+  LIBRARIES PkgConfig::YAML)

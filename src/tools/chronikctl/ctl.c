@@ -191,6 +191,7 @@ bool ctl_open(struct ctl *ctl)
     const char *timeout = args_value(&ctl->args, FLAG_TIMEOUT);
     int64_t timeout_ms = TIMEOUT_MS;
     const struct cluster_choice cluster = ctl_cluster(ctl);
+    ctl->shell.ignores_login = args_has(&ctl->args, FLAG_LISTEN);
     if (timeout != NULL) {
         units_parse_time(text_of(timeout), &timeout_ms);
     }

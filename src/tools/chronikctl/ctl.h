@@ -13,6 +13,7 @@ struct ctl {
     const struct front_ends *front_ends;
     struct args args;
     struct output output; /* the command's table */
+    const char *upload;   /* in the console, the content of any schema file; otherwise NULL */
 
     /* Shows what the command is waiting for; NULL: as a line on standard error. */
     void (*on_stall)(void *arg, const char *what);

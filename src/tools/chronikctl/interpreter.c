@@ -1,11 +1,13 @@
 /* Runs commands for the console as if they had been typed, on a connection that stays open. Only
  * those of the table below are run: none of them reads a file or a terminal, and all end by
- * themselves. There are two more:
+ * themselves. There are three more:
  *
+ *   upload TEXT WORD…   runs the command with TEXT as the content of its schema file
  *   preview WORD…       [command line, what the command does]; runs nothing
  *   overview            the rows of `status` and of `node list`, and [topics, partitions]
  *                       without internal ones: one cluster view for the first page */
 #include "ctl.h"
+#include "tools/chronikctl/cli/position.h"
 #include "tools/chronikctl/commands/cluster/cluster.h"
 
 #include <chronik/base/json.h>
@@ -16,34 +18,66 @@ struct interpreter_state {
 };
 
 static const char *const INTERPRETER_COMMANDS[][2] = {
-    { "acl", "allow" },         { "acl", "delete" },
-    { "acl", "deny" },          { "acl", "list" },
-    { "balance", "" },          { "client", "list" },
-    { "cluster", "features" },  { "cluster", "id" },
-    { "cluster", "quorum" },    { "config", "alter" },
-    { "config", "explain" },    { "config", "list" },
-    { "cordon", "" },           { "drain", "" },
-    { "group", "alter" },       { "group", "delete" },
-    { "group", "describe" },    { "group", "forget" },
-    { "group", "list" },        { "group", "members" },
-    { "group", "seek" },        { "mirror", "groups" },
-    { "mirror", "list" },       { "mirror", "status" },
-    { "node", "delete" },       { "node", "list" },
-    { "partition", "elect" },   { "partition", "list" },
-    { "partition", "move" },    { "queue", "dead-letters" },
-    { "queue", "describe" },    { "queue", "list" },
-    { "queue", "move" },        { "queue", "replay" },
-    { "quota", "alter" },       { "quota", "delete" },
-    { "quota", "list" },        { "schema", "describe" },
-    { "schema", "list" },       { "status", "" },
-    { "topic", "alter" },       { "topic", "create" },
-    { "topic", "delete" },      { "topic", "describe" },
-    { "topic", "grow" },        { "topic", "list" },
-    { "topic", "traffic" },     { "topic", "trim" },
-    { "transaction", "abort" }, { "transaction", "describe" },
-    { "transaction", "list" },  { "uncordon", "" },
-    { "upgrade", "" },          { "user", "alter" },
-    { "user", "create" },       { "user", "delete" },
+    { "acl", "allow" },
+    { "acl", "delete" },
+    { "acl", "deny" },
+    { "acl", "list" },
+    { "balance", "" },
+    { "client", "list" },
+    { "cluster", "features" },
+    { "cluster", "id" },
+    { "cluster", "quorum" },
+    { "config", "alter" },
+    { "config", "explain" },
+    { "config", "list" },
+    { "cordon", "" },
+    { "drain", "" },
+    { "events", "" },
+    { "group", "alter" },
+    { "group", "delete" },
+    { "group", "describe" },
+    { "group", "forget" },
+    { "group", "list" },
+    { "group", "members" },
+    { "group", "seek" },
+    { "mirror", "groups" },
+    { "mirror", "list" },
+    { "mirror", "status" },
+    { "node", "delete" },
+    { "node", "list" },
+    { "partition", "elect" },
+    { "partition", "list" },
+    { "partition", "move" },
+    { "queue", "dead-letters" },
+    { "queue", "describe" },
+    { "queue", "list" },
+    { "queue", "move" },
+    { "queue", "replay" },
+    { "quota", "alter" },
+    { "quota", "delete" },
+    { "quota", "list" },
+    { "schema", "create" },
+    { "schema", "delete" },
+    { "schema", "describe" },
+    { "schema", "level" },
+    { "schema", "list" },
+    { "status", "" },
+    { "topic", "alter" },
+    { "topic", "create" },
+    { "topic", "delete" },
+    { "topic", "describe" },
+    { "topic", "grow" },
+    { "topic", "list" },
+    { "topic", "traffic" },
+    { "topic", "trim" },
+    { "transaction", "abort" },
+    { "transaction", "describe" },
+    { "transaction", "list" },
+    { "uncordon", "" },
+    { "upgrade", "" },
+    { "user", "alter" },
+    { "user", "create" },
+    { "user", "delete" },
     { "user", "list" },
 };
 
@@ -61,24 +95,23 @@ static bool interpreter_takes_command(const struct command *command)
 }
 
 /* The value of --to may name a file, too. */
-static bool interpreter_takes_value(const struct args_flag *given)
+static bool interpreter_takes_value(const struct args_flag *given, int64_t now_ms)
 {
-    const char *value = given->value;
-    return given->key != FLAG_TO || strcmp(value, "earliest") == 0 ||
-           strcmp(value, "latest") == 0 || strcmp(value, "start") == 0 ||
-           strcmp(value, "end") == 0 ||
-           (value[0] != '\0' && strchr("@+-0123456789", value[0]) != NULL);
+    struct seek_target target;
+    return given->key != FLAG_TO || seek_read_target(text_of(given->value), now_ms, &target);
 }
 
-static bool interpreter_may(const struct args *args, struct buf *why)
+static bool interpreter_may(const struct args *args, int64_t now_ms, struct buf *why)
 {
     for (size_t i = 0; i < args->n_flags; i++) {
         const struct flag *flag = &flags[args->flags[i].key];
-        /* Flags that read a file, wait for ever, or lead to another cluster are refused. */
-        bool is_file = flag->argument != NULL && strcmp(flag->argument, "FILE") == 0;
+        /* Flags that use this machine, wait for ever, or lead to another cluster are refused. */
+        bool is_local = flag == &flags[FLAG_LOCAL] ||
+                        (flag->argument != NULL && strstr(flag->argument, "FILE") != NULL);
         bool is_endless = flag == &flags[FLAG_WAIT] || flag == &flags[FLAG_WATCH];
         bool is_global = flag->is_global && flag != &flags[FLAG_JSON];
-        if (is_file || is_endless || is_global || !interpreter_takes_value(&args->flags[i])) {
+        if (is_local || is_endless || is_global ||
+            !interpreter_takes_value(&args->flags[i], now_ms)) {
             buf_printf(why, "--%s is for terminals only", flag->name);
             return false;
         }
@@ -149,7 +182,7 @@ static void interpreter_run_command(struct ctl *ctl, size_t n_words, char *const
 {
     struct buf why = { 0 };
     if (args_parse(&ctl->args, ctl->front_ends->scripts, n_words, words, &ctl->admin.arena, &why) &&
-        interpreter_may(&ctl->args, &why)) {
+        interpreter_may(&ctl->args, loop_wall_ms(ctl->admin.loop), &why)) {
         output_init(&ctl->output, ctl->args.command->columns, true, &ctl->admin.arena,
                     &ctl->shell.out);
         ctl->admin.is_dry_run = args_has(&ctl->args, FLAG_PLAN);
@@ -167,7 +200,11 @@ static void interpreter_run(struct shell *shell, size_t n_words, char *const *wo
 {
     struct ctl *ctl = container_of(shell, struct ctl, shell);
     const struct args of_console = ctl->args;
-    if (n_words > 0 && strcmp(words[0], "preview") == 0) {
+    ctl->upload = "";
+    if (n_words > 1 && strcmp(words[0], "upload") == 0) {
+        ctl->upload = words[1];
+        interpreter_run_command(ctl, n_words - 2, words + 2);
+    } else if (n_words > 0 && strcmp(words[0], "preview") == 0) {
         interpreter_preview(ctl, n_words - 1, words + 1);
     } else if (n_words > 0 && strcmp(words[0], "overview") == 0) {
         interpreter_overview(ctl);
@@ -186,15 +223,20 @@ static void interpreter_close(struct shell *shell)
     free(state);
 }
 
+static struct interpreter_state *interpreter_new(struct shell *parent, struct buf *errors)
+{
+    struct interpreter_state *state = mem_zalloc(sizeof *state);
+    ctl_init(&state->ctl, &state->platform, container_of(parent, struct ctl, shell)->front_ends);
+    state->ctl.shell.errors = errors;
+    return state;
+}
+
 static struct shell *interpreter_open(struct shell *parent, struct buf *errors)
 {
-    const struct ctl *console = container_of(parent, struct ctl, shell);
-    struct interpreter_state *state = mem_zalloc(sizeof *state);
+    struct interpreter_state *state = interpreter_new(parent, errors);
     state->platform = *parent->platform;
     state->platform.has_terminal = state->platform.is_screen = false;
-    ctl_init(&state->ctl, &state->platform, console->front_ends);
-    state->ctl.args = console->args;
-    state->ctl.shell.errors = errors;
+    state->ctl.args = container_of(parent, struct ctl, shell)->args;
     if (!ctl_open(&state->ctl)) {
         interpreter_close(&state->ctl.shell);
         return NULL;
@@ -202,18 +244,29 @@ static struct shell *interpreter_open(struct shell *parent, struct buf *errors)
     return &state->ctl.shell;
 }
 
+static const char *interpreter_no_variable(const char *name)
+{
+    (void)name;
+    return NULL;
+}
+
+static void interpreter_no_output(struct bytes bytes)
+{
+    (void)bytes;
+}
+
+static struct shell *interpreter_open_for_visitor(struct shell *parent, struct buf *errors)
+{
+    struct interpreter_state *state = interpreter_new(parent, errors);
+    state->platform.variable = interpreter_no_variable;
+    state->platform.print = state->platform.print_error = interpreter_no_output;
+    state->ctl.shell.is_visitor = true;
+    return &state->ctl.shell;
+}
+
 const struct interpreter ctl_interpreter = {
     .open = interpreter_open,
+    .open_for_visitor = interpreter_open_for_visitor,
     .run = interpreter_run,
     .close = interpreter_close,
 };
-
-void run_console(struct ctl *ctl)
-{
-    const struct console_options options = {
-        .interpreter = &ctl_interpreter,
-        .port = args_number(&ctl->args, FLAG_PORT, 0),
-        .is_read_only = args_has(&ctl->args, FLAG_READ_ONLY),
-    };
-    ctl->front_ends->console(&ctl->shell, &options);
-}

@@ -13,10 +13,15 @@ add_custom_command(OUTPUT ${packed}/page_files.c DEPENDS ${page} ${console}/embe
 chronik_layer(console
   SOURCES
     console.c
+    dispatch.c
+    endpoint.c
+    identity.c
     queries.c
     read.c
+    resend.c
     send.c
     session.c
     telemetry.c
+    visitor.c
     ${packed}/page_files.c
   USES chronik_shell chronik_http)

@@ -1,237 +1,139 @@
-/* chronikctl console: a web page on loopback, with the rights of the user's profile.
+/* chronikctl console: its routes, and its start.
  *
- * The page's three files are public on this machine. Everything else is a POST to /ask with the key
- * of this start, which follows the '#' of the address, so no log, proxy or other page sees it. Each
- * query runs in a job, on an idle session (session.c); further queries wait in line.
+ * The page's files are public. Everything else is a POST with a key in the header X-Chronik-Key:
  *
- * What can go wrong: another page in the same browser sends a query (it has no key, and another
- * origin); DNS rebinding leads here (the host differs); the cluster goes away, which the answers
- * report, and the next query tries again. */
-#include "console.h"
+ *   /ask      runs a query (session.c)
+ *   /login    exchanges credentials (identity.h) for a key; the header may be empty
+ *   /logout   makes the key invalid
+ *
+ * Without --listen there are no logins. The only key has the rights of the profile, and follows the
+ * '#' of the printed address, so no log, proxy or other page sees it.
+ *
+ * If the cluster goes away, the answers report that, and the next query tries again. */
+#include "server.h"
 
-#include <chronik/base/hex.h>
-#include <chronik/http/server.h>
 #include <chronik/io/crypto.h>
-#include <chronik/io/job.h>
 #include <chronik/io/process.h>
-#include <chronik/io/timer.h>
-#include <errno.h>
+#include <signal.h>
 
-enum {
-    SESSIONS = 4,                     /* as many jobs as run at a time */
-    QUERY_MAX = 1 << 20,              /* bytes */
-    KEY_BYTES = 16,                   /* random ones */
-    IDLE_MAX_MS = 8 * 60 * 60 * 1000, /* without a query: then the command ends */
-};
+/* ---- routes -----------------------------------------------------------------------------------*/
 
-/* Content-Security-Policy: only this origin, no inline scripts, no HTML from text. */
-static const char POLICY[] =
-    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; "
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
-    "require-trusted-types-for 'script'; trusted-types 'none'";
-
-static const char *const SECURITY_HEADERS[] = {
-    "Content-Security-Policy",
-    POLICY,
-    "X-Content-Type-Options",
-    "nosniff",
-    "Referrer-Policy",
-    "no-referrer",
-    "Cross-Origin-Opener-Policy",
-    "same-origin",
-    "Cross-Origin-Resource-Policy",
-    "same-origin",
-    "Cache-Control",
-    "no-store",
-    NULL,
-};
-
-struct console {
-    struct loop *loop;
-    struct http_server *http;
-    char key[2 * KEY_BYTES + 1];
-    struct session *idle[SESSIONS]; /* sessions without a query */
-    size_t n_idle;
-    struct list waiting; /* queries, for a session */
-    struct timer idle_timer;
-};
-
-/* A query in progress. */
-struct console_query {
-    struct job job;
-    struct list link;
-    struct console *console;
-    struct http_request *request;
-    struct session *session;
-    struct buf answer;
-};
-
-/* ---- authentication ---------------------------------------------------------------------------*/
-
-/* Returns true if the request comes from the console's page, or from a local program. */
-static bool console_is_local(const struct http_request *request)
+static void console_log_in(struct console *console, struct http_request *request)
 {
-    struct text host = http_header(request, "Host"), origin = http_header(request, "Origin");
-    if (host.data == NULL || !http_names_loopback(request)) {
-        return false;
+    struct visitor *visitor = visitor_new(console);
+    const char *fault =
+        console->options->is_anonymous ? NULL : identity_parse(request->body, &visitor->identity);
+    if (request->body.len > 0) {
+        crypto_wipe((void *)request->body.data, request->body.len);
     }
-    text_cut(&origin, '/'); /* "http:" */
-    text_cut(&origin, '/');
-    return http_header(request, "Origin").data == NULL || text_equal(origin, host);
-}
-
-static void console_refuse(struct http_request *request, unsigned status, const char *why)
-{
-    struct http_reply reply = { .status = status, .headers = SECURITY_HEADERS };
-    buf_printf(&reply.body, "%s\n", why);
-    http_respond(request, &reply);
-}
-
-/* ---- queries ----------------------------------------------------------------------------------*/
-
-static void console_run_query(struct job *job)
-{
-    struct console_query *query = container_of(job, struct console_query, job);
-    session_answer(query->session, query->request->body, &query->answer);
-}
-
-static void console_query_done(struct job *job);
-
-static void console_begin(struct console_query *query, struct session *session)
-{
-    query->session = session;
-    job_start(query->console->loop, &query->job, console_run_query, console_query_done);
-}
-
-/* Returns the next waiting query, or NULL. Drops those whose page was left: a long poll for live
- * messages would hold a session for nothing. */
-static struct console_query *console_next(struct console *console)
-{
-    struct list *link;
-    while ((link = list_pop_front(&console->waiting)) != NULL) {
-        struct console_query *query = container_of(link, struct console_query, link);
-        if (http_is_connected(query->request)) {
-            return query;
-        }
-        console_refuse(query->request, 408, "the client has disconnected");
-        free(query);
-    }
-    return NULL;
-}
-
-static void console_query_done(struct job *job)
-{
-    struct console_query *query = container_of(job, struct console_query, job);
-    struct console *console = query->console;
-    struct console_query *next = console_next(console);
-    struct http_reply reply = {
-        .content_type = "application/x-ndjson; charset=utf-8",
-        .headers = SECURITY_HEADERS,
-        .body = query->answer,
-    };
-    http_respond(query->request, &reply);
-    if (next != NULL) {
-        console_begin(next, query->session);
+    net_format_ip(&request->peer, visitor->address);
+    if (fault != NULL) {
+        endpoint_send_line(request, 400, fault);
     } else {
-        console->idle[console->n_idle++] = query->session;
+        dispatch_login(visitor, request);
     }
-    free(query);
+    visitor_unref(visitor);
 }
 
-static void console_take_query(struct console *console, struct http_request *request)
+static void console_post(struct console *console, struct http_request *request)
 {
     struct bytes body = request->body;
     struct text key = http_header(request, "X-Chronik-Key");
-    if (key.len != sizeof console->key - 1 || !crypto_equal(key.data, console->key, key.len)) {
-        console_refuse(request, 403, "open the address that chronikctl console has printed");
+    struct visitor *visitor = visitor_find(console, key);
+    bool is_shared = console_is_shared(console);
+    if (key.data == NULL) { /* a form of another site cannot set a header */
+        endpoint_send_line(request, 403, "the header X-Chronik-Key is missing");
+    } else if (is_shared && strcmp(request->path, "/login") == 0) {
+        console_log_in(console, request);
+    } else if (visitor == NULL) {
+        visitor_challenge(console, request);
+    } else if (is_shared && strcmp(request->path, "/logout") == 0) {
+        visitor_dismiss(visitor, "logout");
+        endpoint_send_line(request, 200, "you are logged out");
+    } else if (strcmp(request->path, "/ask") != 0) {
+        endpoint_send_line(request, 405, "queries are a POST to /ask");
     } else if (body.len == 0 || body.data[body.len - 1] != '\0') {
-        console_refuse(request, 400, "a query must consist of NUL-terminated words");
+        endpoint_send_line(request, 400, "a query must consist of NUL-terminated words");
     } else {
-        struct console_query *query = mem_zalloc(sizeof *query);
-        query->console = console;
-        query->request = request;
-        timer_set_in(&console->idle_timer, IDLE_MAX_MS * NS_PER_MS);
-        if (console->n_idle > 0) {
-            console_begin(query, console->idle[--console->n_idle]);
-        } else {
-            list_push_back(&console->waiting, &query->link);
-        }
+        dispatch_query(visitor, request);
     }
 }
-
-/* ---- the page ---------------------------------------------------------------------------------*/
 
 static void console_serve_file(struct http_request *request)
 {
     for (size_t i = 0; i < n_page_files; i++) {
         const struct page_file *file = &page_files[i];
         if (strcmp(file->path, request->path) == 0) {
-            struct http_reply reply = { .content_type = file->type, .headers = SECURITY_HEADERS };
-            buf_put(&reply.body, file->content, file->len);
-            http_respond(request, &reply);
+            struct buf body = { 0 };
+            buf_put(&body, file->content, file->len);
+            endpoint_send(request, file->type, body);
             return;
         }
     }
-    console_refuse(request, 404, "there is no such page");
+    endpoint_send_line(request, 404, "there is no such page");
 }
 
 static void console_route(void *arg, struct http_request *request)
 {
-    if (!console_is_local(request)) {
-        console_refuse(request, 403, "the console is local: use http://127.0.0.1");
-    } else if (strcmp(request->method, "POST") == 0 && strcmp(request->path, "/ask") == 0) {
-        console_take_query(arg, request);
+    if (!endpoint_admits(arg, request)) {
+        return;
+    }
+    if (strcmp(request->method, "POST") == 0) {
+        console_post(arg, request);
     } else if (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0) {
         console_serve_file(request);
     } else {
-        console_refuse(request, 405, "queries are a POST to /ask");
+        endpoint_send_line(request, 405, "queries are a POST to /ask");
     }
 }
 
 /* ---- life -------------------------------------------------------------------------------------*/
 
-static void console_idle_expired(struct timer *timer)
+/* Opens all sessions now, because the profile may name another cluster later. */
+static void console_admit_owner(struct console *console)
 {
-    loop_stop(timer->loop);
+    struct visitor *owner = visitor_new(console);
+    check(visitor_admit(owner));
+    for (size_t i = 0; i < USER_QUERIES; i++) {
+        struct session *session = session_new(console->shell, console->options);
+        check(session != NULL); /* the same was possible for the console's shell */
+        dispatch_keep(owner, session);
+    }
+    buf_printf(&console->shell->out, "#k=%s", owner->key);
+    visitor_unref(owner);
 }
 
-static void console_serve(struct console *console, struct shell *shell, int32_t port)
+/* The first process of a container ignores the signals that it does not handle. */
+static void console_signalled(void *arg, int signum)
 {
-    int error = port > UINT16_MAX ? -ERANGE : 0;
-    if (error == 0) {
-        error = http_serve(console->loop, "127.0.0.1", (uint16_t)port, QUERY_MAX, console_route,
-                           console, &console->http);
-    }
-    if (error != 0) {
-        shell_fail(shell, CTL_FAILED, "port %d: %s; choose another one with --port", port,
-                   strerror(-error));
-        return;
-    }
-    buf_printf(&shell->out, "http://127.0.0.1:%u/#k=%s\n", http_port(console->http), console->key);
-    shell_flush(shell);
-    shell_note(shell, "Open this address in a browser. Ctrl+C ends the console.");
-    timer_set_in(&console->idle_timer, IDLE_MAX_MS * NS_PER_MS);
-    loop_run(console->loop);
-    http_close(console->http);
+    const struct shell *shell = arg;
+    (void)signum;
+    shell->platform->quit(CTL_OK);
 }
 
 void console_run(struct shell *shell, const struct console_options *options)
 {
-    struct console console = { .loop = shell->admin->loop };
+    struct console console = { .shell = shell, .loop = shell->admin->loop, .options = options };
     process_ignore_sigpipe();
     process_share_memory();
+    process_raise_file_limit();
+    list_init(&console.visitors);
     list_init(&console.waiting);
-    timer_init(&console.idle_timer, console.loop, console_idle_expired);
-    uint8_t random[KEY_BYTES];
-    loop_random(console.loop, random, sizeof random);
-    hex_format(bytes_of(random, sizeof random), console.key);
-    while (console.n_idle < SESSIONS) {
-        struct session *session = session_new(shell, options);
-        check(session != NULL); /* the same was possible for `shell` */
-        console.idle[console.n_idle++] = session;
+    list_init(&console.running);
+    list_init(&console.spares);
+    if ((console_is_shared(&console) && !public_profile_read(shell, &console.profile)) ||
+        !endpoint_open(&console, console_route)) {
+        return;
     }
-    console_serve(&console, shell, options->port);
-    while (console.n_idle > 0) {
-        session_free(console.idle[--console.n_idle]);
+    if (!console_is_shared(&console)) {
+        console_admit_owner(&console);
+    }
+    loop_on_signal(console.loop, SIGINT, console_signalled, shell);
+    loop_on_signal(console.loop, SIGTERM, console_signalled, shell);
+    buf_put_u8(&shell->out, '\n');
+    shell_flush(shell);
+    shell_note(shell, "Open this address in a browser. Ctrl+C ends the console.");
+    while (true) {
+        loop_run(console.loop);
     }
 }

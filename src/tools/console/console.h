@@ -2,9 +2,10 @@
 #ifndef CHRONIK_TOOLS_CONSOLE_CONSOLE_H
 #define CHRONIK_TOOLS_CONSOLE_CONSOLE_H
 
+#include "identity.h"
 #include "tools/shell/front_ends.h"
 
-/* console.c: serves the page until a signal comes, or until it has been idle for hours. */
+/* console.c: serves the page until the process exits. Returns only if the console cannot start. */
 void console_run(struct shell *shell, const struct console_options *options);
 
 /* ---- session.c: clients of the cluster that answer the page's queries -------------------------*/
@@ -13,7 +14,20 @@ struct session;
 
 /* Returns a session with the profile of `parent`, or NULL if that cannot be read. */
 struct session *session_new(struct shell *parent, const struct console_options *options);
+
+/* Returns a session for a visitor of a shared console, or NULL. It may be called on any thread. */
+struct session *session_new_for(struct shell *parent, const struct console_options *options,
+                                const struct public_profile *profile,
+                                const struct identity *identity);
 void session_free(struct session *session);
+
+enum session_login { SESSION_ACCEPTED, SESSION_REFUSED, SESSION_UNREACHABLE };
+
+/* Lets a broker verify the visitor's credentials, and appends the cause of a failure. It blocks. */
+enum session_login session_log_in(struct session *session, struct buf *cause);
+
+/* Returns true if a broker has refused the visitor's credentials. */
+bool session_is_refused(const struct session *session);
 
 /* Runs a query of NUL-terminated words: a command of chronikctl, or one of the console's own. The
  * response is JSON lines, the last of which is {"end":true,"code":0,"said":"","reads_only":false}.
@@ -36,6 +50,9 @@ void query_read(struct shell *shell, size_t n_words, char *const *words);
 
 /* send.c: writes a message. */
 void query_send(struct shell *shell, size_t n_words, char *const *words);
+
+/* resend.c: writes a stored record again. */
+void query_resend(struct shell *shell, size_t n_words, char *const *words);
 
 /* telemetry.c: metrics that clients push. */
 void query_clients(struct shell *shell, size_t n_words, char *const *words);

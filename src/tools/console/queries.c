@@ -2,7 +2,7 @@
  * time. Each answer is an array a line, as ten thousand objects would name their fields ten
  * thousand times.
  *
- *   about               [profile, brokers, user, version]
+ *   about               [profile, brokers, user, version, is shared]
  *   names               [topic, partitions, replicas, offline, under-replicated, internal]
  *   groups              [group, state, type]
  *   subjects            [subject] of the schema registry
@@ -13,6 +13,7 @@
  *                       -2 for the start
  *   read …              read.c
  *   send …              send.c
+ *   resend …            resend.c
  *   clients …, pushed …, subscriptions, subscribe …     telemetry.c */
 #include "console.h"
 
@@ -38,6 +39,7 @@ static void query_about(struct shell *shell, size_t n_words, char *const *words)
     json_put_text(&w, NULL, shell->bootstrap);
     json_put_text(&w, NULL, shell->has_login ? shell->login.user : TEXT_NULL);
     json_put_string(&w, NULL, version_of_build);
+    json_put_bool(&w, NULL, shell->is_visitor);
     json_end_array(&w);
     json_end_line(&w);
 }
@@ -270,7 +272,7 @@ static const struct query OWN_QUERIES[] = {
     { "times", query_times },         { "read", query_read },
     { "send", query_send },           { "clients", query_clients },
     { "pushed", query_pushed },       { "subscriptions", query_subscriptions },
-    { "subscribe", query_subscribe },
+    { "subscribe", query_subscribe }, { "resend", query_resend },
 };
 
 const struct query *query_find(const char *name)

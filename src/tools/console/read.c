@@ -17,6 +17,7 @@
 #include "console.h"
 
 #include "tools/admin/fetch.h"
+#include "tools/shell/records/filter.h"
 #include "tools/shell/schemas/decoder.h"
 
 #include <chronik/base/json.h>
@@ -27,11 +28,10 @@ enum {
     READ_MS = 800,   /* time limit of a query */
     READ_ROWS = 200, /* default */
     READ_ROWS_MAX = 1000,
-    READ_SHOWN = 2048,     /* bytes of a value or key that are shown */
-    READ_FIELDS = 4 << 20, /* of a value whose fields are looked at */
-    READ_WHOLE = 16 << 20, /* the same with `whole` */
-    READ_FETCH = 8 << 20,  /* bytes of a Fetch response; a larger batch comes whole */
-    READ_PART = 1 << 20,   /* of a partition */
+    READ_SHOWN = 2048,      /* bytes of a value or key that are shown */
+    READ_ANSWER = 16 << 20, /* bytes after which no record is added to the response */
+    READ_FETCH = 8 << 20,   /* bytes of a Fetch response; a larger batch comes whole */
+    READ_PART = 1 << 20,    /* of a partition */
 };
 
 struct read_part {
@@ -48,10 +48,7 @@ struct reading {
     struct uuid topic_id;
     struct read_part *parts;
     size_t n_parts;
-    struct text find;  /* null: everything */
-    uint8_t skip[256]; /* how far `find` moves on when its end meets that byte */
-    struct text path;  /* null: `find` is anywhere; else a field of the value that has to be it */
-    struct buf unescaped; /* strings of the value that is searched */
+    struct record_filter filter;
     int64_t rows_left, wait_ms;
     size_t shown; /* bytes */
     uint64_t until_ns;
@@ -89,12 +86,7 @@ static bool read_take_word(struct reading *r, char *word)
         return read_take_part(r, name);
     }
     if (text_is(name, "find")) {
-        r->find = value.len > 0 ? value : TEXT_NULL;
-        if (text_starts_with(value, "$.") && memchr(value.data, '=', value.len) != NULL) {
-            r->path = text_cut(&value, '=');
-            r->path = text_trim(text_part(r->path.data + 2, r->path.len - 2));
-            r->find = value.data != NULL ? text_trim(value) : text_of("");
-        }
+        filter_set_text(&r->filter, value);
         return true;
     }
     if (!text_to_i64(value, &n) || n < 0) {
@@ -105,7 +97,7 @@ static bool read_take_word(struct reading *r, char *word)
     } else if (text_is(name, "wait")) {
         r->wait_ms = min_i64(n, READ_MS);
     } else if (text_is(name, "whole")) {
-        r->shown = n > 0 ? READ_WHOLE : READ_SHOWN;
+        r->shown = n > 0 ? SIZE_MAX : READ_SHOWN;
     }
     return true;
 }
@@ -135,71 +127,6 @@ static bool read_find_leaders(struct reading *r, const char *name)
 }
 
 /* ---- records ----------------------------------------------------------------------------------*/
-
-static bool read_is_same(uint8_t a, uint8_t b)
-{
-    bool is_letter = (uint8_t)((a | 0x20) - 'a') < 26;
-    return is_letter ? (a | 0x20) == (b | 0x20) : a == b;
-}
-
-/* Both cases of a letter get the same skip. */
-static void read_prepare(struct reading *r)
-{
-    size_t len = r->find.len;
-    memset(r->skip, (int)min_u64(max_u64(len, 1), UINT8_MAX), sizeof r->skip);
-    for (size_t i = 0; i + 1 < len; i++) {
-        uint8_t c = (uint8_t)r->find.data[i], other = c ^ 0x20;
-        r->skip[c] = (uint8_t)min_u64(len - 1 - i, UINT8_MAX);
-        if (read_is_same(c, other)) {
-            r->skip[other] = r->skip[c];
-        }
-    }
-}
-
-/* Returns true if `in` contains the text, ignoring case. Horspool's algorithm looks at few of the
- * bytes, which matters because topics are searched from end to end. */
-static bool read_has(const struct reading *r, struct bytes in)
-{
-    const uint8_t *find = (const uint8_t *)r->find.data;
-    size_t len = r->find.len;
-    for (size_t end = len; end <= in.len; end += r->skip[in.data[end - 1]]) {
-        const uint8_t *at = in.data + end - len;
-        size_t n = len;
-        while (n > 0 && read_is_same(find[n - 1], at[n - 1])) {
-            n--;
-        }
-        if (n == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns true if the field at the path has the wanted text. List items are named by number. */
-static bool read_has_field(struct reading *r, struct bytes value)
-{
-    const char *text = (const char *)value.data;
-    struct json_scan scan = {
-        .at = text, .end = text + value.len, .unescaped = &r->unescaped, .mends = true
-    };
-    buf_clear(&r->unescaped);
-    struct text found = json_scan_find(&scan, r->path);
-    return found.data != NULL && text_equal(found, r->find);
-}
-
-static bool read_is_wanted(struct reading *r, const struct record *record)
-{
-    if (r->path.data != NULL) {
-        return record->value.len > 0 && record->value.len <= READ_FIELDS &&
-               read_has_field(r, record->value);
-    }
-    struct bytes headers = record->headers, key, value;
-    bool is_wanted = r->find.len == 0 || read_has(r, record->key) || read_has(r, record->value);
-    while (!is_wanted && record_header_next(&headers, &key, &value)) {
-        is_wanted = read_has(r, key) || read_has(r, value);
-    }
-    return is_wanted;
-}
 
 static void read_put_data(const struct reading *r, struct json_writer *w, const char *name,
                           struct bytes data)
@@ -264,9 +191,9 @@ static bool read_visit(struct fetch_cursor *cursor, const struct record *record)
         return false;
     }
     const struct record decoded = decoder_apply(decoder_of(r->shell), r->topic, record);
-    if (read_is_wanted(r, &decoded)) {
+    if (filter_accepts(&r->filter, &decoded)) {
         read_put_record(r, part, record, &decoded);
-        r->rows_left--;
+        r->rows_left = r->shell->out.len < READ_ANSWER ? r->rows_left - 1 : 0;
     }
     return true;
 }
@@ -338,8 +265,8 @@ static bool read_round(struct reading *r)
     int64_t before = 0, after = 0;
     for (size_t i = 0; i < r->n_parts; i++) {
         bool is_asked = false;
-        for (size_t k = 0; k < i; k++) {
-            is_asked = is_asked || r->parts[k].leader == r->parts[i].leader;
+        for (size_t k = 0; k < i && !is_asked; k++) {
+            is_asked = r->parts[k].leader == r->parts[i].leader;
         }
         calls[i] = is_asked ? NULL : read_fetch(r, r->parts[i].leader);
         before += r->parts[i].cursor.next;
@@ -377,7 +304,6 @@ void query_read(struct shell *shell, size_t n_words, char *const *words)
     if (n_words == 0 || !read_find_leaders(&r, words[0])) {
         return;
     }
-    read_prepare(&r);
     while (r.rows_left > 0 && loop_clock_ns(shell->admin->loop) < r.until_ns && read_round(&r)) {
     }
     for (size_t i = 0; i < r.n_parts; i++) {
@@ -396,5 +322,5 @@ void query_read(struct shell *shell, size_t n_words, char *const *words)
         json_end_line(&w);
     }
     codec_scratch_release(&r.scratch);
-    buf_release(&r.unescaped);
+    filter_release(&r.filter);
 }

@@ -2,7 +2,15 @@
  * and commands through the interpreter. */
 #include "console.h"
 
+#include "tools/admin/topics.h"
+
 #include <chronik/base/json.h>
+#include <errno.h>
+
+enum {
+    SESSION_REFUSAL_MS = 1000, /* delays the response to a wrong password */
+    SESSION_WORD_MAX = 32000,  /* bytes: a string of the protocol, less room for a prefix */
+};
 
 struct session {
     const struct interpreter *interpreter;
@@ -29,15 +37,33 @@ static char **session_split(struct shell *shell, struct bytes query, size_t *ret
     return words;
 }
 
+/* Returns true if the words can be encoded in requests. Records and schemas may be longer. */
+static bool session_words_fit(size_t n_words, char *const *words)
+{
+    for (size_t i = 0; i < n_words; i++) {
+        bool is_content =
+            (i > 1 && strcmp(words[0], "send") == 0) || (i == 1 && strcmp(words[0], "upload") == 0);
+        if (!is_content && strlen(words[i]) > SESSION_WORD_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void session_answer(struct session *session, struct bytes query, struct buf *ret_answer)
 {
     struct shell *shell = session->shell;
     size_t n_words;
+    admin_sleep(shell->admin, 0); /* notices the connections that brokers have closed meanwhile */
     shell_reset(shell);
+    shell->is_quiet = false;
     buf_clear(&session->said);
     char **words = session_split(shell, query, &n_words);
     const struct query *own = query_find(n_words > 0 ? words[0] : "");
-    if (own != NULL) {
+    if (!session_words_fit(n_words, words)) {
+        shell_fail(shell, CTL_USAGE, "a name or a setting can have at most %d bytes",
+                   SESSION_WORD_MAX);
+    } else if (own != NULL) {
         own->run(shell, n_words - 1, words + 1);
     } else {
         session->interpreter->run(shell, n_words, words);
@@ -57,6 +83,31 @@ void session_answer(struct session *session, struct bytes query, struct buf *ret
     arena_release(&shell->admin->responses);
 }
 
+/* ---- logins -----------------------------------------------------------------------------------*/
+
+bool session_is_refused(const struct session *session)
+{
+    const struct shell *shell = session->shell;
+    const struct client_node *node;
+    for (size_t i = 0; (node = client_node_at(shell->admin->client, i)) != NULL; i++) {
+        if (node->error == -EACCES || node->error == -ENOKEY || node->error == -EOPNOTSUPP) {
+            return shell->is_visitor && shell->has_login;
+        }
+    }
+    return false;
+}
+
+enum session_login session_log_in(struct session *session, struct buf *cause)
+{
+    struct shell *shell = session->shell;
+    if (!shell->has_login || topics_read_brokers(shell->admin) != NULL) {
+        return SESSION_ACCEPTED;
+    }
+    buf_put(cause, session->said.data, session->said.len);
+    admin_sleep(shell->admin, SESSION_REFUSAL_MS);
+    return session_is_refused(session) ? SESSION_REFUSED : SESSION_UNREACHABLE;
+}
+
 /* ---- life -------------------------------------------------------------------------------------*/
 
 struct session *session_new(struct shell *parent, const struct console_options *options)
@@ -73,9 +124,27 @@ struct session *session_new(struct shell *parent, const struct console_options *
     return session;
 }
 
+struct session *session_new_for(struct shell *parent, const struct console_options *options,
+                                const struct public_profile *profile,
+                                const struct identity *identity)
+{
+    struct session *session = mem_zalloc(sizeof *session);
+    session->interpreter = options->interpreter;
+    session->shell = options->interpreter->open_for_visitor(parent, &session->said);
+    if (!identity_connect(identity, profile, session->shell)) {
+        session_free(session);
+        return NULL;
+    }
+    session->shell->admin->is_read_only |= options->is_read_only;
+    return session;
+}
+
 void session_free(struct session *session)
 {
     if (session != NULL) {
+        if (session->shell->is_visitor) {
+            identity_disconnect(session->shell);
+        }
         session->interpreter->close(session->shell);
         buf_release(&session->said);
         free(session);

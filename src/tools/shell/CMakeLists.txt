@@ -2,12 +2,14 @@ chronik_layer(shell
   SOURCES
     mirror_login.c
     profile.c
+    profile_brokers.c
     profile_kerberos.c
     profile_oauth.c
     shell.c
     time_arg.c
     units.c
     records/consume.c
+    records/filter.c
     records/format.c
     records/format_take.c
     records/input.c

@@ -26,6 +26,9 @@ struct interpreter {
      * command; NULL if that fails. Messages are appended to `errors`. */
     struct shell *(*open)(struct shell *parent, struct buf *errors);
 
+    /* Like `open`, but the shell has no profile, no environment and no connection yet. */
+    struct shell *(*open_for_visitor)(struct shell *parent, struct buf *errors);
+
     /* Appends the command's JSON lines to `shell->out`. Blocks, on any thread. */
     void (*run)(struct shell *shell, size_t n_words, char *const *words);
     void (*close)(struct shell *shell);
@@ -33,8 +36,13 @@ struct interpreter {
 
 struct console_options {
     const struct interpreter *interpreter;
-    int32_t port; /* 0: any */
+    const char *listen; /* the host of a shared console; NULL: the console is for one person */
+    uint16_t port;      /* 0: any */
     bool is_read_only;
+    bool is_anonymous;              /* visitors do not log in */
+    const char *tls_cert, *tls_key; /* PEM files; may be NULL */
+    const char *host_names;         /* separated by commas; may be NULL */
+    int64_t idle_ms, lifetime_ms;   /* of a login; a lifetime of 0 is unlimited */
 };
 
 struct front_ends {

@@ -180,7 +180,7 @@ static struct text profile_check(struct shell *shell, struct profile *p, struct 
         return arena_printf(&shell->line, "chronikctl.read.only=%.*s: it has to be true or false",
                             TEXT_ARG(p->read_only));
     }
-    if (why.data == NULL && shell->has_login) {
+    if (why.data == NULL && shell->has_login && !shell->ignores_login) {
         why = profile_find_login(shell, p, to);
     }
     struct tls_problem problem;

@@ -41,6 +41,16 @@ struct profile_summary {
 };
 bool profile_summarize(struct shell *shell, const char *path, struct profile_summary *ret_summary);
 
+/* Asks the bootstrap servers of `shell->profile` for the cluster's brokers, and caches the list. If
+ * those servers are unreachable, replaces the shell's client with a client of the cached brokers.
+ * Reports no failures: the command's first request does. */
+void profile_brokers_connect(struct shell *shell, const struct client_options *options);
+
+/* Replace and delete the cached brokers of a profile. Failures are ignored. */
+void profile_brokers_save(struct shell *shell, const char *name,
+                          const struct metadata_response *metadata);
+void profile_brokers_forget(struct shell *shell, const char *name);
+
 /* Fills in a GSSAPI login from a file's content and its parsed sasl.jaas.config. Returns null, or
  * the fault. */
 struct text profile_open_kerberos(struct shell *shell, struct text content, struct jaas jaas,

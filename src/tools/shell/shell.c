@@ -185,6 +185,9 @@ static void shell_interrupted(void *arg, int signum)
 void shell_on_interrupt(struct shell *shell, void (*stop)(void *arg), void *arg,
                         const char *unfinished)
 {
+    if (shell->errors != NULL) {
+        return; /* signals are meant for the console, not for one of its queries */
+    }
     if (shell->interrupt.unfinished == NULL) {
         timer_init(&shell->interrupt.deadline, shell->admin->loop, shell_give_up);
         loop_on_signal(shell->admin->loop, SIGINT, shell_interrupted, shell);
@@ -225,6 +228,9 @@ bool shell_connect(struct shell *shell, const struct cluster_choice *choice, int
         shell_fail(shell, CTL_USAGE, "'%.*s' names no broker: it has to be HOST:PORT,...",
                    TEXT_ARG(options.bootstrap));
         return false;
+    }
+    if (shell->profile != NULL && choice->brokers == NULL && !shell->ignores_login) {
+        profile_brokers_connect(shell, &options);
     }
     return true;
 }

@@ -69,6 +69,8 @@ struct shell {
     bool is_quiet;             /* failures are not printed, since the command retries */
     bool reported_unreachable; /* "no broker can be reached" was printed */
     bool has_printed;
+    bool is_visitor;    /* of a shared console: nothing of this machine may be used */
+    bool ignores_login; /* the credentials in the profile are not read */
     struct shell_interrupt interrupt;
     unsigned timeout_ms;            /* of a request */
     struct schema_decoder *decoder; /* NULL until decoder_of() */

@@ -272,3 +272,10 @@ void batch_filter(const struct batch *b, struct record_iter records, const bool 
     codec_compress((enum codec)(t.attributes & 7), 0, buf_bytes(scratch), out);
     finish_header(out, start);
 }
+
+void batch_seal_excerpt(struct buf *batch, int32_t count)
+{
+    batch->data[BATCH_CRC_FROM + 1] &= (uint8_t)~7;
+    store_be32(batch->data + BATCH_HEADER - 4, (uint32_t)count);
+    finish_header(batch, 0);
+}

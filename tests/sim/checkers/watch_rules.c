@@ -30,7 +30,7 @@ static struct text topic_of(const struct watched *w)
 void watch_rules_turn(struct watch *watch, const struct node *node)
 {
     const struct broker *broker = node->broker;
-    const struct acl_client client = { text_of("ANONYMOUS"), &watch->guest->address };
+    const struct acl_client client = { text_of("ANONYMOUS"), &watch->guest->address, TEXT_NULL };
     for (size_t i = 0; i < watch->n_partitions; i++) {
         struct watched *w = watch->partitions[i];
         struct replica_seen *r = &w->replicas[node->id - 1];

@@ -12,6 +12,7 @@
 #define DEAD_LETTERS "dlq.q"
 
 enum { WORKERS_MAX = 5, LOCK_MS = 1000, PATIENCE_MS = 1500, SHARE_VERSION = 2 };
+enum { BACKOFF_MAX_MS = 2000 };
 enum { GAP, ACCEPT, RELEASE, REJECT, RENEW };
 
 /* What is known of one offset. */
@@ -25,12 +26,15 @@ struct job_seen {
     int32_t finished_in;   /* the leader epoch */
     uint64_t delivered_ns; /* when the latest fetch that got it was sent, */
     int32_t delivered_in;  /* and the node's leader epoch then */
+    int released_count;    /* of the last delivery whose release was confirmed, */
+    uint64_t due_ns;       /* and the earliest end of its back-off */
 };
 
 struct held {
     struct job_seen *job;
     bool exists; /* else compaction has removed it from its batch */
     int8_t type;
+    int count; /* of deliveries */
 };
 
 struct worker {
@@ -58,6 +62,7 @@ struct queue {
     struct topic_maker *maker;
     struct timer admin, audit;
     int delivery_limit, max_locks;
+    int delay_ms, backoff_ms; /* 0: none */
     bool copies, configured, settling, auditing;
     struct worker workers[WORKERS_MAX];
     unsigned n_names; /* member ids so far */
@@ -92,6 +97,13 @@ static void job_fail(const struct queue *q, const struct job_seen *job, const ch
     const struct history_key *key = &q->history.keys[job->key];
     world_fail("delivered: offset %" PRId64 " of %s-%" PRId32 " %s", job->offset, key->topic,
                key->partition, what);
+}
+
+static void job_fail_early(const struct queue *q, const struct job_seen *job, const char *delay)
+{
+    const struct history_key *key = &q->history.keys[job->key];
+    world_fail("delayed: offset %" PRId64 " of %s-%" PRId32 " is handed out during its %s",
+               job->offset, key->topic, key->partition, delay);
 }
 
 static unsigned queue_key_of(const struct queue *q, const struct uuid *topic, int32_t partition)
@@ -142,6 +154,11 @@ static void worker_acknowledged(struct worker *w, unsigned key, int16_t error)
         if (error != KAFKA_NONE || held->type == RENEW) {
             continue;
         }
+        if (held->type == RELEASE && held->count > job->released_count) {
+            int64_t ms = min_i64(w->queue->backoff_ms << (held->count - 1), BACKOFF_MAX_MS);
+            job->released_count = held->count;
+            job->due_ns = w->asked_ns + ms_to_ns(ms);
+        }
         if (job->finished_ns != 0 && held->type != RELEASE) {
             job_fail(w->queue, job, "is finished twice");
         } else if (held->type != RELEASE && job->delivered_ns > w->got_ns &&
@@ -168,6 +185,10 @@ static bool worker_mark(void *arg, struct record *record)
     }
     if (m->at < w->n_held && w->held[m->at].job->offset == record->offset) {
         w->held[m->at].exists = true;
+        /* The producers have this clock too, and stamp a record before they send it. */
+        if (loop_wall_ms(w->next.loop) - record->timestamp < w->queue->delay_ms) {
+            job_fail_early(w->queue, w->held[m->at].job, "delivery delay");
+        }
     }
     return true;
 }
@@ -190,6 +211,8 @@ static void worker_take(struct worker *w, unsigned key,
             } else if (job->finished_ns != 0 && job->finished_ns < w->asked_ns &&
                        job->finished_in <= w->leader_epochs[key]) {
                 job_fail(q, job, "is handed out after it was finished");
+            } else if (r->delivery_count > job->released_count && world->now_ns < job->due_ns) {
+                job_fail_early(q, job, "back-off");
             }
             if (w->asked_ns > job->delivered_ns) {
                 job->delivered_ns = w->asked_ns;
@@ -197,7 +220,7 @@ static void worker_take(struct worker *w, unsigned key,
             }
             previous = offset;
             w->held = mem_grow(w->held, &w->cap_held, w->n_held + 1, sizeof *w->held);
-            w->held[w->n_held++] = (struct held){ .job = job };
+            w->held[w->n_held++] = (struct held){ .job = job, .count = r->delivery_count };
         }
     }
     each_record(from->records.view, worker_mark, &marking);
@@ -458,7 +481,10 @@ static void admin_configured(void *arg, const void *response)
 
 static void admin_configure(struct queue *q, unsigned node)
 {
-    char limit[12], locks[12], lock_ms[12];
+    char limit[12], locks[12], lock_ms[12], delay_ms[12], backoff_ms[12], max_ms[12];
+    snprintf(delay_ms, sizeof delay_ms, "%d", q->delay_ms);
+    snprintf(backoff_ms, sizeof backoff_ms, "%d", q->backoff_ms);
+    snprintf(max_ms, sizeof max_ms, "%d", BACKOFF_MAX_MS);
     snprintf(limit, sizeof limit, "%d", q->delivery_limit);
     snprintf(locks, sizeof locks, "%d", q->max_locks);
     snprintf(lock_ms, sizeof lock_ms, "%d", LOCK_MS);
@@ -467,6 +493,9 @@ static void admin_configure(struct queue *q, unsigned node)
         { "share.delivery.count.limit", limit },
         { "share.partition.max.record.locks", locks },
         { "share.record.lock.duration.ms", lock_ms },
+        { "chronik.share.delivery.delay.ms", delay_ms },
+        { "chronik.share.retry.backoff.ms", backoff_ms },
+        { "chronik.share.retry.backoff.max.ms", max_ms },
         { "errors.deadletterqueue.topic.name", DEAD_LETTERS },
         { "errors.deadletterqueue.copy.record.enable", q->copies ? "true" : "false" },
     };
@@ -666,6 +695,8 @@ struct queue *queue_new(struct client *client, const struct history *history, st
     q->delivery_limit = (int)between(2, 6);
     q->max_locks = chance(50) ? 100 : 2000;
     q->copies = chance(50);
+    q->delay_ms = chance(40) ? (int)between(1, 5000) : 0;
+    q->backoff_ms = chance(50) ? (int)between(1, BACKOFF_MAX_MS) : 0;
     map_init(&q->jobs);
     leaders_init(&q->leaders, &q->client, &q->history, queue_leaders_changed, q);
     q->maker = topic_maker_new(&q->client, DEAD_LETTERS, 1, replication,

@@ -4,6 +4,7 @@
 #include "steps.h"
 
 #include "../../support/walk.h"
+#include "api/audit/internal.h"
 
 #include <chronik/api/table.h>
 #include <chronik/base/diag_lines.h>
@@ -178,6 +179,7 @@ static const struct access_case CASES[] = {
     { &wire_alter_stray, 0, "alter cluster", C, NULL, 0 },
     { &wire_alter_mirrors, 0, "alter cluster", C, NULL, 0 },
     { &wire_describe_mirrors, 0, "describe cluster", C, NULL, 0 },
+    { &wire_describe_events, 0, "describe-configs cluster", C, NULL, 0 },
     { &wire_delete_topics, 5, "delete cluster,delete topic", T, NULL, 0 }, /* then it is gone */
     { &wire_delete_topics, 5, "delete cluster,describe topic", T, NULL, 0 },
 };
@@ -189,6 +191,8 @@ static const struct {
 } OTHERS[] = {
     { &wire_describe_configs, "describe cluster" },
     { &wire_describe_connections, "describe topic" }, /* in connections_test.c */
+    { &wire_describe_health, "describe-configs cluster" },
+    { &wire_describe_health, "describe group" },
     { &wire_describe_health, "describe topic" },
     { &wire_describe_strays, "describe topic" },         /* in tests/system/disks */
     { &wire_streams_group_heartbeat, "describe topic" }, /* in streams_test.c */
@@ -356,6 +360,49 @@ static void every_row_of_the_table_is_tried(void **state)
     }
 }
 
+/* Most of these requests fail. Two users take turns, so that no failure is merely counted. */
+static void every_audited_request_leaves_an_event(void **state)
+{
+    static const char *const ALL[] = { "all topic", "all group", "all cluster" };
+    struct client users[2];
+    log_in(&users[0], *state, "admin");
+    log_in(&users[1], *state, "guest");
+    for (size_t i = 0; i < countof(ALL); i++) {
+        add_rule(users, "User:guest", ACL_ALLOW, text_of(ALL[i]), NULL);
+    }
+    for (unsigned i = 0; i < audit_table_count; i++) {
+        const struct wire_api *api = audit_table[i].wire;
+        const struct access_case c = {
+            .api = api, .version = api->advertised_max, .field = "gives_up", .number = 1
+        };
+        const struct describe_events_request in = {
+            .kind = text_of(""),
+            .resource_type = text_of(""),
+            .resource = text_of(""),
+            .search = text_of(""),
+            .principal = text_of(i % 2 == 0 ? "User:admin" : "User:guest"),
+            .action = text_of(api == &wire_alter_stray   ? "copy_stray"
+                              : api == &wire_leave_group ? "remove_members"
+                                                         : api->name),
+        };
+        if (api == &wire_offset_commit) {
+            make_topic(users, "audited", 1, NULL);
+            make_group(&users[i % 2], "audited", "audited");
+        } else {
+            CALL(&users[i % 2], list_groups, 0, &list_groups_request_default);
+            refusals(&users[i % 2], &c);
+        }
+        /* The response to this change waits for all earlier events. */
+        add_rule(users, "User:guest", ACL_ALLOW, text_of(ALL[0]), NULL);
+        if (CALL(users, describe_events, 0, &in)->n_events == 0) {
+            fail_msg("%s has left no event", api->name);
+        }
+    }
+    assert_int_equal(delete_rules(users, "User:guest", ACL_ALLOW), countof(ALL));
+    client_close(&users[0]);
+    client_close(&users[1]);
+}
+
 /* ---- what may not be seen ---------------------------------------------------------------------*/
 
 static struct metadata_response_topic *ask_topic(struct client *client, const char *name)
@@ -492,10 +539,13 @@ static void patterns_and_descriptions_leave_out_topics_of_others(void **state)
     assert_int_equal(out->assignment->n_topic_partitions, 1);
     assert_true(uuid_equal(&out->assignment->topic_partitions[0].topic_id, &id));
     assert_error(CALL(&guest, consumer_group_describe, 1, &describe)->groups[0].error, KAFKA_NONE);
+    const struct describe_health_request why = { .groups = describe.group_ids, .n_groups = 1 };
+    assert_true(CALL(&guest, describe_health, 1, &why)->rebalances[0].reason.len > 0);
     add_rule(&admin, "User:guest", ACL_DENY, text_of("describe topic"), "wild-open");
     assert_error(CALL(&guest, consumer_group_describe, 1, &describe)->groups[0].error, T);
     assert_int_equal(delete_rules(&admin, "User:guest", ACL_DENY), 1);
     assert_int_equal(delete_rules(&admin, "User:guest", ACL_ALLOW), 2);
+    assert_int_equal(CALL(&guest, describe_health, 1, &why)->rebalances[0].reason.len, 0);
     client_close(&guest);
     client_close(&admin);
 }
@@ -520,6 +570,25 @@ static void the_log_is_told_to_who_may_describe_the_cluster(void **state)
         add_rule(&admin, "User:guest", ACL_ALLOW, text_of(RIGHTS[i]), NULL);
     }
     assert_true(CALL(&guest, describe_configs, 4, &in)->results[0].n_configs > 0);
+    assert_int_equal(delete_rules(&admin, "User:guest", ACL_ALLOW), countof(RIGHTS));
+    client_close(&guest);
+    client_close(&admin);
+}
+
+static void metrics_need_the_rights_of_the_log(void **state)
+{
+    static const char *const RIGHTS[] = { "describe cluster", "describe-configs cluster" };
+    const struct describe_health_request in = { .pages = true };
+    struct client admin, guest;
+    log_in(&admin, *state, "admin");
+    log_in(&guest, *state, "guest");
+    for (unsigned i = 0; i < countof(RIGHTS); i++) {
+        const struct describe_health_response *out = CALL(&guest, describe_health, 1, &in);
+        assert_error(out->error, C);
+        assert_int_equal(out->metrics.len, 0);
+        add_rule(&admin, "User:guest", ACL_ALLOW, text_of(RIGHTS[i]), NULL);
+    }
+    assert_true(CALL(&guest, describe_health, 1, &in)->metrics.len > 0);
     assert_int_equal(delete_rules(&admin, "User:guest", ACL_ALLOW), countof(RIGHTS));
     client_close(&guest);
     client_close(&admin);
@@ -824,6 +893,7 @@ int main(void)
         cmocka_unit_test(groups_of_others_do_not_show),
         cmocka_unit_test(patterns_and_descriptions_leave_out_topics_of_others),
         cmocka_unit_test(the_log_is_told_to_who_may_describe_the_cluster),
+        cmocka_unit_test(metrics_need_the_rights_of_the_log),
         cmocka_unit_test(tokens_of_others_need_rights),
         cmocka_unit_test(a_fetch_that_waits_obeys_the_newest_rules),
         cmocka_unit_test(a_join_that_waits_obeys_the_newest_rules),
@@ -833,5 +903,9 @@ int main(void)
         cmocka_unit_test(the_log_says_why_and_what_to_do),
         cmocka_unit_test(a_share_group_reaches_only_the_topics_of_its_user),
     };
-    return cmocka_run_group_tests(tests, start, stop_daemon);
+    const struct CMUnitTest on_empty_trail[] = {
+        cmocka_unit_test(every_audited_request_leaves_an_event),
+    };
+    return cmocka_run_group_tests(tests, start, stop_daemon) +
+           cmocka_run_group_tests(on_empty_trail, start, stop_daemon);
 }

@@ -21,6 +21,7 @@ static const char *const SETTINGS[] = {
     "group.share.max.size=10",
     "group.share.max.share.sessions=10",
     "errors.deadletterqueue.auto.create.topics.enable=true",
+    "chronik.topic.policy.name.pattern=[^.]*|.*[^o].", /* only the broker may create dlq.poison */
     NULL,
 };
 
@@ -744,6 +745,51 @@ static void a_new_leader_knows_what_was_accepted(void **state)
     close_all(&q, &a, NULL);
 }
 
+/* ---- delays -----------------------------------------------------------------------------------*/
+
+static void the_delivery_delay_ignores_timestamps(void **state)
+{
+    struct queue q;
+    struct member a;
+    queue_open(&q, state, "delay", 1);
+    member_open(&a, &q, "a");
+    queue_set(&q, "chronik.share.delivery.delay.ms", "3600000");
+    const int64_t times_ms[] = { 1, ((int64_t)time(NULL) + 3000) * 1000 };
+    for (size_t i = 0; i < countof(times_ms); i++) {
+        struct bytes batch = make_batch(&q.admin, "job", 1, times_ms[i]);
+        assert_error(produce(&q.admin, 9, q.name, 0, -1, batch)->error, KAFKA_NONE);
+    }
+    assert_gets(&a, 1, EXACT, "");
+    queue_set(&q, "chronik.share.delivery.delay.ms", "20");
+    assert_gets(&a, 1, EXACT, "0-0");
+    assert_gets(&a, 1, EXACT, "1-1");
+    close_all(&q, &a, NULL);
+}
+
+static void a_backoff_survives_a_kill_and_the_retry_comes_without_its_batch(void **state)
+{
+    struct queue q;
+    struct member a;
+    struct batch batch;
+    queue_open(&q, state, "backoff", 1);
+    member_open(&a, &q, "a");
+    queue_set(&q, "chronik.share.retry.backoff.ms", "3600000");
+    queue_put(&q, 0, 1, 10);
+    assert_gets(&a, 10, EXACT, "0-9");
+    assert_error(ack(&a, 0, 0, RELEASE), KAFKA_NONE);
+    daemon_kill(q.daemon);
+    close_all(&q, &a, NULL);
+    daemon_start(q.daemon, SETTINGS);
+    client_open(&q.admin, q.daemon);
+    member_open(&a, &q, "a");
+    assert_gets(&a, 10, EXACT, "1-9");
+    queue_set(&q, "chronik.share.retry.backoff.ms", "20");
+    assert_gets(&a, 10, EXACT, "0-0x2");
+    assert_error(batch_parse(a.response->topics[0].partitions[0].records.view, &batch), KAFKA_NONE);
+    assert_int_equal(batch.count, 1);
+    close_all(&q, &a, NULL);
+}
+
 static int start_with_settings(void **state)
 {
     static struct daemon daemon;
@@ -778,6 +824,8 @@ int main(void)
         cmocka_unit_test(sessions_count_their_requests),
         cmocka_unit_test(an_old_connection_does_not_end_a_newer_session),
         cmocka_unit_test(bad_fetches_are_refused),
+        cmocka_unit_test(the_delivery_delay_ignores_timestamps),
+        cmocka_unit_test(a_backoff_survives_a_kill_and_the_retry_comes_without_its_batch),
         cmocka_unit_test(a_new_leader_knows_what_was_accepted),
     };
     return cmocka_run_group_tests(tests, start_with_settings, release_daemon);

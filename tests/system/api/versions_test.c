@@ -271,6 +271,25 @@ static void so_are_those_of_who_may_nothing(void **state)
     daemon_release(&daemon);
 }
 
+static void random_requests_are_answered_with_the_audit_trail(void **state)
+{
+    static const char *const AUDITED[] = {
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users=User:ANONYMOUS", "group.initial.rebalance.delay.ms=0", NULL
+    };
+    struct daemon daemon;
+    struct client client;
+    (void)state;
+    daemon_init(&daemon);
+    daemon_start(&daemon, AUDITED);
+    client_open(&client, &daemon);
+    ask_all_at_random(&client);
+    assert_true(CALL(&client, describe_events, 0, &describe_events_request_default)->n_events > 0);
+    client_close(&client);
+    daemon_stop(&daemon);
+    daemon_release(&daemon);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -280,6 +299,7 @@ int main(void)
         cmocka_unit_test(an_attempt_to_authenticate_gets_illegal_sasl_state),
         cmocka_unit_test(random_requests_of_every_version_are_answered),
         cmocka_unit_test(so_are_those_of_who_may_nothing),
+        cmocka_unit_test(random_requests_are_answered_with_the_audit_trail),
     };
     return cmocka_run_group_tests(tests, start_daemon_for_groups, stop_daemon);
 }

@@ -9,3 +9,4 @@ foreach(scenario all_stop_at_once a_paused_broker_is_fenced_and_comes_back
               --build ${CMAKE_BINARY_DIR})
   set_property(TEST threads/${scenario} APPEND PROPERTY ENVIRONMENT CHRONIK_NETWORK_THREADS=2)
 endforeach()
+chronik_scenarios(audit audit_test)

@@ -24,6 +24,7 @@ class Browser:
         from selenium.webdriver.common.keys import Keys
         self.keys: Any = Keys
         options = webdriver.ChromeOptions()
+        options.accept_insecure_certs = page.tls is not None  # of the test's own authority
         options.binary_location = str(shutil.which("chromium"))
         for flag in FLAGS + ["--user-data-dir=" + work + "/profile"] + \
                 (["--no-sandbox"] if os.geteuid() == 0 else []):

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import copy
 import http.client
 import json
 import os
 import pathlib
+import ssl
 import subprocess
 import sys
 from typing import Any
@@ -19,14 +21,35 @@ from broker import Chronikd, Failed  # noqa: E402
 class Page:
     """`key` is what a browser finds behind the '#' of the address."""
 
-    def __init__(self, program: str, broker: Chronikd, *flags: str) -> None:
+    def __init__(self, program: str, broker: Chronikd, *flags: str,
+                 tls: ssl.SSLContext | None = None, log: Any = subprocess.DEVNULL) -> None:
         self.process = subprocess.Popen([program, "-b", broker.bootstrap, "console", *flags],
-                                        stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
-                                        text=True)
+                                        stdout=subprocess.PIPE, stderr=log, text=True)
         assert self.process.stdout is not None
         self.address = self.process.stdout.readline().strip()
-        place, _, self.key = self.address.partition("/#k=")
-        self.host = place.removeprefix("http://")
+        if not self.address:
+            raise Failed("the console exits with code %d" % self.process.wait())
+        self.key = self.address.partition("/#k=")[2]
+        self.host = self.address.split("/")[2]
+        self.tls = tls
+
+    def connect(self) -> http.client.HTTPConnection:
+        if self.tls:
+            return http.client.HTTPSConnection(self.host, timeout=60, context=self.tls)
+        return http.client.HTTPConnection(self.host, timeout=60)
+
+    def post(self, path: str, *words: str, **headers: str) -> tuple[int, str]:
+        body = "".join(word + "\0" for word in words).encode()
+        status, _, text = self.send("POST", path, body, X_Chronik_Key=self.key, **headers)
+        return status, text.strip()
+
+    def log_in(self, *words: str) -> Page:
+        """Returns the same console, as a new visitor sees it."""
+        visitor = copy.copy(self)
+        status, visitor.key = self.post("/login", *words)
+        if status != 200:
+            raise Failed("login: %d %s" % (status, visitor.key))
+        return visitor
 
     def close(self) -> None:
         self.process.kill()
@@ -35,7 +58,7 @@ class Page:
     def send(self, method: str, path: str, body: bytes = b"",
              **headers: str) -> tuple[int, dict[str, str], str]:
         """Status, headers and text; X_Y=z is the header X-Y."""
-        connection = http.client.HTTPConnection(self.host, timeout=60)
+        connection = self.connect()
         connection.request(method, path, body,
                            {name.replace("_", "-"): text for name, text in headers.items()})
         answer = connection.getresponse()
@@ -45,8 +68,7 @@ class Page:
 
     def answer(self, *words: str) -> list[Any]:
         """The rows, and how it ended as the last one."""
-        question = "".join(word + "\0" for word in words).encode()
-        status, _, text = self.send("POST", "/ask", question, X_Chronik_Key=self.key)
+        status, text = self.post("/ask", *words)
         if status != 200:
             raise Failed("%s: %d %s" % (" ".join(words), status, text))
         return [json.loads(line) for line in text.splitlines()]

@@ -3,4 +3,5 @@ foreach(test dump_log signals starts names file_limit memory exposure compaction
              overload distance proxy)
   system_test(daemon/${test} ${test}_test)
 endforeach()
+chronik_scenarios(daemon rules_test)
 system_test(daemon/examples examples_test)

@@ -3,6 +3,7 @@
 #include "../../sim/world/node.h"
 
 #include <chronik/api/api.h>
+#include <chronik/meta/features.h>
 #include <stdio.h>
 
 static const struct net_address ADDRESS = { .ip = { [10] = 0xff, 0xff, 10, 0, 0, 7 } };
@@ -42,7 +43,7 @@ static void caller_start(struct caller *caller, struct node *node, const char *u
         .mechanism = SASL_PLAIN,
         .is_connected = caller_is_connected,
         .done = caller_done,
-        .client = { text_of(""), &ADDRESS, "WEB" },
+        .client = { text_of(""), &ADDRESS, "WEB", TEXT_NULL },
     };
     struct machine *was = machine_enter(&node->machine);
     auth_check_password(&caller->attempt, text_of(user), text_of(password));
@@ -73,13 +74,25 @@ static void each_attempt_gets_one_result(struct node *node)
 
 static void rights_follow_the_user_unless_the_authorizer_is_off(struct api *api)
 {
-    const struct auth_client alice = { text_of("alice"), &ADDRESS, "WEB" };
-    const struct auth_client bob = { text_of("bob"), &ADDRESS, "WEB" };
+    const struct auth_client alice = { text_of("alice"), &ADDRESS, "WEB", TEXT_NULL };
+    const struct auth_client bob = { text_of("bob"), &ADDRESS, "WEB", TEXT_NULL };
     check(auth_permits_or_logs(api, &alice, "POST", ACL_TOPIC, text_of("t"), ACL_WRITE));
     check(!auth_permits_or_logs(api, &bob, "POST", ACL_TOPIC, text_of("t"), ACL_WRITE));
     check(!auth_permits(api, &bob, ACL_TOPIC, text_of("t"), ACL_WRITE));
     api->authorizer.is_on = false;
     check(auth_permits(api, &bob, ACL_TOPIC, text_of("t"), ACL_WRITE));
+}
+
+static void groups_count_from_their_level(const struct node *current)
+{
+    static struct node older;
+    node_init(&older, 'o', 2, NULL, MIB(64));
+    older.level = LEVEL_OF_TEAMS - 1;
+    node_start(&older);
+    world_run(world->now_ns + 60 * NS_PER_S);
+    check(node_serves(&older));
+    check(auth_effective_groups(&older.broker->api, text_of("ops")).len == 0);
+    check(text_is(auth_effective_groups(&current->broker->api, text_of("ops")), "ops"));
 }
 
 int main(void)
@@ -98,6 +111,7 @@ int main(void)
     struct machine *was = machine_enter(&node.machine);
     rights_follow_the_user_unless_the_authorizer_is_off(&node.broker->api);
     machine_leave(was);
+    groups_count_from_their_level(&node);
     check(!world->failed);
     printf("passed\n");
     return 0;

@@ -63,6 +63,28 @@ static void a_new_node_gets_its_share_of_each_topic(void **state)
     free(c);
 }
 
+static void leaders_are_shared_within_their_leader_rack(void **state)
+{
+    static const uint8_t RANKS[] = { 1, 1, 0, 1, 1, 0 };
+    (void)state;
+    struct cluster *c = begin(6, 6, 120, 2);
+    for (int32_t i = 0; i < 120; i++) {
+        c->nodes[i % 6].rack = i % 3;
+        c->partitions[i].ranks = RANKS;
+    }
+    balance_plan(&c->b);
+    for (int32_t i = 0; i < 120; i++) {
+        assert_int_equal(RANKS[c->replicas[i][0]], 0);
+        assert_int_equal(RANKS[c->replicas[i][1]], 1);
+    }
+    assert_in_range(c->nodes[2].leaders, 56, 64);
+    struct cluster *before = mem_dup(c, sizeof *c);
+    balance_plan(&c->b);
+    assert_memory_equal(c->replicas, before->replicas, sizeof c->replicas);
+    free(before);
+    free(c);
+}
+
 static void a_balanced_cluster_is_left_alone(void **state)
 {
     (void)state;
@@ -214,6 +236,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_large_plan_comes_in_parts),
         cmocka_unit_test(a_new_node_gets_its_share_of_each_topic),
+        cmocka_unit_test(leaders_are_shared_within_their_leader_rack),
         cmocka_unit_test(a_balanced_cluster_is_left_alone),
         cmocka_unit_test(a_plan_does_not_undo_the_last_one),
         cmocka_unit_test(data_is_shared_by_the_size_of_disks),

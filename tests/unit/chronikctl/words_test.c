@@ -159,7 +159,7 @@ static void a_synonym_deletes_no_more_than_was_meant(void **state)
         { "topic rm -f json a.json", "topic delete json a.json --yes" },
         { "acl rm user a read topic b -y", "acl delete user a read topic b --yes" },
         { "acl delete --allow-principal a -f", "acl delete --permission allow --user a" },
-        { "delete topic a -f a.yaml", "! no resource files" },
+        { "delete topic a -f a.yaml", "! chronikctl apply -f" },
         { "delete topics --all -l x=y", "! changes need names" },
         { "topics --delete --topic a.*", "topic delete a.*" },
     };

@@ -3,6 +3,8 @@ add_library(group_fixture STATIC group_fixture.c)
 target_link_libraries(group_fixture PUBLIC chronik_coord test_cases)
 
 chronik_test(coord/assign_test USES chronik_coord)
+chronik_test(coord/assign_racks_test USES chronik_coord)
+chronik_test(coord/group_racks_test USES group_fixture)
 chronik_test(coord/reconcile_test USES chronik_coord)
 chronik_test(coord/lag_times_test USES chronik_coord)
 chronik_test(coord/load_test USES replica_fixture chronik_coord)

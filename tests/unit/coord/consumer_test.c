@@ -107,7 +107,7 @@ static struct beat *prepare(const char *id, int32_t epoch, int64_t owned)
     }
     b->call = (struct consumer_heartbeat){
         .base = { .version = 1,
-                  .client = { text_of("user"), &ADDRESS },
+                  .client = { text_of("user"), &ADDRESS, TEXT_NULL },
                   .arena = &fx.arena,
                   .arg = b,
                   .done = beat_done },
@@ -327,6 +327,7 @@ static void a_silent_member_is_removed_also_if_the_log_refuses_at_first(void **s
     assert_int_equal(group()->core.members.n, 1);
     fx.refuse = KAFKA_NONE;
     fixture_run_until(&fx, is_gone, (char[]){ "a" });
+    fixture_assert_rebalance(&fx, "a member's session timed out");
     close_fixture();
 }
 

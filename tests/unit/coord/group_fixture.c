@@ -471,3 +471,12 @@ bool fixture_group_is_empty(void *fx)
 {
     return strcmp(fixture_state(fx, "g"), "Empty") == 0;
 }
+
+void fixture_assert_rebalance(const struct group_fixture *fx, const char *prefix)
+{
+    int64_t age_ms;
+    struct text reason = text_of(groups_last_rebalance(fx->groups, text_of("g"), &age_ms));
+    if (!text_starts_with(reason, prefix)) {
+        fail_msg("the reason for the last rebalance is: %.*s", TEXT_ARG(reason));
+    }
+}

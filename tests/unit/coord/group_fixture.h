@@ -119,6 +119,9 @@ const char *fixture_state(struct group_fixture *fx, const char *group); /* NULL:
 /* A condition to run until: the group "g" has no members. */
 bool fixture_group_is_empty(void *fx);
 
+/* Asserts how the reason for the last rebalance of group "g" begins. */
+void fixture_assert_rebalance(const struct group_fixture *fx, const char *prefix);
+
 #define assert_error(actual, expected)                                                             \
     assert_string_equal(kafka_error_name((enum kafka_error)(actual)), kafka_error_name(expected))
 

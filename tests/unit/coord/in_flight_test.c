@@ -158,6 +158,72 @@ static void a_failed_write_is_part_of_the_next_one(void **state)
     in_flight_clear(&f);
 }
 
+/* ---- delays -----------------------------------------------------------------------------------*/
+
+static struct in_flight with_backoff(void)
+{
+    struct in_flight f = { .rules = RULES };
+    f.rules.delays = (struct share_delays){ .backoff_ms = 1000,
+                                            .backoff_max_ms = 1000,
+                                            .backoff_multiplier = 2 };
+    return f;
+}
+
+static void records_in_backoff_are_bounded_and_return_within_the_lock_limit(void **state)
+{
+    struct in_flight f = with_backoff();
+    (void)state;
+    while (in_flight_next(&f) >= 0) {
+        assert_int_equal(acquire(&f, A, 50, true, 50).count, 1);
+        in_flight_unlock(&f, A, 0);
+        commit(&f);
+    }
+    assert_int_equal(f.n_backing_off, BACKOFF_RECORDS_MAX + RULES.max_locks);
+    in_flight_tick(&f, f.next_due_ns);
+    assert_int_equal(acquire(&f, A, 500, false, 500).last, RULES.max_locks - 1);
+    assert_int_equal(in_flight_next(&f), -1);
+    in_flight_clear(&f);
+}
+
+static void records_that_fail_individually_are_not_isolated_until_a_lock_is_lost(void **state)
+{
+    static const int8_t TYPES[] = { SHARE_ACK_RELEASE, SHARE_ACK_RELEASE, SHARE_ACK_ACCEPT };
+    const struct share_ack ack = { 0, 2, TYPES, 3 };
+    struct in_flight f = with_backoff();
+    (void)state;
+    acquire(&f, A, 3, true, 3);
+    assert_int_equal(in_flight_acknowledge(&f, A, &(struct share_acks){ &ack, 1, false }, 1),
+                     KAFKA_NONE);
+    for (int count = 2; count <= 5; count++) {
+        commit(&f);
+        in_flight_tick(&f, f.next_due_ns);
+        assert_int_equal(acquire(&f, A, 3, true, 3).last, count < 5 ? 1 : 0);
+        if (count < 4) {
+            assert_int_equal(acknowledge(&f, A, 0, 1, SHARE_ACK_RELEASE), KAFKA_NONE);
+        } else {
+            in_flight_unlock(&f, A, 0);
+        }
+    }
+    in_flight_clear(&f);
+}
+
+/* Offset i arrives after i ms. */
+static void a_stream_of_delayed_records_takes_few_runs(void **state)
+{
+    enum { DELAY_MS = 2560 };
+    struct in_flight f = { .rules = RULES };
+    (void)state;
+    f.rules.delays.delivery_ms = DELAY_MS;
+    for (int64_t ms = 0; ms < 4 * DELAY_MS; ms++) {
+        in_flight_tick(&f, ms_to_ns(ms));
+        in_flight_arrive(&f, ms + 1);
+        assert_true(f.arrivals.n <= 258);
+        assert_in_range(in_flight_due_end(&f), max_i64(ms - DELAY_MS - 9, 0),
+                        max_i64(ms - DELAY_MS + 1, 0));
+    }
+    in_flight_clear(&f);
+}
+
 /* ---- the model --------------------------------------------------------------------------------*/
 
 enum { LOG_LEN = 1500 };
@@ -197,6 +263,20 @@ static void model_end_delivery(struct model *m, struct model_record *r, int8_t t
     uint8_t released = r->count < m->f.rules.delivery_limit ? DELIVERY_AVAILABLE : dead;
     const uint8_t next[] = { DELIVERY_ARCHIVED, DELIVERY_ACKNOWLEDGED, released, dead };
     *r = (struct model_record){ .state = next[type], .write = RUN_DIRTY, .count = r->count };
+    if (r->state == DELIVERY_AVAILABLE && m->f.rules.delays.backoff_ms > 0) {
+        r->deadline_ns = m->f.now_ns + ms_to_ns(min_i64(2 << r->count, 16));
+    }
+}
+
+/* For the back-off, each step takes a millisecond. */
+static void model_tick(struct model *m)
+{
+    in_flight_tick(&m->f, m->f.now_ns + NS_PER_MS);
+    for (struct model_record *r = m->records; r < m->records + m->f.end; r++) {
+        if (r->state == DELIVERY_AVAILABLE && r->deadline_ns <= m->f.now_ns) {
+            r->deadline_ns = 0;
+        }
+    }
 }
 
 /* The model does not predict portions: it checks that they begin at the lowest available record,
@@ -221,19 +301,23 @@ static void model_acquire(struct model *m)
                              .n_batches = min_u64((uint64_t)draw(m, 6) + 1, m->n_batches - i) };
     struct runs got = { 0 };
     in_flight_acquire(f, &a, &got);
-    int64_t stop = in_flight_next(f) >= 0 ? in_flight_next(f) : f->end, n = 0;
+    struct in_flight unlimited = *f;
+    unlimited.rules.max_locks = INT32_MAX;
+    int64_t stop = in_flight_next(&unlimited), n = 0;
     assert_true(stop > from);
     for (int64_t offset = 0, k = 0; offset < stop; offset++) {
         struct model_record *r = &m->records[offset];
         k += (size_t)k < got.n && got.items[k].last < offset;
         bool is_got = (size_t)k < got.n && got.items[k].first <= offset;
-        bool is_available = r->state == DELIVERY_AVAILABLE && r->write == RUN_CLEAN;
+        bool is_available =
+            r->state == DELIVERY_AVAILABLE && r->write == RUN_CLEAN && r->deadline_ns == 0;
         assert_int_equal(is_got, is_available && m->exists[offset]);
         if (is_got) {
             *r = (struct model_record){ DELIVERY_ACQUIRED, RUN_CLEAN, (int16_t)(r->count + 1),
                                         a.owner, a.deadline_ns };
             assert_int_equal(got.items[k].count, r->count);
-            assert_true(r->count < f->rules.delivery_limit || a.n_records == 1);
+            assert_true(r->count < f->rules.delivery_limit || a.n_records == 1 ||
+                        (got.items[k].singled_out && f->rules.delays.backoff_ms > 0));
             n++;
         } else if (is_available) {
             model_end_delivery(m, r, SHARE_ACK_GAP);
@@ -241,8 +325,8 @@ static void model_acquire(struct model *m)
     }
     assert_int_equal(n, a.n_records);
     assert_true(!a.exact || n <= a.max_records);
-    assert_true(f->end == old_end ||
-                in_flight_unfinished(f) <= f->rules.max_locks * (a.exact ? 1 : 2));
+    assert_true(f->end == old_end || in_flight_unfinished(f) - f->n_backing_off <=
+                                         f->rules.max_locks * (a.exact ? 1 : 2));
     runs_release(&got);
 }
 
@@ -323,7 +407,9 @@ static void model_write(struct model *m)
         assert_int_not_equal(run->state, DELIVERY_ACQUIRED);
         for (struct model_record *r = m->stored + run->first; r <= m->stored + run->last; r++) {
             if (run->count > r->count || (run->count == r->count && run->state > r->state)) {
-                *r = (struct model_record){ .state = run->state, .count = run->count };
+                *r = (struct model_record){ .state = run->state,
+                                            .count = run->count,
+                                            .deadline_ns = run->deadline_ns };
             }
         }
     }
@@ -350,7 +436,8 @@ static void model_load(struct model *m)
         if (offset < m->stored_start) {
             m->records[offset].state = DELIVERY_ARCHIVED;
         } else if (r->state != DELIVERY_AVAILABLE || r->count > 0) {
-            runs_push(&runs, (struct run){ offset, offset, .count = r->count, .state = r->state });
+            runs_push(&runs, (struct run){ offset, offset, r->deadline_ns, .count = r->count,
+                                           .state = r->state });
         }
     }
     in_flight_load(&m->f, m->stored_start, &runs);
@@ -385,7 +472,11 @@ static void random_histories_match_the_model(void **state)
     for (uint64_t seed = 1; seed <= 40 / test_share() + 1; seed++) {
         struct model *m = mem_zalloc(sizeof *m);
         prng_init(&m->prng, seed);
-        m->f.rules = (struct in_flight_rules){ 40, (int16_t)(draw(m, 4) + 3), draw(m, 2), true };
+        m->f.rules =
+            (struct in_flight_rules){ 40, (int16_t)(draw(m, 4) + 3), draw(m, 2), true, { 0 } };
+        if (seed % 2 == 0) {
+            m->f.rules.delays = (struct share_delays){ 0, 4, 16, 2 };
+        }
         for (int64_t at = 0; at < LOG_LEN - 20; at += draw(m, 8) == 0 ? draw(m, 5) : 0) {
             struct batch_span batch = { at, at + draw(m, 12), draw(m, 8) == 0 };
             m->batches[m->n_batches++] = batch;
@@ -401,6 +492,7 @@ static void random_histories_match_the_model(void **state)
              : what < 190 ? model_archive
              : what < 199 ? model_unlock
                           : model_load)(m);
+            model_tick(m);
             model_compare(m);
         }
         assert_true(m->f.totals.accepted > 0 && m->f.totals.released > 0);
@@ -464,6 +556,9 @@ int main(void)
         cmocka_unit_test(portions_of_failing_records_shrink),
         cmocka_unit_test(a_bad_acknowledgement_changes_nothing),
         cmocka_unit_test(a_failed_write_is_part_of_the_next_one),
+        cmocka_unit_test(records_in_backoff_are_bounded_and_return_within_the_lock_limit),
+        cmocka_unit_test(records_that_fail_individually_are_not_isolated_until_a_lock_is_lost),
+        cmocka_unit_test(a_stream_of_delayed_records_takes_few_runs),
         cmocka_unit_test(random_histories_match_the_model),
         cmocka_unit_test(damaged_states_and_batches_acquire_no_record_twice),
     };

@@ -361,6 +361,7 @@ static void a_silent_member_is_removed(void **state)
     fixture_joined(&fx, join);
     fixture_sync(&fx, "g", &join->out, true);
     fixture_run_until(&fx, fixture_group_is_empty, &fx);
+    fixture_assert_rebalance(&fx, "a member's session timed out");
     assert_error(fixture_heartbeat(&fx, "g", join->out.member_id, 1), KAFKA_UNKNOWN_MEMBER_ID);
     fixture_close(&fx);
 }

@@ -335,6 +335,7 @@ static void a_silent_member_is_removed_and_the_group_stays(void **state)
     send_beat("a", 0, false);
     fixture_run_until(&fx, is_empty, NULL);
     assert_int_equal(group()->core.epoch, group()->core.target_epoch);
+    fixture_assert_rebalance(&fx, "a member's session timed out");
     assert_false(SHARE_GROUP.is_unused(group()->core.base));
     close_fixture();
 }

@@ -3,6 +3,8 @@
 #include "../replica/replica_fixture.h"
 
 #include "coord/share_partition/manager.h"
+#include "coord/share_state/share_coordinator.h"
+#include "meta/image/internal.h"
 
 #include <chronik/base/metric.h>
 
@@ -19,7 +21,8 @@ static struct {
     struct share_request request; /* the one under way, or the last one */
     bool is_done;
 
-    struct share_state stored;    /* what every read returns */
+    struct share_state stored; /* what every read returns */
+    bool stores_writes;
     enum kafka_error write_error; /* of the next write */
     unsigned n_reads, n_writes;
 } fixture;
@@ -69,7 +72,13 @@ void share_state_call(struct share_persister *persister, struct share_state_call
                       enum share_op op, const struct share_key *key,
                       const struct share_state *state)
 {
-    (void)persister, (void)key, (void)state;
+    (void)persister, (void)key;
+    if (op == SHARE_WRITE && fixture.stores_writes && fixture.write_error == KAFKA_NONE) {
+        struct share_state *s = &fixture.stored;
+        s->start_offset = state->start_offset;
+        s->clock_ms = max_i64(s->clock_ms, state->clock_ms);
+        s->batches = state_batches_merge(s, state, s->start_offset, &fixture.arena, &s->n_batches);
+    }
     call->pending = mem_zalloc(sizeof *call->pending);
     call->pending->call = call;
     if (op == SHARE_WRITE) {
@@ -124,8 +133,8 @@ static void store_scattered(size_t n, int64_t step)
     struct state_batch *batches = arena_alloc_array(&fixture.arena, n, sizeof *batches);
     for (size_t i = 0; i < n; i++) {
         int64_t available = (int64_t)i * step;
-        batches[i] =
-            (struct state_batch){ available + 1, available + step - 1, DELIVERY_ACKNOWLEDGED, 1 };
+        batches[i] = (struct state_batch){ available + 1, available + step - 1,
+                                           DELIVERY_ACKNOWLEDGED, 1, 0 };
     }
     fixture.stored = (struct share_state){ .batches = batches, .n_batches = n };
 }
@@ -454,6 +463,153 @@ static void groups_with_long_names_are_added_up_without_labels(void **state)
     assert_metric("partitions", 2);
 }
 
+/* ---- delays -----------------------------------------------------------------------------------*/
+
+static void configure(const char *name, const char *value)
+{
+    config_set_put(image_own_configs(fixture.fx.image, IMAGE_GROUP, fixture.group_id),
+                   text_of(name), text_of(value));
+    set_level(&fixture.fx, LEVEL_OF_TEAMS); /* also makes a new version of the metadata */
+    fixture.stores_writes = true;
+}
+
+static void fail_over(void)
+{
+    const struct share_key key = { fixture.group_id, fixture.topic_id, 0 };
+    share_partition_unload(share_partition_find(fixture.coord.shares, &key),
+                           KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+static int64_t now_ms(void)
+{
+    return (int64_t)(loop_now_ns(fixture.fx.loop) / NS_PER_MS);
+}
+
+static void the_backoff_grows_to_its_maximum_while_other_records_flow(void **state)
+{
+    static const int64_t WAITS_MS[] = { 2000, 6000, 10000, 10000 };
+    (void)state;
+    configure("chronik.share.retry.backoff.ms", "2000");
+    configure("chronik.share.retry.backoff.multiplier", "3");
+    configure("chronik.share.retry.backoff.max.ms", "10000");
+    put(5, 1, 32);
+    assert_int_equal(fetch(1, 1000), 1);
+    for (int i = 0; i < 4; i++) {
+        int64_t began_ms = now_ms();
+        assert_int_equal(acknowledge(0, 0, SHARE_ACK_RELEASE), KAFKA_NONE);
+        assert_metric("backoff_records" OF_G, 1);
+        assert_metric("waiting_records" OF_G, 4 - i);
+        assert_int_equal(fetch(1, 100), 1);
+        assert_int_equal(acknowledge(i + 1, i + 1, SHARE_ACK_ACCEPT), KAFKA_NONE);
+        run_ms(&fixture.fx, (uint64_t)(began_ms + WAITS_MS[i] - now_ms() - 2));
+        assert_metric("backoff_records" OF_G, 1);
+        run_ms(&fixture.fx, (uint64_t)WAITS_MS[i] / 16 + 5);
+        assert_int_equal(fetch(1, 100), 1);
+    }
+    assert_int_equal(acknowledge(0, 0, SHARE_ACK_RELEASE), KAFKA_NONE);
+    assert_metric("archived_records_total" OF_G, 1);
+}
+
+/* Each leader lasts for less than the delay, and repeats up to a second of it. */
+static void new_leaders_continue_both_delays(void **state)
+{
+    (void)state;
+    configure("chronik.share.delivery.delay.ms", "16000");
+    configure("chronik.share.retry.backoff.ms", "16000");
+    configure("chronik.share.retry.backoff.max.ms", "0");
+    put(1, 10, 32);
+    fixture.write_error = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    for (int delivery = 1; delivery <= 2; delivery++) {
+        int64_t began_ms = now_ms();
+        if (delivery == 2) {
+            assert_int_equal(acknowledge(0, 9, SHARE_ACK_RELEASE), KAFKA_NONE);
+        }
+        for (int i = 0; i < 3; i++) {
+            assert_int_equal(fetch(10, 4500), 0);
+            fail_over();
+        }
+        assert_int_equal(fetch(10, 60000), 10);
+        assert_in_range(now_ms() - began_ms, 16000, 20000);
+    }
+}
+
+static void a_backlog_is_delayed_once_and_then_causes_no_writes(void **state)
+{
+    (void)state;
+    configure("chronik.share.delivery.delay.ms", "5000");
+    assert_int_equal(fetch(10, 100), 0);
+    put(1, 10, 32);
+    run_ms(&fixture.fx, 7000);
+    unsigned n_writes = fixture.n_writes;
+    run_ms(&fixture.fx, 7000);
+    assert_int_equal(fixture.n_writes, n_writes);
+    fail_over();
+    put(1, 3, 32);
+    assert_int_equal(fetch(100, 100), 10);
+    assert_metric("delayed_records" OF_G, 3);
+    assert_metric("waiting_records" OF_G, 0);
+}
+
+static void lower_settings_apply_to_records_that_wait(void **state)
+{
+    (void)state;
+    put(1, 10, 32);
+    assert_int_equal(fetch(4, 100), 4);
+    configure("chronik.share.delivery.delay.ms", "2147483647");
+    configure("chronik.share.retry.backoff.ms", "2147483647");
+    assert_int_equal(acknowledge(0, 3, SHARE_ACK_RELEASE), KAFKA_NONE);
+    assert_int_equal(fetch(10, 1000), 0);
+    configure("chronik.share.retry.backoff.ms", "1000");
+    assert_int_equal(fetch(10, 2000), 4);
+    configure("chronik.share.delivery.delay.ms", "0");
+    assert_int_equal(fetch(10, 100), 6);
+}
+
+static void no_delay_is_stored_below_its_level(void **state)
+{
+    (void)state;
+    configure("chronik.share.retry.backoff.ms", "60000");
+    image_put_feature(fixture.fx.image, text_of(LEVEL_FEATURE), LEVEL_OF_TEAMS - 1);
+    put(1, 1, 32);
+    assert_int_equal(fetch(1, 100), 1);
+    assert_int_equal(acknowledge(0, 0, SHARE_ACK_RELEASE), KAFKA_NONE);
+    assert_true(fixture.stored.clock_ms == 0 && fixture.stored.batches[0].due_ms == 0);
+}
+
+static void an_excerpt_has_only_the_retried_records_of_an_intact_batch(void **state)
+{
+    static const struct run RUNS[] = { { .first = 90, .last = 100 },
+                                       { .first = 199, .last = 300 } };
+    (void)state;
+    for (enum codec codec = CODEC_NONE; codec < CODEC_COUNT; codec++) {
+        struct excerpts excerpts = { 0 };
+        struct batch_builder builder;
+        struct batch b;
+        struct record_iter it;
+        struct record record;
+        batch_builder_init(&builder);
+        builder.codec = codec;
+        builder.base_offset = 100;
+        for (int64_t i = 100; i < 200; i++) {
+            batch_builder_add(&builder, i, bytes_of(NULL, 0), bytes_of(&i, sizeof i),
+                              bytes_of(NULL, 0), 0);
+        }
+        struct bytes whole = batch_builder_finish(&builder);
+        assert_int_equal(batch_parse(excerpts_make(&excerpts, whole, RUNS, 2), &b), KAFKA_NONE);
+        assert_true(batch_crc_ok(&b) && b.count == 2);
+        assert_int_equal(record_iter_init(&it, &b, 0, &excerpts.codec), 0);
+        for (int64_t i = 100; i < 200; i += 99) {
+            assert_true(record_iter_next(&it, &record) && record.offset == i &&
+                        record.timestamp == i);
+            assert_memory_equal(record.value.data, &i, sizeof i);
+        }
+        builder.out.data[whole.len - 2] ^= 1;
+        assert_int_equal(excerpts_make(&excerpts, whole, RUNS, 2).len, 0);
+        excerpts_release(&excerpts, fixture.fx.loop);
+        batch_builder_release(&builder);
+    }
+}
+
 #define FIXTURE_TEST(test) cmocka_unit_test_setup_teardown(test, open_fixture, close_fixture)
 
 static void session_epochs_and_lock_owners_wrap_to_one(void **state)
@@ -487,6 +643,12 @@ int main(void)
         FIXTURE_TEST(a_refused_client_stops_waiting_when_a_session_closes),
         FIXTURE_TEST(the_metrics_count_records_by_their_state),
         FIXTURE_TEST(groups_with_long_names_are_added_up_without_labels),
+        FIXTURE_TEST(the_backoff_grows_to_its_maximum_while_other_records_flow),
+        FIXTURE_TEST(new_leaders_continue_both_delays),
+        FIXTURE_TEST(a_backlog_is_delayed_once_and_then_causes_no_writes),
+        FIXTURE_TEST(lower_settings_apply_to_records_that_wait),
+        FIXTURE_TEST(no_delay_is_stored_below_its_level),
+        FIXTURE_TEST(an_excerpt_has_only_the_retried_records_of_an_intact_batch),
         FIXTURE_TEST(session_epochs_and_lock_owners_wrap_to_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -27,9 +27,9 @@ static void close_fixture(void)
 static enum kafka_error decide(enum share_op op, const struct share_key *key, int32_t state_epoch,
                                int32_t leader_epoch, int64_t start)
 {
-    const struct state_batch batch = { start + 1, start + 1, DELIVERY_ACKNOWLEDGED, 1 };
-    const struct share_state state = { state_epoch, leader_epoch, start,          1, &batch,
-                                       1,           -1,           { false, 0, 0 } };
+    const struct state_batch batch = { start + 1, start + 1, DELIVERY_ACKNOWLEDGED, 1, 0 };
+    const struct share_state state = { state_epoch, leader_epoch, start,           1, &batch,
+                                       1,           -1,           { false, 0, 0 }, 0 };
     return share_coordinator_decide(fx.machine, op, key, &state);
 }
 
@@ -38,7 +38,7 @@ static const struct share_state *found(const struct share_key *key)
     return share_coordinator_find(fx.machine, key);
 }
 
-/* The model has a rank for each offset: 0 if no batch has it, else by count and state. */
+/* The model has a rank for each offset: 0 if no batch has it, else by count, state and due time. */
 static void merging_agrees_with_a_model_of_single_offsets(void **state)
 {
     enum { N = 24 };
@@ -57,8 +57,9 @@ static void merging_agrees_with_a_model_of_single_offsets(void **state)
                 b->last = b->first + DRAW(N - b->first) / 2;
                 b->state = (int8_t)(DRAW(3) * 2);
                 b->count = (int16_t)(1 + DRAW(2));
+                b->due_ms = DRAW(2);
                 for (int64_t i = b->first; i <= b->last; i++) {
-                    ranks[i] = (int)max_i64(ranks[i], b->count * 8 + b->state);
+                    ranks[i] = (int)max_i64(ranks[i], b->count * 16 + b->state * 2 + b->due_ms);
                 }
             }
             merged.batches =
@@ -72,13 +73,37 @@ static void merging_agrees_with_a_model_of_single_offsets(void **state)
                     assert_true(n < merged.n_batches);
                     const struct state_batch *b = &merged.batches[n++];
                     assert_true(b->first == first && b->last == last);
-                    assert_int_equal(b->count * 8 + b->state, ranks[first]);
+                    assert_int_equal(b->count * 16 + b->state * 2 + b->due_ms, ranks[first]);
                 }
             }
             assert_int_equal(n, merged.n_batches);
         }
         arena_release(&arena);
     }
+}
+
+/* Each write brings a record with a delay of 10 ms, and nothing is consumed. */
+static void delays_are_stored_and_a_backlog_takes_one_batch(void **state)
+{
+    (void)state;
+    open_with("share.coordinator.snapshot.update.records.per.snapshot=7");
+    assert_error(decide(SHARE_INITIALIZE, &KEY, 2, 0, 0), KAFKA_NONE);
+    assert_error(decide(SHARE_READ, &KEY, 2, 1, 0), KAFKA_NONE);
+    for (int64_t i = 0; i < 50; i++) {
+        const struct state_batch batch = { .first = i, .last = i, .due_ms = i + 10 };
+        const struct share_state write = {
+            .state_epoch = 2, .leader_epoch = 1, .batches = &batch, .n_batches = 1, .clock_ms = i
+        };
+        assert_error(share_coordinator_decide(fx.machine, SHARE_WRITE, &KEY, &write), KAFKA_NONE);
+        fixture_reload(&fx);
+        const struct share_state *stored = found(&KEY);
+        assert_int_equal(stored->clock_ms, i);
+        assert_int_equal(stored->n_batches, min_i64(i + 1, 11));
+        assert_int_equal(stored->batches[stored->n_batches - 1].due_ms, i + 10);
+    }
+    assert_error(decide(SHARE_READ, &KEY, 2, 2, 0), KAFKA_NONE);
+    assert_int_equal(found(&KEY)->clock_ms, 49);
+    close_fixture();
 }
 
 static enum kafka_error read_after(int32_t leader_epoch, int32_t previous_epoch, int64_t end)
@@ -266,6 +291,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(merging_agrees_with_a_model_of_single_offsets),
+        cmocka_unit_test(delays_are_stored_and_a_backlog_takes_one_batch),
         cmocka_unit_test(a_new_leader_cuts_the_state_where_the_logs_diverge),
         cmocka_unit_test(old_leaders_and_old_states_are_fenced),
         cmocka_unit_test(a_late_deletion_leaves_a_newer_state_alone),

@@ -259,6 +259,7 @@ static void silent_members_expire_and_then_their_group(void **state)
     open_group(&fx, 2, "offsets.retention.check.interval.ms=10");
     struct member *a = member_new(&fx, 0, NULL);
     settle(&a, 1);
+    fixture_assert_rebalance(&fx, "a member joined");
     config_set_put(&fx.settings, text_of("group.streams.session.timeout.ms"), text_of("10"));
     fixture_reload(&fx);
     fixture_run_until(&fx, is_gone, &fx);

@@ -92,7 +92,7 @@ static void rules_decide_as_with_kafka(void **state)
     (void)state;
     for (size_t i = 0; i < countof(CASES); i++) {
         const struct acl_case *c = &CASES[i];
-        const struct acl_client client = { text_of(c->user), &HERE };
+        const struct acl_client client = { text_of(c->user), &HERE, TEXT_NULL };
         struct acl *acl = acl_new();
         for (size_t k = 0; k < countof(c->rules) && c->rules[k] != NULL; k++) {
             struct acl_rule r = rule(c->rules[k]);
@@ -110,7 +110,7 @@ static void everyone_may_use_what_no_rule_is_about(void **state)
 {
     (void)state;
     static const struct acl_policy OPEN = { .allow_everyone = true };
-    const struct acl_client client = { text_of("a"), &HERE };
+    const struct acl_client client = { text_of("a"), &HERE, TEXT_NULL };
     struct acl *acl = acl_new();
     struct acl_rule r = rule("allow User:b read topic t*");
     acl_add(acl, &r);
@@ -138,7 +138,7 @@ static void any_topic_is_one_that_nothing_denies(void **state)
         { { "allow User:a write topic *", "deny User:a write topic t" }, true },
         { { "allow User:a write topic t 192.0.2.8" }, false },
     };
-    const struct acl_client client = { text_of("a"), &HERE };
+    const struct acl_client client = { text_of("a"), &HERE, TEXT_NULL };
     for (size_t i = 0; i < countof(SOME); i++) {
         struct acl *acl = acl_new();
         for (size_t k = 0; SOME[i].rules[k] != NULL; k++) {
@@ -224,7 +224,8 @@ struct plain {
 };
 
 static const char *const NAMES[] = { "*", "a", "ab", "abc", "b", "ba" };
-static const char *const PRINCIPALS[] = { "User:*", "User:a", "User:b", "Other:a" };
+static const char *const PRINCIPALS[] = { "User:*",  "User:a",  "User:b",  "Other:a",
+                                          "Group:*", "Group:a", "Group:b", "Group:c" };
 static const char *const HOSTS[] = { "*", "192.0.2.7", "192.0.2.8", "2001:db8::/32" };
 
 static struct acl_rule random_rule(struct prng *prng)
@@ -274,7 +275,8 @@ static bool plain_allows(const struct plain *plain, const char *name, const char
             operation == ACL_DESCRIBE && r->permission == ACL_ALLOW && r->operation != ACL_CREATE;
         assert_true(cidr_parse(r->host, &range));
         if (r->type == ACL_TOPIC && named && (same || implied) &&
-            (text_is(r->principal, principal) || text_is(r->principal, "User:*")) &&
+            (text_is(r->principal, principal) || text_is(r->principal, "User:*") ||
+             (text_starts_with(r->principal, "Group:") && !text_is(r->principal, "Group:a"))) &&
             cidr_contains(&range, &HERE)) {
             if (r->permission == ACL_DENY) {
                 return false;
@@ -304,7 +306,7 @@ static void no_rule_is_lost_or_left(void **state)
 {
     (void)state;
     enum { STEPS = 100000 };
-    const struct acl_client client = { text_of("a"), &HERE };
+    const struct acl_client client = { text_of("a"), &HERE, { "b\0c", 3 } };
     struct plain plain = { .n = 0 };
     struct acl *acl = acl_new();
     struct prng prng;
@@ -396,6 +398,50 @@ static void rules_are_kept_in_the_metadata(void **state)
     end(&t);
 }
 
+/* The client is in the groups with even numbers. The rules for other groups accumulate. */
+static void each_of_many_groups_allows_and_denies(void **state)
+{
+    (void)state;
+    enum { N = 401 };
+    struct acl *acl = acl_new();
+    struct buf names = { 0 };
+    char line[80];
+    for (int i = 0; i < N; i += 2) {
+        buf_printf(&names, "%03d:%0*d", i, i % 40, 0);
+        buf_put_u8(&names, '\0');
+    }
+    const struct acl_client client = { text_of("a"), &HERE, { (char *)names.data, names.len - 1 } };
+    struct acl_rule r = rule("allow User:a read topic t");
+    acl_add(acl, &r);
+    for (int i = 0; i < N; i++) {
+        bool is_member = i % 2 == 0;
+        snprintf(line, sizeof line, "deny Group:%03d:%0*d all topic t", i, i % 40, 0);
+        r = rule(line);
+        acl_add(acl, &r);
+        assert_int_equal(acl_allows(acl, &STRICT, &client, ACL_TOPIC, r.name, ACL_READ, NULL),
+                         !is_member);
+        assert_int_equal(acl_allows_any(acl, &STRICT, &client, ACL_TOPIC, ACL_READ), !is_member);
+        const struct acl_policy super = { .super_users = r.principal };
+        assert_int_equal(acl_allows(acl, &super, &client, ACL_TOPIC, r.name, ACL_ALTER, NULL),
+                         is_member);
+        acl_remove(acl, &r);
+        r.permission = ACL_ALLOW;
+        acl_add(acl, &r);
+        assert_int_equal(acl_allows_any(acl, &STRICT, &client, ACL_TOPIC, ACL_WRITE), is_member);
+        if (is_member) {
+            acl_remove(acl, &r);
+        }
+    }
+    const struct acl_client loner = { text_of("a"), &HERE, TEXT_NULL };
+    r = rule("allow Group:* write topic u");
+    acl_add(acl, &r);
+    assert_true(acl_allows_any(acl, &STRICT, &client, ACL_TOPIC, ACL_WRITE));
+    assert_false(acl_allows_any(acl, &STRICT, &loner, ACL_TOPIC, ACL_WRITE));
+    assert_false(acl_allows(acl, &STRICT, &loner, ACL_TOPIC, r.name, ACL_WRITE, NULL));
+    buf_release(&names);
+    acl_free(acl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -404,6 +450,7 @@ int main(void)
         cmocka_unit_test(any_topic_is_one_that_nothing_denies),
         cmocka_unit_test(what_can_be_no_rule_is_told),
         cmocka_unit_test(ranges_have_addresses_of_their_kind),
+        cmocka_unit_test(each_of_many_groups_allows_and_denies),
         cmocka_unit_test(no_rule_is_lost_or_left),
         cmocka_unit_test(rules_are_kept_in_the_metadata),
     };

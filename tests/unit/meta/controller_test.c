@@ -27,6 +27,25 @@ static struct text topic_config(const struct decide_case *t, const char *name)
     return image_config(image_configs(t->image, IMAGE_TOPIC, text_of("t")), text_of(name));
 }
 
+static void delays_of_share_groups_need_their_level(void **state)
+{
+    (void)state;
+    struct decide_case t;
+    begin(&t, 1, NULL);
+    for (int16_t level = LEVEL_OF_TEAMS - 1; level <= LEVEL_OF_TEAMS; level++) {
+        struct command_set_features_feature feature = { text_of(LEVEL_FEATURE), level };
+        const struct command_set_features raise = { .features = &feature, .n_features = 1 };
+        assert_int_equal(apply_one(t.image, COMMAND_SET_FEATURES, &raise).error, KAFKA_NONE);
+        assert_int_equal(
+            set(&t, IMAGE_GROUP, "g", "chronik.share.retry.backoff.ms", CONFIG_SET, "5"),
+            level < LEVEL_OF_TEAMS ? KAFKA_INVALID_CONFIG : KAFKA_NONE);
+    }
+    assert_int_equal(
+        set(&t, IMAGE_GROUP, "g", "chronik.share.delivery.delay.ms", CONFIG_SET, "2147483648"),
+        KAFKA_INVALID_CONFIG);
+    end(&t);
+}
+
 static void settings_are_worked_out_on_what_is_set(void **state)
 {
     (void)state;
@@ -749,6 +768,7 @@ static void elections_are_held_on_request(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(delays_of_share_groups_need_their_level),
         cmocka_unit_test(settings_are_worked_out_on_what_is_set),
         cmocka_unit_test(eligible_replicas_are_forgotten_when_fewer_may_acknowledge),
         cmocka_unit_test(ten_times_the_topics_do_not_take_a_hundred_times_as_long),

@@ -265,13 +265,76 @@ static void messages_have_one_form(void **state)
     }
 }
 
+/* Returns the groups, separated by '|', or "refused". `members` has ' in place of ". */
+static const char *groups_of(struct fixture *s, const char *claim, const char *members)
+{
+    const struct jwt_rules rules = { .user_claim = "sub", .groups_claim = claim };
+    char *claims = mem_sprintf("{'iat':0,'exp':1800000000,'sub':'a',%s}", members);
+    for (char *at = claims; (at = strchr(at, '\'')) != NULL;) {
+        *at = '"';
+    }
+    struct text token = sign_token(&s->arena, &s->signers[2], "{\"alg\":\"ES256\"}", claims);
+    struct buf why = { 0 };
+    struct jwt jwt;
+    free(claims);
+    if (jwt_check(token, s->keys, &rules, NOW_S, &jwt, &why) != JWT_GOOD) {
+        assert_true(why.len > 0);
+        buf_release(&why);
+        return "refused";
+    }
+    char *list = arena_zalloc(&s->arena, jwt.groups.len + 1);
+    for (size_t i = 0; i < jwt.groups.len; i++) {
+        list[i] = jwt.groups.data[i] != '\0' ? (char)jwt.groups.data[i] : '|';
+    }
+    buf_release(&jwt.groups);
+    free(jwt.user);
+    return list;
+}
+
+static void groups_are_taken_completely_or_the_token_is_refused(void **state)
+{
+    static const char *const CASES[][3] = {
+        { NULL, "'groups':['a'],'hasgroups':true", "" },
+        { "groups", "'groups':['ops','','/a/b','All Staff']", "/a/b|All Staff|ops" },
+        { "groups", "'groups':'cn=a,dc=b'", "cn=a,dc=b" },
+        { "groups", "'groups':[]", "" },
+        { "groups", "'groups':null", "" },
+        { "groups", "'roles':['a']", "" },
+        { "realm_access.roles", "'realm_access':{'roles':['a']}", "a" },
+        { "access.my.app.roles", "'access':{'my':{},'my.app':{'roles':['a']}}", "a" },
+        { "https://a.example/groups", "'https://a.example/groups':['a']", "a" },
+        { "roles", "'roles':['a'],'_claim_names':{'groups':'src1'}", "a" },
+        { "groups", "'_claim_names':{'groups':'src1'}", "refused" },
+        { "groups", "'hasgroups':true", "refused" },
+        { "groups", "'groups':['a',7]", "refused" },
+        { "groups", "'groups':{'a':true}", "refused" },
+        { "groups", "'groups':['a\\u0000b']", "refused" },
+    };
+    struct fixture *s = *state;
+    for (size_t i = 0; i < countof(CASES); i++) {
+        assert_string_equal(groups_of(s, CASES[i][0], CASES[i][1]), CASES[i][2]);
+    }
+    const char *list = "'999']";
+    for (int i = 0; i < JWT_GROUPS_MAX - 1; i++) {
+        list = arena_printf(&s->arena, "'%03d',%s", i, list).data;
+    }
+    const char *all = groups_of(s, "g", arena_printf(&s->arena, "'g':[%s", list).data);
+    assert_int_equal(strlen(all), 4 * JWT_GROUPS_MAX - 1);
+    assert_string_equal(groups_of(s, "g", arena_printf(&s->arena, "'g':['x',%s", list).data),
+                        "refused");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_of_key_signs),      cmocka_unit_test(rules_may_ask_for_less),
-        cmocka_unit_test(claims_that_are_wrong),       cmocka_unit_test(signatures_that_are_wrong),
-        cmocka_unit_test(no_character_can_be_changed), cmocka_unit_test(keys_that_cannot_be_used),
+        cmocka_unit_test(each_kind_of_key_signs),
+        cmocka_unit_test(rules_may_ask_for_less),
+        cmocka_unit_test(claims_that_are_wrong),
+        cmocka_unit_test(signatures_that_are_wrong),
+        cmocka_unit_test(no_character_can_be_changed),
+        cmocka_unit_test(keys_that_cannot_be_used),
         cmocka_unit_test(messages_have_one_form),
+        cmocka_unit_test(groups_are_taken_completely_or_the_token_is_refused),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

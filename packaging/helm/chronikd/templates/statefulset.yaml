@@ -1,5 +1,6 @@
 {{- $name := include "chronikd.name" . }}
 {{- $secret := include "chronikd.secretName" . | quote }}
+{{- $apply := .Values.apply | default dict }}
 {{- $disks := until (int .Values.storage.disks) -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -98,6 +99,11 @@ spec:
             - {name: XDG_CONFIG_HOME, value: /run/chronikd}
             - {name: CHRONIK_PROFILE, value: admin}
             {{- end }}
+            {{- if $apply.file }}
+            - {name: CHRONIK_APPLY, value: /etc/chronikd/apply/resources.yaml}
+            - {name: CHRONIK_APPLY_FLAGS, value: {{ join " " $apply.flags | quote }}}
+            - {name: CHRONIK_APPLY_WATCH, value: "10"}
+            {{- end }}
           {{- include "chronikd.env" . | trimPrefix "\n" | nindent 10 }}
           ports:
             - {name: kafka, containerPort: 9092}
@@ -135,11 +141,23 @@ spec:
             {{- end }}
             - {name: bin, mountPath: /etc/chronikd/bin}
             - {name: flags, mountPath: /etc/chronikd/flags}
+            {{- if $apply.file }}
+            - {name: apply, mountPath: /etc/chronikd/apply}
+            {{- if $apply.passwordsSecret }}
+            - {name: apply-passwords, mountPath: /etc/chronikd/apply/passwords}
+            {{- end }}
+            {{- end }}
             {{- include "chronikd.volumeMounts" . | nindent 12 }}
       volumes:
         - {name: bin, configMap: {name: {{ $name }}-bin, defaultMode: 365}} # r-xr-xr-x
         # Flags for single pods, by their names, such as --join.
         - {name: flags, configMap: {name: {{ $name }}-flags, optional: true}}
+        {{- if $apply.file }}
+        - {name: apply, configMap: {name: {{ $name }}-apply, optional: true}}
+        {{- with $apply.passwordsSecret }}
+        - {name: apply-passwords, secret: {secretName: {{ quote . }}, optional: true}}
+        {{- end }}
+        {{- end }}
         {{- include "chronikd.volumes" . | nindent 8 }}
   volumeClaimTemplates:
     {{- range $disks }}

@@ -11,7 +11,7 @@
 
 #include <chronik/base/heap.h>
 
-static bool all_subscribe_alike(const struct assign *a)
+bool assign_all_subscribe_alike(const struct assign *a)
 {
     const struct assign_member *first = &a->members[0];
     for (size_t i = 1; i < a->n_members; i++) {
@@ -235,7 +235,7 @@ static void spread_loads(struct assign *a)
 
 /* ---- both -------------------------------------------------------------------------------------*/
 
-static bool subscribes_to(const struct assign_member *member, uint32_t topic)
+bool assign_subscribes_to(const struct assign_member *member, uint32_t topic)
 {
     size_t low = 0, high = member->n_topics;
     while (low < high) {
@@ -255,7 +255,7 @@ static void take_back_unsubscribed(struct assign *a)
         uint32_t end = a->topics[t].first + a->topics[t].n_partitions;
         for (uint32_t p = a->topics[t].first; p < end; p++) {
             uint32_t owner = a->owners[p];
-            if (owner != NO_MEMBER && !subscribes_to(&a->members[owner], (uint32_t)t)) {
+            if (owner != NO_MEMBER && !assign_subscribes_to(&a->members[owner], (uint32_t)t)) {
                 a->owners[p] = NO_MEMBER;
             }
         }
@@ -264,10 +264,18 @@ static void take_back_unsubscribed(struct assign *a)
 
 void assign_uniform(struct assign *assign)
 {
+    const uint32_t *previous = NULL;
     take_back_unsubscribed(assign);
-    if (all_subscribe_alike(assign)) {
+    if (assign->racks != NULL) {
+        previous =
+            arena_dup(assign->arena, assign->owners, assign->n_partitions * sizeof *previous);
+    }
+    if (assign_all_subscribe_alike(assign)) {
         share_evenly(assign);
     } else {
         spread_loads(assign);
+    }
+    if (previous != NULL) {
+        assign_by_racks(assign, previous, 1, &(int64_t){ ASSIGN_RACKS_BUDGET });
     }
 }

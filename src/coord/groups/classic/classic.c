@@ -153,6 +153,8 @@ static void classic_restore(struct classic_group *group)
      * owner. A group is too large if the limit has been lowered. */
     if (group->members.n > 0 &&
         (value.leader.data == NULL || group->members.n > (size_t)groups->size_max)) {
+        group_note_rebalance(group->base,
+                             value.leader.data == NULL ? CAUSE_CONVERTED : CAUSE_GROUP_FULL);
         classic_begin_rebalance(group);
     }
 }

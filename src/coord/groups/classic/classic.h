@@ -183,6 +183,10 @@ void member_finish_sync(struct classic_member *member, enum kafka_error error);
 void member_fill_join_reply(struct classic_member *member, struct group_join *join,
                             bool with_members);
 
+/* Calls group_note_change(), before the change takes effect on the group's state. */
+void member_note_change(const struct classic_member *member, enum group_cause cause,
+                        struct text reason, bool needs_rebalance);
+
 /* A member has come or changed: begins a rebalance, or ends its join phase where all are in. */
 void classic_rebalance(struct classic_group *group);
 void classic_begin_rebalance(struct classic_group *group);

@@ -66,6 +66,7 @@ static void add_member(struct classic_group *group, struct group_join *join, str
     }
     await(member, join);
     member_set_session(member, NEW_MEMBER_JOIN_MS);
+    member_note_change(member, CAUSE_JOINED, join->request->reason, true);
     classic_rebalance(group);
 }
 
@@ -136,7 +137,10 @@ static void replace_static(struct classic_member *member, struct group_join *joi
     member_rename(member, id);
     member_update(member, join->request, join->version);
     member_set_session(member, member->session_ms);
-    if (group->state == GROUP_STABLE && text_is(classic_vote(group), group->protocol)) {
+    bool stays_stable =
+        group->state == GROUP_STABLE && text_is(classic_vote(group), group->protocol);
+    member_note_change(member, CAUSE_REPLACED, join->request->reason, !stays_stable);
+    if (stays_stable) {
         replace_quietly(member, join, former_id);
         return;
     }
@@ -179,6 +183,10 @@ static void join_known(struct classic_group *group, struct group_join *join)
     bool is_unchanged = member_matches(member, in);
     bool leads_stable = group->state == GROUP_STABLE && group->leader == member;
     if (group->state == GROUP_PREPARING || leads_stable || !is_unchanged) {
+        if (group->state != GROUP_PREPARING) {
+            member_note_change(member, is_unchanged ? CAUSE_REJOINED : CAUSE_RESUBSCRIBED,
+                               in->reason, true);
+        }
         update_member(member, join);
     } else {
         answer_now(member, join);
@@ -232,6 +240,7 @@ static void join_evict(struct classic_group *group, struct text member_id)
 {
     struct classic_member *member = classic_member(group, member_id);
     if (member != NULL) {
+        member_note_change(member, CAUSE_GROUP_FULL, TEXT_NULL, true);
         member_finish_join(member, KAFKA_GROUP_MAX_SIZE_REACHED, text_of(""));
         member_finish_sync(member, KAFKA_UNKNOWN_MEMBER_ID);
         member_free(member);

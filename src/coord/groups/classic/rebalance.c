@@ -106,6 +106,20 @@ void classic_member_removed(struct classic_group *group)
     }
 }
 
+void member_note_change(const struct classic_member *member, enum group_cause cause,
+                        struct text reason, bool needs_rebalance)
+{
+    const struct group_change change = {
+        .cause = cause,
+        .member_id = member->id,
+        .client_id = member->client_id,
+        .client_host = member->client_host,
+        .reason = reason,
+        .begins_rebalance = needs_rebalance && member->group->state != GROUP_PREPARING,
+    };
+    group_note_change(member->group->base, &change);
+}
+
 static void member_log_expiry(const struct classic_member *member)
 {
     struct groups *groups = member->group->groups;
@@ -128,6 +142,7 @@ void member_expired(struct timer *timer)
         return;
     }
     member_log_expiry(member);
+    member_note_change(member, CAUSE_SESSION_TIMEOUT, TEXT_NULL, true);
     member_finish_join(member, KAFKA_UNKNOWN_MEMBER_ID, text_of(""));
     member_finish_sync(member, KAFKA_UNKNOWN_MEMBER_ID);
     member_free(member);
@@ -238,6 +253,7 @@ static void remove_absent(struct classic_group *group)
     map_each (node, &group->members) {
         struct classic_member *member = container_of(node, struct classic_member, node);
         if (member->join == NULL && member->instance_id.data == NULL) {
+            member_note_change(member, CAUSE_JOIN_TIMEOUT, TEXT_NULL, false);
             member_free(member);
         }
     }
@@ -386,12 +402,15 @@ void classic_rebalance(struct classic_group *group)
 /* Members that have joined and do not sync are removed. */
 static void end_sync(struct classic_group *group)
 {
+    bool is_first = true;
     if (group->n_pending_sync == 0) {
         return;
     }
     map_each (node, &group->members) {
         struct classic_member *member = container_of(node, struct classic_member, node);
         if (member->pending_sync) {
+            member_note_change(member, CAUSE_SYNC_TIMEOUT, TEXT_NULL, is_first);
+            is_first = false;
             member_finish_sync(member, KAFKA_UNKNOWN_MEMBER_ID);
             member_finish_join(member, KAFKA_UNKNOWN_MEMBER_ID, text_of(""));
             member_free(member);

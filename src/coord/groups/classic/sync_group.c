@@ -60,6 +60,7 @@ static void fail_sync(struct classic_group *group, enum kafka_error error)
             member_finish_sync(member, error);
         }
     }
+    group_note_rebalance(group->base, CAUSE_SAVE_FAILED);
     classic_begin_rebalance(group);
 }
 
@@ -196,8 +197,9 @@ enum kafka_error groups_heartbeat(struct groups *groups, const struct heartbeat_
 
 /* ---- LeaveGroup -------------------------------------------------------------------------------*/
 
-static void remove_member(struct classic_member *member)
+static void remove_member(struct classic_member *member, struct text reason)
 {
+    member_note_change(member, CAUSE_LEFT, reason, true);
     member_finish_join(member, KAFKA_UNKNOWN_MEMBER_ID, text_of(""));
     member_finish_sync(member, KAFKA_UNKNOWN_MEMBER_ID);
     member_free(member);
@@ -213,7 +215,7 @@ static enum kafka_error leave_member(struct classic_group *group,
         if (member == NULL) {
             return KAFKA_UNKNOWN_MEMBER_ID;
         }
-        remove_member(member);
+        remove_member(member, leaver->reason);
         return KAFKA_NONE;
     }
     if (pending != NULL) {
@@ -223,7 +225,7 @@ static enum kafka_error leave_member(struct classic_group *group,
     enum kafka_error error =
         classic_check_member(group, leaver->member_id, leaver->group_instance_id);
     if (error == KAFKA_NONE) {
-        remove_member(classic_member(group, leaver->member_id));
+        remove_member(classic_member(group, leaver->member_id), leaver->reason);
     }
     return error;
 }

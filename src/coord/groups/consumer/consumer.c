@@ -223,6 +223,7 @@ static void consumer_member_clear_metadata(struct consumer_member *member)
         group->n_classic--;
     }
     text_drop(&metadata->instance_id);
+    group->n_with_rack -= metadata->rack_id.len > 0;
     text_drop(&metadata->rack_id);
     text_drop(&metadata->client_id);
     text_drop(&metadata->client_host);
@@ -281,6 +282,7 @@ void consumer_member_set_metadata(struct consumer_member *member,
     member->metadata_bytes = consumer_member_cost(member->core.id, value);
     consumer_charge(group, member->metadata_bytes);
     group->n_classic += member_is_classic(member);
+    group->n_with_rack += value->rack_id.len > 0;
 
     int vote = consumer_assignor_index(value->server_assignor);
     if (vote >= 0) {
@@ -364,7 +366,7 @@ static void consumer_free(struct group *base)
     struct consumer_group *group = base->consumer;
     epoch_group_close(&group->core);
     consumer_regex_release(group);
-    check(group->holdings.n + group->metadata_bytes + group->n_classic == 0);
+    check(group->holdings.n + group->metadata_bytes + group->n_classic + group->n_with_rack == 0);
     map_release(&group->regexes);
     name_sets_release(&group->subscriptions);
     map_release(&group->holdings);
@@ -459,6 +461,13 @@ static enum kafka_error consumer_check_fetch(const struct group *base, struct te
     return member_is_classic(member) ? KAFKA_ILLEGAL_GENERATION : KAFKA_STALE_MEMBER_EPOCH;
 }
 
+static void consumer_name_client(const struct epoch_member *core, struct group_change *change)
+{
+    const struct consumer_member *member = container_of(core, struct consumer_member, core);
+    change->client_id = member->metadata.client_id;
+    change->client_host = member->metadata.client_host;
+}
+
 static const struct epoch_kind CONSUMER_CORE = {
     .group_size = sizeof(struct consumer_group),
     .member_size = sizeof(struct consumer_member),
@@ -472,6 +481,7 @@ static const struct epoch_kind CONSUMER_CORE = {
     .assign = &CONSUMER_ASSIGN,
     .member_init = consumer_member_init,
     .member_release = consumer_member_release,
+    .name_client = consumer_name_client,
     .remove = consumer_remove,
     .put_epoch = consumer_put_removal_epoch,
     .put_unused = consumer_put_unused_regex,

@@ -20,7 +20,8 @@ struct consumer_group {
     struct map regexes;  /* struct consumer_regex, by source */
     struct map holdings; /* struct topic_holding, by topic id */
     struct name_sets subscriptions;
-    size_t n_classic; /* members that speak the classic protocol */
+    size_t n_classic;   /* members that speak the classic protocol */
+    size_t n_with_rack; /* members that name a rack */
     size_t n_votes[N_ASSIGNORS];
     size_t metadata_bytes; /* of members and patterns, without assignments */
 
@@ -28,6 +29,8 @@ struct consumer_group {
     struct timer resolve;
     struct loop_task resolve_step;
     struct resolution *resolution; /* of one pattern; NULL: none is under way */
+    uint64_t racks_version;        /* of the replicas' racks at the assignor's last run */
+    uint64_t racks_refresh_ns;     /* until then, changes of those racks start no run */
 };
 
 /* A pattern that members subscribe to, or that the log has a record of. */
@@ -39,7 +42,8 @@ struct consumer_regex {
     record_hash record;
 
     /* Not in the log: the client whose access rights count, known from its heartbeat. */
-    struct text user; /* null: not known yet */
+    struct text user;        /* null: not known yet */
+    struct text user_groups; /* charged to the group's account */
     struct net_address address;
     const struct acl_policy *policy;
     uint64_t matched_index; /* of the metadata that `topics` is up to date with; 0: none */

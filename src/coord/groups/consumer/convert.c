@@ -391,6 +391,9 @@ enum kafka_error consumer_downgrade(struct consumer_group *group,
                         CLASSIC_VALUE_VERSION, &value);
     }
     if (batch.n > 0 && batch.records[batch.n - 1].value.len <= CLASSIC_RECORD_MAX) {
+        if (leaver != NULL) {
+            epoch_member_note_change(&leaver->core, leaver->core.removal);
+        }
         map_each (node, &group->core.members) { /* they stay members, and join again */
             struct consumer_member *member = container_of(node, struct consumer_member, core.node);
             parking_evict(&member->core.parking,
@@ -410,6 +413,7 @@ enum kafka_error consumer_downgrade(struct consumer_group *group,
             }
         }
         if (rebalances) {
+            group_note_rebalance(classic->base, CAUSE_CONVERTED);
             classic_rebalance(classic);
         }
     }

@@ -4,6 +4,7 @@
  * A new group epoch is written before the change that causes it. A log that ends in between then
  * has a needless rebalance, and never lacks one. */
 #include "consumer.h"
+#include "group_racks.h"
 
 /* ---- joining and changing ---------------------------------------------------------------------*/
 
@@ -27,7 +28,7 @@ enum kafka_error consumer_identify(const struct consumer_group *group, struct te
 struct member_diff {
     bool is_known;      /* the member is there under this id */
     bool names_are_new; /* to the group */
-    bool names, regex, anything;
+    bool names, regex, rack, anything;
 };
 
 static bool membership_classic_equal(const struct consumer_member_value_classic *a,
@@ -62,10 +63,10 @@ static struct member_diff membership_diff(const struct consumer_group *group,
         .names_are_new = names == NULL,
         .names = before != NULL ? names != before->names : new->n_topic_names > 0,
         .regex = !text_equal(old != NULL ? old->topic_regex : text_of(""), new->topic_regex),
+        .rack = old != NULL && !text_equal(old->rack_id, new->rack_id),
     };
     diff.anything = !diff.is_known || before->core.metadata_record == 0 || diff.names ||
-                    diff.regex || !text_equal(old->instance_id, new->instance_id) ||
-                    !text_equal(old->rack_id, new->rack_id) ||
+                    diff.regex || !text_equal(old->instance_id, new->instance_id) || diff.rack ||
                     !text_equal(old->client_id, new->client_id) ||
                     !text_equal(old->client_host, new->client_host) ||
                     !text_equal(old->server_assignor, new->server_assignor) ||
@@ -98,7 +99,7 @@ static bool membership_needs_target(const struct consumer_group *group,
 {
     struct text source = change->metadata.topic_regex;
     const struct consumer_regex *regex = group != NULL ? consumer_regex(group, source) : NULL;
-    return diff->names ||
+    return diff->names || diff->rack ||
            (diff->regex && (source.len == 0 || (regex != NULL && regex->topics != NULL))) ||
            membership_changes_assignor(group, change);
 }
@@ -205,6 +206,7 @@ enum kafka_error consumer_update(struct groups *groups, const struct member_chan
         .resubscribed = diff.names || diff.regex,
         .awaited_epoch = raises_epoch || member->core.target_record == 0 ? group->core.epoch : 0,
     };
+    group_racks_refresh(group);
     epoch_member_touch(&member->core);
     *ret_member = member;
     return KAFKA_NONE;

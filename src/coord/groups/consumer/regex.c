@@ -66,6 +66,15 @@ static void resolution_end(struct consumer_group *group)
     group->resolution = NULL;
 }
 
+static void regex_set_user_groups(struct consumer_group *group, struct consumer_regex *regex,
+                                  struct text user_groups)
+{
+    account_refund(&group->core.base->joined, regex->user_groups.len);
+    text_drop(&regex->user_groups);
+    regex->user_groups = text_keep(user_groups);
+    account_charge(&group->core.base->joined, user_groups.len);
+}
+
 static void regex_free(struct consumer_group *group, struct consumer_regex *regex)
 {
     if (group->resolution != NULL && group->resolution->regex == regex) {
@@ -76,6 +85,7 @@ static void regex_free(struct consumer_group *group, struct consumer_regex *rege
     name_set_unref(regex->topics);
     text_drop(&regex->source);
     text_drop(&regex->user);
+    regex_set_user_groups(group, regex, TEXT_NULL);
     free(regex);
 }
 
@@ -99,7 +109,7 @@ static bool resolution_matches(const struct resolution *r, struct groups *groups
                                const struct image_topic *topic)
 {
     const struct consumer_regex *regex = r->regex;
-    const struct acl_client client = { regex->user, &regex->address };
+    const struct acl_client client = { regex->user, &regex->address, regex->user_groups };
     struct text name = text_of(topic->name);
     if (topic->known_since < r->known_index) {
         return name_set_has(regex->topics, name);
@@ -236,6 +246,7 @@ void consumer_regex_touch(struct consumer_member *member, const struct group_hea
     }
     text_drop(&regex->user);
     regex->user = text_keep(heartbeat->client.user);
+    regex_set_user_groups(member->group, regex, heartbeat->client.groups);
     regex->address = *heartbeat->client.address;
     regex->policy = heartbeat->policy;
     regex->checked_ns = now_ns;

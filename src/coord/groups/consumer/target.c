@@ -1,11 +1,14 @@
 /* The input and the result of a consumer group's assignor (coord/groups/assign/assign_run.h).
  *
  * A run notes the members and their subscriptions, then looks up the subscribed topics and their
- * present owners. If neither the epoch nor the topics have changed, that is all. */
+ * present owners, and the racks of their replicas if members have racks. If neither the epoch, the
+ * topics nor those racks have changed, that is all. */
 #include "consumer.h"
+#include "group_racks.h"
 
 enum {
     TARGET_JOB_WORK = 2000,      /* partitions and subscriptions from which a job pays */
+    TARGET_RACKS_WORK = 8,       /* the factor by which racks increase the work */
     TARGET_PARTITION_BYTES = 96, /* in this computation, a target, an assignment and a holding */
 };
 
@@ -23,12 +26,14 @@ struct target_topic {
     uint32_t index; /* in the order of discovery */
     uint32_t n_partitions;
     uint32_t *owners;                       /* indexes of target->members */
+    uint64_t *racks;                        /* of each partition; NULL if the group has no racks */
     const struct target_subscription *last; /* that has listed it */
 };
 
 struct target_member {
     struct text id, instance_id;
     const struct target_subscription *subscription;
+    unsigned rack;
     struct assignment result;
 };
 
@@ -40,10 +45,14 @@ struct target {
     struct target_member *members;
     struct map subscriptions, topics;
     size_t n_partitions;
-    uint64_t hash; /* of the topics */
+    uint64_t hash; /* of the topics, and of the racks that their partitions lack */
+    struct group_racks racks;
+    bool racks_matter; /* a partition has no replica in one of `racks` */
 
     struct map_node *subscription; /* being looked up */
     size_t next;                   /* its next name */
+    struct map_node *located;      /* the last topic whose racks are complete */
+    uint32_t n_located;            /* partitions of the topic after `located` */
 };
 
 /* ---- life -------------------------------------------------------------------------------------*/
@@ -80,6 +89,7 @@ static void target_init(struct assign_run *run)
     target->assignor = consumer_assignor(group->core.groups, group->n_votes);
     map_init(&target->subscriptions);
     map_init(&target->topics);
+    group_racks_init(&target->racks, group, arena);
     target->members = arena_alloc_array(arena, group->core.members.n, sizeof *target->members);
     map_each (node, &group->core.members) {
         struct consumer_member *member = container_of(node, struct consumer_member, core.node);
@@ -89,6 +99,7 @@ static void target_init(struct assign_run *run)
             .id = arena_text(arena, member->core.id),
             .instance_id = instance_id.data != NULL ? arena_text(arena, instance_id) : TEXT_NULL,
             .subscription = target_subscribe(target, member),
+            .rack = group_racks_number(&target->racks, member->metadata.rack_id),
         };
     }
     target->subscription = map_first(&target->subscriptions);
@@ -193,19 +204,64 @@ static enum kafka_error target_look_up(struct target *target)
     return error;
 }
 
+/* Goes on as far as the turn's budget allows, and returns true when all partitions have racks. */
+static bool target_look_up_racks(struct target *target)
+{
+    enum { SLICE = 256 };
+    struct coord_log *log = target->group->core.groups->log;
+    for (bool has_budget = true; has_budget;) {
+        struct map_node *node = target->located != NULL ? map_next(&target->topics, target->located)
+                                                        : map_first(&target->topics);
+        if (node == NULL) {
+            return true;
+        }
+        struct target_topic *topic = container_of(node, struct target_topic, node);
+        const struct image_topic *now = image_topic_by_id(coord_image(log), &topic->id);
+        uint32_t first = target->n_located;
+        uint32_t end = (uint32_t)min_u64(first + SLICE, topic->n_partitions);
+        if (first == 0) {
+            topic->racks =
+                arena_alloc_array(&target->run.arena, topic->n_partitions, sizeof *topic->racks);
+        }
+        for (uint32_t p = first; p < end; p++) {
+            bool exists = now != NULL && p < (uint32_t)now->n_partitions;
+            topic->racks[p] = exists ? group_racks_of(&target->racks, &now->partitions[p]) : 0;
+            uint64_t lacking = target->racks.all & ~topic->racks[p];
+            if (lacking != 0) {
+                target->racks_matter = true;
+                target->hash += hash_u64(hash_bytes(p, &topic->id, sizeof topic->id), lacking);
+            }
+        }
+        target->n_located = end;
+        if (end == topic->n_partitions) {
+            target->located = node;
+            target->n_located = 0;
+        }
+        has_budget = loop_spend(log->loop, 1 + (end - first) / 8);
+    }
+    return false;
+}
+
 /* Changed topics raise the group epoch, unless it is ahead of the target anyway. */
 static enum kafka_error target_collect(struct assign_run *run)
 {
     struct target *target = container_of(run, struct target, run);
     struct epoch_group *group = run->group;
-    enum kafka_error error = target_look_up(target);
-    if (error != KAFKA_NONE || target->subscription != NULL) {
+    enum kafka_error error = target->subscription != NULL ? target_look_up(target) : KAFKA_NONE;
+    if (error != KAFKA_NONE || target->subscription != NULL ||
+        (target->racks.n > 0 && !target_look_up_racks(target))) {
         return error;
     }
     run->is_collected = true;
     run->work = target->n_partitions;
     for (size_t i = 0; i < run->n_members; i++) {
         run->work += 1 + target->members[i].subscription->n_topics;
+    }
+    if (target->racks_matter) {
+        run->work *= TARGET_RACKS_WORK;
+        for (unsigned i = 0; i < target->racks.n; i++) {
+            target->hash += hash_bytes(i, target->racks.names[i].data, target->racks.names[i].len);
+        }
     }
     if ((int64_t)target->hash == group->metadata_hash) {
         return KAFKA_NONE;
@@ -318,7 +374,7 @@ static void target_assign(struct assign_run *run)
         const struct target_subscription *s = members[i]->subscription;
         ranks[members[i] - target->members] = (uint32_t)i;
         in_members[i] = (struct assign_member){ members[i]->id, members[i]->instance_id, s->topics,
-                                                s->n_topics };
+                                                s->n_topics, members[i]->rack };
     }
     for (size_t t = 0; t < assign.n_topics; t++) {
         in_topics[t] =
@@ -327,6 +383,15 @@ static void target_assign(struct assign_run *run)
             uint32_t owner = topics[t]->owners[p];
             assign.owners[assign.n_partitions++] = owner != NO_MEMBER ? ranks[owner] : NO_MEMBER;
         }
+    }
+    if (target->racks_matter) {
+        uint64_t *racks = arena_alloc_array(arena, assign.n_partitions, sizeof *racks);
+        for (size_t t = 0; t < assign.n_topics; t++) {
+            memcpy(racks + in_topics[t].first, topics[t]->racks,
+                   topics[t]->n_partitions * sizeof *racks);
+        }
+        assign.racks = racks;
+        assign.n_racks = target->racks.n;
     }
     target->assignor->assign(&assign);
     target_distribute(&assign, topics, members);

@@ -63,10 +63,12 @@ void epoch_member_touch(struct epoch_member *member)
     int32_t ms = member->session_ms != 0 ? member->session_ms
                                          : epoch_group_settings(member->group)->session_ms;
     timer_set_in(&member->session, ms_to_ns(ms));
+    member->removal = CAUSE_LEFT; /* an earlier removal may have failed */
 }
 
 /* Thousands of sessions may end at once, some time after a coordinator has moved. */
-static void epoch_member_expire(struct epoch_member *member, struct timer *timer, const char *why)
+static void epoch_member_expire(struct epoch_member *member, struct timer *timer,
+                                enum group_cause cause, const char *why)
 {
     enum { EXPIRY_UNITS = 40 };
     struct epoch_group *group = member->group;
@@ -83,22 +85,40 @@ static void epoch_member_expire(struct epoch_member *member, struct timer *timer
                   why, TEXT_ARG(group->base->id), TEXT_ARG(member->id), suppressed);
     }
     timer_set_in(timer, ms_to_ns(GROUP_RETRY_MS)); /* the removal may fail */
+    member->removal = cause;
     group->kind->remove(member);
 }
 
 static void epoch_session_expired(struct timer *timer)
 {
     epoch_member_expire(container_of(timer, struct epoch_member, session), timer,
-                        "its session has timed out");
+                        CAUSE_SESSION_TIMEOUT, "its session has timed out");
 }
 
 static void epoch_rebalance_expired(struct timer *timer)
 {
     epoch_member_expire(container_of(timer, struct epoch_member, rebalance), timer,
+                        CAUSE_REVOKE_TIMEOUT,
                         "it has not rebalanced within its max.poll.interval.ms");
 }
 
 /* ---- adding and removing members --------------------------------------------------------------*/
+
+void epoch_member_note_change(const struct epoch_member *member, enum group_cause cause)
+{
+    const struct epoch_group *group = member->group;
+    /* A running rebalance keeps its first cause, unless the group's only member changes. */
+    struct group_change change = {
+        .cause = cause,
+        .member_id = member->id,
+        .begins_rebalance = group->groups->began_rebalance ||
+                            (group->groups->raised_epoch && group->members.n == 1),
+    };
+    if (member->metadata_record != 0) {
+        group->kind->name_client(member, &change);
+    }
+    group_note_change(group->base, &change);
+}
 
 struct epoch_member *epoch_member_new(struct epoch_group *group, struct text id)
 {
@@ -169,8 +189,10 @@ void epoch_group_restart(struct epoch_group *group)
 
     check(group->assign.run == NULL);
     while (error == KAFKA_NONE && base != NULL && group->members.n > 0) {
-        error = group->kind->remove(
-            container_of(map_first(&group->members), struct epoch_member, node));
+        struct epoch_member *member =
+            container_of(map_first(&group->members), struct epoch_member, node);
+        member->removal = CAUSE_EPOCH_LIMIT;
+        error = group->kind->remove(member);
         base = groups_find_kind(groups, id, kind); /* it may have become a classic group */
     }
     if (error == KAFKA_NONE && base != NULL) {

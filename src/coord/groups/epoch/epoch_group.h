@@ -70,6 +70,7 @@ struct epoch_member {
     struct timer session;
     struct timer rebalance; /* to revoke; of a classic member: to join, or to sync */
     struct parking parking;
+    enum group_cause removal; /* CAUSE_LEFT, unless the coordinator is removing the member */
 };
 
 enum epoch_record_type {
@@ -109,6 +110,9 @@ struct epoch_kind {
     /* For the kind's own fields, which begin as zeroes. */
     void (*member_init)(struct epoch_member *member);
     void (*member_release)(struct epoch_member *member);
+
+    /* Sets the client's id and host, from the member's metadata. */
+    void (*name_client)(const struct epoch_member *member, struct group_change *change);
 
     /* epoch_member_remove(), or a function around it. */
     enum kafka_error (*remove)(struct epoch_member *member);
@@ -169,6 +173,9 @@ void epoch_member_free(struct epoch_member *member);
 
 /* The text stays valid until the next call; null: the member is a dynamic one. */
 void epoch_member_set_instance(struct epoch_member *member, struct text instance_id);
+
+/* Calls group_note_change(). */
+void epoch_member_note_change(const struct epoch_member *member, enum group_cause cause);
 
 /* Starts the member's session anew. */
 void epoch_member_touch(struct epoch_member *member);

@@ -56,6 +56,14 @@ static int32_t epoch_from_log(int32_t epoch)
 
 void epoch_apply_epoch(struct epoch_group *group, int32_t epoch, int64_t metadata_hash)
 {
+    struct groups *groups = group->groups;
+    if (groups->is_serving && epoch > group->epoch) {
+        groups->raised_epoch = true;
+        groups->began_rebalance = group->epoch == group->target_epoch;
+        if (groups->began_rebalance && group->members.n > 0) {
+            group_note_rebalance(group->base, CAUSE_TOPICS); /* unless a member's record follows */
+        }
+    }
     group->recorded_epoch = epoch_from_log(epoch);
     group->epoch = (int32_t)max_i64(group->recorded_epoch, group->target_epoch);
     group->metadata_hash = metadata_hash;
@@ -112,6 +120,14 @@ static void epoch_apply_to_member(const struct epoch_record_row *row, struct epo
         [RECORD_TARGET] = &member->target_record,
         [RECORD_CURRENT] = &member->current_record,
     };
+    /* A conversion also writes and deletes members, but not after a group epoch. */
+    const struct groups *groups = r->group->groups;
+    bool is_change = r->type == RECORD_MEMBER && groups->raised_epoch;
+    bool is_join = r->type == RECORD_MEMBER && member->metadata_record == 0 && groups->is_serving &&
+                   r->group->epoch_record != 0;
+    if (is_change && r->hash == 0) {
+        epoch_member_note_change(member, member->removal);
+    }
     epoch_record_replace(r, slots[r->type]);
     if ((member->metadata_record | member->target_record | member->current_record) == 0) {
         epoch_member_free(member);
@@ -119,6 +135,9 @@ static void epoch_apply_to_member(const struct epoch_record_row *row, struct epo
     }
     r->member = member;
     row->apply(r);
+    if ((is_join || is_change) && r->hash != 0) {
+        epoch_member_note_change(member, is_join ? CAUSE_JOINED : CAUSE_RESUBSCRIBED);
+    }
 }
 
 /* Returns false for a tombstone, and for a value that cannot be decoded. */

@@ -230,6 +230,13 @@ static enum kafka_error share_group_check_commit(struct group *base,
     return KAFKA_GROUP_ID_NOT_FOUND;
 }
 
+static void share_name_client(const struct epoch_member *core, struct group_change *change)
+{
+    const struct share_member *member = container_of(core, struct share_member, core);
+    change->client_id = member->client_id;
+    change->client_host = member->client_host;
+}
+
 static const struct epoch_kind SHARE_CORE = {
     .group_size = sizeof(struct share_group),
     .member_size = sizeof(struct share_member),
@@ -243,6 +250,7 @@ static const struct epoch_kind SHARE_CORE = {
     .assign = &SHARE_ASSIGN,
     .member_init = share_member_init,
     .member_release = share_member_release,
+    .name_client = share_name_client,
     .remove = epoch_member_remove,
     .put_epoch = share_put_epoch,
 };

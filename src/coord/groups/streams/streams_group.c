@@ -330,6 +330,15 @@ static enum group_state streams_state(const struct group *base)
     return is_ready || group->core.members.n == 0 ? epoch_group_state(base) : GROUP_NOT_READY;
 }
 
+static void streams_name_client(const struct epoch_member *core, struct group_change *change)
+{
+    const struct streams_member *member = container_of(core, struct streams_member, core);
+    const struct streams_member_value value =
+        streams_member_value(member, &core->group->groups->scratch);
+    change->client_id = value.client_id;
+    change->client_host = value.client_host;
+}
+
 static const struct epoch_kind STREAMS_CORE = {
     .group_size = sizeof(struct streams_group),
     .member_size = sizeof(struct streams_member),
@@ -343,6 +352,7 @@ static const struct epoch_kind STREAMS_CORE = {
     .assign = &STREAMS_ASSIGN,
     .member_init = streams_member_init,
     .member_release = streams_member_release,
+    .name_client = streams_name_client,
     .remove = epoch_member_remove,
     .put_epoch = streams_put_epoch,
     .is_reconciled = streams_member_is_reconciled,

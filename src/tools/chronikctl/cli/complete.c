@@ -167,6 +167,9 @@ static void complete_profiles(struct completion *c)
 static void complete_names(struct completion *c, const struct command *command)
 {
     switch ((enum name_kind)command->name_kind) {
+    case NAME_TOPIC_PAIR:
+        complete_live(c, NAME_TOPIC);
+        break;
     case NAME_TOPIC:
     case NAME_NODE:
     case NAME_GROUP:
@@ -199,6 +202,7 @@ static void complete_names(struct completion *c, const struct command *command)
     case NAME_CLIENT:
     case NAME_NONE:
     case NAME_FILE: /* left to the shell */
+    case NAME_TEXT:
     case NAME_URL:
     case NAME_MOUNT:
     case NAME_MIRROR:
@@ -214,6 +218,7 @@ static void complete_names(struct completion *c, const struct command *command)
     case NAME_SUBJECT:
     case NAME_SUBJECT_VERSION:
     case NAME_SUBJECT_FILE:
+    case NAME_TOPIC_FILE:
     case NAME_TOKEN:
     case NAME_TRANSACTION:
     case NAME_USER:

@@ -49,6 +49,8 @@ struct column {
 #define NAME_KINDS(X)                                                                              \
     X(NONE, "")                                                                                    \
     X(TOPIC, "TOPIC")                                                                              \
+    X(TOPIC_PAIR, "SOURCE TARGET")                                                                 \
+    X(TOPIC_FILE, "TOPIC FILE")                                                                    \
     X(NODE, "NODE")                                                                                \
     X(PARTITION, "TOPIC-N")                                                                        \
     X(MOVE, "TOPIC-N=NODES")                                                                       \
@@ -66,6 +68,7 @@ struct column {
     X(SETTING, "NAME")                                                                             \
     X(PAIR, "NAME=VALUE")                                                                          \
     X(PROFILE, "PROFILE")                                                                          \
+    X(TEXT, "TEXT")                                                                                \
     X(VIEW, "VIEW")                                                                                \
     X(WORD, "COMMAND")                                                                             \
     X(SHELL, "SHELL")                                                                              \

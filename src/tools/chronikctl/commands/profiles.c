@@ -116,6 +116,7 @@ void run_profile_delete(struct ctl *ctl)
         profile_missing(ctl, name);
     } else if (ctl_confirm(ctl, "delete this profile")) {
         int error = file_remove(path);
+        profile_brokers_forget(&ctl->shell, name);
         if (error != 0) {
             ctl_fail(ctl, CTL_FAILED, "%s: %s", path, strerror(-error));
         } else if (current != NULL && strcmp(current, name) == 0) {
@@ -171,16 +172,17 @@ static bool profile_write(struct ctl *ctl, const char *path)
     return ok && error == 0;
 }
 
-/* Returns true if a broker can be reached with this file; otherwise the reason is reported. */
-static bool profile_try(struct ctl *ctl, const char *path)
+/* Returns the brokers of the cluster that this file names, or NULL after reporting a failure. */
+static const struct metadata_response *profile_try(struct ctl *ctl, const char *path)
 {
     struct args_flag flag = { FLAG_COMMAND_CONFIG, path };
     struct args args = ctl->args;
     ctl->args.flags = &flag;
     ctl->args.n_flags = 1;
-    bool ok = ctl_open(ctl) && topics_read_brokers(&ctl->admin) != NULL;
+    const struct metadata_response *metadata =
+        ctl_open(ctl) ? topics_read_brokers(&ctl->admin) : NULL;
     ctl->args = args;
-    return ok;
+    return metadata;
 }
 
 void run_profile_create(struct ctl *ctl)
@@ -193,9 +195,12 @@ void run_profile_create(struct ctl *ctl)
     if (!profile_write(ctl, trial)) {
         return;
     }
-    int error = profile_try(ctl, trial) ? file_rename(trial, path) : file_remove(trial);
+    const struct metadata_response *metadata = profile_try(ctl, trial);
+    int error = metadata != NULL ? file_rename(trial, path) : file_remove(trial);
     if (error != 0) {
         ctl_fail(ctl, CTL_FAILED, "%s: %s", path, strerror(-error));
+    } else if (metadata != NULL) {
+        profile_brokers_save(&ctl->shell, name, metadata);
     }
     if (ctl->shell.code == CTL_OK && profile_set_current(ctl, name)) {
         profile_put(ctl, name);

@@ -143,8 +143,7 @@ void warn_of_deleted_users(struct ctl *ctl)
     for (struct text list = warn_setting(warn_read_settings(ctl, TEXT_NULL), "super.users");
          list.len > 0;) {
         struct text user = text_trim(text_cut(&list, ';'));
-        text_cut(&user, ':');
-        if (warn_is_deleted(ctl, user)) {
+        if (text_is(text_cut(&user, ':'), "User") && warn_is_deleted(ctl, user)) {
             ctl_note(ctl, "warning: %.*s is a super user.", TEXT_ARG(user));
             n_deleted++;
         } else {

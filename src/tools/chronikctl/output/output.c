@@ -101,6 +101,31 @@ void output_failure(struct output *output, const char *what, struct text name, c
 
 /* ---- writing them -----------------------------------------------------------------------------*/
 
+/* JSON allows DEL and the C1 controls in strings, but terminals act on those characters. This
+ * function escapes them in the valid UTF-8 from `at` on. */
+static void output_escape_controls(struct buf *out, size_t at)
+{
+    while (at < out->len && out->data[at] != 0x7f && out->data[at] != 0xc2) {
+        at++;
+    }
+    if (at == out->len) {
+        return;
+    }
+    size_t len = out->len - at;
+    uint8_t *rest = mem_dup(out->data + at, len);
+    out->len = at;
+    for (size_t i = 0; i < len; i++) {
+        bool is_c1 = rest[i] == 0xc2 && rest[i + 1] < 0xa0;
+        i += is_c1;
+        if (is_c1 || rest[i] == 0x7f) {
+            buf_printf(out, "\\u%04x", rest[i]);
+        } else {
+            buf_put_u8(out, rest[i]);
+        }
+    }
+    free(rest);
+}
+
 static void output_put_value(struct json_writer *w, const struct column *column,
                              const struct output_cell *cell)
 {
@@ -113,7 +138,9 @@ static void output_put_value(struct json_writer *w, const struct column *column,
         json_put_raw(w, NULL, cell->text);
         json_end_array(w);
     } else {
+        size_t at = w->out->len;
         json_put_text(w, NULL, cell->text);
+        output_escape_controls(w->out, at);
     }
 }
 

@@ -24,7 +24,9 @@ export const connection = {
     problem: null as string | null,
     since: 0,
     readsOnly: false,
+    isShared: false,
     changed: () => {},
+    needsLogin: (_method: string) => {},
 };
 
 function tell(problem: string | null): void {
@@ -52,14 +54,20 @@ async function send(words: string[], signal?: AbortSignal): Promise<string> {
     } catch (error) {
         if (!signal?.aborted) {
             tell(
-                "chronikctl console has ended. Start it again, and open the address that it " +
-                    "prints.",
+                connection.isShared
+                    ? "The console does not respond."
+                    : "chronikctl console has ended. Start it again, and open the address that " +
+                          "it prints.",
             );
         }
         throw error;
     }
     const text = await response.text();
-    if (response.status === 403) {
+    if (response.status === 401) {
+        connection.needsLogin(text.trim());
+        return new Promise(() => {}); // the login reloads the page
+    }
+    if (response.status === 403 && text.startsWith("open the address")) {
         tell(
             "This page belongs to an earlier start. Open the address that chronikctl console " +
                 "has printed.",

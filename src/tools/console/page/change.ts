@@ -12,6 +12,7 @@ export interface Field {
     value?: string;
     hint?: string;
     kind?: "text" | "number" | "area" | "check";
+    rows?: number; // of an area
     choices?: [string, string][]; // value, text
     optional?: boolean;
 }
@@ -23,6 +24,7 @@ export interface Change {
     fields?: Field[];
     words: (values: { [name: string]: string }) => string[];
     shown?: (values: { [name: string]: string }) => string; // the command, if it is another one
+    upload?: (values: { [name: string]: string }) => string; // the content of the command's file
     plan?: boolean; // the command can show what it would do
     yes?: boolean; // it asks otherwise
     danger?: string; // something is lost for good: this has to be typed
@@ -86,7 +88,7 @@ function input(field: Field): HTMLElement {
         );
     }
     if (field.kind === "area") {
-        return h("textarea", { ...common, rows: 3 }, field.value ?? "");
+        return h("textarea", { ...common, rows: field.rows ?? 3 }, field.value ?? "");
     }
     if (field.kind === "check") {
         return h("input", { ...common, type: "checkbox", required: false });
@@ -137,12 +139,14 @@ export function change(what: Change): void {
             ready && ((what.danger && confirm.value !== what.danger) || connection.readsOnly),
         );
     };
+    const withUpload = (words: string[]): string[] =>
+        what.upload ? ["upload", what.upload(values), ...words] : words;
     const look = async (): Promise<void> => {
         values = read(form);
         const words = what.words(values);
         let warnings = "";
         const rows = what.plan
-            ? await act<Row>(withFlag(words, "--plan"), (text) => (warnings = text))
+            ? await act<Row>(withUpload(withFlag(words, "--plan")), (text) => (warnings = text))
             : [];
         const whole = what.yes ? withFlag(words, "--yes") : words;
         const [[line, meaning]] = what.shown
@@ -176,7 +180,7 @@ export function change(what: Change): void {
     };
     const make = async (words: string[]): Promise<void> => {
         go.textContent = "Working \u2026";
-        const rows = await act<Row>(what.yes ? withFlag(words, "--yes") : words);
+        const rows = await act<Row>(withUpload(what.yes ? withFlag(words, "--yes") : words));
         what.done?.(values);
         if (what.result) {
             show(

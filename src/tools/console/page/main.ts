@@ -5,8 +5,10 @@ import { ask, connection } from "./ask";
 import { forgetFilters } from "./browse";
 import { clients } from "./clients";
 import { button, h, icon, show, written } from "./dom";
+import { events } from "./events";
 import { switchZone, when, zone } from "./format";
 import { group, groups } from "./groups";
+import { logOut, showLogin } from "./login";
 import { nodes } from "./nodes";
 import { overview } from "./overview";
 import { Page } from "./page";
@@ -67,6 +69,12 @@ const PLACES: Place[] = [
         icon: "M9 4H7v6l-3 2 3 2v6h2M15 4h2v6l3 2-3 2v6h-2",
         open: subjects,
         one: subject,
+    },
+    {
+        name: "events",
+        title: "Audit trail",
+        icon: "M12 4a8 8 0 1 0 0 16 8 8 0 0 0 0-16zM12 8v4l3 2",
+        open: events,
     },
 ];
 
@@ -148,8 +156,9 @@ function drawBanner(): void {
 }
 
 async function drawCluster(): Promise<void> {
-    const [row] = await ask<[string, string, string, string]>(["about"]);
-    const [profile, brokers, user, version] = row;
+    const [row] = await ask<[string, string, string, string, boolean]>(["about"]);
+    const [profile, brokers, user, version, isShared] = row;
+    connection.isShared = isShared;
     show(
         cluster,
         h("span", null, "Cluster"),
@@ -159,6 +168,7 @@ async function drawCluster(): Promise<void> {
         user ? h("span", null, "as ", written(user)) : null,
         connection.readsOnly ? h("span", null, "read only") : null,
         h("span", { title: version }, "chronikctl " + version.split("+")[0]),
+        isShared && user ? button("Log out", () => void logOut()) : null,
     );
 }
 
@@ -204,7 +214,7 @@ function preferences(): HTMLElement {
 
 function help(): void {
     const keys: [string, string][] = [
-        ["1 \u2026 8", "the pages"],
+        ["1 \u2026 9", "the pages"],
         ["/", "filter or search"],
         ["j  k", "next row, row before"],
         ["[  ]", "tab before, next tab"],
@@ -291,6 +301,13 @@ paint();
 system.addEventListener("change", paint);
 drawMenu();
 connection.changed = drawBanner;
+connection.needsLogin = (method) => {
+    connection.needsLogin = () => {};
+    removeEventListener("hashchange", open);
+    left.abort();
+    show(main);
+    showLogin(method);
+};
 drawBanner();
 document.body.append(
     h(

@@ -1,11 +1,13 @@
 // One message: in a line of a table, and as a whole.
 
-import { ask } from "./ask";
+import { Failure } from "./ask";
 import { avro } from "./avro";
+import { change } from "./change";
 import { button, Child, h, show, visible, written } from "./dom";
+import { Export } from "./files";
 import { bytes, when } from "./format";
-import { address, withQuery } from "./page";
-import { Data, Message } from "./scan";
+import { address, problem, withQuery } from "./page";
+import { complete, Data, mayBeCut, Message } from "./scan";
 import { askForSchema, schemaOf } from "./schemas";
 import { protobuf } from "./wire";
 
@@ -147,28 +149,60 @@ function pretty(data: Data, format: Format): Child {
     }
 }
 
-function copy(what: string): void {
-    void navigator.clipboard.writeText(what);
+/** Browsers offer the clipboard only over HTTPS, and on loopback. */
+function copyButton(label: string, data: Data): Child {
+    return isSecureContext && button(label, () => void navigator.clipboard.writeText(text(data)));
+}
+
+function resend(topic: string, { p, o }: Message): void {
+    const target = (v: { [name: string]: string }): string =>
+        v.partition || (v.topic === topic ? String(p) : "-1");
+    change({
+        title: "Send this message again",
+        text: "The new message has the same key, value and headers, and the current time.",
+        doing: "Send message",
+        fields: [
+            { name: "topic", label: "To topic", value: topic },
+            {
+                name: "partition",
+                label: "Partition",
+                optional: true,
+                hint: "By default the same partition. In another topic, the key chooses.",
+            },
+        ],
+        words: (v) => ["resend", topic, String(p), String(o), v.topic, target(v)],
+        shown: (v) =>
+            `${topic}, partition ${p}, offset ${o} \u2192 ${v.topic}` +
+            (target(v) === "-1" ? "" : ", partition " + target(v)),
+        done: (v) => {
+            history.pushState(null, "", address("topics", v.topic));
+            dispatchEvent(new HashChangeEvent("hashchange"));
+        },
+    });
 }
 
 /** All of it, below its line. */
-export function whole(topic: string, message: Message, format: Format): HTMLElement {
+export function whole(
+    topic: string,
+    message: Message,
+    format: Format,
+    isCut = mayBeCut(message),
+): HTMLElement {
     const root = h("div", { class: "message" });
     const binary = typeof message.v === "object" ? message.v : null;
     const id = binary?.json === undefined ? schema(message.v) : null;
-    const shown = text(message.v).length / (typeof message.v === "string" ? 1 : 2);
     const link = withQuery(address("topics", topic, "messages"), {
         from: "offset",
         partition: String(message.p),
         at: String(message.o),
     });
     const load = async (): Promise<void> => {
-        const range = `${message.p}:${message.o}-${message.o + 1}`;
-        const rows = await ask<Message>(["read", topic, range, "whole=1"]);
-        root.replaceWith(whole(topic, rows.find((row) => row.o === message.o) ?? message, format));
+        try {
+            root.replaceWith(whole(topic, await complete(topic, message), format, false));
+        } catch (error) {
+            root.append(h("div", null, problem(error as Failure)));
+        }
     };
-    const isCut =
-        binary?.cut ?? (message.v !== null && message.s > 2000 && shown < (message.s / 4) * 3);
     show(
         root,
         h(
@@ -201,37 +235,52 @@ export function whole(topic: string, message: Message, format: Format): HTMLElem
             id === null
                 ? null
                 : button("Avro schema\u2026", () =>
-                      askForSchema(id, () => root.replaceWith(whole(topic, message, format))),
+                      askForSchema(id, () =>
+                          root.replaceWith(whole(topic, message, format, isCut)),
+                      ),
                   ),
-            button("Copy value", () => copy(text(message.v))),
-            button("Copy key", () => copy(text(message.k))),
+            copyButton("Copy value", message.v),
+            copyButton("Copy key", message.k),
+            button("Send again", () => resend(topic, message)),
         ),
     );
     return root;
 }
 
-/** A cell of a CSV file that spreadsheets take for text, whatever it begins with. */
-function cell(value: string): string {
-    const safe = /^[=+\-@\t\r]/.test(value) ? "'" + value : value;
-    return '"' + safe.replace(/"/g, '""') + '"';
+/** A member as `consume --json` writes it, so that `topic import` restores the bytes. */
+function member(name: string, data: Data): object {
+    if (data === null || typeof data === "string") {
+        return { [name]: data };
+    }
+    const binary = data.x.replace(/../g, (pair) => String.fromCharCode(parseInt(pair, 16)));
+    return { [name + "_base64"]: btoa(binary), [name + "_decoded"]: data.json };
 }
 
-export function csv(messages: Message[]): string {
-    const rows = messages.map((m) =>
-        [
-            String(m.p),
-            String(m.o),
-            when(m.t),
-            cell(text(m.k)),
-            cell(text(m.v)),
-            cell(JSON.stringify(m.h)),
-        ].join(","),
-    );
-    return ["partition,offset,time,key,value,headers", ...rows].join("\r\n") + "\r\n";
-}
-
-export function save(name: string, type: string, content: string): void {
-    const url = URL.createObjectURL(new Blob([content], { type }));
-    h("a", { href: url, download: name }).click();
-    setTimeout(() => URL.revokeObjectURL(url), 1000);
+/** The export of the listed messages, which fetches whatever the list has truncated. */
+export function exportOf(
+    topic: string,
+    listed: () => Message[],
+    signal: AbortSignal,
+): Export<Message> {
+    return {
+        name: topic,
+        rows: async () => {
+            const rows = [...listed()].sort((a, b) => a.p - b.p || a.o - b.o);
+            for (const [i, row] of rows.entries()) {
+                rows[i] = mayBeCut(row) ? await complete(topic, row, signal) : row;
+            }
+            return rows;
+        },
+        heading: ["partition", "offset", "time", "key", "value", "headers"],
+        cells: (m) => [m.p, m.o, when(m.t), text(m.k), text(m.v), JSON.stringify(m.h)],
+        object: (m) => ({
+            topic,
+            partition: m.p,
+            offset: m.o,
+            timestamp_ms: m.t,
+            ...member("key", m.k),
+            ...member("value", m.v),
+            headers: m.h.map(([key, value]) => ({ key, ...member("value", value) })),
+        }),
+    };
 }

@@ -3,9 +3,10 @@
 
 import { Failure } from "./ask";
 import { button, h, show, written } from "./dom";
+import { saveButtons } from "./files";
 import { number, plural, toTime, when, zone } from "./format";
 import { empty } from "./list";
-import { brief, csv, Format, save, whole } from "./message";
+import { brief, exportOf, Format, whole } from "./message";
 import { address, Page, problem, withQuery } from "./page";
 import { ends, follow, Message, Part, Scan } from "./scan";
 
@@ -281,6 +282,7 @@ export async function messages(
         signal,
     });
     const progress = h("p", { class: "progress", role: "status" }),
+        saving = h("div"),
         below = h("div");
     const failed = (error: unknown): void => {
         if (error instanceof Failure) {
@@ -323,8 +325,12 @@ export async function messages(
             ),
             progress,
             format,
-            button("Save as CSV", () => save(topic + ".csv", "text/csv", csv(rows.messages))),
+            saveButtons(
+                exportOf(topic, () => rows.messages, signal),
+                saving,
+            ),
         ),
+        saving,
         rows.element,
         below,
     );

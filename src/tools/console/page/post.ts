@@ -1,4 +1,4 @@
-// How a query gets to chronikctl: words as one types them, and the key of its start.
+// How a query gets to chronikctl: words as one types them, and the key of its start or login.
 
 /** A query that was sent before the page could ask it. */
 export interface Sent {
@@ -21,11 +21,11 @@ export function takeKey(): void {
     }
 }
 
-export function post(words: string[], signal?: AbortSignal): Promise<Response> {
+export function post(words: string[], signal?: AbortSignal, path = "/ask"): Promise<Response> {
     const body = words.map((word) => word + "\0").join("");
     const headers = {
         "Content-Type": "text/plain",
         "X-Chronik-Key": sessionStorage.getItem("key") ?? "",
     };
-    return fetch("/ask", { method: "POST", body, headers, signal });
+    return fetch(path, { method: "POST", body, headers, signal });
 }

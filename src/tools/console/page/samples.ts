@@ -19,6 +19,11 @@ export function restore(): void {
     });
 }
 
+export function forget(): void {
+    all.clear();
+    sessionStorage.removeItem("samples");
+}
+
 export function note(name: string, value: number): Sample[] {
     const now = Date.now();
     const samples = (all.get(name) ?? []).filter((sample) => sample.time > now - HOUR);

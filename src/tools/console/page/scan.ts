@@ -33,6 +33,8 @@ export interface Part {
 
 const WINDOW_MAX = 2e5; // offsets
 const ROWS = 1000;
+const ATTEMPTS = 3;
+const CUT_BYTES = 2048 - 3; // READ_SHOWN of read.c, less an incomplete character
 
 /** Where each partition begins and ends. */
 export async function ends(
@@ -57,6 +59,36 @@ export async function ends(
                 : (end ?? 0),
         }))
         .filter((part) => part.live && (only === null || part.partition === only));
+}
+
+/** Returns the message with its complete key, value and headers. */
+export async function complete(
+    topic: string,
+    message: Message,
+    signal?: AbortSignal,
+): Promise<Message> {
+    const { p, o } = message;
+    // A query whose time is over before its first fetch returns without having advanced.
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+        const words = ["read", topic, `${p}:${o}-${o + 1}`, "whole=1"];
+        const [row] = await ask<Message | Reached>(words, signal);
+        if ("o" in row) {
+            return row;
+        }
+        if (row.error || row.next > o) {
+            throw new Failure(`Partition ${p}, offset ${o}: ${row.error ?? "it was deleted"}`);
+        }
+    }
+    throw new Failure("The cluster does not send these messages.");
+}
+
+/** Returns true if a part of the message is long enough to have been truncated for a list. */
+export function mayBeCut(message: Message): boolean {
+    return [message.k, message.v, ...message.h.flat()].some((data) =>
+        typeof data === "string"
+            ? new TextEncoder().encode(data).length >= CUT_BYTES
+            : data !== null && (data.cut ?? data.x.length / 2 >= CUT_BYTES),
+    );
 }
 
 export class Scan {

@@ -2,10 +2,12 @@
 
 import { act, ask, repeat } from "./ask";
 import { browse } from "./browse";
+import { change, prefilled } from "./change";
 import { difference } from "./difference";
-import { Child, h, show, visible, written } from "./dom";
+import { button, Child, h, show, visible, written } from "./dom";
 import { Column, empty, numbers, table, texts } from "./list";
-import { address, badge, header, Page, problem, withQuery } from "./page";
+import { address, badge, header, more, Page, problem, withQuery } from "./page";
+import { deletion, levelChange, registration } from "./subject_changes";
 
 interface Version {
     subject: string;
@@ -22,7 +24,11 @@ export function subjects({ root, signal }: Page): void {
     const latest = new Map<string, Version>(),
         body = h("div"),
         detail = { isDetail: true };
-    show(root, header("Schemas"), body);
+    const add = button("New schema", () => change(registration), {
+        class: "main",
+        "data-key": "c",
+    });
+    show(root, header("Schemas", levelButton(), add), body);
     browse<string>(body, signal, {
         label: "Subjects",
         one: "subject",
@@ -53,12 +59,46 @@ export function subjects({ root, signal }: Page): void {
     });
 }
 
-/** The schema, followed by its references. */
-async function textOf(name: string, version: string): Promise<string> {
+async function describe(name: string, version: string): Promise<[string, string]> {
     let references = "";
     const words = ["schema", "describe", "--", name, version];
     const [row] = await act<{ schema: string }>(words, (said) => (references = said));
-    return (row.schema + "\n" + references).trimEnd();
+    return [row.schema, references];
+}
+
+/** The schema, followed by its references. */
+async function textOf(name: string, version: string): Promise<string> {
+    return (await describe(name, version)).join("\n").trimEnd();
+}
+
+/** Shows the compatibility level in effect, if the user may read it. */
+function levelButton(...subject: string[]): HTMLElement {
+    const root = h("span");
+    ask<{ level: string }>(["schema", "level", "--", ...subject]).then(
+        ([{ level }]) => {
+            const open = (): void => change(levelChange(level, ...subject));
+            show(root, button("Compatibility: " + level, open));
+        },
+        () => root.remove(),
+    );
+    return root;
+}
+
+async function actions(shown: Version, isSubjectDeleted: boolean): Promise<Child> {
+    const { subject, type } = shown,
+        version = String(shown.version);
+    const [schema, notes] = await describe(subject, version);
+    const references = notes.replace(/^reference: /gm, "");
+    const edit = (): void => change(prefilled(registration, { subject, type, schema, references }));
+    const deletions = [
+        deletion(shown.state.startsWith("deleted"), subject, version),
+        deletion(isSubjectDeleted, subject),
+    ];
+    return [
+        levelButton(subject),
+        button("New version", edit, { class: "main", "data-key": "c" }),
+        more(...deletions.map((one) => button(one.doing, () => change(one)))),
+    ];
 }
 
 async function schema(name: string, version: string, base: string | null): Promise<Child> {
@@ -100,6 +140,7 @@ function columns(name: string, shown: number): Column<Version>[] {
 
 export function subject({ root, path: [name], query, signal }: Page): void {
     const body = h("div"),
+        buttons = h("div", { class: "actions" }),
         wrong = h("div");
     let drawn = ""; // a redraw would lose the focus and the selection
     const load = async (): Promise<void> => {
@@ -111,11 +152,14 @@ export function subject({ root, path: [name], query, signal }: Page): void {
             const latest = versions.find((row) => row.state === "live") ?? versions[0];
             const shown = Number(query.get("version") ?? latest.version);
             const text = await schema(name, String(shown), query.get("base"));
+            const chosen = versions.find((row) => row.version === shown) ?? latest;
+            const isDeleted = versions.every((row) => row.state.startsWith("deleted"));
+            show(buttons, await actions(chosen, isDeleted));
             show(body, text, table("Versions", columns(name, shown), versions));
         }
         drawn = JSON.stringify(versions);
         show(wrong);
     };
-    show(root, header(written(name)), wrong, body);
+    show(root, header(written(name), buttons), wrong, body);
     repeat(RELOAD_MS, signal, load, (error) => show(wrong, problem(error)));
 }

@@ -87,9 +87,17 @@ static void consume_is_idle(struct timer *timer)
 
 /* ---- callbacks of the reader ------------------------------------------------------------------*/
 
-static bool consume_has(struct bytes bytes, struct text wanted)
+/* The decoded form is searched, as in the console, even if the bytes are printed. */
+static bool consume_accepts(struct consume *c, size_t topic, const struct record *record)
 {
-    return bytes.len > 0 && memmem(bytes.data, bytes.len, wanted.data, wanted.len) != NULL;
+    bool accepts = filter_accepts(&c->filter, record);
+    if (accepts || c->decoder != NULL) {
+        return accepts;
+    }
+    struct record decoded =
+        decoder_apply(decoder_of(c->shell), text_of(c->topics.items[topic].name), record);
+    return (decoded.key.data != record->key.data || decoded.value.data != record->value.data) &&
+           filter_accepts(&c->filter, &decoded);
 }
 
 static bool consume_record(void *owner, const struct reader_partition *from,
@@ -101,8 +109,7 @@ static bool consume_record(void *owner, const struct reader_partition *from,
         decoded = decoder_apply(c->decoder, text_of(c->topics.items[from->topic].name), record);
         record = &decoded;
     }
-    if (c->grep.len > 0 && !consume_has(record->value, c->grep) &&
-        !consume_has(record->key, c->grep)) {
+    if (!consume_accepts(c, from->topic, record)) {
         return true;
     }
     c->put(c->arg, text_of(c->topics.items[from->topic].name), from->partition, batch, record,
@@ -319,15 +326,19 @@ void consume_run(struct consume *c)
         (c->group != NULL && !admin_may_change(shell->admin))) { /* a member commits offsets */
         return;
     }
-    c->ranges = span_locate(shell->admin, &c->topics, &c->span, c->is_committed);
+    if (c->ranges == NULL) {
+        c->ranges = span_locate(shell->admin, &c->topics, &c->span, c->is_committed);
+    }
     timer_init(&c->idle, shell->admin->loop, consume_is_idle);
     timer_init(&c->look, shell->admin->loop, consume_poll_output);
     if (c->idle_ms > 0) {
         timer_set_in(&c->idle, c->idle_ms * NS_PER_MS);
     }
     if (consume_begin(c, names)) {
-        shell_on_interrupt(shell, consume_interrupted, c,
-                           "the last offsets may not have been committed");
+        if (!c->ends_at_signal) {
+            shell_on_interrupt(shell, consume_interrupted, c,
+                               "the last offsets may not have been committed");
+        }
         if (c->begun != NULL) {
             c->begun(c->arg);
         }

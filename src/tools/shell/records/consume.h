@@ -3,6 +3,7 @@
 #ifndef CHRONIK_TOOLS_SHELL_RECORDS_CONSUME_H
 #define CHRONIK_TOOLS_SHELL_RECORDS_CONSUME_H
 
+#include "filter.h"
 #include "span.h"
 #include "tools/shell/schemas/decoder.h"
 #include "tools/shell/shell.h"
@@ -18,21 +19,23 @@ struct consume {
     struct shell *shell;
     struct topics topics;
     struct span span;
-    int32_t partition;      /* only this one, and `partitions`; -1: all */
-    struct text partitions; /* lower ones, as in "0,2" */
+    struct span_range **ranges; /* of each topic's partitions; NULL: found from `span` */
+    int32_t partition;          /* only this one, and `partitions`; -1: all */
+    struct text partitions;     /* lower ones, as in "0,2" */
     consume_put *put;
     void (*begun)(void *arg); /* called when the start offsets are fixed; may be NULL */
     void *arg;
-    struct text grep;     /* only records that have it in key or value; null: all */
-    int64_t most;         /* records to print; -1: any number */
-    const char *group;    /* NULL: none */
-    const char *instance; /* of a static member of it; NULL: it is none */
-    unsigned session_ms;  /* of a member; 0: as usual */
+    struct record_filter filter; /* the caller releases it */
+    int64_t most;                /* records to print; -1: any number */
+    const char *group;           /* NULL: none */
+    const char *instance;        /* of a static member of it; NULL: it is none */
+    unsigned session_ms;         /* of a member; 0: as usual */
     bool is_committed;
-    struct schema_decoder *decoder; /* applied before `grep` and `put`; may be NULL */
+    struct schema_decoder *decoder; /* applied before `filter` and `put`; may be NULL */
     size_t memory;
-    bool is_terse;    /* prints no note when it has caught up */
-    unsigned idle_ms; /* ends after this time without a record; 0: never */
+    bool ends_at_signal; /* SIGINT and SIGTERM keep their default action */
+    bool is_terse;       /* prints no note when it has caught up */
+    unsigned idle_ms;    /* ends after this time without a record; 0: never */
 
     uint64_t n;             /* records that were printed */
     bool is_idle;           /* `idle_ms` has ended the reading */
@@ -42,7 +45,6 @@ struct consume {
     struct reader *reader;
     struct member *member;
     struct client *members_client;
-    struct span_range **ranges; /* of each topic's partitions */
     struct timer idle, look;
     uint64_t n_before;          /* when that was set */
     bool has_signal, is_unread; /* `is_unread`: the output pipe is closed */

@@ -133,6 +133,22 @@ static bool produce_encode(struct produce *p, bool is_key, struct format_fields 
     return true;
 }
 
+static void produce_warn_of_plain(struct produce *p, const struct producer_record *record)
+{
+    struct bytes headers = record->headers, name, value;
+    bool has_id = record->value.len > 0 && record->value.data[0] == 0;
+    while (record_header_next(&headers, &name, &value)) {
+        has_id |= text_is(text_part((const char *)name.data, name.len), "__value_schema_id");
+    }
+    if (record->value.data != NULL && !has_id) {
+        p->warns_of_plain = false;
+        shell_note(p->shell,
+                   "warning: %s has a schema, but these values are written without a schema id, so "
+                   "deserializers may fail. To encode JSON values, add --schema %s-value",
+                   p->topic, p->topic);
+    }
+}
+
 static void produce_line(struct produce *p, struct text line)
 {
     const char *why = NULL;
@@ -179,6 +195,9 @@ static void produce_line(struct produce *p, struct text line)
         .n_headers = fields.n_headers + p->n_headers,
         .tag = p->n_lines,
     };
+    if (p->warns_of_plain) {
+        produce_warn_of_plain(p, &record);
+    }
     producer_add(p->producer, &record);
 }
 

@@ -25,6 +25,7 @@ struct produce {
     unsigned max_refused; /* records: then it ends; 0: PRODUCE_REFUSED */
     const char *prompt;   /* printed before each line is read; NULL: nothing */
     struct schema_encoder key_encoder, value_encoder; /* the caller opens and closes them */
+    bool warns_of_plain; /* the first value without a schema id causes a warning */
 
     /* For records that have none of their own. */
     struct bytes key;

@@ -89,6 +89,7 @@ static struct text schema_discover(struct schema_client *client)
         url = schema_ask_broker(client, metadata->brokers[i].node_id, metadata->brokers[i].host);
     }
     if (url.len == 0 && client->code == CTL_OK) {
+        client->is_absent = true;
         schema_fail(client, CTL_FAILED,
                     "the cluster has no schema registry: set chronik.registry.listener on its "
                     "nodes, or schema.registry.url in the profile");

@@ -40,8 +40,13 @@ struct text document_cut_version(struct text *subject)
 struct text document_referent(struct arena *arena, const struct json_node *document,
                               const struct json_node *reference)
 {
-    struct text subject = json_tree_string(reference, "subject");
-    struct text context = document_context(json_tree_string(document, "subject"));
+    return document_qualify(arena, json_tree_string(document, "subject"),
+                            json_tree_string(reference, "subject"));
+}
+
+struct text document_qualify(struct arena *arena, struct text referrer, struct text subject)
+{
+    struct text context = document_context(referrer);
     if (text_starts_with(subject, ":.:")) {
         return text_part(subject.data + 3, subject.len - 3);
     }

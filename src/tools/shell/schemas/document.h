@@ -20,6 +20,9 @@ struct text document_cut_version(struct text *subject);
 struct text document_referent(struct arena *arena, const struct json_node *document,
                               const struct json_node *reference);
 
+/* Returns the full name of a subject that a reference of the subject `referrer` names. */
+struct text document_qualify(struct arena *arena, struct text referrer, struct text subject);
+
 /* Returns the document of a version, or NULL. */
 typedef const struct json_node *document_find(void *arg, struct text subject, int32_t version);
 

@@ -3,6 +3,9 @@
 
 #include "client.h"
 #include "document.h"
+#include "tools/shell/profile.h"
+
+#include <chronik/meta/acl.h>
 
 /* A Protobuf payload gets its message indexes before the value is looked at. */
 static bool encoder_check_message(struct schema_encoder *e, struct format_work *work)
@@ -43,6 +46,38 @@ bool encoder_open(struct schema_encoder *e, struct shell *shell, const char *sub
     arena_take(&shell->admin->arena, &client.arena);
     schema_client_close(&client);
     return ok;
+}
+
+/* Returns true if the cluster has a registry's topic, and the user may look up the registry's
+ * address. These requests need no new connection, and log no denial for an ordinary producer. */
+static bool encoder_may_find_registry(struct admin *admin)
+{
+    struct describe_cluster_request rights = describe_cluster_request_default;
+    rights.include_cluster_authorized_operations = true;
+    const struct describe_cluster_response *cluster =
+        admin_try(admin, admin_begin(admin, &wire_describe_cluster, 0, CLIENT_ANY, &rights));
+    if (cluster == NULL || !(cluster->cluster_authorized_operations & 1 << ACL_DESCRIBE_CONFIGS)) {
+        return false;
+    }
+    struct metadata_request_topic topic = { .name = text_of("_schemas") };
+    const struct metadata_request request = { .topics = &topic, .n_topics = 1 };
+    const struct metadata_response *metadata =
+        admin_try(admin, admin_begin(admin, &wire_metadata, 4, CLIENT_ANY, &request));
+    return metadata != NULL && metadata->n_topics == 1 &&
+           metadata->topics->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+bool encoder_has_subject(struct shell *shell, const char *topic)
+{
+    struct schema_client client;
+    if (profile_setting(shell, "schema.registry.url").len == 0 &&
+        !encoder_may_find_registry(shell->admin)) {
+        return false;
+    }
+    bool has = schema_client_open(&client, shell) &&
+               schema_get(&client, "/subjects/%s-value/versions", topic) != NULL;
+    schema_client_close(&client);
+    return has;
 }
 
 void encoder_close(struct schema_encoder *e)

@@ -25,4 +25,7 @@ void encoder_close(struct schema_encoder *e);
  * failure. Both results are valid until the next call. */
 struct text encoder_apply(struct schema_encoder *e, struct bytes *data);
 
+/* Returns true if the registry is known to have the subject TOPIC-value. Reports no failure. */
+bool encoder_has_subject(struct shell *shell, const char *topic);
+
 #endif

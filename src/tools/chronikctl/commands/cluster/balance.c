@@ -3,6 +3,7 @@
 
 #include "tools/admin/moves.h"
 #include "tools/admin/cluster_view.h"
+#include "tools/admin/leader_ranks.h"
 #include "tools/shell/units.h"
 #include "tools/chronikctl/commands/topics/reassign.h"
 
@@ -55,6 +56,7 @@ static void balance_take_partitions(struct ctl *ctl, const struct cluster_view *
         b->n_partitions += (size_t)view->topics.items[i].metadata->n_partitions;
     }
     struct balance_partition *to = ctl_items(ctl, b->n_partitions, balance_partition);
+    const uint8_t **ranks = leader_ranks_read(&ctl->admin, view);
     b->partitions = to;
     b->n_topics = (int32_t)view->topics.n;
     for (size_t i = 0; i < view->topics.n; i++) {
@@ -62,6 +64,7 @@ static void balance_take_partitions(struct ctl *ctl, const struct cluster_view *
         for (int32_t k = 0; k < topic->metadata->n_partitions; k++, to++) {
             const struct metadata_response_partition *p = &topic->metadata->partitions[k];
             to->topic = (int32_t)i;
+            to->ranks = ranks[i];
             to->stays = p->leader_id < 0 || p->n_isr_nodes < p->n_replica_nodes ||
                         topic->stats[k].size < 0 ||
                         cluster_view_reassignment(view, topic, k) != NULL;

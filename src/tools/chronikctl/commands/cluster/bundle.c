@@ -1,5 +1,5 @@
 /* chronikctl bundle: a support bundle in one tar file. It holds the JSON output of other commands,
- * the nodes' HTTP pages, and their logs. Brokers reveal no passwords, so it contains none. */
+ * the nodes' metrics, and their logs. Brokers reveal no passwords, so it contains none. */
 #include "tools/shell/time_arg.h"
 #include "page.h"
 #include "tools/admin/cluster_view.h"
@@ -66,9 +66,9 @@ static struct text bundle_run(struct ctl *ctl, const char *noun, const char *ver
     return response;
 }
 
-static void bundle_put_node(struct ctl *ctl, struct buf *tar, const struct node_view *node)
+static void bundle_put_node(struct ctl *ctl, struct buf *tar, const struct cluster_view *view,
+                            const struct node_view *node)
 {
-    static const char *const PAGES[] = { "readyz", "metrics" };
     const char *id = arena_printf(&ctl->admin.arena, "%d", node->id).data;
     struct args_flag broker = { FLAG_BROKER, id };
     if (node->is_offline || node->error != 0) {
@@ -77,18 +77,14 @@ static void bundle_put_node(struct ctl *ctl, struct buf *tar, const struct node_
     }
     const char *name = arena_printf(&ctl->admin.arena, "node-%s/settings.json", id).data;
     bundle_put(ctl, tar, name, bundle_run(ctl, "config", "list", &broker));
-    const char *host = arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(node->host)).data;
-    for (size_t i = 0; i < countof(PAGES); i++) {
-
-        const char *path = arena_printf(&ctl->admin.arena, "/%s", PAGES[i]).data;
-        struct page page = page_get(ctl, host, node->admin_port, path);
-        if (page.body.data != NULL) {
-            bundle_put(ctl, tar,
-                       arena_printf(&ctl->admin.arena, "node-%s/%s.txt", id, PAGES[i]).data,
-                       page.body);
+    struct page pages[NODE_PAGE_COUNT];
+    page_read_node(ctl, view, node, pages);
+    for (size_t i = 0; i < countof(pages); i++) {
+        if (pages[i].problem == NULL) {
+            name = arena_printf(&ctl->admin.arena, "node-%s%s.txt", id, NODE_PAGE_PATHS[i]).data;
+            bundle_put(ctl, tar, name, pages[i].body);
         } else {
-            ctl_note(ctl, "node %s: no %s from %s:%d: %s", id, PAGES[i], host, node->admin_port,
-                     page.problem);
+            ctl_note(ctl, "node %s: no %s: %s", id, NODE_PAGE_PATHS[i] + 1, pages[i].problem);
         }
     }
 }
@@ -222,7 +218,12 @@ void run_bundle(struct ctl *ctl)
     }
     ctl->shell.is_quiet = false;
     for (size_t i = 0; i < view.n_nodes; i++) {
-        bundle_put_node(ctl, &tar, &view.nodes[i]);
+        bundle_put_node(ctl, &tar, &view, &view.nodes[i]);
+    }
+    struct args_flag newest = { FLAG_LIMIT, "10000" };
+    struct text events = bundle_run(ctl, "events", "", &newest);
+    if (events.len > 0) {
+        bundle_put(ctl, &tar, "events.json", events);
     }
     bundle_put_logs(ctl, &tar, &view);
     buf_put_zeros(&tar, (size_t)2 * TAR_BLOCK);

@@ -129,6 +129,32 @@ static void clients_put_names(const struct connection_view *views, size_t n,
     buf_release(&all);
 }
 
+/* Adds latency, errors and throttled time. These cells are unknown if an older broker has one of
+ * the connections. */
+static void clients_put_health(const struct connection_view *views, size_t n, struct output *output)
+{
+    const struct describe_connections_response_connection *latest = NULL;
+    double timed = 0, total_ms = 0;
+    int64_t errors = 0, throttled_ms = 0;
+    bool is_known = true;
+    for (size_t i = 0; i < n; i++) {
+        const struct describe_connections_response_connection *c = views[i].connection;
+        is_known = is_known && c->errors >= 0;
+        timed += c->timed_per_s;
+        total_ms += c->timed_per_s * c->latency_ms;
+        errors += c->errors;
+        throttled_ms += c->throttled_ms;
+        if (c->errors > 0 && (latest == NULL || c->last_error_age_ms < latest->last_error_age_ms)) {
+            latest = c;
+        }
+    }
+    output_number(output, is_known && timed > 0 ? (int64_t)(total_ms / timed + 0.5) : -1);
+    output_number(output, is_known ? errors : -1);
+    output_text(output, is_known && latest != NULL ? text_of(kafka_error_name(latest->last_error))
+                                                   : TEXT_NULL);
+    output_number(output, is_known ? throttled_ms : -1);
+}
+
 void clients_put(struct ctl *ctl, const struct connection_view *views, size_t n,
                  struct output *output)
 {
@@ -168,6 +194,7 @@ void clients_put(struct ctl *ctl, const struct connection_view *views, size_t n,
     output_ids(output, nodes, n_nodes);
     output_number(output, (int64_t)n);
     output_number(output, sum.idle_ms);
+    clients_put_health(views, n, output);
 }
 
 /* ---- the command ------------------------------------------------------------------------------*/

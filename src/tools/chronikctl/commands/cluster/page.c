@@ -3,8 +3,12 @@
 
 #include <chronik/http/get.h>
 #include <chronik/meta/config.h>
+#include <chronik/wire/compress.h>
+#include <errno.h>
 
 enum { PAGE_MAX = 256 << 20 }; /* bytes */
+
+const char *const NODE_PAGE_PATHS[NODE_PAGE_COUNT] = { "/readyz", "/metrics" };
 
 struct page_request {
     struct ctl *ctl;
@@ -31,6 +35,9 @@ struct page page_get(struct ctl *ctl, const char *host, uint16_t port, const cha
                      strchr(host, ':') != NULL ? "https://[%s]:%u%s" : "https://%s:%u%s", host,
                      port, path)
             .data;
+    if (ctl->shell.is_visitor) { /* no ACL protects that listener */
+        return (struct page){ .problem = "a shared console does not use HTTP listeners" };
+    }
     if (!https_url_is_valid(url)) { /* the host comes from the cluster */
         return (struct page){ .problem = "the address is not valid" };
     }
@@ -40,6 +47,62 @@ struct page page_get(struct ctl *ctl, const char *host, uint16_t port, const cha
         loop_run(ctl->admin.loop);
     }
     return request.page;
+}
+
+static struct page page_read_http(struct ctl *ctl, const struct cluster_view *view,
+                                  const struct node_view *node, size_t kind)
+{
+    for (const struct node_view *other = view->nodes; other < view->nodes + view->n_nodes;
+         other++) {
+        if (other != node && other->admin_port == node->admin_port &&
+            text_equal(other->host, node->host)) {
+            return (struct page){ .problem = "another node has the same HTTP address" };
+        }
+    }
+    const char *host = arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(node->host)).data;
+    struct page page = page_get(ctl, host, node->admin_port, NODE_PAGE_PATHS[kind]);
+    if (page.problem == NULL ||
+        (kind == NODE_PAGE_READINESS && strstr(page.problem, "status 503") != NULL)) {
+        return (struct page){ .body = page.body };
+    }
+    return (struct page){ .problem = page.problem };
+}
+
+void page_read_node(struct ctl *ctl, const struct cluster_view *view, const struct node_view *node,
+                    struct page pages[NODE_PAGE_COUNT])
+{
+    struct arena *arena = &ctl->admin.arena;
+    const struct describe_health_request request = { .pages = true };
+    const struct client_call *call =
+        admin_begin(&ctl->admin, &wire_describe_health, 1, node->id, &request);
+    const struct describe_health_response *response = admin_try(&ctl->admin, call);
+    struct codec_scratch scratch = { .zstd = NULL };
+    struct bytes metrics;
+    if (response != NULL && response->metrics.len > 0 &&
+        codec_decompress(CODEC_GZIP, response->metrics, PAGE_MAX, &scratch, &metrics) == 0) {
+        pages[NODE_PAGE_READINESS] =
+            (struct page){ .body = text_part((const char *)response->readiness.data,
+                                             response->readiness.len) };
+        pages[NODE_PAGE_METRICS] =
+            (struct page){ .body = arena_text(arena,
+                                              text_part((const char *)metrics.data, metrics.len)) };
+        codec_scratch_release(&scratch);
+        return;
+    }
+    codec_scratch_release(&scratch);
+    const char *why = call->error == -EPROTONOSUPPORT ? "the broker does not offer the page"
+                      : response == NULL              ? client_error_text(call->error)
+                      : response->error != KAFKA_NONE ? kafka_error_text(response->error)
+                                                      : "the node is starting or busy";
+    for (size_t i = 0; i < NODE_PAGE_COUNT; i++) {
+        pages[i] = page_read_http(ctl, view, node, i);
+        if (pages[i].problem != NULL) {
+            pages[i].problem =
+                arena_printf(arena, "%.*s:%u (chronik.admin.listener): %s; Kafka listener: %s",
+                             TEXT_ARG(node->host), node->admin_port, pages[i].problem, why)
+                    .data;
+        }
+    }
 }
 
 void page_find_local(struct ctl *ctl, const char **ret_host, uint16_t *ret_port)

@@ -2,6 +2,7 @@
 #ifndef CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_CLUSTER_PAGE_H
 #define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_CLUSTER_PAGE_H
 
+#include "tools/admin/cluster_view.h"
 #include "tools/chronikctl/ctl.h"
 
 /* Its texts live in the command's arena. */
@@ -11,6 +12,14 @@ struct page {
 };
 
 struct page page_get(struct ctl *ctl, const char *host, uint16_t port, const char *path);
+
+enum { NODE_PAGE_READINESS, NODE_PAGE_METRICS, NODE_PAGE_COUNT };
+extern const char *const NODE_PAGE_PATHS[NODE_PAGE_COUNT];
+
+/* Reads a node's pages through its Kafka listener. If the node is too old for that, or refuses,
+ * tries its HTTP listener. Each page gets either a body or a problem. */
+void page_read_node(struct ctl *ctl, const struct cluster_view *view, const struct node_view *node,
+                    struct page pages[NODE_PAGE_COUNT]);
 
 /* The address of this machine's node, from its environment or by default. */
 void page_find_local(struct ctl *ctl, const char **ret_host, uint16_t *ret_port);

@@ -5,6 +5,7 @@
 #include "status.h"
 
 #include "tools/admin/groups.h"
+#include "tools/admin/leader_ranks.h"
 #include "page.h"
 #include "tools/shell/units.h"
 #include "cluster.h"
@@ -453,23 +454,40 @@ static void status_check_moves(struct status *s)
 }
 
 /* Compares preferred leaders, since others return to their nodes by themselves. A node without any
- * replica has its note already. */
+ * replica has its note already. Leader racks excuse a difference between racks. */
 static void status_check_balance(struct status *s)
 {
     enum { SLACK = 8 }; /* partitions */
-    const struct node_view *most = NULL, *least = NULL;
+    if (s->is_bad) {
+        return;
+    }
+    const struct leader_counts counts = leader_ranks_count(&s->ctl->admin, &s->view);
+    const struct node_view *nodes = s->view.nodes;
+    const int32_t *n = counts.preferred;
+    size_t most = 0, least = 0;
     for (size_t i = 0; i < s->view.n_nodes; i++) {
-        const struct node_view *node = &s->view.nodes[i];
-        if (text_is(node->duty, "active") && node->holds > 0) {
-            most = most == NULL || node->prefers > most->prefers ? node : most;
-            least = least == NULL || node->prefers < least->prefers ? node : least;
+        for (size_t k = 0; k < s->view.n_nodes && text_is(nodes[i].duty, "active"); k++) {
+            int32_t excused = text_equal(nodes[i].rack, nodes[k].rack) ? 0 : counts.by_rack[i];
+            if (text_is(nodes[k].duty, "active") && nodes[k].holds > 0 &&
+                n[i] - excused > 2 * n[k] + SLACK && n[i] - n[k] > n[most] - n[least]) {
+                most = i;
+                least = k;
+            }
         }
     }
-    if (!s->is_bad && most != NULL && most->prefers > 2 * least->prefers + SLACK) {
+    if (counts.n_outside > 0) {
+        buf_printf(&s->what, "%d partition%s no replica in a leader rack, for example in topic %s",
+                   counts.n_outside, counts.n_outside == 1 ? " has" : "s have",
+                   counts.outside->name);
+        buf_printf(&s->next,
+                   "compare chronik.leader.racks with the racks of the nodes, then move the "
+                   "replicas: chronikctl balance");
+        status_put(s, "balance", STATUS_NOTE, counts.n_outside);
+    } else if (most != least) {
         buf_printf(&s->what, "node %d is the preferred leader of %d partitions, node %d of %d",
-                   most->id, most->prefers, least->id, least->prefers);
+                   nodes[most].id, n[most], nodes[least].id, n[least]);
         buf_printf(&s->next, "spread the leaders: chronikctl balance --yes");
-        status_put(s, "balance", STATUS_NOTE, most->prefers - least->prefers);
+        status_put(s, "balance", STATUS_NOTE, n[most] - n[least]);
     }
 }
 

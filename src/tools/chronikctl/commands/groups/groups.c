@@ -2,6 +2,7 @@
  * offset to the end. */
 #include "tools/admin/groups.h"
 #include "tools/chronikctl/commands/settings.h"
+#include "tools/shell/units.h"
 
 /* ---- list -------------------------------------------------------------------------------------*/
 
@@ -78,6 +79,22 @@ static void groups_put_commit(struct ctl *ctl, const struct topics *topics,
     output_text(&ctl->output, reader != NULL ? reader->client : TEXT_NULL);
     output_text(&ctl->output, reader != NULL ? reader->host : TEXT_NULL);
     output_text(&ctl->output, reader != NULL ? reader->id : TEXT_NULL);
+    output_number(&ctl->output, group->rebalance != NULL ? group->rebalance->age_ms : -1);
+    output_text(&ctl->output, group->rebalance != NULL ? group->rebalance->reason : TEXT_NULL);
+}
+
+/* Prints the last rebalance on standard error, unless the flags suggest a script. */
+static void groups_note_rebalance(struct ctl *ctl, const struct group *group)
+{
+    struct buf age = { 0 };
+    if (group->rebalance == NULL || ctl->output.json || ctl->output.no_headers ||
+        args_has(&ctl->args, FLAG_COLUMNS) || args_has(&ctl->args, FLAG_LAG_ABOVE)) {
+        return;
+    }
+    units_put_time(group->rebalance->age_ms, &age);
+    ctl_note(ctl, "%.*s last rebalanced %.*s ago: %.*s", TEXT_ARG(group->id), (int)age.len,
+             (char *)age.data, TEXT_ARG(group->rebalance->reason));
+    buf_release(&age);
 }
 
 /* Reads the named groups with their lag. Those that do not exist are reported, and left out. */
@@ -110,11 +127,13 @@ void run_group_describe(struct ctl *ctl)
         return;
     }
     struct text *ids = ctl_items(ctl, groups.n, text);
+    groups_read_rebalances(&ctl->admin, &groups);
     groups_measure_time_lag(&ctl->admin, &topics, &groups,
                             args_number(&ctl->args, FLAG_LAG_ABOVE, 0));
     for (size_t i = 0; i < groups.n; i++) {
         const struct group *group = &groups.items[i];
         ids[i] = group->id;
+        groups_note_rebalance(ctl, group);
         for (int32_t k = 0; k < group->n_commits; k++) {
             groups_put_commit(ctl, &topics, group, &group->commits[k]);
         }

@@ -61,13 +61,12 @@ static void queue_take_sample(struct ctl *ctl, struct queues *queues, size_t met
 
 static void queue_read_metrics(struct ctl *ctl, struct queues *queues, const struct node_view *node)
 {
-    const char *host = arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(node->host)).data;
-    struct page page = page_get(ctl, host, node->admin_port, "/metrics");
+    struct page pages[NODE_PAGE_COUNT];
+    page_read_node(ctl, &queues->view, node, pages);
+    const struct page page = pages[NODE_PAGE_METRICS];
     if (page.problem != NULL) {
-        ctl_note(ctl,
-                 "node %d: only the lag is known without its metrics: %s:%u "
-                 "(chronik.admin.listener): %s",
-                 node->id, host, node->admin_port, page.problem);
+        ctl_note(ctl, "node %d: only the lag is known without its metrics: %s", node->id,
+                 page.problem);
     }
     for (struct text rest = page.body; rest.len > 0;) {
         struct text line = text_cut(&rest, '\n');

@@ -3,6 +3,7 @@
 
 #include "tools/shell/units.h"
 #include "tools/admin/await.h"
+#include "tools/chronikctl/cli/position.h"
 #include "tools/shell/records/produce.h"
 
 size_t flags_memory(struct ctl *ctl)
@@ -61,6 +62,24 @@ bool flags_acks(struct ctl *ctl, int16_t *ret_acks)
         return false;
     }
     return true;
+}
+
+bool flags_span(struct ctl *ctl, struct span *ret_span)
+{
+    const struct args *args = &ctl->args;
+    const char *offset = args_value(args, FLAG_OFFSET), *until = args_value(args, FLAG_UNTIL);
+    if (!span_read(text_of(offset != NULL ? offset : "start"), loop_wall_ms(ctl->admin.loop),
+                   ret_span)) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "--offset %s: expected earliest, latest, 123, -10 (before the end), -1h, "
+                 "2026-12-20T10:00, or FROM:END of these",
+                 offset);
+    } else if (until != NULL &&
+               !span_read_end(text_of(until), loop_wall_ms(ctl->admin.loop), ret_span)) {
+        ctl_fail(ctl, CTL_USAGE, "--until %s: expected latest, never, 123, -1h or 2026-12-20T10:00",
+                 until);
+    }
+    return ctl->shell.code == CTL_OK;
 }
 
 bool flags_topic(struct ctl *ctl, struct topics *ret_topics, bool *ret_is_new)

@@ -3,7 +3,7 @@
 #define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_RECORDS_FLAGS_H
 
 #include "tools/chronikctl/ctl.h"
-#include "tools/admin/topics.h"
+#include "tools/shell/records/span.h"
 
 #include <chronik/wire/compress.h>
 
@@ -21,6 +21,9 @@ bool flags_partitions(struct ctl *ctl, int32_t *ret_highest);
 
 /* --acks, as Produce has it. */
 bool flags_acks(struct ctl *ctl, int16_t *ret_acks);
+
+/* --offset and --until. */
+bool flags_span(struct ctl *ctl, struct span *ret_span);
 
 /* The topic that is named, as await_topic() reads it. `ret_is_new` may be NULL. */
 bool flags_topic(struct ctl *ctl, struct topics *ret_topics, bool *ret_is_new);

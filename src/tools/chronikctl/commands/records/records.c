@@ -4,7 +4,6 @@
 #include "tools/shell/records/produce.h"
 #include "record_json.h"
 #include "tools/shell/units.h"
-#include "tools/chronikctl/cli/position.h"
 
 /* ---- what both take ---------------------------------------------------------------------------*/
 
@@ -84,7 +83,7 @@ static bool records_choose_decoder(struct ctl *ctl, struct consume *consume)
 void run_consume(struct ctl *ctl)
 {
     const struct args *args = &ctl->args;
-    const char *offset = args_value(args, FLAG_OFFSET), *until = args_value(args, FLAG_UNTIL);
+    const char *pattern = args_value(args, FLAG_MATCH);
     struct record_format format;
     bool has_json = args_has(args, FLAG_JSON);
     struct consume consume = {
@@ -92,27 +91,21 @@ void run_consume(struct ctl *ctl)
         .put = has_json ? records_put_json : records_put_formatted,
         .arg = &format,
         .partitions = text_of(args_value(args, FLAG_PARTITION)),
-        .grep = text_of(args_value(args, FLAG_GREP)),
+        .filter = { .key = text_of(args_value(args, FLAG_KEY)) },
         .most = args_number(args, FLAG_NUMBER, -1),
         .group = args_value(args, FLAG_GROUP),
         .is_committed = args_has(args, FLAG_COMMITTED),
         .memory = flags_memory(ctl),
     };
     if (consume.memory == 0 || !flags_partitions(ctl, &consume.partition) ||
-        !records_format(ctl, "%v", &format)) {
+        !records_format(ctl, "%v", &format) || !flags_span(ctl, &consume.span)) {
         return;
     }
     format.is_screen = ctl->shell.platform->is_screen;
-    if (!span_read(text_of(offset != NULL ? offset : "start"), loop_wall_ms(ctl->admin.loop),
-                   &consume.span)) {
-        ctl_fail(ctl, CTL_USAGE,
-                 "--offset %s: expected earliest, latest, 123, -10 (before the end), -1h, "
-                 "2026-12-20T10:00, or FROM:END of these",
-                 offset);
-    } else if (until != NULL &&
-               !span_read_end(text_of(until), loop_wall_ms(ctl->admin.loop), &consume.span)) {
-        ctl_fail(ctl, CTL_USAGE, "--until %s: expected latest, never, 123, -1h or 2026-12-20T10:00",
-                 until);
+    filter_set_text(&consume.filter, text_of(args_value(args, FLAG_GREP)));
+    const char *fault = pattern != NULL ? filter_set_pattern(&consume.filter, pattern) : NULL;
+    if (fault != NULL) {
+        ctl_fail(ctl, CTL_USAGE, "--match %s: %s", pattern, fault);
     } else if (records_choose_decoder(ctl, &consume) &&
                topics_read(&ctl->admin, ctl_names(ctl), &consume.topics)) {
         uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
@@ -121,6 +114,7 @@ void run_consume(struct ctl *ctl)
             records_report_count(ctl, consume.n, 0, since_ns, consume.has_signal);
         }
     }
+    filter_release(&consume.filter);
 }
 
 void run_queue_consume(struct ctl *ctl)
@@ -202,6 +196,19 @@ static bool records_open_encoder(struct ctl *ctl, bool is_key, struct schema_enc
     return subject == NULL || encoder_open(encoder, &ctl->shell, subject, message);
 }
 
+/* A registry that does not respond delays the command only briefly, unless --timeout is given. */
+static bool records_lack_schema(struct ctl *ctl, const char *topic)
+{
+    enum { LOOKUP_MS = 1000 };
+    unsigned timeout_ms = ctl->shell.timeout_ms;
+    if (!args_has(&ctl->args, FLAG_TIMEOUT)) {
+        ctl->shell.timeout_ms = LOOKUP_MS;
+    }
+    bool lacks = !args_has(&ctl->args, FLAG_SCHEMA) && encoder_has_subject(&ctl->shell, topic);
+    ctl->shell.timeout_ms = timeout_ms;
+    return lacks;
+}
+
 void run_produce(struct ctl *ctl)
 {
     const struct args *args = &ctl->args;
@@ -237,6 +244,7 @@ void run_produce(struct ctl *ctl)
                flags_topic(ctl, &topics, &is_made)) {
         uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
         produce.topic = topics.items->name;
+        produce.warns_of_plain = records_lack_schema(ctl, produce.topic);
         records_take_headers(args, &produce);
         if (is_made) {
             ctl_note(ctl, "%s is new, with %d partition%s.", produce.topic,

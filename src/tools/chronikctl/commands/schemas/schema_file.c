@@ -10,7 +10,12 @@ struct text schema_file_read(struct ctl *ctl, const char *path, size_t max_mib)
 {
     struct buf file = { 0 };
     struct text content = TEXT_NULL;
-    int error = file_load(path, max_mib << 20, &file);
+    int error = 0;
+    if (ctl->upload != NULL) {
+        buf_printf(&file, "%s", ctl->upload);
+    } else {
+        error = file_load(path, max_mib << 20, &file);
+    }
     encoding_to_utf8(&file);
     struct text text = text_part((char *)file.data, file.len);
     if (error == -EFBIG) {

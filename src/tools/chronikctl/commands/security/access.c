@@ -2,8 +2,9 @@
  *
  * A rule is given as "USER OPERATION TYPE NAME...", or by flags. A name that ends with a star is a
  * prefix, and a star alone is every name, as in the listing. */
+#include "access.h"
+
 #include "tools/chronikctl/commands/warnings.h"
-#include "tools/admin/requests.h"
 
 #include <chronik/meta/acl.h>
 #include <ctype.h>
@@ -14,7 +15,7 @@ static struct text access_principal(struct ctl *ctl, const char *user)
                                      : arena_printf(&ctl->admin.arena, "User:%s", user);
 }
 
-static bool access_find_operation(struct ctl *ctl, const char *given, int8_t *ret_operation)
+bool access_parse_operation(const char *given, int8_t *ret_operation)
 {
     for (int8_t operation = ACL_ALL; operation <= ACL_TWO_PHASE_COMMIT; operation++) {
         const char *word = acl_operation_word(operation), *at = given;
@@ -29,13 +30,15 @@ static bool access_find_operation(struct ctl *ctl, const char *given, int8_t *re
             return true;
         }
     }
-    if (acl_find_operation(text_of(given), ret_operation)) {
+    return acl_find_operation(text_of(given), ret_operation);
+}
+
+static bool access_find_operation(struct ctl *ctl, const char *given, int8_t *ret_operation)
+{
+    if (access_parse_operation(given, ret_operation)) {
         return true;
     }
-    ctl_fail(ctl, CTL_USAGE,
-             "there is no operation '%s': read, write, create, delete, alter, describe, "
-             "describe-configs, alter-configs, all, …",
-             given);
+    ctl_fail(ctl, CTL_USAGE, ACCESS_NO_OPERATION, given);
     return false;
 }
 
@@ -227,6 +230,19 @@ void run_acl_deny(struct ctl *ctl)
 
 /* ---- list, remove -----------------------------------------------------------------------------*/
 
+struct acl_rule access_rule_of(const struct describe_acls_response_resource *r, int32_t k)
+{
+    return (struct acl_rule){
+        .type = r->resource_type,
+        .pattern = r->pattern_type,
+        .operation = r->acls[k].operation,
+        .permission = r->acls[k].permission_type,
+        .name = r->resource_name,
+        .principal = r->acls[k].principal,
+        .host = r->acls[k].host,
+    };
+}
+
 /* Puts the rules that match; returns how many there are. */
 static size_t access_list(struct ctl *ctl, const struct acl_rule *filter)
 {
@@ -240,15 +256,7 @@ static size_t access_list(struct ctl *ctl, const struct acl_rule *filter)
     for (int32_t i = 0; response != NULL && i < response->n_resources; i++) {
         const struct describe_acls_response_resource *r = &response->resources[i];
         for (int32_t k = 0; k < r->n_acls; k++, n++) {
-            const struct acl_rule rule = {
-                .type = r->resource_type,
-                .pattern = r->pattern_type,
-                .operation = r->acls[k].operation,
-                .permission = r->acls[k].permission_type,
-                .name = r->resource_name,
-                .principal = r->acls[k].principal,
-                .host = r->acls[k].host,
-            };
+            const struct acl_rule rule = access_rule_of(r, k);
             access_put(ctl, &rule);
         }
     }

@@ -2,9 +2,10 @@
  *
  * Flags name the entity; a star is the default entity. Quotas have short names and units on the
  * command line, and Kafka's names in the request. */
+#include "quotas.h"
+
 #include "tools/chronikctl/ctl.h"
 #include "tools/shell/units.h"
-#include "tools/admin/requests.h"
 
 #include <chronik/meta/quota.h>
 
@@ -42,16 +43,15 @@ static bool quota_find_limit(struct ctl *ctl, struct text word, size_t *ret_at)
     return false;
 }
 
-/* "10M", "500000", "25%", "0.5" */
-static bool quota_read_value(size_t limit, struct text given, double *ret_value)
+bool quota_parse_value(enum quota_kind kind, struct text given, double *ret_value)
 {
     int64_t bytes;
     char number[32], *end;
-    if (LIMITS[limit].is_bytes && units_parse_bytes(given, &bytes)) {
+    if ((kind == QUOTA_PRODUCED || kind == QUOTA_CONSUMED) && units_parse_bytes(given, &bytes)) {
         *ret_value = (double)bytes;
         return true;
     }
-    if (LIMITS[limit].kind == QUOTA_TIME && given.len > 0 && given.data[given.len - 1] == '%') {
+    if (kind == QUOTA_TIME && given.len > 0 && given.data[given.len - 1] == '%') {
         given.len--;
     }
     if (given.len == 0 || given.len >= sizeof number) {
@@ -121,7 +121,7 @@ static void quota_put(struct ctl *ctl, const struct describe_client_quotas_respo
     }
 }
 
-static struct admin_entity quota_entity_parts(struct quota_entity entity)
+struct admin_entity quota_entity_parts(struct quota_entity entity)
 {
     struct admin_entity to = { .n = 0 };
     for (enum quota_part part = 0; part < QUOTA_PARTS; part++) {
@@ -192,7 +192,7 @@ void run_quota_alter(struct ctl *ctl)
             return;
         }
         ops[i].key = text_of(quota_kind_word(LIMITS[limit].kind));
-        if (!quota_read_value(limit, value, &ops[i].value)) {
+        if (!quota_parse_value(LIMITS[limit].kind, value, &ops[i].value)) {
             ctl_fail(ctl, CTL_USAGE, "'%s' has no value such as %s", args->names[i],
                      LIMITS[limit].is_bytes             ? "10M, for 10 MiB a second"
                      : LIMITS[limit].kind == QUOTA_TIME ? "25%"

@@ -1,6 +1,7 @@
 /* chronikctl partition: unhealthy partitions, reassignments and leader elections. */
 #include "tools/admin/moves.h"
 #include "tools/admin/cluster_view.h"
+#include "tools/admin/leader_ranks.h"
 #include "reassign.h"
 #include "tools/admin/requests.h"
 
@@ -240,21 +241,21 @@ static void partition_put_elected(struct ctl *ctl, const struct topics *topics, 
 static void partition_plan_election(struct ctl *ctl, const struct admin_partition *named, int32_t n,
                                     bool is_unclean)
 {
-    struct topics topics;
-    if (!topics_read_all(&ctl->admin, &topics)) {
+    struct cluster_view view;
+    if (!cluster_view_collect(&ctl->admin, &view)) {
         return;
     }
-    for (const struct topic *topic = topics.items; topic < topics.items + topics.n; topic++) {
+    const uint8_t **ranks = leader_ranks_read(&ctl->admin, &view);
+    for (size_t i = 0; i < view.topics.n; i++) {
+        const struct topic *topic = &view.topics.items[i];
         for (int32_t k = 0; k < topic->metadata->n_partitions; k++) {
             const struct metadata_response_partition *p = &topic->metadata->partitions[k];
-            int32_t preferred = p->n_replica_nodes > 0 ? p->replica_nodes[0] : -1;
+            int32_t preferred = leader_ranks_elect(&view, ranks[i], topic, p);
             bool is_named = n < 0;
             for (int32_t t = 0; t < n && !is_named; t++) {
                 is_named = text_is(named[t].topic, topic->name) && named[t].partition == k;
             }
-            if (is_named && (is_unclean ? p->leader_id < 0
-                                        : p->leader_id != preferred &&
-                                              ids_have(p->isr_nodes, p->n_isr_nodes, preferred))) {
+            if (is_named && (is_unclean ? p->leader_id < 0 : p->leader_id != preferred)) {
                 output_text(&ctl->output, topic->metadata->name);
                 output_number(&ctl->output, k);
                 output_number(&ctl->output, is_unclean ? -1 : preferred);

@@ -1,0 +1,143 @@
+{{- if (.Values.console).enabled }}
+{{- $name := include "chronikd.name" . }}
+{{- $console := .Values.console }}
+{{- $domain := print $name "." .Release.Namespace ".svc" }}
+{{- if eq .Values.secure (not (empty $console.noLogin)) }}
+  {{- fail "console.noLogin must be true with secure=false, and only then: everyone who reaches that console can use the cluster" }}
+{{- end }}
+{{- if and .Values.secure (not $console.authority) }}
+  {{- fail (printf "console.authority is missing: save `kubectl exec %s-0 -- cat /var/lib/chronikd/authority.pem`, and pass the file with --set-file" $name) }}
+{{- end }}
+{{- if and .Values.secure (not $console.tlsSecret) (not $console.plainHttp) }}
+  {{- fail "console.tlsSecret is missing; set console.plainHttp=true if an ingress provides TLS" }}
+{{- end }}
+{{- $brokers := list }}
+{{- $registries := list }}
+{{- range until 3 }}
+  {{- $host := printf "%s-%d.%s" $name . $domain }}
+  {{- $brokers = append $brokers (print $host ":9092") }}
+  {{- $registries = append $registries (print ($.Values.secure | ternary "https" "http") "://" $host ":8081") }}
+{{- end }}
+{{- $scheme := empty $console.tlsSecret | ternary "http" "https" -}}
+# The console's pod has no credentials for the cluster: each visitor logs in.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-console
+  labels: {app: {{ $name }}-console}
+data:
+  console.properties: |
+    bootstrap.servers={{ join "," $brokers }}
+    {{- if .Values.registry.enabled }}
+    schema.registry.url={{ join "," $registries }}
+    basic.auth.credentials.source=SASL_INHERIT
+    {{- end }}
+    {{- if .Values.secure }}
+    security.protocol=SASL_SSL
+    ssl.truststore.location=/etc/chronikd/console/authority.pem
+  authority.pem: {{ quote $console.authority }}
+    {{- end }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}-console
+  labels: {app: {{ $name }}-console}
+spec:
+  # Sessions are in the memory of one process.
+  replicas: 1
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {app: {{ $name }}-console}
+  template:
+    metadata:
+      labels: {app: {{ $name }}-console}
+      annotations:
+        checksum/profile: {{ list $console.authority .Values.registry | toJson | sha256sum | quote }}
+    spec:
+      {{- include "chronikd.podSpec" . | nindent 6 }}
+      containers:
+        - name: console
+          {{- include "chronikd.container" . | nindent 10 }}
+          command:
+            - chronikctl
+            - console
+            - --listen=0.0.0.0:8080
+            - --command-config=/etc/chronikd/console/console.properties
+            {{- if $console.tlsSecret }}
+            - --tls-cert=/etc/chronikd/tls/tls.crt
+            - --tls-key=/etc/chronikd/tls/tls.key
+            {{- else }}
+            - --plain-http
+            {{- end }}
+            {{- if $console.noLogin }}
+            - --no-login
+            {{- end }}
+            {{- if $console.readOnly }}
+            - --read-only
+            {{- end }}
+            {{- with $console.hostNames }}
+            - --host-names={{ join "," . }}
+            {{- end }}
+            {{- with $console.sessionIdle }}
+            - --session-idle={{ . }}
+            {{- end }}
+            {{- with $console.sessionLifetime }}
+            - --session-lifetime={{ . }}
+            {{- end }}
+          ports: [{name: console, containerPort: 8080}]
+          readinessProbe:
+            httpGet: {path: /, port: console, scheme: {{ upper $scheme }}}
+          resources: {{ $console.resources | default dict | toJson }}
+          volumeMounts:
+            - {name: profile, mountPath: /etc/chronikd/console, readOnly: true}
+            {{- if $console.tlsSecret }}
+            - {name: tls, mountPath: /etc/chronikd/tls, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: profile, configMap: {name: {{ $name }}-console}}
+        {{- with $console.tlsSecret }}
+        - {name: tls, secret: {secretName: {{ quote . }}}}
+        {{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-console
+  labels: {app: {{ $name }}-console}
+spec:
+  selector: {app: {{ $name }}-console}
+  ports: [{name: {{ $scheme }}, port: 8080, targetPort: console}]
+{{- if and .Values.networkPolicy.enabled .Values.networkPolicy.clients }}
+---
+# The console reaches the nodes like any client.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}-from-console
+  labels: {app: {{ $name }}-console}
+spec:
+  podSelector:
+    matchLabels: {app: {{ $name }}}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 9092}, {port: 8081}]
+      from:
+        - podSelector:
+            matchLabels: {app: {{ $name }}-console}
+---
+# The console must not open the cluster to peers that are no clients.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}-console
+  labels: {app: {{ $name }}-console}
+spec:
+  podSelector:
+    matchLabels: {app: {{ $name }}-console}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 8080}]
+      from: {{ toJson .Values.networkPolicy.clients }}
+{{- end }}
+{{- end }}

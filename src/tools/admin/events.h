@@ -1,0 +1,31 @@
+/* Searches the audit trail. */
+#ifndef CHRONIK_TOOLS_ADMIN_EVENTS_H
+#define CHRONIK_TOOLS_ADMIN_EVENTS_H
+
+#include "admin.h"
+
+/* An event must meet all conditions. Names are glob patterns, and NULL matches any name. */
+struct events_query {
+    int64_t since_ms, until_ms; /* inclusive and exclusive */
+    const char *principal;      /* with or without "User:" */
+    const char *action;
+    const char *resource;     /* NAME or TYPE:NAME */
+    const char *outcome;      /* the outcome or the kind, in any case */
+    const char *const *words; /* each word occurs in some field, in any case */
+    size_t n_words;
+    size_t limit;
+};
+
+struct events {
+    struct describe_events_response_event *items; /* newest first, in the admin's arena */
+    size_t n;
+    bool is_supported; /* the broker has an audit trail */
+    bool is_enabled;   /* new events are being recorded */
+    bool has_older;    /* more than `limit` events match */
+};
+
+/* Finds the newest matching events. Returns false after reporting a failure. */
+bool events_search(struct admin *admin, const struct events_query *query,
+                   struct events *ret_events);
+
+#endif

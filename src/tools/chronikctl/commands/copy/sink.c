@@ -1,0 +1,295 @@
+/* Collects one batch for each partition. A flush commits the ranges of the batches, and then sends
+ * one request to each leader. client/producer.h cannot do this job: it chooses its own batch limits
+ * and sequences, and goes on after a rejected record.
+ *
+ * What can go wrong: a leader changes, and gets the same bytes again; the target rejects a batch,
+ * which ends the copy, so that no partition has a gap. */
+#include "sink.h"
+
+enum {
+    SINK_BATCH_BYTES = 1 << 20,
+    SINK_FLUSH_BYTES = 16 << 20,
+    SINK_RECORD_OVERHEAD = 36, /* bytes of a record's lengths and deltas, at most */
+    SINK_PRODUCE_VERSION = 12, /* the newest version that names topics */
+    SINK_REPORT_MS = 5000,
+};
+
+struct sink_batch {
+    struct batch_builder builder;
+    struct buf origins; /* int64_t, for each record */
+    int64_t end;        /* the position after the last added record */
+    bool is_replay;     /* has to reach the end of an earlier run's pending range */
+    bool is_sealed;     /* is being sent */
+    bool is_requested;  /* is part of the current attempt */
+};
+
+/* ---- sending ----------------------------------------------------------------------------------*/
+
+static void sink_drop_batch(struct sink_batch *b)
+{
+    batch_builder_release(&b->builder);
+    batch_builder_init(&b->builder);
+    buf_release(&b->origins);
+    b->is_sealed = false;
+}
+
+static void sink_seal(struct copy_sink *sink, int32_t partition)
+{
+    struct sink_batch *b = &sink->batches[partition];
+    struct partition_progress *p = &sink->progress.partitions[partition];
+    check(p->pending_end == 0 || b->end <= p->pending_end);
+    p->pending_end = max_i64(p->pending_end, b->end);
+    if (p->n_pending != b->builder.count) {
+        p->n_earlier = p->n_pending;
+        p->n_pending = b->builder.count;
+    }
+    p->is_dirty = b->is_sealed = true;
+    b->builder.producer_id = p->producer_id;
+    b->builder.producer_epoch = 0;
+    b->builder.base_sequence = (int32_t)p->sequence;
+    if ((int64_t)batch_builder_finish(&b->builder).len > sink->target.max_batch_bytes) {
+        b->builder.codec = CODEC_ZSTD; /* the source may have accepted the record only compressed */
+        batch_builder_finish(&b->builder);
+    }
+}
+
+/* Begins a request with the sealed batches that have the same leader as partition `first`. */
+static struct client_call *sink_request(struct copy_sink *sink, int32_t first, int32_t n_sealed)
+{
+    const struct copy_target *target = &sink->target;
+    struct ctl *ctl = target->ctl;
+    struct produce_request_topic *topic = ctl_items(ctl, 1, produce_request_topic);
+    topic->name = text_of(target->name);
+    topic->partitions = ctl_items(ctl, n_sealed, produce_request_partition);
+    for (int32_t i = first; i < target->layout.n_partitions; i++) {
+        if (sink->batches[i].is_sealed && target->leaders[i] == target->leaders[first]) {
+            sink->batches[i].is_requested = true;
+            topic->partitions[topic->n_partitions++] = (struct produce_request_partition){
+                .partition_index = i,
+                .records = { .view = buf_bytes(&sink->batches[i].builder.out) },
+            };
+        }
+    }
+    struct produce_request *request = ctl_items(ctl, 1, produce_request);
+    request->acks = -1;
+    request->timeout_ms = ctl->admin.change_timeout_ms;
+    request->topics = topic;
+    request->n_topics = 1;
+    struct client_call *call = ctl_items(ctl, 1, client_call);
+    call->api = &wire_produce;
+    call->request = request;
+    call->max_version = SINK_PRODUCE_VERSION;
+    call->node = target->leaders[first];
+    call->arena = &ctl->admin.responses;
+    client_begin(ctl->admin.client, call);
+    return call;
+}
+
+static void sink_rejected(struct copy_sink *sink, const struct produce_response_partition *response)
+{
+    struct ctl *ctl = sink->target.ctl;
+    const struct sink_batch *b = &sink->batches[response->partition_index];
+    struct text why = response->error_message;
+    int32_t index = response->n_record_errors > 0 ? response->record_errors->batch_index : -1;
+    int64_t origin;
+    if (index >= 0 && index < b->builder.count) {
+        why = response->record_errors->message;
+    } else {
+        index = 0;
+    }
+    if (response->error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER) {
+        why = text_of("another run of this command has written to the partition in the meantime");
+    }
+    memcpy(&origin, b->origins.data + (size_t)index * sizeof origin, sizeof origin);
+    ctl_refused(ctl, "partition",
+                arena_printf(&ctl->admin.arena, "%s-%d, at %s %lld of the source",
+                             sink->target.name, response->partition_index, sink->origin_unit,
+                             (long long)origin),
+                response->error, why);
+}
+
+/* Returns the number of written batches. A transient error replaces `*error`. */
+static int32_t sink_take_response(struct copy_sink *sink, const struct produce_response *response,
+                                  int16_t *error)
+{
+    int32_t n = 0;
+    for (int32_t k = 0; response->n_topics == 1 && k < response->topics->n_partitions; k++) {
+        const struct produce_response_partition *from = &response->topics->partitions[k];
+        int32_t i = from->partition_index;
+        if (i < 0 || i >= sink->target.layout.n_partitions || !sink->batches[i].is_sealed) {
+            continue;
+        }
+        struct partition_progress *p = &sink->progress.partitions[i];
+        if (from->error == KAFKA_NONE) {
+            if (from->base_offset != p->offset && !sink->progress.is_shared) {
+                ctl_fail(sink->target.ctl, CTL_FAILED,
+                         "%s-%d: another producer has written at offset %lld. Start again with a "
+                         "new topic, or accept that producer's records with --force",
+                         sink->target.name, i, (long long)p->offset);
+            }
+            sink->n_written += p->n_pending;
+            progress_advance(p, from->base_offset, p->n_pending);
+            sink_drop_batch(&sink->batches[i]);
+            n++;
+        } else if (kafka_error_retriable(from->error)) {
+            *error = from->error;
+        } else {
+            sink_rejected(sink, from);
+        }
+    }
+    return n;
+}
+
+static bool sink_send(struct copy_sink *sink, int32_t n_sealed)
+{
+    struct copy_target *target = &sink->target;
+    struct ctl *ctl = target->ctl;
+    uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
+    while (n_sealed > 0) {
+        struct client_call **calls =
+            arena_zalloc_array(&ctl->admin.arena, (size_t)n_sealed, sizeof *calls);
+        size_t n_calls = 0;
+        int16_t error = KAFKA_LEADER_NOT_AVAILABLE;
+        for (int32_t i = 0; i < target->layout.n_partitions; i++) {
+            struct sink_batch *b = &sink->batches[i];
+            if (b->is_sealed && !b->is_requested && target->leaders[i] >= 0) {
+                calls[n_calls++] = sink_request(sink, i, n_sealed);
+            }
+            b->is_requested = false;
+        }
+        admin_wait(&ctl->admin);
+        for (size_t i = 0; i < n_calls; i++) {
+            if (calls[i]->error == 0) {
+                n_sealed -= sink_take_response(sink, calls[i]->response, &error);
+            } else {
+                error = KAFKA_NETWORK_EXCEPTION;
+            }
+        }
+        if (ctl->shell.code != CTL_OK ||
+            (n_sealed > 0 && !target_retry(target, since_ns, target->name, error))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool sink_flush(struct copy_sink *sink)
+{
+    struct ctl *ctl = sink->target.ctl;
+    int32_t n_sealed = 0;
+    for (int32_t i = 0; i < sink->target.layout.n_partitions; i++) {
+        if (sink->batches[i].builder.count > 0 && !sink->batches[i].is_replay) {
+            sink_seal(sink, i);
+            n_sealed++;
+        }
+    }
+    sink->n_buffered = 0;
+    admin_reset(&ctl->admin);
+    uint64_t now_ns = loop_clock_ns(ctl->admin.loop);
+    if (now_ns >= sink->report_ns && ctl->shell.platform->has_terminal) {
+        ctl_note(ctl, "%lld records so far", (long long)sink->n_written);
+        sink->report_ns = now_ns + SINK_REPORT_MS * NS_PER_MS;
+    }
+    return progress_commit(&sink->progress) && sink_send(sink, n_sealed);
+}
+
+/* ---- collecting -------------------------------------------------------------------------------*/
+
+/* If the source has lost the whole range, the range's sequence must not be used for other records:
+ * the broker could take those records for a duplicate of the earlier run's batch. */
+static void sink_end_replay(struct copy_sink *sink, int32_t partition)
+{
+    struct sink_batch *b = &sink->batches[partition];
+    struct partition_progress *p = &sink->progress.partitions[partition];
+    if (b->is_replay && b->builder.count == 0) {
+        progress_advance(p, p->offset, 0);
+        p->producer_id = sink->progress.producer_id;
+        p->sequence = 0;
+    }
+    b->is_replay = false;
+}
+
+bool sink_add(struct copy_sink *sink, const struct sink_record *record)
+{
+    check(record->partition >= 0 && record->partition < sink->target.layout.n_partitions);
+    struct sink_batch *b = &sink->batches[record->partition];
+    const struct partition_progress *p = &sink->progress.partitions[record->partition];
+    const struct record *r = &record->record;
+    if (record->position < max_i64(p->next, b->end)) {
+        return true;
+    }
+    size_t len = r->key.len + r->value.len + r->headers.len + SINK_RECORD_OVERHEAD;
+    /* A codec may enlarge the records. */
+    int64_t limit = min_i64(SINK_BATCH_BYTES, sink->target.max_batch_bytes / 4 * 3) - BATCH_HEADER;
+    bool is_full = b->is_replay
+                       ? record->position >= p->pending_end
+                       : b->builder.count > 0 && (int64_t)(b->builder.payload.len + len) > limit;
+    if (is_full) {
+        sink_end_replay(sink, record->partition);
+    }
+    if ((is_full || sink->n_buffered >= min_u64(sink->memory / 8, SINK_FLUSH_BYTES)) &&
+        !sink_flush(sink)) {
+        return false;
+    }
+    if (r->timestamp >= 0 && r->timestamp < sink->expired_below_ms) {
+        sink->expired_below_ms = 0;
+        ctl_note(
+            sink->target.ctl,
+            "warning: records are older than the retention.ms of %s, and may be deleted within "
+            "minutes. To keep them: chronikctl topic alter %s retention.ms=-1",
+            sink->target.name, sink->target.name);
+    }
+    if (b->builder.count == 0) {
+        b->builder.codec = record->codec;
+    }
+    batch_builder_add(&b->builder, r->timestamp, r->key, r->value, r->headers, r->n_headers);
+    buf_put(&b->origins, &record->origin, sizeof record->origin);
+    b->end = record->position + 1;
+    sink->n_buffered += len;
+    return true;
+}
+
+bool sink_open(struct copy_sink *sink, uint64_t source_id)
+{
+    struct copy_target *target = &sink->target;
+    struct loop *loop = target->ctl->admin.loop;
+    if (!target_open(target) || !progress_load(&sink->progress, target, source_id) ||
+        !target_admit_timestamps(target)) {
+        return false;
+    }
+    sink->batches = arena_zalloc_array(&target->ctl->shell.line,
+                                       (size_t)target->layout.n_partitions, sizeof *sink->batches);
+    for (int32_t i = 0; i < target->layout.n_partitions; i++) {
+        batch_builder_init(&sink->batches[i].builder);
+        sink->batches[i].is_replay = sink->progress.partitions[i].pending_end > 0;
+    }
+    if (target->retention_ms >= 0) {
+        sink->expired_below_ms = loop_wall_ms(loop) - target->retention_ms;
+    }
+    sink->report_ns = loop_clock_ns(loop) + SINK_REPORT_MS * NS_PER_MS;
+    return true;
+}
+
+void sink_close(struct copy_sink *sink)
+{
+    struct copy_target *target = &sink->target;
+    struct ctl *ctl = target->ctl;
+    for (int32_t i = 0; ctl->shell.code == CTL_OK && i < target->layout.n_partitions; i++) {
+        sink_end_replay(sink, i);
+    }
+    if (ctl->shell.code == CTL_OK && sink_flush(sink)) {
+        progress_commit(&sink->progress);
+    }
+    target_close(target);
+    for (int32_t i = 0; i < target->layout.n_partitions; i++) {
+        sink_drop_batch(&sink->batches[i]);
+    }
+    if (ctl->shell.code != CTL_OK) {
+        ctl_note(ctl, "%s is incomplete. Remove the cause, and repeat the command to continue.",
+                 target->name);
+        return;
+    }
+    output_text(&ctl->output, text_of(target->name));
+    output_number(&ctl->output, sink->n_written);
+    output_text(&ctl->output, text_of(sink->progress.group));
+}

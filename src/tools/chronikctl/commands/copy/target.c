@@ -1,0 +1,328 @@
+/* Creates the target of a copy, or checks that an existing topic fits the source. */
+#include "target.h"
+
+#include "tools/shell/units.h"
+
+#include <chronik/meta/config.h>
+
+enum { TARGET_PAUSE_MS = 100, TARGET_RETRY_MS = 30000 };
+
+/* With these values, a topic keeps any timestamp. */
+static const struct {
+    const char *name, *value;
+} TARGET_TIMESTAMPS[] = {
+    { "message.timestamp.type", "CreateTime" },
+    { "message.timestamp.before.max.ms", "9223372036854775807" },
+    { "message.timestamp.after.max.ms", "9223372036854775807" },
+};
+
+/* ---- layouts ----------------------------------------------------------------------------------*/
+
+static struct create_topics_request_config *layout_find(struct topic_layout *layout,
+                                                        struct text name)
+{
+    for (int32_t i = 0; i < layout->n_settings; i++) {
+        if (text_equal(layout->settings[i].name, name)) {
+            return &layout->settings[i];
+        }
+    }
+    return NULL;
+}
+
+bool layout_set(struct topic_layout *layout, struct text name, struct text value)
+{
+    struct create_topics_request_config *old = layout_find(layout, name);
+    if (old != NULL) {
+        *old = layout->settings[--layout->n_settings];
+    }
+    if (layout->n_settings == LAYOUT_SETTINGS_MAX) {
+        return false;
+    }
+    if (value.data != NULL) {
+        layout->settings[layout->n_settings++] =
+            (struct create_topics_request_config){ name, value };
+    }
+    return true;
+}
+
+bool layout_read(struct shell *shell, const struct topic *topic, struct topic_layout *layout)
+{
+    struct admin *admin = shell->admin;
+    const struct describe_configs_response *response = admin_describe_configs(
+        admin, admin_resource(admin, RESOURCE_TOPIC, text_of(topic->name)), NULL, 0);
+    if (response == NULL) {
+        return false;
+    }
+    if (response->n_results != 1 || response->results->error != KAFKA_NONE) {
+        shell_refused(
+            shell, "topic", arena_printf(&admin->arena, "the settings of %s", topic->name),
+            response->n_results == 1 ? response->results->error : KAFKA_INVALID_REQUEST, TEXT_NULL);
+        return false;
+    }
+    layout->n_partitions = topic->metadata->n_partitions;
+    layout->n_replicas = -1;
+    for (int32_t i = 0; i < response->results->n_configs; i++) {
+        const struct describe_configs_response_config *c = &response->results->configs[i];
+        bool names_brokers = text_is(c->name, "leader.replication.throttled.replicas") ||
+                             text_is(c->name, "follower.replication.throttled.replicas");
+        if (c->config_source == CONFIG_FROM_TOPIC && !names_brokers &&
+            !layout_set(layout, c->name, c->value)) {
+            shell_fail(shell, CTL_FAILED, "%s has too many settings", topic->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool layout_apply_flags(struct ctl *ctl, struct topic_layout *layout)
+{
+    layout->n_replicas = args_number(&ctl->args, FLAG_REPLICAS, layout->n_replicas);
+    for (size_t i = 0; i < ctl->args.n_flags; i++) {
+        const struct args_flag *flag = &ctl->args.flags[i];
+        if (flag->key != FLAG_SETTING && flag->key != FLAG_UNSET) {
+            continue;
+        }
+        struct text value = text_of(flag->value), name = text_cut(&value, '=');
+        value = value.data != NULL ? value : text_of("");
+        name = setting_name(name, value, &ctl->shell.line);
+        value = flag->key == FLAG_UNSET ? TEXT_NULL : setting_value(name, value, &ctl->shell.line);
+        if (!layout_set(layout, name, value)) {
+            ctl_fail(ctl, CTL_USAGE, "a topic takes at most %d settings", LAYOUT_SETTINGS_MAX);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- the topic --------------------------------------------------------------------------------*/
+
+/* Returns the topic's metadata, or an entry with only an error. */
+static struct metadata_response_topic target_metadata(struct copy_target *target)
+{
+    struct admin *admin = &target->ctl->admin;
+    struct metadata_request_topic asked = { .name = text_of(target->name) };
+    const struct metadata_request request = { .topics = &asked, .n_topics = 1 };
+    const struct metadata_response *response =
+        admin_try(admin, admin_begin(admin, &wire_metadata, 4, CLIENT_ANY, &request));
+    if (response == NULL || response->n_topics != 1) {
+        return (struct metadata_response_topic){ .error = KAFKA_NETWORK_EXCEPTION };
+    }
+    for (int32_t i = 0; i < response->topics->n_partitions; i++) {
+        const struct metadata_response_partition *p = &response->topics->partitions[i];
+        if (p->partition_index >= 0 && p->partition_index < target->layout.n_partitions) {
+            target->leaders[p->partition_index] = p->leader_id;
+        }
+    }
+    return *response->topics;
+}
+
+bool target_retry(struct copy_target *target, uint64_t since_ns, const char *name, int16_t error)
+{
+    struct ctl *ctl = target->ctl;
+    uint64_t limit_ns = max_u64(TARGET_RETRY_MS, ctl->shell.timeout_ms) * NS_PER_MS;
+    if (!kafka_error_retriable(error) || loop_clock_ns(ctl->admin.loop) - since_ns > limit_ns) {
+        ctl_refused(ctl, "topic", text_of(name), error, TEXT_NULL);
+        return false;
+    }
+    admin_reset(&ctl->admin);
+    admin_sleep(&ctl->admin, TARGET_PAUSE_MS);
+    target_metadata(target);
+    return true;
+}
+
+static bool target_create(struct copy_target *target)
+{
+    struct ctl *ctl = target->ctl;
+    struct create_topics_request_topic wanted = {
+        .name = text_of(target->name),
+        .num_partitions = target->layout.n_partitions,
+        .replication_factor = (int16_t)min_i64(target->layout.n_replicas, INT16_MAX),
+        .configs = target->layout.settings,
+        .n_configs = target->layout.n_settings,
+    };
+    if (target->layout.is_inferred) {
+        ctl_fail(ctl, CTL_FAILED,
+                 "the file has no header with the number of partitions, so create the topic first: "
+                 "chronikctl topic create %s -p PARTITIONS",
+                 target->name);
+        return false;
+    }
+    const struct create_topics_response *response =
+        admin_create_topics(&ctl->admin, &wanted, 1, CREATE_TOPICS_DEFAULTS, false);
+    if (response != NULL && response->n_topics == 1 && response->topics->error != KAFKA_NONE &&
+        response->topics->error != KAFKA_TOPIC_ALREADY_EXISTS) {
+        ctl_refused(ctl, "topic", wanted.name, response->topics->error,
+                    response->topics->error_message);
+        if (response->topics->error == KAFKA_INVALID_CONFIG) {
+            ctl_note(ctl,
+                     "NAME=VALUE replaces a setting of the source, and --unset NAME omits it.");
+        }
+        return false;
+    }
+    return response != NULL;
+}
+
+bool target_open(struct copy_target *target)
+{
+    struct ctl *ctl = target->ctl;
+    struct topic_layout *layout = &target->layout;
+    if (!admin_may_change(&ctl->admin) || !layout_apply_flags(ctl, layout) ||
+        topics_read_brokers(&ctl->admin) == NULL) {
+        return false;
+    }
+    target->leaders =
+        arena_zalloc_array(&ctl->shell.line, (size_t)layout->n_partitions, sizeof(int32_t));
+    struct metadata_response_topic topic = target_metadata(target);
+    if (topic.error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        if (!target_create(target)) {
+            return false;
+        }
+        topic = target_metadata(target);
+    } else if (topic.error == KAFKA_NONE) {
+        ctl_note(ctl, "%s already exists, and keeps its settings.", target->name);
+    }
+    for (uint64_t since_ns = loop_clock_ns(ctl->admin.loop); topic.error != KAFKA_NONE;) {
+        if (!target_retry(target, since_ns, target->name, topic.error)) {
+            return false;
+        }
+        topic = target_metadata(target);
+    }
+    if (topic.n_partitions < layout->n_partitions ||
+        (topic.n_partitions > layout->n_partitions && !layout->is_inferred)) {
+        ctl_fail(ctl, CTL_FAILED,
+                 "the partition count of %s is %d, but the source needs %d: name a new topic",
+                 target->name, topic.n_partitions, layout->n_partitions);
+        return false;
+    }
+    target->id = topic.topic_id;
+    return true;
+}
+
+/* ---- timestamps -------------------------------------------------------------------------------*/
+
+/* Returns the settings as the partition's leader knows them, or NULL. */
+static const struct describe_configs_response_result *target_describe(struct copy_target *target,
+                                                                      int32_t partition)
+{
+    struct admin *admin = &target->ctl->admin;
+    uint64_t since_ns = loop_clock_ns(admin->loop);
+    int16_t error;
+    do {
+        struct admin_resources of = admin_resource(admin, RESOURCE_TOPIC, text_of(target->name));
+        of.node = target->leaders[partition];
+        const struct describe_configs_response *response =
+            admin_try(admin, admin_begin_describe_configs(admin, of, NULL, 0, false));
+        error = KAFKA_NETWORK_EXCEPTION;
+        if (response != NULL && response->n_results == 1) {
+            error = response->results->error;
+            if (error == KAFKA_NONE) {
+                return response->results;
+            }
+        }
+    } while (target_retry(target, since_ns, target->name, error));
+    return NULL;
+}
+
+static struct describe_configs_response_config
+target_setting(const struct describe_configs_response_result *settings, const char *name)
+{
+    for (int32_t i = 0; i < settings->n_configs; i++) {
+        if (text_is(settings->configs[i].name, name)) {
+            return settings->configs[i];
+        }
+    }
+    return (struct describe_configs_response_config){ .value = TEXT_NULL };
+}
+
+static bool target_alter(struct copy_target *target, bool restores)
+{
+    struct admin *admin = &target->ctl->admin;
+    struct incremental_alter_configs_request_config changes[countof(TARGET_TIMESTAMPS)];
+    int32_t n = 0;
+    for (size_t i = 0; i < countof(TARGET_TIMESTAMPS); i++) {
+        const struct create_topics_request_config *source =
+            layout_find(&target->layout, text_of(TARGET_TIMESTAMPS[i].name));
+        if (source != NULL && (target->suspended >> i & 1)) {
+            changes[n++] = (struct incremental_alter_configs_request_config){
+                .name = source->name,
+                .value = restores ? source->value : text_of(TARGET_TIMESTAMPS[i].value),
+            };
+        }
+    }
+    if (n == 0) {
+        return true;
+    }
+    const struct incremental_alter_configs_response *response = admin_alter_configs(
+        admin, admin_resource(admin, RESOURCE_TOPIC, text_of(target->name)), changes, n, false);
+    if (response != NULL && response->n_responses == 1 &&
+        response->responses->error != KAFKA_NONE) {
+        ctl_refused(target->ctl, "topic",
+                    arena_printf(&admin->arena, "the timestamp settings of %s", target->name),
+                    response->responses->error, response->responses->error_message);
+        return false;
+    }
+    return response != NULL;
+}
+
+static bool target_await_leader(struct copy_target *target, int32_t partition)
+{
+    uint64_t since_ns = loop_clock_ns(target->ctl->admin.loop);
+    do {
+        const struct describe_configs_response_result *now = target_describe(target, partition);
+        bool is_current = true;
+        for (size_t i = 0; now != NULL && i < countof(TARGET_TIMESTAMPS); i++) {
+            is_current &= !(target->suspended >> i & 1) ||
+                          text_is(target_setting(now, TARGET_TIMESTAMPS[i].name).value,
+                                  TARGET_TIMESTAMPS[i].value);
+        }
+        if (is_current) {
+            return now != NULL;
+        }
+    } while (target_retry(target, since_ns, target->name, KAFKA_REQUEST_TIMED_OUT));
+    return false;
+}
+
+bool target_admit_timestamps(struct copy_target *target)
+{
+    const struct describe_configs_response_result *now = target_describe(target, 0);
+    if (now == NULL) {
+        return false;
+    }
+    int64_t max_bytes = INT32_MAX, max_inflated = INT32_MAX;
+    text_to_i64(target_setting(now, "max.message.bytes").value, &max_bytes);
+    text_to_i64(target_setting(now, "max.decompressed.message.bytes").value, &max_inflated);
+    target->max_batch_bytes = min_i64(max_bytes, max_inflated);
+    target->retention_ms = -1;
+    if (!text_is(target_setting(now, "cleanup.policy").value, "compact")) {
+        text_to_i64(target_setting(now, "retention.ms").value, &target->retention_ms);
+    }
+    /* Only a setting from the source is suspended, because the next run can restore that setting if
+     * this run is killed. */
+    for (size_t i = 0; i < countof(TARGET_TIMESTAMPS); i++) {
+        const char *name = TARGET_TIMESTAMPS[i].name, *neutral = TARGET_TIMESTAMPS[i].value;
+        const struct create_topics_request_config *source =
+            layout_find(&target->layout, text_of(name));
+        struct describe_configs_response_config own = target_setting(now, name);
+        if (source != NULL && !text_is(source->value, neutral) &&
+            own.config_source == CONFIG_FROM_TOPIC &&
+            (text_equal(own.value, source->value) || text_is(own.value, neutral))) {
+            target->suspended |= 1u << i;
+        } else if (text_is(own.value, "LogAppendTime")) {
+            ctl_fail(target->ctl, CTL_FAILED,
+                     "%s would replace the records' timestamps. First run: chronikctl topic alter "
+                     "%s %s=%s",
+                     target->name, target->name, name, neutral);
+            return false;
+        }
+    }
+    bool ok = target_alter(target, false);
+    for (int32_t i = 0; ok && target->suspended != 0 && i < target->layout.n_partitions; i++) {
+        ok = ids_have(target->leaders, i, target->leaders[i]) || target_await_leader(target, i);
+    }
+    return ok;
+}
+
+void target_close(struct copy_target *target)
+{
+    target_alter(target, true);
+}

@@ -1,0 +1,55 @@
+/* The topic that `topic copy` and `topic import` write to: its partitions and its settings.
+ * A function that returns false has reported the cause. */
+#ifndef CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_COPY_TARGET_H
+#define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_COPY_TARGET_H
+
+#include "tools/admin/requests.h"
+#include "tools/chronikctl/ctl.h"
+
+enum { LAYOUT_SETTINGS_MAX = 256 };
+
+/* What a new target takes from its source. The texts must outlive admin_reset(). */
+struct topic_layout {
+    int32_t n_partitions;
+    int32_t n_replicas; /* -1: the cluster's default */
+    bool is_inferred;   /* only the records are known, so `n_partitions` is a lower bound */
+    struct create_topics_request_config settings[LAYOUT_SETTINGS_MAX];
+    int32_t n_settings;
+};
+
+/* Adds or replaces a setting; a null value removes the setting. Returns false, without a report, if
+ * there are too many settings. */
+bool layout_set(struct topic_layout *layout, struct text name, struct text value);
+
+/* Reads the number of partitions and the topic-level settings. */
+bool layout_read(struct shell *shell, const struct topic *topic, struct topic_layout *layout);
+
+struct copy_target {
+    struct ctl *ctl;
+    const char *name;
+    struct topic_layout layout;
+
+    /* Set by the functions below. */
+    struct uuid id;
+    int32_t *leaders;
+    int64_t max_batch_bytes;
+    int64_t retention_ms; /* -1: records are not deleted by age */
+
+    unsigned suspended; /* one bit for each timestamp setting that target_close() restores */
+};
+
+/* Applies the flags to the layout, and creates the topic if it is missing. */
+bool target_open(struct copy_target *target);
+
+/* Suspends the settings that would replace or reject the source's timestamps, and waits until all
+ * leaders know that. Sets `max_batch_bytes` and `retention_ms`. */
+bool target_admit_timestamps(struct copy_target *target);
+
+/* Restores the suspended settings. */
+void target_close(struct copy_target *target);
+
+/* Pauses before a retry, resets the admin arenas, and looks up the leaders. Returns false, after
+ * reporting `error` for `name`, if the error is final or if `since_ns` was too long ago. */
+bool target_retry(struct copy_target *target, uint64_t since_ns, const char *name, int16_t error);
+
+#endif

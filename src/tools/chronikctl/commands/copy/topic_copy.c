@@ -1,0 +1,206 @@
+/* chronikctl topic copy, export and import. A copy reads its source on a second connection with a
+ * loop of its own, which stands still while the target is written. */
+#include "dump.h"
+
+#include "tools/admin/offsets.h"
+#include "tools/chronikctl/commands/mirrors/mirror.h"
+#include "tools/chronikctl/commands/records/flags.h"
+#include "tools/chronikctl/commands/records/record_json.h"
+#include "tools/shell/records/consume.h"
+
+#include <chronik/base/map.h>
+
+/* Finds the source topic, its layout, and the offsets of the committed records in the span. Returns
+ * false after reporting a failure. */
+static bool topic_copy_locate(struct ctl *ctl, struct consume *c, struct topic_layout *layout)
+{
+    struct admin *admin = c->shell->admin;
+    if (!topics_read(admin, (struct names){ .items = ctl->args.names, .n = 1 }, &c->topics) ||
+        admin->n_errors > 0) {
+        return false;
+    }
+    if (c->topics.n != 1) {
+        ctl_fail(ctl, CTL_USAGE, "%s matches %zu topics: name one topic", ctl->args.names[0],
+                 c->topics.n);
+        return false;
+    }
+    if (!layout_read(c->shell, c->topics.items, layout)) {
+        return false;
+    }
+    c->most = c->partition = -1;
+    c->is_committed = c->ends_at_signal = true;
+    const int64_t *ends = offsets_at(admin, &c->topics, OFFSETS_LATEST, false)[0];
+    c->ranges = span_locate(admin, &c->topics, &c->span, true);
+    bool wants_all = c->span.end.kind == SPAN_FROM_END && c->span.end.n == 0;
+    for (int32_t i = 0; wants_all && admin->n_errors == 0 && i < layout->n_partitions; i++) {
+        if (c->ranges[0][i].end < ends[i]) {
+            ctl_note(ctl,
+                     "warning: %s-%d is read only up to offset %lld, where a transaction is open. "
+                     "Repeat the command after that transaction has ended.",
+                     c->topics.items->name, i, (long long)c->ranges[0][i].end);
+        }
+    }
+    return admin->n_errors == 0;
+}
+
+/* ---- copy -------------------------------------------------------------------------------------*/
+
+struct topic_copy {
+    struct consume consume;
+    struct copy_sink sink;
+};
+
+static void topic_copy_put(void *arg, struct text topic, int32_t partition,
+                           const struct batch *batch, const struct record *record, struct buf *out)
+{
+    struct topic_copy *copy = arg;
+    const struct sink_record added = { partition, record->offset, record->offset,
+                                       batch_codec(batch), *record };
+    (void)topic, (void)out;
+    if (!sink_add(&copy->sink, &added)) {
+        copy->consume.most = 0;
+    }
+}
+
+/* Moves the start of each range to where the last run has stopped. */
+static bool topic_copy_resume(struct ctl *ctl, struct topic_copy *copy)
+{
+    const char *name = copy->consume.topics.items->name;
+    for (int32_t i = 0; i < copy->sink.target.layout.n_partitions; i++) {
+        const struct partition_progress *p = &copy->sink.progress.partitions[i];
+        struct span_range *range = &copy->consume.ranges[0][i];
+        if (range->end < max_i64(p->next, p->pending_end)) {
+            ctl_fail(
+                ctl, CTL_FAILED,
+                "%s-%d ends at offset %lld, but an earlier run has read further. If the source "
+                "has lost records, start again with a new topic",
+                name, i, (long long)range->end);
+            return false;
+        }
+        if (p->next > 0 && p->next < range->from) {
+            ctl_note(ctl, "warning: offsets %lld to %lld of %s-%d were deleted since the last run",
+                     (long long)p->next, (long long)range->from - 1, name, i);
+        }
+        range->from = max_i64(range->from, p->next);
+    }
+    return true;
+}
+
+static void topic_copy_from(struct ctl *ctl, struct shell *source)
+{
+    struct topic_copy copy = {
+        .consume = { .shell = source,
+                     .span = { .end = { .kind = SPAN_FROM_END }, .has_end = true },
+                     .put = topic_copy_put,
+                     .arg = &copy },
+        .sink = { .target = { .ctl = ctl, .name = ctl->args.names[1] }, .origin_unit = "offset" },
+    };
+    copy.consume.memory = copy.sink.memory = flags_memory(ctl);
+    const struct metadata_response *here = admin_cluster_id(&ctl->admin);
+    if (ctl->shell.code != CTL_OK || here == NULL ||
+        !topic_copy_locate(ctl, &copy.consume, &copy.sink.target.layout)) {
+        return;
+    }
+    const struct metadata_response_topic *topic = copy.consume.topics.items->metadata;
+    struct text cluster = copy.consume.topics.metadata->cluster_id;
+    if (text_equal(cluster, here->cluster_id) && topic->n_partitions > 0) {
+        if (text_is(topic->name, copy.sink.target.name)) {
+            ctl_fail(ctl, CTL_USAGE,
+                     "a topic cannot be copied to itself: name another target, or "
+                     "the source's cluster with --from");
+            return;
+        }
+        copy.sink.target.layout.n_replicas = topic->partitions->n_replica_nodes;
+    }
+    uint64_t id = hash_bytes(0, cluster.data, cluster.len);
+    id = hash_bytes(id, topic->name.data, topic->name.len);
+    if (!sink_open(&copy.sink, hash_bytes(id, &topic->topic_id, sizeof topic->topic_id))) {
+        return;
+    }
+    if (topic_copy_resume(ctl, &copy)) {
+        consume_run(&copy.consume);
+    }
+    if (ctl->shell.code == CTL_OK) {
+        ctl->shell.code = source->code;
+    }
+    sink_close(&copy.sink);
+}
+
+void run_topic_copy(struct ctl *ctl)
+{
+    struct mirror_source local = { .ctl = ctl }, *source = &local;
+    const struct cluster_choice cluster = ctl_cluster(ctl);
+    const char *file = args_value(&ctl->args, FLAG_SOURCE_CONFIG);
+    if (file != NULL || args_has(&ctl->args, FLAG_FROM)) {
+        source = mirror_source_open(ctl, file, NULL);
+    } else {
+        shell_init(&local.shell, ctl->shell.platform, &local.admin);
+        shell_connect(&local.shell, &cluster, ctl->shell.timeout_ms);
+    }
+    if (source != NULL && source->shell.code == CTL_OK) {
+        source->shell.on_failure = NULL; /* later failures are not those of the file */
+        topic_copy_from(ctl, &source->shell);
+    }
+    if (source != NULL && ctl->shell.code == CTL_OK) {
+        ctl->shell.code = source->shell.code;
+    }
+    mirror_source_close(source);
+}
+
+/* ---- export and import ------------------------------------------------------------------------*/
+
+static void topic_export_put(void *arg, struct text topic, int32_t partition,
+                             const struct batch *batch, const struct record *record,
+                             struct buf *out)
+{
+    (void)arg, (void)batch;
+    record_json_put(topic, partition, record, out);
+}
+
+void run_topic_export(struct ctl *ctl)
+{
+    struct consume c = { .shell = &ctl->shell,
+                         .put = topic_export_put,
+                         .memory = flags_memory(ctl) };
+    struct topic_layout layout = { 0 };
+    if (c.memory == 0 || !flags_span(ctl, &c.span)) {
+        return;
+    }
+    if (!c.span.has_end) {
+        c.span.has_end = true;
+        c.span.end = (struct span_position){ .kind = SPAN_FROM_END };
+    }
+    if (topic_copy_locate(ctl, &c, &layout)) {
+        dump_put_header(c.topics.items->name, &layout, &ctl->shell.out);
+        consume_run(&c);
+        if (ctl->shell.code == CTL_OK) {
+            dump_put_trailer((int64_t)c.n, &ctl->shell.out);
+        }
+    }
+}
+
+/* The first pass checks the whole file, so that a wrong file changes nothing. */
+void run_topic_import(struct ctl *ctl)
+{
+    struct copy_sink sink = {
+        .target = { .ctl = ctl, .name = ctl->args.names[0] },
+        .memory = flags_memory(ctl),
+        .origin_unit = "line",
+    };
+    struct dump_pass pass = { .shell = &ctl->shell,
+                              .path = ctl->args.names[1],
+                              .max_line = sink.memory / 4 };
+    if (sink.memory == 0 || !flags_codec(ctl, &pass.codec) || !dump_read(&pass)) {
+        return;
+    }
+    uint64_t digest = pass.digest;
+    sink.target.layout = pass.layout;
+    if (sink_open(&sink, digest)) {
+        pass.sink = &sink;
+        if (dump_read(&pass) && pass.digest != digest) {
+            ctl_fail(ctl, CTL_FAILED,
+                     "%s has changed during the import: start again with a new topic", pass.path);
+        }
+        sink_close(&sink);
+    }
+}

@@ -1,0 +1,327 @@
+/* chronikctl apply and export.
+ *
+ * apply parses all files, reads the cluster, and validates the whole plan before it changes
+ * anything. It keeps no state, so after an interruption the next run plans what remains. */
+#include "resource.h"
+#include "yaml_tree.h"
+#include "tools/chronikctl/commands/schemas/schema_file.h"
+
+#include <chronik/base/encoding.h>
+
+#define APPLY_SECTIONS "topics, schemas, quotas, users, acls"
+
+/* Users and ACLs change last, because they can end the caller's own access. */
+static const struct resource_kind *const APPLY_KINDS[] = {
+    &declared_topics, &declared_schemas, &declared_quotas, &declared_users, &declared_acls,
+};
+
+enum { APPLY_N = countof(APPLY_KINDS) };
+
+static void sections_init(struct section *all, struct ctl *ctl, bool exports)
+{
+    const char *prefix =
+        args_has(&ctl->args, FLAG_PREFIX) ? args_value(&ctl->args, FLAG_PREFIX) : "";
+    bool prunes = args_has(&ctl->args, FLAG_PRUNE);
+    for (struct section *s = all; s < all + APPLY_N; s++) {
+        *s = (struct section){ .kind = APPLY_KINDS[s - all],
+                               .ctl = ctl,
+                               .arena = &ctl->admin.arena,
+                               .prefix = exports || prunes ? prefix : NULL,
+                               .prunes = prunes };
+    }
+}
+
+static void sections_release(struct section *all)
+{
+    for (struct section *s = all; s < all + APPLY_N; s++) {
+        if (s->state != NULL) {
+            s->kind->release(s);
+        }
+        free(s->wanted.items);
+        free(s->found.items);
+        buf_release(&s->rows);
+    }
+}
+
+static void sections_read(struct section *all)
+{
+    for (struct section *s = all; s < all + APPLY_N; s++) {
+        if (s->is_used && section_ok(s)) {
+            s->kind->read(s);
+            resource_list_sort(&s->found);
+        }
+    }
+}
+
+/* ---- apply ------------------------------------------------------------------------------------*/
+
+/* A section without a value counts as absent: only [] lets --prune delete everything. */
+static void apply_parse_section(struct section *s, const struct json_node *list)
+{
+    if (list == NULL || list->type == NODE_NULL) {
+        return;
+    }
+    if (list->type != NODE_ARRAY) {
+        entry_fail(s, list, "%s must be a list: begin each entry with '- '", s->kind->section);
+        return;
+    }
+    s->is_used = true;
+    for (size_t i = 0; i < list->n; i++) {
+        if (s->wanted.n >= RESOURCES_MAX) {
+            entry_fail(s, &list->items[i], "at most %d %s may be declared", RESOURCES_MAX,
+                       s->kind->section);
+            return;
+        }
+        if (entry_check(s, &list->items[i], s->kind->keys)) {
+            s->kind->parse(s, &list->items[i]);
+        }
+    }
+}
+
+/* Text that was pasted from a web page may have spaces that YAML takes for letters. */
+static void apply_note_pasted_space(struct ctl *ctl, const char *path, struct text text)
+{
+    for (unsigned n = 1; text.len > 0; n++) {
+        struct text line = text_cut_line(&text);
+        if (memmem(line.data, line.len, "\xc2\xa0", 2) != NULL) {
+            ctl_note(ctl, "%s:%u: note: this line has a non-breaking space", path, n);
+            return;
+        }
+    }
+}
+
+static void apply_parse_file(struct section *all, const char *path)
+{
+    struct yaml_problem problem;
+    struct text text = schema_file_read(all->ctl, path, YAML_TREE_MIB);
+    if (text.data == NULL) {
+        return;
+    }
+    for (struct section *s = all; s < all + APPLY_N; s++) {
+        s->path = path;
+    }
+    const struct json_node *documents = yaml_tree_parse(all->arena, text, &problem);
+    if (documents == NULL) {
+        entry_report(all, problem.line, problem.message);
+    }
+    for (size_t i = 0; documents != NULL && i < documents->n; i++) {
+        const struct json_node *document = &documents->items[i];
+        if (document->type != NODE_NULL && entry_check(all, document, APPLY_SECTIONS)) {
+            for (struct section *s = all; s < all + APPLY_N; s++) {
+                apply_parse_section(s, json_tree_get(document, s->kind->section));
+            }
+        }
+    }
+    if (!section_ok(all)) {
+        apply_note_pasted_space(all->ctl, path, text);
+    }
+}
+
+static void apply_drop_repeats(struct section *s)
+{
+    const struct resource *last = NULL;
+    size_t n = 0;
+    resource_list_sort(&s->wanted);
+    for (size_t i = 0; i < s->wanted.n; i++) {
+        struct resource *r = s->wanted.items[i];
+        if (last == NULL || !text_equal(last->key, r->key)) {
+            last = s->wanted.items[n++] = r;
+        } else if (!s->kind->may_repeat && r->name.data != NULL) {
+            resource_fail(s, r, CTL_FAILED,
+                          arena_printf(s->arena, "it collides with %.*s at %s:%u",
+                                       TEXT_ARG(last->label), last->path, last->line));
+        }
+    }
+    s->wanted.n = n;
+}
+
+static void apply_plan(struct section *s)
+{
+    for (size_t i = 0; i < s->wanted.n; i++) {
+        struct resource *r = s->wanted.items[i], *found = resource_list_find(&s->found, r->key);
+        if (found != NULL) {
+            r->peer = found;
+            found->peer = r;
+        }
+    }
+    s->kind->plan(s);
+    for (size_t i = 0; i < s->found.n; i++) {
+        struct resource *r = s->found.items[i];
+        if (r->peer == NULL && !r->is_kept && section_covers(s, r->name)) {
+            resource_plan(s, r, "delete", TEXT_NULL);
+        }
+    }
+}
+
+/* Returns the number of rows. */
+static size_t apply_show(struct section *all)
+{
+    struct output *output = &all->ctl->output;
+    size_t n = 0;
+    for (struct section *s = all; s < all + APPLY_N; s++) {
+        const struct plan_row *rows = (void *)s->rows.data;
+        for (size_t i = 0; i < s->rows.len / sizeof *rows; i++, n++) {
+            output_text(output, text_of(rows[i].action));
+            output_text(output, text_of(s->kind->noun));
+            output_text(output, rows[i].label);
+            output_text(output, rows[i].detail.len > 0 ? rows[i].detail : TEXT_NULL);
+        }
+    }
+    ctl_flush(all->ctl);
+    return n;
+}
+
+/* Deletions run in reverse order, so that deny ACLs are the last to go. */
+static void apply_execute(struct section *s, bool deletes)
+{
+    const struct resource_list *list = deletes ? &s->found : &s->wanted;
+    struct resource_list changed = { 0 };
+    for (size_t i = 0; i < list->n && section_ok(s); i++) {
+        struct resource *r = list->items[deletes ? list->n - 1 - i : i];
+        if (r->is_changed) {
+            check(!deletes || (s->prunes && r->peer == NULL && !r->is_kept));
+            resource_list_add(&changed, r);
+        }
+    }
+    for (size_t i = 0; i < changed.n && section_ok(s); i += RESOURCE_BATCH) {
+        (deletes ? s->kind->prune : s->kind->write)(s, changed.items + i,
+                                                    min_u64(changed.n - i, RESOURCE_BATCH));
+    }
+    free(changed.items);
+}
+
+static void apply_finish(struct ctl *ctl, struct section *all)
+{
+    size_t n = apply_show(all);
+    const char *plural = n == 1 ? "" : "s";
+    ctl->shell.has_printed = true;
+    if (n == 0) {
+        ctl_note(ctl, "The cluster matches the file.");
+    } else if (args_has(&ctl->args, FLAG_CHECK)) {
+        ctl_fail(ctl, CTL_CHECK_FAILED, "The cluster has %zu difference%s from the file.", n,
+                 plural);
+    } else if (ctl_confirm(ctl, "make %zu change%s", n, plural) && admin_may_change(&ctl->admin)) {
+        for (struct section *s = all; s < all + APPLY_N; s++) {
+            apply_execute(s, false);
+        }
+        for (struct section *s = all; s < all + APPLY_N; s++) {
+            apply_execute(s, true);
+        }
+        if (section_ok(all)) {
+            ctl_note(ctl, "Applied %zu change%s.", n, plural);
+        } else {
+            ctl_note(
+                ctl,
+                "The plan was not completed. Run the command again to make the remaining changes.");
+        }
+    }
+}
+
+void run_apply(struct ctl *ctl)
+{
+    struct section all[APPLY_N];
+    const char *prefix = args_value(&ctl->args, FLAG_PREFIX);
+    if (prefix != NULL && (prefix[0] == '\0' || !args_has(&ctl->args, FLAG_PRUNE))) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "--prefix limits --prune: give both flags, and a prefix that is not empty");
+        return;
+    }
+    sections_init(all, ctl, false);
+    for (size_t i = 0; i < ctl->args.n_names; i++) {
+        const char *path = ctl->args.names[i];
+        apply_parse_file(all, strcmp(path, "-") == 0 ? "/dev/stdin" : path);
+    }
+    for (struct section *s = all; s < all + APPLY_N; s++) {
+        apply_drop_repeats(s);
+        s->is_optional = s->wanted.n == 0;
+    }
+    sections_read(all);
+    if (section_ok(all)) {
+        ctl->admin.is_dry_run = true;
+        for (struct section *s = all; s < all + APPLY_N; s++) {
+            apply_plan(s);
+        }
+        ctl->admin.is_dry_run = false;
+    }
+    if (section_ok(all)) {
+        apply_finish(ctl, all);
+    } else {
+        ctl_note(ctl, "Nothing was changed.");
+    }
+    sections_release(all);
+}
+
+/* ---- export -----------------------------------------------------------------------------------*/
+
+static void export_select(struct section *all, const char *only)
+{
+    for (struct text rest = text_of(only != NULL ? only : APPLY_SECTIONS); rest.data != NULL;) {
+        struct text word = text_trim(text_cut(&rest, ','));
+        bool is_known = false;
+        for (struct section *s = all; s < all + APPLY_N; s++) {
+            if (text_is(word, s->kind->section) || text_is(word, s->kind->noun)) {
+                is_known = s->is_used = true;
+                s->is_optional = only == NULL;
+            }
+        }
+        if (!is_known) {
+            ctl_fail(all->ctl, CTL_USAGE, "--only takes a list of " APPLY_SECTIONS);
+        }
+    }
+}
+
+static void export_section(struct section *s, struct json_writer *w)
+{
+    json_begin_array(w, s->kind->section);
+    for (size_t i = 0; i < s->found.n;) {
+        const struct resource *r = s->found.items[i];
+        if (!section_covers(s, r->name)) {
+            i++;
+            continue;
+        }
+        if (!text_is_utf8(r->key)) {
+            resource_fail(s, r, CTL_FAILED, text_of("YAML cannot hold a name that is not UTF-8"));
+        }
+        json_begin_object(w, NULL);
+        i += s->kind->put(s, s->found.items + i, s->found.n - i, w);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
+void run_export(struct ctl *ctl)
+{
+    struct section all[APPLY_N];
+    struct buf json = { 0 };
+    struct json_writer w = { .out = &json };
+    sections_init(all, ctl, true);
+    export_select(all, args_value(&ctl->args, FLAG_ONLY));
+    sections_read(all);
+    json_begin_object(&w, NULL);
+    for (struct section *s = all; s < all + APPLY_N; s++) {
+        if (s->is_used && section_ok(s)) {
+            export_section(s, &w);
+        }
+    }
+    json_end_object(&w);
+    json_end_line(&w);
+    if (ctl->shell.code == CTL_DENIED) {
+        ctl_note(ctl, "--only and --prefix limit the export to the resources that you may read.");
+    } else if (section_ok(all) && ctl->output.json) {
+        buf_put(&ctl->shell.out, json.data, json.len);
+    } else if (section_ok(all)) {
+        struct arena arena = { 0 };
+        struct format_work work;
+        format_work_init(&work, &arena);
+        const struct json_node *tree =
+            json_tree_parse(&work, text_part((char *)json.data, json.len), false);
+        if (tree != NULL) {
+            yaml_tree_put(tree, &ctl->shell.out);
+        } else {
+            ctl_fail(ctl, CTL_FAILED, "the export is too large: split it with --only or --prefix");
+        }
+        arena_release(&arena);
+    }
+    buf_release(&json);
+    sections_release(all);
+}

@@ -1,0 +1,492 @@
+/* The section `topics`. The brokers validate each change while the plan is made.
+ *
+ * Responses list every setting of every topic, so they are dropped after each batch. */
+#include "resource.h"
+#include "tools/admin/requests.h"
+#include "tools/shell/units.h"
+
+#include <chronik/meta/config.h>
+#include <chronik/meta/kept.h>
+
+enum {
+    DECLARED_WEIGHT_MAX = 2000,   /* partitions and settings in one request; brokers take 10,000 */
+    DECLARED_WEIGHT_DEFAULT = 20, /* stands for num.partitions, which is unknown here */
+};
+
+struct declared_setting {
+    struct text name, value;
+    uint32_t line;
+};
+
+struct declared_topic {
+    struct resource base;
+    int32_t partitions, replicas; /* -1: not declared */
+    struct declared_setting *settings;
+    size_t n_settings;
+    struct incremental_alter_configs_request_config *changes;
+    int32_t n_changes;
+};
+
+/* Names that differ only in '.' and '_' collide in Kafka, so they get the same key. */
+static struct text declared_topic_key(struct section *s, struct text name)
+{
+    char *key = arena_dup(s->arena, name.data, name.len);
+    for (size_t i = 0; i < name.len; i++) {
+        key[i] = key[i] == '_' ? '.' : key[i];
+    }
+    return text_part(key, name.len);
+}
+
+static struct text declared_setting_of(const struct declared_topic *topic, struct text name)
+{
+    for (size_t i = 0; i < topic->n_settings; i++) {
+        if (text_equal(topic->settings[i].name, name)) {
+            return topic->settings[i].value;
+        }
+    }
+    return TEXT_NULL;
+}
+
+/* Returns the canonical spelling. A value that this program cannot parse is left to the broker. */
+static struct text declared_setting_canonical(struct section *s, struct text name,
+                                              struct text value)
+{
+    const struct config_def *def = config_find(CONFIG_TOPIC, name);
+    struct buf out = { 0 };
+    if (def != NULL && config_parse(def, value, &out)) {
+        value = text_part((char *)out.data, out.len);
+    }
+    value = text_part(arena_dup(s->arena, value.data, value.len), value.len);
+    buf_release(&out);
+    return value;
+}
+
+/* Returns true for the settings that a reassignment sets and removes by itself. */
+static bool declared_setting_is_throttle(struct text name)
+{
+    return text_is(name, "leader.replication.throttled.replicas") ||
+           text_is(name, "follower.replication.throttled.replicas");
+}
+
+static void declared_topic_parse(struct section *s, const struct json_node *entry)
+{
+    struct declared_topic *topic =
+        section_add(s, entry, entry_required(s, entry, "name"), sizeof *topic);
+    const struct json_node *settings = json_tree_get(entry, "settings");
+    topic->base.key = declared_topic_key(s, topic->base.name);
+    topic->partitions = entry_count(s, entry, "partitions", INT32_MAX);
+    topic->replicas = entry_count(s, entry, "replicas", INT16_MAX);
+    if (settings == NULL || settings->type == NODE_NULL || !entry_check(s, settings, NULL)) {
+        return;
+    }
+    topic->settings = ctl_items(s->ctl, settings->n, declared_setting);
+    for (size_t i = 0; i < settings->n; i++) {
+        struct json_node node = settings->items[i], words = entry_list(&settings->items[i]);
+        struct buf joined = { 0 };
+        for (size_t k = 0; k < words.n; k++) {
+            struct text word = entry_scalar(s, &words.items[k]);
+            buf_printf(&joined, "%s%.*s", k > 0 ? "," : "", TEXT_ARG(word));
+        }
+        node.type = NODE_STRING;
+        node.text = text_part(arena_dup(s->arena, joined.data, joined.len), joined.len);
+        buf_release(&joined);
+        if (entry_scalar(s, &node).data == NULL) {
+            continue;
+        }
+        struct text name = setting_name(node.name, node.text, s->arena);
+        if (declared_setting_of(topic, name).data != NULL) {
+            entry_fail(s, &node, "%.*s is set twice", TEXT_ARG(name));
+        }
+        struct text value =
+            declared_setting_canonical(s, name, setting_value(name, node.text, s->arena));
+        topic->settings[topic->n_settings++] = (struct declared_setting){ name, value, node.line };
+    }
+}
+
+/* Reports an error at the line of the setting that the message names, or else of the topic. */
+static void declared_topic_refused(struct section *s, struct text name, int16_t error,
+                                   struct text message)
+{
+    if (error == KAFKA_NONE) {
+        return;
+    }
+    const struct declared_topic *topic =
+        resource_list_find(&s->wanted, declared_topic_key(s, name));
+    struct resource place = topic != NULL ? topic->base : (struct resource){ .label = name };
+    const char *first = NULL;
+    for (size_t i = 0; topic != NULL && message.len > 0 && i < topic->n_settings; i++) {
+        const struct declared_setting *setting = &topic->settings[i];
+        const char *at = memmem(message.data, message.len, setting->name.data, setting->name.len);
+        if (at != NULL && (first == NULL || at <= first)) {
+            first = at;
+            place.line = setting->line;
+        }
+    }
+    resource_refused(s, &place, error, message);
+}
+
+/* ---- reading ----------------------------------------------------------------------------------*/
+
+static int declared_setting_compare(const void *a, const void *b)
+{
+    const struct declared_setting *x = a, *y = b;
+    return text_compare(x->name, y->name);
+}
+
+static void declared_topics_read_settings(struct section *s, void **items, size_t n)
+{
+    struct text *names = ctl_items(s->ctl, n, text);
+    for (size_t i = 0; i < n; i++) {
+        names[i] = ((struct resource *)items[i])->name;
+    }
+    const struct admin_resources of = { RESOURCE_TOPIC, names, n, CLIENT_ANY };
+    const struct describe_configs_response *response =
+        admin_describe_configs(&s->ctl->admin, of, NULL, 0);
+    for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
+        const struct describe_configs_response_result *r = &response->results[i];
+        struct declared_topic *topic =
+            resource_list_find(&s->found, declared_topic_key(s, r->resource_name));
+        struct buf own = { 0 };
+        declared_topic_refused(s, r->resource_name, r->error, r->error_message);
+        if (topic == NULL) {
+            continue;
+        }
+        for (int32_t k = 0; k < r->n_configs; k++) {
+            const struct describe_configs_response_config *c = &r->configs[k];
+            if (c->config_source == CONFIG_FROM_TOPIC && c->value.data != NULL) {
+                const struct declared_setting setting = { .name = arena_text(s->arena, c->name),
+                                                          .value = declared_setting_canonical(
+                                                              s, c->name, c->value) };
+                buf_put(&own, &setting, sizeof setting);
+            }
+        }
+        topic->settings = arena_dup(s->arena, own.data, own.len);
+        topic->n_settings = own.len / sizeof *topic->settings;
+        qsort(topic->settings, topic->n_settings, sizeof *topic->settings,
+              declared_setting_compare);
+        buf_release(&own);
+    }
+    arena_reset(&s->ctl->admin.responses);
+}
+
+/* During a reassignment, the metadata lists the old and the new replicas together. */
+static void declared_topics_read_moves(struct section *s)
+{
+    struct admin *admin = &s->ctl->admin;
+    const struct list_partition_reassignments_response *moves =
+        admin_try(admin, admin_begin_list_reassignments(admin));
+    for (int32_t i = 0; moves != NULL && i < moves->n_topics; i++) {
+        const struct list_partition_reassignments_response_topic *move = &moves->topics[i];
+        struct declared_topic *topic =
+            resource_list_find(&s->found, declared_topic_key(s, move->name));
+        if (topic != NULL && move->n_partitions > 0) {
+            topic->replicas = move->partitions->n_replicas - move->partitions->n_removing_replicas;
+        }
+    }
+}
+
+static void declared_topics_read(struct section *s)
+{
+    const struct metadata_response *metadata = admin_metadata(&s->ctl->admin, NULL, 0);
+    bool may_move = false;
+    for (int32_t i = 0; metadata != NULL && i < metadata->n_topics; i++) {
+        const struct metadata_response_topic *t = &metadata->topics[i];
+        struct text key = declared_topic_key(s, t->name);
+        const struct declared_topic *wanted = resource_list_find(&s->wanted, key);
+        if (wanted == NULL &&
+            (t->is_internal || text_is(t->name, "_schemas") || !section_covers(s, t->name))) {
+            continue;
+        }
+        if (t->n_partitions <= 0) {
+            declared_topic_refused(s, t->name, t->error, TEXT_NULL);
+            continue;
+        }
+        struct declared_topic *topic = section_add(s, NULL, t->name, sizeof *topic);
+        topic->base.key = key;
+        topic->base.is_kept = text_starts_with(t->name, "_");
+        topic->partitions = t->n_partitions;
+        topic->replicas = INT32_MAX;
+        for (int32_t k = 0; k < t->n_partitions; k++) {
+            topic->replicas = (int32_t)min_i64(topic->replicas, t->partitions[k].n_replica_nodes);
+        }
+        may_move |= wanted == NULL || (wanted->replicas > 0 && wanted->replicas < topic->replicas);
+    }
+    resource_list_sort(&s->found);
+    if (may_move) {
+        declared_topics_read_moves(s);
+    }
+    for (size_t i = 0; i < s->found.n && section_ok(s); i += RESOURCE_BATCH) {
+        declared_topics_read_settings(s, s->found.items + i,
+                                      min_u64(s->found.n - i, RESOURCE_BATCH));
+    }
+}
+
+/* ---- changing ---------------------------------------------------------------------------------*/
+
+static void declared_topics_create(struct section *s, void **items, size_t n)
+{
+    struct admin *admin = &s->ctl->admin;
+    struct create_topics_request_topic *asked = admin_items(admin, n, create_topics_request_topic);
+    size_t n_asked = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct declared_topic *topic = items[i];
+        if (topic->base.peer != NULL) {
+            continue;
+        }
+        struct create_topics_request_topic *to = &asked[n_asked++];
+        to->name = topic->base.name;
+        to->num_partitions = topic->partitions;
+        to->replication_factor = (int16_t)topic->replicas;
+        to->configs = admin_items(admin, topic->n_settings, create_topics_request_config);
+        for (size_t k = 0; k < topic->n_settings; k++, to->n_configs++) {
+            to->configs[k].name = topic->settings[k].name;
+            to->configs[k].value = topic->settings[k].value;
+        }
+    }
+    const struct create_topics_response *response =
+        n_asked > 0
+            ? admin_create_topics(admin, asked, n_asked, CREATE_TOPICS_DEFAULTS, admin->is_dry_run)
+            : NULL;
+    for (int32_t i = 0; response != NULL && i < response->n_topics; i++) {
+        const struct create_topics_response_topic *r = &response->topics[i];
+        declared_topic_refused(s, r->name, r->error, r->error_message);
+    }
+}
+
+static void declared_topics_update(struct section *s, void **items, size_t n)
+{
+    struct admin *admin = &s->ctl->admin;
+    struct create_partitions_request_topic *grow =
+        admin_items(admin, n, create_partitions_request_topic);
+    struct incremental_alter_configs_request alter = {
+        .resources = admin_items(admin, n, incremental_alter_configs_request_resource),
+        .validate_only = admin->is_dry_run,
+    };
+    size_t n_grow = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct declared_topic *topic = items[i], *found = topic->base.peer;
+        if (found != NULL && topic->partitions > found->partitions) {
+            grow[n_grow++] = (struct create_partitions_request_topic){ .name = topic->base.name,
+                                                                       .count = topic->partitions,
+                                                                       .n_assignments = -1 };
+        }
+        if (topic->n_changes > 0) {
+            alter.resources[alter.n_resources++] =
+                (struct incremental_alter_configs_request_resource){
+                    .resource_type = RESOURCE_TOPIC,
+                    .resource_name = topic->base.name,
+                    .configs = topic->changes,
+                    .n_configs = topic->n_changes,
+                };
+        }
+    }
+    const struct incremental_alter_configs_response *altered =
+        alter.n_resources > 0
+            ? admin_request(admin, &wire_incremental_alter_configs, 0, CLIENT_CONTROLLER, &alter)
+            : NULL;
+    for (int32_t i = 0; altered != NULL && i < altered->n_responses; i++) {
+        const struct incremental_alter_configs_response_response *r = &altered->responses[i];
+        declared_topic_refused(s, r->resource_name, r->error, r->error_message);
+    }
+    const struct create_partitions_response *grown =
+        n_grow > 0 ? admin_create_partitions(admin, grow, n_grow, admin->is_dry_run) : NULL;
+    for (int32_t i = 0; grown != NULL && i < grown->n_results; i++) {
+        const struct create_partitions_response_result *r = &grown->results[i];
+        declared_topic_refused(s, r->name, r->error, r->error_message);
+    }
+}
+
+/* Returns the number of topics for the next request, which is at least 1. */
+static size_t declared_topics_batch(void **items, size_t n)
+{
+    size_t weight = 0, i = 0;
+    for (; i < n && i < RESOURCE_BATCH; i++) {
+        const struct declared_topic *topic = items[i];
+        weight += topic->partitions > 0 ? (size_t)topic->partitions : DECLARED_WEIGHT_DEFAULT;
+        weight += topic->n_settings + (size_t)topic->n_changes;
+        if (i > 0 && weight > DECLARED_WEIGHT_MAX) {
+            break;
+        }
+    }
+    return i;
+}
+
+/* In a dry run, the brokers only validate the changes. */
+static void declared_topics_write(struct section *s, void **items, size_t n)
+{
+    for (size_t i = 0, n_batch; i < n && section_ok(s); i += n_batch) {
+        n_batch = declared_topics_batch(items + i, n - i);
+        declared_topics_create(s, items + i, n_batch);
+        declared_topics_update(s, items + i, n_batch);
+        arena_reset(&s->ctl->admin.responses);
+    }
+}
+
+static void declared_topics_prune(struct section *s, void **items, size_t n)
+{
+    struct topics batch = { .items = ctl_items(s->ctl, n, topic) };
+    for (size_t i = 0; i < n && section_ok(s); i += batch.n) {
+        batch.n = declared_topics_batch(items + i, n - i);
+        for (size_t k = 0; k < batch.n; k++) {
+            const struct resource *r = items[i + k];
+            batch.items[k].name = arena_printf(s->arena, "%.*s", TEXT_ARG(r->name)).data;
+        }
+        const struct delete_topics_response *response = admin_delete_topics(&s->ctl->admin, &batch);
+        for (int32_t k = 0; response != NULL && k < response->n_topics; k++) {
+            declared_topic_refused(s, response->topics[k].name, response->topics[k].error,
+                                   response->topics[k].error_message);
+        }
+    }
+}
+
+/* ---- planning ---------------------------------------------------------------------------------*/
+
+/* Returns the value with a unit, if that reads back as exactly the same number. */
+static struct text declared_setting_show(struct section *s, struct text name, struct text value)
+{
+    if (value.data == NULL) {
+        return text_of("(default)");
+    }
+    struct text shown = setting_display(name, value, s->arena);
+    return text_equal(setting_value(name, shown, s->arena), value) ? shown : value;
+}
+
+/* A null value resets the setting. */
+static void declared_setting_plan(struct section *s, struct declared_topic *topic, struct text name,
+                                  struct text value)
+{
+    enum { SET, RESET };
+    struct text now = declared_setting_of(topic->base.peer, name);
+    if (text_equal(now, value)) {
+        return;
+    }
+    topic->changes[topic->n_changes++] = (struct incremental_alter_configs_request_config){
+        .name = name, .config_operation = value.data != NULL ? SET : RESET, .value = value
+    };
+    now = declared_setting_show(s, name, now);
+    value = declared_setting_show(s, name, value);
+    resource_plan(s, &topic->base, "update",
+                  arena_printf(s->arena, "%.*s: %.*s -> %.*s", TEXT_ARG(name), TEXT_ARG(now),
+                               TEXT_ARG(value)));
+}
+
+static void declared_topic_plan_update(struct section *s, struct declared_topic *topic)
+{
+    struct resource *r = &topic->base;
+    const struct declared_topic *found = r->peer;
+    if (!text_equal(r->name, found->base.name)) {
+        resource_conflict(s, r,
+                          arena_printf(s->arena, "it collides with the existing topic %.*s",
+                                       TEXT_ARG(found->base.name)));
+        return;
+    }
+    if (topic->partitions > found->partitions) {
+        resource_plan(s, r, "update",
+                      arena_printf(s->arena, "partitions: %d -> %d (keys move to other partitions)",
+                                   found->partitions, topic->partitions));
+    } else if (topic->partitions > 0 && topic->partitions < found->partitions) {
+        resource_conflict(s, r,
+                          arena_printf(s->arena, "it has %d partitions, and cannot shrink to %d",
+                                       found->partitions, topic->partitions));
+    }
+    if (topic->replicas > 0 && topic->replicas != found->replicas) {
+        resource_conflict(s, r,
+                          arena_printf(s->arena,
+                                       "its replication factor is %d; first run: chronikctl topic "
+                                       "alter %.*s --replicas %d",
+                                       found->replicas, TEXT_ARG(r->name), topic->replicas));
+    }
+    topic->changes = ctl_items(s->ctl, topic->n_settings + found->n_settings,
+                               incremental_alter_configs_request_config);
+    for (size_t i = 0; i < topic->n_settings; i++) {
+        declared_setting_plan(s, topic, topic->settings[i].name, topic->settings[i].value);
+    }
+    for (size_t i = 0; section_covers(s, r->name) && i < found->n_settings; i++) {
+        struct text name = found->settings[i].name;
+        if (declared_setting_of(topic, name).data == NULL && !declared_setting_is_throttle(name) &&
+            !text_is(name, PROTECTION_CONFIG)) {
+            declared_setting_plan(s, topic, name, TEXT_NULL);
+        }
+    }
+}
+
+static void declared_topic_plan_create(struct section *s, struct declared_topic *topic)
+{
+    struct buf detail = { 0 };
+    if (topic->partitions > 0) {
+        buf_printf(&detail, "partitions=%d ", topic->partitions);
+    }
+    if (topic->replicas > 0) {
+        buf_printf(&detail, "replicas=%d ", topic->replicas);
+    }
+    for (size_t i = 0; i < topic->n_settings; i++) {
+        struct text name = topic->settings[i].name;
+        struct text value = declared_setting_show(s, name, topic->settings[i].value);
+        buf_printf(&detail, "%.*s=%.*s ", TEXT_ARG(name), TEXT_ARG(value));
+    }
+    resource_plan(s, &topic->base, "create",
+                  arena_text(s->arena, text_trim(text_part((char *)detail.data, detail.len))));
+    buf_release(&detail);
+}
+
+static void declared_topics_plan(struct section *s)
+{
+    for (size_t i = 0; i < s->wanted.n; i++) {
+        struct declared_topic *topic = s->wanted.items[i];
+        if (topic->base.peer != NULL) {
+            declared_topic_plan_update(s, topic);
+        } else {
+            declared_topic_plan_create(s, topic);
+        }
+    }
+    for (size_t i = 0; i < s->found.n; i++) {
+        struct declared_topic *topic = s->found.items[i];
+        if (topic->base.peer == NULL && !topic->base.is_kept &&
+            text_is(declared_setting_of(topic, text_of(PROTECTION_CONFIG)), "true")) {
+            topic->base.is_kept = true;
+            resource_conflict(
+                s, &topic->base,
+                text_of("it cannot be pruned: declare it, or set " PROTECTION_CONFIG "=false"));
+        }
+    }
+    if (!args_has(&s->ctl->args, FLAG_CHECK)) { /* validation needs the permission to change */
+        declared_topics_write(s, s->wanted.items, s->wanted.n);
+    }
+}
+
+static size_t declared_topic_put(struct section *s, void **items, size_t n, struct json_writer *w)
+{
+    const struct declared_topic *topic = items[0];
+    size_t n_put = 0;
+    (void)n;
+    json_put_text(w, "name", topic->base.name);
+    json_put_int(w, "partitions", topic->partitions);
+    json_put_int(w, "replicas", topic->replicas);
+    for (size_t i = 0; i < topic->n_settings; i++) {
+        const struct declared_setting *setting = &topic->settings[i];
+        if (declared_setting_is_throttle(setting->name)) {
+            continue;
+        }
+        if (n_put++ == 0) {
+            json_begin_object(w, "settings");
+        }
+        json_put_name(w, setting->name);
+        json_put_text(w, NULL, declared_setting_show(s, setting->name, setting->value));
+    }
+    if (n_put > 0) {
+        json_end_object(w);
+    }
+    return 1;
+}
+
+const struct resource_kind declared_topics = {
+    .section = "topics",
+    .noun = "topic",
+    .keys = "name, partitions, replicas, settings",
+    .parse = declared_topic_parse,
+    .read = declared_topics_read,
+    .plan = declared_topics_plan,
+    .write = declared_topics_write,
+    .prune = declared_topics_prune,
+    .put = declared_topic_put,
+};

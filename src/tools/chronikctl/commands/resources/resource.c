@@ -1,0 +1,217 @@
+/* Lists of resources, the rows of the plan, and messages that name a file and a line. */
+#include "resource.h"
+
+#include <ctype.h>
+
+enum { SECTION_ERRORS_SHOWN = 20 };
+
+void *section_add(struct section *s, const struct json_node *entry, struct text name, size_t size)
+{
+    struct resource *r = arena_zalloc(s->arena, size);
+    r->key = r->name = r->label = arena_text(s->arena, name);
+    if (entry != NULL) {
+        r->path = s->path;
+        r->line = entry->line;
+    }
+    resource_list_add(entry != NULL ? &s->wanted : &s->found, r);
+    return r;
+}
+
+void resource_list_add(struct resource_list *list, void *resource)
+{
+    list->items = mem_grow(list->items, &list->cap, list->n + 1, sizeof *list->items);
+    list->items[list->n++] = resource;
+}
+
+static int resource_compare_key(const void *key, const void *item)
+{
+    const struct resource *r = *(void *const *)item;
+    return text_compare(*(const struct text *)key, r->key);
+}
+
+static int resource_compare(const void *a, const void *b)
+{
+    const struct resource *x = *(void *const *)a, *y = *(void *const *)b;
+    int order = text_compare(x->key, y->key);
+    return order != 0 ? order : (x->line > y->line) - (x->line < y->line);
+}
+
+void resource_list_sort(struct resource_list *list)
+{
+    if (list->n > 0) {
+        qsort(list->items, list->n, sizeof *list->items, resource_compare);
+    }
+}
+
+void *resource_list_find(const struct resource_list *list, struct text key)
+{
+    void **found =
+        list->n > 0 ? bsearch(&key, list->items, list->n, sizeof *list->items, resource_compare_key)
+                    : NULL;
+    return found != NULL ? *found : NULL;
+}
+
+void resource_plan(struct section *s, struct resource *r, const char *action, struct text detail)
+{
+    const struct plan_row row = { action, r->label, detail };
+    buf_put(&s->rows, &row, sizeof row);
+    r->is_changed = true;
+}
+
+void resource_conflict(struct section *s, struct resource *r, struct text detail)
+{
+    if (args_has(&s->ctl->args, FLAG_CHECK)) {
+        resource_plan(s, r, "conflict", detail);
+    } else {
+        resource_fail(s, r, CTL_FAILED, detail);
+    }
+}
+
+static void section_report(struct section *s, enum ctl_code code, const char *path, uint32_t line,
+                           struct text why)
+{
+    if (s->n_errors < SECTION_ERRORS_SHOWN && path != NULL) {
+        ctl_fail(s->ctl, code, "%s:%u: %.*s", path, line, TEXT_ARG(why));
+    } else if (s->n_errors < SECTION_ERRORS_SHOWN) {
+        ctl_fail(s->ctl, code, "%.*s", TEXT_ARG(why));
+    } else if (s->n_errors == SECTION_ERRORS_SHOWN) {
+        ctl_note(s->ctl, "Further errors are not shown.");
+    }
+    s->n_errors++;
+}
+
+void resource_fail(struct section *s, const struct resource *r, enum ctl_code code, struct text why)
+{
+    if (r == NULL) {
+        r = s->wanted.n > 0 ? s->wanted.items[0] : NULL;
+        section_report(
+            s, code, r != NULL ? r->path : NULL, r != NULL ? r->line : 0,
+            arena_printf(s->arena, "cannot read the %s: %.*s", s->kind->section, TEXT_ARG(why)));
+        return;
+    }
+    section_report(
+        s, code, r->path, r->line,
+        arena_printf(s->arena, "%s %.*s: %.*s", s->kind->noun, TEXT_ARG(r->label), TEXT_ARG(why)));
+}
+
+void resource_refused(struct section *s, const struct resource *r, int16_t error,
+                      struct text message)
+{
+    bool is_denied =
+        error == KAFKA_TOPIC_AUTHORIZATION_FAILED || error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
+    if (error != KAFKA_NONE) {
+        resource_fail(s, r, is_denied ? CTL_DENIED : CTL_FAILED,
+                      message.len > 0 ? message : text_of(kafka_error_text(error)));
+    }
+}
+
+bool section_has_results(struct section *s, int32_t n_results, size_t n)
+{
+    if ((size_t)n_results != n) {
+        ctl_fail(s->ctl, CTL_FAILED, "the broker returned %d results for %zu %s", n_results, n,
+                 s->kind->section);
+    }
+    return (size_t)n_results == n;
+}
+
+/* ---- reading entries --------------------------------------------------------------------------*/
+
+void entry_report(struct section *s, uint32_t line, struct text why)
+{
+    section_report(s, CTL_FAILED, s->path, line, why);
+}
+
+bool entry_check(struct section *s, const struct json_node *node, const char *keys)
+{
+    bool ok = node->type == NODE_OBJECT;
+    if (!ok) {
+        entry_fail(s, node, "expected a mapping (KEY: VALUE)%s%s", keys ? " with the keys " : "",
+                   keys ? keys : "");
+    }
+    for (size_t i = 0; ok && keys != NULL && i < node->n; i++) {
+        struct text name = node->items[i].name;
+        ok = text_starts_with(name, "x-");
+        for (struct text rest = text_of(keys); !ok && rest.len > 0;) {
+            ok = text_equal(text_trim(text_cut(&rest, ',')), name);
+        }
+        if (!ok) {
+            /* In {password:secret}, YAML takes the value for a part of the key. */
+            name = text_head(text_cut(&name, ':'), 100);
+            entry_fail(s, &node->items[i], "unknown key '%.*s'; the keys here are %s",
+                       TEXT_ARG(name), keys);
+        }
+    }
+    return ok;
+}
+
+struct text entry_scalar(struct section *s, const struct json_node *node)
+{
+    if (node == NULL) {
+        return TEXT_NULL;
+    }
+    if (node->type >= NODE_ARRAY) {
+        entry_fail(s, node, "expected a single value, not a list or a mapping");
+    } else if (node->type == NODE_NULL) {
+        entry_fail(s, node, "the value is missing; an empty text and the word null need quotes");
+    } else if (node->text.len > INT16_MAX || node->name.len > INT16_MAX) {
+        entry_fail(s, node, "a name or a value may have at most %d bytes", INT16_MAX);
+    } else {
+        return node->text;
+    }
+    return TEXT_NULL;
+}
+
+struct text entry_text(struct section *s, const struct json_node *entry, const char *key)
+{
+    return entry_scalar(s, json_tree_get(entry, key));
+}
+
+struct text entry_upper(struct section *s, const struct json_node *entry, const char *key)
+{
+    struct text text = entry_text(s, entry, key);
+    char *upper = arena_alloc(s->arena, text.len);
+    for (size_t i = 0; i < text.len; i++) {
+        upper[i] = (char)toupper((unsigned char)text.data[i]);
+    }
+    return text.data != NULL ? text_part(upper, text.len) : TEXT_NULL;
+}
+
+struct text entry_required(struct section *s, const struct json_node *entry, const char *key)
+{
+    if (json_tree_get(entry, key) == NULL) {
+        entry_fail(s, entry, "the key '%s' is missing", key);
+    }
+    return entry_text(s, entry, key);
+}
+
+int32_t entry_count(struct section *s, const struct json_node *entry, const char *key, int32_t max)
+{
+    struct text text = entry_text(s, entry, key);
+    int64_t n = -1;
+    if (text.data != NULL && (!text_to_i64(text, &n) || n < 1 || n > max)) {
+        entry_fail(s, json_tree_get(entry, key), "%s must be a whole number from 1 to %d", key,
+                   max);
+        return -1;
+    }
+    return (int32_t)n;
+}
+
+struct json_node entry_list(const struct json_node *node)
+{
+    if (node != NULL && node->type == NODE_ARRAY) {
+        return *node;
+    }
+    return (struct json_node){ .type = NODE_ARRAY,
+                               .items = (struct json_node *)node,
+                               .n = node != NULL };
+}
+
+const char *entry_path(struct section *s, struct text path)
+{
+    const char *slash = strrchr(s->path, '/');
+    bool is_pipe =
+        strcmp(s->path, "/dev/stdin") == 0 || text_starts_with(text_of(s->path), "/dev/fd/");
+    int len =
+        slash == NULL || is_pipe || text_starts_with(path, "/") ? 0 : (int)(slash + 1 - s->path);
+    return arena_printf(s->arena, "%.*s%.*s", len, s->path, TEXT_ARG(path)).data;
+}

@@ -1,0 +1,144 @@
+/* The model of chronikctl apply and export. A file has a section for each kind of resource.
+ * A kind turns both the file's entries and the cluster's state into resources, which are paired by
+ * their keys. docs/operate/apply.md describes the file.
+ *
+ * Functions report their failures through the shell; section_ok() tells if any has occurred. */
+#ifndef CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_RESOURCES_RESOURCE_H
+#define CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_RESOURCES_RESOURCE_H
+
+#include "tools/chronikctl/ctl.h"
+
+#include <chronik/registry/json_tree.h>
+
+enum {
+    RESOURCES_MAX = 500000, /* declared in one section */
+    RESOURCE_BATCH = 500,   /* in one request */
+};
+
+/* The first member of each kind's struct. It lives in the section's arena, with all its texts. */
+struct resource {
+    struct text key;   /* identifies and sorts it */
+    struct text name;  /* is compared with --prefix */
+    struct text label; /* for the plan and for messages */
+    const char *path;  /* of the declaration; NULL for a resource of the cluster */
+    uint32_t line;
+    void *peer;      /* the resource with the same key on the other side, or NULL */
+    bool is_changed; /* the plan has a row for it */
+    bool is_kept;    /* --prune does not delete it */
+};
+
+struct resource_list {
+    void **items;
+    size_t n, cap;
+};
+
+struct plan_row {
+    const char *action;
+    struct text label, detail;
+};
+
+struct section {
+    const struct resource_kind *kind;
+    struct ctl *ctl;
+    struct arena *arena;
+    const char *path;   /* of the file that is being parsed */
+    const char *prefix; /* of the undeclared resources that are exported or pruned; NULL: none */
+    bool is_used;
+    bool is_optional; /* it is no failure if the cluster lacks this kind altogether */
+    bool prunes;
+    struct resource_list wanted, found; /* sorted by key, once they are complete */
+    struct buf rows;                    /* of struct plan_row */
+    unsigned n_errors;
+    void *state; /* the kind's own */
+};
+
+struct resource_kind {
+    const char *section, *noun;
+    const char *keys; /* of an entry, separated by ", " */
+    bool may_repeat;
+
+    /* Adds the resources of one entry to `wanted`, without using the cluster. */
+    void (*parse)(struct section *s, const struct json_node *entry);
+    /* Fills `found`. */
+    void (*read)(struct section *s);
+    /* Adds a row for each difference of a wanted resource, and validates the change. */
+    void (*plan)(struct section *s);
+    /* Creates or updates these wanted resources. */
+    void (*write)(struct section *s, void **items, size_t n);
+    /* Deletes these found resources. */
+    void (*prune)(struct section *s, void **items, size_t n);
+    /* Writes an entry for the first of these found resources. Returns the number that it covers. */
+    size_t (*put)(struct section *s, void **items, size_t n, struct json_writer *w);
+    /* Frees `state`, if that is set. */
+    void (*release)(struct section *s);
+};
+
+extern const struct resource_kind declared_topics, declared_schemas, declared_quotas,
+    declared_users, declared_acls;
+
+static inline bool section_ok(const struct section *s)
+{
+    return s->ctl->shell.code == CTL_OK;
+}
+
+/* Returns true if an undeclared resource of this name is exported or pruned. */
+static inline bool section_covers(const struct section *s, struct text name)
+{
+    return s->prefix != NULL && text_starts_with(name, s->prefix);
+}
+
+/* Allocates a zeroed resource of `size` bytes, whose key and label are its name. It is added to
+ * `wanted`, or to `found` if `entry` is NULL. */
+void *section_add(struct section *s, const struct json_node *entry, struct text name, size_t size);
+
+void resource_list_add(struct resource_list *list, void *resource);
+void resource_list_sort(struct resource_list *list);
+
+/* Searches a sorted list. Returns NULL if no resource has that key. */
+void *resource_list_find(const struct resource_list *list, struct text key);
+
+/* Adds a row to the plan. */
+void resource_plan(struct section *s, struct resource *r, const char *action, struct text detail);
+
+/* Notes a difference that apply cannot remove. It is drift for --check, and otherwise a failure. */
+void resource_conflict(struct section *s, struct resource *r, struct text detail);
+
+/* Reports a failure with the resource's file and line. `r` NULL: the section cannot be read. */
+void resource_fail(struct section *s, const struct resource *r, enum ctl_code code,
+                   struct text why);
+
+/* Like resource_fail(), for the error of a response. Does nothing for KAFKA_NONE. */
+void resource_refused(struct section *s, const struct resource *r, int16_t error,
+                      struct text message);
+
+/* Returns true if a response has as many results as the request had items. */
+bool section_has_results(struct section *s, int32_t n_results, size_t n);
+
+/* ---- reading entries --------------------------------------------------------------------------*/
+
+/* Reports a mistake in the file that is being parsed. */
+void entry_report(struct section *s, uint32_t line, struct text why);
+
+#define entry_fail(s, node, ...)                                                                   \
+    entry_report(s, (node)->line, arena_printf((s)->arena, __VA_ARGS__))
+
+/* Returns true if the node is a mapping that has only these keys, and keys that begin with "x-".
+ * `keys` NULL allows all keys. */
+bool entry_check(struct section *s, const struct json_node *node, const char *keys);
+
+/* Returns the text of a scalar; null if `node` is NULL, or after reporting a mistake. */
+struct text entry_scalar(struct section *s, const struct json_node *node);
+
+/* Return the value of a key; null or -1 if the key is missing or its value is wrong. */
+struct text entry_text(struct section *s, const struct json_node *entry, const char *key);
+struct text entry_upper(struct section *s, const struct json_node *entry, const char *key);
+struct text entry_required(struct section *s, const struct json_node *entry, const char *key);
+int32_t entry_count(struct section *s, const struct json_node *entry, const char *key, int32_t max);
+
+/* Returns the node as an array. A single value has one item, and NULL has no items. */
+struct json_node entry_list(const struct json_node *node);
+
+/* Resolves a path relative to the file that is being parsed. */
+const char *entry_path(struct section *s, struct text path);
+
+#endif

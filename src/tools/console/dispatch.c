@@ -1,0 +1,241 @@
+/* Runs each query and each login as a task, on a thread of its own.
+ *
+ * A task waits while its owner has USER_QUERIES tasks running, and the tasks of other owners pass
+ * it. The owner of a query is its user. The owner of a login is its address, since the user name
+ * is not verified yet. Logins and queries have separate limits, so a flood of logins does not
+ * affect the users that are logged in.
+ *
+ * A session, with its connections and its cache of schemas, only ever serves one visitor. Opening
+ * and closing a session can block, so both happen on threads, too. */
+#include "server.h"
+
+#include <chronik/io/thread.h>
+
+enum { DISPATCH_OWNER_WAITING = 64, DISPATCH_SPARES = 64 };
+
+enum dispatch_kind { DISPATCH_QUERY, DISPATCH_LOGIN };
+
+static const struct {
+    size_t running, waiting;
+} DISPATCH_LIMITS[] = { [DISPATCH_QUERY] = { 64, 256 }, [DISPATCH_LOGIN] = { 16, 128 } };
+
+struct dispatch_task {
+    struct job job;
+    struct list link;
+    enum dispatch_kind kind;
+    struct visitor *visitor;
+    struct http_request *request;
+    struct session *session;    /* NULL: the thread opens a session */
+    enum session_login verdict; /* on the visitor's credentials */
+    struct buf answer;
+};
+
+/* ---- spare sessions ---------------------------------------------------------------------------*/
+
+struct spare {
+    struct job job;
+    struct list link;
+    const struct visitor *visitor;
+    struct session *session;
+};
+
+static void spare_close_on_thread(struct job *job)
+{
+    session_free(container_of(job, struct spare, job)->session);
+}
+
+static void spare_closed(struct job *job)
+{
+    free(container_of(job, struct spare, job));
+}
+
+static void spare_close(struct console *console, struct spare *spare)
+{
+    list_remove(&spare->link);
+    console->n_spares--;
+    job_start_thread(console->loop, &spare->job, spare_close_on_thread, spare_closed);
+}
+
+/* Returns the visitor's most recently used session, or NULL. */
+static struct session *spare_take(const struct visitor *visitor)
+{
+    struct spare *found = NULL;
+    list_each (it, &visitor->console->spares) {
+        struct spare *spare = container_of(it, struct spare, link);
+        found = spare->visitor == visitor ? spare : found;
+    }
+    if (found == NULL) {
+        return NULL;
+    }
+    struct session *session = found->session;
+    list_remove(&found->link);
+    visitor->console->n_spares--;
+    free(found);
+    return session;
+}
+
+void dispatch_keep(struct visitor *visitor, struct session *session)
+{
+    struct console *console = visitor->console;
+    struct spare *spare = mem_alloc(sizeof *spare);
+    *spare = (struct spare){ .visitor = visitor, .session = session };
+    list_push_back(&console->spares, &spare->link);
+    console->n_spares++;
+    if (list_empty(&visitor->link)) {
+        spare_close(console, spare);
+    } else if (console->n_spares > DISPATCH_SPARES) {
+        spare_close(console, container_of(list_first(&console->spares), struct spare, link));
+    }
+}
+
+void dispatch_forget(struct visitor *visitor)
+{
+    list_each (it, &visitor->console->spares) {
+        struct spare *spare = container_of(it, struct spare, link);
+        if (spare->visitor == visitor) {
+            spare_close(visitor->console, spare);
+        }
+    }
+}
+
+/* ---- tasks ------------------------------------------------------------------------------------*/
+
+static void dispatch_run(struct job *job)
+{
+    struct dispatch_task *task = container_of(job, struct dispatch_task, job);
+    const struct console *console = task->visitor->console;
+    if (task->session == NULL) {
+        check(console_is_shared(console));
+        task->session = session_new_for(console->shell, console->options, &console->profile,
+                                        &task->visitor->identity);
+    }
+    if (task->session == NULL) {
+        task->verdict = SESSION_UNREACHABLE;
+    } else if (task->kind == DISPATCH_LOGIN) {
+        task->verdict = session_log_in(task->session, &task->answer);
+    } else {
+        session_answer(task->session, task->request->body, &task->answer);
+        task->verdict = session_is_refused(task->session) ? SESSION_REFUSED : SESSION_ACCEPTED;
+    }
+}
+
+/* Before the login, a visitor learns nothing about the brokers. */
+static void dispatch_respond(struct dispatch_task *task)
+{
+    struct visitor *visitor = task->visitor;
+    struct http_request *request = task->request;
+    if (task->verdict == SESSION_UNREACHABLE) {
+        struct text cause = text_trim(text_part((char *)task->answer.data, task->answer.len));
+        shell_note(visitor->console->shell, "a visitor cannot connect: %.*s", TEXT_ARG(cause));
+        endpoint_send_line(request, 503,
+                           "The console cannot reach the cluster. Its log has the cause.");
+    } else if (task->kind == DISPATCH_QUERY && task->verdict == SESSION_REFUSED) {
+        visitor_dismiss(visitor, "revoked");
+        visitor_challenge(visitor->console, request);
+    } else if (task->kind == DISPATCH_QUERY) {
+        endpoint_send(request, "application/x-ndjson; charset=utf-8", task->answer);
+        task->answer = (struct buf){ 0 };
+    } else if (task->verdict == SESSION_REFUSED) {
+        visitor_log(visitor, "refused");
+        endpoint_send_line(request, 401,
+                           "The cluster refused the login. Check the credentials and the method.");
+    } else if (visitor_admit(visitor)) {
+        visitor_log(visitor, "login");
+        endpoint_send_line(request, 200, visitor->key);
+    } else {
+        endpoint_send_line(request, 503, "The console has too many sessions. Try again later.");
+    }
+}
+
+static void dispatch_free(struct dispatch_task *task)
+{
+    list_remove(&task->link);
+    if (task->session != NULL) {
+        dispatch_keep(task->visitor, task->session);
+    }
+    visitor_unref(task->visitor);
+    buf_release(&task->answer);
+    free(task);
+}
+
+/* Returns true if the list is below the limits for the task's kind, and for the task's owner. */
+static bool dispatch_fits(struct list *list, const struct dispatch_task *task, size_t of_kind,
+                          size_t of_owner)
+{
+    size_t n = 0, n_own = 0;
+    list_each (it, list) {
+        const struct dispatch_task *other = container_of(it, struct dispatch_task, link);
+        if (other->kind == task->kind) {
+            n++;
+            n_own += task->kind == DISPATCH_LOGIN
+                         ? strcmp(task->visitor->address, other->visitor->address) == 0
+                         : visitor_is_same_user(task->visitor, other->visitor);
+        }
+    }
+    return n < of_kind && n_own < of_owner;
+}
+
+static bool dispatch_may_run(const struct dispatch_task *task)
+{
+    return dispatch_fits(&task->visitor->console->running, task,
+                         DISPATCH_LIMITS[task->kind].running, USER_QUERIES);
+}
+
+static void dispatch_done(struct job *job);
+
+/* Starts the tasks that may run. Drops the tasks whose page was left, or whose login has ended. */
+static void dispatch_advance(struct console *console)
+{
+    list_each (it, &console->waiting) {
+        struct dispatch_task *task = container_of(it, struct dispatch_task, link);
+        if (!http_is_connected(task->request)) {
+            endpoint_send_line(task->request, 408, "the client has disconnected");
+            dispatch_free(task);
+        } else if (task->kind == DISPATCH_QUERY && list_empty(&task->visitor->link)) {
+            visitor_challenge(console, task->request);
+            dispatch_free(task);
+        } else if (dispatch_may_run(task)) {
+            list_remove(&task->link);
+            list_push_back(&console->running, &task->link);
+            task->session = spare_take(task->visitor);
+            job_start_thread(console->loop, &task->job, dispatch_run, dispatch_done);
+        }
+    }
+}
+
+static void dispatch_done(struct job *job)
+{
+    struct dispatch_task *task = container_of(job, struct dispatch_task, job);
+    struct console *console = task->visitor->console;
+    dispatch_respond(task);
+    dispatch_free(task);
+    dispatch_advance(console);
+}
+
+static void dispatch_add(enum dispatch_kind kind, struct visitor *visitor,
+                         struct http_request *request)
+{
+    struct console *console = visitor->console;
+    struct dispatch_task *task = mem_alloc(sizeof *task);
+    *task = (struct dispatch_task){ .kind = kind, .visitor = visitor, .request = request };
+    if (dispatch_may_run(task) ||
+        dispatch_fits(&console->waiting, task, DISPATCH_LIMITS[kind].waiting,
+                      DISPATCH_OWNER_WAITING)) {
+        visitor->refs++;
+        list_push_back(&console->waiting, &task->link);
+    } else {
+        endpoint_send_line(request, 429, "Too many requests are waiting. Try again later.");
+        free(task);
+    }
+    dispatch_advance(console);
+}
+
+void dispatch_query(struct visitor *visitor, struct http_request *request)
+{
+    dispatch_add(DISPATCH_QUERY, visitor, request);
+}
+
+void dispatch_login(struct visitor *visitor, struct http_request *request)
+{
+    dispatch_add(DISPATCH_LOGIN, visitor, request);
+}

@@ -1,0 +1,41 @@
+/* What a visitor of a shared console connects with: the public part of the console's profile, and
+ * the visitor's own credentials. Both are immutable, so any thread may read them. */
+#ifndef CHRONIK_TOOLS_CONSOLE_IDENTITY_H
+#define CHRONIK_TOOLS_CONSOLE_IDENTITY_H
+
+#include "tools/shell/shell.h"
+
+struct public_profile {
+    struct text bootstrap, protocol;
+    struct text trust[TLS_SETTINGS]; /* without a keystore, a password or a path */
+    struct text registry;            /* properties: the schema registry's URL and authorities */
+    enum sasl_mechanism mechanism;   /* which the login form preselects */
+    bool has_tls, is_read_only;
+    bool registry_inherits_login;
+    unsigned timeout_ms;
+};
+
+/* The result lives as long as the shell. Returns false after reporting a failure. */
+bool public_profile_read(struct shell *shell, struct public_profile *ret_profile);
+
+/* A zeroed identity is anonymous. */
+struct identity {
+    char *user;   /* a user name, the id of a delegation token, or the subject of an OAuth token */
+    char *secret; /* a password, the HMAC of a delegation token, or an OAuth token */
+    enum sasl_mechanism mechanism;
+    bool is_token; /* a delegation token */
+};
+
+/* Parses the NUL-terminated words METHOD, USER and SECRET. The method is a SASL mechanism, or
+ * "TOKEN-" and a SCRAM mechanism. Returns NULL, or a static sentence about the fault. */
+const char *identity_parse(struct bytes form, struct identity *ret_identity);
+void identity_release(struct identity *identity);
+
+/* Connects a new shell, which gets a copy of the credentials. Returns false if TLS is unusable. */
+bool identity_connect(const struct identity *identity, const struct public_profile *profile,
+                      struct shell *shell);
+
+/* Overwrites that copy, before the shell is closed. */
+void identity_disconnect(struct shell *shell);
+
+#endif

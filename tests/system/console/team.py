@@ -1,0 +1,115 @@
+"""A secure broker with a registry, and two users with different ACLs: alice may do anything with
+the topic orders, and bob may only read the topic payroll."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import pathlib
+import ssl
+import subprocess
+from typing import Any
+
+from page import Page
+import registry
+from broker import Chronikd, wait_until
+from certificates import Authority
+from tokens import Issuer
+
+# The console must not expand or unescape a password.
+PASSWORDS = {"admin": "admin-secret", "alice": "alice-secret", "bob": "bob-secret",
+             "carol": '${env:HOME} "\\n:'}
+
+
+def schema(*fields: dict[str, Any]) -> str:
+    return json.dumps({"type": "record", "name": "Order",
+                       "fields": [{"name": "city", "type": "string"}, *fields]})
+
+
+class Team(contextlib.ExitStack):
+    def __init__(self, options: Any) -> None:
+        super().__init__()
+        self.program, self.work = options.ctl, pathlib.Path(options.work)
+        self.authority, self.issuer = Authority(options.work, "ca"), Issuer(options.work)
+        self.certificate = self.authority.certify("console")
+        self.broker = Chronikd(options.work + "/data", options.work, overrides={
+            "chronik.secure": "true", "super.users": "User:admin",
+            "chronik.first.user": "SCRAM-SHA-512=[name=admin,password=admin-secret]",
+            "sasl.enabled.mechanisms": "SCRAM-SHA-512,OAUTHBEARER",
+            "sasl.oauthbearer.jwks.endpoint.url": "file://" + self.issuer.keys,
+            "sasl.oauthbearer.expected.audience": "kafka",
+            "sasl.oauthbearer.expected.issuer": self.issuer.name,
+            "delegation.token.secret.key": "the key of all delegation tokens",
+            "ssl.keystore.location": self.authority.certify("broker"),
+            "ssl.principal.mapping.rules": "RULE:CN=(.*)/$1/",
+            "listener.name.registry.ssl.client.auth": "requested",
+            "listener.name.registry.ssl.truststore.location": self.authority.certificate})
+        registry.enable(self.broker, "https")
+        self.profile = ("security.protocol=SASL_SSL\n"
+                        f"ssl.ca.location={self.authority.certificate}\n"
+                        f"schema.registry.url={self.broker.registry_url}\n"
+                        "basic.auth.credentials.source=SASL_INHERIT\n")
+
+    def start(self) -> None:
+        self.enter_context(self.broker).start()
+        wait_until(lambda: self.ctl("admin", "topic", "list").returncode == 0, 60, "admin logs in")
+        for user in ("alice", "bob", "carol"):
+            self.must("user", "create", user, "--password-file",
+                      self.write("password", PASSWORDS[user]))
+        self.must("acl", "allow", "alice", "all", "topic", "orders")
+        self.must("acl", "allow", "bob", "read", "topic", "payroll")
+        self.must("topic", "create", "orders", "payroll", "-p", "1")
+        for topic in ("orders", "payroll"):
+            self.must("produce", topic, stdin=f"a record of {topic}\n")
+            self.must("schema", "create", topic + "-value", self.write("a.avsc", schema()))
+        # This console's profile has every kind of the administrator's credentials.
+        keystore = self.authority.certify("admin")
+        self.page = self.console(more=self.login("admin") + (
+            f"basic.auth.user.info=admin:admin-secret\nssl.keystore.location={keystore}\n"
+            f"bearer.auth.token={self.issuer.token('admin', 'kafka')}\n"
+            f"schema.registry.ssl.keystore.location={keystore}\n"
+            f"schema.registry.ssl.truststore.location={self.authority.certificate}\n"))
+
+    def write(self, name: str, text: str) -> str:
+        (self.work / name).write_text(text)
+        return str(self.work / name)
+
+    def login(self, user: str) -> str:
+        return f"sasl.mechanism=SCRAM-SHA-512\nsasl.username={user}\nsasl.password={user}-secret\n"
+
+    def ctl(self, user: str, *words: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        profile = self.write(user + ".properties", self.profile + self.login(user))
+        return subprocess.run(
+            [self.program, "-b", self.broker.bootstrap, "--command-config", profile, *words],
+            input=stdin, capture_output=True, text=True, timeout=120)
+
+    def must(self, *words: str, stdin: str = "") -> str:
+        done = self.ctl("admin", *words, stdin=stdin)
+        assert done.returncode == 0, done
+        return done.stdout
+
+    def rows(self, *words: str) -> list[Any]:
+        return [json.loads(line) for line in self.must("--json", *words).splitlines()]
+
+    def console(self, *flags: str, more: str = "") -> Page:
+        with open(self.work / "console.log", "a") as log:
+            page = Page(self.program, self.broker, "--listen", "127.0.0.1:0", "--timeout", "60s",
+                        "--command-config", self.write("console.properties", self.profile + more),
+                        "--tls-cert", self.certificate, *flags, log=log,
+                        tls=ssl.create_default_context(cafile=self.authority.certificate))
+        self.callback(page.close)
+        return page
+
+    def visitor(self, user: str, page: Page | None = None) -> Page:
+        return (page or self.page).log_in("SCRAM-SHA-512", user, PASSWORDS[user])
+
+    def log(self) -> str:
+        return (self.work / "console.log").read_text()
+
+
+def run_with_team(cases: list[Any], options: Any) -> None:
+    with Team(options) as team:
+        team.start()
+        for case in cases:
+            print(case.__name__, flush=True)
+            case(team)

@@ -1,0 +1,130 @@
+/* The audit trail covers every API and route; its limits, on a broker in the simulator. */
+#include "../../sim/world/network.h"
+#include "../../sim/world/node.h"
+
+#include "api/audit/internal.h"
+#include "coord/registry/rest.h"
+
+#include <stdio.h>
+
+/* The APIs that make no administrative change, besides describe_*, *_describe and list_*. */
+static const char UNAUDITED[] =
+    " produce fetch metadata offset_fetch find_coordinator join_group heartbeat sync_group"
+    " sasl_handshake sasl_authenticate api_versions init_producer_id offset_for_leader_epoch"
+    " add_partitions_to_txn add_offsets_to_txn end_txn txn_offset_commit consumer_group_heartbeat"
+    " get_telemetry_subscriptions push_telemetry share_group_heartbeat share_fetch"
+    " share_acknowledge streams_group_heartbeat unregister_controller ";
+
+static void every_api_is_audited_or_known_to_change_nothing(const struct api *api)
+{
+    for (unsigned i = 0; i < api_table_count; i++) {
+        const struct wire_api *wire = api_table[i].wire;
+        char word[80];
+        snprintf(word, sizeof word, " %s ", wire->name);
+        bool is_exempt = strstr(UNAUDITED, word) != NULL || strstr(word, "describe") != NULL ||
+                         strstr(word, " list_") != NULL;
+        if (is_exempt == (api->audit.rows[wire_key_slot(wire->key)] > 0)) {
+            printf("%s belongs either into audit_table or into UNAUDITED\n", wire->name);
+            exit(1);
+        }
+    }
+}
+
+static void every_writing_route_has_an_action(void)
+{
+    const struct rest_route *route;
+    for (size_t i = 0; (route = rest_route_at(i)) != NULL; i++) {
+        if ((route->lane == LANE_WRITE) != (rest_action(route) != NULL)) {
+            printf("REST_ACTIONS is wrong about %s /%s\n", route->method, route->path);
+            exit(1);
+        }
+    }
+}
+
+static void deny(struct node *node, int user, int topic)
+{
+    static const struct net_address ADDRESS = { .ip = { [10] = 0xff, 0xff, 10, 0, 0, 7 } };
+    char user_name[16], topic_name[16];
+    snprintf(user_name, sizeof user_name, "u%d", user);
+    snprintf(topic_name, sizeof topic_name, "t%d", topic);
+    const struct auth_client client = { .user = text_of(user_name),
+                                        .address = &ADDRESS,
+                                        .listener = "WEB" };
+    struct machine *was = machine_enter(&node->machine);
+    check(!auth_permits_or_logs(&node->broker->api, &client, "fetch", ACL_TOPIC,
+                                text_of(topic_name), ACL_READ));
+    machine_leave(was);
+}
+
+static void a_flood_is_counted_exactly_and_hides_no_other_user(struct node *node)
+{
+    struct trail_reader reader;
+    struct trail_event event;
+    int64_t n_events = 0, n_refusals = 0;
+    bool has_other = false;
+    for (int i = 0; i < 5000; i++) {
+        deny(node, 0, i % 500);
+    }
+    deny(node, 1, 7777);
+    for (int i = 0; i < 5000; i++) {
+        deny(node, 2 + i, 0);
+    }
+    world_run(world->now_ns + 30 * NS_PER_S);
+    trail_reader_init(&reader, image_trail(meta_image(node->broker->meta)), 0, false);
+    for (; trail_read(&reader, &event) > 0; n_events++) {
+        check(event.ring == TRAIL_REFUSALS);
+        n_refusals += event.count;
+        has_other = has_other || text_is(event.fields[TRAIL_RESOURCE], "t7777");
+    }
+    printf("%d refusals in %d events\n", (int)n_refusals, (int)n_events);
+    check(n_refusals == 10001 && n_events < 150 && has_other);
+    check(node->broker->api.audit.summaries == NULL);
+}
+
+static void an_idle_trail_expires(struct node *node)
+{
+    world_run(world->now_ns + 3000 * NS_PER_S);
+    check(image_trail(meta_image(node->broker->meta))->rings[TRAIL_REFUSALS].len > 0);
+    world_run(world->now_ns + 1300 * NS_PER_S);
+    check(image_trail(meta_image(node->broker->meta))->rings[TRAIL_REFUSALS].len == 0);
+}
+
+static void a_full_queue_drops_refusals_before_changes(struct node *node)
+{
+    static const char DETAIL[1000];
+    struct api *api = &node->broker->api;
+    const struct trail_event change = { .fields[TRAIL_DETAIL] = { DETAIL, sizeof DETAIL } };
+    uint64_t n = api->audit.written_total;
+    struct machine *was = machine_enter(&node->machine);
+    for (; !audit_is_congested(api); n++) {
+        check(audit_submit(api, NULL, change));
+    }
+    machine_leave(was);
+    deny(node, 0, 0);
+    world_run(world->now_ns + 30 * NS_PER_S);
+    check(api->audit.dropped_total == 1 && api->audit.written_total == n);
+    check(image_trail(meta_image(api->meta))->last_id == (int64_t)n);
+}
+
+int main(void)
+{
+    struct node node;
+    world_open(mem_zalloc(sizeof *world), 1);
+    network_open(mem_zalloc(sizeof *network), 100000);
+    node_init(&node, 'n', 1, NULL, MIB(256));
+    node_set(&node,
+             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    node_set(&node, "super.users=User:alice");
+    node_set(&node, "chronik.audit.retention.ms=3600000");
+    node_start(&node);
+    world_run(world->now_ns + 60 * NS_PER_S);
+    check(node_serves(&node));
+    every_api_is_audited_or_known_to_change_nothing(&node.broker->api);
+    every_writing_route_has_an_action();
+    a_flood_is_counted_exactly_and_hides_no_other_user(&node);
+    an_idle_trail_expires(&node);
+    a_full_queue_drops_refusals_before_changes(&node);
+    check(!world->failed);
+    printf("passed\n");
+    return 0;
+}
