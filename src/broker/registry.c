@@ -197,11 +197,17 @@ static void exchange_forward(struct exchange *x, struct text user)
         exchange_refuse(x, 404, 404, "Associations are not supported");
         return;
     }
+    struct text groups = x->attempt.client.groups;
+    if (groups.len > 0 && image_level(meta_image(x->broker->meta)) < LEVEL_OF_TEAMS) {
+        exchange_refuse(x, 503, 503,
+                        "Older nodes would ignore the ACLs of the token's groups: finish the "
+                        "upgrade first (chronikctl upgrade)");
+        return;
+    }
     struct text target = text_of(http->path);
     if (http->query != NULL) {
         target = arena_printf(&x->arena, "%s?%s", http->path, http->query);
     }
-    struct text groups = auth_effective_groups(&x->broker->api, x->attempt.client.groups);
     x->rest = (struct registry_rest_request){
         .method = text_of(strcmp(http->method, "HEAD") == 0 ? "GET" : http->method),
         .target = bytes_of(target.data, target.len),

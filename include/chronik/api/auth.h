@@ -50,9 +50,6 @@ void auth_check_password(struct auth_attempt *attempt, struct text user, struct 
 /* Checks that the listener's issuer, which must exist, has signed the token. */
 void auth_check_bearer(struct auth_attempt *attempt, struct text token);
 
-/* Returns a login's groups if ACLs apply to them, which they do from LEVEL_OF_TEAMS on. */
-struct text auth_effective_groups(const struct api *api, struct text groups);
-
 /* Logs a failed login with its reason, at most once a second. */
 void auth_log_refusal(const struct auth_attempt *attempt);
 

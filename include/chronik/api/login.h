@@ -95,8 +95,7 @@ struct logins {
     uint64_t served[256]; /* `n_compared` at the last job, by hash of the client's address */
     uint64_t n_compared;
     uint64_t accepted_total, refused_total;
-    struct diag_limit limit;        /* rate limit for logging failed logins */
-    struct diag_limit groups_limit; /* rate limit for logging that groups are ignored */
+    struct diag_limit limit; /* rate limit for logging failed logins */
 };
 
 #endif

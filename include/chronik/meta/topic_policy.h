@@ -34,7 +34,7 @@ const char *topic_policy_check_range(const struct config_layers *layers,
                                      enum topic_policy_range range, const int64_t *before,
                                      int64_t after, struct arena *arena);
 
-/* Checks both retention limits, if the cleanup policy uses them. A new topic has no `before`. */
+/* Checks both retention limits, unless the topic is only compacted. A new topic has no `before`. */
 const char *topic_policy_check_retention(const struct config_layers *layers,
                                          const struct log_config *before,
                                          const struct log_config *after, struct arena *arena);

@@ -15,10 +15,7 @@ static bool needs_have(const struct api_needs *needs, enum acl_type type,
 struct text authorize_groups_of(const struct request *request)
 {
     const struct blob *groups = request->principal.groups;
-    if (groups == NULL) {
-        return TEXT_NULL;
-    }
-    return auth_effective_groups(request->api, text_part((const char *)groups->data, groups->len));
+    return groups != NULL ? text_part((const char *)groups->data, groups->len) : TEXT_NULL;
 }
 
 static struct auth_client authorize_client_of(const struct request *request)

@@ -3,7 +3,6 @@
 #include <chronik/api/api.h>
 
 #include <chronik/io/job.h>
-#include <chronik/meta/features.h>
 #include <chronik/sasl/issuer.h>
 
 /* A token being verified. */
@@ -31,32 +30,6 @@ static void bearer_check(struct job *job)
                                bearer->now_ms / 1000, &bearer->jwt, &bearer->why);
 }
 
-struct text auth_effective_groups(const struct api *api, struct text groups)
-{
-    return image_level(meta_image(api->meta)) >= LEVEL_OF_TEAMS ? groups : TEXT_NULL;
-}
-
-/* A login keeps its groups at every level, so that their ACLs apply when the level is raised. */
-static void bearer_take_groups(struct auth_attempt *attempt, const struct buf *groups)
-{
-    enum { WARN_AGAIN_S = 600 };
-    struct api *api = attempt->api;
-    uint32_t suppressed;
-    if (groups->len == 0) {
-        return;
-    }
-    attempt->client.groups =
-        arena_text(attempt->arena, text_part((char *)groups->data, groups->len));
-    if (auth_effective_groups(api, attempt->client.groups).len == 0 &&
-        diag_allow(&api->logins.groups_limit, loop_now_ns(api->loop), WARN_AGAIN_S * NS_PER_S,
-                   &suppressed)) {
-        diag_warn(api->diag, DIAG_AUDIT,
-                  "ACLs for OAuth groups are not enforced below " LEVEL_FEATURE
-                  " %d: finish the upgrade (chronikctl upgrade)",
-                  LEVEL_OF_TEAMS);
-    }
-}
-
 static void bearer_end(struct bearer *bearer)
 {
     struct auth_attempt *attempt = bearer->attempt;
@@ -73,7 +46,11 @@ static void bearer_end(struct bearer *bearer)
     } else {
         result = AUTH_ACCEPTED;
         attempt->client.user = arena_text(attempt->arena, text_of(bearer->jwt.user));
-        bearer_take_groups(attempt, &bearer->jwt.groups);
+        const struct buf *groups = &bearer->jwt.groups;
+        if (groups->len > 0) {
+            attempt->client.groups =
+                arena_text(attempt->arena, text_part((char *)groups->data, groups->len));
+        }
         attempt->source = LOGIN_BY_SETTINGS;
         attempt->lifetime_ms = max_i64(1, bearer->jwt.ends_s * 1000 - bearer->now_ms);
     }

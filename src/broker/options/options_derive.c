@@ -5,6 +5,8 @@
 #include <chronik/base/encoding.h>
 #include <chronik/io/file.h>
 #include <chronik/io/process.h>
+#include <chronik/meta/leader_racks.h>
+#include <chronik/meta/topic_policy.h>
 
 #include <stdio.h>
 
@@ -198,12 +200,20 @@ bool options_refuse_unknown_guard(struct options *o, const char *where, struct t
     } else if (value.len > 0 && (text_is(nearest, "authorizer.class.name") ||
                                  options_contains(name, "authorizer.class"))) {
         meant = "authorizer.class.name";
+    } else if (value.len > 0 && (text_is(nearest, "chronik.oauth.groups.claim") ||
+                                 options_contains(name, "chronik.oauth.group"))) {
+        meant = "chronik.oauth.groups.claim";
+    } else if (value.len > 0 && text_starts_with(nearest, TOPIC_POLICY_PREFIX)) {
+        meant = nearest.data;
+    } else if (value.len > 0 && text_starts_with(name, TOPIC_POLICY_PREFIX)) {
+        meant = "a rule that the topic policy has";
     }
     if (meant != NULL) {
         options_log(o, DIAG_ERROR,
-                    "%s: unknown setting %.*s, and ignoring it could admit unwanted clients: set "
+                    "%s: unknown setting %.*s, and ignoring it could admit unwanted %s: set "
                     "%s instead, or remove the line",
-                    where, TEXT_ARG(name), meant);
+                    where, TEXT_ARG(name), strstr(meant, "policy") != NULL ? "topics" : "clients",
+                    meant);
     }
     return meant != NULL;
 }
@@ -281,6 +291,11 @@ void options_derive(struct options *o, const struct options_source *source)
     options_check_remote(o);
     derive_proxies(o);
 
+    if (!leader_racks_are_valid(options_get(o, SETTING_CHRONIK_LEADER_RACKS))) {
+        options_refuse(o, LEADER_RACKS_CONFIG,
+                       "give at most %d rack names and %d bytes, as in zone-a+zone-b,zone-c",
+                       LEADER_RACKS_MAX, LEADER_RACKS_LEN_MAX);
+    }
     struct text networks = options_get(o, SETTING_CHRONIK_MIRROR_NETWORKS);
     if (!text_is(networks, "none") && !cidr_is_list(networks)) {
         options_refuse(o, "chronik.mirror.networks",

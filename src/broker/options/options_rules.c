@@ -51,6 +51,25 @@ static void options_check_topic_policy(struct options *o)
     arena_release(&arena);
 }
 
+/* A claim for the wrong listener would leave the groups' deny ACLs without effect. */
+static void options_check_groups_claims(struct options *o)
+{
+    for (size_t i = 0; i < o->settings.n; i++) {
+        const char *name = o->settings.items[i].name, *claim = o->settings.items[i].value;
+        bool is_ignored =
+            claim[0] != '\0' && config_of_listener(text_of(name)) ==
+                                    config_broker_setting(SETTING_CHRONIK_OAUTH_GROUPS_CLAIM);
+        for (size_t k = 0; k < o->n_listeners && is_ignored; k++) {
+            is_ignored = o->listeners[k].issuer.rules.groups_claim != claim;
+        }
+        if (is_ignored) {
+            options_refuse(
+                o, name,
+                "no listener would use this claim: name a listener that offers OAUTHBEARER");
+        }
+    }
+}
+
 void options_check_rules(struct options *o)
 {
     /* The first ACLs are created by the first user: the one that the settings name, or admin. */
@@ -66,6 +85,7 @@ void options_check_rules(struct options *o)
     struct text class = options_get(o, SETTING_AUTHORIZER_CLASS_NAME);
     struct text users = options_get(o, SETTING_SUPER_USERS);
     check_super_users(o, users);
+    options_check_groups_claims(o);
     options_check_topic_policy(o);
     if (class.len > 0) {
         check_authorizer(o, class);

@@ -102,7 +102,7 @@ void options_derive_tokens(struct options *o, struct options_listener *l, const 
     rules->audiences = token_expect(o, l, SETTING_SASL_OAUTHBEARER_EXPECTED_AUDIENCE,
                                     SETTING_SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE, "aud");
     rules->user_claim = token_get(o, l, SETTING_SASL_OAUTHBEARER_SUB_CLAIM_NAME, &name).data;
-    struct text groups = options_of_listener(o, l, "", SETTING_CHRONIK_OAUTH_GROUPS_CLAIM, &name);
+    struct text groups = token_get(o, l, SETTING_CHRONIK_OAUTH_GROUPS_CLAIM, &name);
     rules->groups_claim = groups.len > 0 ? groups.data : NULL;
     if (text_starts_with(groups, "$.") || text_starts_with(groups, "$[")) {
         options_refuse(o, name, "JSONPath is not supported: write groups, or realm_access.roles");

@@ -40,7 +40,8 @@ static struct text without_listener(struct text name)
     text_cut(&rest, '.');
     struct text inner = rest;
     text_cut(&inner, '.');
-    return text_starts_with(inner, "sasl.") ? inner : rest;
+    return text_starts_with(inner, "sasl.") || text_starts_with(inner, "chronik.oauth.") ? inner
+                                                                                         : rest;
 }
 
 /* Returns true if the config can be set per listener. */

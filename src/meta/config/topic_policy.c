@@ -106,21 +106,35 @@ const char *topic_policy_check_range(const struct config_layers *layers,
     return message.data;
 }
 
+/* Returns false for a topic that is only compacted. An empty cleanup policy keeps everything. */
+static bool topic_policy_retention(const struct log_config *log, enum topic_policy_range range,
+                                   int64_t *ret_limit)
+{
+    if (log == NULL || (log->compact && !log->delete_old)) {
+        return false;
+    }
+    int64_t limit = range == TOPIC_POLICY_RETENTION_MS ? log->retention_ms : log->retention_bytes;
+    *ret_limit = log->delete_old ? limit : -1;
+    return true;
+}
+
 const char *topic_policy_check_retention(const struct config_layers *layers,
                                          const struct log_config *before,
                                          const struct log_config *after, struct arena *arena)
 {
-    if (!after->delete_old) {
-        return NULL;
+    static const enum topic_policy_range LIMITS[] = { TOPIC_POLICY_RETENTION_MS,
+                                                      TOPIC_POLICY_RETENTION_BYTES };
+    const char *violation = NULL;
+    for (size_t i = 0; i < countof(LIMITS) && violation == NULL; i++) {
+        int64_t old, new;
+        bool had_limit = topic_policy_retention(before, LIMITS[i], &old);
+        if (topic_policy_retention(after, LIMITS[i], &new)) {
+            violation =
+                topic_policy_check_range(layers, LIMITS[i], had_limit ? &old : NULL, new, arena);
+        }
     }
-    bool had_limits = before != NULL && before->delete_old;
-    const char *violation = topic_policy_check_range(layers, TOPIC_POLICY_RETENTION_MS,
-                                                     had_limits ? &before->retention_ms : NULL,
-                                                     after->retention_ms, arena);
-    if (violation != NULL) {
-        return violation;
+    if (violation != NULL && !after->delete_old) {
+        return arena_printf(arena, "With an empty cleanup.policy, %s", violation).data;
     }
-    return topic_policy_check_range(layers, TOPIC_POLICY_RETENTION_BYTES,
-                                    had_limits ? &before->retention_bytes : NULL,
-                                    after->retention_bytes, arena);
+    return violation;
 }

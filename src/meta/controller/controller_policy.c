@@ -6,11 +6,10 @@
 #include <chronik/meta/adoption.h>
 #include <chronik/meta/registry_record.h>
 
-static bool policy_applies(const struct controller *c, const struct config_layers *layers,
-                           struct text name)
+static bool policy_applies(const struct config_layers *layers, struct text name)
 {
-    return image_level(c->image) >= LEVEL_OF_TEAMS && !topic_name_is_internal(name) &&
-           !text_is(name, registry_topic.name) && topic_policy_covers(layers, name);
+    return !topic_name_is_internal(name) && !text_is(name, registry_topic.name) &&
+           topic_policy_covers(layers, name);
 }
 
 const char *controller_policy_check(const struct controller *c, struct arena *arena,
@@ -19,7 +18,7 @@ const char *controller_policy_check(const struct controller *c, struct arena *ar
 {
     const struct config_layers layers = controller_layers(c);
     const char *violation = topic_policy_check_range(&layers, range, &before, after, arena);
-    return violation != NULL && policy_applies(c, &layers, text_of(topic->name)) ? violation : NULL;
+    return violation != NULL && policy_applies(&layers, text_of(topic->name)) ? violation : NULL;
 }
 
 static const char *policy_check_new_topic(struct config_layers layers, struct arena *arena,
@@ -60,7 +59,7 @@ bool decide_policy_allows_topic(const struct controller *c, struct decision *d,
     const struct config_layers layers = controller_layers(c);
     const char *violation = NULL;
     if (asked->skips_policy || made->internal || made->is_mounted ||
-        !policy_applies(c, &layers, made->name)) {
+        !policy_applies(&layers, made->name)) {
         return true;
     }
     if (deleted == NULL) {
@@ -82,26 +81,25 @@ static bool policy_may_change(struct decision *d, bool is_of_all, const struct c
                               struct meta_change_configs_response_resource *out)
 {
     const char *setting;
-    bool sets_policy = false;
+    bool changes_policy = false, sets_policy = false;
     for (size_t i = 0; i < changes->n; i++) {
-        sets_policy |= changes->items[i].value.data != NULL &&
-                       text_starts_with(changes->items[i].name, TOPIC_POLICY_PREFIX);
+        if (text_starts_with(changes->items[i].name, TOPIC_POLICY_PREFIX)) {
+            changes_policy = true;
+            sets_policy |= changes->items[i].value.data != NULL;
+        }
     }
-    if (!sets_policy) {
-        return true;
-    }
-    if (d->level < LEVEL_OF_TEAMS) {
+    if (sets_policy && d->level < LEVEL_OF_TEAMS) {
         REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
                     "Older nodes would ignore the topic policy: finish the upgrade first "
                     "(chronikctl upgrade).");
         return false;
     }
-    if (!is_of_all) {
+    if (sets_policy && !is_of_all) {
         REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG,
                     "A cluster has one topic policy: set it for all brokers.");
         return false;
     }
-    const char *fault = topic_policy_fault(after, d->arena, &setting);
+    const char *fault = changes_policy ? topic_policy_fault(after, d->arena, &setting) : NULL;
     if (fault != NULL) {
         REFUSE_ITEM(d, out, KAFKA_INVALID_CONFIG, "Invalid value for configuration %s: %s.",
                     setting, fault);
@@ -120,7 +118,7 @@ bool decide_policy_allows_configs(const struct controller *c, struct decision *d
     if (asked->type == IMAGE_BROKER) {
         layers.broker = is_of_all ? NULL : image_configs(c->image, IMAGE_BROKER, asked->name);
         layer = is_of_all ? &layers.cluster : &layers.broker;
-    } else if (asked->type == IMAGE_TOPIC && policy_applies(c, &layers, asked->name)) {
+    } else if (asked->type == IMAGE_TOPIC && policy_applies(&layers, asked->name)) {
         layers.topic = image_topic_configs(image_topic(c->image, asked->name));
     } else {
         return true;
@@ -136,7 +134,7 @@ bool decide_policy_allows_configs(const struct controller *c, struct decision *d
     bool allows = policy_may_change(d, is_of_all, &layers, changes, out);
     const char *violation =
         topic_policy_check_retention(&layers, &before.log, &after.log, d->arena);
-    if (allows && violation != NULL && d->level >= LEVEL_OF_TEAMS) {
+    if (allows && violation != NULL) {
         REFUSE_ITEM(d, out, KAFKA_POLICY_VIOLATION, "%s", violation);
         allows = false;
     }

@@ -1,4 +1,4 @@
-/* Applies the topic policy (meta/topic_policy.h) to clients' requests, from LEVEL_OF_TEAMS on. */
+/* Applies the topic policy (meta/topic_policy.h) to clients' requests. */
 #ifndef CHRONIK_SRC_META_CONTROLLER_CONTROLLER_POLICY_H
 #define CHRONIK_SRC_META_CONTROLLER_CONTROLLER_POLICY_H
 

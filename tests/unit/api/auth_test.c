@@ -83,7 +83,7 @@ static void rights_follow_the_user_unless_the_authorizer_is_off(struct api *api)
     check(auth_permits(api, &bob, ACL_TOPIC, text_of("t"), ACL_WRITE));
 }
 
-static void groups_count_from_their_level(const struct node *current)
+static void groups_count_before_the_level_is_raised(void)
 {
     static struct node older;
     node_init(&older, 'o', 2, NULL, MIB(64));
@@ -91,8 +91,10 @@ static void groups_count_from_their_level(const struct node *current)
     node_start(&older);
     world_run(world->now_ns + 60 * NS_PER_S);
     check(node_serves(&older));
-    check(auth_effective_groups(&older.broker->api, text_of("ops")).len == 0);
-    check(text_is(auth_effective_groups(&current->broker->api, text_of("ops")), "ops"));
+    const struct request request = { .api = &older.broker->api,
+                                     .principal.groups = blob_adopt(mem_strdup("ops"), 3) };
+    check(text_is(authorize_groups_of(&request), "ops"));
+    blob_unref(request.principal.groups);
 }
 
 int main(void)
@@ -111,7 +113,7 @@ int main(void)
     struct machine *was = machine_enter(&node.machine);
     rights_follow_the_user_unless_the_authorizer_is_off(&node.broker->api);
     machine_leave(was);
-    groups_count_from_their_level(&node);
+    groups_count_before_the_level_is_raised();
     check(!world->failed);
     printf("passed\n");
     return 0;

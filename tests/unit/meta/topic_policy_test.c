@@ -126,6 +126,7 @@ static void new_topics_obey_every_rule(void **state)
     assert_ok(create(&t, "b", 3, 3, "retention.bytes=100"));
     assert_ok(create(&t, "t", 3, 3, "cleanup.policy=compact"));
     assert_violates(configure(&t, "cleanup.policy=compact,delete"), "max.retention.bytes");
+    assert_violates(create(&t, "c", 3, 3, "cleanup.policy="), "max.retention.bytes");
     assert_ok(create(&t, "x-1", 9, 1, NULL));
     assert_ok(create(&t, "__consumer_offsets", 9, 1, NULL));
     assert_ok(create(&t, "_schemas", 1, 1, NULL));
@@ -145,6 +146,7 @@ static void existing_topics_may_only_approach_the_policy(void **state)
     assert_ok(configure(&t, "segment.ms=100000"));
     assert_violates(configure(&t, "retention.ms=91"), "max.retention.ms");
     assert_violates(configure(&t, "retention.ms=-1"), "max.retention.ms");
+    assert_violates(configure(&t, "cleanup.policy="), "max.retention.ms");
     assert_violates(configure(&t, "retention.ms=9"), "min.retention.ms");
     assert_violates(configure(&t, "retention.ms"), "max.retention.ms");
     assert_violates(change(&t, IMAGE_TOPIC, "t", "segment.ms=100000", true), "max.retention.ms");
@@ -174,7 +176,7 @@ static void existing_topics_may_only_approach_the_policy(void **state)
     end(&t);
 }
 
-static void a_policy_needs_its_level_and_must_be_valid(void **state)
+static void a_dynamic_policy_needs_its_level_and_must_be_valid(void **state)
 {
     (void)state;
     struct decide_case t;
@@ -184,7 +186,7 @@ static void a_policy_needs_its_level_and_must_be_valid(void **state)
     t.c.file = &file;
     set_level(&t, LEVEL_OF_TEAMS - 1);
     assert_invalid(set_rule(&t, "min.partitions=1"));
-    assert_ok(create(&t, "a", 3, 1, NULL));
+    assert_violates(create(&t, "a", 3, 1, NULL), "max.partitions");
     set_level(&t, LEVEL_OF_TEAMS);
     assert_violates(create(&t, "b", 3, 1, NULL), "max.partitions");
     assert_invalid(set_rule(&t, "min.partitions=3"));
@@ -193,6 +195,8 @@ static void a_policy_needs_its_level_and_must_be_valid(void **state)
     assert_invalid(change(&t, IMAGE_BROKER, "1", TOPIC_POLICY_PREFIX "max.partitions=9", false));
     assert_ok(set_rule(&t, "max.partitions=-1"));
     assert_ok(create(&t, "b", 3, 1, NULL));
+    assert_ok(set_rule(&t, "min.partitions=3"));
+    assert_invalid(set_rule(&t, "max.partitions")); /* the file's maximum would apply again */
     end(&t);
     config_set_release(&file);
 }
@@ -202,7 +206,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_topics_obey_every_rule),
         cmocka_unit_test(existing_topics_may_only_approach_the_policy),
-        cmocka_unit_test(a_policy_needs_its_level_and_must_be_valid),
+        cmocka_unit_test(a_dynamic_policy_needs_its_level_and_must_be_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
