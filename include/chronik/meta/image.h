@@ -149,9 +149,10 @@ struct image_partition {
     bool own_move;    /* the controller, not an operator, started the reassignment */
     uint8_t n_replicas, n_isr, n_elr, n_adding, n_removing;
     bool is_counted; /* private */
-    /* These two are derived from the settings and the brokers (meta/leader_racks.h). */
-    bool has_leader_racks;
-    uint8_t preferred; /* the index of the preferred leader in `replicas` */
+    /* These three are derived from the settings and the brokers (meta/leader_racks.h). */
+    bool has_leader_racks : 1;
+    bool has_better_rack : 1; /* an ISR member that stays is in a better rack than the leader */
+    uint8_t preferred;        /* the index of the preferred leader in `replicas` */
     /* Broker ids, in one allocation; `replicas` ends with those in `removing`. `elr` holds the
      * eligible leader replicas (KIP-966), which left the in-sync set while it was below
      * min.insync.replicas. `adding` and `removing` describe a reassignment in progress. */

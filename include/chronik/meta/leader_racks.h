@@ -24,8 +24,12 @@ bool leader_racks_are_valid(struct text racks);
 unsigned leader_racks_rank(struct text racks, struct text rack);
 unsigned leader_racks_broker_rank(const struct image *image, struct text racks, int32_t broker);
 
-/* Returns the value that applies to a topic; with NULL, the cluster's default. */
+/* Returns the value that applies to a topic; with NULL, the cluster's default. No value applies
+ * while kept or stray logs are copied into the topic, because the first replica has those logs. */
 struct text leader_racks_of(const struct image *image, const struct image_topic *topic);
+
+/* Returns true if a change of the setting can change the result of leader_racks_of(). */
+bool leader_racks_depend_on(struct text setting);
 
 /* Copies `n` replicas to `to`, in order of preference. The last `n_removing` replicas stay last,
  * because a reassignment takes leadership away from them. */

@@ -228,7 +228,7 @@ static void change_resource(struct controller *c, struct decision *d,
     for (size_t i = 0; i < changes.n; i++) {
         adds |= changes.items[i].value.data != NULL;
         concerns_eligible |= text_is(changes.items[i].name, MIN_ISR);
-        c->balance_soon |= text_is(changes.items[i].name, LEADER_RACKS_CONFIG);
+        c->balance_soon |= leader_racks_depend_on(changes.items[i].name);
         /* With this change, replicas may become electable. */
         c->election_due |= text_is(changes.items[i].name, "unclean.leader.election.enable");
         command.changes[command.n_changes++] =

@@ -92,9 +92,11 @@ enum decide_result decide_set_remote(struct controller *c, const void *in, struc
 enum decide_result decide_purge_topic(struct controller *c, const void *in, struct decision *d,
                                       void *out)
 {
+    const struct meta_purge_topic_request *request = in;
     (void)out;
     if (!decision_is_duplicate(c, d, 0)) {
         decision_add(d, COMMAND_PURGE_TOPIC, 0, decision_command_of(d, COMMAND_PURGE_TOPIC, in));
+        c->balance_soon |= request->fate == KEPT_RESTORED; /* its leader racks apply again */
     }
     return DECIDE_DONE;
 }

@@ -65,24 +65,6 @@ static void decide_fill(const struct controller *c, struct arena *arena, const i
     to->leader = to->n_isr > 0 ? to->isr[0] : -1;
 }
 
-/* A manual assignment keeps its order, but its first leaders follow the leader racks too. */
-static void decide_first_leaders(const struct placement *placement,
-                                 struct command_create_partitions_partition *partitions, int32_t n)
-{
-    for (int32_t i = 0; i < n && placement->leader_racks.len > 0; i++) {
-        struct command_create_partitions_partition *p = &partitions[i];
-        int32_t order[IMAGE_REPLICAS_MAX];
-        leader_racks_sort(placement->image, placement->leader_racks, p->isr, (unsigned)p->n_isr, 0,
-                          order);
-        for (int32_t k = 0; k < p->n_isr; k++) {
-            if (broker_duty(placement->image, order[k]) == DUTY_ACTIVE) {
-                p->leader = order[k];
-                break;
-            }
-        }
-    }
-}
-
 /* Places `n` partitions with `replication` replicas each; returns NULL if that is impossible. */
 static struct command_create_partitions_partition *place(const struct controller *c,
                                                          struct decision *d,
@@ -397,7 +379,6 @@ static void create_topic(struct creation *k, int32_t item,
     if (partitions == NULL || !decide_policy_allows_topic(k->c, k->d, topic, &made, deleted, out)) {
         return;
     }
-    decide_first_leaders(&k->placement, partitions, out->partitions);
     k->d->n_placed += out->partitions;
     if (k->request->validate_only) {
         return;
@@ -424,6 +405,7 @@ static void create_topic(struct creation *k, int32_t item,
                                                        .partitions = partitions,
                                                        .n_partitions = out->partitions };
     decision_add(k->d, COMMAND_CREATE_PARTITIONS, item, &command);
+    k->c->balance_soon |= topic->n_assignments > 0 && k->placement.leader_racks.len > 0;
     if (deleted != NULL && !uuid_is_zero(&made.remote_id)) {
         controller_undelete_mirrored(k->d, deleted, out->id);
     }
@@ -635,7 +617,6 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
         REFUSE_ITEM(d, out, KAFKA_POLICY_VIOLATION, "%s", violation);
         return;
     }
-    decide_first_leaders(placement, partitions, topic->count - now->n_partitions);
     d->n_placed += topic->count - now->n_partitions;
     if (request->validate_only) {
         return;
@@ -653,6 +634,7 @@ static void decide_more_partitions(struct controller *c, struct decision *d,
                                                        .n_partitions =
                                                            topic->count - now->n_partitions };
     decision_add(d, COMMAND_CREATE_PARTITIONS, item, &command);
+    c->balance_soon |= topic->n_assignments > 0 && placement->leader_racks.len > 0;
 }
 
 enum decide_result decide_create_partitions(struct controller *c, const void *in,

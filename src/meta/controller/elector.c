@@ -851,7 +851,7 @@ static bool is_imbalanced(const struct image_partition *p, const struct elector_
     }
     int32_t preferred = image_preferred_leader(p);
     return p->leader != preferred &&
-           (p->has_leader_racks ||
+           (p->has_better_rack ||
             (image_has(p->isr, p->n_isr, preferred) && !is_among(resting, preferred)));
 }
 

@@ -551,7 +551,7 @@ static struct apply_result change_configs(struct image *image, const void *body)
         } else {
             config_set_remove(configs, change->name);
         }
-        if (text_is(change->name, LEADER_RACKS_CONFIG)) {
+        if (leader_racks_depend_on(change->name)) {
             image_leader_racks_changed(image, topic);
         }
     }

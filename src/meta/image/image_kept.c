@@ -226,6 +226,7 @@ struct apply_result image_apply_fate(struct image *image, const struct command_p
         image_topic_changing(image, topic);
         topic->restored_from = UUID_ZERO;
         image_topic_changed(image, topic);
+        image_leader_racks_changed(image, topic);
         NOTIFY(image, configs_changed, IMAGE_TOPIC, text_of(topic->name));
     }
     return (struct apply_result){ .error = KAFKA_NONE };

@@ -185,33 +185,74 @@ static void tally_preferred(struct image_sums *sums, const struct image_partitio
     }
 }
 
-static void tally_derive_preferred(const struct image *image, struct text racks,
-                                   struct image_partition *p)
+/* Caches the brokers' ranks, because a new default concerns all partitions in one turn. */
+struct tally_ranks {
+    const struct image *image;
+    struct text racks;
+    uint64_t known; /* a bit for each slot that is filled */
+    struct {
+        int32_t broker;
+        unsigned rank;
+    } slots[64];
+};
+
+static void tally_ranks_init(struct tally_ranks *ranks, const struct image *image,
+                             struct text racks)
 {
-    p->has_leader_racks = racks.len > 0;
+    ranks->image = image;
+    ranks->racks = racks;
+    ranks->known = 0;
+}
+
+static inline unsigned tally_rank(struct tally_ranks *ranks, int32_t broker)
+{
+    size_t at = (uint32_t)broker % countof(ranks->slots);
+    if ((ranks->known >> at & 1) == 0 || ranks->slots[at].broker != broker) {
+        ranks->known |= UINT64_C(1) << at;
+        ranks->slots[at].broker = broker;
+        ranks->slots[at].rank = leader_racks_broker_rank(ranks->image, ranks->racks, broker);
+    }
+    return ranks->slots[at].rank;
+}
+
+static void tally_derive_preferred(struct tally_ranks *ranks, struct image_partition *p)
+{
+    p->has_leader_racks = ranks->racks.len > 0;
+    p->has_better_rack = false;
     p->preferred = 0;
-    if (p->has_leader_racks) {
-        int32_t order[IMAGE_REPLICAS_MAX];
-        leader_racks_sort(image, racks, p->replicas, p->n_replicas, p->n_removing, order);
-        while (image_preferred_leader(p) != order[0]) {
-            p->preferred++;
+    if (!p->has_leader_racks) {
+        return;
+    }
+    unsigned best = LEADER_RANK_UNLISTED, of_leader = tally_rank(ranks, p->leader);
+    for (uint8_t i = 0; i + p->n_removing < p->n_replicas; i++) {
+        unsigned rank = tally_rank(ranks, p->replicas[i]);
+        if (rank < best) {
+            best = rank;
+            p->preferred = i;
+        }
+        if (rank < of_leader && image_has(p->isr, p->n_isr, p->replicas[i])) {
+            p->has_better_rack = true;
         }
     }
 }
 
 void image_leader_racks_changed(struct image *image, struct image_topic *topic)
 {
+    struct tally_ranks ranks = { .image = image };
     image->has_default_racks = image_default_leader_racks(image).len > 0;
     for (size_t t = 0; t < (topic != NULL ? 1 : image->n_topics); t++) {
         struct image_topic *changed = topic != NULL ? topic : image->topics[t];
         struct text racks = leader_racks_of(image, changed);
+        if (!text_equal(racks, ranks.racks)) {
+            tally_ranks_init(&ranks, image, racks);
+        }
         for (int32_t i = 0; i < changed->n_partitions; i++) {
             struct image_partition *p = &changed->partitions[i];
             if (!p->is_counted || (racks.len == 0 && !p->has_leader_racks)) {
                 break;
             }
             tally_preferred(&image->sums, p, -1);
-            tally_derive_preferred(image, racks, p);
+            tally_derive_preferred(&ranks, p);
             tally_preferred(&image->sums, p, 1);
         }
     }
@@ -249,7 +290,9 @@ void image_partition_changed(struct image *image, struct image_topic *topic, int
 {
     struct image_partition *p = &topic->partitions[index];
     check(!p->is_counted && p->n_replicas > 0);
-    tally_derive_preferred(image, leader_racks_of(image, topic), p);
+    struct tally_ranks ranks;
+    tally_ranks_init(&ranks, image, leader_racks_of(image, topic));
+    tally_derive_preferred(&ranks, p);
     tally_partition(&image->sums, topic, index, 1);
     p->is_counted = true;
     topic->fewest_replicas = (uint8_t)min_u64(topic->fewest_replicas, p->n_replicas);

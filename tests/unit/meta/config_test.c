@@ -362,7 +362,8 @@ static void every_honoured_topic_setting_changes_what_the_broker_acts_on(void **
             "12345678", "false", "true", "compact", "LogAppendTime", "0.7", "zstd",
         };
         struct topic_config before = resolved(s), after;
-        /* Quotas (replica/throttle.h) and leader racks are looked up when they are needed. */
+        /* Quotas (replica/throttle.h) and leader racks (leader_racks_test.c) are not part of
+         * struct topic_config. */
         if (table[i].unused != NULL || strstr(table[i].name, ".throttled.replicas") != NULL ||
             i == TOPIC_SETTING_CHRONIK_LEADER_RACKS) {
             continue;

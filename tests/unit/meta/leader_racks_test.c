@@ -125,6 +125,9 @@ static void the_preferred_leader_follows_the_settings_and_the_racks(void **state
     prefer("nowhere");
     assert_preferred(1);
     prefer(NULL);
+    set(IMAGE_TOPIC, "t", "max.message.bytes", "60"); /* as during a restore of stray logs */
+    assert_preferred(1);
+    set(IMAGE_TOPIC, "t", "max.message.bytes", NULL);
     assert_preferred(3);
     set(IMAGE_BROKER, "", LEADER_RACKS_CONFIG, NULL);
     assert_preferred(1);
@@ -208,6 +211,8 @@ static void new_partitions_are_led_evenly_from_the_leader_racks(void **state)
     assert_int_equal(image_leader_count(t.image, 6), 6);
     assert_int_equal(image_replica_count(t.image, 4), 0);
     assert_int_equal(create("manual", "c", &manual), KAFKA_NONE);
+    assert_true(t.c.balance_soon);
+    settle(true);
     assert_int_equal(partition_of(t.image, "manual", 0)->leader, 3);
     set(IMAGE_BROKER, "", LEADER_RACKS_CONFIG, "a+b");
     assert_int_equal(create("inherits", NULL, NULL), KAFKA_NONE);

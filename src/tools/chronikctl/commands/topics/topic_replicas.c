@@ -3,6 +3,7 @@
  * The replicas that stay do not move, and the leader's is always one of them. Nothing begins unless
  * all partitions can be changed. The command can be repeated while its reassignments run. */
 #include "tools/admin/cluster_view.h"
+#include "tools/admin/leader_ranks.h"
 #include "tools/admin/moves.h"
 #include "tools/chronikctl/commands/settings.h"
 #include "reassign.h"
@@ -19,13 +20,15 @@ static const struct column RESIZE_COLUMNS[] = {
 struct resize_node {
     const struct node_view *view;
     int32_t n_replicas, n_of_topic;
-    int64_t room; /* bytes */
+    int64_t room;  /* bytes */
+    unsigned rank; /* among the topic's leader racks */
 };
 
 struct resize {
     struct ctl *ctl;
     struct cluster_view view;
     struct resize_node *nodes; /* in the order of the view's */
+    const uint8_t **ranks;     /* for each of the view's topics */
     int32_t factor;
     struct move *moves;
     size_t n_moves;
@@ -37,7 +40,8 @@ static struct resize_node *resize_node(const struct resize *r, int32_t id)
 }
 
 /* The higher, the less the partition should have a replica on the node: first by its other replicas
- * in that rack, then by the node's replicas of the topic, then by all of them. */
+ * in that rack, then by the rank of a rack without other replicas, then by the node's replicas of
+ * the topic, then by all of them. */
 static int64_t resize_cost(const struct resize *r, const struct move *move,
                            const struct resize_node *node)
 {
@@ -46,7 +50,8 @@ static int64_t resize_cost(const struct resize *r, const struct move *move,
         const struct resize_node *other = resize_node(r, move->nodes[i]);
         n_in_rack += other != node && text_equal(other->view->rack, node->view->rack);
     }
-    return (n_in_rack << 48) + ((int64_t)node->n_of_topic << 24) + node->n_replicas;
+    int64_t rank = n_in_rack == 0 ? node->rank : 0;
+    return (n_in_rack << 52) + (rank << 48) + ((int64_t)node->n_of_topic << 24) + node->n_replicas;
 }
 
 /* Returns false if no node can take another replica. */
@@ -139,8 +144,10 @@ static const char *resize_partition(struct resize *r, const struct topic *topic,
 static void resize_topic(struct resize *r, const struct topic *topic)
 {
     const struct metadata_response_topic *now = topic->metadata;
+    const uint8_t *ranks = r->ranks[topics_find(&r->view.topics, now->name) - r->view.topics.items];
     for (size_t i = 0; i < r->view.n_nodes; i++) {
         struct resize_node *node = &r->nodes[i];
+        node->rank = ranks != NULL ? ranks[i] : 0;
         node->n_of_topic = 0;
         for (int32_t k = 0; k < now->n_partitions; k++) {
             const struct metadata_response_partition *p = &now->partitions[k];
@@ -169,6 +176,7 @@ static bool resize_plan(struct resize *r)
         !cluster_view_collect(&ctl->admin, &r->view)) {
         return false;
     }
+    r->ranks = leader_ranks_read(&ctl->admin, &r->view);
     r->nodes = ctl_items(ctl, r->view.n_nodes, resize_node);
     for (size_t i = 0; i < r->view.n_nodes; i++) {
         const struct node_view *node = &r->view.nodes[i];
