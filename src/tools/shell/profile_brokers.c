@@ -2,15 +2,17 @@
  *
  * The profile itself is never written. The cache, ~/.cache/chronikctl/NAME.brokers, has four lines:
  *
- *   the profile's path
+ *   the profile's path, and a checksum of its content
  *   the profile's bootstrap servers
  *   the cluster id
- *   HOST:PORT,HOST:PORT,...
+ *   ID@HOST:PORT,ID@HOST:PORT,...
  *
  * The cache is ignored unless the first two lines match. Whichever cluster answers at the bootstrap
- * servers is the profile's cluster. A cached broker is used only if its cluster id matches. */
+ * servers is the profile's cluster. A cached broker gets no login and no command until it has
+ * confirmed the cluster id, because its address may have a new owner. */
 #include "profile.h"
 
+#include <chronik/base/map.h>
 #include <chronik/io/file.h>
 #include <errno.h>
 
@@ -36,7 +38,8 @@ static struct profile_cache profile_cache_load(struct shell *shell, const char *
         return cache;
     }
     cache.path = arena_printf(&shell->line, "%s/%s.brokers", cache.folder, name).data;
-    cache.key = arena_printf(&shell->line, "%s\n%.*s\n", profile_path(shell, name),
+    cache.key = arena_printf(&shell->line, "%s %08x\n%.*s\n", profile_path(shell, name),
+                             (unsigned)hash_bytes(0, shell->settings.data, shell->settings.len),
                              TEXT_ARG(shell->bootstrap));
     if (file_load(cache.path, PROFILE_MAX, &content) == 0) {
         cache.content = arena_text(&shell->line, text_part((char *)content.data, content.len));
@@ -52,7 +55,7 @@ static struct text profile_brokers_format(struct shell *shell,
     for (int32_t i = 0; i < metadata->n_brokers && i < PROFILE_BROKERS_MAX; i++) {
         const struct client_node node = { .host = text_dup(metadata->brokers[i].host),
                                           .port = (uint16_t)metadata->brokers[i].port };
-        buf_put(&list, ",", i > 0);
+        buf_printf(&list, "%s%d@", i > 0 ? "," : "", metadata->brokers[i].node_id);
         client_node_put_address(&node, &list);
         free(node.host);
     }
@@ -84,26 +87,36 @@ void profile_brokers_forget(struct shell *shell, const char *name)
 }
 
 /* Returns NULL if the request fails. */
-static const struct metadata_response *
-profile_brokers_ask(struct shell *shell, struct client *client, unsigned timeout_ms, size_t *ret_at)
+static const void *profile_brokers_call(struct shell *shell, struct client *client,
+                                        struct client_call call)
+{
+    call.node = CLIENT_ANY;
+    call.arena = &shell->admin->responses;
+    client_begin(client, &call);
+    client_set_timeout(&call, shell->timeout_ms * NS_PER_MS / 3);
+    client_wait(client);
+    return call.error == 0 ? call.response : NULL;
+}
+
+static const struct metadata_response *profile_brokers_ask(struct shell *shell,
+                                                           struct client *client)
 {
     enum { CLUSTER_ID_SINCE = 2 };
     const struct metadata_request no_topics = { .n_topics = 0 };
-    struct client_call call = {
-        .api = &wire_metadata,
-        .request = &no_topics,
-        .min_version = CLUSTER_ID_SINCE,
-        .node = CLIENT_ANY,
-        .arena = &shell->admin->responses,
-    };
-    client_begin(client, &call);
-    client_set_timeout(&call, timeout_ms * NS_PER_MS);
-    client_wait(client);
-    if (call.error != 0) {
-        return NULL;
+    const struct client_call call = { .api = &wire_metadata,
+                                      .request = &no_topics,
+                                      .min_version = CLUSTER_ID_SINCE };
+    return profile_brokers_call(shell, client, call);
+}
+
+/* Returns false if the shell's client gets no response. */
+static bool profile_brokers_refresh(struct shell *shell)
+{
+    const struct metadata_response *metadata = profile_brokers_ask(shell, shell->admin->client);
+    if (metadata != NULL) {
+        profile_brokers_save(shell, shell->profile, metadata);
     }
-    *ret_at = call.at;
-    return call.response;
+    return metadata != NULL;
 }
 
 /* Returns true if no bootstrap server has answered. A refused login or certificate is an answer,
@@ -122,79 +135,89 @@ static bool profile_bootstrap_is_down(const struct client *client)
     return true;
 }
 
-/* Returns the addresses of the list that the shell's client has not tried in vain. */
-static struct text profile_brokers_untried(struct shell *shell, struct text list)
+/* Returns true if `options.bootstrap` is a broker of the cluster. This function does not log in. A
+ * broker that requires a login answers only ApiVersions, which can name the cluster (KIP-1242). */
+static bool profile_broker_confirms(struct shell *shell, struct client_options options,
+                                    struct text cluster_id, int32_t node_id)
 {
-    struct text untried = text_of(""), host;
-    for (unsigned n = 0; list.len > 0 && n < PROFILE_BROKERS_MAX; n++) {
-        struct text address = text_cut(&list, ',');
-        const struct client_node *node;
-        uint16_t port;
-        bool keeps = text_to_host_port(address, &host, &port);
-        for (size_t i = 0; keeps && (node = client_node_at(shell->admin->client, i)) != NULL; i++) {
-            keeps = node->error == 0 || node->port != port || !text_is(host, node->host);
-        }
-        if (keeps) {
-            untried = arena_printf(&shell->line, "%.*s%.*s,", TEXT_ARG(untried), TEXT_ARG(address));
-        }
+    enum { CLUSTER_ID_SINCE = 5 };
+    bool needs_login = options.login.user.data != NULL, confirms;
+    struct client *probe;
+    options.login = (struct client_login){ .user = TEXT_NULL };
+    if (client_new(shell->admin->loop, &options, &probe) != 0) {
+        return false;
     }
-    return untried;
+    if (needs_login) {
+        const struct api_versions_request request = {
+            .client_software_name = text_of(options.name),
+            .client_software_version = text_of("1"),
+            .cluster_id = cluster_id,
+            .node_id = node_id,
+        };
+        const struct client_call call = { .api = &wire_api_versions,
+                                          .request = &request,
+                                          .min_version = CLUSTER_ID_SINCE };
+        const struct api_versions_response *response = profile_brokers_call(shell, probe, call);
+        /* A starting broker has no features yet, and accepts any cluster id. */
+        confirms =
+            response != NULL && response->error == KAFKA_NONE && response->n_finalized_features > 0;
+    } else {
+        const struct metadata_response *metadata = profile_brokers_ask(shell, probe);
+        confirms = metadata != NULL && text_equal(metadata->cluster_id, cluster_id);
+    }
+    client_free(probe);
+    return confirms;
 }
 
-static void profile_brokers_fail_over(struct shell *shell, const struct client_options *options)
+/* Returns the address of a cached broker that still belongs to the cluster, or null. */
+static struct text profile_brokers_find(struct shell *shell, struct client_options options)
 {
     const struct profile_cache cache = profile_cache_load(shell, shell->profile);
-    struct client_options guarded = *options, chosen = *options;
-    struct client *probe, *client;
-    struct buf address = { 0 };
-    size_t at;
+    uint64_t end_ns = loop_clock_ns(shell->admin->loop) + shell->timeout_ms * NS_PER_MS / 2;
     if (cache.path == NULL || !text_starts_with(cache.content, cache.key.data)) {
-        return;
+        return TEXT_NULL;
     }
     struct text rest =
         text_part(cache.content.data + cache.key.len, cache.content.len - cache.key.len);
     struct text cluster_id = text_cut(&rest, '\n');
-    guarded.guard.cluster_id = arena_printf(&shell->line, "%.*s", TEXT_ARG(cluster_id)).data;
-    guarded.bootstrap = profile_brokers_untried(shell, text_trim(rest));
-    guarded.timeout_ms = options->timeout_ms / 2;
-    if (cluster_id.len == 0 || client_new(shell->admin->loop, &guarded, &probe) != 0) {
-        return;
+    while (cluster_id.len > 0 && rest.len > 0 && loop_clock_ns(shell->admin->loop) < end_ns) {
+        int64_t node_id;
+        options.bootstrap = text_trim(text_cut(&rest, ','));
+        if (text_to_i64(text_cut(&options.bootstrap, '@'), &node_id) &&
+            !text_equal(options.bootstrap, shell->bootstrap) &&
+            profile_broker_confirms(shell, options, cluster_id, (int32_t)node_id)) {
+            return options.bootstrap;
+        }
     }
-    const struct metadata_response *metadata =
-        profile_brokers_ask(shell, probe, guarded.timeout_ms, &at);
-    if (metadata != NULL) {
-        profile_brokers_save(shell, shell->profile, metadata);
-        client_node_put_address(client_node_at(probe, at), &address);
-        chosen.bootstrap = arena_text(&shell->line, text_part((char *)address.data, address.len));
-        buf_release(&address);
-    }
-    client_free(probe);
-    if (metadata == NULL || client_new(shell->admin->loop, &chosen, &client) != 0) {
+    return TEXT_NULL;
+}
+
+static void profile_brokers_fail_over(struct shell *shell, struct client_options options)
+{
+    struct client *client;
+    options.bootstrap = profile_brokers_find(shell, options);
+    if (options.bootstrap.data == NULL || client_new(shell->admin->loop, &options, &client) != 0) {
         return;
     }
     if (shell->errors == NULL) {
         shell_note(shell, "%.*s is unreachable; using %.*s, which the profile %s remembers",
-                   TEXT_ARG(shell->bootstrap), TEXT_ARG(chosen.bootstrap), shell->profile);
+                   TEXT_ARG(shell->bootstrap), TEXT_ARG(options.bootstrap), shell->profile);
     }
     admin_disconnect(shell->admin);
     shell->admin->client = client;
-    shell->bootstrap = chosen.bootstrap;
+    profile_brokers_refresh(shell);
+    shell->bootstrap = options.bootstrap;
 }
 
 void profile_brokers_connect(struct shell *shell, const struct client_options *options)
 {
-    /* The login precedes the check of the cluster id, and a cached address may have a new owner. */
+    /* These logins reveal the secret, and without TLS anyone could confirm the cluster id. */
     const struct client_login *login = &options->login;
     if (options->tls == NULL && login->user.data != NULL &&
         (login->mechanism == SASL_PLAIN || login->mechanism == SASL_OAUTHBEARER)) {
         return;
     }
-    size_t at;
-    const struct metadata_response *metadata =
-        profile_brokers_ask(shell, shell->admin->client, options->timeout_ms / 3, &at);
-    if (metadata != NULL) {
-        profile_brokers_save(shell, shell->profile, metadata);
-    } else if (profile_bootstrap_is_down(shell->admin->client)) {
-        profile_brokers_fail_over(shell, options);
+    if (!profile_brokers_refresh(shell) && profile_bootstrap_is_down(shell->admin->client)) {
+        profile_brokers_fail_over(shell, *options);
     }
 }

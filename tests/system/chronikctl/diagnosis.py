@@ -167,6 +167,7 @@ def a_profile_remembers_its_brokers(operator: Operator, cluster: Cluster) -> Non
     cache = home / "cache/chronikctl/test.brokers"
     operator.run("profile", "create", "test", "-b", cluster[1].bootstrap)
     settings = profile.read_text()
+    key = cache.read_text().splitlines()[:3]
     profile.chmod(0o400)
     cache.write_bytes(b"\xff\0damaged")
     first = cluster_id()
@@ -176,7 +177,7 @@ def a_profile_remembers_its_brokers(operator: Operator, cluster: Cluster) -> Non
     same(cluster_id(), first)
     is_unreachable("-b", cluster[1].bootstrap)
     remembered = cache.read_text()
-    for line in remembered.splitlines()[:3]:  # another profile, bootstrap address, or cluster
+    for line in key:  # another profile, bootstrap address, or cluster
         cache.write_text(remembered.replace(line, "other", 1))
         is_unreachable()
     cache.write_text(remembered)

@@ -21,9 +21,11 @@ static const struct {
       "Each use of a profile saves the cluster's id and brokers in `~/.cache/chronikctl`, or under "
       "`$XDG_CACHE_HOME`. The profile itself is not changed, and may be read-only. If the "
       "profile's bootstrap servers are unreachable, chronikctl uses a remembered broker that still "
-      "has the same cluster id, and prints a note. If another cluster answers at the bootstrap "
+      "has the same cluster id, and prints a note. The broker has to confirm that id before it "
+      "gets a login, which Apache Kafka does not do on a SASL listener. If another cluster answers "
+      "at the bootstrap "
       "servers, that cluster's brokers replace the list. chronikctl ignores the list if you pass "
-      "`--bootstrap-server` or edit `bootstrap.servers`, if a bootstrap server refuses the login, "
+      "`--bootstrap-server` or edit the profile, if a bootstrap server refuses the login, "
       "or if the profile uses PLAIN or OAUTHBEARER without TLS." },
     { "Words",
       "A command consists of a noun and a verb, in either order, as in `topic create`. The noun "
