@@ -87,11 +87,11 @@ static void consume_is_idle(struct timer *timer)
 
 /* ---- callbacks of the reader ------------------------------------------------------------------*/
 
-/* The decoded form is searched, as in the console, even if the bytes are printed. */
+/* A field is searched in the decoded form, even if the bytes are printed. */
 static bool consume_accepts(struct consume *c, size_t topic, const struct record *record)
 {
     bool accepts = filter_accepts(&c->filter, record);
-    if (accepts || c->decoder != NULL) {
+    if (accepts || c->decoder != NULL || c->filter.path.data == NULL) {
         return accepts;
     }
     struct record decoded =
@@ -155,6 +155,13 @@ static struct text consume_name(struct consume *c, const struct reader_partition
 static void consume_skipped(void *owner, const struct reader_partition *at, int64_t from)
 {
     struct consume *c = owner;
+    if (c->is_copy && at->next < from) {
+        shell_fail(c->shell, CTL_FAILED, "%.*s has lost records, or was created again",
+                   TEXT_ARG(consume_name(c, at)));
+        reader_stop(c->reader);
+        consume_end(c);
+        return;
+    }
     shell_note(c->shell, "%.*s: there is no offset %lld any more: going on at %lld",
                TEXT_ARG(consume_name(c, at)), (long long)from, (long long)at->next);
 }
@@ -335,7 +342,7 @@ void consume_run(struct consume *c)
         timer_set_in(&c->idle, c->idle_ms * NS_PER_MS);
     }
     if (consume_begin(c, names)) {
-        if (!c->ends_at_signal) {
+        if (!c->is_copy) {
             shell_on_interrupt(shell, consume_interrupted, c,
                                "the last offsets may not have been committed");
         }

@@ -33,9 +33,9 @@ struct consume {
     bool is_committed;
     struct schema_decoder *decoder; /* applied before `filter` and `put`; may be NULL */
     size_t memory;
-    bool ends_at_signal; /* SIGINT and SIGTERM keep their default action */
-    bool is_terse;       /* prints no note when it has caught up */
-    unsigned idle_ms;    /* ends after this time without a record; 0: never */
+    bool is_copy;     /* signals keep their default action, and a log that shrinks is a failure */
+    bool is_terse;    /* prints no note when it has caught up */
+    unsigned idle_ms; /* ends after this time without a record; 0: never */
 
     uint64_t n;             /* records that were printed */
     bool is_idle;           /* `idle_ms` has ended the reading */

@@ -47,6 +47,9 @@ static bool filter_has_text(const struct record_filter *f, struct bytes in)
 /* Returns true if the field at the path has the wanted text. List items are named by number. */
 static bool filter_has_field(struct record_filter *f, struct bytes value)
 {
+    if (f->path.data == NULL || value.len == 0 || value.len > FILTER_JSON_MAX) {
+        return false;
+    }
     const char *text = (const char *)value.data;
     struct json_scan scan = {
         .at = text, .end = text + value.len, .unescaped = &f->unescaped, .mends = true
@@ -56,37 +59,45 @@ static bool filter_has_field(struct record_filter *f, struct bytes value)
     return found.data != NULL && text_equal(found, f->find);
 }
 
+static bool filter_has_literal(const struct record_filter *f, struct bytes in)
+{
+    return in.len > 0 && memmem(in.data, in.len, f->literal.data, f->literal.len) != NULL;
+}
+
 static bool filter_has_match(const struct record_filter *f, struct bytes in)
 {
     return in.data != NULL && pattern_matches(f->pattern, text_part((const char *)in.data, in.len));
 }
 
 static bool filter_any_part(const struct record_filter *f, const struct record *record,
+                            bool with_header_names,
                             bool (*has)(const struct record_filter *f, struct bytes in))
 {
     struct bytes headers = record->headers, key, value;
     bool is_found = has(f, record->key) || has(f, record->value);
     while (!is_found && record_header_next(&headers, &key, &value)) {
-        is_found = has(f, key) || has(f, value);
+        is_found = (with_header_names && has(f, key)) || has(f, value);
     }
     return is_found;
+}
+
+static bool filter_finds(struct record_filter *f, const struct record *record)
+{
+    if (f->literal.len > 0) {
+        return filter_any_part(f, record, false, filter_has_literal) ||
+               filter_has_field(f, record->value);
+    }
+    if (f->path.data != NULL) {
+        return filter_has_field(f, record->value);
+    }
+    return f->find.len == 0 || filter_any_part(f, record, true, filter_has_text);
 }
 
 bool filter_accepts(struct record_filter *f, const struct record *record)
 {
     struct text key = text_part((const char *)record->key.data, record->key.len);
-    if (f->key.data != NULL && !text_equal(key, f->key)) {
-        return false;
-    }
-    if (f->path.data != NULL) {
-        if (record->value.len == 0 || record->value.len > FILTER_JSON_MAX ||
-            !filter_has_field(f, record->value)) {
-            return false;
-        }
-    } else if (f->find.len > 0 && !filter_any_part(f, record, filter_has_text)) {
-        return false;
-    }
-    return f->pattern == NULL || filter_any_part(f, record, filter_has_match);
+    return (f->key.data == NULL || text_equal(key, f->key)) && filter_finds(f, record) &&
+           (f->pattern == NULL || filter_any_part(f, record, true, filter_has_match));
 }
 
 void filter_set_text(struct record_filter *f, struct text text)
@@ -99,6 +110,12 @@ void filter_set_text(struct record_filter *f, struct text text)
         f->find = text.data != NULL ? text_trim(text) : text_of("");
     }
     filter_prepare(f);
+}
+
+void filter_set_grep(struct record_filter *f, struct text text)
+{
+    filter_set_text(f, text);
+    f->literal = text;
 }
 
 const char *filter_set_pattern(struct record_filter *f, const char *source)

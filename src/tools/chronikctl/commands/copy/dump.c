@@ -263,7 +263,8 @@ static bool dump_take_chunk(struct dump_reader *r)
 bool dump_read(struct dump_pass *pass)
 {
     struct dump_reader r = { .pass = pass, .line_number = 1, .last_line = 1 };
-    pass->layout = (struct topic_layout){ .n_replicas = -1, .is_inferred = true };
+    pass->layout =
+        (struct topic_layout){ .n_replicas = -1, .retention_ms = -1, .is_inferred = true };
     pass->digest = 0;
     int64_t rc = strcmp(pass->path, "-") == 0 ? -ESPIPE : file_open(pass->path, FILE_READ, &r.file);
     bool ok = rc == 0;

@@ -1,6 +1,8 @@
 /* Loads and commits the progress of a copy. The committed offset is `offset`, and its metadata is
  *
- *     TARGET_TOPIC_ID NEXT PRODUCER_ID SEQUENCE PENDING_END N_PENDING N_EARLIER
+ *     TARGET_TOPIC_ID NEXT PRODUCER_ID SEQUENCE PENDING_END N_PENDING N_EARLIER SUSPENDED
+ *
+ * SUSPENDED is current only in partition 0, which is part of every commit.
  *
  * What can go wrong: the target's log does not fit the progress. The copy then refuses to go on. */
 #include "progress.h"
@@ -11,7 +13,10 @@
 enum {
     PROGRESS_COMMIT_MAX = 500, /* partitions in a request, which has to fit into one batch */
     PROGRESS_VERSION = 7,      /* of OffsetFetch and OffsetCommit: one group, and topics by name */
+    PROGRESS_SESSION_MS = 30 * 60 * 1000, /* long, because only commits serve as heartbeats */
 };
+
+#define PROGRESS_MEMBER "chronikctl-copy" /* the instance id, the protocol and its type */
 
 void progress_advance(struct partition_progress *p, int64_t base_offset, int64_t n)
 {
@@ -50,7 +55,7 @@ static void *progress_call(struct copy_progress *progress, const struct wire_api
     }
     call.api = api;
     call.request = request;
-    call.max_version = PROGRESS_VERSION;
+    call.max_version = (int16_t)min_i64(PROGRESS_VERSION, api->max_version);
     call.node = progress->coordinator;
     client_begin(admin->client, &call);
     return admin_try(admin, &call);
@@ -60,9 +65,68 @@ static bool progress_retry(struct copy_progress *progress, uint64_t since_ns, in
 {
     bool is_topic =
         error == KAFKA_TOPIC_AUTHORIZATION_FAILED || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (error == KAFKA_FENCED_INSTANCE_ID || error == KAFKA_UNKNOWN_MEMBER_ID) {
+        progress->member_id = TEXT_NULL;
+        ctl_fail(progress->target->ctl, CTL_FAILED,
+                 "a later run of this command has taken over the group %s%s", progress->group,
+                 error == KAFKA_UNKNOWN_MEMBER_ID ? ", or this run's session has expired" : "");
+        return false;
+    }
     progress->coordinator = -1;
     return target_retry(progress->target, since_ns,
                         is_topic ? progress->target->name : progress->group, error);
+}
+
+static int16_t progress_join(struct copy_progress *progress)
+{
+    struct join_group_request_protocol protocol = { text_of(PROGRESS_MEMBER), bytes_of("", 0) };
+    struct join_group_request join = {
+        .group_id = text_of(progress->group),
+        .session_timeout_ms = PROGRESS_SESSION_MS,
+        .rebalance_timeout_ms = PROGRESS_SESSION_MS,
+        .member_id = text_of(""),
+        .group_instance_id = protocol.name,
+        .protocol_type = protocol.name,
+        .protocols = &protocol,
+        .n_protocols = 1,
+    };
+    const struct join_group_response *joined;
+    int16_t error;
+    do { /* a cluster may allow only shorter sessions */
+        joined = progress_call(progress, &wire_join_group, &join, &error);
+        error = joined != NULL ? joined->error : error;
+        join.session_timeout_ms /= 2;
+    } while (error == KAFKA_INVALID_SESSION_TIMEOUT && join.session_timeout_ms > 0);
+    if (joined == NULL || error != KAFKA_NONE) {
+        return error;
+    }
+    progress->member_id = arena_text(&progress->target->ctl->shell.line, joined->member_id);
+    progress->generation = joined->generation;
+    const struct sync_group_request sync = {
+        .group_id = join.group_id,
+        .generation = joined->generation,
+        .member_id = joined->member_id,
+        .group_instance_id = protocol.name,
+        .protocol_type = protocol.name,
+        .protocol_name = protocol.name,
+    };
+    const struct sync_group_response *synced =
+        progress_call(progress, &wire_sync_group, &sync, &error);
+    return synced != NULL ? synced->error : error;
+}
+
+void progress_close(struct copy_progress *progress)
+{
+    struct leave_group_request_member member = { .member_id = progress->member_id,
+                                                 .group_instance_id = text_of(PROGRESS_MEMBER) };
+    const struct leave_group_request request = { .group_id = text_of(progress->group),
+                                                 .member_id = member.member_id,
+                                                 .members = &member,
+                                                 .n_members = 1 };
+    int16_t error; /* the session expires anyway */
+    if (member.member_id.data != NULL) {
+        progress_call(progress, &wire_leave_group, &request, &error);
+    }
 }
 
 static int16_t progress_commit_range(struct copy_progress *progress, int32_t from, int32_t end)
@@ -73,18 +137,18 @@ static int16_t progress_commit_range(struct copy_progress *progress, int32_t fro
     struct offset_commit_request_topic topic = { .name = text_of(progress->target->name),
                                                  .partitions = items };
     char id[UUID_TEXT_LEN + 1];
-    uuid_format(&progress->target->id, id);
+    uuid_format(&progress->target->metadata.topic_id, id);
     for (int32_t i = from; i < end; i++) {
         const struct partition_progress *p = &progress->partitions[i];
-        if (p->is_dirty) {
+        if (p->is_dirty || i == 0) {
             items[topic.n_partitions++] = (struct offset_commit_request_partition){
                 .partition_index = i,
                 .committed_offset = p->offset,
                 .committed_leader_epoch = -1,
                 .committed_metadata = arena_printf(
-                    &admin->arena, "%s %lld %lld %lld %lld %lld %lld", id, (long long)p->next,
+                    &admin->arena, "%s %lld %lld %lld %lld %lld %lld %u", id, (long long)p->next,
                     (long long)p->producer_id, (long long)p->sequence, (long long)p->pending_end,
-                    (long long)p->n_pending, (long long)p->n_earlier),
+                    (long long)p->n_pending, (long long)p->n_earlier, progress->target->suspended),
             };
         }
     }
@@ -92,8 +156,9 @@ static int16_t progress_commit_range(struct copy_progress *progress, int32_t fro
         return KAFKA_NONE;
     }
     request.group_id = text_of(progress->group);
-    request.generation_id_or_member_epoch = -1;
-    request.member_id = text_of("");
+    request.generation_id_or_member_epoch = progress->generation;
+    request.member_id = progress->member_id;
+    request.group_instance_id = text_of(PROGRESS_MEMBER);
     request.topics = &topic;
     request.n_topics = 1;
     int16_t error;
@@ -118,6 +183,7 @@ bool progress_commit(struct copy_progress *progress)
 {
     int32_t n = progress->target->layout.n_partitions;
     uint64_t since_ns = loop_clock_ns(progress->target->ctl->admin.loop);
+    check(progress->member_id.data != NULL);
     for (int32_t from = 0; from < n;) {
         int32_t end = (int32_t)min_i64(from + PROGRESS_COMMIT_MAX, n);
         int16_t error = progress_commit_range(progress, from, end);
@@ -135,11 +201,13 @@ static void progress_parse(struct copy_progress *progress,
                            const struct offset_fetch_response_partition *from)
 {
     struct partition_progress p = { .offset = from->committed_offset };
-    int64_t *fields[] = { &p.next,        &p.producer_id, &p.sequence,
-                          &p.pending_end, &p.n_pending,   &p.n_earlier };
+    int64_t suspended = 0;
+    int64_t *fields[] = { &p.next,      &p.producer_id, &p.sequence, &p.pending_end,
+                          &p.n_pending, &p.n_earlier,   &suspended };
     struct text rest = from->metadata;
     char id[UUID_TEXT_LEN + 1];
-    bool ok = rest.len > 0 && text_is(text_cut(&rest, ' '), uuid_format(&progress->target->id, id));
+    bool ok = rest.len > 0 &&
+              text_is(text_cut(&rest, ' '), uuid_format(&progress->target->metadata.topic_id, id));
     for (size_t i = 0; ok && i < countof(fields); i++) {
         ok = rest.len > 0 && text_to_i64(text_cut(&rest, ' '), fields[i]) && *fields[i] >= 0;
     }
@@ -148,6 +216,9 @@ static void progress_parse(struct copy_progress *progress,
         from->partition_index < progress->target->layout.n_partitions) {
         p.is_dirty = true; /* each run renews the retention of all offsets */
         progress->partitions[from->partition_index] = p;
+        if (from->partition_index == 0) {
+            progress->target->suspended = (unsigned)suspended;
+        }
     }
 }
 
@@ -194,6 +265,7 @@ struct progress_scan {
     const struct partition_progress *p;
     int64_t n_foreign;   /* records of other producers */
     int64_t n_written;   /* offsets of the pending batch; 0: the batch was not found */
+    int64_t base_offset; /* of that batch */
     bool has_unexpected; /* a batch of the copy that the progress does not know */
 };
 
@@ -212,10 +284,26 @@ static bool progress_visit(struct fetch_cursor *cursor, const struct record *rec
         scan->n_foreign++;
     } else if (batch->base_sequence == scan->p->sequence && progress_is_pending_count(scan->p, n)) {
         scan->n_written = n;
+        scan->base_offset = batch->base_offset;
     } else {
         scan->has_unexpected = true;
     }
     return !scan->has_unexpected;
+}
+
+enum kafka_error progress_find_pending(struct copy_progress *progress, int32_t partition,
+                                       int64_t *ret_offset)
+{
+    struct copy_target *target = progress->target;
+    const struct partition_progress *p = &progress->partitions[partition];
+    struct progress_scan scan = {
+        .cursor = { .next = p->offset, .end = INT64_MAX, .visit = progress_visit },
+        .p = p,
+    };
+    const struct topic topic = { .name = target->name, .metadata = &target->metadata };
+    enum kafka_error error = fetch_range(&target->ctl->admin, &topic, partition, &scan.cursor);
+    *ret_offset = scan.n_written == p->n_pending ? scan.base_offset : -1;
+    return error;
 }
 
 /* `start` and `end` are the offsets of the partition's log. */
@@ -238,14 +326,14 @@ static bool progress_settle(struct copy_progress *progress, const struct topic *
         ctl_refused(ctl, "topic", text_of(topic->name), error, TEXT_NULL);
         return false;
     }
-    if (scan.n_written == 0 && scan.n_foreign == 0 && progress_is_pending_count(p, n_beyond)) {
+    if (!progress->is_shared && scan.n_written == 0 && scan.n_foreign == 0 &&
+        progress_is_pending_count(p, n_beyond)) {
         scan.n_written = n_beyond; /* retention or compaction has removed the whole batch */
     }
     bool is_in_doubt = p->pending_end > 0 && scan.n_written == 0 && scan.n_foreign < n_beyond;
     if (n_beyond < 0 || scan.has_unexpected || is_in_doubt) {
         ctl_fail(ctl, CTL_FAILED,
-                 "%s-%d does not fit the progress in the group %s. Unless the same command is "
-                 "still running elsewhere, start again with a new topic",
+                 "%s-%d does not fit the progress in the group %s: start again with a new topic",
                  topic->name, partition, progress->group);
         return false;
     }
@@ -268,17 +356,18 @@ bool progress_load(struct copy_progress *progress, struct copy_target *target, u
     struct ctl *ctl = target->ctl;
     struct admin *admin = &ctl->admin;
     int32_t n = target->layout.n_partitions;
+    uint64_t id = hash_bytes(source_id, target->name, strlen(target->name));
     *progress = (struct copy_progress){
         .target = target,
         .group =
-            arena_printf(&ctl->shell.line, "chronikctl-copy-%016llx", (unsigned long long)source_id)
-                .data,
+            arena_printf(&ctl->shell.line, "chronikctl-copy-%016llx", (unsigned long long)id).data,
         .is_shared = args_has(&ctl->args, FLAG_FORCE),
         .coordinator = -1,
         .partitions = arena_zalloc_array(&ctl->shell.line, (size_t)n, sizeof *progress->partitions),
     };
     uint64_t since_ns = loop_clock_ns(admin->loop);
-    for (int16_t error; (error = progress_fetch(progress)) != KAFKA_NONE;) {
+    for (int16_t error; (error = progress_join(progress)) != KAFKA_NONE ||
+                        (error = progress_fetch(progress)) != KAFKA_NONE;) {
         if (!progress_retry(progress, since_ns, error)) {
             return false;
         }

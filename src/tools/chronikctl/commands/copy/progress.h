@@ -1,5 +1,5 @@
 /* How far a copy has come. The target's cluster stores the progress as the committed offsets of a
- * group, which is named after the source.
+ * group, which is named after the source and the target.
  *
  * A *position* orders the source's records within a partition: an offset of a topic, or a record's
  * number in a file. Compaction and retention may remove records on both sides at any time, so the
@@ -11,6 +11,8 @@
  *    the pending range was written.
  * 3. A batch that is not in the log may still be in flight. So the next run sends exactly the
  *    same range with the same producer id and sequence, and the broker appends only one of the two.
+ * 4. Each run joins the group as the same static member, so the coordinator refuses the commits of
+ *    an earlier run. By rule 1, that run then has no more effect than a killed run.
  *
  * A function that returns false has reported the cause. */
 #ifndef CHRONIK_TOOLS_CHRONIKCTL_COMMANDS_COPY_PROGRESS_H
@@ -31,17 +33,28 @@ struct partition_progress {
 struct copy_progress {
     struct copy_target *target;
     const char *group;
-    bool is_shared;      /* the target may have records of other producers */
-    int32_t coordinator; /* -1: unknown */
+    bool is_shared;        /* the target may have records of other producers */
+    int32_t coordinator;   /* -1: unknown */
+    struct text member_id; /* null: this run has not joined, or was fenced */
+    int32_t generation;
     int64_t producer_id; /* new in this run */
     struct partition_progress *partitions;
 };
 
-/* Loads the progress, and compares it with the target's log. */
+/* Fences earlier runs, loads the progress, and compares it with the target's log. */
 bool progress_load(struct copy_progress *progress, struct copy_target *target, uint64_t source_id);
 
-/* Commits the dirty partitions. */
+/* Leaves the group, also after a failure of progress_load(). */
+void progress_close(struct copy_progress *progress);
+
+/* Commits the dirty partitions and the target's `suspended`. Success proves that no later run has
+ * begun, and renews the member's session. */
 bool progress_commit(struct copy_progress *progress);
+
+/* Searches the log for the pending batch, and sets `*ret_offset` to the batch's offset, or to -1.
+ * Reports nothing. */
+enum kafka_error progress_find_pending(struct copy_progress *progress, int32_t partition,
+                                       int64_t *ret_offset);
 
 /* Notes that the pending range was written, as `n` records from `base_offset` on. */
 void progress_advance(struct partition_progress *p, int64_t base_offset, int64_t n);

@@ -12,6 +12,7 @@ enum {
     SINK_RECORD_OVERHEAD = 36, /* bytes of a record's lengths and deltas, at most */
     SINK_PRODUCE_VERSION = 12, /* the newest version that names topics */
     SINK_REPORT_MS = 5000,
+    SINK_STALE_MS = 1000, /* after a slower commit, as with Ctrl-Z, a later run may have begun */
 };
 
 struct sink_batch {
@@ -20,7 +21,7 @@ struct sink_batch {
     int64_t end;        /* the position after the last added record */
     bool is_replay;     /* has to reach the end of an earlier run's pending range */
     bool is_sealed;     /* is being sent */
-    bool is_requested;  /* is part of the current attempt */
+    bool is_due;        /* still needs a request in the current attempt */
 };
 
 /* ---- sending ----------------------------------------------------------------------------------*/
@@ -53,7 +54,7 @@ static void sink_seal(struct copy_sink *sink, int32_t partition)
     }
 }
 
-/* Begins a request with the sealed batches that have the same leader as partition `first`. */
+/* Begins a request with the due batches that have the same leader as partition `first`. */
 static struct client_call *sink_request(struct copy_sink *sink, int32_t first, int32_t n_sealed)
 {
     const struct copy_target *target = &sink->target;
@@ -62,8 +63,8 @@ static struct client_call *sink_request(struct copy_sink *sink, int32_t first, i
     topic->name = text_of(target->name);
     topic->partitions = ctl_items(ctl, n_sealed, produce_request_partition);
     for (int32_t i = first; i < target->layout.n_partitions; i++) {
-        if (sink->batches[i].is_sealed && target->leaders[i] == target->leaders[first]) {
-            sink->batches[i].is_requested = true;
+        if (sink->batches[i].is_due && target_leader(target, i) == target_leader(target, first)) {
+            sink->batches[i].is_due = false;
             topic->partitions[topic->n_partitions++] = (struct produce_request_partition){
                 .partition_index = i,
                 .records = { .view = buf_bytes(&sink->batches[i].builder.out) },
@@ -79,7 +80,7 @@ static struct client_call *sink_request(struct copy_sink *sink, int32_t first, i
     call->api = &wire_produce;
     call->request = request;
     call->max_version = SINK_PRODUCE_VERSION;
-    call->node = target->leaders[first];
+    call->node = target_leader(target, first);
     call->arena = &ctl->admin.responses;
     client_begin(ctl->admin.client, call);
     return call;
@@ -108,6 +109,51 @@ static void sink_rejected(struct copy_sink *sink, const struct produce_response_
                 response->error, why);
 }
 
+static void sink_written(struct copy_sink *sink, int32_t partition, int64_t offset)
+{
+    struct partition_progress *p = &sink->progress.partitions[partition];
+    if (offset < p->offset) {
+        ctl_fail(sink->target.ctl, CTL_FAILED,
+                 "%s-%d has lost records, or was created again: start again with a new topic",
+                 sink->target.name, partition);
+    } else if (offset > p->offset && !sink->progress.is_shared) {
+        ctl_fail(sink->target.ctl, CTL_FAILED,
+                 "%s-%d: another producer has written at offset %lld. Start again with a "
+                 "new topic, or accept that producer's records with --force",
+                 sink->target.name, partition, (long long)p->offset);
+    } else {
+        sink->n_written += p->n_pending;
+        progress_advance(p, offset, p->n_pending);
+    }
+    sink_drop_batch(&sink->batches[partition]);
+}
+
+/* Chooses the batches of an attempt, and returns the number of batches that were written already.
+ * A retry cannot rely on the sequence alone: a broker expires a producer by the timestamps of
+ * its records, which may be years old. A transient error replaces `*error`. */
+static int32_t sink_choose(struct copy_sink *sink, bool is_retry, int16_t *error)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < sink->target.layout.n_partitions; i++) {
+        if (!sink->batches[i].is_sealed || target_leader(&sink->target, i) < 0) {
+            continue;
+        }
+        int64_t offset = -1;
+        enum kafka_error searched =
+            is_retry ? progress_find_pending(&sink->progress, i, &offset) : KAFKA_NONE;
+        if (offset >= 0) {
+            sink_written(sink, i, offset);
+            n++;
+        } else if (kafka_error_retriable(searched)) {
+            *error = (int16_t)searched;
+            break; /* each further search could wait for the same dead leader */
+        } else {
+            sink->batches[i].is_due = true;
+        }
+    }
+    return n;
+}
+
 /* Returns the number of written batches. A transient error replaces `*error`. */
 static int32_t sink_take_response(struct copy_sink *sink, const struct produce_response *response,
                                   int16_t *error)
@@ -119,17 +165,16 @@ static int32_t sink_take_response(struct copy_sink *sink, const struct produce_r
         if (i < 0 || i >= sink->target.layout.n_partitions || !sink->batches[i].is_sealed) {
             continue;
         }
-        struct partition_progress *p = &sink->progress.partitions[i];
         if (from->error == KAFKA_NONE) {
-            if (from->base_offset != p->offset && !sink->progress.is_shared) {
+            /* For a duplicate, the response has the batch's own timestamp. */
+            if (from->log_append_time_ms >= 0 &&
+                from->log_append_time_ms != sink->batches[i].builder.max_timestamp) {
                 ctl_fail(sink->target.ctl, CTL_FAILED,
-                         "%s-%d: another producer has written at offset %lld. Start again with a "
-                         "new topic, or accept that producer's records with --force",
-                         sink->target.name, i, (long long)p->offset);
+                         "%s now uses LogAppendTime, and has replaced timestamps: start again with "
+                         "a new topic",
+                         sink->target.name);
             }
-            sink->n_written += p->n_pending;
-            progress_advance(p, from->base_offset, p->n_pending);
-            sink_drop_batch(&sink->batches[i]);
+            sink_written(sink, i, from->base_offset);
             n++;
         } else if (kafka_error_retriable(from->error)) {
             *error = from->error;
@@ -145,17 +190,23 @@ static bool sink_send(struct copy_sink *sink, int32_t n_sealed)
     struct copy_target *target = &sink->target;
     struct ctl *ctl = target->ctl;
     uint64_t since_ns = loop_clock_ns(ctl->admin.loop);
-    while (n_sealed > 0) {
+    if (!progress_commit(&sink->progress)) {
+        return false;
+    }
+    bool is_retry = loop_clock_ns(ctl->admin.loop) - since_ns > SINK_STALE_MS * NS_PER_MS;
+    for (; n_sealed > 0; is_retry = true) {
+        if (is_retry && !progress_commit(&sink->progress)) {
+            return false;
+        }
         struct client_call **calls =
             arena_zalloc_array(&ctl->admin.arena, (size_t)n_sealed, sizeof *calls);
         size_t n_calls = 0;
         int16_t error = KAFKA_LEADER_NOT_AVAILABLE;
+        n_sealed -= sink_choose(sink, is_retry, &error);
         for (int32_t i = 0; i < target->layout.n_partitions; i++) {
-            struct sink_batch *b = &sink->batches[i];
-            if (b->is_sealed && !b->is_requested && target->leaders[i] >= 0) {
+            if (sink->batches[i].is_due) {
                 calls[n_calls++] = sink_request(sink, i, n_sealed);
             }
-            b->is_requested = false;
         }
         admin_wait(&ctl->admin);
         for (size_t i = 0; i < n_calls; i++) {
@@ -190,7 +241,7 @@ static bool sink_flush(struct copy_sink *sink)
         ctl_note(ctl, "%lld records so far", (long long)sink->n_written);
         sink->report_ns = now_ns + SINK_REPORT_MS * NS_PER_MS;
     }
-    return progress_commit(&sink->progress) && sink_send(sink, n_sealed);
+    return sink_send(sink, n_sealed);
 }
 
 /* ---- collecting -------------------------------------------------------------------------------*/
@@ -209,16 +260,49 @@ static void sink_end_replay(struct copy_sink *sink, int32_t partition)
     b->is_replay = false;
 }
 
+/* A record that the target is about to delete stops the copy, unless the user expects that. */
+static bool sink_admit_expired(struct copy_sink *sink, const struct sink_record *record)
+{
+    const struct copy_target *target = &sink->target;
+    struct ctl *ctl = target->ctl;
+    int64_t expected_ms = target->layout.retention_ms;
+    sink->expired_below_ms = 0;
+    if (expected_ms >= 0 && expected_ms <= target->retention_ms) {
+        ctl_note(
+            ctl,
+            "warning: records are older than the retention.ms of %s, and may be deleted within "
+            "minutes. To keep them: chronikctl topic alter %s retention.ms=-1",
+            target->name, target->name);
+        return true;
+    }
+    ctl_fail(ctl, CTL_FAILED,
+             "the record at %s %lld is older than the retention.ms of %s, and would soon be "
+             "deleted. To accept that, add retention.ms=%lld. To keep such records, first run: "
+             "chronikctl topic alter %s retention.ms=-1",
+             sink->origin_unit, (long long)record->origin, target->name,
+             (long long)target->retention_ms, target->name);
+    return false;
+}
+
 bool sink_add(struct copy_sink *sink, const struct sink_record *record)
 {
     check(record->partition >= 0 && record->partition < sink->target.layout.n_partitions);
     struct sink_batch *b = &sink->batches[record->partition];
     const struct partition_progress *p = &sink->progress.partitions[record->partition];
     const struct record *r = &record->record;
+    size_t len = r->key.len + r->value.len + r->headers.len + SINK_RECORD_OVERHEAD;
+    /* Skipped records count too, because a flush keeps the session alive. */
+    if (sink->n_buffered >= min_u64(sink->memory / 8, SINK_FLUSH_BYTES) && !sink_flush(sink)) {
+        return false;
+    }
+    sink->n_buffered += len;
     if (record->position < max_i64(p->next, b->end)) {
         return true;
     }
-    size_t len = r->key.len + r->value.len + r->headers.len + SINK_RECORD_OVERHEAD;
+    if (r->timestamp >= 0 && r->timestamp < sink->expired_below_ms &&
+        !sink_admit_expired(sink, record)) {
+        return false;
+    }
     /* A codec may enlarge the records. */
     int64_t limit = min_i64(SINK_BATCH_BYTES, sink->target.max_batch_bytes / 4 * 3) - BATCH_HEADER;
     bool is_full = b->is_replay
@@ -226,18 +310,9 @@ bool sink_add(struct copy_sink *sink, const struct sink_record *record)
                        : b->builder.count > 0 && (int64_t)(b->builder.payload.len + len) > limit;
     if (is_full) {
         sink_end_replay(sink, record->partition);
-    }
-    if ((is_full || sink->n_buffered >= min_u64(sink->memory / 8, SINK_FLUSH_BYTES)) &&
-        !sink_flush(sink)) {
-        return false;
-    }
-    if (r->timestamp >= 0 && r->timestamp < sink->expired_below_ms) {
-        sink->expired_below_ms = 0;
-        ctl_note(
-            sink->target.ctl,
-            "warning: records are older than the retention.ms of %s, and may be deleted within "
-            "minutes. To keep them: chronikctl topic alter %s retention.ms=-1",
-            sink->target.name, sink->target.name);
+        if (!sink_flush(sink)) {
+            return false;
+        }
     }
     if (b->builder.count == 0) {
         b->builder.codec = record->codec;
@@ -245,7 +320,6 @@ bool sink_add(struct copy_sink *sink, const struct sink_record *record)
     batch_builder_add(&b->builder, r->timestamp, r->key, r->value, r->headers, r->n_headers);
     buf_put(&b->origins, &record->origin, sizeof record->origin);
     b->end = record->position + 1;
-    sink->n_buffered += len;
     return true;
 }
 
@@ -253,8 +327,12 @@ bool sink_open(struct copy_sink *sink, uint64_t source_id)
 {
     struct copy_target *target = &sink->target;
     struct loop *loop = target->ctl->admin.loop;
-    if (!target_open(target) || !progress_load(&sink->progress, target, source_id) ||
-        !target_admit_timestamps(target)) {
+    if (!target_open(target)) {
+        return false;
+    }
+    if (!progress_load(&sink->progress, target, source_id) || !target_read_settings(target) ||
+        !progress_commit(&sink->progress) || !target_suspend(target)) {
+        progress_close(&sink->progress);
         return false;
     }
     sink->batches = arena_zalloc_array(&target->ctl->shell.line,
@@ -277,10 +355,12 @@ void sink_close(struct copy_sink *sink)
     for (int32_t i = 0; ctl->shell.code == CTL_OK && i < target->layout.n_partitions; i++) {
         sink_end_replay(sink, i);
     }
-    if (ctl->shell.code == CTL_OK && sink_flush(sink)) {
+    /* The settings stay suspended after a failure, because a later run may be writing. */
+    if (ctl->shell.code == CTL_OK && sink_flush(sink) && target_refresh(target) &&
+        progress_commit(&sink->progress) && target->suspended != 0 && target_restore(target)) {
         progress_commit(&sink->progress);
     }
-    target_close(target);
+    progress_close(&sink->progress);
     for (int32_t i = 0; i < target->layout.n_partitions; i++) {
         sink_drop_batch(&sink->batches[i]);
     }

@@ -23,9 +23,9 @@ struct copy_sink {
     /* Set by sink_open(). */
     struct copy_progress progress;
     struct sink_batch *batches; /* one for each partition */
-    size_t n_buffered;          /* bytes added since the last flush */
+    size_t n_buffered;          /* bytes added or skipped since the last flush */
     int64_t n_written;          /* records */
-    int64_t expired_below_ms;   /* an older record causes a warning; 0: no warning is due */
+    int64_t expired_below_ms;   /* the target would soon delete an older record; 0: not checked */
     uint64_t report_ns;         /* when the terminal is next told the number of records */
 };
 

@@ -16,6 +16,27 @@ static const struct {
     { "message.timestamp.after.max.ms", "9223372036854775807" },
 };
 
+static struct describe_configs_response_config
+target_setting(const struct describe_configs_response_result *settings, const char *name)
+{
+    for (int32_t i = 0; i < settings->n_configs; i++) {
+        if (text_is(settings->configs[i].name, name)) {
+            return settings->configs[i];
+        }
+    }
+    return (struct describe_configs_response_config){ .value = TEXT_NULL };
+}
+
+/* Returns -1 if records are not deleted by age. */
+static int64_t target_retention_ms(const struct describe_configs_response_result *settings)
+{
+    int64_t ms = -1;
+    if (!text_is(target_setting(settings, "cleanup.policy").value, "compact")) {
+        text_to_i64(target_setting(settings, "retention.ms").value, &ms);
+    }
+    return ms;
+}
+
 /* ---- layouts ----------------------------------------------------------------------------------*/
 
 static struct create_topics_request_config *layout_find(struct topic_layout *layout,
@@ -61,6 +82,7 @@ bool layout_read(struct shell *shell, const struct topic *topic, struct topic_la
     }
     layout->n_partitions = topic->metadata->n_partitions;
     layout->n_replicas = -1;
+    layout->retention_ms = target_retention_ms(response->results);
     for (int32_t i = 0; i < response->results->n_configs; i++) {
         const struct describe_configs_response_config *c = &response->results->configs[i];
         bool names_brokers = text_is(c->name, "leader.replication.throttled.replicas") ||
@@ -86,6 +108,9 @@ static bool layout_apply_flags(struct ctl *ctl, struct topic_layout *layout)
         value = value.data != NULL ? value : text_of("");
         name = setting_name(name, value, &ctl->shell.line);
         value = flag->key == FLAG_UNSET ? TEXT_NULL : setting_value(name, value, &ctl->shell.line);
+        if (flag->key == FLAG_SETTING && text_is(name, "retention.ms")) {
+            text_to_i64(value, &layout->retention_ms);
+        }
         if (!layout_set(layout, name, value)) {
             ctl_fail(ctl, CTL_USAGE, "a topic takes at most %d settings", LAYOUT_SETTINGS_MAX);
             return false;
@@ -110,10 +135,22 @@ static struct metadata_response_topic target_metadata(struct copy_target *target
     for (int32_t i = 0; i < response->topics->n_partitions; i++) {
         const struct metadata_response_partition *p = &response->topics->partitions[i];
         if (p->partition_index >= 0 && p->partition_index < target->layout.n_partitions) {
-            target->leaders[p->partition_index] = p->leader_id;
+            target->metadata.partitions[p->partition_index].leader_id = p->leader_id;
         }
     }
     return *response->topics;
+}
+
+bool target_refresh(struct copy_target *target)
+{
+    const struct metadata_response_topic now = target_metadata(target);
+    const struct uuid *id = &target->metadata.topic_id;
+    if (now.error == KAFKA_NONE && !uuid_is_zero(id) && !uuid_equal(id, &now.topic_id)) {
+        ctl_fail(target->ctl, CTL_FAILED, "%s was deleted and created again", target->name);
+        target->suspended = 0;
+        return false;
+    }
+    return true;
 }
 
 bool target_retry(struct copy_target *target, uint64_t since_ns, const char *name, int16_t error)
@@ -126,8 +163,7 @@ bool target_retry(struct copy_target *target, uint64_t since_ns, const char *nam
     }
     admin_reset(&ctl->admin);
     admin_sleep(&ctl->admin, TARGET_PAUSE_MS);
-    target_metadata(target);
-    return true;
+    return target_refresh(target);
 }
 
 static bool target_create(struct copy_target *target)
@@ -170,8 +206,9 @@ bool target_open(struct copy_target *target)
         topics_read_brokers(&ctl->admin) == NULL) {
         return false;
     }
-    target->leaders =
-        arena_zalloc_array(&ctl->shell.line, (size_t)layout->n_partitions, sizeof(int32_t));
+    target->metadata.name = text_of(target->name);
+    target->metadata.partitions = arena_zalloc_array(&ctl->shell.line, (size_t)layout->n_partitions,
+                                                     sizeof *target->metadata.partitions);
     struct metadata_response_topic topic = target_metadata(target);
     if (topic.error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
         if (!target_create(target)) {
@@ -194,7 +231,7 @@ bool target_open(struct copy_target *target)
                  target->name, topic.n_partitions, layout->n_partitions);
         return false;
     }
-    target->id = topic.topic_id;
+    target->metadata.topic_id = topic.topic_id;
     return true;
 }
 
@@ -209,7 +246,7 @@ static const struct describe_configs_response_result *target_describe(struct cop
     int16_t error;
     do {
         struct admin_resources of = admin_resource(admin, RESOURCE_TOPIC, text_of(target->name));
-        of.node = target->leaders[partition];
+        of.node = target_leader(target, partition);
         const struct describe_configs_response *response =
             admin_try(admin, admin_begin_describe_configs(admin, of, NULL, 0, false));
         error = KAFKA_NETWORK_EXCEPTION;
@@ -221,17 +258,6 @@ static const struct describe_configs_response_result *target_describe(struct cop
         }
     } while (target_retry(target, since_ns, target->name, error));
     return NULL;
-}
-
-static struct describe_configs_response_config
-target_setting(const struct describe_configs_response_result *settings, const char *name)
-{
-    for (int32_t i = 0; i < settings->n_configs; i++) {
-        if (text_is(settings->configs[i].name, name)) {
-            return settings->configs[i];
-        }
-    }
-    return (struct describe_configs_response_config){ .value = TEXT_NULL };
 }
 
 static bool target_alter(struct copy_target *target, bool restores)
@@ -282,7 +308,7 @@ static bool target_await_leader(struct copy_target *target, int32_t partition)
     return false;
 }
 
-bool target_admit_timestamps(struct copy_target *target)
+bool target_read_settings(struct copy_target *target)
 {
     const struct describe_configs_response_result *now = target_describe(target, 0);
     if (now == NULL) {
@@ -292,10 +318,9 @@ bool target_admit_timestamps(struct copy_target *target)
     text_to_i64(target_setting(now, "max.message.bytes").value, &max_bytes);
     text_to_i64(target_setting(now, "max.decompressed.message.bytes").value, &max_inflated);
     target->max_batch_bytes = min_i64(max_bytes, max_inflated);
-    target->retention_ms = -1;
-    if (!text_is(target_setting(now, "cleanup.policy").value, "compact")) {
-        text_to_i64(target_setting(now, "retention.ms").value, &target->retention_ms);
-    }
+    target->retention_ms = target_retention_ms(now);
+    unsigned earlier = target->suspended;
+    target->suspended = 0;
     /* Only a setting from the source is suspended, because the next run can restore that setting if
      * this run is killed. */
     for (size_t i = 0; i < countof(TARGET_TIMESTAMPS); i++) {
@@ -305,7 +330,8 @@ bool target_admit_timestamps(struct copy_target *target)
         struct describe_configs_response_config own = target_setting(now, name);
         if (source != NULL && !text_is(source->value, neutral) &&
             own.config_source == CONFIG_FROM_TOPIC &&
-            (text_equal(own.value, source->value) || text_is(own.value, neutral))) {
+            (text_equal(own.value, source->value) ||
+             ((earlier >> i & 1) && text_is(own.value, neutral)))) {
             target->suspended |= 1u << i;
         } else if (text_is(own.value, "LogAppendTime")) {
             ctl_fail(target->ctl, CTL_FAILED,
@@ -315,14 +341,27 @@ bool target_admit_timestamps(struct copy_target *target)
             return false;
         }
     }
+    return true;
+}
+
+bool target_suspend(struct copy_target *target)
+{
     bool ok = target_alter(target, false);
     for (int32_t i = 0; ok && target->suspended != 0 && i < target->layout.n_partitions; i++) {
-        ok = ids_have(target->leaders, i, target->leaders[i]) || target_await_leader(target, i);
+        int32_t first = 0; /* of the partitions with this leader */
+        while (target_leader(target, first) != target_leader(target, i)) {
+            first++;
+        }
+        ok = first < i || target_await_leader(target, i);
     }
     return ok;
 }
 
-void target_close(struct copy_target *target)
+bool target_restore(struct copy_target *target)
 {
-    target_alter(target, true);
+    if (!target_alter(target, true)) {
+        return false;
+    }
+    target->suspended = 0;
+    return true;
 }

@@ -11,8 +11,9 @@ enum { LAYOUT_SETTINGS_MAX = 256 };
 /* What a new target takes from its source. The texts must outlive admin_reset(). */
 struct topic_layout {
     int32_t n_partitions;
-    int32_t n_replicas; /* -1: the cluster's default */
-    bool is_inferred;   /* only the records are known, so `n_partitions` is a lower bound */
+    int32_t n_replicas;   /* -1: the cluster's default */
+    bool is_inferred;     /* only the records are known, so `n_partitions` is a lower bound */
+    int64_t retention_ms; /* the user expects older records to be deleted; -1: none */
     struct create_topics_request_config settings[LAYOUT_SETTINGS_MAX];
     int32_t n_settings;
 };
@@ -30,23 +31,33 @@ struct copy_target {
     struct topic_layout layout;
 
     /* Set by the functions below. */
-    struct uuid id;
-    int32_t *leaders;
+    struct metadata_response_topic metadata; /* only the name, the id and the leaders */
     int64_t max_batch_bytes;
     int64_t retention_ms; /* -1: records are not deleted by age */
 
-    unsigned suspended; /* one bit for each timestamp setting that target_close() restores */
+    unsigned suspended; /* one bit for each timestamp setting that target_restore() restores */
 };
 
 /* Applies the flags to the layout, and creates the topic if it is missing. */
 bool target_open(struct copy_target *target);
 
-/* Suspends the settings that would replace or reject the source's timestamps, and waits until all
- * leaders know that. Sets `max_batch_bytes` and `retention_ms`. */
-bool target_admit_timestamps(struct copy_target *target);
+/* Sets `max_batch_bytes` and `retention_ms`. Updates `suspended`, which an earlier run may have
+ * left, to the settings that would replace or reject the source's timestamps. */
+bool target_read_settings(struct copy_target *target);
 
-/* Restores the suspended settings. */
-void target_close(struct copy_target *target);
+/* Suspends those settings, and waits until all leaders know that. */
+bool target_suspend(struct copy_target *target);
+
+/* Restores those settings, and clears `suspended`. */
+bool target_restore(struct copy_target *target);
+
+/* Looks up the leaders. Returns false if the topic was deleted and created again. */
+bool target_refresh(struct copy_target *target);
+
+static inline int32_t target_leader(const struct copy_target *target, int32_t partition)
+{
+    return target->metadata.partitions[partition].leader_id;
+}
 
 /* Pauses before a retry, resets the admin arenas, and looks up the leaders. Returns false, after
  * reporting `error` for `name`, if the error is final or if `since_ns` was too long ago. */

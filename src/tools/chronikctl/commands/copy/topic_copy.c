@@ -28,7 +28,7 @@ static bool topic_copy_locate(struct ctl *ctl, struct consume *c, struct topic_l
         return false;
     }
     c->most = c->partition = -1;
-    c->is_committed = c->ends_at_signal = true;
+    c->is_committed = c->is_copy = true;
     const int64_t *ends = offsets_at(admin, &c->topics, OFFSETS_LATEST, false)[0];
     c->ranges = span_locate(admin, &c->topics, &c->span, true);
     bool wants_all = c->span.end.kind == SPAN_FROM_END && c->span.end.n == 0;
@@ -41,6 +41,23 @@ static bool topic_copy_locate(struct ctl *ctl, struct consume *c, struct topic_l
         }
     }
     return admin->n_errors == 0;
+}
+
+/* Fetches name the topic, so only its id reveals that the records came from two topics. */
+static void topic_copy_read(struct ctl *ctl, struct consume *c)
+{
+    struct admin *admin = c->shell->admin;
+    struct client *spare = client_clone(admin->client, c->shell->timeout_ms);
+    const struct topic *topic = c->topics.items;
+    struct topics now;
+    consume_run(c);
+    check(admin->client == NULL);
+    admin->client = spare;
+    if (ctl->shell.code == CTL_OK && c->shell->code == CTL_OK &&
+        topics_read(admin, (struct names){ .items = &topic->name, .n = 1 }, &now) && now.n == 1 &&
+        !uuid_equal(&now.items->metadata->topic_id, &topic->metadata->topic_id)) {
+        ctl_fail(ctl, CTL_FAILED, "%s was deleted and created again", topic->name);
+    }
 }
 
 /* ---- copy -------------------------------------------------------------------------------------*/
@@ -118,7 +135,7 @@ static void topic_copy_from(struct ctl *ctl, struct shell *source)
         return;
     }
     if (topic_copy_resume(ctl, &copy)) {
-        consume_run(&copy.consume);
+        topic_copy_read(ctl, &copy.consume);
     }
     if (ctl->shell.code == CTL_OK) {
         ctl->shell.code = source->code;
@@ -172,7 +189,7 @@ void run_topic_export(struct ctl *ctl)
     }
     if (topic_copy_locate(ctl, &c, &layout)) {
         dump_put_header(c.topics.items->name, &layout, &ctl->shell.out);
-        consume_run(&c);
+        topic_copy_read(ctl, &c);
         if (ctl->shell.code == CTL_OK) {
             dump_put_trailer((int64_t)c.n, &ctl->shell.out);
         }

@@ -102,7 +102,7 @@ void run_consume(struct ctl *ctl)
         return;
     }
     format.is_screen = ctl->shell.platform->is_screen;
-    filter_set_text(&consume.filter, text_of(args_value(args, FLAG_GREP)));
+    filter_set_grep(&consume.filter, text_of(args_value(args, FLAG_GREP)));
     const char *fault = pattern != NULL ? filter_set_pattern(&consume.filter, pattern) : NULL;
     if (fault != NULL) {
         ctl_fail(ctl, CTL_USAGE, "--match %s: %s", pattern, fault);
