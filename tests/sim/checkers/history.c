@@ -181,6 +181,24 @@ static unsigned process_of(const struct history *history, enum history_reader re
 
 /* ---- what happens -----------------------------------------------------------------------------*/
 
+void history_note_committed(struct history *history, unsigned key, int64_t last)
+{
+    struct history_key *k = &history->keys[key];
+    k->commits = mem_grow(k->commits, &k->cap_commits, k->n_commits + 1, sizeof *k->commits);
+    k->commits[k->n_commits++] = (struct batch_commit){ last, world->now_ns };
+}
+
+uint64_t history_age_ns(const struct history *history, unsigned key, int64_t offset)
+{
+    const struct history_key *k = &history->keys[key];
+    for (size_t i = 0; i < k->n_commits; i++) {
+        if (offset <= k->commits[i].last) {
+            return world->now_ns - k->commits[i].at_ns;
+        }
+    }
+    return 0;
+}
+
 int32_t history_send(struct history *history, unsigned key, unsigned producer)
 {
     int32_t value = history->keys[key].n_values++;

@@ -43,6 +43,11 @@ struct excused_batch {
     bool is_gone; /* false if it is committed at these offsets in the current log */
 };
 
+struct batch_commit {
+    int64_t last; /* offset */
+    uint64_t at_ns;
+};
+
 struct history_key {
     char topic[32];
     int32_t partition;
@@ -53,6 +58,8 @@ struct history_key {
     size_t n_excused, cap_excused;
     int64_t elected_start; /* of an unclean leader that was away while tiering was off (rule T6) */
     int64_t given_up, given_up_end; /* offsets that a repair has taken out */
+    struct batch_commit *commits;
+    size_t n_commits, cap_commits;
     int32_t n_values;
     int64_t delete_asked, deleted;            /* records below may be gone; and are */
     unsigned n_names;                         /* 0: it is no table */
@@ -71,6 +78,12 @@ struct history {
 void history_init(struct history *history);
 
 unsigned history_add_key(struct history *history, const char *topic, int32_t partition);
+
+/* Notes that the offsets up to `last` are committed. */
+void history_note_committed(struct history *history, unsigned key, int64_t last);
+
+/* Returns how long ago the offset was committed, or 0 if it is not committed. */
+uint64_t history_age_ns(const struct history *history, unsigned key, int64_t offset);
 
 void history_excuse_batch(struct history *history, unsigned key, const struct excused_batch *b);
 

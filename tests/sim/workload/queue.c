@@ -185,10 +185,6 @@ static bool worker_mark(void *arg, struct record *record)
     }
     if (m->at < w->n_held && w->held[m->at].job->offset == record->offset) {
         w->held[m->at].exists = true;
-        /* The producers have this clock too, and stamp a record before they send it. */
-        if (loop_wall_ms(w->next.loop) - record->timestamp < w->queue->delay_ms) {
-            job_fail_early(w->queue, w->held[m->at].job, "delivery delay");
-        }
     }
     return true;
 }
@@ -213,6 +209,9 @@ static void worker_take(struct worker *w, unsigned key,
                 job_fail(q, job, "is handed out after it was finished");
             } else if (r->delivery_count > job->released_count && world->now_ns < job->due_ns) {
                 job_fail_early(q, job, "back-off");
+            } else if (q->delay_ms > 0 &&
+                       history_age_ns(q->life, key, offset) < ms_to_ns(q->delay_ms)) {
+                job_fail_early(q, job, "delivery delay");
             }
             if (w->asked_ns > job->delivered_ns) {
                 job->delivered_ns = w->asked_ns;

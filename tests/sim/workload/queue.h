@@ -4,8 +4,8 @@
  *   delivered   a record is handed out after its acceptance or rejection was confirmed, or more
  *               often than the limit allows; an acknowledgement is confirmed although another
  *               consumer has got the record since, or has finished it
- *   delayed     a record is handed out during the delivery delay, or during the back-off after a
- *               confirmed release, by any leader and whatever the wall clocks of the nodes show
+ *   delayed     a record is handed out during the delivery delay after its commit, or during the
+ *               back-off after a confirmed release, by any leader and whatever wall clocks show
  *   stuck       at the end a record of the log is neither accepted nor in the dead-letter queue
  *
  * Deliveries by a former leader that has yet to learn of its successor are no finding. It is
