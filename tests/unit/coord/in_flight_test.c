@@ -233,6 +233,7 @@ struct model_record {
     int16_t count;
     uint32_t owner;
     uint64_t deadline_ns;
+    bool singled_out; /* since its last lost lock, a release was followed by an acceptance */
 };
 
 struct model {
@@ -279,6 +280,42 @@ static void model_tick(struct model *m)
     }
 }
 
+static bool is_available(const struct model_record *r)
+{
+    return r->state == DELIVERY_AVAILABLE && r->write == RUN_CLEAN && r->deadline_ns == 0;
+}
+
+struct model_counts {
+    int64_t acquired, backing_off, unfinished, unwritten; /* the last are finished */
+};
+
+static struct model_counts model_count(const struct model *m)
+{
+    struct model_counts n = { 0 };
+    for (const struct model_record *r = m->records; r < m->records + m->f.end; r++) {
+        n.acquired += r->state == DELIVERY_ACQUIRED;
+        n.backing_off += r->state == DELIVERY_AVAILABLE && r->deadline_ns != 0;
+        n.unfinished += !is_finished(r);
+        n.unwritten += is_finished(r) && r->write != RUN_CLEAN;
+    }
+    return n;
+}
+
+static int64_t model_next(const struct model *m)
+{
+    const struct in_flight_rules *rules = &m->f.rules;
+    const struct model_counts n = model_count(m);
+    if (rules->delays.backoff_ms > 0 && n.acquired >= rules->max_locks) {
+        return -1;
+    }
+    for (int64_t offset = 0; offset < m->f.end; offset++) {
+        if (is_available(&m->records[offset])) {
+            return offset;
+        }
+    }
+    return n.unfinished + n.unwritten - n.backing_off < rules->max_locks ? m->f.end : -1;
+}
+
 /* The model does not predict portions: it checks that they begin at the lowest available record,
  * skip none, and keep the limits. */
 static void model_acquire(struct model *m)
@@ -286,6 +323,7 @@ static void model_acquire(struct model *m)
     struct in_flight *f = &m->f;
     int64_t from = in_flight_next(f), old_end = f->end;
     size_t i = 0;
+    assert_int_equal(from, model_next(m));
     while (i < m->n_batches && m->batches[i].last < from) {
         i++;
     }
@@ -309,24 +347,25 @@ static void model_acquire(struct model *m)
         struct model_record *r = &m->records[offset];
         k += (size_t)k < got.n && got.items[k].last < offset;
         bool is_got = (size_t)k < got.n && got.items[k].first <= offset;
-        bool is_available =
-            r->state == DELIVERY_AVAILABLE && r->write == RUN_CLEAN && r->deadline_ns == 0;
-        assert_int_equal(is_got, is_available && m->exists[offset]);
+        assert_int_equal(is_got, is_available(r) && m->exists[offset]);
         if (is_got) {
-            *r = (struct model_record){ DELIVERY_ACQUIRED, RUN_CLEAN, (int16_t)(r->count + 1),
-                                        a.owner, a.deadline_ns };
+            *r = (struct model_record){ DELIVERY_ACQUIRED, RUN_CLEAN,     (int16_t)(r->count + 1),
+                                        a.owner,           a.deadline_ns, r->singled_out };
             assert_int_equal(got.items[k].count, r->count);
-            assert_true(r->count < f->rules.delivery_limit || a.n_records == 1 ||
-                        (got.items[k].singled_out && f->rules.delays.backoff_ms > 0));
+            assert_true(r->count < f->rules.delivery_limit || a.n_records == 1 || r->singled_out);
             n++;
-        } else if (is_available) {
+        } else if (is_available(r)) {
             model_end_delivery(m, r, SHARE_ACK_GAP);
         }
     }
     assert_int_equal(n, a.n_records);
     assert_true(!a.exact || n <= a.max_records);
-    assert_true(f->end == old_end || in_flight_unfinished(f) - f->n_backing_off <=
-                                         f->rules.max_locks * (a.exact ? 1 : 2));
+    const struct model_counts after = model_count(m);
+    if (f->end > old_end) {
+        assert_true(after.unfinished - after.backing_off <= f->rules.max_locks * (a.exact ? 1 : 2));
+    } else if (f->rules.delays.backoff_ms > 0) {
+        assert_true(after.acquired <= f->rules.max_locks);
+    }
     runs_release(&got);
 }
 
@@ -351,12 +390,17 @@ static void model_acknowledge(struct model *m)
     assert_int_equal(
         in_flight_acknowledge(f, owner, &(struct share_acks){ &ack, 1, true }, m->now_ns + 100),
         owns ? KAFKA_NONE : KAFKA_INVALID_RECORD_STATE);
-    for (int64_t i = 0; owns && i <= last - first; i++) {
+    bool accepts_later = false;
+    for (int64_t i = last - first; owns && i >= 0; i--) {
+        struct model_record *r = &m->records[first + i];
         if (types[i] == SHARE_ACK_RENEW) {
-            m->records[first + i].deadline_ns = m->now_ns + 100;
+            r->deadline_ns = m->now_ns + 100;
         } else {
-            model_end_delivery(m, &m->records[first + i], types[i]);
+            bool singled_out = r->singled_out || accepts_later;
+            model_end_delivery(m, r, types[i]);
+            r->singled_out = singled_out && r->deadline_ns != 0;
         }
+        accepts_later |= types[i] == SHARE_ACK_ACCEPT;
     }
 }
 
@@ -460,7 +504,7 @@ static void model_compare(const struct model *m)
         const struct run *run = &f->runs.items[k];
         assert_true(run->state == r->state && run->count == r->count && run->write == r->write &&
                     run->owner == r->owner && run->deadline_ns == r->deadline_ns &&
-                    (f->dirty || r->write != RUN_DIRTY));
+                    run->singled_out == r->singled_out && (f->dirty || r->write != RUN_DIRTY));
         n_records[r->state]++;
     }
     assert_memory_equal(n_records, f->n_records, sizeof n_records);
