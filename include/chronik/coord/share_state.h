@@ -34,7 +34,7 @@ enum delivery_state {
 };
 
 /* Offsets `first` to `last`, both included. Where batches overlap, the higher count wins, then the
- * higher state, then the later due time. */
+ * higher state, then the later write. */
 struct state_batch {
     int64_t first, last;
     int8_t state; /* enum delivery_state */

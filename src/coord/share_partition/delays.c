@@ -32,7 +32,7 @@ void in_flight_note_due(struct in_flight *f, uint64_t due_ns)
 
 /* Ends the delays that are due, and joins the runs that become equal. Returns the number of records
  * that are still delayed. */
-static int64_t delays_expire(struct in_flight *f, struct runs *runs, bool limits)
+static int64_t delays_expire(struct in_flight *f, struct runs *runs)
 {
     size_t n = runs->n;
     int64_t n_delayed = 0;
@@ -40,9 +40,6 @@ static int64_t delays_expire(struct in_flight *f, struct runs *runs, bool limits
     for (size_t i = 0; i < n; i++) {
         struct run run = runs->items[i];
         if (run_is_delayed(&run)) {
-            if (limits) {
-                run.deadline_ns = min_u64(run.deadline_ns, in_flight_due(f, run.count));
-            }
             if (run.deadline_ns <= f->now_ns) {
                 run.deadline_ns = 0;
             } else {
@@ -55,24 +52,52 @@ static int64_t delays_expire(struct in_flight *f, struct runs *runs, bool limits
     return n_delayed;
 }
 
+static void in_flight_expire(struct in_flight *f)
+{
+    f->next_due_ns = 0;
+    f->n_backing_off = delays_expire(f, &f->runs);
+    delays_expire(f, &f->arrivals);
+}
+
 void in_flight_tick(struct in_flight *f, uint64_t now_ns)
 {
     f->now_ns = now_ns;
     if (f->next_due_ns != 0 && f->next_due_ns <= now_ns) {
-        f->next_due_ns = 0;
-        f->n_backing_off = delays_expire(f, &f->runs, false);
-        delays_expire(f, &f->arrivals, false);
+        in_flight_expire(f);
     }
+}
+
+/* Returns true if the run's delay was longer than the rules allow. The next leader would otherwise
+ * begin the shorter delay again, so the caller has the run written. */
+static bool delay_shorten(struct in_flight *f, struct run *run)
+{
+    uint64_t due_ns = in_flight_due(f, run->count);
+    if (!run_is_delayed(run) || run->deadline_ns <= due_ns) {
+        return false;
+    }
+    run->deadline_ns = due_ns;
+    in_flight_mark_dirty(f, run->first);
+    return true;
 }
 
 void in_flight_limit_delays(struct in_flight *f)
 {
     if (f->rules.delays.delivery_ms == 0) {
         runs_release(&f->arrivals);
+        f->arrivals_written = 0;
     }
-    f->next_due_ns = f->last_due_ns = 0;
-    f->n_backing_off = delays_expire(f, &f->runs, true);
-    delays_expire(f, &f->arrivals, true);
+    for (size_t i = 0; i < f->runs.n; i++) {
+        if (delay_shorten(f, &f->runs.items[i])) {
+            f->runs.items[i].write = RUN_DIRTY;
+        }
+    }
+    for (size_t i = 0; i < f->arrivals.n; i++) {
+        if (delay_shorten(f, &f->arrivals.items[i])) {
+            f->arrivals_written = 0;
+        }
+    }
+    f->last_due_ns = 0;
+    in_flight_expire(f);
 }
 
 void in_flight_arrive(struct in_flight *f, int64_t visible_end)

@@ -101,12 +101,6 @@ static void run_check_change(const struct run *old, const struct run *change)
     check(old->owner == 0 || change->owner == 0 || old->owner == change->owner);
 }
 
-static void in_flight_mark_dirty(struct in_flight *f, int64_t offset)
-{
-    f->dirty_from = f->dirty ? min_i64(f->dirty_from, offset) : offset;
-    f->dirty = true;
-}
-
 /* Replaces the records that the changes cover, and releases the list. */
 static void in_flight_apply(struct in_flight *f, struct runs *changes)
 {
@@ -238,6 +232,11 @@ static int64_t in_flight_retry_room(const struct in_flight *f)
 {
     return f->rules.delays.backoff_ms > 0 ? f->rules.max_locks - f->n_records[DELIVERY_ACQUIRED]
                                           : INT64_MAX;
+}
+
+bool in_flight_is_full_of_retries(const struct in_flight *f)
+{
+    return f->n_backing_off >= BACKOFF_RECORDS_MAX + f->rules.max_locks;
 }
 
 int64_t in_flight_next(const struct in_flight *f)

@@ -81,7 +81,7 @@ struct in_flight {
     struct runs runs;
     int64_t end;
     int64_t n_records[DELIVERY_ARCHIVED + 1]; /* in runs, by state */
-    bool dirty;                               /* a run is RUN_DIRTY */
+    bool dirty;                               /* a change has to be written */
     int16_t count_max;                        /* the highest delivery count so far */
     size_t n_scattered; /* finished runs written since the last coalescing write */
     struct in_flight_totals totals;
@@ -103,6 +103,9 @@ void in_flight_clear(struct in_flight *f);
 
 /* Returns the first offset that is not finished: the share-partition start offset. */
 int64_t in_flight_start(const struct in_flight *f);
+
+/* Returns true if the records in back-off leave no room for new records. */
+bool in_flight_is_full_of_retries(const struct in_flight *f);
 
 /* Returns the lowest offset that may be acquired, or -1 at the lock limit or during a delay. */
 int64_t in_flight_next(const struct in_flight *f);
@@ -148,6 +151,13 @@ void in_flight_archiving(const struct in_flight *f, int64_t max_records, struct 
 
 /* Archives runs from in_flight_archiving(). */
 void in_flight_archive(struct in_flight *f, struct runs *runs);
+
+/* Notes that a run at this offset has to be written. */
+static inline void in_flight_mark_dirty(struct in_flight *f, int64_t offset)
+{
+    f->dirty_from = f->dirty ? min_i64(f->dirty_from, offset) : offset;
+    f->dirty = true;
+}
 
 /* Begins a write, of which there is one at a time: fills the empty `out` with the changes from
  * in_flight_start() on. */

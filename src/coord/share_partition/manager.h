@@ -25,7 +25,7 @@ struct share_manager {
     struct loop_task close;
     struct list read_aheads; /* struct read_ahead from disk, oldest first */
     uint64_t read_ahead_bytes;
-    struct diag_limit dead_letter_log;
+    struct diag_limit dead_letter_log, backoff_log;
 };
 
 /* A group's settings as of one state of the metadata. */

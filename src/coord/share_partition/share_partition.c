@@ -18,6 +18,7 @@ enum {
     SHARE_PAUSE_MS = 100,
     SHARE_CLOCK_WRITES = 100, /* of the delay clock, during the longest delay */
     SHARE_CLOCK_INTERVAL_MIN_MS = 1000,
+    SHARE_WARN_S = 60,
 };
 
 static const struct state SHARE_PHASES[] = {
@@ -71,6 +72,7 @@ const struct share_config *share_partition_config(struct share_partition *sp)
         };
         if (memcmp(&before, &config->delays, sizeof before) != 0) {
             in_flight_limit_delays(&sp->records);
+            sp->written_ns = 0; /* a delay that begins now replaces the stored one at once */
             share_partition_changed(sp);
         }
     }
@@ -195,6 +197,21 @@ static void share_partition_due(struct timer *timer)
     share_partition_changed(container_of(timer, struct share_partition, delays));
 }
 
+static void share_partition_warn_of_retries(struct share_partition *sp)
+{
+    struct share_manager *manager = sp->manager;
+    uint32_t suppressed;
+    if (diag_allow(&manager->backoff_log, sp->records.now_ns, SHARE_WARN_S * NS_PER_S,
+                   &suppressed)) {
+        diag_warn(manager->coord->diag, DIAG_COORD,
+                  "new records wait because too many records are in back-off; unless the consumers "
+                  "have an outage, shorten the back-off or add partitions group=%.*s topic=%s "
+                  "partition=%d records=%lld",
+                  TEXT_ARG(text_head(sp->key.group_id, 200)), sp->watch.partition->topic->name,
+                  (int)sp->key.partition, (long long)sp->records.n_backing_off);
+    }
+}
+
 /* ---- writing ----------------------------------------------------------------------------------*/
 
 static void share_results_committed(struct list *results, enum kafka_error error)
@@ -296,6 +313,9 @@ static void share_partition_advance(struct loop_task *task)
         if (config->delays.delivery_ms > 0 && share_partition_log(sp) != NULL) {
             in_flight_arrive(&sp->records,
                              partition_visible_end(sp->watch.partition, config->read_committed));
+        }
+        if (in_flight_is_full_of_retries(&sp->records) && share_partition_log(sp) != NULL) {
+            share_partition_warn_of_retries(sp);
         }
     }
     share_partition_account(sp);

@@ -15,9 +15,6 @@ static int state_batch_order(const void *a, const void *b)
 
 static bool state_batch_beats(const struct state_batch *a, const struct state_batch *b)
 {
-    if (a->count == b->count && a->state == b->state) {
-        return a->due_ms > b->due_ms;
-    }
     return a->count != b->count ? a->count > b->count : a->state > b->state;
 }
 

@@ -565,6 +565,53 @@ static void lower_settings_apply_to_records_that_wait(void **state)
     assert_int_equal(fetch(10, 100), 6);
 }
 
+static void a_new_leader_continues_the_waits_that_a_lower_setting_has_shortened(void **state)
+{
+    (void)state;
+    put(1, 10, 32);
+    assert_int_equal(fetch(4, 100), 4);
+    configure("chronik.share.delivery.delay.ms", "3600000");
+    configure("chronik.share.retry.backoff.ms", "3600000");
+    configure("chronik.share.retry.backoff.max.ms", "0");
+    assert_int_equal(acknowledge(0, 3, SHARE_ACK_RELEASE), KAFKA_NONE);
+    configure("chronik.share.delivery.delay.ms", "16000");
+    configure("chronik.share.retry.backoff.ms", "16000");
+    assert_int_equal(fetch(10, 12000), 0);
+    fail_over();
+    assert_int_equal(fetch(10, 3900), 0);
+    run_ms(&fixture.fx, 2200);
+    assert_int_equal(fetch(10, 100), 10);
+}
+
+static void a_new_leader_keeps_a_delivery_delay_that_was_enabled_again(void **state)
+{
+    (void)state;
+    put(1, 10, 32);
+    configure("chronik.share.delivery.delay.ms", "100");
+    assert_int_equal(fetch(1, 1000), 1);
+    configure("chronik.share.delivery.delay.ms", "0");
+    assert_int_equal(acknowledge(0, 0, SHARE_ACK_ACCEPT), KAFKA_NONE);
+    configure("chronik.share.delivery.delay.ms", "16000");
+    assert_int_equal(fetch(10, 100), 0);
+    fail_over();
+    assert_int_equal(fetch(10, 15000), 0);
+    assert_int_equal(fetch(10, 2000), 9);
+}
+
+static void a_partition_that_is_full_of_retries_says_so(void **state)
+{
+    (void)state;
+    configure("chronik.share.retry.backoff.ms", "60000");
+    put(13, 1000, 8);
+    for (int64_t at = 0; at < BACKOFF_RECORDS_MAX + 2000; at += 1000) {
+        assert_null(strstr(fixture.fx.said, "in back-off"));
+        assert_int_equal(fetch(1000, 1000), 1000);
+        assert_int_equal(acknowledge(at, at + 999, SHARE_ACK_RELEASE), KAFKA_NONE);
+    }
+    assert_int_equal(fetch(1000, 1000), 0);
+    assert_non_null(strstr(fixture.fx.said, "in back-off"));
+}
+
 static void no_delay_is_stored_below_its_level(void **state)
 {
     (void)state;
@@ -647,6 +694,9 @@ int main(void)
         FIXTURE_TEST(new_leaders_continue_both_delays),
         FIXTURE_TEST(a_backlog_is_delayed_once_and_then_causes_no_writes),
         FIXTURE_TEST(lower_settings_apply_to_records_that_wait),
+        FIXTURE_TEST(a_new_leader_continues_the_waits_that_a_lower_setting_has_shortened),
+        FIXTURE_TEST(a_new_leader_keeps_a_delivery_delay_that_was_enabled_again),
+        FIXTURE_TEST(a_partition_that_is_full_of_retries_says_so),
         FIXTURE_TEST(no_delay_is_stored_below_its_level),
         FIXTURE_TEST(an_excerpt_has_only_the_retried_records_of_an_intact_batch),
         FIXTURE_TEST(session_epochs_and_lock_owners_wrap_to_one),
