@@ -102,6 +102,17 @@ def _describe_group(bootstrap: str, key: int, group: str) -> str | None:
                 return None if error in (UNSUPPORTED_VERSION, GROUP_ID_NOT_FOUND) else reply.hex()
 
 
+def _creation_events(bootstrap: str) -> str:
+    """The audit trail's events about the creation of TOPICS, in hex."""
+    filters = b"".join(map(_compact, ("", "", "create_topics", "", "", "")))
+    body = b"\0" + struct.pack(">q?iqq", 0, False, 0, 0, 0) + filters + b"\0"
+    with wire.connect(bootstrap) as connection:
+        reply = wire.request(connection, 32119, 0, body)
+    events = reply[struct.calcsize(">bihb??q"):]
+    assert events.count(b"create_topics") == len(TOPICS), reply
+    return events.hex()
+
+
 def send_idempotent(bootstrap: str, value: str) -> None:
     """A record of a new idempotent producer, to the partition endless-0."""
     subprocess.run(["kcat", "-P", "-b", bootstrap, "-t", "endless", "-p", "0", "-k", "key-0",
@@ -120,8 +131,8 @@ def _records(consumer: KafkaConsumer, partition: TopicPartition, end: int) -> li
     return found
 
 
-def read(bootstrap: str) -> dict[str, Any]:
-    """All of it."""
+def read(bootstrap: str, with_events: bool = False) -> dict[str, Any]:
+    """All of it. Only releases from level 14 on know the request for events."""
     admin = KafkaAdminClient(bootstrap_servers=bootstrap)
     consumer = KafkaConsumer(bootstrap_servers=bootstrap, group_id=GROUP, enable_auto_commit=False)
     contents: dict[str, Any] = {"committed": {}, "records": {}, "settings": {}}
@@ -141,5 +152,7 @@ def read(bootstrap: str) -> dict[str, Any]:
     admin.close()
     if _describe_group(bootstrap, 77, "sharing") is not None:
         contents["share_group"] = True
+    if with_events:
+        contents["events"] = _creation_events(bootstrap)
     group = _describe_group(bootstrap, 69, CONSUMER_GROUP)
     return contents if group is None else dict(contents, consumer_group=group)
