@@ -9,6 +9,7 @@ chronik_layer(api
     table.c
     turns.c
     watch.c
+    audit/commits.c
     audit/describe.c
     audit/requests.c
     audit/summaries.c

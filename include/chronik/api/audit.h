@@ -7,6 +7,7 @@
 #define CHRONIK_API_AUDIT_H
 
 #include <chronik/api/auth.h>
+#include <chronik/base/map.h>
 #include <chronik/base/metric.h>
 #include <chronik/io/timer.h>
 #include <chronik/meta/trail.h>
@@ -34,6 +35,8 @@ struct audit_writer {
     struct list waits;
 
     struct audit_summaries *summaries; /* NULL while nothing is being counted */
+    struct map committers;             /* see commits.c */
+    uint64_t seed;                     /* of that map */
     uint64_t written_total, dropped_total;
     struct diag_limit drop_limit;
 };

@@ -45,12 +45,6 @@ struct topic_set {
     uint64_t n_added;
 };
 
-/* What the audit trail needs to tell a reset of offsets from a consumer's commit. */
-struct connection_commits {
-    bool inspects_groups, has_committed;
-    uint64_t rewound_ns; /* loop time of the last rewind that counted as a reset, or 0 */
-};
-
 struct api_connection {
     struct login login;
     struct map_node node; /* in connections->all */
@@ -69,7 +63,7 @@ struct api_connection {
     struct traffic_window traffic;
     struct topic_set written, read;
     struct rewinds rewinds;
-    struct connection_commits commits;
+    bool inspects_groups;        /* it has described or listed groups, as tools do */
     struct list share_sessions;  /* opened by this connection, and ended with it */
     struct response_claim claim; /* the server initialises and releases it */
 };

@@ -16,6 +16,7 @@ enum trail_ring_id {
     TRAIL_ROUTINE,  /* changes to groups and tokens, and requests without an effect */
     TRAIL_REFUSALS, /* refusals and failures */
     TRAIL_ACTIVITY, /* logins, and changes that applications make continually */
+    TRAIL_COMMITS,  /* commits from outside a group, which may come from consumers */
     TRAIL_RINGS,
 };
 

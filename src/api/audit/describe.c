@@ -52,6 +52,24 @@ static void audit_config_resource(struct audit_report *r, int8_t type, struct te
                name, error);
 }
 
+static bool audit_value_has(struct text value, const char *part)
+{
+    return memmem(value.data, value.len, part, strlen(part)) != NULL;
+}
+
+/* Even a public setting may hold a secret: a key beside certificates, or credentials in a URL. */
+static void audit_value(struct audit_report *r, struct text name, struct text value, bool is_public)
+{
+    if (value.data == NULL) {
+        value = text_of("(unset)");
+    } else if (!is_public || audit_value_has(value, "-----BEGIN ") ||
+               (audit_value_has(value, "://") &&
+                (audit_value_has(value, "@") || audit_value_has(value, "?")))) {
+        value = text_of("(hidden)");
+    }
+    audit_pair(r, name, value);
+}
+
 /* A rejected value is hidden too, since it may be a secret under the wrong name. */
 static void audit_setting(struct audit_report *r, int8_t type, struct text name, struct text value,
                           int16_t error)
@@ -65,10 +83,7 @@ static void audit_setting(struct audit_report *r, int8_t type, struct text name,
                                                    name);
         is_public = def != NULL && def->type != CONFIG_PASSWORD;
     }
-    audit_pair(r, name,
-               value.data == NULL ? text_of("(unset)")
-               : is_public        ? value
-                                  : text_of("(hidden)"));
+    audit_value(r, name, value, is_public);
 }
 
 static void audit_alter_configs(struct audit_report *r, const void *body, const void *reply)
@@ -349,14 +364,18 @@ static void audit_offset_commit(struct audit_report *r, const void *body, const 
     const struct offset_commit_request *in = body;
     const struct offset_commit_response *out = reply;
     r->action = r->request->audit.is_reset ? "reset_offsets" : r->action;
-    r->ring = r->request->audit.is_reset ? TRAIL_ROUTINE : TRAIL_ACTIVITY;
+    r->ring = r->request->audit.is_reset ? TRAIL_ROUTINE : TRAIL_COMMITS;
     for (int32_t i = 0; i < out->n_topics && i < in->n_topics; i++) {
         const struct offset_commit_request_topic *topic = &in->topics[i];
         struct text name = audit_topic_name(r, topic->name, &topic->topic_id);
         for (int32_t k = 0; k < out->topics[i].n_partitions && k < topic->n_partitions; k++) {
-            audit_item(r, "group", in->group_id, out->topics[i].partitions[k].error);
-            audit_group_partition(r, name, topic->partitions[k].partition_index,
-                                  topic->partitions[k].committed_offset);
+            const struct offset_commit_request_partition *p = &topic->partitions[k];
+            int16_t error = out->topics[i].partitions[k].error;
+            audit_item(r, "group", in->group_id, error);
+            audit_group_partition(r, name, p->partition_index, p->committed_offset);
+            if (error == KAFKA_NONE) {
+                audit_count_commit(r->request, in->group_id, name, p->partition_index);
+            }
         }
     }
 }
@@ -635,11 +654,8 @@ static void audit_alter_mirrors(struct audit_report *r, const void *body, const 
         enum mirror_setting setting;
         struct text name = in->settings[i].name, value = in->settings[i].value;
         bool is_public = out->error == KAFKA_NONE && mirror_setting_find(name, &setting) &&
-                         !mirror_setting_is_secret(setting);
-        audit_pair(r, name,
-                   value.data == NULL ? text_of("(unset)")
-                   : is_public        ? value
-                                      : text_of("(hidden)"));
+                         !mirror_setting_is_secret(setting) && setting != MIRROR_OAUTH_EXTENSIONS;
+        audit_value(r, name, value, is_public);
     }
     for (int32_t i = 0; i < in->n_topics; i++) {
         audit_text(r, "topic", in->topics[i].name);
@@ -697,14 +713,12 @@ static bool audit_only_validates(const struct request *request)
     return false;
 }
 
-/* A consumer leaves alone and under its member id, on a connection that inspects no groups. */
+/* A consumer leaves alone and under its member id. */
 static bool audit_removes_members(const struct request *request)
 {
     const struct leave_group_request *in = request->body;
-    const struct api_connection *connection = request_connection(request);
     return in->n_members > 1 ||
-           (in->n_members == 1 && (in->members->member_id.len == 0 ||
-                                   (connection != NULL && connection->commits.inspects_groups)));
+           (in->n_members == 1 && (in->members->member_id.len == 0 || audit_is_from_tool(request)));
 }
 
 int audit_classify(const struct audit_row *row, const struct request *request)

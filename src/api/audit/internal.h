@@ -2,6 +2,7 @@
  *
  *   requests.c   the hooks at the start and at the end of a request; holds the response
  *   describe.c   the table of administrative APIs, and what their events say
+ *   commits.c    tells resets of offsets from the commits of consumers
  *   summaries.c  counts repeated refusals and logins
  *   writer.c     queues events, and writes them to the metadata */
 #ifndef CHRONIK_SRC_API_AUDIT_INTERNAL_H
@@ -23,11 +24,29 @@ bool audit_begin(struct request *request);
 /* Records a watched request. Returns true if request_finish() is called again for the request. */
 bool audit_end(struct request *request, enum request_outcome outcome);
 
-/* Watches an OffsetCommit from outside of its group, if the commit looks like a reset. */
-void audit_note_commit(struct request *request, bool rewinds);
+/* Makes request_finish() call audit_end(). `flags` are of enum audit_flags. */
+void audit_watch(struct request *request, unsigned flags);
 
 /* Records a topic that a request other than CreateTopics has created. */
 void audit_note_auto_creation(struct request *request, struct text topic);
+
+/* ---- groups -----------------------------------------------------------------------------------*/
+
+struct groups;
+struct group_commit;
+
+/* Returns true if the client is recognisable as an administrator's tool. */
+bool audit_is_from_tool(const struct request *request);
+
+/* Watches an OffsetCommit from outside its group, unless the commit is a consumer's progress. Call
+ * it before the offsets change. */
+void audit_note_commit(struct request *request, const struct groups *groups,
+                       const struct group_commit *commit);
+
+/* Counts a partition that a watched OffsetCommit has committed. */
+void audit_count_commit(const struct request *request, struct text group, struct text topic,
+                        int32_t partition);
+void audit_committers_release(struct audit_writer *audit);
 
 /* ---- describing requests ----------------------------------------------------------------------*/
 

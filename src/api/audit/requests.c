@@ -12,7 +12,6 @@
 enum {
     AUDIT_PAIR_MAX = 410,    /* bytes: two results of diag_put_value(), and the separators */
     AUDIT_FAILURES_MAX = 50, /* events of one request or part */
-    AUDIT_REWIND_AGAIN_S = 60,
 };
 
 /* Returns a successful change by the request's client, without an action or a resource. */
@@ -50,7 +49,7 @@ static void audit_emit(struct audit_report *r)
     }
     if (r->records) {
         bool is_queued = audit_submit(r->request->api, NULL, r->event);
-        bool is_acknowledged = is_change && r->error == KAFKA_NONE;
+        bool is_acknowledged = r->error == KAFKA_NONE && r->event.ring != TRAIL_ACTIVITY;
         r->must_wait = r->must_wait || is_acknowledged;
         r->has_dropped = r->has_dropped || (is_acknowledged && !is_queued);
     }
@@ -143,7 +142,7 @@ static const struct audit_row *audit_row_of(const struct request *request)
     return row > 0 ? &audit_table[row - 1] : NULL;
 }
 
-static void audit_watch(struct request *request, unsigned flags)
+void audit_watch(struct request *request, unsigned flags)
 {
     request->audit.is_watched = true;
     request->audit.flags = (uint8_t)flags;
@@ -157,7 +156,7 @@ bool audit_begin(struct request *request)
     if ((wire == &wire_describe_groups || wire == &wire_consumer_group_describe ||
          wire == &wire_list_groups) &&
         request->login != NULL) {
-        request_connection(request)->commits.inspects_groups = true;
+        request_connection(request)->inspects_groups = true;
     }
     int flags = row != NULL ? audit_classify(row, request) : -1;
     if (flags < 0) {
@@ -169,28 +168,6 @@ bool audit_begin(struct request *request)
     }
     audit_watch(request, (unsigned)flags);
     return true;
-}
-
-/* A reset and the commit of a consumer that uses assign() are the same request. Tools differ in
- * that they first ask the coordinator about the group. Two consumers that share a group id by
- * mistake rewind each other continually, so only one rewind a minute counts as a reset. */
-void audit_note_commit(struct request *request, bool rewinds)
-{
-    struct api_connection *connection = request_connection(request);
-    struct connection_commits closed = { 0 };
-    struct connection_commits *commits = connection != NULL ? &connection->commits : &closed;
-    bool is_reset = connection != NULL && (connection_is_own_tool(connection) ||
-                                           (commits->inspects_groups && connection->read.n == 0));
-    if (rewinds && (commits->rewound_ns == 0 || commits->rewound_ns == request->received_ns ||
-                    request->received_ns - commits->rewound_ns > AUDIT_REWIND_AGAIN_S * NS_PER_S)) {
-        commits->rewound_ns = request->received_ns; /* which all parts of a request share */
-        is_reset = true;
-    }
-    if (is_reset || rewinds || !commits->has_committed) {
-        audit_watch(request, AUDIT_ROUTINE);
-        request->audit.is_reset = is_reset;
-    }
-    commits->has_committed = true;
 }
 
 void audit_note_auto_creation(struct request *request, struct text topic)
@@ -220,12 +197,6 @@ static void audit_release_response(struct request *request, bool is_committed)
 static void audit_hold_ended(struct audit_wait *wait, bool is_committed)
 {
     audit_release_response(container_of(wait, struct audit_hold, wait)->request, is_committed);
-}
-
-static void audit_hold_cancel(struct request *request)
-{
-    audit_wait_cancel(&((struct audit_hold *)request->state)->wait);
-    audit_release_response(request, false);
 }
 
 bool audit_end(struct request *request, enum request_outcome outcome)
@@ -264,8 +235,7 @@ bool audit_end(struct request *request, enum request_outcome outcome)
     }
     struct audit_hold *hold = request->state = request_alloc(request, 1, sizeof *hold);
     hold->request = request;
-    request->cancel = audit_hold_cancel;
-    request->hurry = NULL;
+    request->cancel = request->hurry = NULL; /* a node that stops still sends this response */
     audit_wait(request->api, &hold->wait,
                (flags & AUDIT_REPAIRS) != 0 ? AUDIT_REPAIR_WAIT_S : AUDIT_WAIT_S, audit_hold_ended);
     return true;

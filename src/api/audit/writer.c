@@ -6,6 +6,7 @@
 #include "internal.h"
 
 #include <chronik/meta/features.h>
+#include <chronik/replica/replicas.h>
 #include <chronik/replica/trusted_clock.h>
 #include <stdio.h>
 
@@ -123,6 +124,7 @@ static void audit_flush(struct timer *timer)
         .events = bytes_part(queue, 0, len),
         .trusted_ms = trusted_clock_ms(audit->clock),
     };
+    stores_space(api->replicas->stores); /* so that an idle node notices a full disk too */
     audit->write_len = len;
     audit->write = meta_append_events(api->meta, &request,
                                       loop_now_ns(api->loop) + AUDIT_WRITE_TIMEOUT_S * NS_PER_S,
@@ -155,13 +157,21 @@ static bool audit_is_summarised(const struct trail_event *event)
     return event->ring == TRAIL_REFUSALS || event->ring == TRAIL_ACTIVITY;
 }
 
+/* On a full disk, refusals must not use up the reserve that the deletion of a topic needs. */
+static bool audit_has_room(const struct api *api, const struct trail_event *event)
+{
+    if (audit_is_summarised(event)) {
+        return api->audit.queue.len <= AUDIT_QUEUE_SUMMARIES_MAX && !disk_is_full(api->replicas);
+    }
+    return api->audit.queue.len <= AUDIT_QUEUE_MAX;
+}
+
 bool audit_enqueue(struct api *api, struct trail_event event)
 {
     struct audit_writer *audit = &api->audit;
-    size_t max = audit_is_summarised(&event) ? AUDIT_QUEUE_SUMMARIES_MAX : AUDIT_QUEUE_MAX;
     uint64_t now_ns = loop_now_ns(api->loop);
     uint32_t suppressed;
-    if (audit->queue.len > max) {
+    if (!audit_has_room(api, &event)) {
         audit->dropped_total += (uint64_t)event.count;
         if (diag_allow(&audit->drop_limit, now_ns, AUDIT_LOG_AGAIN_S * NS_PER_S, &suppressed)) {
             diag_warn(api->diag, DIAG_AUDIT,
@@ -207,6 +217,7 @@ void audit_writer_init(struct api *api)
 {
     struct audit_writer *audit = &api->audit;
     list_init(&audit->waits);
+    map_init(&audit->committers);
     timer_init(&audit->flush, api->loop, audit_flush);
     timer_init(&audit->expiry, api->loop, audit_expire);
     for (unsigned i = 0; i < audit_table_count; i++) {
@@ -235,6 +246,7 @@ void audit_writer_stop(struct api *api)
     timer_cancel(&audit->flush);
     timer_cancel(&audit->expiry);
     audit_summaries_release(audit);
+    audit_committers_release(audit);
     buf_release(&audit->queue);
 }
 

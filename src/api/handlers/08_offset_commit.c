@@ -107,18 +107,6 @@ static void committed(struct coord_wait *wait, enum kafka_error error)
     offset_commit_answer(container_of(wait, struct commit_state, wait), error);
 }
 
-static bool offset_commit_rewinds(const struct groups *groups, const struct group_commit *commit)
-{
-    for (const struct group_offset *to = commit->offsets; to < commit->offsets + commit->n; to++) {
-        struct group_offset from;
-        if (groups_offset(groups, commit->group_id, to->topic, to->partition, &from) &&
-            to->offset < from.offset) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void handle_offset_commit(struct request *request)
 {
     const struct offset_commit_request *in = request->body;
@@ -152,7 +140,7 @@ void handle_offset_commit(struct request *request)
     }
     if (groups != NULL) {
         if (commit.generation < 0) {
-            audit_note_commit(request, offset_commit_rewinds(groups, &commit));
+            audit_note_commit(request, groups, &commit);
         }
         error = groups_commit(groups, &commit);
     }

@@ -16,9 +16,11 @@
 #include "meta/image/internal.h"
 
 #include <chronik/io/file.h>
+#include <chronik/meta/features.h>
 #include <chronik/meta/unsafe_recovery.h>
 
 #include <errno.h>
+#include <inttypes.h>
 
 /* Keeps two survivors from choosing the same lineage, if both are made the only voter. */
 enum { LINEAGES_APART = 1000 };
@@ -201,6 +203,30 @@ static void skip_unknown_history(struct image *image)
     }
 }
 
+/* The event is part of the snapshot, so no crash can separate it from the recovery. The node's
+ * settings are unknown here, so a disabled trail gets the event too. */
+static void unsafe_recovery_audit(const struct unsafe_recovery *s, struct image *image)
+{
+    struct arena arena = { 0 };
+    struct buf encoded = { 0 };
+    struct trail_event event = { .time_ms = loop_wall_ms(s->loop),
+                                 .count = 1,
+                                 .node = node_of_raft_id(s->id),
+                                 .ring = TRAIL_ADMIN,
+                                 .kind = TRAIL_CHANGE };
+    event.fields[TRAIL_ACTION] = text_of("recover_voters");
+    event.fields[TRAIL_RESOURCE_TYPE] = text_of("broker");
+    event.fields[TRAIL_RESOURCE] = arena_printf(&arena, "%" PRId32, event.node);
+    event.fields[TRAIL_DETAIL] =
+        arena_printf(&arena, "last_term=%" PRIu64 " last_index=%" PRIu64, s->term, s->index);
+    event.fields[TRAIL_OUTCOME] = text_of("OK");
+    trail_encode(&event, &encoded);
+    bool is_valid = trail_append(&image->trail, buf_bytes(&encoded));
+    check(is_valid);
+    buf_release(&encoded);
+    arena_release(&arena);
+}
+
 int unsafe_recovery_force(struct unsafe_recovery *s, uint64_t *ret_term)
 {
     enum { VOTE = 1, STATE };
@@ -215,6 +241,9 @@ int unsafe_recovery_force(struct unsafe_recovery *s, uint64_t *ret_term)
     }
     image_apply(image, index, bytes_of(NULL, 0), unsafe_recovery_applied, NULL);
     skip_unknown_history(image);
+    if (image_level(image) >= LEVEL_OF_TEAMS) {
+        unsafe_recovery_audit(s, image);
+    }
     image_encode(image, &state);
     image_free(image);
     s->self.role = RAFT_MEMBER_VOTER;

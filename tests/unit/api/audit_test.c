@@ -1,4 +1,5 @@
 /* The audit trail covers every API and route; its limits, on a broker in the simulator. */
+#include "../../sim/workload/client.h"
 #include "../../sim/world/network.h"
 #include "../../sim/world/node.h"
 
@@ -106,6 +107,53 @@ static void a_full_queue_drops_refusals_before_changes(struct node *node)
     check(image_trail(meta_image(api->meta))->last_id == (int64_t)n);
 }
 
+static void note_creation(void *is_created, const void *response)
+{
+    const struct create_topics_response *in = response;
+    *(bool *)is_created = in != NULL && in->topics->error == KAFKA_NONE;
+}
+
+static void a_node_that_stops_sends_the_responses_that_wait(struct node *node)
+{
+    static struct client client;
+    struct create_topics_request_topic topic = { .name = text_of("t"),
+                                                 .num_partitions = 1,
+                                                 .replication_factor = 1 };
+    const struct create_topics_request request = { .topics = &topic,
+                                                   .n_topics = 1,
+                                                   .timeout_ms = 10000 };
+    bool is_created = false;
+    client_init(&client, client_machine("c1"), 1);
+    struct machine *was = machine_enter(client.machine);
+    client_ask(&client, 0, &wire_create_topics, 5, &request, 60 * NS_PER_S, note_creation,
+               &is_created);
+    machine_leave(was);
+    while (list_empty(&node->broker->api.audit.waits)) {
+        check(!is_created && client.n_failed == 0);
+        world_run(world->now_ns + 1000);
+    }
+    node_stop(node);
+    world_run(world->now_ns + 60 * NS_PER_S);
+    check(is_created && node->broker == NULL && node->exit_code == 0);
+}
+
+static void a_full_disk_keeps_its_reserve_for_changes(struct node *node)
+{
+    struct api *api = &node->broker->api;
+    uint64_t n_dropped = api->audit.dropped_total, n_written = api->audit.written_total;
+    node->machine.drive.taken = drive_room(&node->machine.drive) - MIB(2);
+    for (int topic = 0; topic < 2; topic++) { /* the first write makes the node measure */
+        deny(node, 0, topic);
+        world_run(world->now_ns + 5 * NS_PER_S);
+    }
+    struct machine *was = machine_enter(&node->machine);
+    check(audit_submit(api, NULL, (struct trail_event){ .ring = TRAIL_ADMIN }));
+    machine_leave(was);
+    world_run(world->now_ns + 30 * NS_PER_S);
+    check(api->audit.dropped_total == n_dropped + 1 && api->audit.written_total == n_written + 2);
+    node->machine.drive.taken = 0;
+}
+
 int main(void)
 {
     struct node node;
@@ -114,7 +162,7 @@ int main(void)
     node_init(&node, 'n', 1, NULL, MIB(256));
     node_set(&node,
              "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
-    node_set(&node, "super.users=User:alice");
+    node_set(&node, "super.users=User:ANONYMOUS");
     node_set(&node, "chronik.audit.retention.ms=3600000");
     node_start(&node);
     world_run(world->now_ns + 60 * NS_PER_S);
@@ -124,6 +172,8 @@ int main(void)
     a_flood_is_counted_exactly_and_hides_no_other_user(&node);
     an_idle_trail_expires(&node);
     a_full_queue_drops_refusals_before_changes(&node);
+    a_full_disk_keeps_its_reserve_for_changes(&node);
+    a_node_that_stops_sends_the_responses_that_wait(&node);
     check(!world->failed);
     printf("passed\n");
     return 0;
