@@ -186,6 +186,7 @@ static void be_born(struct fuzz *f)
     node_set(&f->lone.node, "offsets.topic.num.partitions=2");
     node_set(&f->lone.node, "transaction.state.log.num.partitions=2");
     node_set(&f->lone.node, "log.segment.bytes=1048576");
+    node_set(&f->lone.node, "chronik.audit.enable=true");
     client_init(&f->other, f->lone.machine, 1);
     lone_broker_start(&f->lone);
 }

@@ -1,6 +1,7 @@
 /* The metadata's bytes: entries and snapshots of the image, frames between Raft replicas, and what
  * is in a Raft directory. The first byte chooses. */
 #include <chronik/meta/image.h>
+#include <chronik/meta/trail.h>
 #include <chronik/raft/node.h>
 
 #include "raft/format.h"
@@ -31,6 +32,25 @@ static void fuzz_image(struct bytes in, bool snapshot)
     image_free(again);
     image_free(image);
     buf_release(&state);
+}
+
+/* Every event that the audit trail accepts can be read in both directions. */
+static void fuzz_trail(struct bytes in)
+{
+    struct trail trail = { 0 };
+    struct trail_reader reader;
+    struct trail_event event;
+    trail_append(&trail, in);
+    for (int backward = 0; backward <= 1; backward++) {
+        int64_t n = 0;
+        trail_reader_init(&reader, &trail, 0, backward);
+        for (; trail_read(&reader, &event) > 0; n++) {
+            check(event.id == (backward ? trail.last_id - n : n + 1));
+        }
+        check(n == trail.last_id);
+    }
+    trail_trim(&trail, 1, in.len / 2);
+    trail_release(&trail);
 }
 
 /* ---- frames -----------------------------------------------------------------------------------*/
@@ -148,6 +168,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     switch (data[0] % 4) {
     case 0:
         fuzz_image(in, false);
+        fuzz_trail(in);
         break;
     case 1:
         fuzz_image(in, true);

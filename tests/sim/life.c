@@ -453,6 +453,17 @@ static bool settle_bucket(struct life *life)
     return !world->failed;
 }
 
+static bool trails_are_complete(struct life *life)
+{
+    for (const struct node *n = life->nodes; n < life->nodes + life->plan.n_nodes; n++) {
+        if (node_serves(n) &&
+            !rules_are_audited(life->rules, image_trail(meta_image(n->broker->meta)))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void judge(struct life *life)
 {
     if (!run_until(life, groups_are_settled, life->plan.liveness_ns, "groups stable")) {
@@ -499,6 +510,10 @@ static void judge(struct life *life)
             consumer_explain(life->consumer);
         }
         explain_churn(life);
+        return;
+    }
+    if (life->rules != NULL && plan_keeps_state(&life->plan) &&
+        !run_until(life, trails_are_complete, life->plan.liveness_ns, "audit trails complete")) {
         return;
     }
     raise_dedupe_buffer(life);

@@ -212,6 +212,10 @@ unsigned features_draw(uint64_t seed);
 
 /* Draws a plan that suits the features (swarm_features.c), from the parts below. */
 void plan_draw(struct life_plan *plan, unsigned features);
+
+/* Returns true if the cluster has the newest level throughout, and no fault may lose its state. */
+bool plan_keeps_state(const struct life_plan *plan);
+
 void plan_draw_common(struct life_plan *plan);  /* swarm.c */
 void plan_draw_network(struct life_plan *plan); /* nemesis_network.c */
 void plan_draw_rare(struct life_plan *plan);    /* swarm_rare.c */

@@ -456,6 +456,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
                            "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
             node_set(node, "super.users=User:admin");
             node_set(node, "allow.everyone.if.no.acl.found=true");
+            node_set(node, "chronik.audit.retention.ms=-1");
         }
         if (plan->wrong_clock >= 0) { /* else it would be believed after a day */
             node_set(node, "chronik.clock.patience.ms=%" PRId64, INT64_C(1000) * 86400000);

@@ -46,8 +46,7 @@ unsigned features_draw(uint64_t seed)
     return features;
 }
 
-/* Share groups and the registry need the newest level, and their state must not be lost. */
-static bool plan_keeps_state(const struct life_plan *plan)
+bool plan_keeps_state(const struct life_plan *plan)
 {
     return plan->old_level == LEVEL_MAX && !plan->lossy &&
            plan->restore_ns + plan->forget_ns + plan->accept_ns + plan->outlive_ns == 0;

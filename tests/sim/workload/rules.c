@@ -6,11 +6,13 @@
 #include "rules.h"
 
 #include <chronik/meta/acl.h>
+#include <chronik/meta/trail.h>
 #include <chronik/wire/error.h>
+#include <stdio.h>
 
 #include "../world/network.h"
 
-enum { CREATE_VERSION = 3, DELETE_VERSION = 3 };
+enum { CREATE_VERSION = 3, DELETE_VERSION = 3, MARKS_MAX = 4096 };
 
 struct rules {
     struct client client;
@@ -19,6 +21,9 @@ struct rules {
     bool settled;
     bool is_supported; /* a rule was created, so the level cannot rise within a later request */
     struct timer next;
+    /* Each deletion has a second filter, whose number identifies it in the audit trail. */
+    bool is_acknowledged[MARKS_MAX];
+    unsigned n_marks;
 };
 
 static const struct {
@@ -52,7 +57,10 @@ static void created(void *arg, const void *response)
 static void deleted(void *arg, const void *response)
 {
     const struct delete_acls_response *in = response;
-    (void)arg;
+    bool *is_acknowledged = arg;
+    if (in != NULL && in->n_filter_results == 2) {
+        *is_acknowledged = in->filter_results[1].error == KAFKA_NONE;
+    }
     for (int32_t i = 0; in != NULL && i < in->n_filter_results; i++) {
         judge(in->filter_results[i].error);
     }
@@ -113,11 +121,17 @@ static void take_back(struct rules *rules, int8_t permission)
         .operation = ACL_ANY_OPERATION,
         .permission_type = permission,
     };
-    const struct delete_acls_request request = { .filters = &filter, .n_filters = 1 };
+    struct delete_acls_request_filter both[] = { filter, filter };
+    char mark[sizeof "4294967295"];
+    snprintf(mark, sizeof mark, "%u", rules->n_marks);
+    both[1].resource_name_filter = text_of(mark);
+    bool is_marked = !rules->settled && rules->n_marks < MARKS_MAX;
+    bool *result = is_marked ? &rules->is_acknowledged[rules->n_marks++] : NULL;
+    const struct delete_acls_request request = { .filters = both, .n_filters = is_marked ? 2 : 1 };
     note("%s is no longer %s anything", rules->guest,
          permission == ACL_DENY ? "denied" : "allowed");
     client_ask(&rules->client, rules_node(rules), &wire_delete_acls, DELETE_VERSION, &request,
-               1200 * NS_PER_MS, deleted, rules);
+               1200 * NS_PER_MS, deleted, result);
 }
 
 static void next(struct timer *timer)
@@ -154,4 +168,28 @@ void rules_settle(struct rules *rules)
 {
     rules->settled = true;
     timer_set_in(&rules->next, 0);
+}
+
+bool rules_are_audited(const struct rules *rules, const struct trail *trail)
+{
+    bool is_recorded[MARKS_MAX] = { false };
+    struct trail_reader reader;
+    struct trail_event event;
+    int64_t mark;
+    trail_reader_init(&reader, trail, 0, false);
+    while (trail_read(&reader, &event) > 0) {
+        if (text_is(event.fields[TRAIL_ACTION], "delete_acls") &&
+            text_to_i64(event.fields[TRAIL_RESOURCE], &mark)) {
+            if (is_recorded[mark]) {
+                world_fail("audit: deletion %d is recorded twice", (int)mark);
+            }
+            is_recorded[mark] = true;
+        }
+    }
+    for (unsigned i = 0; i < rules->n_marks; i++) {
+        if (rules->is_acknowledged[i] && !is_recorded[i]) {
+            return false;
+        }
+    }
+    return true;
 }
