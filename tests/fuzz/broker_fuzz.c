@@ -104,12 +104,11 @@ static void ask(struct fuzz *f, struct client *client)
 static void insult(struct fuzz *f)
 {
     struct chain chain = { 0 };
-    size_t len = min_u64(input_byte(&f->in), f->in.len);
-    if (f->rude != NULL && len > 0) {
-        chain_put(&chain, f->in.data, len);
+    struct bytes junk = input_bytes(&f->in, input_byte(&f->in));
+    if (f->rude != NULL && junk.len > 0) {
+        chain_put(&chain, junk.data, junk.len);
         stream_send(f->rude, &chain);
     }
-    f->in = bytes_part(f->in, len, f->in.len - len);
 }
 
 static void ignore(struct stream *stream, struct bytes data)
