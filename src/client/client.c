@@ -470,7 +470,8 @@ const char *client_login_problem(const struct client *client)
 
 bool client_error_is_final(int error)
 {
-    return error == -EACCES || error == -ENOKEY || error == -EPROTONOSUPPORT;
+    return error == -EACCES || error == -ENOKEY || error == -EPROTONOSUPPORT ||
+           error == -ENAMETOOLONG;
 }
 
 const char *client_error_text(int error)
@@ -488,6 +489,8 @@ const char *client_error_text(int error)
         return "connection lost";
     case -EMSGSIZE:
         return "the answer is too large";
+    case -ENAMETOOLONG:
+        return "a name or a setting exceeds 32,767 bytes, or all together exceed 64 MiB";
     case -ENOKEY:
         return "the Kerberos or OAuth login failed";
     case -EREMOTEIO:

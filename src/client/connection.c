@@ -31,6 +31,7 @@ enum {
     HELLO_MAX = 262144,      /* bytes in memory of the response to ApiVersions */
     UPLOAD_BYTES = 16384,    /* the delivery of a larger request is watched */
     UPLOAD_POLL_MS = 100,
+    STRINGS_MAX = 64 << 20, /* bytes of all strings of a request */
 };
 
 struct connection {
@@ -136,12 +137,48 @@ static int16_t connection_version(const struct connection *c, const struct clien
     return highest >= lowest ? highest : -1;
 }
 
+/* Returns true if each string fits its length field, and all strings together fit `*room`. The
+ * strings come from users, whereas the encoder treats a longer string as a bug. */
+static bool connection_strings_fit(const struct wire_struct *s, int16_t version, const char *body,
+                                   size_t *room)
+{
+    bool fits = true;
+    for (const struct wire_field *f = s->fields; f < s->fields + s->n_fields; f++) {
+        uint8_t kind = f->kind == WIRE_ARRAY ? f->element : f->kind;
+        const char *items = body + f->offset;
+        int32_t n = 1;
+        if (version < f->since || version > f->until ||
+            (kind != WIRE_STRING && kind != WIRE_STRUCT)) {
+            continue;
+        }
+        if (f->kind == WIRE_ARRAY) {
+            memcpy(&n, body + f->count_offset, sizeof n);
+        }
+        if (f->kind == WIRE_ARRAY ||
+            (kind == WIRE_STRUCT && f->nullable_since <= f->nullable_until)) {
+            memcpy(&items, body + f->offset, sizeof items);
+        }
+        for (int32_t i = 0; fits && items != NULL && i < n; i++) {
+            if (kind == WIRE_STRUCT) {
+                fits =
+                    connection_strings_fit(f->of, version, items + (size_t)i * f->of->size, room);
+            } else {
+                size_t len = ((const struct text *)(const void *)items)[i].len;
+                fits = len <= min_u64(*room, INT16_MAX);
+                *room -= fits ? len : 0;
+            }
+        }
+    }
+    return fits;
+}
+
 static void connection_send_call(struct connection *c, struct client_call *call)
 {
     int16_t version = connection_version(c, call);
-    if (version < 0) {
+    size_t room = STRINGS_MAX;
+    if (version < 0 || !connection_strings_fit(call->api->request, version, call->request, &room)) {
         list_remove(&call->link);
-        client_refuse(call, -EPROTONOSUPPORT);
+        client_refuse(call, version < 0 ? -EPROTONOSUPPORT : -ENAMETOOLONG);
     } else {
         connection_send(c, call, version);
     }
@@ -642,6 +679,9 @@ static struct connection *connection_open(struct node *node)
     timer_set_in(&c->opening, open_ns);
     c->stream = stream_connect_if(client->loop, node->known.host, node->known.port, &HANDLER, c,
                                   connection_allows);
+    if (client->login.origin != NULL) {
+        stream_set_origin(c->stream, client->login.origin);
+    }
     if (client->tls != NULL) {
         stream_secure(c->stream, client->tls);
     }

@@ -166,6 +166,15 @@ struct text http_parser_field(const struct http_parser *parser, const char *name
     return parser_next_field(parser, name, &at);
 }
 
+struct text http_parser_last_field(const struct http_parser *parser, const char *name)
+{
+    struct text last = TEXT_NULL, next;
+    for (size_t at = 0; (next = parser_next_field(parser, name, &at)).data != NULL;) {
+        last = next;
+    }
+    return last;
+}
+
 bool http_parser_has_token(const struct http_parser *parser, const char *name, const char *token)
 {
     for (size_t at = 0; at < parser->fields.len;) {

@@ -521,6 +521,11 @@ struct text http_header(const struct http_request *request, const char *name)
     return http_parser_field(&http_conn_of(request)->parser, name);
 }
 
+struct text http_last_header(const struct http_request *request, const char *name)
+{
+    return http_parser_last_field(&http_conn_of(request)->parser, name);
+}
+
 bool http_names_loopback(const struct http_request *request)
 {
     struct text host = http_header(request, "Host"), name = host;

@@ -157,6 +157,11 @@ void stream_set_fallback(struct stream *stream, const struct net_address *addres
     (void)stream, (void)address;
 }
 
+void stream_set_origin(struct stream *stream, const struct net_address *origin)
+{
+    (void)stream, (void)origin;
+}
+
 bool stream_is_resolving(const struct stream *stream)
 {
     (void)stream;

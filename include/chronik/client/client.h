@@ -27,13 +27,16 @@
 
 struct client;
 
-/* SASL credentials. */
+/* How a broker identifies the client: by SASL credentials, and by an address. */
 struct client_login {
     struct text user, password; /* user null: it does not log in */
     enum sasl_mechanism mechanism;
     bool is_token;             /* the user is a delegation token */
     struct kerberos *kerberos; /* GSSAPI only; it fails with -ENOKEY, or -ENOLINK without a KDC */
     struct oauth *oauth;       /* OAUTHBEARER only; it fails with -ENOKEY or -EREMOTEIO */
+
+    /* If not NULL, each connection begins with a PROXY header that names this address. */
+    const struct net_address *origin;
 };
 
 struct client_node;
@@ -154,7 +157,7 @@ void client_wait(struct client *client);
 /* Describes the error of a call: "connection refused". */
 const char *client_error_text(int error);
 
-/* Returns true if a retry cannot help: the login or the protocol was refused. */
+/* Returns true if a retry cannot help: the login, the protocol or a long name was refused. */
 bool client_error_is_final(int error);
 
 #endif

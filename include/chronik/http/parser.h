@@ -72,6 +72,9 @@ static inline bool http_parser_is_done(const struct http_parser *parser)
 /* Returns the value of the first header field of that name, ignoring case, or null. */
 struct text http_parser_field(const struct http_parser *parser, const char *name);
 
+/* Like http_parser_field(), for the last such field. */
+struct text http_parser_last_field(const struct http_parser *parser, const char *name);
+
 /* Returns true if a field of that name lists the token: "close" in "Connection: a, Close". */
 bool http_parser_has_token(const struct http_parser *parser, const char *name, const char *token);
 

@@ -52,6 +52,9 @@ int http_serve(struct loop *loop, const char *host, uint16_t port, size_t max_bo
 /* Returns a request header, looked up without regard to case, or null. */
 struct text http_header(const struct http_request *request, const char *name);
 
+/* Like http_header(), but returns the last of several headers, which the nearest proxy added. */
+struct text http_last_header(const struct http_request *request, const char *name);
+
 /* Returns true if the request's host is a loopback address or absent. This guards against DNS
  * rebinding, by which a web page reaches loopback under its own name. */
 bool http_names_loopback(const struct http_request *request);

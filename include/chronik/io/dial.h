@@ -17,6 +17,10 @@ struct stream *stream_connect_if(struct loop *loop, const char *host, uint16_t p
  * second. Call it right after stream_connect(). */
 void stream_set_fallback(struct stream *stream, const struct net_address *address);
 
+/* Makes the connection begin with a PROXY header (proxy.h) that names `origin` as the client. Call
+ * it right after stream_connect(). */
+void stream_set_origin(struct stream *stream, const struct net_address *origin);
+
 /* Returns true while the name is being resolved and no address has been tried. That delay is due to
  * DNS, not to the peer. */
 bool stream_is_resolving(const struct stream *stream);

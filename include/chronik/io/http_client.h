@@ -19,6 +19,9 @@ struct http_client_options {
     /* In PEM, or null: authorities in place of `truststore`, and the client's certificate. These
      * need libcurl 7.77, and must outlive the client. */
     struct text trusted, chain, key;
+
+    /* As for stream_set_origin(), or NULL; kept by reference. Connecting delays other calls. */
+    const struct net_address *origin;
 };
 
 struct http_response {

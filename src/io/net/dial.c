@@ -7,6 +7,7 @@
  * `opened` and `closed` come in later steps, never from inside stream_connect(). A caller that
  * wants an overall timeout closes the stream itself. */
 #include "internal.h"
+#include "proxy_gate.h"
 
 #include <chronik/io/dial.h>
 #include <chronik/io/timer.h>
@@ -25,7 +26,8 @@ struct dial {
     char *host;
     uint16_t port;
     dial_filter *allows; /* NULL: all addresses */
-    bool resolving;
+    bool resolving, has_origin;
+    struct net_address origin;
     struct addrinfo *list, *next; /* addresses: all, and those not tried in this round */
     struct addrinfo *fallback;    /* the fallback address, or NULL */
     struct timer timeout;         /* for the current address, or for resolution */
@@ -163,6 +165,9 @@ static void attempted(uv_poll_t *poll, int status, int events)
     struct dial *dial = stream->dial;
     int err = socket_error(stream->fd);
     (void)events;
+    if (err == 0 && status == 0 && dial->has_origin) {
+        err = proxy_send_header(stream->fd, &dial->origin, &stream->peer);
+    }
     if (err != 0 || status != 0) {
         give_up_address(stream, err != 0 ? err : -ECONNREFUSED);
         return;
@@ -238,6 +243,14 @@ void stream_set_fallback(struct stream *stream, const struct net_address *addres
     bool wanted = dial != NULL && dial->resolving && dial->fallback == NULL;
     if (wanted && address_list(address, &dial->fallback) == 0) {
         timer_set_in(&dial->timeout, FALLBACK_MS * NS_PER_MS);
+    }
+}
+
+void stream_set_origin(struct stream *stream, const struct net_address *origin)
+{
+    if (stream->dial != NULL) {
+        stream->dial->has_origin = true;
+        stream->dial->origin = *origin;
     }
 }
 

@@ -8,16 +8,19 @@
  * end. Each transfer has a limit in bytes and in time. */
 #include <chronik/io/http_client.h>
 
-#include "io/internal.h"
+#include "internal.h"
+#include "proxy_gate.h"
 
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
 #include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #define LIBCURL "libcurl.so.4"
 
@@ -60,6 +63,7 @@ struct http_client {
     CURLM *multi;
     char *truststore;
     struct text trusted, chain, key;
+    const struct net_address *origin;
     long timeout_ms;
     int nice;
     uv_thread_t thread;
@@ -127,6 +131,26 @@ static void http_transfer_set_pem(struct http_transfer *transfer, CURLoption opt
     }
 }
 
+/* Before version 8.2, libcurl's own PROXY header can only name the local address. On Linux, the
+ * first connect() after a non-blocking one has completed succeeds, so libcurl goes on as usual.
+ * CURL_SOCKOPT_ALREADY_CONNECTED does not work with version 7.88. */
+static curl_socket_t http_transfer_connect(void *arg, curlsocktype purpose,
+                                           struct curl_sockaddr *to)
+{
+    const struct http_client *client = arg;
+    const struct net_address server = address_of(&to->addr);
+    int fd = socket(to->family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    struct pollfd connected = { .fd = fd, .events = POLLOUT };
+    (void)purpose;
+    if (fd >= 0 && ((connect(fd, &to->addr, to->addrlen) != 0 && errno != EINPROGRESS) ||
+                    poll(&connected, 1, (int)client->timeout_ms) != 1 ||
+                    proxy_send_header(fd, client->origin, &server) != 0)) {
+        close(fd);
+        return CURL_SOCKET_BAD;
+    }
+    return fd;
+}
+
 static void http_transfer_begin(struct http_transfer *transfer)
 {
     struct http_client *client = transfer->client;
@@ -176,6 +200,10 @@ static void http_transfer_begin(struct http_transfer *transfer)
     if (client->truststore != NULL || client->trusted.len > 0) {
         curl->easy_setopt(easy, CURLOPT_CAINFO, client->truststore);
         curl->easy_setopt(easy, CURLOPT_CAPATH, (char *)NULL);
+    }
+    if (client->origin != NULL) {
+        curl->easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, http_transfer_connect);
+        curl->easy_setopt(easy, CURLOPT_OPENSOCKETDATA, client);
     }
     check(curl->multi_add_handle(client->multi, easy) == CURLM_OK);
     list_push_back(&client->running, &transfer->link);
@@ -321,6 +349,7 @@ int http_client_new(struct loop *loop, const struct http_client_options *options
     client->trusted = options->trusted;
     client->chain = options->chain;
     client->key = options->key;
+    client->origin = options->origin;
     client->timeout_ms = options->timeout_ms;
     client->nice = options->keeps_priority ? 0 : HTTP_NICE;
     list_init(&client->running);

@@ -43,6 +43,21 @@ struct proxy_socket {
 
 /* ---- the header -------------------------------------------------------------------------------*/
 
+/* The two addresses may differ in their family, so IPv4 addresses stay mapped. */
+int proxy_send_header(int fd, const struct net_address *client, const struct net_address *server)
+{
+    enum { IP = sizeof client->ip, LEN = 2 * IP + 4 };
+    uint8_t header[PROXY_V2_FIXED_LEN + LEN] = { [12] = PROXY_V2_RELAYED, PROXY_V2_TCP6, 0, LEN };
+    uint8_t *addresses = header + PROXY_V2_FIXED_LEN;
+    memcpy(header, PROXY_V2_SIGNATURE, sizeof PROXY_V2_SIGNATURE - 1);
+    memcpy(addresses, client->ip, IP);
+    memcpy(addresses + IP, server->ip, IP);
+    store_be16(addresses + LEN - 4, client->port);
+    store_be16(addresses + LEN - 2, server->port);
+    return send(fd, header, sizeof header, MSG_NOSIGNAL) == (ssize_t)sizeof header ? 0
+                                                                                   : -ECONNRESET;
+}
+
 /* Returns the header's length, SIZE_MAX if more bytes are needed, or 0 if this is no header. */
 static size_t proxy_header_len(const uint8_t *head, size_t len)
 {

@@ -21,4 +21,7 @@ bool proxy_gate_take(struct proxy_gate *gate, int fd, const struct net_address *
 /* Closes the waiting sockets. */
 void proxy_gate_release(struct proxy_gate *gate);
 
+/* Sends the header on a socket that has just connected to `server`. Returns 0 or -errno. */
+int proxy_send_header(int fd, const struct net_address *client, const struct net_address *server);
+
 #endif

@@ -122,6 +122,8 @@ static void shell_fail_call(struct shell *shell, const struct client_call *call)
         shell_fail(shell, CTL_DENIED,
                    "nothing is changed here: the profile says chronikctl.read.only=true, or the "
                    "console was started with --read-only");
+    } else if (call->error == -ENAMETOOLONG) {
+        shell_fail(shell, CTL_USAGE, "%s", client_error_text(call->error));
     } else if (call->is_in_doubt) {
         shell_fail(shell, CTL_FAILED,
                    "%s: the change may have been made: check before you repeat it",
