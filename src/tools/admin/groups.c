@@ -76,17 +76,20 @@ bool groups_find(struct admin *admin, const char *const *names, size_t n, struct
     return admin->n_errors == n_errors;
 }
 
-/* Takes those of all groups that the name fits. */
+/* Takes those of all groups that the name fits, unless an earlier name has taken them. */
 static void groups_match(struct admin *admin, const struct groups *all, const char *wanted,
-                         bool is_regex, struct groups *groups)
+                         bool is_regex, bool *is_taken, struct groups *groups)
 {
-    size_t before = groups->n;
+    bool is_found = false;
     for (size_t i = 0; i < all->n; i++) {
         if (name_matches(wanted, is_regex, all->items[i].id)) {
-            groups->items[groups->n++] = all->items[i];
+            if (!is_taken[i]) {
+                groups->items[groups->n++] = all->items[i];
+            }
+            is_found = is_taken[i] = true;
         }
     }
-    if (groups->n == before) {
+    if (!is_found) {
         admin_refused(admin, "group", text_of(wanted), KAFKA_GROUP_ID_NOT_FOUND,
                       text_of("no group has such a name"));
     }
@@ -102,9 +105,10 @@ bool groups_find_named(struct admin *admin, const struct metadata_response *meta
     if (!groups_list(admin, metadata, &all)) {
         return false;
     }
-    groups.items = admin_items(admin, all.n * names.n, group);
+    bool *is_taken = arena_zalloc_array(&admin->arena, all.n, sizeof *is_taken);
+    groups.items = admin_items(admin, all.n, group);
     for (size_t i = 0; i < names.n; i++) {
-        groups_match(admin, &all, names.items[i], names.is_regex, &groups);
+        groups_match(admin, &all, names.items[i], names.is_regex, is_taken, &groups);
     }
     *ret_groups = groups;
     return true;

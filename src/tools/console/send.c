@@ -24,7 +24,7 @@ void query_send(struct shell *shell, size_t n_words, char *const *words)
             record.key = bytes_of(value.data, value.len);
         } else if (text_is(name, "value")) {
             record.value = bytes_of(value.data, value.len);
-        } else if (text_is(name, "header")) {
+        } else if (text_is(name, "header") && is_valid) {
             struct text key = text_cut(&value, '=');
             record_header_put(&headers, bytes_of(key.data, key.len),
                               bytes_of(value.data, value.len));

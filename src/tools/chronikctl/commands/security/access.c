@@ -9,6 +9,8 @@
 #include <chronik/meta/acl.h>
 #include <ctype.h>
 
+enum { ACCESS_RULES_BYTES = 32 << 20, ACCESS_RULE_BYTES = 128 /* without its names */ };
+
 static struct text access_principal(struct ctl *ctl, const char *user)
 {
     return strchr(user, ':') != NULL ? text_of(user)
@@ -111,12 +113,15 @@ static void access_read_flags(struct ctl *ctl, int8_t operation, bool is_filter,
 {
     const struct args *args = &ctl->args;
     for (size_t u = 0; u < args->n_flags; u++) {
+        if (args->flags[u].key != FLAG_USER) {
+            continue;
+        }
         size_t len = rules->len;
-        for (size_t i = 0; args->flags[u].key == FLAG_USER && i < args->n_flags; i++) {
+        struct text principal = access_principal(ctl, args->flags[u].value);
+        for (size_t i = 0; i < args->n_flags; i++) {
             const struct acl_rule rule = { .type = access_type_of(args->flags[i].key),
                                            .operation = operation,
-                                           .principal =
-                                               access_principal(ctl, args->flags[u].value) };
+                                           .principal = principal };
             for (struct text names = text_of(args->flags[i].value);
                  rule.type != ACL_ANY_TYPE && names.data != NULL;) {
                 struct text name = text_cut(&names, rule.type == ACL_TOPIC ? ',' : '\0');
@@ -124,16 +129,43 @@ static void access_read_flags(struct ctl *ctl, int8_t operation, bool is_filter,
                               arena_printf(&ctl->admin.arena, "%.*s", TEXT_ARG(name)).data, rules);
             }
         }
-        if (is_filter && args->flags[u].key == FLAG_USER && rules->len == len) {
+        if (is_filter && rules->len == len) {
             const struct acl_rule any = {
                 .type = ACL_ANY_TYPE,
                 .pattern = args_has(args, FLAG_PREFIXED) ? ACL_PREFIXED : ACL_ANY_PATTERN,
                 .operation = operation,
-                .principal = access_principal(ctl, args->flags[u].value)
+                .principal = principal,
             };
             access_append_hosts(args, any, rules);
         }
     }
+}
+
+/* Returns an upper estimate of the bytes of the rules, which are all combinations of the users,
+ * operations, hosts and resources. */
+static double access_estimate(const struct args *args)
+{
+    enum { USERS, OPERATIONS, HOSTS, RESOURCES, FACTORS };
+    size_t n[FACTORS] = { [RESOURCES] = args->n_names }, longest = 0;
+    for (size_t i = 0; i < args->n_names; i++) {
+        longest = max_u64(longest, strlen(args->names[i]));
+    }
+    for (size_t i = 0; i < args->n_flags; i++) {
+        enum flag_key key = args->flags[i].key;
+        char separator = key == FLAG_TOPIC || key == FLAG_OPERATION ? ',' : '\0';
+        for (struct text list = text_of(args->flags[i].value); list.data != NULL;) {
+            longest = max_u64(longest, text_cut(&list, separator).len);
+            n[USERS] += key == FLAG_USER;
+            n[OPERATIONS] += key == FLAG_OPERATION;
+            n[HOSTS] += key == FLAG_HOST;
+            n[RESOURCES] += access_type_of(key) != ACL_ANY_TYPE;
+        }
+    }
+    double bytes = (double)(ACCESS_RULE_BYTES + 3 * longest);
+    for (size_t i = 0; i < FACTORS; i++) {
+        bytes *= (double)max_u64(n[i], 1);
+    }
+    return bytes;
 }
 
 /* Reads the rules of the command line. Returns false, after reporting it, if there are none. The
@@ -143,6 +175,12 @@ static bool access_read(struct ctl *ctl, bool is_filter, struct acl_rule **ret_r
     const struct args *args = &ctl->args;
     struct buf rules = { 0 };
     bool has_flags = args_has(args, FLAG_USER) || args_has(args, FLAG_OPERATION);
+    if (access_estimate(args) > ACCESS_RULES_BYTES) {
+        ctl_fail(ctl, CTL_USAGE,
+                 "the rules would exceed %d MiB: divide them among several commands",
+                 ACCESS_RULES_BYTES >> 20);
+        return false;
+    }
     for (size_t i = 0; i < args->n_flags; i++) {
         has_flags = has_flags || access_type_of(args->flags[i].key) != ACL_ANY_TYPE;
         for (struct text list = text_of(args->flags[i].value);

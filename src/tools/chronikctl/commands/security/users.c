@@ -105,7 +105,7 @@ void run_user_create(struct ctl *ctl)
     const char *path = args_value(args, FLAG_PASSWORD_FILE);
     bool plan = args_has(args, FLAG_PLAN), only_missing = args_has(args, FLAG_IF_MISSING);
     struct text given = path != NULL ? password_read(ctl, "password", path) : TEXT_NULL;
-    struct text existing = text_of("");
+    struct buf existing = { 0 };
     const struct describe_user_scram_credentials_response *response =
         path != NULL && given.data == NULL ? NULL : user_describe(ctl);
     for (size_t i = 0; response != NULL && i < args->n_names; i++) {
@@ -117,14 +117,13 @@ void run_user_create(struct ctl *ctl)
         } else if (plan && !(exists && only_missing)) {
             user_put_added(ctl, name, TEXT_NULL, exists);
         } else if (exists && !only_missing) {
-            existing = arena_printf(&ctl->admin.arena, "%.*s%s%.*s", TEXT_ARG(existing),
-                                    existing.len > 0 ? ", " : "", TEXT_ARG(name));
+            buf_printf(&existing, "%s%.*s", existing.len > 0 ? ", " : "", TEXT_ARG(name));
         }
     }
-    if (response == NULL || plan || ctl->shell.code != CTL_OK || !user_may_replace(ctl, existing)) {
-        return;
-    }
-    for (size_t i = 0; i < args->n_names; i++) {
+    bool may = response != NULL && !plan && ctl->shell.code == CTL_OK &&
+               user_may_replace(ctl, text_part((char *)existing.data, existing.len));
+    buf_release(&existing);
+    for (size_t i = 0; may && i < args->n_names; i++) {
         struct text name = text_of(args->names[i]);
         struct text password = path != NULL ? given : user_make_password(ctl);
         bool exists = user_exists(response, name);
