@@ -77,6 +77,7 @@ console:
   noLogin: false # required with secure=false: every visitor can then use the cluster
   readOnly: false
   hostNames: [] # the DNS names under which browsers open the console
+  trustedProxies: [] # the ingress's IP addresses or ranges
   sessionIdle: 30m
   sessionLifetime: 8h
   resources:

@@ -32,7 +32,9 @@ struct admin {
     int32_t change_timeout_ms; /* how long a broker may wait for a change to reach other nodes */
     bool is_read_only;         /* requests that change something are not sent */
     bool is_dry_run;           /* the caller has such requests only validated, so they are sent */
-    uint64_t n_errors;         /* reported so far */
+    bool avoids_denials;       /* see admin_lacks() */
+    const struct client_call *rights; /* on the cluster, until admin_reset(); NULL: not read */
+    uint64_t n_errors;                /* reported so far */
     void (*on_error)(void *owner, const struct admin_error *error);
     void *owner;
 };
@@ -63,6 +65,11 @@ void admin_refused(struct admin *admin, const char *what, struct text name, int1
  * the request. The request is copied; what it points to is not. */
 struct client_call *admin_begin(struct admin *admin, const struct wire_api *api, int16_t oldest,
                                 int32_t node, const void *request);
+
+/* Returns true if `avoids_denials` is set, and the user may not do that (enum acl_operation) on the
+ * cluster. A caller that polls would otherwise fill the audit trail with refusals. admin_begin()
+ * itself denies the requests for the cluster's state. Both may wait for the calls in flight. */
+bool admin_lacks(struct admin *admin, unsigned operation);
 
 /* For changes that bypass admin_begin(). Returns false if the connection is read-only
  * (reported). */

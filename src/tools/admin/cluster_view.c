@@ -3,6 +3,7 @@
 #include "cluster_view.h"
 #include "requests.h"
 
+#include <chronik/meta/acl.h>
 #include <chronik/meta/config.h>
 #include <chronik/meta/features.h>
 #include <errno.h>
@@ -312,7 +313,9 @@ static void cluster_view_query_nodes(struct admin *admin, struct cluster_view *v
         if (!view->nodes[i].is_offline) {
             int32_t id = view->nodes[i].id;
             calls[i].versions = admin_begin_api_versions(admin, id, false);
-            calls[i].duty = cluster_view_request_settings(admin, id);
+            calls[i].duty = admin_lacks(admin, ACL_DESCRIBE_CONFIGS)
+                                ? NULL
+                                : cluster_view_request_settings(admin, id);
             calls[i].disk = topics_request_log_dirs(admin, &view->topics, id,
                                                     cluster_view_is_out_of_sync, view);
         }
@@ -327,7 +330,7 @@ static void cluster_view_query_nodes(struct admin *admin, struct cluster_view *v
         if (node->error == 0) {
             cluster_view_read_versions(view, node, calls[i].versions->response);
         }
-        if (calls[i].duty->error == 0) {
+        if (calls[i].duty != NULL && calls[i].duty->error == 0) {
             cluster_view_read_settings(node, calls[i].duty->response);
         }
         if (calls[i].disk->error == 0) {

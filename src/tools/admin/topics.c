@@ -4,6 +4,7 @@
 #include "requests.h"
 #include "offsets.h"
 
+#include <chronik/meta/acl.h>
 #include <stddef.h>
 
 /* ---- which topics -----------------------------------------------------------------------------*/
@@ -383,11 +384,19 @@ struct text *topics_setting(struct admin *admin, const struct topics *topics, co
 {
     struct text key = text_of(name);
     struct text *values = admin_items(admin, topics->n, text);
-    if (topics->n == 0) {
+    struct text *names = admin_items(admin, topics->n, text);
+    struct admin_resources of = { RESOURCE_TOPIC, names, 0, CLIENT_ANY };
+    for (size_t i = 0; i < topics->n; i++) {
+        int32_t rights =
+            admin->avoids_denials ? topics->items[i].metadata->topic_authorized_operations : -1;
+        if (rights < 0 || (rights & 1 << ACL_DESCRIBE_CONFIGS) != 0) {
+            names[of.n++] = text_of(topics->items[i].name);
+        }
+    }
+    if (of.n == 0) {
         return values;
     }
-    const struct describe_configs_response *response =
-        admin_describe_configs(admin, admin_topic_resources(admin, topics), &key, 1);
+    const struct describe_configs_response *response = admin_describe_configs(admin, of, &key, 1);
     for (int32_t i = 0; response != NULL && i < response->n_results; i++) {
         const struct topic *topic = topics_find(topics, response->results[i].resource_name);
         if (topic != NULL && response->results[i].n_configs == 1) {

@@ -12,6 +12,8 @@
 
 #include <chronik/base/json.h>
 
+enum { INTERPRETER_FLAGS_MAX = 64 }; /* repeated flags multiply, as in `acl allow` */
+
 struct interpreter_state {
     struct ctl ctl;
     struct platform platform;
@@ -103,6 +105,10 @@ static bool interpreter_takes_value(const struct args_flag *given, int64_t now_m
 
 static bool interpreter_may(const struct args *args, int64_t now_ms, struct buf *why)
 {
+    if (args->n_flags > INTERPRETER_FLAGS_MAX) {
+        buf_printf(why, "a query can have at most %d flags", INTERPRETER_FLAGS_MAX);
+        return false;
+    }
     for (size_t i = 0; i < args->n_flags; i++) {
         const struct flag *flag = &flags[args->flags[i].key];
         /* Flags that use this machine, wait for ever, or lead to another cluster are refused. */

@@ -26,7 +26,7 @@ static void console_log_in(struct console *console, struct http_request *request
     if (request->body.len > 0) {
         crypto_wipe((void *)request->body.data, request->body.len);
     }
-    net_format_ip(&request->peer, visitor->address);
+    visitor->identity.address = endpoint_client(console, request);
     if (fault != NULL) {
         endpoint_send_line(request, 400, fault);
     } else {
@@ -46,6 +46,10 @@ static void console_post(struct console *console, struct http_request *request)
     } else if (is_shared && strcmp(request->path, "/login") == 0) {
         console_log_in(console, request);
     } else if (visitor == NULL) {
+        visitor_challenge(console, request);
+    } else if (console->options->sends_origin &&
+               !visitor_has_address(visitor, endpoint_client(console, request))) {
+        visitor_dismiss(visitor, "moved"); /* other ACLs may apply at the new address */
         visitor_challenge(console, request);
     } else if (is_shared && strcmp(request->path, "/logout") == 0) {
         visitor_dismiss(visitor, "logout");

@@ -21,6 +21,10 @@ struct session *session_new_for(struct shell *parent, const struct console_optio
                                 const struct identity *identity);
 void session_free(struct session *session);
 
+/* Returns true if a visitor's session is due for replacement, so that brokers verify the
+ * credentials again. A connection outlives a change of its password. */
+bool session_is_stale(const struct session *session);
+
 enum session_login { SESSION_ACCEPTED, SESSION_REFUSED, SESSION_UNREACHABLE };
 
 /* Lets a broker verify the visitor's credentials, and appends the cause of a failure. It blocks. */

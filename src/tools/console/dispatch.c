@@ -104,8 +104,9 @@ static void dispatch_run(struct job *job)
 {
     struct dispatch_task *task = container_of(job, struct dispatch_task, job);
     const struct console *console = task->visitor->console;
-    if (task->session == NULL) {
+    if (task->session == NULL || session_is_stale(task->session)) {
         check(console_is_shared(console));
+        session_free(task->session);
         task->session = session_new_for(console->shell, console->options, &console->profile,
                                         &task->visitor->identity);
     }
@@ -168,11 +169,11 @@ static bool dispatch_fits(struct list *list, const struct dispatch_task *task, s
         if (other->kind == task->kind) {
             n++;
             n_own += task->kind == DISPATCH_LOGIN
-                         ? strcmp(task->visitor->address, other->visitor->address) == 0
+                         ? visitor_has_address(task->visitor, other->visitor->identity.address)
                          : visitor_is_same_user(task->visitor, other->visitor);
         }
     }
-    return n < of_kind && n_own < of_owner;
+    return n < visitor_share(task->visitor, of_kind) && n_own < of_owner;
 }
 
 static bool dispatch_may_run(const struct dispatch_task *task)

@@ -5,6 +5,7 @@
  * rebinding, a foreign page has the origin that it requests, and is recognised by the host name. */
 #include "server.h"
 
+#include <chronik/io/cidr.h>
 #include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
 #include <strings.h>
@@ -74,26 +75,53 @@ static bool endpoint_has_host(const struct console *console, const struct http_r
     return is_known || (options->host_names == NULL && !options->is_anonymous);
 }
 
-bool endpoint_admits(const struct console *console, struct http_request *request)
+/* Browsers send Sec-Fetch-Site over HTTPS, and that header survives a proxy that changes Host. A
+ * link from another site may open the page. */
+static bool endpoint_is_cross_site(const struct http_request *request)
 {
     struct text origin = http_header(request, "Origin"), authority = origin;
     struct text site = http_header(request, "Sec-Fetch-Site");
+    if (site.data != NULL && (origin.data != NULL || strcmp(request->method, "POST") == 0)) {
+        return !text_is(site, "same-origin");
+    }
     text_cut(&authority, '/'); /* "https:" */
     text_cut(&authority, '/');
+    return origin.data != NULL && !text_equal(authority, http_header(request, "Host"));
+}
+
+bool endpoint_admits(const struct console *console, struct http_request *request)
+{
     const char *why = NULL;
     if (!endpoint_has_host(console, request)) {
         why = console_is_shared(console)
                   ? "the console does not serve this host name: add the name to --host-names"
                   : "the console is local: use http://127.0.0.1";
-    } else if ((origin.data != NULL && !text_equal(authority, http_header(request, "Host"))) ||
-               (strcmp(request->method, "POST") == 0 && site.data != NULL &&
-                !text_is(site, "same-origin"))) {
+    } else if (endpoint_is_cross_site(request)) {
         why = "the request comes from another site, or a proxy has changed its Host header";
     }
     if (why != NULL) {
         endpoint_send_line(request, 403, why);
     }
     return why == NULL;
+}
+
+/* Each proxy appends its own peer, so the list is believed from its end to the first other peer. */
+struct net_address endpoint_client(const struct console *console,
+                                   const struct http_request *request)
+{
+    struct net_address client = request->peer;
+    struct text list = http_last_header(request, "X-Forwarded-For");
+    while (list.len > 0 && cidr_list_contains(text_of(console->options->proxies), &client)) {
+        const char *comma = memrchr(list.data, ',', list.len);
+        size_t at = comma != NULL ? (size_t)(comma + 1 - list.data) : 0;
+        struct cidr hop;
+        if (!cidr_parse(text_trim(text_part(list.data + at, list.len - at)), &hop) || hop.is_all) {
+            break;
+        }
+        memcpy(client.ip, hop.ip, sizeof client.ip);
+        list.len = at > 0 ? at - 1 : 0;
+    }
+    return client;
 }
 
 /* ---- listening --------------------------------------------------------------------------------*/

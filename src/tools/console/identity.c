@@ -6,6 +6,7 @@
 
 #include <chronik/base/base64.h>
 #include <chronik/base/json.h>
+#include <chronik/base/map.h>
 #include <chronik/base/properties.h>
 #include <chronik/io/crypto.h>
 #include <chronik/io/tls_pem.h>
@@ -103,11 +104,12 @@ static bool identity_is_bearer(struct text token)
 }
 
 /* Returns the subject of a JWT, for display and for the limits of a user. The broker verifies the
- * token, and decides on the principal. */
+ * token, and decides on the principal. Each token without a subject counts as a user. */
 static char *identity_subject(struct text token)
 {
     struct buf claims = { 0 }, scratch = { 0 };
     struct text subject = TEXT_NULL;
+    uint32_t digest = (uint32_t)hash_bytes(0, token.data, token.len);
     text_cut(&token, '.');
     if (base64_decode_url(&claims, text_cut(&token, '.')) && claims.len > 0) {
         struct json_scan scan = { .at = (char *)claims.data,
@@ -116,8 +118,8 @@ static char *identity_subject(struct text token)
         buf_reserve(&scratch, claims.len);
         subject = json_scan_find(&scan, text_of("sub"));
     }
-    char *name =
-        text_dup(subject.len > 0 ? text_head(subject, IDENTITY_USER_MAX) : text_of("OAuth user"));
+    char *name = subject.len > 0 ? text_dup(text_head(subject, IDENTITY_USER_MAX))
+                                 : mem_sprintf("OAuth token %08x", digest);
     buf_release(&claims);
     buf_release(&scratch);
     return name;

@@ -18,12 +18,13 @@ struct public_profile {
 /* The result lives as long as the shell. Returns false after reporting a failure. */
 bool public_profile_read(struct shell *shell, struct public_profile *ret_profile);
 
-/* A zeroed identity is anonymous. */
+/* An identity without a user is anonymous. */
 struct identity {
     char *user;   /* a user name, the id of a delegation token, or the subject of an OAuth token */
     char *secret; /* a password, the HMAC of a delegation token, or an OAuth token */
     enum sasl_mechanism mechanism;
-    bool is_token; /* a delegation token */
+    bool is_token;              /* a delegation token */
+    struct net_address address; /* of the browser */
 };
 
 /* Parses the NUL-terminated words METHOD, USER and SECRET. The method is a SASL mechanism, or

@@ -32,6 +32,9 @@ enum {
     READ_ANSWER = 16 << 20, /* bytes after which no record is added to the response */
     READ_FETCH = 8 << 20,   /* bytes of a Fetch response; a larger batch comes whole */
     READ_PART = 1 << 20,    /* of a partition */
+    READ_HEADERS = 100,     /* of a record that are shown */
+    READ_FIND_MAX = 1000,   /* bytes: a search may compare all of them at each position */
+    READ_VISIT_MS = 4000,   /* for one round's responses, which may inflate to gigabytes */
 };
 
 struct read_part {
@@ -51,7 +54,7 @@ struct reading {
     struct record_filter filter;
     int64_t rows_left, wait_ms;
     size_t shown; /* bytes */
-    uint64_t until_ns;
+    uint64_t until_ns, visit_until_ns;
     struct codec_scratch scratch;
 };
 
@@ -107,6 +110,10 @@ static bool read_find_leaders(struct reading *r, const char *name)
 {
     const struct metadata_response *metadata = query_topic(r->shell, name);
     if (metadata == NULL) {
+        return false;
+    }
+    if (r->n_parts > (size_t)max_i64(metadata->topics->n_partitions, READ_ROWS_MAX)) {
+        shell_fail(r->shell, CTL_USAGE, "the query has more ranges than the topic has partitions");
         return false;
     }
     r->topic = text_of(name);
@@ -172,7 +179,9 @@ static void read_put_record(const struct reading *r, const struct read_part *par
     read_put_decoded(r, &w, "k", record->key, decoded->key);
     read_put_decoded(r, &w, "v", record->value, decoded->value);
     json_begin_array(&w, "h");
-    while (record_header_next(&headers, &key, &value)) {
+    for (size_t n = 0;
+         (n < READ_HEADERS || r->shown == SIZE_MAX) && record_header_next(&headers, &key, &value);
+         n++) {
         json_begin_array(&w, NULL);
         json_put_text(&w, NULL, text_part((const char *)key.data, min_u64(key.len, r->shown)));
         read_put_data(r, &w, NULL, value);
@@ -187,7 +196,14 @@ static bool read_visit(struct fetch_cursor *cursor, const struct record *record)
 {
     struct read_part *part = container_of(cursor, struct read_part, cursor);
     struct reading *r = part->reading;
-    if (r->rows_left == 0) {
+    if (r->rows_left == 0 || loop_clock_ns(r->shell->admin->loop) >= r->visit_until_ns) {
+        return false;
+    }
+    if (r->shell->is_visitor && r->shown == SIZE_MAX &&
+        record->key.len + record->value.len + record->headers.len > READ_ANSWER) {
+        shell_fail(r->shell, CTL_FAILED,
+                   "a shared console loads records of up to %d MiB: use chronikctl consume",
+                   READ_ANSWER >> 20);
         return false;
     }
     const struct record decoded = decoder_apply(decoder_of(r->shell), r->topic, record);
@@ -262,27 +278,28 @@ static bool read_round(struct reading *r)
 {
     struct client_call **calls =
         arena_zalloc_array(&r->shell->admin->arena, r->n_parts, sizeof *calls);
-    int64_t before = 0, after = 0;
+    uint64_t before = 0, after = 0; /* the sums may wrap */
     for (size_t i = 0; i < r->n_parts; i++) {
         bool is_asked = false;
         for (size_t k = 0; k < i && !is_asked; k++) {
             is_asked = r->parts[k].leader == r->parts[i].leader;
         }
         calls[i] = is_asked ? NULL : read_fetch(r, r->parts[i].leader);
-        before += r->parts[i].cursor.next;
+        before += (uint64_t)r->parts[i].cursor.next;
     }
     admin_wait(r->shell->admin);
+    r->visit_until_ns = loop_clock_ns(r->shell->admin->loop) + READ_VISIT_MS * NS_PER_MS;
     for (size_t i = 0; i < r->n_parts; i++) {
         if (calls[i] != NULL) {
             read_take_response(r, calls[i]);
         }
     }
     for (size_t i = 0; i < r->n_parts; i++) {
-        after += r->parts[i].cursor.next;
+        after += (uint64_t)r->parts[i].cursor.next;
     }
     arena_reset(&r->shell->admin->responses);
     r->wait_ms = 0;
-    return after > before && r->shell->code == CTL_OK;
+    return after != before && r->shell->code == CTL_OK;
 }
 
 void query_read(struct shell *shell, size_t n_words, char *const *words)
@@ -300,6 +317,10 @@ void query_read(struct shell *shell, size_t n_words, char *const *words)
                        words[i]);
             return;
         }
+    }
+    if (r.filter.find.len > READ_FIND_MAX && shell->is_visitor) {
+        shell_fail(shell, CTL_USAGE, "a search text can have at most %d bytes", READ_FIND_MAX);
+        return;
     }
     if (n_words == 0 || !read_find_leaders(&r, words[0])) {
         return;

@@ -45,6 +45,10 @@ bool endpoint_open(struct console *console, http_handler *handler);
 /* Returns false after refusing a request of another site, or for another host. */
 bool endpoint_admits(const struct console *console, struct http_request *request);
 
+/* Returns the browser's address, which a trusted proxy may have forwarded. */
+struct net_address endpoint_client(const struct console *console,
+                                   const struct http_request *request);
+
 /* These respond with the security headers. endpoint_send() takes ownership of the body. */
 void endpoint_send(struct http_request *request, const char *type, struct buf body);
 void endpoint_send_line(struct http_request *request, unsigned status, const char *line);
@@ -58,7 +62,6 @@ struct visitor {
     unsigned refs;
     struct identity identity;
     char key[2 * VISITOR_KEY_BYTES + 1];
-    char address[NET_ADDRESS_TEXT];
     uint64_t end_ns; /* of the login's lifetime */
     struct timer expiry;
 };
@@ -77,6 +80,10 @@ void visitor_dismiss(struct visitor *visitor, const char *event);
 struct visitor *visitor_find(struct console *console, struct text key);
 
 bool visitor_is_same_user(const struct visitor *a, const struct visitor *b);
+bool visitor_has_address(const struct visitor *visitor, struct net_address address);
+
+/* Returns the part of a limit of the whole console that the visitor may fill. */
+size_t visitor_share(const struct visitor *visitor, size_t limit);
 void visitor_log(const struct visitor *visitor, const char *event);
 
 /* Responds to a request without a valid key. */

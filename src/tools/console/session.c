@@ -2,6 +2,7 @@
  * and commands through the interpreter. */
 #include "console.h"
 
+#include "tools/admin/requests.h"
 #include "tools/admin/topics.h"
 
 #include <chronik/base/json.h>
@@ -9,13 +10,15 @@
 
 enum {
     SESSION_REFUSAL_MS = 1000, /* delays the response to a wrong password */
-    SESSION_WORD_MAX = 32000,  /* bytes: a string of the protocol, less room for a prefix */
+    SESSION_FRESH_MS = 60000,
+    SESSION_WORDS_MAX = 2000, /* of a query; read.c has its own limit */
 };
 
 struct session {
     const struct interpreter *interpreter;
     struct shell *shell;
     struct buf said;
+    uint64_t stale_ns;
 };
 
 /* ---- answers ----------------------------------------------------------------------------------*/
@@ -37,17 +40,18 @@ static char **session_split(struct shell *shell, struct bytes query, size_t *ret
     return words;
 }
 
-/* Returns true if the words can be encoded in requests. Records and schemas may be longer. */
+/* Returns true if the query is within the limits, which bound the output of a command that combines
+ * its words. Records and schemas may be longer than names. */
 static bool session_words_fit(size_t n_words, char *const *words)
 {
     for (size_t i = 0; i < n_words; i++) {
         bool is_content =
             (i > 1 && strcmp(words[0], "send") == 0) || (i == 1 && strcmp(words[0], "upload") == 0);
-        if (!is_content && strlen(words[i]) > SESSION_WORD_MAX) {
+        if (!is_content && strlen(words[i]) > INT16_MAX) {
             return false;
         }
     }
-    return true;
+    return n_words <= SESSION_WORDS_MAX || strcmp(words[0], "read") == 0;
 }
 
 void session_answer(struct session *session, struct bytes query, struct buf *ret_answer)
@@ -61,12 +65,16 @@ void session_answer(struct session *session, struct bytes query, struct buf *ret
     char **words = session_split(shell, query, &n_words);
     const struct query *own = query_find(n_words > 0 ? words[0] : "");
     if (!session_words_fit(n_words, words)) {
-        shell_fail(shell, CTL_USAGE, "a name or a setting can have at most %d bytes",
-                   SESSION_WORD_MAX);
+        shell_fail(shell, CTL_USAGE, "a query can have at most %d words of %d bytes each",
+                   SESSION_WORDS_MAX, INT16_MAX);
     } else if (own != NULL) {
         own->run(shell, n_words - 1, words + 1);
     } else {
         session->interpreter->run(shell, n_words, words);
+    }
+    if (shell->is_visitor && shell->code == CTL_DENIED && !session_is_refused(session)) {
+        /* If the registry has refused the credentials, a broker confirms that. */
+        admin_try(shell->admin, admin_begin_brokers(shell->admin));
     }
     struct text said = text_part((char *)session->said.data, session->said.len);
     struct json_writer w = { .out = &shell->out };
@@ -79,11 +87,18 @@ void session_answer(struct session *session, struct bytes query, struct buf *ret
     json_end_line(&w);
     *ret_answer = shell->out;
     shell->out = (struct buf){ 0 };
+    buf_release(&session->said);
     arena_release(&shell->admin->arena);
     arena_release(&shell->admin->responses);
 }
 
 /* ---- logins -----------------------------------------------------------------------------------*/
+
+bool session_is_stale(const struct session *session)
+{
+    return session->shell->is_visitor &&
+           loop_clock_ns(session->shell->admin->loop) >= session->stale_ns;
+}
 
 bool session_is_refused(const struct session *session)
 {
@@ -130,12 +145,19 @@ struct session *session_new_for(struct shell *parent, const struct console_optio
 {
     struct session *session = mem_zalloc(sizeof *session);
     session->interpreter = options->interpreter;
-    session->shell = options->interpreter->open_for_visitor(parent, &session->said);
-    if (!identity_connect(identity, profile, session->shell)) {
+    struct shell *shell = session->shell =
+        options->interpreter->open_for_visitor(parent, &session->said);
+    if (options->sends_origin) {
+        shell->login.origin = arena_dup(&shell->line, &identity->address, sizeof identity->address);
+    }
+    if (!identity_connect(identity, profile, shell)) {
         session_free(session);
         return NULL;
     }
-    session->shell->admin->is_read_only |= options->is_read_only;
+    shell->admin->is_read_only |= options->is_read_only;
+    shell->admin->avoids_denials = true;
+    session->stale_ns =
+        loop_clock_ns(shell->admin->loop) + ms_to_ns(min_i64(SESSION_FRESH_MS, options->idle_ms));
     return session;
 }
 

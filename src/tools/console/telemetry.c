@@ -76,10 +76,10 @@ void query_clients(struct shell *shell, size_t n_words, char *const *words)
         }
     }
     if (n_answers == 0 && error != KAFKA_NONE) {
-        shell_fail(shell, CTL_FAILED, "%s",
-                   error == KAFKA_INVALID_REQUEST
-                       ? "these brokers do not show the metrics of clients"
-                       : kafka_error_text(error));
+        shell_fail(
+            shell, error == KAFKA_CLUSTER_AUTHORIZATION_FAILED ? CTL_DENIED : CTL_FAILED, "%s",
+            error == KAFKA_INVALID_REQUEST ? "these brokers do not show the metrics of clients"
+                                           : kafka_error_text(error));
     }
 }
 
@@ -136,7 +136,9 @@ void query_subscriptions(struct shell *shell, size_t n_words, char *const *words
         return;
     }
     if (found->error != KAFKA_NONE) {
-        shell_fail(shell, CTL_FAILED, "%s", kafka_error_text(found->error));
+        shell_fail(shell,
+                   found->error == KAFKA_CLUSTER_AUTHORIZATION_FAILED ? CTL_DENIED : CTL_FAILED,
+                   "%s", kafka_error_text(found->error));
         return;
     }
     struct text *names = admin_items(shell->admin, found->n_config_resources, text);

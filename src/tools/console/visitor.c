@@ -45,15 +45,27 @@ bool visitor_is_same_user(const struct visitor *a, const struct visitor *b)
            (a->identity.user != NULL && text_is(text_of(b->identity.user), a->identity.user));
 }
 
+bool visitor_has_address(const struct visitor *visitor, struct net_address address)
+{
+    return memcmp(visitor->identity.address.ip, address.ip, sizeof address.ip) == 0;
+}
+
+/* One person can create many delegation tokens, and a login does not reveal a token's owner. */
+size_t visitor_share(const struct visitor *visitor, size_t limit)
+{
+    return visitor->identity.is_token ? limit / 2 : limit;
+}
+
 void visitor_log(const struct visitor *visitor, const char *event)
 {
+    char address[NET_ADDRESS_TEXT];
     struct buf line = { 0 };
     struct json_writer w = { .out = &line };
     json_begin_object(&w, NULL);
     json_put_int(&w, "timestamp_ms", loop_wall_ms(visitor->console->loop));
     json_put_string(&w, "event", event);
     json_put_text(&w, "user", text_of(visitor->identity.user));
-    json_put_string(&w, "address", visitor->address);
+    json_put_string(&w, "address", net_format_ip(&visitor->identity.address, address));
     json_end_object(&w);
     shell_note(visitor->console->shell, "%.*s", (int)line.len, (char *)line.data);
     buf_release(&line);
@@ -83,7 +95,7 @@ bool visitor_admit(struct visitor *visitor)
         n_own += is_own;
         n++;
     }
-    if (n == VISITORS_MAX || n_own == VISITORS_OF_USER_MAX) {
+    if (n >= visitor_share(visitor, VISITORS_MAX) || n_own == VISITORS_OF_USER_MAX) {
         if (oldest == NULL) {
             return false;
         }

@@ -42,6 +42,8 @@ struct console_options {
     bool is_anonymous;              /* visitors do not log in */
     const char *tls_cert, *tls_key; /* PEM files; may be NULL */
     const char *host_names;         /* separated by commas; may be NULL */
+    const char *proxies;            /* networks whose X-Forwarded-For is believed; may be NULL */
+    bool sends_origin;              /* the cluster gets each visitor's address in a PROXY header */
     int64_t idle_ms, lifetime_ms;   /* of a login; a lifetime of 0 is unlimited */
 };
 

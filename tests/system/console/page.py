@@ -32,6 +32,7 @@ class Page:
         self.key = self.address.partition("/#k=")[2]
         self.host = self.address.split("/")[2]
         self.tls = tls
+        self.headers: dict[str, str] = {}  # of every POST
 
     def connect(self) -> http.client.HTTPConnection:
         if self.tls:
@@ -40,13 +41,15 @@ class Page:
 
     def post(self, path: str, *words: str, **headers: str) -> tuple[int, str]:
         body = "".join(word + "\0" for word in words).encode()
-        status, _, text = self.send("POST", path, body, X_Chronik_Key=self.key, **headers)
+        status, _, text = self.send("POST", path, body, X_Chronik_Key=self.key,
+                                    **(self.headers | headers))
         return status, text.strip()
 
-    def log_in(self, *words: str) -> Page:
+    def log_in(self, *words: str, **headers: str) -> Page:
         """Returns the same console, as a new visitor sees it."""
         visitor = copy.copy(self)
-        status, visitor.key = self.post("/login", *words)
+        visitor.headers = headers
+        status, visitor.key = visitor.post("/login", *words)
         if status != 200:
             raise Failed("login: %d %s" % (status, visitor.key))
         return visitor

@@ -80,7 +80,8 @@ class Team(contextlib.ExitStack):
     def ctl(self, user: str, *words: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         profile = self.write(user + ".properties", self.profile + self.login(user))
         return subprocess.run(
-            [self.program, "-b", self.broker.bootstrap, "--command-config", profile, *words],
+            [self.program, "-b", self.broker.bootstrap, "--command-config", profile,
+             "--timeout", "60s", *words],
             input=stdin, capture_output=True, text=True, timeout=120)
 
     def must(self, *words: str, stdin: str = "") -> str:
@@ -93,7 +94,7 @@ class Team(contextlib.ExitStack):
 
     def console(self, *flags: str, more: str = "") -> Page:
         with open(self.work / "console.log", "a") as log:
-            page = Page(self.program, self.broker, "--listen", "127.0.0.1:0", "--timeout", "60s",
+            page = Page(self.program, self.broker, "--listen", "127.0.0.1:0", "--timeout", "5m",
                         "--command-config", self.write("console.properties", self.profile + more),
                         "--tls-cert", self.certificate, *flags, log=log,
                         tls=ssl.create_default_context(cafile=self.authority.certificate))

@@ -79,6 +79,9 @@ spec:
             {{- with $console.hostNames }}
             - --host-names={{ join "," . }}
             {{- end }}
+            {{- with $console.trustedProxies }}
+            - {{ print "--trusted-proxies=" (join "," .) | quote }}
+            {{- end }}
             {{- with $console.sessionIdle }}
             - --session-idle={{ . }}
             {{- end }}

@@ -3,7 +3,9 @@
 
 struct metadata_response *admin_metadata(struct admin *admin, const char *const *names, size_t n)
 {
-    struct metadata_request request = { .n_topics = n > 0 ? (int32_t)n : -1 };
+    struct metadata_request request = { .n_topics = n > 0 ? (int32_t)n : -1,
+                                        .include_topic_authorized_operations =
+                                            admin->avoids_denials };
     request.topics = admin_items(admin, n, metadata_request_topic);
     for (size_t i = 0; i < n; i++) {
         request.topics[i].name = text_of(names[i]);

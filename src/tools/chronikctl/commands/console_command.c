@@ -2,6 +2,8 @@
 #include "tools/chronikctl/ctl.h"
 #include "tools/shell/units.h"
 
+#include <chronik/io/cidr.h>
+
 enum {
     CONSOLE_IDLE_MS = 30 * 60 * 1000,
     CONSOLE_WORKDAY_MS = 8 * 60 * 60 * 1000,
@@ -9,8 +11,9 @@ enum {
 };
 
 static const enum flag_key CONSOLE_SHARING_FLAGS[] = {
-    FLAG_TLS_CERT,   FLAG_TLS_KEY,      FLAG_PLAIN_HTTP,       FLAG_NO_LOGIN,
-    FLAG_HOST_NAMES, FLAG_SESSION_IDLE, FLAG_SESSION_LIFETIME,
+    FLAG_TLS_CERT,         FLAG_TLS_KEY,         FLAG_PLAIN_HTTP,
+    FLAG_NO_LOGIN,         FLAG_HOST_NAMES,      FLAG_SESSION_IDLE,
+    FLAG_SESSION_LIFETIME, FLAG_TRUSTED_PROXIES, FLAG_SEND_PROXY,
 };
 
 static int64_t console_read_time(struct ctl *ctl, enum flag_key key, int64_t ms)
@@ -41,6 +44,11 @@ static const char *console_read_shared(struct ctl *ctl, struct console_options *
     options->is_anonymous = args_has(args, FLAG_NO_LOGIN);
     options->idle_ms = console_read_time(ctl, FLAG_SESSION_IDLE, CONSOLE_IDLE_MS);
     options->lifetime_ms = console_read_time(ctl, FLAG_SESSION_LIFETIME, CONSOLE_WORKDAY_MS);
+    options->sends_origin = args_has(args, FLAG_SEND_PROXY);
+    options->proxies = args_value(args, FLAG_TRUSTED_PROXIES);
+    if (options->proxies != NULL && !cidr_is_list(text_of(options->proxies))) {
+        return "--trusted-proxies takes IP addresses or ranges, as in 192.0.2.7,10.1.0.0/24";
+    }
     if (!ctl->shell.has_login && !options->is_anonymous) {
         return "the connection to the cluster has no login, so every visitor of the console "
                "could use the cluster. Set security.protocol=SASL_SSL in the file of "

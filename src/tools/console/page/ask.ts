@@ -6,7 +6,8 @@ export class Failure extends Error {}
 
 const DONE = 0,
     NO = 3,
-    UNREACHED = 69;
+    UNREACHED = 69,
+    DENIED = 77;
 
 interface Ending {
     end: true;
@@ -92,12 +93,38 @@ function isFailure(row: any): boolean {
     return typeof row === "object" && "error" in row && "message" in row;
 }
 
+// The denials of each open page. A refresh does not repeat them, which would fill the audit trail.
+const denials = new WeakMap<AbortSignal, Map<string, Failure>>();
+
 /** Rows about what there is. What is gone or not allowed is left out, unless it is everything. */
 export async function ask<Row>(words: (string | number)[], signal?: AbortSignal): Promise<Row[]> {
+    const query = JSON.stringify(words),
+        denied = (signal && denials.get(signal)) ?? new Map<string, Failure>();
+    if (denied.has(query)) {
+        throw denied.get(query);
+    }
     const found = await answer<Row>(words.map(String), signal);
     const rows = found.rows.filter((row) => !isFailure(row));
     if (found.code !== DONE && found.code !== NO && rows.length === 0) {
-        throw new Failure(found.said);
+        const failure = new Failure(found.said);
+        if (found.code === DENIED && signal && connection.isShared) {
+            denials.set(signal, denied.set(query, failure));
+        }
+        throw failure;
+    }
+    return rows;
+}
+
+/** Like ask(), for more names than one query may have. */
+export async function askEach<Row>(
+    words: (string | number)[],
+    names: string[],
+    signal: AbortSignal,
+): Promise<Row[]> {
+    const AT_ONCE = 1000;
+    let rows: Row[] = [];
+    for (let at = 0; at < names.length; at += AT_ONCE) {
+        rows = rows.concat(await ask<Row>([...words, ...names.slice(at, at + AT_ONCE)], signal));
     }
     return rows;
 }

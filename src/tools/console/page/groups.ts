@@ -1,7 +1,7 @@
 // Groups of every kind, with their members and lag. Lag is fetched for the groups in sight, and
 // remembered for an hour.
 
-import { ask, Failure, repeat } from "./ask";
+import { ask, askEach, Failure, repeat } from "./ask";
 import { browse } from "./browse";
 import { change } from "./change";
 import { line, meter, spark } from "./chart";
@@ -98,7 +98,7 @@ export function groups({ root, signal }: Page): void {
             every: 10000,
             at: async (rows) => {
                 const names = rows.map((group) => group[0]);
-                for (const row of await ask<Lag>(["lags", ...names], signal)) {
+                for (const row of await askEach<Lag>(["lags"], names, signal)) {
                     lags.set(row[0], row);
                     note("lag " + row[0], row[1] ?? 0);
                 }
@@ -171,7 +171,7 @@ function actions(name: string): HTMLElement[] {
                 v.where.length > 1 ? v.where : v.where + v.at,
                 ...(v.topic ? ["--topic", v.topic] : []),
                 "--",
-                name,
+                literally(name),
             ],
         });
     const remove = (): void =>

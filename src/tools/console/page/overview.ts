@@ -203,8 +203,10 @@ interface Traffic {
 
 /** In place of the chart, for clusters with too many topics for one. */
 async function busiest(signal: AbortSignal): Promise<Child> {
-    const words = ["topic", "traffic", "--sort", "records_s", "--limit", 10];
-    const rows = (await ask<Traffic>(words, signal)).filter((row) => row.records_s);
+    const rows = (await ask<Traffic>(["topic", "traffic"], signal))
+        .filter((row) => row.records_s)
+        .sort((a, b) => (b.records_s ?? 0) - (a.records_s ?? 0))
+        .slice(0, 10);
     const most = Math.max(...rows.map((row) => row.records_s ?? 0));
     return [
         h("h2", null, "Busiest topics, in messages a second"),

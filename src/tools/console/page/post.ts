@@ -22,7 +22,8 @@ export function takeKey(): void {
 }
 
 export function post(words: string[], signal?: AbortSignal, path = "/ask"): Promise<Response> {
-    const body = words.map((word) => word + "\0").join("");
+    // A zero byte in a name, such as a group id, must not begin a second name.
+    const body = words.map((word) => word.replace(/\0/g, "\ufffd") + "\0").join("");
     const headers = {
         "Content-Type": "text/plain",
         "X-Chronik-Key": sessionStorage.getItem("key") ?? "",

@@ -1,7 +1,7 @@
 // Reads messages between offsets that are known beforehand, so it always ends, and always knows how
 // much it has seen.
 
-import { ask, Failure } from "./ask";
+import { act, ask, Failure } from "./ask";
 
 /** Text, null, or bytes in hexadecimal; those with `json` if the registry has their schema. */
 export type Data = string | null | { x: string; json?: string; cut?: boolean };
@@ -35,6 +35,8 @@ const WINDOW_MAX = 2e5; // offsets
 const ROWS = 1000;
 const ATTEMPTS = 3;
 const CUT_BYTES = 2048 - 3; // READ_SHOWN of read.c, less an incomplete character
+const CUT_HEADERS = 100; // READ_HEADERS of read.c
+const RETRY_MS = 1000;
 
 /** Where each partition begins and ends. */
 export async function ends(
@@ -70,8 +72,9 @@ export async function complete(
     const { p, o } = message;
     // A query whose time is over before its first fetch returns without having advanced.
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+        signal?.throwIfAborted();
         const words = ["read", topic, `${p}:${o}-${o + 1}`, "whole=1"];
-        const [row] = await ask<Message | Reached>(words, signal);
+        const [row] = await act<Message | Reached>(words);
         if ("o" in row) {
             return row;
         }
@@ -84,6 +87,9 @@ export async function complete(
 
 /** Returns true if a part of the message is long enough to have been truncated for a list. */
 export function mayBeCut(message: Message): boolean {
+    if (message.h.length >= CUT_HEADERS) {
+        return true;
+    }
     return [message.k, message.v, ...message.h.flat()].some((data) =>
         typeof data === "string"
             ? new TextEncoder().encode(data).length >= CUT_BYTES
@@ -228,6 +234,13 @@ export async function follow(
             ["read", topic, ...words, "wait=800", ...(find ? ["find=" + find] : [])],
             signal,
         );
+        const errors = rows.flatMap((row) => ("part" in row && row.error) || []);
+        if (errors.includes("TOPIC_AUTHORIZATION_FAILED")) {
+            throw new Failure("You may not read this topic.");
+        }
+        if (errors.length === parts.length) {
+            await new Promise((resume) => setTimeout(resume, RETRY_MS)); // errors come at once
+        }
         for (const part of parts) {
             const row = rows.find((r): r is Reached => "part" in r && r.part === part.partition);
             if (!row || row.error === "OFFSET_OUT_OF_RANGE") {

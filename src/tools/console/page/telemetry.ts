@@ -1,6 +1,6 @@
 // The metrics that producers and consumers push (KIP-714), and the subscriptions that ask for them.
 
-import { ask, Failure, quoted, repeat } from "./ask";
+import { ask, askEach, Failure, quoted, repeat } from "./ask";
 import { browse } from "./browse";
 import { change } from "./change";
 import { line, spark } from "./chart";
@@ -242,7 +242,7 @@ export function pushingClients(root: HTMLElement, signal: AbortSignal): HTMLElem
             at: async (sight) => {
                 for (const node of new Set(sight.map((client) => client[1]))) {
                     const ids = sight.filter((one) => one[1] === node).map((one) => one[0]);
-                    const rows = await ask<Pushed>(["pushed", node, ...ids], signal);
+                    const rows = await askEach<Pushed>(["pushed", node], ids, signal);
                     for (const id of ids) {
                         const own = rows.filter((row) => row[0] === id).map(metric);
                         const now = value(own, waits);

@@ -176,6 +176,7 @@ static bool schema_start_http(struct schema_client *client, struct text settings
         .trusted = pem.trusted,
         .chain = pem.chain,
         .key = pem.key,
+        .origin = client->shell->login.origin,
     };
     admin_disconnect(&client->admin);
     buf_clear(&client->problem);
@@ -258,10 +259,11 @@ static void schema_responded(struct http_call *call, struct http_response *respo
         client->code = CTL_OK;
         exchange->response = tree;
     } else if (client->status == 401) {
-        schema_fail(client, CTL_DENIED,
-                    "the registry at %.*s needs a valid login: put "
-                    "basic.auth.user.info=USER:PASSWORD into the properties file",
-                    TEXT_ARG(url));
+        schema_fail(
+            client, CTL_DENIED, "the registry at %.*s needs a valid login: %s", TEXT_ARG(url),
+            client->shell->is_visitor
+                ? "log in again, or set basic.auth.credentials.source=SASL_INHERIT for the console"
+                : "put basic.auth.user.info=USER:PASSWORD into the properties file");
     } else if (message.len > 0) {
         schema_fail(client, client->status == 403 ? CTL_DENIED : CTL_FAILED, "%.*s",
                     TEXT_ARG(message));

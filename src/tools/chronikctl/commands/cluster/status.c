@@ -10,6 +10,7 @@
 #include "tools/shell/units.h"
 #include "cluster.h"
 
+#include <chronik/meta/acl.h>
 #include <chronik/meta/features.h>
 #include <errno.h>
 
@@ -190,6 +191,9 @@ static void status_check_nodes(struct status *s)
 static void status_check_controller(struct status *s)
 {
     bool is_there = s->view.controller >= 0;
+    if (is_there && admin_lacks(&s->ctl->admin, ACL_DESCRIBE)) {
+        return; /* Metadata names a broker also while there is no controller */
+    }
     if (is_there) {
         buf_printf(&s->what, "node %d", s->view.controller);
     } else {

@@ -1,6 +1,7 @@
 /* The checks of chronikctl status that the nodes make themselves, and report in DescribeHealth. */
 #include "status.h"
 
+#include <chronik/meta/acl.h>
 #include <errno.h>
 
 enum { STATUS_FENCED_MS = 500 }; /* time for a node that is probably down to respond */
@@ -179,6 +180,7 @@ static struct client_call *status_request_report(struct ctl *ctl, const struct c
         return admin_begin(&ctl->admin, &wire_describe_health, 0, node->id, &request);
     }
     if (!node->is_offline || view->level < 0 || node->host.len == 0 ||
+        admin_lacks(&ctl->admin, ACL_DESCRIBE) ||
         !client_add_node(ctl->admin.client, node->id, node->host, node->port)) {
         return NULL;
     }
