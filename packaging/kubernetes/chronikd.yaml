@@ -185,9 +185,9 @@ spec:
                   mkdir -p "$XDG_CONFIG_HOME/chronikctl"
                   echo "$ADMIN_PROPERTIES" >"$XDG_CONFIG_HOME/chronikctl/$CHRONIK_PROFILE.properties"
               fi
-              # Pod 0 applies the resource file.
+              # Pod 0 applies the resource file. Kubernetes would reduce two adjacent dollar signs to one.
               if [ -n "${CHRONIK_APPLY:-}" ] && [ "$INDEX" = 0 ]; then
-                  TMPDIR=/run/chronikd apply-at-start $$ &
+                  TMPDIR=/run/chronikd apply-at-start "${$}" &
               fi
               # shellcheck disable=SC2086 # several words
               exec chronikd "$@" $flags
