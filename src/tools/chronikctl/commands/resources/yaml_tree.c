@@ -14,6 +14,7 @@ struct tree_value {
     struct json_node node;
     size_t n_nodes, len; /* with aliases expanded */
     unsigned height;
+    bool is_plain; /* a scalar whose type follows from its text */
 };
 
 struct tree_anchor {
@@ -98,6 +99,26 @@ static enum node_type tree_plain_type(struct text text)
     return json_word_is_number(text) ? NODE_NUMBER : NODE_STRING;
 }
 
+/* Programs write these tags where YAML implies them anyway: yq writes `!!merge <<`. */
+static bool tree_tag_is_implied(const yaml_char_t *tag)
+{
+    static const char *const TAGS[] = {
+        YAML_NULL_TAG,
+        YAML_BOOL_TAG,
+        YAML_INT_TAG,
+        YAML_FLOAT_TAG,
+        YAML_SEQ_TAG,
+        YAML_MAP_TAG,
+        "tag:yaml.org,2002:merge",
+    };
+    for (size_t i = 0; tag != NULL && i < countof(TAGS); i++) {
+        if (strcmp((const char *)tag, TAGS[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds a member, unless the mapping has that key already. */
 static bool tree_add_member(struct tree_reader *r, struct buf *members,
                             const struct json_node *member, bool is_merged)
@@ -149,7 +170,7 @@ static bool tree_read_items(struct tree_reader *r, unsigned depth, struct tree_v
         item.node.line = key.node.line;
         if (key.node.type >= NODE_ARRAY) {
             ok = tree_refusef(r, key.node.line, "a key must be text, not a list or a mapping");
-        } else if (text_is(key.node.text, "<<")) {
+        } else if (key.is_plain && text_is(key.node.text, "<<")) {
             ok = merged.line == 0 ||
                  tree_refusef(r, key.node.line, "<< is repeated: use <<: [*a, *b]");
             merged = item.node;
@@ -183,8 +204,8 @@ static bool tree_read(struct tree_reader *r, unsigned depth, struct tree_value *
         tag = e->data.scalar.tag;
         to->len = e->data.scalar.length;
         to->node.text = arena_text(r->arena, text_part((char *)e->data.scalar.value, to->len));
-        to->node.type =
-            e->data.scalar.plain_implicit ? tree_plain_type(to->node.text) : NODE_STRING;
+        to->is_plain = e->data.scalar.plain_implicit || tree_tag_is_implied(tag);
+        to->node.type = to->is_plain ? tree_plain_type(to->node.text) : NODE_STRING;
     } else if (e->type == YAML_SEQUENCE_START_EVENT) {
         name = e->data.sequence_start.anchor;
         tag = e->data.sequence_start.tag;
@@ -197,8 +218,8 @@ static bool tree_read(struct tree_reader *r, unsigned depth, struct tree_value *
     to->node.line = line;
     r->n_nodes += to->n_nodes;
     r->len += to->len;
-    if (tag != NULL && strcmp((const char *)tag, YAML_STR_TAG) != 0) {
-        return tree_refusef(r, line, "YAML tags other than !!str are not supported");
+    if (tag != NULL && !tree_tag_is_implied(tag) && strcmp((const char *)tag, YAML_STR_TAG) != 0) {
+        return tree_refusef(r, line, "only the standard YAML tags, such as !!str, are supported");
     }
     if (depth + to->height > YAML_TREE_DEPTH_MAX) {
         return tree_refusef(r, line, "values may be nested at most %d deep", YAML_TREE_DEPTH_MAX);
