@@ -47,6 +47,13 @@ static struct describe_mirrors_response *mirrors_read_pages(struct admin *admin,
     return NULL;
 }
 
+struct describe_mirrors_response *admin_try_mirrored_topics(struct admin *admin)
+{
+    const struct describe_mirrors_request all = { .mirror = TEXT_NULL };
+    struct client_call *call = admin_begin(admin, &wire_describe_mirrors, 0, CLIENT_ANY, &all);
+    return mirrors_read_pages(admin, &call);
+}
+
 static int mirrors_compare_topic(const void *name, const void *topic)
 {
     return text_compare(*(const struct text *)name,

@@ -11,6 +11,10 @@
  * failure. The figures of a node that does not respond stay unknown. */
 struct describe_mirrors_response *admin_describe_mirrors(struct admin *admin, const char *name);
 
+/* Returns the states of all mirrored topics, as any one node knows them. Returns NULL, and reports
+ * nothing, if the cluster does not tell. */
+struct describe_mirrors_response *admin_try_mirrored_topics(struct admin *admin);
+
 /* Returns NULL if the response has no such topic. */
 struct describe_mirrors_response_topic *
 admin_mirrored_topic(const struct describe_mirrors_response *response, struct text name);

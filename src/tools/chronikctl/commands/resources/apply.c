@@ -147,9 +147,14 @@ static void apply_plan(struct section *s)
     s->kind->plan(s);
     for (size_t i = 0; i < s->found.n; i++) {
         struct resource *r = s->found.items[i];
-        if (r->peer == NULL && !r->is_kept && section_covers(s, r->name)) {
-            resource_plan(s, r, "delete", TEXT_NULL);
+        if (section_deletes(s, r)) {
+            resource_plan(s, r, "delete", r->loss);
         }
+    }
+    if (s->kind->needs_alter && s->rows.len > 0 && !section_only_compares(s) &&
+        section_lacks(s, ACL_ALTER)) {
+        const struct plan_row *first = (void *)s->rows.data;
+        resource_fail(s, &first->of, CTL_DENIED, text_of("you lack Alter on the cluster"));
     }
 }
 
@@ -163,7 +168,7 @@ static size_t apply_show(struct section *all)
         for (size_t i = 0; i < s->rows.len / sizeof *rows; i++, n++) {
             output_text(output, text_of(rows[i].action));
             output_text(output, text_of(s->kind->noun));
-            output_text(output, rows[i].label);
+            output_text(output, rows[i].of.label);
             output_text(output, rows[i].detail.len > 0 ? rows[i].detail : TEXT_NULL);
         }
     }
@@ -171,7 +176,7 @@ static size_t apply_show(struct section *all)
     return n;
 }
 
-/* Deletions run in reverse order, so that deny ACLs are the last to go. */
+/* Deletions run in reverse order, so that deny ACLs outlast the allow ACLs. */
 static void apply_execute(struct section *s, bool deletes)
 {
     const struct resource_list *list = deletes ? &s->found : &s->wanted;
@@ -179,14 +184,11 @@ static void apply_execute(struct section *s, bool deletes)
     for (size_t i = 0; i < list->n && section_ok(s); i++) {
         struct resource *r = list->items[deletes ? list->n - 1 - i : i];
         if (r->is_changed) {
-            check(!deletes || (s->prunes && r->peer == NULL && !r->is_kept));
+            check(!deletes || section_deletes(s, r));
             resource_list_add(&changed, r);
         }
     }
-    for (size_t i = 0; i < changed.n && section_ok(s); i += RESOURCE_BATCH) {
-        (deletes ? s->kind->prune : s->kind->write)(s, changed.items + i,
-                                                    min_u64(changed.n - i, RESOURCE_BATCH));
-    }
+    section_in_batches(s, &changed, deletes ? s->kind->prune : s->kind->write);
     free(changed.items);
 }
 
@@ -197,7 +199,7 @@ static void apply_finish(struct ctl *ctl, struct section *all)
     ctl->shell.has_printed = true;
     if (n == 0) {
         ctl_note(ctl, "The cluster matches the file.");
-    } else if (args_has(&ctl->args, FLAG_CHECK)) {
+    } else if (section_only_compares(all)) {
         ctl_fail(ctl, CTL_CHECK_FAILED, "The cluster has %zu difference%s from the file.", n,
                  plural);
     } else if (ctl_confirm(ctl, "make %zu change%s", n, plural) && admin_may_change(&ctl->admin)) {
@@ -316,6 +318,13 @@ void run_export(struct ctl *ctl)
         const struct json_node *tree =
             json_tree_parse(&work, text_part((char *)json.data, json.len), false);
         if (tree != NULL) {
+            const struct json_node *schemas = json_tree_get(tree, declared_schemas.section);
+            if (schemas != NULL && schemas->n > 0) {
+                buf_printf(
+                    &ctl->shell.out,
+                    "# This file has no schema ids. If records will be copied to another cluster,\n"
+                    "# run `chronikctl schema copy` there before you apply this file.\n");
+            }
             yaml_tree_put(tree, &ctl->shell.out);
         } else {
             ctl_fail(ctl, CTL_FAILED, "the export is too large: split it with --only or --prefix");

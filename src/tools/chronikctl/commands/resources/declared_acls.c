@@ -16,13 +16,15 @@ static const char *declared_acl_permission(int permission)
     return permission == ACL_DENY ? "deny" : "allow";
 }
 
-/* Denials sort first, so that an interrupted run does not grant more than the file does. The key
- * ends with one byte for the operation. */
+/* ACLs are created in the order of their keys, and deleted in reverse. Those of the cluster sort
+ * first, because they let the caller continue. Then denials sort first, so that an interrupted run
+ * does not grant more than the file does. The key ends with one byte for the operation. */
 static void declared_acl_add(struct section *s, const struct json_node *entry, struct acl_rule rule)
 {
     struct declared_acl *acl = section_add(s, entry, rule.name, sizeof *acl);
     struct text *const texts[] = { &rule.principal, &rule.name, &rule.host };
     struct buf key = { 0 };
+    buf_put_u8(&key, rule.type != ACL_CLUSTER);
     buf_put_u8(&key, (uint8_t)rule.permission);
     for (size_t i = 0; i < countof(texts); i++) {
         *texts[i] = arena_text(s->arena, *texts[i]);
@@ -82,7 +84,8 @@ static void declared_acl_expand(struct section *s, const struct json_node *entry
             rule.principal = arena_printf(s->arena, "User:%.*s", TEXT_ARG(words[PRINCIPAL]));
         }
         rule.host = words[HOST];
-        rule.name = rule.type == ACL_CLUSTER && text_is(words[NAME], "true")
+        rule.name = rule.type == ACL_CLUSTER &&
+                            (text_is(words[NAME], "true") || text_is(words[NAME], "True"))
                         ? text_of(ACL_CLUSTER_NAME)
                         : words[NAME];
         if (rule.pattern == ACL_ANY_PATTERN) {
@@ -106,11 +109,11 @@ static void declared_acl_expand(struct section *s, const struct json_node *entry
 
 static void declared_acl_parse(struct section *s, const struct json_node *entry)
 {
-    struct text pattern = entry_text(s, entry, "pattern");
+    struct text pattern = entry_upper(s, entry, "pattern");
     struct acl_rule rule = { .pattern = ACL_ANY_PATTERN };
     size_t n_before = s->wanted.n + s->n_errors;
-    if (text_is(pattern, "literal") || text_is(pattern, "prefixed")) {
-        rule.pattern = text_is(pattern, "literal") ? ACL_LITERAL : ACL_PREFIXED;
+    if (text_is(pattern, "LITERAL") || text_is(pattern, "PREFIXED")) {
+        rule.pattern = text_is(pattern, "LITERAL") ? ACL_LITERAL : ACL_PREFIXED;
     } else if (pattern.data != NULL) {
         entry_fail(s, json_tree_get(entry, "pattern"), "pattern must be literal or prefixed");
     }
@@ -145,8 +148,77 @@ static void declared_acls_read(struct section *s)
     }
 }
 
+/* The caller's address is unknown here. It is assumed to match each allow rule for certain hosts,
+ * and no such deny rule. */
+static void declared_acl_assume(struct acl *rules, const struct declared_acl *acl)
+{
+    struct acl_rule rule = acl->rule;
+    if (rule.permission == ACL_ALLOW) {
+        rule.host = text_of("*");
+    }
+    if (acl_rule_fault(&rule) == NULL) {
+        acl_add(rules, &rule);
+    }
+}
+
+static bool declared_acl_is_for_cluster(const struct resource_list *list, size_t i)
+{
+    return i < list->n && ((struct declared_acl *)list->items[i])->rule.type == ACL_CLUSTER;
+}
+
+/* Refuses a plan after which the caller could not change ACLs, and so could not undo the plan. */
+static void declared_acls_guard_caller(struct section *s)
+{
+    struct acl *before = acl_new(), *after = acl_new();
+    struct declared_acl *changed = NULL;
+    for (size_t i = 0; declared_acl_is_for_cluster(&s->found, i); i++) {
+        struct declared_acl *acl = s->found.items[i];
+        declared_acl_assume(before, acl);
+        if (section_deletes(s, &acl->base)) {
+            changed = acl;
+        } else {
+            declared_acl_assume(after, acl);
+        }
+    }
+    for (size_t i = 0; declared_acl_is_for_cluster(&s->wanted, i); i++) {
+        struct declared_acl *acl = s->wanted.items[i];
+        declared_acl_assume(after, acl);
+        changed = acl->base.peer == NULL ? acl : changed;
+    }
+    const struct acl_client caller = { .user = section_caller(s),
+                                       .address = &(struct net_address){ .port = 0 } };
+    if (changed != NULL && caller.user.data == NULL) {
+        ctl_note(s->ctl,
+                 "warning: the plan changes ACLs of the cluster; check that you keep Alter on it");
+    } else if (changed != NULL) {
+        const struct text cluster = text_of(ACL_CLUSTER_NAME);
+        const struct acl_policy policy = {
+            .super_users = section_broker_setting(s, "super.users"),
+            .allow_everyone =
+                text_is(section_broker_setting(s, "allow.everyone.if.no.acl.found"), "true"),
+        };
+        if (acl_allows(before, &policy, &caller, ACL_CLUSTER, cluster, ACL_ALTER, NULL) &&
+            !acl_allows(after, &policy, &caller, ACL_CLUSTER, cluster, ACL_ALTER, NULL)) {
+            struct resource place = changed->base;
+            place.label = cluster;
+            resource_fail(
+                s, &place, CTL_FAILED,
+                arena_printf(
+                    s->arena,
+                    "the plan would lock you out: let User:%.*s keep Alter on the cluster, or "
+                    "run the command as another user",
+                    TEXT_ARG(caller.user)));
+        }
+    }
+    acl_free(before);
+    acl_free(after);
+}
+
 static void declared_acls_plan(struct section *s)
 {
+    if (!section_only_compares(s)) {
+        declared_acls_guard_caller(s);
+    }
     for (size_t i = 0; i < s->wanted.n; i++) {
         struct resource *r = s->wanted.items[i];
         if (r->peer == NULL) {
@@ -223,6 +295,7 @@ const struct resource_kind declared_acls = {
     .keys = "principal, allow, deny, topic, group, cluster, transactional-id, delegation-token, "
             "user, pattern, host",
     .may_repeat = true,
+    .needs_alter = true,
     .parse = declared_acl_parse,
     .read = declared_acls_read,
     .plan = declared_acls_plan,

@@ -145,7 +145,7 @@ static void declared_quotas_plan(struct section *s)
                                            declared_quota_show(s, then)));
             }
         }
-        if (q->base.is_changed && !args_has(&s->ctl->args, FLAG_CHECK)) {
+        if (q->base.is_changed && !section_only_compares(s)) {
             declared_quotas_write(s, &s->wanted.items[i], 1);
         }
     }

@@ -2,6 +2,7 @@
  *
  * Responses list every setting of every topic, so they are dropped after each batch. */
 #include "resource.h"
+#include "tools/admin/mirrors.h"
 #include "tools/admin/requests.h"
 #include "tools/shell/units.h"
 
@@ -10,7 +11,25 @@
 
 enum {
     DECLARED_WEIGHT_MAX = 2000,   /* partitions and settings in one request; brokers take 10,000 */
-    DECLARED_WEIGHT_DEFAULT = 20, /* stands for num.partitions, which is unknown here */
+    DECLARED_WEIGHT_DEFAULT = 20, /* stands for an unknown num.partitions */
+};
+
+/* The settings whose change can make the brokers delete records. */
+enum retention_setting {
+    KEEP_MS,
+    KEEP_BYTES,
+    KEEP_POLICY,
+    KEEP_REMOTE,
+    KEEP_REMOTE_DELETE,
+    KEEP_SETTINGS
+};
+
+static const char *const RETENTION_SETTINGS[KEEP_SETTINGS] = {
+    [KEEP_MS] = "retention.ms",
+    [KEEP_BYTES] = "retention.bytes",
+    [KEEP_POLICY] = "cleanup.policy",
+    [KEEP_REMOTE] = "remote.storage.enable",
+    [KEEP_REMOTE_DELETE] = "remote.log.delete.on.disable",
 };
 
 struct declared_setting {
@@ -25,7 +44,56 @@ struct declared_topic {
     size_t n_settings;
     struct incremental_alter_configs_request_config *changes;
     int32_t n_changes;
+    int32_t n_added; /* partitions; -1: unknown */
+    const struct incremental_alter_configs_request_config
+        *cut; /* a change that keeps fewer records */
+
+    /* Only for a topic of the cluster. */
+    struct text retention[KEEP_SETTINGS]; /* in effect, whether inherited or not */
+    int32_t operations;                   /* that the caller may perform */
 };
+
+/* Returns KEEP_SETTINGS for any other setting. */
+static enum retention_setting retention_find(struct text name)
+{
+    enum retention_setting i = 0;
+    while (i < KEEP_SETTINGS && !text_is(name, RETENTION_SETTINGS[i])) {
+        i++;
+    }
+    return i;
+}
+
+static bool retention_adds(struct text now, struct text then, const char *policy)
+{
+    return memmem(then.data, then.len, policy, strlen(policy)) != NULL &&
+           memmem(now.data, now.len, policy, strlen(policy)) == NULL;
+}
+
+/* Returns true if the topic may keep fewer records with this value. A null value stands for the
+ * cluster's default, which is unknown here. */
+static bool retention_shrinks(const struct declared_topic *found, struct text name,
+                              struct text then)
+{
+    enum retention_setting setting = retention_find(name);
+    if (setting == KEEP_SETTINGS || found->retention[setting].data == NULL) {
+        return false;
+    }
+    struct text now = found->retention[setting];
+    int64_t before, after;
+    switch (setting) {
+    case KEEP_REMOTE:
+        return text_is(now, "true") && !text_is(then, "true");
+    case KEEP_REMOTE_DELETE:
+        return text_is(now, "false") && text_is(then, "true") &&
+               text_is(found->retention[KEEP_REMOTE], "false");
+    case KEEP_POLICY:
+        return then.data == NULL || retention_adds(now, then, "delete") ||
+               retention_adds(now, then, "compact");
+    default:
+        return then.data == NULL || (text_to_i64(now, &before) && text_to_i64(then, &after) &&
+                                     after >= 0 && (before < 0 || after < before));
+    }
+}
 
 /* Names that differ only in '.' and '_' collide in Kafka, so they get the same key. */
 static struct text declared_topic_key(struct section *s, struct text name)
@@ -55,6 +123,10 @@ static struct text declared_setting_canonical(struct section *s, struct text nam
     struct buf out = { 0 };
     if (def != NULL && config_parse(def, value, &out)) {
         value = text_part((char *)out.data, out.len);
+        if (def->type == CONFIG_DOUBLE) { /* Apache Kafka reports 0.10 as 0.1, and 1 as 1.0 */
+            double number = strtod(arena_printf(s->arena, "%.*s", TEXT_ARG(value)).data, NULL);
+            value = arena_printf(s->arena, "%.15g", number);
+        }
     }
     value = text_part(arena_dup(s->arena, value.data, value.len), value.len);
     buf_release(&out);
@@ -83,6 +155,9 @@ static void declared_topic_parse(struct section *s, const struct json_node *entr
     for (size_t i = 0; i < settings->n; i++) {
         struct json_node node = settings->items[i], words = entry_list(&settings->items[i]);
         struct buf joined = { 0 };
+        if (text_starts_with(node.name, "x-")) {
+            continue;
+        }
         for (size_t k = 0; k < words.n; k++) {
             struct text word = entry_scalar(s, &words.items[k]);
             buf_printf(&joined, "%s%.*s", k > 0 ? "," : "", TEXT_ARG(word));
@@ -153,6 +228,10 @@ static void declared_topics_read_settings(struct section *s, void **items, size_
         }
         for (int32_t k = 0; k < r->n_configs; k++) {
             const struct describe_configs_response_config *c = &r->configs[k];
+            enum retention_setting kept = retention_find(c->name);
+            if (kept < KEEP_SETTINGS) {
+                topic->retention[kept] = arena_text(s->arena, c->value);
+            }
             if (c->config_source == CONFIG_FROM_TOPIC && c->value.data != NULL) {
                 const struct declared_setting setting = { .name = arena_text(s->arena, c->name),
                                                           .value = declared_setting_canonical(
@@ -185,9 +264,36 @@ static void declared_topics_read_moves(struct section *s)
     }
 }
 
+static const char *const *declared_topic_names(struct section *s, void **items, size_t n)
+{
+    const char **names = arena_alloc_array(s->arena, n, sizeof *names);
+    for (size_t i = 0; i < n; i++) {
+        names[i] =
+            arena_printf(s->arena, "%.*s", TEXT_ARG(((struct resource *)items[i])->name)).data;
+    }
+    return names;
+}
+
+/* The list of all topics omits those that the caller may not describe, so they look missing. */
+static void declared_topics_refuse_hidden(struct section *s, void **items, size_t n)
+{
+    const struct metadata_response *metadata =
+        admin_metadata(&s->ctl->admin, declared_topic_names(s, items, n), n);
+    for (int32_t i = 0; metadata != NULL && i < metadata->n_topics; i++) {
+        const struct metadata_response_topic *t = &metadata->topics[i];
+        if (t->error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+            declared_topic_refused(s, t->name, t->error, text_of("you lack Describe on it"));
+        }
+    }
+    arena_reset(&s->ctl->admin.responses);
+}
+
 static void declared_topics_read(struct section *s)
 {
-    const struct metadata_response *metadata = admin_metadata(&s->ctl->admin, NULL, 0);
+    const struct metadata_request all = { .n_topics = -1,
+                                          .include_topic_authorized_operations = s->prunes };
+    const struct metadata_response *metadata =
+        admin_request(&s->ctl->admin, &wire_metadata, s->prunes ? 8 : 4, CLIENT_ANY, &all);
     bool may_move = false;
     for (int32_t i = 0; metadata != NULL && i < metadata->n_topics; i++) {
         const struct metadata_response_topic *t = &metadata->topics[i];
@@ -205,6 +311,7 @@ static void declared_topics_read(struct section *s)
         topic->base.key = key;
         topic->base.is_kept = text_starts_with(t->name, "_");
         topic->partitions = t->n_partitions;
+        topic->operations = t->topic_authorized_operations;
         topic->replicas = INT32_MAX;
         for (int32_t k = 0; k < t->n_partitions; k++) {
             topic->replicas = (int32_t)min_i64(topic->replicas, t->partitions[k].n_replica_nodes);
@@ -215,10 +322,7 @@ static void declared_topics_read(struct section *s)
     if (may_move) {
         declared_topics_read_moves(s);
     }
-    for (size_t i = 0; i < s->found.n && section_ok(s); i += RESOURCE_BATCH) {
-        declared_topics_read_settings(s, s->found.items + i,
-                                      min_u64(s->found.n - i, RESOURCE_BATCH));
-    }
+    section_in_batches(s, &s->found, declared_topics_read_settings);
 }
 
 /* ---- changing ---------------------------------------------------------------------------------*/
@@ -302,7 +406,8 @@ static size_t declared_topics_batch(void **items, size_t n)
     size_t weight = 0, i = 0;
     for (; i < n && i < RESOURCE_BATCH; i++) {
         const struct declared_topic *topic = items[i];
-        weight += topic->partitions > 0 ? (size_t)topic->partitions : DECLARED_WEIGHT_DEFAULT;
+        int64_t partitions = max_i64(topic->partitions, topic->n_added);
+        weight += partitions >= 0 ? (size_t)partitions : DECLARED_WEIGHT_DEFAULT;
         weight += topic->n_settings + (size_t)topic->n_changes;
         if (i > 0 && weight > DECLARED_WEIGHT_MAX) {
             break;
@@ -324,12 +429,12 @@ static void declared_topics_write(struct section *s, void **items, size_t n)
 
 static void declared_topics_prune(struct section *s, void **items, size_t n)
 {
+    const char *const *names = declared_topic_names(s, items, n);
     struct topics batch = { .items = ctl_items(s->ctl, n, topic) };
     for (size_t i = 0; i < n && section_ok(s); i += batch.n) {
         batch.n = declared_topics_batch(items + i, n - i);
         for (size_t k = 0; k < batch.n; k++) {
-            const struct resource *r = items[i + k];
-            batch.items[k].name = arena_printf(s->arena, "%.*s", TEXT_ARG(r->name)).data;
+            batch.items[k].name = names[i + k];
         }
         const struct delete_topics_response *response = admin_delete_topics(&s->ctl->admin, &batch);
         for (int32_t k = 0; response != NULL && k < response->n_topics; k++) {
@@ -360,14 +465,18 @@ static void declared_setting_plan(struct section *s, struct declared_topic *topi
     if (text_equal(now, value)) {
         return;
     }
+    bool shrinks = retention_shrinks(topic->base.peer, name, value);
+    if (shrinks) {
+        topic->cut = &topic->changes[topic->n_changes];
+    }
     topic->changes[topic->n_changes++] = (struct incremental_alter_configs_request_config){
         .name = name, .config_operation = value.data != NULL ? SET : RESET, .value = value
     };
     now = declared_setting_show(s, name, now);
     value = declared_setting_show(s, name, value);
     resource_plan(s, &topic->base, "update",
-                  arena_printf(s->arena, "%.*s: %.*s -> %.*s", TEXT_ARG(name), TEXT_ARG(now),
-                               TEXT_ARG(value)));
+                  arena_printf(s->arena, "%.*s: %.*s -> %.*s%s", TEXT_ARG(name), TEXT_ARG(now),
+                               TEXT_ARG(value), shrinks ? " (may delete records)" : ""));
 }
 
 static void declared_topic_plan_update(struct section *s, struct declared_topic *topic)
@@ -381,6 +490,7 @@ static void declared_topic_plan_update(struct section *s, struct declared_topic 
         return;
     }
     if (topic->partitions > found->partitions) {
+        topic->n_added = topic->partitions - found->partitions;
         resource_plan(s, r, "update",
                       arena_printf(s->arena, "partitions: %d -> %d (keys move to other partitions)",
                                    found->partitions, topic->partitions));
@@ -413,6 +523,7 @@ static void declared_topic_plan_update(struct section *s, struct declared_topic 
 static void declared_topic_plan_create(struct section *s, struct declared_topic *topic)
 {
     struct buf detail = { 0 };
+    topic->n_added = topic->partitions;
     if (topic->partitions > 0) {
         buf_printf(&detail, "partitions=%d ", topic->partitions);
     }
@@ -429,29 +540,129 @@ static void declared_topic_plan_create(struct section *s, struct declared_topic 
     buf_release(&detail);
 }
 
+/* Counts the records of found topics that the plan deletes, or whose retention it lowers. Unlike a
+ * deleted topic, expired records cannot be restored, and a mere typo can expire them. */
+static void declared_topics_plan_losses(struct section *s, void **items, size_t n)
+{
+    const struct names names = { .items = declared_topic_names(s, items, n), .n = n };
+    struct topics topics;
+    if (!topics_read(&s->ctl->admin, names, &topics)) {
+        return;
+    }
+    topics_measure(&s->ctl->admin, &topics);
+    for (size_t i = 0; i < n; i++) {
+        struct resource *r = items[i];
+        const struct declared_topic *wanted = r->peer;
+        const struct topic *measured = topics_find(&topics, r->name);
+        int64_t records = measured != NULL ? topic_records(measured) : -1;
+        if (wanted == NULL && records > 0) {
+            r->loss = arena_printf(s->arena, "records: %lld", (long long)records);
+        } else if (wanted != NULL && records != 0) {
+            struct text value = declared_setting_show(s, wanted->cut->name, wanted->cut->value);
+            declared_topic_refused(s, r->name, KAFKA_POLICY_VIOLATION,
+                                   arena_printf(s->arena,
+                                                "%.*s=%.*s may delete records for good; declare "
+                                                "the current value, or add --force",
+                                                TEXT_ARG(wanted->cut->name), TEXT_ARG(value)));
+        }
+    }
+    arena_reset(&s->ctl->admin.responses);
+}
+
+/* DeleteTopics has no dry run, so the brokers' reasons to refuse it are tested here. */
+static void declared_topics_plan_deletions(struct section *s)
+{
+    const struct describe_mirrors_response *mirrors = admin_try_mirrored_topics(&s->ctl->admin);
+    /* All on the cluster permits every deletion. It is not reported, but includes ClusterAction. */
+    bool needs_delete = !section_only_compares(s) && section_lacks(s, ACL_CLUSTER_ACTION);
+    for (size_t i = 0; i < s->found.n; i++) {
+        struct declared_topic *topic = s->found.items[i];
+        struct resource *r = &topic->base;
+        if (!section_deletes(s, r)) {
+            continue;
+        }
+        const struct describe_mirrors_response_topic *copy = admin_mirrored_topic(mirrors, r->name);
+        if (copy != NULL && copy->state != MIRROR_NONE && copy->state != MIRROR_STOPPED) {
+            r->is_kept = true;
+            resource_conflict(s, r,
+                              text_of("it cannot be pruned while it is mirrored: declare it"));
+        } else if (text_is(declared_setting_of(topic, text_of(PROTECTION_CONFIG)), "true")) {
+            r->is_kept = true;
+            resource_conflict(
+                s, r,
+                text_of("it cannot be pruned: declare it, or set " PROTECTION_CONFIG "=false"));
+        } else if (needs_delete && operations_lack(topic->operations, ACL_DELETE)) {
+            resource_fail(s, r, CTL_DENIED,
+                          text_of("you lack Delete on it: declare it, or use --prefix"));
+        }
+    }
+}
+
+static int64_t declared_broker_number(struct section *s, const char *name)
+{
+    int64_t n;
+    return text_to_i64(section_broker_setting(s, name), &n) ? n : -1;
+}
+
+/* The brokers validate each request by itself, so they do not notice that the sum is too large. */
+static void declared_topics_check_room(struct section *s)
+{
+    int64_t standard = declared_broker_number(s, "num.partitions");
+    int64_t limit = declared_broker_number(s, "chronik.partitions.max"), total = 0;
+    const struct metadata_response *metadata = admin_metadata(&s->ctl->admin, NULL, 0);
+    for (int32_t i = 0; metadata != NULL && i < metadata->n_topics; i++) {
+        total += metadata->topics[i].n_partitions;
+    }
+    for (size_t i = 0; i < s->wanted.n && section_ok(s); i++) {
+        struct declared_topic *topic = s->wanted.items[i];
+        topic->n_added = topic->n_added < 0 ? (int32_t)standard : topic->n_added;
+        total += max_i64(topic->n_added, 0);
+        if (topic->n_added > 0 && limit >= 0 && total > limit) {
+            resource_fail(
+                s, &topic->base, CTL_FAILED,
+                arena_printf(
+                    s->arena,
+                    "the cluster would have %lld partitions, and chronik.partitions.max is %lld",
+                    (long long)total, (long long)limit));
+        }
+    }
+}
+
 static void declared_topics_plan(struct section *s)
 {
+    struct resource_list missing = { 0 }, losing = { 0 };
+    size_t n_growing = 0;
     for (size_t i = 0; i < s->wanted.n; i++) {
         struct declared_topic *topic = s->wanted.items[i];
         if (topic->base.peer != NULL) {
             declared_topic_plan_update(s, topic);
         } else {
             declared_topic_plan_create(s, topic);
+            resource_list_add(&missing, topic);
         }
+        if (topic->cut != NULL && !args_has(&s->ctl->args, FLAG_FORCE)) {
+            resource_list_add(&losing, topic->base.peer);
+        }
+        n_growing += topic->n_added != 0;
+    }
+    section_in_batches(s, &missing, declared_topics_refuse_hidden);
+    if (s->prunes && s->found.n > s->wanted.n - missing.n) {
+        declared_topics_plan_deletions(s);
     }
     for (size_t i = 0; i < s->found.n; i++) {
-        struct declared_topic *topic = s->found.items[i];
-        if (topic->base.peer == NULL && !topic->base.is_kept &&
-            text_is(declared_setting_of(topic, text_of(PROTECTION_CONFIG)), "true")) {
-            topic->base.is_kept = true;
-            resource_conflict(
-                s, &topic->base,
-                text_of("it cannot be pruned: declare it, or set " PROTECTION_CONFIG "=false"));
+        if (section_deletes(s, s->found.items[i])) {
+            resource_list_add(&losing, s->found.items[i]);
         }
     }
-    if (!args_has(&s->ctl->args, FLAG_CHECK)) { /* validation needs the permission to change */
+    if (!section_only_compares(s)) {
+        if (n_growing > 1) {
+            declared_topics_check_room(s);
+        }
         declared_topics_write(s, s->wanted.items, s->wanted.n);
+        section_in_batches(s, &losing, declared_topics_plan_losses);
     }
+    free(missing.items);
+    free(losing.items);
 }
 
 static size_t declared_topic_put(struct section *s, void **items, size_t n, struct json_writer *w)

@@ -4,6 +4,7 @@
 #include "tools/admin/requests.h"
 
 #include <chronik/base/encoding.h>
+#include <chronik/io/crypto.h>
 #include <chronik/io/file.h>
 #include <chronik/sasl/scram.h>
 #include <ctype.h>
@@ -43,8 +44,8 @@ static void declared_user_parse_password(struct section *s, const struct json_no
     } else if (variable.data != NULL) {
         const char *name = arena_printf(s->arena, "%.*s", TEXT_ARG(variable)).data;
         user->password = text_of(s->ctl->shell.platform->variable(name));
-        if (user->password.len ==
-            0) { /* a template may have put the password in the name's place */
+        /* The message omits the name, because a template may have put the password there. */
+        if (user->password.len == 0) {
             user->problem = text_of("the variable that password-env names is empty or not set");
         }
     }
@@ -84,7 +85,7 @@ static void declared_users_read(struct section *s)
         const struct describe_user_scram_credentials_response_result *r = &response->results[i];
         struct declared_user *user = section_add(s, NULL, r->user, sizeof *user);
         resource_refused(s, &user->base, r->error, r->error_message);
-        user->base.is_kept = text_equal(r->user, s->ctl->shell.login.user);
+        user->base.is_kept = text_equal(r->user, section_caller(s));
         for (int32_t k = 0; k < r->n_credential_infos; k++) {
             int8_t m = r->credential_infos[k].mechanism;
             user->mechanisms |= m == SASL_SCRAM_256 || m == SASL_SCRAM_512 ? 1U << m : 0;
@@ -165,6 +166,18 @@ static void declared_user_plan_update(struct section *s, struct declared_user *u
                                        sasl_mechanism_name(m)));
         }
     }
+    /* Neither the rest of this run nor a repetition could log in. */
+    struct text own = s->ctl->shell.login.password;
+    if (text_equal(user->base.name, section_caller(s)) && user->password.len > 0 &&
+        (user->password.len != own.len || !crypto_equal(user->password.data, own.data, own.len))) {
+        resource_conflict(
+            s, &user->base,
+            arena_printf(s->arena,
+                         "you are logged in as this user with another password; "
+                         "declare no password, or first run: chronikctl user alter %.*s",
+                         TEXT_ARG(user->base.name)));
+        return;
+    }
     /* The old password must not stay valid for an undeclared mechanism. */
     unsigned remaining = found->mechanisms & ~user->to_delete;
     if (remaining != 0 && section_ok(s) && declared_user_has_new_password(s, user, remaining)) {
@@ -173,8 +186,31 @@ static void declared_user_plan_update(struct section *s, struct declared_user *u
     }
 }
 
+/* Only a super user can repair every mistake in the ACLs. */
+static void declared_users_keep_super_users(struct section *s)
+{
+    struct text list = section_broker_setting(s, "super.users");
+    for (size_t i = 0; list.data == NULL && i < s->found.n; i++) {
+        if (section_deletes(s, s->found.items[i])) {
+            ctl_note(s->ctl,
+                     "warning: you cannot read super.users, so the plan may delete a super user");
+            return;
+        }
+    }
+    while (list.len > 0) {
+        struct text name = text_trim(text_cut(&list, ';')), type = text_cut(&name, ':');
+        struct resource *user = resource_list_find(&s->found, name);
+        if (user != NULL && text_is(type, "User")) {
+            user->is_kept = true;
+        }
+    }
+}
+
 static void declared_users_plan(struct section *s)
 {
+    if (s->prunes && s->found.n > 0) {
+        declared_users_keep_super_users(s);
+    }
     for (size_t i = 0; i < s->wanted.n; i++) {
         struct declared_user *user = s->wanted.items[i];
         if (user->base.peer != NULL) {
@@ -183,7 +219,7 @@ static void declared_users_plan(struct section *s)
             user->to_set = user->mechanisms;
             resource_plan(s, &user->base, "create", TEXT_NULL);
         }
-        if (user->to_set != 0 && user->password.len == 0 && !args_has(&s->ctl->args, FLAG_CHECK)) {
+        if (user->to_set != 0 && user->password.len == 0 && !section_only_compares(s)) {
             resource_fail(s, &user->base, CTL_FAILED,
                           user->problem.data != NULL
                               ? user->problem
@@ -257,6 +293,7 @@ const struct resource_kind declared_users = {
     .section = "users",
     .noun = "user",
     .keys = "name, password-file, password-env, mechanisms",
+    .needs_alter = true,
     .parse = declared_user_parse,
     .read = declared_users_read,
     .plan = declared_users_plan,

@@ -1,5 +1,6 @@
 /* Lists of resources, the rows of the plan, and messages that name a file and a line. */
 #include "resource.h"
+#include "tools/admin/requests.h"
 
 #include <ctype.h>
 
@@ -51,16 +52,24 @@ void *resource_list_find(const struct resource_list *list, struct text key)
     return found != NULL ? *found : NULL;
 }
 
+void section_in_batches(struct section *s, const struct resource_list *list,
+                        void (*step)(struct section *s, void **items, size_t n))
+{
+    for (size_t i = 0; i < list->n && section_ok(s); i += RESOURCE_BATCH) {
+        step(s, list->items + i, min_u64(list->n - i, RESOURCE_BATCH));
+    }
+}
+
 void resource_plan(struct section *s, struct resource *r, const char *action, struct text detail)
 {
-    const struct plan_row row = { action, r->label, detail };
+    const struct plan_row row = { action, *r, detail };
     buf_put(&s->rows, &row, sizeof row);
     r->is_changed = true;
 }
 
 void resource_conflict(struct section *s, struct resource *r, struct text detail)
 {
-    if (args_has(&s->ctl->args, FLAG_CHECK)) {
+    if (section_only_compares(s)) {
         resource_plan(s, r, "conflict", detail);
     } else {
         resource_fail(s, r, CTL_FAILED, detail);
@@ -112,6 +121,48 @@ bool section_has_results(struct section *s, int32_t n_results, size_t n)
                  s->kind->section);
     }
     return (size_t)n_results == n;
+}
+
+struct text section_caller(const struct section *s)
+{
+    const struct shell *shell = &s->ctl->shell;
+    const struct client_login *login = &shell->login;
+    if (!shell->has_login) {
+        return shell->tls == NULL ? text_of("ANONYMOUS") : TEXT_NULL;
+    }
+    bool has_password = !login->is_token && (SASL_BY_PASSWORD & 1 << login->mechanism) != 0;
+    return has_password ? login->user : TEXT_NULL;
+}
+
+bool section_lacks(struct section *s, enum acl_operation operation)
+{
+    struct admin *admin = &s->ctl->admin;
+    struct describe_cluster_request request = describe_cluster_request_default;
+    request.include_cluster_authorized_operations = true;
+    const struct describe_cluster_response *cluster =
+        admin_try(admin, admin_begin(admin, &wire_describe_cluster, 0, CLIENT_ANY, &request));
+    return cluster != NULL && operations_lack(cluster->cluster_authorized_operations, operation);
+}
+
+struct text section_broker_setting(struct section *s, const char *name)
+{
+    struct admin *admin = &s->ctl->admin;
+    struct text key = text_of(name);
+    const struct metadata_response *cluster = topics_read_brokers(admin);
+    for (int32_t i = 0; cluster != NULL && i < cluster->n_brokers; i++) {
+        struct admin_resources of =
+            admin_node_resource(admin, RESOURCE_BROKER, cluster->brokers[i].node_id);
+        if (cluster->n_brokers == 1) {
+            of.node = CLIENT_ANY; /* a container often cannot reach its own advertised address */
+        }
+        const struct describe_configs_response *response =
+            admin_try(admin, admin_begin_describe_configs(admin, of, &key, 1, false));
+        if (response != NULL) {
+            bool has_value = response->n_results == 1 && response->results->n_configs == 1;
+            return has_value ? arena_text(s->arena, response->results->configs->value) : TEXT_NULL;
+        }
+    }
+    return TEXT_NULL;
 }
 
 /* ---- reading entries --------------------------------------------------------------------------*/

@@ -8,6 +8,7 @@
 
 #include "tools/chronikctl/ctl.h"
 
+#include <chronik/meta/acl.h>
 #include <chronik/registry/json_tree.h>
 
 enum {
@@ -22,9 +23,10 @@ struct resource {
     struct text label; /* for the plan and for messages */
     const char *path;  /* of the declaration; NULL for a resource of the cluster */
     uint32_t line;
-    void *peer;      /* the resource with the same key on the other side, or NULL */
-    bool is_changed; /* the plan has a row for it */
-    bool is_kept;    /* --prune does not delete it */
+    void *peer;       /* the resource with the same key on the other side, or NULL */
+    bool is_changed;  /* the plan has a row for it */
+    bool is_kept;     /* --prune does not delete it */
+    struct text loss; /* tells in the plan what is deleted with it; may be null */
 };
 
 struct resource_list {
@@ -34,7 +36,8 @@ struct resource_list {
 
 struct plan_row {
     const char *action;
-    struct text label, detail;
+    struct resource of;
+    struct text detail;
 };
 
 struct section {
@@ -56,6 +59,7 @@ struct resource_kind {
     const char *section, *noun;
     const char *keys; /* of an entry, separated by ", " */
     bool may_repeat;
+    bool needs_alter; /* on the cluster, which the brokers cannot test in a dry run */
 
     /* Adds the resources of one entry to `wanted`, without using the cluster. */
     void (*parse)(struct section *s, const struct json_node *entry);
@@ -87,6 +91,18 @@ static inline bool section_covers(const struct section *s, struct text name)
     return s->prefix != NULL && text_starts_with(name, s->prefix);
 }
 
+/* Returns true if --prune deletes this found resource. */
+static inline bool section_deletes(const struct section *s, const struct resource *r)
+{
+    return s->prunes && r->peer == NULL && !r->is_kept && section_covers(s, r->name);
+}
+
+/* Returns true for --check, which validates nothing that needs the permission to make changes. */
+static inline bool section_only_compares(const struct section *s)
+{
+    return args_has(&s->ctl->args, FLAG_CHECK);
+}
+
 /* Allocates a zeroed resource of `size` bytes, whose key and label are its name. It is added to
  * `wanted`, or to `found` if `entry` is NULL. */
 void *section_add(struct section *s, const struct json_node *entry, struct text name, size_t size);
@@ -96,6 +112,10 @@ void resource_list_sort(struct resource_list *list);
 
 /* Searches a sorted list. Returns NULL if no resource has that key. */
 void *resource_list_find(const struct resource_list *list, struct text key);
+
+/* Calls `step` for up to RESOURCE_BATCH resources at a time, until a failure occurs. */
+void section_in_batches(struct section *s, const struct resource_list *list,
+                        void (*step)(struct section *s, void **items, size_t n));
 
 /* Adds a row to the plan. */
 void resource_plan(struct section *s, struct resource *r, const char *action, struct text detail);
@@ -113,6 +133,21 @@ void resource_refused(struct section *s, const struct resource *r, int16_t error
 
 /* Returns true if a response has as many results as the request had items. */
 bool section_has_results(struct section *s, int32_t n_results, size_t n);
+
+/* Returns the caller's user name; null if it comes from a certificate, a ticket or a token. */
+struct text section_caller(const struct section *s);
+
+/* Returns true if the brokers say that the caller may not perform the operation on the cluster. */
+bool section_lacks(struct section *s, enum acl_operation operation);
+
+/* Returns a broker's setting; null if the cluster does not reveal it to the caller. */
+struct text section_broker_setting(struct section *s, const char *name);
+
+/* Returns true if the brokers have reported authorized operations that lack this operation. */
+static inline bool operations_lack(int32_t authorized, enum acl_operation operation)
+{
+    return authorized >= 0 && (authorized & 1 << operation) == 0;
+}
 
 /* ---- reading entries --------------------------------------------------------------------------*/
 
