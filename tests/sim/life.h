@@ -34,6 +34,7 @@ enum {
     WITH_BUCKET = 1 << 3,   /* tiered storage (tiering.h), which implies WITH_DRIVES */
     WITH_REGISTRY = 1 << 4, /* a schema registry (schemas.h) */
     WITH_MIRROR = 1 << 5,   /* two clusters (mirror/pair.h), which have no other feature */
+    WITH_RACKS = 1 << 6,    /* racks of nodes and consumers, and leader racks */
 };
 
 /* Mean times between faults of nodes with several drives; 0: none. */
@@ -128,7 +129,7 @@ struct life_plan {
     int16_t old_level;   /* that the nodes know at first; LEVEL_MAX: this release from the start */
     uint64_t upgrade_ns; /* between steps of its upgrade */
     uint64_t rules_ns;   /* between changes of access rules; 0: there is no authorizer */
-    bool has_queue, has_registry;
+    bool has_racks, has_queue, has_registry;
     enum lasting lasting;
     bool repairs; /* an only copy is damaged at the end */
     struct drives_plan drives;

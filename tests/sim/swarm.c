@@ -408,6 +408,24 @@ static void apply_coordinators(const struct life_plan *plan, struct node *node)
     node_set(node, "group.streams.num.standby.replicas=%d", plan->consumer_session_ms % 3);
 }
 
+static void apply_authorizer(struct node *node)
+{
+    node_set(node, "authorizer.class.name="
+                   "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    node_set(node, "super.users=User:admin");
+    node_set(node, "allow.everyone.if.no.acl.found=true");
+    node_set(node, "chronik.audit.retention.ms=-1");
+}
+
+/* The files differ, so that the default leader racks change with the controller. */
+static void apply_racks(struct node *node)
+{
+    static const char *const LEADER_RACKS[] = { "a", "b,c", "c,a", "b+c,a", "" };
+    node_set(node, "broker.rack=%c", "abc"[between(0, 2)]);
+    node_set(node, "chronik.leader.racks=%s", LEADER_RACKS[between(0, countof(LEADER_RACKS) - 1)]);
+    node_set(node, "chronik.leader.rebalance.delay.ms=%u", (unsigned)between(0, 1000));
+}
+
 /* Few simulated processes live as long as the default delays. */
 static void plan_hasten_cleanup(struct node *node)
 {
@@ -452,11 +470,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         node_set(node, "chronik.replica.replace.ms=%d", plan->replace_ms);
         node_set(node, "chronik.voter.replace.ms=%d", plan->revote_ms);
         if (plan->rules_ns > 0) {
-            node_set(node, "authorizer.class.name="
-                           "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
-            node_set(node, "super.users=User:admin");
-            node_set(node, "allow.everyone.if.no.acl.found=true");
-            node_set(node, "chronik.audit.retention.ms=-1");
+            apply_authorizer(node);
         }
         if (plan->wrong_clock >= 0) { /* else it would be believed after a day */
             node_set(node, "chronik.clock.patience.ms=%" PRId64, INT64_C(1000) * 86400000);
@@ -482,6 +496,9 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         if (maybe(30)) { /* what would take a week takes moments */
             node_set(node, "chronik.scrub.bytes.per.second=%u", 1u << 30);
         }
+        if (plan->has_racks) {
+            apply_racks(node);
+        }
         apply_coordinators(plan, node);
         plan_apply_tiering(&plan->tiering, node);
         node_set(node, "chronik.shutdown.timeout.ms=%d", 10000); /* less than liveness takes */
@@ -492,11 +509,11 @@ void plan_describe(const struct life_plan *plan, struct buf *to)
 {
     buf_printf(to,
                "%u nodes, %u voters, %u x %u partitions, replication %d, %u producers, %u groups, "
-               "%u with transactions%s%s%s%s%s%s",
+               "%u with transactions%s%s%s%s%s%s%s",
                plan->n_nodes, plan->n_voters, plan->n_topics, plan->n_partitions, plan->replication,
                plan->n_producers, plan->n_groups, plan->txns.n_writers,
                plan->rules_ns > 0 ? ", access rules" : "", plan->tiering.is_on ? ", a bucket" : "",
                plan->drives.several ? ", drives" : "", plan->has_queue ? ", a share group" : "",
-               plan->has_registry ? ", a registry" : "",
+               plan->has_registry ? ", a registry" : "", plan->has_racks ? ", racks" : "",
                plan->has_little_memory ? ", little memory" : "");
 }

@@ -14,6 +14,7 @@ static const struct {
     { "bucket", WITH_BUCKET, 18 },
     { "registry", WITH_REGISTRY, 8 },
     { "mirror", WITH_MIRROR, 20 },
+    { "racks", WITH_RACKS, 10 },
 };
 
 bool features_parse(const char *names, unsigned *ret_features)
@@ -81,4 +82,8 @@ void plan_draw(struct life_plan *plan, unsigned features)
     }
     plan_draw_network(plan);
     plan->has_little_memory = chance(15);
+    plan->has_racks = (features & WITH_RACKS) != 0;
+    for (unsigned i = 0; i < plan->n_groups; i++) {
+        plan->groups[i].has_racks = plan->has_racks;
+    }
 }

@@ -1,6 +1,7 @@
 /* The watch over a partition's replicas and in-sync set in the image. */
 #include "watch_internal.h"
 
+#include <chronik/meta/leader_racks.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -32,6 +33,19 @@ static void check_move(struct watched *w, const struct image_topic *topic,
     w->leaves = now->n_removing > 0 ? now->removing[0] : -1;
 }
 
+/* The image's preferred leader is the first replica in the order that elections use. */
+static void check_preferred(const struct watched *w, const struct image *image,
+                            const struct image_partition *now)
+{
+    int32_t order[IMAGE_REPLICAS_MAX];
+    leader_racks_sort(image, leader_racks_of(image, image_topic_by_id(image, &w->topic)),
+                      now->replicas, now->n_replicas, now->n_removing, order);
+    if (image_preferred_leader(now) != order[0]) {
+        world_fail("leader racks: %s prefers n%" PRId32 " instead of n%" PRId32, w->name,
+                   image_preferred_leader(now), order[0]);
+    }
+}
+
 /* A change of the in-sync set that this node is the first to apply. */
 void watch_check_new_state(struct watch *watch, struct watched *w, const struct node *node)
 {
@@ -42,6 +56,7 @@ void watch_check_new_state(struct watch *watch, struct watched *w, const struct 
         return;
     }
     check_move(w, image_topic_by_id(meta_image(node->broker->meta), &w->topic), state);
+    check_preferred(w, meta_image(node->broker->meta), state);
     w->image_epoch = state->epoch;
     tell_state(w, state);
     w->n_isr = state->n_isr;

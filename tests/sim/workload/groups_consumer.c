@@ -316,6 +316,9 @@ static void put_subscribed(const struct member *m, struct arena *arena,
     if (c->version >= 1) {
         to->subscribed_topic_regex = text_of(c->regex);
     }
+    if (m->group->habits.has_racks) {
+        to->rack_id = text_part(&"abc"[(m->process + c->topics) % 3], 1);
+    }
     to->server_assignor = c->assignor != NULL ? text_of(c->assignor) : TEXT_NULL;
 }
 
