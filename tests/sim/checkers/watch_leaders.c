@@ -55,6 +55,9 @@ static void commit(struct watch *watch, struct watched *w, const struct node *no
     if (end > w->committed_end) {
         w->committed_end = end;
         w->committed_by = node->id;
+        if (watch_key(watch, w) != NULL) {
+            history_note_committed(watch->history, w->key, end - 1);
+        }
     }
 }
 

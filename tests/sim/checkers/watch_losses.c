@@ -403,7 +403,4 @@ void watch_commit_batch(struct watch *watch, struct watched *w, const struct see
     }
     check_repeat(watch, w, b);
     batch_list_add(&w->committed, b);
-    if (key != NULL) {
-        history_note_committed(watch->history, w->key, b->last);
-    }
 }
