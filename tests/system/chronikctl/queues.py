@@ -96,6 +96,7 @@ def a_queue_is_counted_replayed_and_reset(operator: Operator, cluster: Cluster) 
     group = 'my "workers"'  # metrics escape the quotes
     operator.run("topic", "create", "jobs", "-p", "2")
     add_dlq(operator, group)
+    operator.run("group", "alter", group, "share.record.lock.duration.ms=60000", "--yes")
     operator.type(("produce", "jobs", "-P", "0", "-k", "k", "-H", "from=test"), DONE,
                   "job-a\njob-b\njob-c\njob-d\n")
     worker = Worker(cluster[1].bootstrap, group, "jobs")
@@ -118,13 +119,22 @@ def a_queue_is_counted_replayed_and_reset(operator: Operator, cluster: Cluster) 
     expect("the replayed record", (record["key"], record["value"], record["headers"]),
            ("k", "job-b", [{"key": "from", "value": "test"}]))
 
+    operator.run("group", "alter", group, "chronik.share.retry.backoff.ms=3600000",
+                 "chronik.share.delivery.delay.ms=3600000", "--yes")
+    operator.type(("produce", "jobs", "-P", "0"), DONE, "job-e\n")
+    wait_until(lambda: figures("delayed") == [2], 60, "new records are delayed", pause=0.1)
+    wait_until(lambda: b"job-c" in worker.fetch(), 60, "the released record returns")
+    worker.acknowledge(2, RELEASE, RELEASE)
+    row = operator.read("queue", "describe", group)[0]
+    expect("the delays", [row[name] for name in ("waiting", "backoff", "start")], [0, 2, 2])
+
     if "stop its members" not in operator.fail("group", "seek", group, "--to", "0", "--yes"):
         raise Failed("a share group with a member is reset")
     worker.heartbeat(leaves=True)
     worker.connection.close()
     operator.run("group", "seek", group, "--to", "earliest", "--topic", "jobs", "--yes")
     start = operator.read("group", "describe", group)[0]
-    expect("after the reset", (start["committed"], start["lag"]), (0, 5))
+    expect("after the reset", (start["committed"], start["lag"]), (0, 6))
     operator.fail("group", "forget", group, "--topic", "jobs:0", "--yes", code=MISUSED)
     operator.run("group", "forget", group, "--topic", "jobs", "--yes")
     expect("offsets that are left", operator.read("queue", "describe", group), [])

@@ -51,6 +51,9 @@ enum { ONLINE = 0, OFFLINE = COMMAND_OFFLINE, LISTS = COMMAND_LISTS };
         COLUMN(NUMBER, "archived", "total rejected, or at the delivery limit"),                    \
         COLUMN(NUMBER, "dlq", "total written to the dead-letter queue"),                           \
         COLUMN(NUMBER, "accepted", "total processed")
+#define DELAY_COLUMNS                                                                              \
+    COLUMN(NUMBER, "delayed", "in the delivery delay"),                                            \
+        COLUMN(NUMBER, "backoff", "in the back-off before a retry")
 #define VERSION_COLUMNS                                                                            \
     COLUMN(TEXT, "subject", "name"), COLUMN(NUMBER, "version", "number"),                          \
         COLUMN(NUMBER, "id", "schema id, as in records"),                                          \

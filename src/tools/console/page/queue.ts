@@ -7,7 +7,8 @@ import { number, span } from "./format";
 import { Column, empty, List, numbers, table, texts } from "./list";
 import { address } from "./page";
 
-type State = "waiting" | "acquired" | "released" | "archived" | "dlq" | "accepted";
+type Delay = "delayed" | "backoff";
+type State = Delay | "waiting" | "acquired" | "released" | "archived" | "dlq" | "accepted";
 
 /** A row of `chronikctl queue describe`. */
 interface Partition extends Record<State | "lag", number | null> {
@@ -29,6 +30,8 @@ interface DeadLetter {
 
 const STATES: [State, string, string][] = [
     ["waiting", "Waiting", "Available for delivery"],
+    ["delayed", "Delayed", "In the delivery delay"],
+    ["backoff", "Back-off", "In the back-off before a retry"],
     ["acquired", "Acquired", "Held by members now"],
     ["accepted", "Accepted", "Total processed"],
     ["released", "Released", "Total that came back for another delivery"],

@@ -12,7 +12,10 @@ static const char *const QUEUE_METRICS[] = {
     "chronikd_share_waiting_records{",           "chronikd_share_acquired_records{",
     "chronikd_share_released_records_total{",    "chronikd_share_archived_records_total{",
     "chronikd_share_dead_letter_records_total{", "chronikd_share_accepted_records_total{",
+    "chronikd_share_delayed_records{",           "chronikd_share_backoff_records{",
 };
+
+enum { QUEUE_START_AT = 6 }; /* `queue describe` has the start offset before this metric */
 
 struct queue_partition {
     int64_t values[countof(QUEUE_METRICS)];
@@ -110,7 +113,7 @@ static bool queue_read(struct ctl *ctl, struct queues *queues)
 
 /* Adds the sums over `n` partitions of a group. Without members, whatever is left is waiting. */
 static void queue_put_figures(struct ctl *ctl, const struct queues *queues, size_t group_at,
-                              int32_t first, int32_t n)
+                              int32_t first, int32_t n, bool has_start)
 {
     const struct group *group = &queues->groups.items[group_at];
     int64_t lag = 0, sums[countof(QUEUE_METRICS)] = { 0 };
@@ -126,6 +129,9 @@ static void queue_put_figures(struct ctl *ctl, const struct queues *queues, size
     }
     output_number(&ctl->output, lag);
     for (size_t k = 0; k < countof(sums); k++) {
+        if (has_start && k == QUEUE_START_AT) {
+            output_number(&ctl->output, group->commits[first].offset);
+        }
         output_number(&ctl->output, sums[k]);
     }
 }
@@ -150,7 +156,7 @@ void run_queue_list(struct ctl *ctl)
             }
             output_text(&ctl->output, group->id);
             output_text(&ctl->output, group->commits[first].topic);
-            queue_put_figures(ctl, &queues, i, first, end - first);
+            queue_put_figures(ctl, &queues, i, first, end - first, false);
         }
     }
 }
@@ -174,8 +180,7 @@ void run_queue_describe(struct ctl *ctl)
         for (int32_t k = 0; k < group->n_commits; k++) {
             output_text(&ctl->output, group->commits[k].topic);
             output_number(&ctl->output, group->commits[k].partition);
-            queue_put_figures(ctl, &queues, i, k, 1);
-            output_number(&ctl->output, group->commits[k].offset);
+            queue_put_figures(ctl, &queues, i, k, 1, true);
             output_text(&ctl->output, group->id);
         }
     }
