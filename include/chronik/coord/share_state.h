@@ -39,7 +39,8 @@ struct state_batch {
     int64_t first, last;
     int8_t state; /* enum delivery_state */
     int16_t count;
-    int64_t due_ms; /* AVAILABLE: not delivered until the delay clock shows this time */
+    bool singled_out; /* AVAILABLE: the records failed individually, and need no isolation */
+    int64_t due_ms;   /* AVAILABLE: not delivered until the delay clock shows this time */
 };
 
 /* The state epoch of a state that replaces a lost one. It is below every group epoch, so that an

@@ -94,8 +94,8 @@ struct in_flight {
     int64_t arrivals_written;          /* the arrivals below this offset need no write */
 };
 
-/* Replaces the state by the stored one, whose runs have only offsets, state, count and the
- * deadline of a delay. Offsets between stored runs are available. */
+/* Replaces the state by the stored one, whose runs have no locks and need no write.
+ * Offsets between stored runs are available. */
 void in_flight_load(struct in_flight *f, int64_t start, const struct runs *stored);
 
 /* Drops all runs; rules, totals and the time stay. */

@@ -266,8 +266,8 @@ static void share_partition_write(struct share_partition *sp)
         const struct run *run = &changes.items[i];
         check(run->state != DELIVERY_ACQUIRED);
         int64_t due_ms = run_is_delayed(run) ? share_clock_at(sp, run->deadline_ns) + 1 : 0;
-        batches[i] =
-            (struct state_batch){ run->first, run->last, (int8_t)run->state, run->count, due_ms };
+        batches[i] = (struct state_batch){ run->first, run->last,        (int8_t)run->state,
+                                           run->count, run->singled_out, due_ms };
     }
     int64_t clock_ms =
         share_clock_write_ns(sp) != UINT64_MAX ? share_clock_at(sp, records->now_ns) : 0;
@@ -439,6 +439,7 @@ static void share_partition_loaded(struct share_state_call *call, enum kafka_err
                                          .last = b->last,
                                          .deadline_ns = share_clock_deadline(sp, b),
                                          .count = b->count,
+                                         .singled_out = b->singled_out,
                                          .state = (uint8_t)b->state });
     }
     share_partition_config(sp);

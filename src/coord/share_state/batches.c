@@ -24,11 +24,13 @@ static void batch_list_push(struct batch_list *list, const struct state_batch *l
     struct state_batch *previous = &list->at[list->n - (list->n > 0)];
     check(first <= last && (list->n == 0 || previous->last < first));
     if (list->n > 0 && previous->last + 1 == first && previous->state == like->state &&
-        previous->count == like->count && previous->due_ms == like->due_ms) {
+        previous->count == like->count && previous->due_ms == like->due_ms &&
+        previous->singled_out == like->singled_out) {
         previous->last = last;
     } else {
         list->at[list->n++] =
-            (struct state_batch){ first, last, like->state, like->count, like->due_ms };
+            (struct state_batch){ first,       last, like->state, like->count, like->singled_out,
+                                  like->due_ms };
     }
 }
 

@@ -261,7 +261,8 @@ uint64_t share_coordinator_hash(const void *state)
         uint64_t hash = hash_bytes(share_key_hash(0, &entry->key), head, sizeof head);
         for (const struct state_batch *b = s->batches; b != NULL && b < s->batches + s->n_batches;
              b++) {
-            const int64_t fields[] = { b->first, b->last, b->state, b->count, b->due_ms };
+            const int64_t fields[] = { b->first, b->last,        b->state,
+                                       b->count, b->singled_out, b->due_ms };
             hash = hash_bytes(hash, fields, sizeof fields);
         }
         sum += hash;

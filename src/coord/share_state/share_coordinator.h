@@ -55,6 +55,7 @@ size_t state_batches_join_due(struct state_batch *batches, size_t n, int64_t clo
                        offsetof(type, last) == offsetof(struct state_batch, last) &&               \
                        offsetof(type, state) == offsetof(struct state_batch, state) &&             \
                        offsetof(type, count) == offsetof(struct state_batch, count) &&             \
+                       offsetof(type, singled_out) == offsetof(struct state_batch, singled_out) && \
                        offsetof(type, due_ms) == offsetof(struct state_batch, due_ms),             \
                    "the layout of struct state_batch")
 

@@ -453,7 +453,8 @@ static void model_write(struct model *m)
             if (run->count > r->count || (run->count == r->count && run->state > r->state)) {
                 *r = (struct model_record){ .state = run->state,
                                             .count = run->count,
-                                            .deadline_ns = run->deadline_ns };
+                                            .deadline_ns = run->deadline_ns,
+                                            .singled_out = run->singled_out };
             }
         }
     }
@@ -481,7 +482,7 @@ static void model_load(struct model *m)
             m->records[offset].state = DELIVERY_ARCHIVED;
         } else if (r->state != DELIVERY_AVAILABLE || r->count > 0) {
             runs_push(&runs, (struct run){ offset, offset, r->deadline_ns, .count = r->count,
-                                           .state = r->state });
+                                           .state = r->state, .singled_out = r->singled_out });
         }
     }
     in_flight_load(&m->f, m->stored_start, &runs);

@@ -133,8 +133,9 @@ static void store_scattered(size_t n, int64_t step)
     struct state_batch *batches = arena_alloc_array(&fixture.arena, n, sizeof *batches);
     for (size_t i = 0; i < n; i++) {
         int64_t available = (int64_t)i * step;
-        batches[i] = (struct state_batch){ available + 1, available + step - 1,
-                                           DELIVERY_ACKNOWLEDGED, 1, 0 };
+        batches[i] = (struct state_batch){
+            available + 1, available + step - 1, DELIVERY_ACKNOWLEDGED, 1, false, 0
+        };
     }
     fixture.stored = (struct share_state){ .batches = batches, .n_batches = n };
 }
@@ -598,6 +599,24 @@ static void a_new_leader_keeps_a_delivery_delay_that_was_enabled_again(void **st
     assert_int_equal(fetch(10, 2000), 9);
 }
 
+/* A request for each retry would hold up all new records. */
+static void a_new_leader_does_not_isolate_records_that_failed_individually(void **state)
+{
+    static const int8_t TYPES[] = { SHARE_ACK_RELEASE, SHARE_ACK_RELEASE, SHARE_ACK_ACCEPT };
+    const struct share_ack ack = { 0, 2, TYPES, 3 };
+    (void)state;
+    configure("chronik.share.retry.backoff.ms", "10");
+    put(1, 3, 32);
+    assert_int_equal(fetch(3, 100), 3);
+    share_request_acknowledge(begin(0, 0), &(const struct share_acks){ &ack, 1, true });
+    finish();
+    for (int count = 2; count <= 5; count++) {
+        fail_over();
+        assert_int_equal(fetch(3, 1000), 2);
+        assert_int_equal(acknowledge(0, 1, SHARE_ACK_RELEASE), KAFKA_NONE);
+    }
+}
+
 static void a_partition_that_is_full_of_retries_says_so(void **state)
 {
     (void)state;
@@ -696,6 +715,7 @@ int main(void)
         FIXTURE_TEST(lower_settings_apply_to_records_that_wait),
         FIXTURE_TEST(a_new_leader_continues_the_waits_that_a_lower_setting_has_shortened),
         FIXTURE_TEST(a_new_leader_keeps_a_delivery_delay_that_was_enabled_again),
+        FIXTURE_TEST(a_new_leader_does_not_isolate_records_that_failed_individually),
         FIXTURE_TEST(a_partition_that_is_full_of_retries_says_so),
         FIXTURE_TEST(no_delay_is_stored_below_its_level),
         FIXTURE_TEST(an_excerpt_has_only_the_retried_records_of_an_intact_batch),

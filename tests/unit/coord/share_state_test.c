@@ -27,7 +27,7 @@ static void close_fixture(void)
 static enum kafka_error decide(enum share_op op, const struct share_key *key, int32_t state_epoch,
                                int32_t leader_epoch, int64_t start)
 {
-    const struct state_batch batch = { start + 1, start + 1, DELIVERY_ACKNOWLEDGED, 1, 0 };
+    const struct state_batch batch = { start + 1, start + 1, DELIVERY_ACKNOWLEDGED, 1, false, 0 };
     const struct share_state state = { state_epoch, leader_epoch, start,           1, &batch,
                                        1,           -1,           { false, 0, 0 }, 0 };
     return share_coordinator_decide(fx.machine, op, key, &state);
@@ -51,7 +51,7 @@ static void merging_agrees_with_a_model_of_single_offsets(void **state)
         struct share_state merged = { 0 };
         int ranks[N] = { 0 };
         for (int64_t start = 0; start < N / 2; start += DRAW(3)) {
-            struct state_batch batches[4];
+            struct state_batch batches[4] = { 0 };
             const struct share_state changes = { .batches = batches, .n_batches = DRAW(5) };
             int due_ms = (int)(DRAW(2));
             for (struct state_batch *b = batches; b < batches + changes.n_batches; b++) {
@@ -93,7 +93,9 @@ static void delays_are_stored_and_a_backlog_takes_one_batch(void **state)
     assert_error(decide(SHARE_INITIALIZE, &KEY, 2, 0, 0), KAFKA_NONE);
     assert_error(decide(SHARE_READ, &KEY, 2, 1, 0), KAFKA_NONE);
     for (int64_t i = 0; i < 50; i++) {
-        const struct state_batch batch = { .first = i, .last = i, .due_ms = i + 10 };
+        const struct state_batch batch = {
+            .first = i, .last = i, .singled_out = true, .due_ms = i + 10
+        };
         const struct share_state write = {
             .state_epoch = 2, .leader_epoch = 1, .batches = &batch, .n_batches = 1, .clock_ms = i
         };
@@ -103,6 +105,7 @@ static void delays_are_stored_and_a_backlog_takes_one_batch(void **state)
         assert_int_equal(stored->clock_ms, i);
         assert_int_equal(stored->n_batches, min_i64(i + 1, 11));
         assert_int_equal(stored->batches[stored->n_batches - 1].due_ms, i + 10);
+        assert_true(stored->batches[0].singled_out);
     }
     assert_error(decide(SHARE_READ, &KEY, 2, 2, 0), KAFKA_NONE);
     assert_int_equal(found(&KEY)->clock_ms, 49);
