@@ -143,7 +143,8 @@ static bool connection_strings_fit(const struct wire_struct *s, int16_t version,
                                    size_t *room)
 {
     bool fits = true;
-    for (const struct wire_field *f = s->fields; f < s->fields + s->n_fields; f++) {
+    for (unsigned k = 0; k < s->n_fields; k++) {
+        const struct wire_field *f = &s->fields[k];
         uint8_t kind = f->kind == WIRE_ARRAY ? f->element : f->kind;
         const char *items = body + f->offset;
         int32_t n = 1;
