@@ -55,6 +55,7 @@ void min_cost_add_edge(struct min_cost *net, uint32_t from, uint32_t to, uint32_
 /* Returns true if the sink can be reached. */
 static bool min_cost_find_distances(struct min_cost *net, uint32_t *queue, int64_t *budget)
 {
+    check(net->n_nodes > MIN_COST_SINK);
     for (size_t i = 0; i < net->n_nodes; i++) {
         net->nodes[i].distance = i == MIN_COST_SOURCE ? 0 : INT64_MAX;
     }
