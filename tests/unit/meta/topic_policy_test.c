@@ -201,12 +201,43 @@ static void a_dynamic_policy_needs_its_level_and_must_be_valid(void **state)
     config_set_release(&file);
 }
 
+static void an_older_node_may_create_a_dead_letter_queue(void **state)
+{
+    (void)state;
+    struct decide_case t;
+    struct image_configs file = { 0 };
+    struct meta_create_topics_request_config enable = {
+        text_of("errors.deadletterqueue.group.enable"), text_of("true")
+    };
+    struct meta_create_topics_request_topic topic = { .name = text_of("dlq.a"),
+                                                      .partitions = -1,
+                                                      .replication = -1,
+                                                      .configs = &enable,
+                                                      .n_configs = 1 };
+    struct meta_create_topics_request request = { .topics = &topic,
+                                                  .n_topics = 1,
+                                                  .user = text_of("ANONYMOUS") };
+    begin(&t, 3, NULL);
+    config_set_put(&file, text_of(TOPIC_POLICY_PREFIX "name.pattern"), text_of("shop"));
+    t.c.file = &file;
+    set_level(&t, LEVEL_OF_TEAMS - 1);
+    decide_and_apply(&t, META_CREATE_TOPICS, &request);
+    const struct meta_create_topics_response *to_client = t.response;
+    assert_int_equal(to_client->topics->error, KAFKA_POLICY_VIOLATION);
+    request.user = TEXT_NULL;
+    decide_and_apply(&t, META_CREATE_TOPICS, &request);
+    assert_non_null(image_topic(t.image, topic.name));
+    end(&t);
+    config_set_release(&file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_topics_obey_every_rule),
         cmocka_unit_test(existing_topics_may_only_approach_the_policy),
         cmocka_unit_test(a_dynamic_policy_needs_its_level_and_must_be_valid),
+        cmocka_unit_test(an_older_node_may_create_a_dead_letter_queue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
