@@ -20,6 +20,7 @@ struct sink_batch {
     struct buf origins; /* int64_t, for each record */
     int64_t end;        /* the position after the last added record */
     bool is_replay;     /* has to reach the end of an earlier run's pending range */
+    bool is_inherited;  /* an earlier run may have sent the sealed range */
     bool is_sealed;     /* is being sent */
     bool is_due;        /* still needs a request in the current attempt */
 };
@@ -39,6 +40,7 @@ static void sink_seal(struct copy_sink *sink, int32_t partition)
     struct sink_batch *b = &sink->batches[partition];
     struct partition_progress *p = &sink->progress.partitions[partition];
     check(p->pending_end == 0 || b->end <= p->pending_end);
+    b->is_inherited = p->pending_end > 0;
     p->pending_end = max_i64(p->pending_end, b->end);
     if (p->n_pending != b->builder.count) {
         p->n_earlier = p->n_pending;
@@ -139,8 +141,9 @@ static int32_t sink_choose(struct copy_sink *sink, bool is_retry, int16_t *error
             continue;
         }
         int64_t offset = -1;
+        bool may_exist = is_retry || sink->batches[i].is_inherited;
         enum kafka_error searched =
-            is_retry ? progress_find_pending(&sink->progress, i, &offset) : KAFKA_NONE;
+            may_exist ? progress_find_pending(&sink->progress, i, &offset) : KAFKA_NONE;
         if (offset >= 0) {
             sink_written(sink, i, offset);
             n++;
