@@ -105,6 +105,21 @@ bool endpoint_admits(const struct console *console, struct http_request *request
     return why == NULL;
 }
 
+/* Some proxies append a port, and those with a dual-stack socket write IPv4 in the mapped form. */
+static bool endpoint_parse_hop(struct text text, struct cidr *ret_hop)
+{
+    const struct text mapped = text_of("::ffff:");
+    uint16_t port;
+    if (cidr_parse(text, ret_hop)) {
+        return !ret_hop->is_all;
+    }
+    text_to_host_port(text, &text, &port);
+    if (text.len > mapped.len && strncasecmp(text.data, mapped.data, mapped.len) == 0) {
+        text = text_part(text.data + mapped.len, text.len - mapped.len);
+    }
+    return cidr_parse(text, ret_hop) && !ret_hop->is_all;
+}
+
 /* Each proxy appends its own peer, so the list is believed from its end to the first other peer. */
 struct net_address endpoint_client(const struct console *console,
                                    const struct http_request *request)
@@ -115,7 +130,7 @@ struct net_address endpoint_client(const struct console *console,
         const char *comma = memrchr(list.data, ',', list.len);
         size_t at = comma != NULL ? (size_t)(comma + 1 - list.data) : 0;
         struct cidr hop;
-        if (!cidr_parse(text_trim(text_part(list.data + at, list.len - at)), &hop) || hop.is_all) {
+        if (!endpoint_parse_hop(text_trim(text_part(list.data + at, list.len - at)), &hop)) {
             break;
         }
         memcpy(client.ip, hop.ip, sizeof client.ip);
