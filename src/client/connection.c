@@ -158,8 +158,9 @@ static bool connection_strings_fit(const struct wire_struct *s, int16_t version,
         if (f->kind == WIRE_ARRAY ||
             (kind == WIRE_STRUCT && f->nullable_since <= f->nullable_until)) {
             memcpy(&items, body + f->offset, sizeof items);
+            n = items != NULL ? n : 0;
         }
-        for (int32_t i = 0; fits && items != NULL && i < n; i++) {
+        for (int32_t i = 0; fits && i < n; i++) {
             if (kind == WIRE_STRUCT) {
                 fits =
                     connection_strings_fit(f->of, version, items + (size_t)i * f->of->size, room);

@@ -1,5 +1,6 @@
-/* Merging the batches of a share partition's state. Merging is commutative and idempotent, so a
- * write that is repeated or arrives late changes nothing. */
+/* Merging the batches of a share partition's state. The higher delivery count wins, and then the
+ * higher state, so a write that is repeated or arrives late changes neither. If both are equal, the
+ * write that arrives last sets the due time. */
 #include "share_coordinator.h"
 
 struct batch_list {

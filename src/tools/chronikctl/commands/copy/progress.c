@@ -10,6 +10,8 @@
 #include "tools/admin/fetch.h"
 #include "tools/admin/offsets.h"
 
+#include <chronik/base/map.h>
+
 enum {
     PROGRESS_COMMIT_MAX = 500, /* partitions in a request, which has to fit into one batch */
     PROGRESS_VERSION = 7,      /* of OffsetFetch and OffsetCommit: one group, and topics by name */
