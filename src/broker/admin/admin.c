@@ -53,6 +53,7 @@ static struct http_reply admin_probe(struct broker *broker, bool is_in_sync)
     buf_printf(&reply.body, "%s\n",
                disk_is_full(r) ? "; the disk is full: produce requests are refused" : "");
     consent_describe(broker, &reply.body);
+    text_hide_controls(reply.body.data, reply.body.len, "\n"); /* it may quote a damaged file */
     return reply;
 }
 

@@ -70,6 +70,16 @@ def waiting_node_goes_on_with_consent(case: Case) -> None:
 
 
 @scenario
+def waiting_node_quotes_a_damaged_file_as_text(case: Case) -> None:
+    node = case.start("a", **WAITS)
+    node.stop()
+    file = case.dir("a") / "meta.properties"
+    file.write_bytes(file.read_bytes().replace(b"cluster.id=", b"cluster.id=x\xf9\x1b"))
+    node.launch()
+    wait_until(lambda: "cluster x??" in node.get("/readyz")[1], 30, "/readyz names the cluster id")
+
+
+@scenario
 def waiting_node_goes_on_when_its_disk_is_mounted(case: Case) -> None:
     for name in "am":
         case.mount(name)
