@@ -132,8 +132,7 @@ static void http_transfer_set_pem(struct http_transfer *transfer, CURLoption opt
 }
 
 /* Before version 8.2, libcurl's own PROXY header can only name the local address. On Linux, the
- * first connect() after a non-blocking one has completed succeeds, so libcurl goes on as usual.
- * CURL_SOCKOPT_ALREADY_CONNECTED does not work with version 7.88. */
+ * first connect() after a non-blocking one has completed succeeds, so libcurl goes on as usual. */
 static curl_socket_t http_transfer_connect(void *arg, curlsocktype purpose,
                                            struct curl_sockaddr *to)
 {
