@@ -296,9 +296,11 @@ def a_node_that_joined_since_is_let_in_again(test):
     recover_voters(cluster[3], 0, "node 3 is the only voter now", "--cluster-id", cluster_id)
     cluster[3].launch()
     cluster[down].launch()
-    for node in (down, serves):
-        wait_until(lambda: "older than this node's first start" in cluster[node].output(), 60,
-                   "node %d asks to be let in again" % node)
+    wait_until(lambda: "older than this node's first start" in cluster[down].output(), 60,
+               "node %d asks to be let in again" % down)
+    # If the node has saved the new voter before it restarts, it joins without being refused first.
+    wait_until(lambda: cluster[serves].output().count("joined the cluster") >= 2, 60,
+               "node %d is let in again" % serves)
     cluster.wait_for((3, down, serves))
 
 
