@@ -11,6 +11,7 @@ import hmac
 import http.server
 import json
 import re
+import select
 import ssl
 import threading
 import time
@@ -65,6 +66,26 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class Listener(http.server.ThreadingHTTPServer):
     request_queue_size = 128
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.connections, self.lock = set(), threading.Lock()
+
+    def get_request(self):
+        with self.lock:
+            connection, address = super().get_request()
+            self.connections.add(connection)
+        return connection, address
+
+    def shutdown_request(self, request):
+        with self.lock:
+            self.connections.discard(request)
+        super().shutdown_request(request)
+
+    def is_idle(self):
+        """No connection is open or waits to be accepted, so every request has been served."""
+        with self.lock:
+            return not self.connections and not select.select([self], [], [], 0)[0]
 
     def handle_error(self, *_):
         pass  # clients may disconnect at any time
