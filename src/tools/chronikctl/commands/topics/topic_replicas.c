@@ -48,7 +48,9 @@ static int64_t resize_cost(const struct resize *r, const struct move *move,
     int64_t n_in_rack = 0;
     for (int32_t i = 0; i < move->n_nodes; i++) {
         const struct resize_node *other = resize_node(r, move->nodes[i]);
-        n_in_rack += other != node && text_equal(other->view->rack, node->view->rack);
+        if (other != node && text_equal(other->view->rack, node->view->rack)) {
+            n_in_rack++;
+        }
     }
     int64_t rank = n_in_rack == 0 ? node->rank : 0;
     return (n_in_rack << 52) + (rank << 48) + ((int64_t)node->n_of_topic << 24) + node->n_replicas;
