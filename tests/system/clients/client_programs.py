@@ -42,7 +42,10 @@ file with a JSON Web Token), LOGIN_OWN (a file with a key and its certificate).
 """
 
 import collections
+import contextlib
+import fcntl
 import hashlib
+import importlib.util
 import os
 import shutil
 import signal
@@ -52,13 +55,14 @@ import threading
 import time
 
 import kafka_jars
+import runner
 from broker import Failed, Skipped
 
 PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs")
 # For programs in Python: the loop they share, and tests/support.
 PYTHON_PATH = os.pathsep.join((os.path.join(PROGRAMS, "python"),
                                os.path.dirname(os.path.abspath(kafka_jars.__file__))))
-BUILD_SECONDS = 600
+BUILD_SECONDS = 3600
 
 Record = collections.namedtuple("Record", "partition offset time key value header")
 
@@ -70,19 +74,27 @@ class Unsupported(Exception):
 # ---- building -----------------------------------------------------------------------------------
 
 
+@contextlib.contextmanager
+def cache_lock(name):
+    """Excludes other threads and processes from a part of the cache."""
+    with open(os.path.join(kafka_jars.cache_dir(), "clients-%s.lock" % name), "w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
 def run(command, folder, **environment):
-    """A step of a build. What fails there is taken for something that is missing here."""
-    if shutil.which(command[0]) is None:
-        raise Skipped("there is no %s here" % command[0])
+    """Runs a step of a build. Only a missing toolchain is a reason to skip the client."""
+    if not os.path.dirname(command[0]):
+        runner.require_programs(command[0])
     try:
         done = subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               timeout=BUILD_SECONDS, env=dict(os.environ, **environment))
     except subprocess.TimeoutExpired:
-        raise Skipped("%s took more than %d s" % (" ".join(command[:3]), BUILD_SECONDS))
+        raise Failed("%s took more than %d s" % (" ".join(command[:3]), BUILD_SECONDS))
     if done.returncode != 0:
-        said = [line for line in done.stdout.splitlines() if line.strip()]
-        raise Skipped("%s: %s" % (" ".join(command[:3]), said[-1] if said else done.returncode))
+        raise Failed("%s exited with code %d in %s:\n%s"
+                     % (" ".join(command[:2]), done.returncode, folder, done.stdout[-4000:]))
 
 
 def digest(folder):
@@ -110,7 +122,11 @@ class Client:
         self.command = None
 
     def prepare(self):
-        """Builds it in the cache, unless exactly that is there."""
+        """Builds it in the cache, unless exactly that is there. Parallel calls take turns."""
+        with cache_lock(self.folder):
+            self._prepare()
+
+    def _prepare(self):
         source = os.path.join(PROGRAMS, self.folder)
         place = os.path.join(kafka_jars.cache_dir(), "clients", self.folder)
         mark, wanted = os.path.join(place, ".built"), digest(source)
@@ -124,7 +140,7 @@ class Client:
                 os.unlink(mark)
             shutil.copytree(source, place, dirs_exist_ok=True)
         self.command = self.build(place, fresh)
-        if not fresh:  # a parallel run would take a mark that is being rewritten for outdated
+        if not fresh:
             with open(mark, "w") as file:
                 file.write(wanted)
 
@@ -133,6 +149,8 @@ def python(place, fresh):
     """In an environment of its own, with what requirements.txt pins."""
     interpreter = os.path.join(place, "venv/bin/python")
     if not fresh:
+        if importlib.util.find_spec("ensurepip") is None:
+            raise Skipped("not installed: python3-venv")
         run([sys.executable, "-m", "venv", "venv"], place)
         run([interpreter, "-m", "pip", "install", "-q", "--disable-pip-version-check",
              "-r", "requirements.txt"], place)
@@ -163,12 +181,21 @@ def cargo(place, fresh):
     return [os.path.join(place, "target/release/client")]
 
 
+def maven(classpath, *arguments):
+    """Calls a function of kafka_jars.py. It is a failure if Maven cannot fetch the jars."""
+    if os.environ.get("CHRONIK_OPTIONAL") == "":
+        runner.require_optional()
+    runner.require_programs("java", "mvn")
+    try:
+        with cache_lock("maven"):
+            return classpath(*arguments)
+    except kafka_jars.Unavailable as reason:
+        raise Failed(str(reason)) from reason
+
+
 def java(place, fresh):
     """The library of Kafka's jars; see kafka_jars.py."""
-    try:
-        jars = kafka_jars.classpath()
-    except kafka_jars.Unavailable as reason:
-        raise Skipped(str(reason))
+    jars = maven(kafka_jars.classpath)
     if not fresh:
         run(["javac", "-cp", jars, "Client.java"], place)
     return ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
