@@ -2,7 +2,7 @@
 tests/sim/mutants."""
 
 DIRECTORIES = "tests/system/disks/directories_test"
-LIVES = "500000-500019:drives"
+LIVES = "sim/drives"
 
 MUTANTS = {
     "a-later-group-is-reported-first (20)": (

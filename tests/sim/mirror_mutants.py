@@ -1,151 +1,173 @@
 """Planted bugs of mirrors, for tests/sim/mutants. The rules are in docs/develop/mirroring.md."""
 
-LIVES = "6000000-6000999:mirror"
+LIVES = "sim/mirror"
 COPIER = "src/mirror/copy/copier.c"
 INTAKE = "src/mirror/copy/intake.c"
 MIRRORED = "src/replica/mirrored.c"
 OFFSETS = "src/mirror/offset_sync.c"
 CONNECTION = "src/client/connection.c"
 
-PLACES = {
-    "no-comparison-after-a-reconnect (R1)": (
+MUTANTS = {
+    "mirror-no-comparison-after-a-reconnect (R1)": (
         "src/mirror/copy/compare.c",
         "log_end(compare_log(c)) - 1, compare_floor(c));",
         "log_end(compare_log(c)), (c->phase = COPY_STREAMING, compare_floor(c)));",
+        LIVES,
     ),
-    "an-empty-response-moves-the-position (R1)": (
+    "mirror-an-empty-response-moves-the-position (R1)": (
         INTAKE,
         "        intake_finish(in);\n",
         "        if (in->from->records.view.len == 0 && c->source_end > c->position) {\n"
         "            lane_seek(c, c->source_end);\n"
         "        }\n"
         "        intake_finish(in);\n",
+        LIVES,
     ),
-    "a-local-marker-is-appended (R2)": (
+    "mirror-a-local-marker-is-appended (R2)": (
         MIRRORED,
         "        return !mirrored_is_read_only(p);",
         "        return true;",
+        LIVES,
     ),
-    "promote-by-the-log-end (R3)": (
+    "mirror-promote-by-the-log-end (R3)": (
         "src/mirror/describe.c",
         "to->high_watermark = p->high_watermark;",
         "to->high_watermark = log_end(p->log);",
+        LIVES,
     ),
-    "a-stop-does-not-wait-for-followers (R3)": (
+    "mirror-a-stop-does-not-wait-for-followers (R3)": (
         COPIER,
         "p->high_watermark < end ||",
         "(c->sealed_end >= 0 && p->high_watermark < end) ||",
+        LIVES,
     ),
-    "the-epoch-of-the-source-is-kept (R4)": (
+    "mirror-the-epoch-of-the-source-is-kept (R4)": (
         MIRRORED,
         "mirrored_write(p, batches, APPEND_IMPORT)",
         "mirrored_write(p, batches, APPEND_COPY)",
+        LIVES,
     ),
-    "foreign-epochs-get-the-usual-answer (R4)": (
+    "mirror-foreign-epochs-get-the-usual-answer (R4)": (
         MIRRORED,
         "epoch >= topic->first_epoch",
         "epoch >= 0",
+        LIVES,
     ),
-    "an-offset-is-not-capped (R5)": (
+    "mirror-an-offset-is-not-capped (R5)": (
         OFFSETS,
         "min_i64(p->committed_offset, limit)",
         "p->committed_offset",
+        LIVES,
     ),
-    "a-local-commit-is-overwritten (R5)": (
+    "mirror-a-local-commit-is-overwritten (R5)": (
         "src/coord/groups/offsets.c",
         "committed->own_epoch = value->own_epoch;",
         "committed->own_epoch = 0;",
+        LIVES,
     ),
-    "no-reset (R6)": (
+    "mirror-no-reset (R6)": (
         MIRRORED,
         "error = mirrored_write(p, reset, APPEND_ASSIGN);",
         "(void)reset;",
+        LIVES,
     ),
-    "the-producers-of-the-source-count (R6)": (
+    "mirror-the-producers-of-the-source-count (R6)": (
         "src/storage/producers.c",
         "p == NULL || offset == 0 ||",
         "p == NULL || offset >= 0 ||",
+        LIVES,
     ),
-    "followers-ignore-the-reset (R6)": (
+    "mirror-followers-ignore-the-reset (R6)": (
         "src/storage/append.c",
         "        } else if (append->mode == APPEND_IMPORT) {\n            b.",
         "        } else if (append->mode == APPEND_COPY && batch_is_reset(&b)) {\n"
         "            b.attributes = 0;\n"
         "        } else if (append->mode == APPEND_IMPORT) {\n            b.",
+        LIVES,
     ),
-    "no-aborts (R6)": (
+    "mirror-no-aborts (R6)": (
         MIRRORED,
         "mirrored_abort(p, INT64_MAX)",
         "mirrored_check_leader(p)",
+        LIVES,
     ),
-    "writable-before-the-reset-is-committed (R6)": (
+    "mirror-writable-before-the-reset-is-committed (R6)": (
         COPIER,
         "p->high_watermark < end ||",
         "(c->sealed_end < 0 && p->high_watermark < end) ||",
+        LIVES,
     ),
-    "the-mirrored-end-includes-the-markers (R6)": (
+    "mirror-the-mirrored-end-includes-the-markers (R6)": (
         "src/meta/controller/controller_mirror_partitions.c",
         "m->sealed_end = r->value;",
         "m->sealed_end = m->mirrored_end = r->value;",
+        LIVES,
     ),
-    "a-truncated-reset-stays-in-effect (R6)": (
+    "mirror-a-truncated-reset-stays-in-effect (R6)": (
         MIRRORED,
         "        log_producers(p->log); /*",
         "        /*",
+        LIVES,
     ),
-    "local-retention-runs (R7)": (
+    "mirror-local-retention-runs (R7)": (
         "src/replica/partition.c",
         "config.delete_old &= !mirrored_is_read_only(p);",
         "",
+        LIVES,
     ),
-    "a-cut-behind-compaction (R7)": (
+    "mirror-a-cut-behind-compaction (R7)": (
         MIRRORED,
         "? log_compaction_reach(p->log)",
         "? 0",
+        LIVES,
     ),
-    "a-cut-reopens-a-compacted-transaction (R7)": (
+    "mirror-a-cut-reopens-a-compacted-transaction (R7)": (
         MIRRORED,
         "n_open > 0 && open[0].first < mirrored_compacted_end(p)",
         "false",
+        LIVES,
     ),
-    "a-new-leader-forgets-the-cut (R7)": (
+    "mirror-a-new-leader-forgets-the-cut (R7)": (
         MIRRORED,
         "m->cut < 0 ||",
         "m->cut < 0 || p->leader_epoch > m->cut_epoch ||",
+        LIVES,
     ),
-    "a-hole-never-makes-stale (R8)": (
+    "mirror-a-hole-never-makes-stale (R8)": (
         INTAKE,
         "c->is_stale = true;",
         "",
+        LIVES,
     ),
-    "the-cluster-id-is-not-checked (R9)": (
+    "mirror-the-cluster-id-is-not-checked (R9)": (
         CONNECTION,
         "!text_is(response->cluster_id, client->guard.cluster_id)",
         "false",
+        LIVES,
     ),
-    "the-fence-is-copied (access)": (
+    "mirror-the-fence-is-copied (access)": (
         "src/mirror/discovery_rules.c",
         "if (rules_names_own_topic(d, rule)) {",
         "if (mirror_rule_is_fence(d->rules.source, rule)) { return true; }"
         "if (rules_names_own_topic(d, rule)) {",
+        LIVES,
     ),
-    "advertised-addresses-are-not-checked (access)": (
+    "mirror-advertised-addresses-are-not-checked (access)": (
         CONNECTION,
         "return guard->allows == NULL ||",
         "return guard->allows == NULL || ((struct connection *)owner)->node->known.id >= 0 ||",
+        LIVES,
+    ),
+    "mirror-compacts-by-an-uncommitted-marker (R7)": (
+        "src/storage/store.c",
+        "log->recovered_end = log->end;",
+        "",
+        "storage-clean_test",
+    ),
+    "mirror-ends-below-an-eligible-log (R6)": (
+        "src/mirror/copy/copier.c",
+        "isr_has_converged(p) && ",
+        "",
+        LIVES,
     ),
 }
-
-MUTANTS = {"mirror-" + name: (*place, LIVES) for name, place in PLACES.items()}
-MUTANTS["mirror-compacts-by-an-uncommitted-marker (R7)"] = (
-    "src/storage/store.c",
-    "log->recovered_end = log->end;",
-    "",
-    "storage-clean_test",
-)
-MUTANTS["mirror-ends-below-an-eligible-log (R6)"] = (
-    "src/mirror/copy/copier.c",
-    "isr_has_converged(p) && ",
-    "",
-    "6520362:mirror",
-)

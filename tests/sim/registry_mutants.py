@@ -1,6 +1,6 @@
 """The planted bugs of the schema registry, in the form of those in tests/sim/mutants."""
 
-LIVES = "5000000-5000099:registry"
+LIVES = "sim/registry"
 CATALOG = "src/coord/registry/catalog.c"
 
 MUTANTS = {

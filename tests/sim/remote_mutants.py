@@ -1,7 +1,7 @@
 """Planted bugs of retention and tiered storage, for tests/sim/mutants. The numbers are the rules of
 docs/develop/tiered-storage.md."""
 
-LIVES = "3000000-3000599:bucket"
+LIVES = "sim/tiered"
 SYSTEM = "tests/system/remote/run"
 COPIES = "tests/system/remote/copies_test"
 

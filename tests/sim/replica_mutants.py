@@ -1,11 +1,141 @@
-"""Planted bugs in the work that replicas leave to later turns, and in the timing of elections, for
-tests/sim/mutants."""
+"""Planted bugs of replication, elections and request handlers, for tests/sim/mutants."""
 
 PARTITION = "src/replica/partition.c"
 REPLICAS = "src/replica/replicas.c"
 FETCHER = "src/replica/follow/fetcher.c"
 
 MUTANTS = {
+    "leader-acks-before-durable (6)": (
+        "src/replica/isr.c",
+        "int64_t end = log_durable_end(p->log);",
+        "int64_t end = log_end(p->log);",
+    ),
+    "follower-says-written-for-durable (7)": (
+        "src/replica/follow/fetcher.c",
+        "p->following.reported_durable = log_durable_end(p->log);",
+        "p->following.reported_durable = log_end(p->log);",
+    ),
+    "one-follower-does-not-count (6)": (
+        "src/replica/isr.c",
+        "        if (counts(p, f)) {",
+        "        if (i > 0 && counts(p, f)) {",
+    ),
+    "silent-members-do-not-count (9)": (
+        "src/replica/isr.c",
+        "return f->in_isr ||",
+        "return (f->in_isr && f->broker_epoch >= 0) ||",
+    ),
+    "commits-below-min-isr (5)": (
+        "src/replica/isr.c",
+        "    if (!isr_is_large_enough(p)) {\n        return p->high_watermark;",
+        "    if (p->isr.n_committed == 0) {\n        return p->high_watermark;",
+    ),
+    "follower-keeps-what-differs (13)": (
+        "src/replica/follow/feed_compare.c",
+        "    bool fits = epoch == entry->last_epoch && end >= entry->offset;",
+        "    bool fits = epoch == entry->last_epoch || end >= 0;",
+    ),
+    "follower-cuts-at-its-high-watermark (13)": (
+        "src/replica/follow/fetcher_truncate.c",
+        "    return own_epoch == epoch ? min_i64(end, own_end) : own_end;",
+        "    return min_i64(p->high_watermark, end);",
+        "replica-follow_test",
+    ),
+    "a-table-keeps-what-was-never-committed (13)": (
+        "src/replica/follow/feed_compare.c",
+        "    if (fits && !may_have_diverged(p, entry)) {",
+        "    if (fits && (end >= 0 || !may_have_diverged(p, entry))) {",
+        "replica-follow_test",
+    ),
+    "duplicate-is-answered-at-once (11)": (
+        "src/replica/partition_produce.c",
+        "        return wait_or_answer(p, produce);\n    }\n    struct log_append",
+        "        return (produce->error = KAFKA_NONE), PRODUCE_DONE;\n    }\n    struct log_append",
+    ),
+    "an-earlier-life-s-end-counts (7)": (
+        "src/replica/isr.c",
+        "    if (broker_epoch != f->broker_epoch) { /*",
+        "    if (f->broker_epoch < 0) { /*",
+    ),
+    "other-lives-join-the-in-sync-set (4)": (
+        "src/replica/isr.c",
+        "           broker->epoch == f->broker_epoch &&",
+        "           broker->epoch >= 0 &&",
+        "replica-isr_test",
+    ),
+    "a-deposed-leader-acknowledges (8)": (
+        "src/replica/partition.c",
+        "        fail_waits(p, KAFKA_NOT_LEADER_OR_FOLLOWER);\n",
+        "        fail_waits(p, KAFKA_NONE);\n",
+    ),
+    "a-second-batch-comes-before-the-first (11)": (
+        "src/replica/partition_produce.c",
+        "    produce->follows_gap = verdict->begins_late || verdict->gap;",
+        "    produce->follows_gap = verdict->gap;",
+        "replica-produce_test",
+    ),
+    "no-question-before-the-first-batch (transactions)": (
+        "src/replica/partition_produce.c",
+        "    return (b->attributes & BATCH_TRANSACTIONAL) == 0 || verdict->duplicate ||",
+        "    return b->producer_id >= 0 || verdict->duplicate ||",
+    ),
+    "an-answer-counts-after-a-marker (transactions)": (
+        "src/replica/partition_produce.c",
+        "leader_epoch == p->leader_epoch && permit->n_markers == n_markers)) {",
+        "leader_epoch == p->leader_epoch && permit->n_markers <= n_markers)) {",
+        "replica-produce_test",
+    ),
+    "a-late-marker-ends-the-next-transaction (transactions)": (
+        "src/replica/partition_produce.c",
+        "    return marker->raised && p->role == PARTITION_LEADER &&",
+        "    return marker->epoch < 0 && p->role == PARTITION_LEADER &&",
+        "replica-produce_test",
+    ),
+    "old-is-what-one-wrong-clock-says (days)": (
+        "src/replica/trusted_clock.c",
+        "    *ret_ms = min_i64(now.wall_ms, believed);",
+        "    *ret_ms = now.wall_ms;",
+    ),
+    "missed-deletions-are-not-noticed (tables)": (
+        "src/replica/follow/fetcher_receive.c",
+        "    return purged > max_i64(log_end(p->log), p->following.purged_when_empty);",
+        "    return purged == INT64_MAX;",
+        "replica-follow_test",
+    ),
+    "a-fetch-that-has-waited-is-not-asked-again (access)": (
+        "src/api/handlers/01_fetch.c",
+        "    return name.data != NULL ? authorize(",
+        "    return name.data != NULL && fetch->session->used_ns ==\n"
+        "        loop_now_ns(request->api->loop) ? authorize(",
+    ),
+    "topics-are-shown-to-all (access)": (
+        "src/api/handlers/03_metadata.c",
+        "    if (permits(request, ACL_TOPIC, state->name, ACL_DESCRIBE)) {",
+        "    if (permits(request, ACL_TOPIC, state->name, ACL_DESCRIBE) || state->name.len > 0) {",
+    ),
+    "a-fetch-goes-on-in-the-new-topic (lists)": (
+        "src/replica/consume/fetch.c",
+        "    entry->next = entry->offset;\n    return p;",
+        "    return p;",
+        "replica-fetch_test",
+    ),
+    "a-damaged-log-goes-at-once (damage)": (
+        "src/replica/follow/refetch.c",
+        "    } else if (image_has(state->isr, state->n_isr, self) && log_damage(p->log) == NULL) {",
+        "    } else {",
+    ),
+    "a-later-batch-counts-as-a-rewind (11)": (
+        "src/api/produce/rewinds.c",
+        "back < INT32_MAX / 2;",
+        "back <= INT32_MAX;",
+        "api-rewinds_test",
+    ),
+    "a-pipelined-batch-passes-another (11)": (
+        "src/api/dispatch.c",
+        "    request_hold(request, true);\n    list_push_back(is_served",
+        "    list_push_back(is_served",
+        "api-turns_test",
+    ),
     "a-deposed-leader-leads-until-its-turn (8)": (
         PARTITION,
         "leave_role(p, PARTITION_PENDING);",
