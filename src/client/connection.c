@@ -130,8 +130,10 @@ static void connection_send(struct connection *c, struct client_call *call, int1
 static int16_t connection_version(const struct connection *c, const struct client_call *call)
 {
     const struct wire_api *api = call->api;
-    int16_t lowest = (int16_t)max_i64(max_i64(api->min_version, call->min_version),
-                                      c->min[wire_key_slot(api->key)]);
+    /* The callers do not read the fields of versions that are too old to be advertised. */
+    int64_t oldest = max_i64(api->min_version, api->advertised_min);
+    int16_t lowest =
+        (int16_t)max_i64(max_i64(oldest, call->min_version), c->min[wire_key_slot(api->key)]);
     int16_t newest = call->max_version > 0 ? call->max_version : api->max_version;
     int16_t highest = (int16_t)min_i64(newest, c->max[wire_key_slot(api->key)]);
     return highest >= lowest ? highest : -1;

@@ -285,6 +285,23 @@ int64_t log_end(const struct log *log)
     return log->end;
 }
 
+uint32_t log_segments_until(const struct log *log, int64_t time_ms)
+{
+    uint32_t n = log->n_segments;
+    while (n > 0 && log->segments[n - 1]->modified_ms > time_ms) {
+        n--;
+    }
+    return n;
+}
+
+int64_t log_boundary(const struct log *log, uint32_t i)
+{
+    if (i == 0) {
+        return log->first;
+    }
+    return i < log->n_segments ? max_i64(log->segments[i]->base, log->first) : log->end;
+}
+
 int64_t log_purged_offset(const struct log *log)
 {
     return log->purged;

@@ -104,7 +104,8 @@ struct group_commit {
     int16_t version;      /* of OffsetCommit, or of TxnOffsetCommit */
     int64_t retention_ms; /* -1: as configured */
     const struct group_offset *offsets;
-    int16_t *errors; /* out: of each offset */
+    const int64_t *times_ms; /* the commit time of each offset; NULL or -1: now */
+    int16_t *errors;         /* out: of each offset */
     size_t n;
 };
 

@@ -58,6 +58,13 @@ int64_t log_high_watermark(const struct log *log);
 int64_t log_durable_end(const struct log *log);
 int64_t log_end(const struct log *log);
 
+/* Counts the local segments up to the last one that was not modified after `time_ms`. */
+uint32_t log_segments_until(const struct log *log, int64_t time_ms);
+
+/* Returns the first offset of local segment `i`. Boundary 0 is always the log start, even if that
+ * lies in the remote tier. The boundaries after the last segment are the log end. */
+int64_t log_boundary(const struct log *log, uint32_t i);
+
 /* Returns the offset below which compaction may have purged expired tombstones and transaction
  * markers; 0: none was purged. */
 int64_t log_purged_offset(const struct log *log);

@@ -17,7 +17,9 @@
  *
  * A new leader may not know yet how far the records reach that a client may have seen (KIP-207):
  * the latest offset, and a time for which no record is found below the high watermark, get a
- * retriable error until it does. */
+ * retriable error until it does.
+ *
+ * Version 0 does not search records. It returns a list of segment boundaries, newest first. */
 #include "handlers.h"
 
 #include <chronik/wire/api.h>
@@ -139,6 +141,37 @@ static void list_offsets_answer(struct list_state *state, struct partition *p, i
     }
 }
 
+/* Version 0. The end of the log counts as a boundary that was last modified now. */
+static void list_offsets_answer_boundaries(struct list_state *state, struct partition *p,
+                                           const struct list_offsets_request_partition *in,
+                                           struct list_offsets_response_partition *out)
+{
+    struct request *request = state->request;
+    bool has_end = in->timestamp == LATEST || in->timestamp >= loop_wall_ms(request->api->loop);
+    if (in->max_num_offsets < 0 || api_reply_is_full(request)) {
+        out->error = KAFKA_INVALID_REQUEST;
+        return;
+    }
+    if (has_end && !partition_offsets_available(p, false)) {
+        out->error = (int16_t)not_available(state);
+        return;
+    }
+    /* A log has a start and an end even if it has no local segment. */
+    uint32_t n_left = in->timestamp == EARLIEST ? 1
+                      : has_end                 ? log_segments_until(p->log, INT64_MAX) + 2
+                                                : log_segments_until(p->log, in->timestamp);
+    int32_t n = 0, n_max = (int32_t)min_i64(in->max_num_offsets, n_left);
+    int64_t *offsets = request_alloc(request, (size_t)n_max, sizeof *offsets);
+    while (n_left > 0 && n < n_max) {
+        int64_t offset = min_i64(log_boundary(p->log, --n_left), partition_visible_end(p, false));
+        if (n == 0 || offset < offsets[n - 1]) {
+            offsets[n++] = offset;
+        }
+    }
+    out->old_style_offsets = offsets;
+    out->n_old_style_offsets = n;
+}
+
 static void list_offsets_handle_partition(struct list_state *state, struct text topic_name,
                                           enum kafka_error refused,
                                           const struct list_offsets_request_partition *in,
@@ -162,7 +195,9 @@ static void list_offsets_handle_partition(struct list_state *state, struct text 
                     : partition_check_leader(p, in->current_leader_epoch);
     }
     out->error = (int16_t)error;
-    if (error == KAFKA_NONE) {
+    if (error == KAFKA_NONE && state->request->header.api_version == 0) {
+        list_offsets_answer_boundaries(state, p, in, out);
+    } else if (error == KAFKA_NONE) {
         list_offsets_answer(state, p, in->timestamp, out);
     }
 }

@@ -5,7 +5,7 @@
  * and do not hold up the rest. Only the coordinator can know that a topic is unknown: clients take
  * that for an answer, and another node may be behind.
  *
- * Version notes: a retention of its own up to 4; topics by id from 10 on. */
+ * Version notes: a commit time in 1; a retention of its own in 2 to 4; topics by id from 10 on. */
 #include "handlers.h"
 
 #include "api/audit/internal.h"
@@ -16,6 +16,7 @@ struct commit_state {
     enum kafka_error doubt;   /* NONE: this node coordinates the group, and knows it */
     enum kafka_error refused; /* NONE: the client may commit for the group */
     struct group_offset *offsets;
+    int64_t *times_ms; /* only in version 1 */
     int16_t *errors;
     int16_t **to; /* where the errors go in the reply */
     size_t n;
@@ -60,6 +61,9 @@ static void offset_commit_collect_topic(struct commit_state *state,
         } else if (from->partition_index < 0 || from->partition_index >= topic->n_partitions) {
             to->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         } else {
+            if (state->times_ms != NULL) {
+                state->times_ms[state->n] = from->commit_timestamp;
+            }
             state->to[state->n] = &to->error;
             state->offsets[state->n++] = (struct group_offset){
                 .topic = text_of(topic->name),
@@ -84,6 +88,9 @@ static void offset_commit_collect(struct commit_state *state)
         n += (size_t)in->topics[i].n_partitions;
     }
     state->offsets = request_alloc(request, n, sizeof *state->offsets);
+    if (request->header.api_version == 1) {
+        state->times_ms = request_alloc(request, n, sizeof *state->times_ms);
+    }
     state->errors = request_alloc(request, n, sizeof *state->errors);
     state->to = request_alloc(request, n, sizeof *state->to);
     out->topics = request_items(request, (size_t)in->n_topics, offset_commit_response_topic);
@@ -131,6 +138,7 @@ void handle_offset_commit(struct request *request)
         .version = request->header.api_version,
         .retention_ms = in->retention_time_ms,
         .offsets = state->offsets,
+        .times_ms = state->times_ms,
         .errors = state->errors,
         .n = state->n,
     };

@@ -10,7 +10,7 @@
  * INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST for another broker and for
  * kinds that have no configs here.
  *
- * Version notes: types and documentation from 3 on (KIP-569). */
+ * Version notes: sources and synonyms from 1 on; types and documentation from 3 on (KIP-569). */
 #include "configs.h"
 #include "handlers.h"
 
@@ -357,6 +357,13 @@ static bool describe_next_resource(struct request *request)
     d.to->resource_type = d.from->resource_type;
     d.to->resource_name = d.from->resource_name;
     d.to->error = (int16_t)describe_resource(&d);
+    for (int32_t i = 0; request->header.api_version == 0 && i < d.to->n_configs; i++) {
+        /* Clients of version 0 take every other setting of a topic for the topic's own. */
+        int8_t source = d.to->configs[i].config_source;
+        d.to->configs[i].is_default = d.from->resource_type == IMAGE_TOPIC
+                                          ? source != CONFIG_FROM_TOPIC
+                                          : source == CONFIG_FROM_DEFAULT;
+    }
     loop_spend(request->api->loop, API_CONFIG_UNITS * (uint64_t)(1 + d.to->n_configs));
     return ++out->n_results < in->n_resources;
 }

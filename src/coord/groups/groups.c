@@ -265,6 +265,8 @@ void groups_loaded(void *state)
     groups->initial_delay_ms =
         (int32_t)config_number(&config, SETTING_GROUP_INITIAL_REBALANCE_DELAY_MS);
     groups->size_max = (int32_t)config_number(&config, SETTING_GROUP_MAX_SIZE);
+    groups->offset_version =
+        (int32_t)config_number(&config, SETTING_CHRONIK_OFFSETS_RECORD_VERSION);
     groups->metadata_max =
         (int32_t)max_i64(0, config_number(&config, SETTING_OFFSET_METADATA_MAX_BYTES));
     groups->session_min_ms = (int32_t)config_number(&config, SETTING_GROUP_MIN_SESSION_TIMEOUT_MS);

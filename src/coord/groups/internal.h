@@ -38,6 +38,7 @@ struct groups {
     int64_t retention_ms;       /* offsets.retention.minutes */
     uint64_t check_interval_ns; /* offsets.retention.check.interval.ms */
     int32_t initial_delay_ms, size_max, metadata_max;
+    int32_t offset_version; /* chronik.offsets.record.version */
     int32_t session_min_ms, session_max_ms;
 
     /* Expiry (expire.c): passes over all groups, some of them each turn. */

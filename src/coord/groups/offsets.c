@@ -264,9 +264,10 @@ static int32_t offset_mirror_epoch(const struct groups *groups, const struct gro
 }
 
 static void put_commit(const struct groups *groups, struct coord_batch *batch,
-                       const struct group_commit *commit, const struct group_offset *offset,
-                       int64_t now_ms)
+                       const struct group_commit *commit, size_t i, int64_t now_ms)
 {
+    const struct group_offset *offset = &commit->offsets[i];
+    bool has_time = commit->times_ms != NULL && commit->times_ms[i] != -1;
     int32_t own_epoch = commit->is_copy ? 0 : offset_mirror_epoch(groups, offset);
     bool expires = commit->retention_ms >= 0 && own_epoch == 0; /* that version has no tags */
     const struct offset_commit_key key = { .group = commit->group_id,
@@ -276,15 +277,18 @@ static void put_commit(const struct groups *groups, struct coord_batch *batch,
     value.offset = offset->offset;
     value.leader_epoch = offset->leader_epoch;
     value.metadata = offset->metadata.data != NULL ? offset->metadata : text_of("");
-    value.commit_timestamp = now_ms;
+    value.commit_timestamp = has_time ? max_i64(commit->times_ms[i], 0) : now_ms;
     value.topic_id = offset->topic_id;
     value.own_epoch = own_epoch;
+    /* Mirrors depend on the tagged fields. */
+    int version = commit->is_copy || own_epoch != 0 ? OFFSET_PLAIN : groups->offset_version;
     if (expires) {
+        version = OFFSET_WITH_EXPIRY;
         value.expire_timestamp =
             commit->retention_ms < INT64_MAX - now_ms ? now_ms + commit->retention_ms : INT64_MAX;
     }
     coord_batch_add(batch, &coord_offset_commit_key, &key, &coord_offset_commit_value,
-                    expires ? OFFSET_WITH_EXPIRY : OFFSET_PLAIN, &value);
+                    (int16_t)version, &value);
     if (commit->in_txn) {
         struct coord_record *record = &batch->records[batch->n - 1];
         record->transactional = true;
@@ -369,7 +373,7 @@ enum kafka_error groups_commit(struct groups *groups, const struct group_commit 
         error = commit_check(groups, group, &commit->offsets[i], &taken);
         commit->errors[i] = (int16_t)error;
         if (error == KAFKA_NONE) {
-            put_commit(groups, &batch, commit, &commit->offsets[i], now_ms);
+            put_commit(groups, &batch, commit, i, now_ms);
         } else if (error == KAFKA_COORDINATOR_NOT_AVAILABLE) {
             coord_refuse(groups->log, ACCOUNT_GROUPS, &refusal);
         }

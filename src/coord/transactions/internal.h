@@ -19,7 +19,8 @@ struct transactions {
     struct list held;     /* struct txn_call: until a transaction has ended, oldest first */
     struct list asking;   /* struct txn_call: until there is a producer id */
     struct timer hold_timeout;
-    int64_t expiration_ms; /* transactional.id.expiration.ms */
+    int64_t expiration_ms;      /* transactional.id.expiration.ms */
+    uint64_t abort_interval_ns; /* timeouts take effect at multiples of this time; 0: at once */
 };
 
 enum marker_state { MARKER_DUE, MARKER_SENT, MARKER_THERE };

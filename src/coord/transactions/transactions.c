@@ -377,7 +377,12 @@ static void txn_await_end(struct txn *txn)
     int64_t rest_ms = f->start_ms + f->timeout_ms - loop_wall_ms(txn->all->log->loop);
     if (f->timeout_ms != FOR_EVER_MS) {
         rest_ms = max_i64(0, min_i64(rest_ms, f->timeout_ms));
-        timer_set_in(&txn->timer, (uint64_t)rest_ms * NS_PER_MS);
+        uint64_t rest_ns = (uint64_t)rest_ms * NS_PER_MS;
+        uint64_t interval_ns = txn->all->abort_interval_ns;
+        if (interval_ns > 0) { /* the same effect as Kafka's periodic scan */
+            rest_ns += interval_ns - (loop_now_ns(txn->all->log->loop) + rest_ns) % interval_ns;
+        }
+        timer_set_in(&txn->timer, rest_ns);
     }
 }
 
@@ -399,6 +404,9 @@ void transactions_loaded(void *state)
     struct transactions *t = state;
     struct config_layers config = coord_config(t->log);
     t->expiration_ms = config_number(&config, SETTING_TRANSACTIONAL_ID_EXPIRATION_MS);
+    int64_t interval_ms =
+        config_number(&config, SETTING_TRANSACTION_ABORT_TIMED_OUT_TRANSACTION_CLEANUP_INTERVAL_MS);
+    t->abort_interval_ns = (uint64_t)interval_ms * NS_PER_MS;
     account_loaded(&t->log->accounts->of[ACCOUNT_TRANSACTIONS]);
     map_each (node, &t->map) {
         struct txn *txn = container_of(node, struct txn, node);

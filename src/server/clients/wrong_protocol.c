@@ -61,12 +61,14 @@ void wrong_protocol_version(struct conn *conn, struct bytes frame, const struct 
     struct buf what = { 0 };
     bool has_id =
         frame_parse(frame, api, &header, &body).result == WIRE_OK && header.client_id.len > 0;
-    buf_printf(&what, "connection closed: %s v%d is %s served=v%d-v%d client_id=", api->name,
-               header.api_version,
-               header.api_version < api->min_version
-                   ? "too old; upgrade the client: producers and consumers need Kafka 0.11 or later"
-                   : "too new; let the client negotiate versions, or give it an older one",
-               api->min_version, api->advertised_max);
+    buf_printf(
+        &what, "connection closed: %s v%d is %s served=v%d-v%d client_id=", api->name,
+        header.api_version,
+        header.api_version < api->min_version
+            ? "too old; configure the client for a newer Kafka version, or upgrade the client "
+              "if it always sends this request version"
+            : "too new; let the client negotiate versions, or give it an older one",
+        api->min_version, api->advertised_max);
     diag_put_value(&what, has_id ? text_head(header.client_id, 100) : text_of(""));
     buf_put_u8(&what, '\0');
     wrong_protocol_log(conn, WRONG_PROTOCOL_VERSION, (const char *)what.data);

@@ -34,7 +34,8 @@ static const struct {
 static void api_versions_put(const struct api_versions_response_api_key *key, struct buf *out)
 {
     const struct wire_api *api = wire_api_find(key->api_key);
-    int16_t min = api != NULL ? api->min_version : 0, max = api != NULL ? api->max_version : -1;
+    int64_t min = api != NULL ? max_i64(api->min_version, api->advertised_min) : 0;
+    int16_t max = api != NULL ? api->max_version : -1;
     if (api != NULL) {
         api_versions_put_name(api->name, out);
     }

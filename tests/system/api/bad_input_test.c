@@ -125,8 +125,8 @@ static void unknown_keys_and_versions_close_the_connection(void **state)
     static const struct {
         int16_t key, version;
     } FRAMES[] = {
-        { 999, 0 }, { -1, 0 }, { 4, 0 }, { 3, 14 }, { 3, -1 }, { 1, 3 },
-        { 1, 19 },  { 0, 0 },  { 0, 2 }, { 22, 6 }, { 19, 1 },
+        { 999, 0 }, { -1, 0 }, { 4, 0 },  { 3, 14 }, { 3, -1 }, { 1, 3 }, { 1, 19 },
+        { 0, 0 },   { 0, 2 },  { 22, 6 }, { 19, 0 }, { 8, 0 },  { 9, 0 },
     };
     for (size_t i = 0; i < countof(FRAMES); i++) {
         struct buf frame = { 0 };

@@ -312,6 +312,37 @@ static void a_transaction_that_takes_too_long_is_aborted(void **state)
     client_close(&client);
 }
 
+static void a_timeout_takes_effect_at_the_next_check(void **state)
+{
+    static const char *const INTERVALS[] = {
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms=2147483647",
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms=300",
+    };
+    struct daemon daemon;
+    struct client client;
+    (void)state;
+    daemon_init(&daemon);
+    daemon_start(&daemon, (const char *[]){ INTERVALS[0], NULL });
+    client_open(&client, &daemon);
+    make_topic(&client, "overdue", PARTITIONS, NULL);
+    struct writer w = begin(&client, "overdue", "overdue", NEW);
+    assert_error(init_as(&w, -1, -1, 1), KAFKA_NONE);
+    send_to(&w, 0);
+    usleep(100000);
+    assert_error(end(&w, true), KAFKA_NONE);
+    send_to(&w, 1);
+    client_close(&client);
+    daemon_stop(&daemon);
+
+    daemon_start(&daemon, (const char *[]){ INTERVALS[1], NULL });
+    client_open(&client, &daemon);
+    await_markers(&client, "overdue", 1);
+    assert_int_equal(count_aborted(&client, "overdue", 0), 0);
+    assert_int_equal(count_aborted(&client, "overdue", 1), 1);
+    client_close(&client);
+    daemon_release(&daemon);
+}
+
 /* A transaction that was begun after the last one had been ended, both over a later connection than
  * `first`. */
 static struct writer begin_on_later_connection(struct client *first, struct client *second,
@@ -605,6 +636,7 @@ int main(void)
         cmocka_unit_test(an_end_that_is_sent_again_is_answered_again),
         cmocka_unit_test(a_new_instance_fences_the_old_one),
         cmocka_unit_test(a_transaction_that_takes_too_long_is_aborted),
+        cmocka_unit_test(a_timeout_takes_effect_at_the_next_check),
         cmocka_unit_test(a_late_end_does_not_touch_the_next),
         cmocka_unit_test(a_client_may_use_several_connections),
         cmocka_unit_test(who_adds_no_partition_writes_nothing),

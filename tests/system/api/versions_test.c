@@ -233,8 +233,7 @@ static void ask_all_at_random(struct client *client)
     prng_init(&prng, 1);
     for (size_t i = 0; i < countof(KAFKA); i++) {
         const struct wire_api *api = wire_api_find(KAFKA[i].key);
-        int16_t from = api->min_version > KAFKA[i].min ? api->min_version : KAFKA[i].min;
-        for (int16_t version = from; version <= KAFKA[i].max; version++) {
+        for (int16_t version = api->min_version; version <= KAFKA[i].max; version++) {
             for (unsigned round = 0; round < ROUNDS; round++) {
                 ask_at_random(client, api, version, &prng);
             }

@@ -170,13 +170,22 @@ static void apis_are_found_by_key(void **state)
     assert_null(wire_api_find(INT16_MAX));
 }
 
-static void advertised_ranges_are_those_of_the_tables_but_for_two(void **state)
+static void advertised_ranges_are_those_of_the_tables_with_known_exceptions(void **state)
 {
+    static const struct wire_api *const WITH_OLD_VERSION[] = {
+        &wire_list_offsets, &wire_offset_commit, &wire_create_topics,    &wire_describe_acls,
+        &wire_create_acls,  &wire_delete_acls,   &wire_describe_configs, &wire_describe_log_dirs,
+    };
     (void)state;
     for (unsigned i = 0; i < wire_api_count; i++) {
         const struct wire_api *api = wire_apis[i];
         int16_t min = api == &wire_produce ? 0 : api->min_version;
         int16_t max = api == &wire_init_producer_id ? 5 : api->max_version;
+        for (size_t k = 0; k < countof(WITH_OLD_VERSION); k++) {
+            if (api == WITH_OLD_VERSION[k]) {
+                min++;
+            }
+        }
         assert_int_equal(api->advertised_min, min);
         assert_int_equal(api->advertised_max, max);
     }
@@ -193,7 +202,7 @@ int main(void)
         cmocka_unit_test(responses_follow_each_other_in_one_chain),
         cmocka_unit_test(requests_are_parsed_as_they_were_put),
         cmocka_unit_test(apis_are_found_by_key),
-        cmocka_unit_test(advertised_ranges_are_those_of_the_tables_but_for_two),
+        cmocka_unit_test(advertised_ranges_are_those_of_the_tables_with_known_exceptions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
