@@ -26,6 +26,7 @@ class Authority:
         self.work = work
         self.key, self.certificate = (os.path.join(work, name + end) for end in (".key", ".pem"))
         openssl("req", "-x509", *CURVE, "-nodes", "-days", "10", "-subj", "/CN=" + name,
+                "-addext", "keyUsage=critical,keyCertSign,cRLSign",  # Python 3.13 requires it
                 "-keyout", self.key, "-out", self.certificate)
 
     def certify(self, name, names="DNS:localhost,IP:127.0.0.1", password=None, subject=""):
