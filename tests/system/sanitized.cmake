@@ -30,7 +30,11 @@ set(chronik_sanitized_tests
   daemon/signals
   kerberos/replayed_and_damaged_tokens_are_refused
   kerberos/tools_log_in_and_acls_see_the_mapped_name
+  mirror/failback_keeps_what_it_cuts
+  mirror/offsets_are_capped_at_the_copy
   monitoring/page
+  registry/records_are_decoded
+  registry/the_same_schema_has_one_id_on_all_nodes
   remote/a_new_replica_copies_only_what_the_bucket_lacks
   remote/check
   remote/old_records_are_read_from_the_bucket)
