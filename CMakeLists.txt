@@ -96,9 +96,10 @@ function(chronik_layer layer)
   target_link_libraries(chronik_${layer} PUBLIC ${ARG_USES} PRIVATE ${ARG_LIBRARIES})
 endfunction()
 
-# Tests. The label says in which build one runs: `sanitized` in scripts/test, `release` only with
-# its --ci, or both; one without a label needs --all. A time limit ends what hangs, not what is slow
-# because the machine is busy.
+# Tests. A test with the label `sanitized` runs in that build, in the quick pass of scripts/test.
+# Other tests, and those that also have the label `release`, run in the release build with --ci.
+# tests/selection.txt lists the exceptions. A time limit ends what hangs, not what is slow because
+# the machine is busy.
 
 # `ninja check` builds and runs what a change reaches: that a test has passed is a file, which
 # depends on what its programs are: many are linked anew and come out the same.
@@ -151,7 +152,7 @@ function(chronik_run path command)
   add_test(NAME ${path} COMMAND ${chronik_emulated} ${command} ${ARGN})
   set_tests_properties(${path} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800)
   if(path IN_LIST chronik_sanitized_tests)
-    set_tests_properties(${path} PROPERTIES LABELS sanitized)
+    set_tests_properties(${path} PROPERTIES LABELS "release;sanitized")
     set_property(GLOBAL APPEND PROPERTY chronik_sanitized_found ${path})
   endif()
 endfunction()

@@ -41,6 +41,9 @@ SANITIZED=(
 
 RAFT_VERSION=0.22.1
 
+# Where scripts/install-test-tools puts the programs of conda-forge.
+TEST_TOOLS=${CHRONIK_CACHE:-~/.cache/chronik}/tools
+
 say() {
     printf '==> %s\n' "$*"
 }

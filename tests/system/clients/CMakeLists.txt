@@ -40,6 +40,9 @@ client_test(quotas ${CMAKE_CURRENT_SOURCE_DIR}/quotas_test)
 client_test(logins ${CMAKE_CURRENT_SOURCE_DIR}/logins_test)
 client_test(secure ${CMAKE_CURRENT_SOURCE_DIR}/secure_test)
 
+client_test(main_clients ${CMAKE_CURRENT_SOURCE_DIR}/every_client
+            Java confluent-kafka-python franz-go @platformatic/kafka
+            --check codec idempotent "seek by time" "group of three" "commit and resume")
 client_test(java_tools ${CMAKE_CURRENT_SOURCE_DIR}/java_tools_test)
 client_test(java_tiered ${CMAKE_CURRENT_SOURCE_DIR}/java_tiered_test)
 client_test(kafka_scripts ${CMAKE_CURRENT_SOURCE_DIR}/java_tools_test console_clients

@@ -11,6 +11,9 @@ if(NOT CHRONIK_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   set_tests_properties(install/image install/compose PROPERTIES RESOURCE_LOCK packages)
   chronik_run(install/readme_bookworm ${CMAKE_CURRENT_SOURCE_DIR}/readme bookworm)
   chronik_run(install/readme_trixie ${CMAKE_CURRENT_SOURCE_DIR}/readme --user --container trixie)
-  set_tests_properties(install/readme_bookworm install/readme_trixie
+  chronik_run(install/release ${CMAKE_CURRENT_SOURCE_DIR}/release)
+  chronik_run(install/source_clang ${CMAKE_CURRENT_SOURCE_DIR}/source clang Release Debug)
+  set_tests_properties(install/readme_bookworm install/readme_trixie install/release
+                       install/source_clang
                        PROPERTIES RUN_SERIAL ON TIMEOUT 5400)
 endif()
