@@ -44,7 +44,9 @@ class Relay:
         self.process.stdin.flush()
 
     def has_known_fault(self, error: str) -> bool:
-        """Returns true for the fault of librdkafka before 2.4.0 that chaos/produce.c describes."""
+        """Returns true for the faults of librdkafka that relay.c and produce.c describe."""
+        if error.startswith("STUCK_ON_FOLLOWER"):
+            return True
         return bool(re.match(r"librdkafka (1|2\.[0-3])\.", self.name)) and \
             error.startswith("OUT_OF_ORDER_SEQUENCE_NUMBER")
 

@@ -1,5 +1,10 @@
 /* The command `relay`: librdkafka producers with default settings that take their records from the
- * standard input and print their delivery reports. chaos/relays.py describes the commands. */
+ * standard input and print their delivery reports. chaos/relays.py describes the commands.
+ *
+ * If librdkafka learns that a leader has returned while it still moves the partition to the interim
+ * leader, it completes that move, and takes the interim leader for a preferred read replica from
+ * then on. Its debug log shows this state. The relay then fails the producer's records with
+ * STUCK_ON_FOLLOWER, so that the test can tell this defect from a deadlock of the cluster. */
 #include "chaos_load.h"
 
 #include <inttypes.h>
@@ -7,10 +12,16 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
+
+enum { STUCK_S = 10 };
 
 struct relay_producer {
     rd_kafka_t *rk;
+    rd_kafka_queue_t *log;
+    time_t
+        misrouted_s; /* since when the client has ignored a leader that it knows; 0: it has not */
     atomic_bool closed;
 };
 
@@ -19,8 +30,11 @@ static void relay_print_error(rd_kafka_t *rk, const char *value, rd_kafka_resp_e
 {
     char text[500] = "";
     rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(rk, text, sizeof text);
+    code = fatal != RD_KAFKA_RESP_ERR_NO_ERROR ? fatal : code;
+    /* Without a fatal error, only relay_poll() purges records. */
     printf("error %.*s %s %s\n", RECORD_ID_DIGITS, value,
-           rd_kafka_err2name(fatal != RD_KAFKA_RESP_ERR_NO_ERROR ? fatal : code), text);
+           code == RD_KAFKA_RESP_ERR__PURGE_QUEUE ? "STUCK_ON_FOLLOWER" : rd_kafka_err2name(code),
+           text);
 }
 
 static void relay_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
@@ -33,13 +47,44 @@ static void relay_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *o
     }
 }
 
+/* Reads the client's log. A move that is still in progress logs the same line as a stuck partition,
+ * but ends with a line of the facility TOPBRK. */
+static bool relay_is_stuck(struct relay_producer *p)
+{
+    bool is_stuck = false;
+    for (rd_kafka_event_t *event; (event = rd_kafka_queue_poll(p->log, 0)) != NULL;) {
+        const char *facility, *text;
+        int level;
+        struct timespec now;
+        clock_gettime(CLOCK_MONOTONIC, &now);
+        check(rd_kafka_event_log(event, &facility, &text, &level) == 0);
+        if (getenv("LOAD_DEBUG") != NULL) {
+            fprintf(stderr, "%%%d|%lld.%06ld|%s|%s %s| %s\n", level, (long long)now.tv_sec,
+                    now.tv_nsec / 1000, facility, rd_kafka_version_str(), rd_kafka_name(p->rk),
+                    text);
+        }
+        if (strcmp(facility, "TOPBRK") == 0) {
+            p->misrouted_s = 0;
+        } else if (strstr(text, "not migrating away from preferred replica") != NULL) {
+            p->misrouted_s = p->misrouted_s != 0 ? p->misrouted_s : now.tv_sec;
+            is_stuck = now.tv_sec - p->misrouted_s >= STUCK_S;
+        }
+        rd_kafka_event_destroy(event);
+    }
+    return is_stuck;
+}
+
 /* The producer's thread, which frees the producer once it is closed. */
 static void *relay_poll(void *arg)
 {
     struct relay_producer *p = arg;
     while (!atomic_load(&p->closed)) {
         rd_kafka_poll(p->rk, 500);
+        if (relay_is_stuck(p)) {
+            rd_kafka_purge(p->rk, RD_KAFKA_PURGE_F_QUEUE);
+        }
     }
+    rd_kafka_queue_destroy(p->log);
     rd_kafka_destroy(p->rk);
     free(p);
     return NULL;
@@ -47,10 +92,17 @@ static void *relay_poll(void *arg)
 
 static struct relay_producer *relay_open(const struct options *o, const char *idempotent)
 {
-    const struct client_setting settings[] = { { "enable.idempotence", idempotent }, { 0 } };
+    const struct client_setting settings[] = {
+        { "enable.idempotence", idempotent },
+        { "debug", getenv("LOAD_DEBUG") != NULL ? "topic,eos,msg" : "topic" },
+        { "log.queue", "true" },
+        { 0 },
+    };
     struct relay_producer *p = mem_zalloc(sizeof *p);
     pthread_t thread;
     p->rk = kafka_client_new(RD_KAFKA_PRODUCER, o->bootstrap, settings, NULL, relay_delivered);
+    p->log = rd_kafka_queue_new(p->rk);
+    check(rd_kafka_set_log_queue(p->rk, p->log) == RD_KAFKA_RESP_ERR_NO_ERROR);
     check(pthread_create(&thread, NULL, relay_poll, p) == 0);
     pthread_detach(thread);
     return p;
