@@ -63,6 +63,7 @@ PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs")
 PYTHON_PATH = os.pathsep.join((os.path.join(PROGRAMS, "python"),
                                os.path.dirname(os.path.abspath(kafka_jars.__file__))))
 BUILD_SECONDS = 3600
+JVM = ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 
 Record = collections.namedtuple("Record", "partition offset time key value header")
 
@@ -110,11 +111,13 @@ def digest(folder):
 class Client:
     """One client; `build` makes it in the folder given and returns its command. One that is not
     `free` chooses partitions, time stamps and keys by itself, and has no headers. `lacks`: ways to
-    log in, "" for all, and why."""
+    log in, "" for all, and why. `place` names its folder in the cache, if several versions are
+    built from one source."""
 
-    def __init__(self, name, folder, version, build, free=True, lacks=None):
+    def __init__(self, name, folder, version, build, free=True, lacks=None, place=None):
         self.name = name
         self.folder = folder
+        self.place = place or folder
         self.version = version
         self.build = build
         self.free = free
@@ -123,12 +126,12 @@ class Client:
 
     def prepare(self):
         """Builds it in the cache, unless exactly that is there. Parallel calls take turns."""
-        with cache_lock(self.folder):
+        with cache_lock(self.place):
             self._prepare()
 
     def _prepare(self):
         source = os.path.join(PROGRAMS, self.folder)
-        place = os.path.join(kafka_jars.cache_dir(), "clients", self.folder)
+        place = os.path.join(kafka_jars.cache_dir(), "clients", self.place)
         mark, wanted = os.path.join(place, ".built"), digest(source)
         try:
             with open(mark) as file:
@@ -198,8 +201,7 @@ def java(place, fresh):
     jars = maven(kafka_jars.classpath)
     if not fresh:
         run(["javac", "-cp", jars, "Client.java"], place)
-    return ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
-            place + ":" + jars, "Client"]
+    return [*JVM, "-cp", place + ":" + jars, "Client"]
 
 
 def tools(place, fresh):

@@ -1,0 +1,90 @@
+"""Judges the outcomes of fault_checks.py, and compares them with those of Apache Kafka.
+
+Results map "CLIENT VERSION" and a situation to a cell. A cell counts the producers that were run,
+and those that had each symptom. Kafka's results are saved, so the comparison needs no Kafka."""
+
+import itertools
+import json
+import pathlib
+from collections import Counter
+
+import kafka_jars
+
+KAFKA_RESULTS = pathlib.Path(__file__).with_name("faults_kafka_%s.json" % kafka_jars.VERSION)
+SYMPTOMS = ("lost", "duplicated", "reordered", "failed")  # the most serious one first
+
+
+def symptoms(sent, delivered, logs):
+    """Counts the records with each symptom. `logs` has the stored numbers of each partition."""
+    stored = [number for log in logs for number in log]
+    firsts = [[number for number in dict.fromkeys(log) if number in delivered] for log in logs]
+    counts = {"lost": len(delivered - set(stored)),
+              "duplicated": len(stored) - len(set(stored)),
+              "reordered": sum(a > b for log in firsts for a, b in itertools.pairwise(log)),
+              "failed": len(sent - delivered)}
+    return {symptom: n for symptom, n in counts.items() if n}
+
+
+def key_of(client):
+    return client.name + " " + client.version
+
+
+def cell_of(results, client, situation):
+    return results.get(key_of(client), {}).get(situation)
+
+
+def add(results, client, situation, found):
+    cell = results.setdefault(key_of(client), {}).setdefault(situation, {})
+    for name in ("producers", *found):
+        cell[name] = cell.get(name, 0) + 1
+
+
+def load(path):
+    return json.loads(path.read_text()) if path.exists() else {}
+
+
+def save(path, results, adds=False):
+    """Replaces the saved cells that `results` has, or adds to them. Each cell is one line."""
+    saved = load(path)
+    for key, cells in results.items():
+        row = saved.setdefault(key, {})
+        for name, cell in cells.items():
+            row[name] = Counter(row.get(name) if adds else None) + Counter(cell)
+    path.write_text("{\n%s\n}\n" % ",\n".join(
+        '  "%s": {\n%s\n  }' % (key, ",\n".join(
+            '    "%s": %s' % (name, json.dumps(cell)) for name, cell in sorted(cells.items())))
+        for key, cells in sorted(saved.items())))
+
+
+def text_of(cell):
+    if not cell:
+        return "not run"
+    n = cell["producers"]
+    return ", ".join(name if cell[name] == n else "%s (%d/%d)" % (name, cell[name], n)
+                     for name in SYMPTOMS if name in cell) or "ok"
+
+
+def is_worse(ours, kafkas):
+    """Returns true if our cell has a more serious symptom than any in Kafka's cell. A client that
+    goes wrong with Kafka too has rare symptoms by chance, so half of its producers must agree."""
+    worse = list(itertools.takewhile(lambda name: name not in kafkas, SYMPTOMS))
+    needed = 1 if len(worse) == len(SYMPTOMS) else ours["producers"] / 2
+    return sum(ours.get(name, 0) for name in worse) >= needed
+
+
+def worse_than_kafka(results):
+    """Describes each cell that is worse than Kafka's, or for which Kafka's result is missing."""
+    kafka = load(KAFKA_RESULTS)
+    return ["%s, %s: %s (Kafka: %s)" % (key, name, text_of(cell), text_of(theirs))
+            for key, cells in results.items() for name, cell in cells.items()
+            if not (theirs := kafka.get(key, {}).get(name)) or is_worse(cell, theirs)]
+
+
+def table(results, clients, checks):
+    """Returns Markdown with a row for each client."""
+    names = [name for name, _ in checks]
+    lines = ["| | version | %s |" % " | ".join(names), "|---" * (len(names) + 2) + "|"]
+    for client in clients:
+        cells = [text_of(cell_of(results, client, name)) for name in names]
+        lines.append("| %s | %s | %s |" % (client.name, client.version, " | ".join(cells)))
+    return "\n".join(lines) + "\n"
