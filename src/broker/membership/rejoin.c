@@ -21,6 +21,13 @@ static void rejoin_disconnected(void *arg)
     broker->peers = NULL;
     broker->meta = broker->api.meta = NULL;
     broker->membership.disconnecting = false;
+
+    /* The new metadata numbers its requests from 1 again. In the old incarnation, which may have
+     * been registered, they would pass for repetitions and have no effect. */
+    uint8_t random[16];
+    loop_random(broker->loop, random, sizeof random);
+    broker->incarnation = uuid_from_random(random);
+
     fencing_contact_changed(broker, false); /* lost contact concerned the old identity */
     if (broker->state == BROKER_JOINING) {
         int code = cluster_open(broker);
