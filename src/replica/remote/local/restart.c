@@ -178,28 +178,34 @@ static bool restart_may_have_diverged(const struct partition *p)
            partition_may_lose_committed(p, log_end(p->log) - 1);
 }
 
-/* Returns true if the log's records may go: the bucket has shown them, or they have been copied for
- * the operator. So a replica can rejoin the ISR while the bucket is unavailable (rule T6). */
-static bool restart_may_drop(struct remote_partition *rp)
+/* Returns true if the verification has made no progress for too long. */
+static bool restart_has_timed_out(struct remote_partition *rp)
 {
     struct remote_restart *restart = &rp->restart;
-    const struct partition *p = rp->partition;
     uint64_t now_ns = remote_now(rp->storage);
-    int64_t start = log_local_start(rp->log), end = min_i64(log_end(rp->log), rp->range.end);
-    if (restart->has_kept || rp->range.manifest == 0 ||
-        (!restart_may_have_diverged(p) && verify_up_to(rp, end) == end)) {
-        return true;
-    }
     if (restart->unverified_ns == 0) {
         restart->unverified_ns = now_ns;
     }
     uint64_t progress_ns = now_ns - restart->unverified_ns < RESTART_TURN_S * NS_PER_S
                                ? verify_progress_ns(rp)
                                : rp->verify.shown_ns;
-    if (now_ns - max_u64(restart->unverified_ns, progress_ns) <
-            max_u64(RESTART_VERIFY_TICKS * rp->storage->config.tick_ns,
-                    RESTART_VERIFY_S * NS_PER_S) ||
-        store_is_short_of_space(log_store(rp->log))) {
+    return now_ns - max_u64(restart->unverified_ns, progress_ns) >=
+           max_u64(RESTART_VERIFY_TICKS * rp->storage->config.tick_ns, RESTART_VERIFY_S * NS_PER_S);
+}
+
+/* Returns true if the log's records may go: the bucket has shown them, or they have been copied for
+ * the operator. So a replica can rejoin the ISR while the bucket is unavailable (rule T6). */
+static bool restart_may_drop(struct remote_partition *rp)
+{
+    struct remote_restart *restart = &rp->restart;
+    const struct partition *p = rp->partition;
+    int64_t start = log_local_start(rp->log), end = min_i64(log_end(rp->log), rp->range.end);
+    if (restart->has_kept || rp->range.manifest == 0 ||
+        (!restart_may_have_diverged(p) && verify_up_to(rp, end) == end)) {
+        return true;
+    }
+    bool is_verifying = !restart_may_have_diverged(p) && !restart_has_timed_out(rp);
+    if (is_verifying || store_is_short_of_space(log_store(rp->log))) {
         return false;
     }
     restart->copy = (struct discard){ .reason = DISCARD_DIVERGED, .done = restart_kept };
