@@ -45,7 +45,7 @@ static bool load_snapshot(const struct recovery *r, struct log *log)
 {
     struct producers *all = mem_alloc(sizeof *all);
     char *dir = log_dir_path(log);
-    bool whole;
+    bool whole = false;
     producers_init(all, r->store->seed);
     int error = log->snapshot >= 0 ? producers_load(all, dir, log->snapshot, &whole) : -ENOENT;
     free(dir);
@@ -53,7 +53,9 @@ static bool load_snapshot(const struct recovery *r, struct log *log)
         producers_free(all);
         return true; /* log_restart() had no room for a snapshot, and the image has them all */
     }
-    if (error != 0) {
+    /* Without its window, a snapshot has only the last batch of each producer. A rebuild finds the
+     * earlier batches (rule 11), and loses nothing if the segments reach back to the snapshot. */
+    if (error != 0 || (!whole && log->snapshot >= log_first_base(log))) {
         producers_free(all);
         log_set_producers(log, NULL);
         return false;
