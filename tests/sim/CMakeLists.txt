@@ -43,9 +43,8 @@ foreach(function malloc calloc realloc free posix_memalign aligned_alloc)
   target_link_options(sim_world INTERFACE -Wl,--wrap=${function})
 endforeach()
 
-add_executable(sim
+add_library(sim_life OBJECT
   life.c
-  main.c
   swarm.c
   swarm_features.c
   swarm_rare.c
@@ -59,6 +58,7 @@ add_executable(sim
   faults/nemesis_rival.c
   faults/nemesis_rot.c
   faults/nemesis_voters.c
+  faults/overlaps.c
   mirror/ledger.c
   mirror/ledger_rules.c
   mirror/pair.c
@@ -68,6 +68,7 @@ add_executable(sim
   mirror/pair_reader.c
   mirror/pair_writers.c
   mirror/script.c
+  scripted/plan.c
   workload/consumer.c
   workload/deleter.c
   workload/drainer.c
@@ -93,9 +94,18 @@ add_executable(sim
   workload/txns_read.c
   workload/upgrader.c
   workload/web_client.c)
-target_link_libraries(sim PRIVATE sim_world)
-target_compile_options(sim PRIVATE ${chronik_quickly})
+target_link_libraries(sim_life PUBLIC sim_world)
+target_compile_options(sim_life PRIVATE ${chronik_quickly})
 
+add_executable(sim main.c)
+target_link_libraries(sim PRIVATE sim_life sim_world)
+add_executable(scripted
+  scripted/main.c
+  scripted/mirrors.c
+  scripted/replicas.c
+  scripted/starts.c
+  scripted/steps.c)
+target_link_libraries(scripted PRIVATE sim_life sim_world)
 add_executable(power power.c)
 target_link_libraries(power PRIVATE sim_world)
 add_executable(many_logs many_logs.c)
@@ -135,23 +145,15 @@ chronik_run(sim/tiered sim --with bucket --seed 3000000 --seeds ${tiered})
 chronik_run(sim/registry sim --with registry --seed 5000000 --seeds ${queued})
 set_tests_properties(sim/registry PROPERTIES LABELS "release;sanitized")
 chronik_run(sim/mirror sim --with mirror --seed 6000000 --seeds ${tiered})
-chronik_run(sim/stray_on_full_disk sim --with mirror --seed 6104992)
-chronik_run(sim/broken_handshakes sim --with none --seed 149959)
-chronik_run(sim/report_on_full_disk sim --with drives --seed 584085)
-chronik_run(sim/damaged_uncommitted_batch sim --with none --seed 267841)
-chronik_run(sim/ballasts_on_one_disk sim --with bucket --seed 3075603)
-chronik_run(sim/long_list_of_versions sim --with registry --seed 5250052)
-chronik_run(sim/restart_during_adoption sim --with none --seed 467284)
-chronik_run(sim/failover_to_longer_log sim --with mirror --seed 6520362)
-set_tests_properties(sim/broken_handshakes sim/report_on_full_disk sim/damaged_uncommitted_batch
-  sim/ballasts_on_one_disk sim/long_list_of_versions sim/failover_to_longer_log
-  sim/restart_during_adoption PROPERTIES LABELS release)
+chronik_run(sim/scripted scripted)
+chronik_run(sim/combined sim --only combined --seed 8000000 --seeds 3000 --overlaps)
 # They leave the processors to tests that wait for something. With a still lower priority they would
 # hardly advance beside other load.
 chronik_run(sim/lives nice -n 3 $<TARGET_FILE:sim> --seed 1000 --seeds ${lives} --jobs 2)
-set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions PROPERTIES LABELS release)
+set_tests_properties(sim/power sim/many_logs sim/work sim/exemptions sim/combined
+  PROPERTIES LABELS release)
 set_tests_properties(sim/linked sim/replay sim/lives sim/rules sim/drives sim/queue sim/tiered
-  sim/mirror sim/stray_on_full_disk PROPERTIES LABELS "release;sanitized")
+  sim/mirror sim/racks sim/scripted PROPERTIES LABELS "release;sanitized")
 add_test(NAME sim/mutant_places COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants --places)
 set_tests_properties(sim/mutant_places PROPERTIES LABELS release)
 set_tests_properties(sim/replay sim/lives PROPERTIES COST 1000) # so they begin first

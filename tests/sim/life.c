@@ -77,6 +77,9 @@ static void be_born(struct life *life)
         legacy_put(&life->nodes[0].machine.drive, plan->n_topics, plan->n_partitions);
     }
     plan_apply(plan, life);
+    if (life->scenario != NULL) {
+        scenario_apply(life);
+    }
     life->clients = client_machine("c1");
     client_init(&life->client, life->clients, plan->n_nodes);
     if (plan->rules_ns > 0) {
@@ -551,6 +554,9 @@ static void live(struct life *life)
     if (plan->has_registry && !schemas_start(life)) {
         return;
     }
+    if (life->scenario != NULL) {
+        life->scenario->run(life);
+    }
     begin_to_work(life);
     nemesis_start(life);
     if (plan->outlive_ns > 0) {
@@ -600,14 +606,17 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
 {
     struct life *life = mem_zalloc(sizeof *life);
     life->seed = seed;
+    life->scenario = options->scenario;
     world_open(&life->world, seed);
     life->world.verbose = options->verbose;
     life->world.detail = options->detail;
     life->world.hashes = options->hashes;
     unsigned features = features_draw(seed);
     check(options->with == NULL || features_parse(options->with, &features));
-    bool is_pair = (features & WITH_MIRROR) != 0;
-    if (!is_pair) {
+    bool is_pair = life->scenario == NULL && (features & WITH_MIRROR) != 0;
+    if (life->scenario != NULL) {
+        scenario_plan(life->scenario, &life->plan);
+    } else if (!is_pair) {
         plan_draw(&life->plan, features);
     }
     const struct life_plan *plan = &life->plan;
@@ -645,6 +654,7 @@ void life_run(uint64_t seed, const struct life_options *options, struct life_res
         .acknowledged = life->history.n_acknowledged,
         .reads = life->history.n_reads,
         .faults = life->n_faults,
+        .overlaps = life->overlaps,
         .virtual_ns = life->world.now_ns,
     };
     memcpy(ret_result->excused, life->world.excused, sizeof ret_result->excused);

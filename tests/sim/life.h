@@ -2,6 +2,7 @@
 #ifndef CHRONIK_TESTS_SIM_LIFE_H
 #define CHRONIK_TESTS_SIM_LIFE_H
 
+#include "faults/overlaps.h"
 #include "workload/offset_client.h"
 #include "workload/deleter.h"
 #include "workload/drainer.h"
@@ -137,14 +138,25 @@ struct life_plan {
     uint64_t raft_entries; /* between snapshots of the metadata; 0: as ever */
 };
 
+/* A scripted life. Its plan and its faults are fixed, and the seed draws only the timing. */
+struct scenario {
+    const char *name;
+    unsigned n_nodes, n_drives, n_partitions; /* 0 stands for 1 */
+    int16_t replication;                      /* 0: on all nodes */
+    const char *topic_configs;                /* may be NULL */
+    bool has_bucket;
+    void (*run)(struct life *life); /* once the topic t0 exists; the usual final checks follow */
+};
+
 struct life {
     uint64_t seed;
+    const struct scenario *scenario; /* NULL: the seed draws the plan */
     struct life_plan plan;
     struct world world;
     struct network network;
     struct history history;
     struct node *nodes;
-    struct node *rival; /* a second cluster on the bucket; NULL: there is none */
+    struct node *rival; /* a second cluster of one node; NULL: there is none */
     struct watch *watch;
     struct machine *clients;
     struct client client;
@@ -168,6 +180,7 @@ struct life {
     struct topic_maker *topics[LIFE_TOPICS_MAX];
     struct fault *faults; /* of the nemesis */
     uint64_t n_faults;
+    struct overlaps overlaps;
     struct node *victim; /* of the lasting fault, */
     uint64_t struck_ns;  /* and since when */
     bool rests;          /* days go by as soon as producers are ready */
@@ -181,6 +194,7 @@ struct life {
 struct life_result {
     bool ok, skipped;
     bool excused[EXEMPT_COUNT];
+    struct overlaps overlaps;
     char why[512];
     uint64_t hash, events, acknowledged, reads, faults;
     uint64_t virtual_ns;
@@ -193,6 +207,7 @@ struct life_options {
     bool trace;       /* print the end of the trace when it fails */
     const char *with; /* the features, as for features_parse(); NULL: the seed draws them */
     const char *only; /* skip lives that are not of this kind; NULL: none */
+    const struct scenario *scenario; /* replaces `with` and `only`; may be NULL */
 };
 
 void life_run(uint64_t seed, const struct life_options *options, struct life_result *ret_result);
@@ -216,6 +231,19 @@ void plan_draw(struct life_plan *plan, unsigned features);
 
 /* Returns true if the cluster has the newest level throughout, and no fault may lose its state. */
 bool plan_keeps_state(const struct life_plan *plan);
+
+/* Returns true if no replica can commit a record alone. */
+bool plan_has_second_copy(const struct life_plan *plan);
+
+/* Returns true if the bad drive loses or corrupts what it has stored. */
+static inline bool plan_harms_bad_drive(const struct life_plan *plan)
+{
+    return plan->rot_ns + plan->loss_ns + plan->replace_disk_ns > 0;
+}
+
+/* The plan of a scripted life, and the settings that follow plan_apply() (scripted/plan.c). */
+void scenario_plan(const struct scenario *scenario, struct life_plan *plan);
+void scenario_apply(struct life *life);
 
 void plan_draw_common(struct life_plan *plan);  /* swarm.c */
 void plan_draw_network(struct life_plan *plan); /* nemesis_network.c */

@@ -1,5 +1,6 @@
 /* Runs lives: sim [--seed S] [--seeds N] [--seconds T] [--jobs J] [--first] [--twice]
- *                      [--with FEATURES] [--only KIND] [--hashes] [--verbose] [--detail]
+ *                      [--with FEATURES] [--only KIND] [--overlaps] [--hashes] [--verbose]
+ *                      [--detail]
  *
  * One line for each seed that fails, one for each exemption, and a last line with counts; exit
  * code 1 when one has failed.
@@ -19,6 +20,7 @@
 struct totals {
     uint64_t lives, bad, events, acknowledged, reads, faults, virtual_ns;
     uint64_t excused[EXEMPT_COUNT]; /* lives */
+    struct overlaps overlaps;
 };
 
 struct run {
@@ -27,7 +29,8 @@ struct run {
     unsigned jobs;
     bool first_only; /* stop when one has failed */
     const char *with, *only;
-    bool hashes; /* print the hash of each life, to compare two builds */
+    bool hashes;   /* print the hash of each life, to compare two builds */
+    bool overlaps; /* fail unless overlaps_are_complete() */
     bool twice, verbose, detail;
 };
 
@@ -107,6 +110,7 @@ static void add(struct totals *totals, const struct life_result *result)
     totals->events += result->events;
     totals->acknowledged += result->acknowledged;
     totals->reads += result->reads;
+    overlaps_add(&totals->overlaps, &result->overlaps);
     totals->faults += result->faults;
     totals->virtual_ns += result->virtual_ns;
     for (unsigned i = 0; i < EXEMPT_COUNT; i++) {
@@ -239,6 +243,8 @@ static bool parse(int argc, char **argv, struct run *run)
         } else if (strcmp(argv[i], "--with") == 0 && features_parse(value, &(unsigned){ 0 })) {
             run->with = value;
             i++;
+        } else if (strcmp(argv[i], "--overlaps") == 0) {
+            run->overlaps = true;
         } else if (strcmp(argv[i], "--hashes") == 0) {
             run->hashes = true;
         } else if (strcmp(argv[i], "--verbose") == 0) {
@@ -260,7 +266,7 @@ int main(int argc, char **argv)
     if (!parse(argc, argv, &run) || run.jobs == 0) {
         fprintf(stderr, "usage: sim [--seed S] [--seeds N] [--seconds T] [--jobs J] [--first] "
                         "[--twice] [--with FEATURES] [--only KIND] [--hashes] [--verbose] "
-                        "[--detail]\n");
+                        "[--detail] [--overlaps]\n");
         return 2;
     }
     /* Each life reuses the memory of the previous life, instead of faulting in new pages. */
@@ -277,11 +283,18 @@ int main(int argc, char **argv)
     }
     double took = now_s() - started;
     print_exemptions(&totals);
+    if (totals.lives > 1) {
+        overlaps_print(&totals.overlaps);
+    }
+    bool lacks_overlap = run.overlaps && !overlaps_are_complete(&totals.overlaps);
+    if (lacks_overlap) {
+        printf("FAILED: some combinations of faults have not occurred\n");
+    }
     printf("%llu lives, %llu failed, in %.1f s (%.0f a minute); %.1f virtual s, %llu events, "
            "%llu acknowledged, %llu reads, %llu faults\n",
            (unsigned long long)totals.lives, (unsigned long long)totals.bad, took,
            (double)totals.lives * 60 / took, (double)totals.virtual_ns / 1e9,
            (unsigned long long)totals.events, (unsigned long long)totals.acknowledged,
            (unsigned long long)totals.reads, (unsigned long long)totals.faults);
-    return totals.bad > 0;
+    return totals.bad > 0 || lacks_overlap;
 }

@@ -106,14 +106,13 @@ static void draw_sizes(struct life_plan *plan)
     plan->fetch_bytes = maybe(70) ? 1u << 20 : (unsigned)between(1000, 20000);
 }
 
-/* A node gets an older copy of its directory. Otherwise nodes are only killed: what it has
- * forgotten, the others must have. */
+/* A node gets an older copy of its directory. No other disk loses data, and no operator works. */
 static void draw_restore(struct life_plan *plan)
 {
     plan->restore_ns = NS_PER_S;
     plan->chaos_ns = 20 * NS_PER_S;
-    plan->power_ns = plan->stop_ns = plan->pause_ns = plan->partition_ns = 0;
-    plan->break_ns = plan->clog_ns = plan->jump_ns = plan->full_ns = plan->move_ns = 0;
+    plan->jump_ns = plan->full_ns = plan->move_ns = 0;
+    plan->tunes_replicas = plan->lossy = false;
     plan->files_ns = plan->drain_ns = 0;
     plan->replace_ms = 0;
     plan->rot_ns = plan->loss_ns = plan->rest_ns = plan->tune_ns = plan->lapse_ns = 0;
@@ -253,10 +252,6 @@ static void draw_bad_drive(struct life_plan *plan)
     plan->rot_ns = plan->bad_drive >= 0 && maybe(40) ? seconds(0, 2) : 0;
     plan->loss_ns = plan->bad_drive >= 0 && maybe(20) ? seconds(2, 6) : 0;
     plan->replace_disk_ns = plan->bad_drive >= 0 && maybe(40) ? seconds(1, 4) : 0;
-    if (plan->rot_ns > 0 || plan->loss_ns > 0 || plan->replace_disk_ns > 0) {
-        plan->all_at_once = 0;
-        plan->partition_ns = 0;
-    }
 }
 
 static void draw_faults(struct life_plan *plan)
@@ -328,6 +323,20 @@ static void draw_txns(struct life_plan *plan)
     snprintf(plan->txns.configs, sizeof plan->txns.configs, "%s", plan->topic_configs);
 }
 
+bool plan_has_second_copy(const struct life_plan *plan)
+{
+    return plan->replication > 1 && plan->min_isr > 1 && !plan->legacy;
+}
+
+/* The fault model covers a rollback only with a second copy, and in full only from level 12 on. */
+static void limit_rollback(struct life_plan *plan)
+{
+    if (!plan_has_second_copy(plan) || plan->old_level < LEVEL_OF_RECOVERY) {
+        plan->power_ns = plan->stop_ns = plan->pause_ns = plan->partition_ns = 0;
+        plan->break_ns = plan->clog_ns = 0;
+    }
+}
+
 void plan_draw_common(struct life_plan *plan)
 {
     draw_shape(plan);
@@ -362,6 +371,9 @@ void plan_draw_common(struct life_plan *plan)
     }
     draw_joiners(plan);
     draw_release(plan);
+    if (plan->restore_ns > 0) {
+        limit_rollback(plan);
+    }
     draw_txns(plan);
     draw_protocols(plan);
 }
@@ -384,6 +396,16 @@ static void apply_sizes(const struct life_plan *plan, struct node *node)
         node->machine.manners.memory_bytes = MIB(128);
         node_set(node, "queued.max.request.bytes=%u", 4096u << between(0, 6));
     }
+}
+
+static void apply_speeds(const struct life_plan *plan, struct drive_faults *faults)
+{
+    faults->write_ns = between(50, 300) * 1000;
+    faults->sync_ns = between(100, 2000) * 1000;
+    faults->read_ns = between(30, 150) * 1000;
+    faults->slow = maybe(30) ? between(20, 300) : 0;
+    faults->hang = maybe(10) && plan->lasting == LASTING_NONE ? between(500, 3000) : 0;
+    faults->no_direct = maybe(20);
 }
 
 static void apply_coordinators(const struct life_plan *plan, struct node *node)
@@ -438,13 +460,7 @@ void plan_apply(const struct life_plan *plan, struct life *life)
 {
     for (unsigned i = 0; i < plan->n_nodes; i++) {
         struct node *node = &life->nodes[i];
-        struct drive_faults *faults = &node->machine.drive.faults;
-        faults->write_ns = between(50, 300) * 1000;
-        faults->sync_ns = between(100, 2000) * 1000;
-        faults->read_ns = between(30, 150) * 1000;
-        faults->slow = maybe(30) ? between(20, 300) : 0;
-        faults->hang = maybe(10) && plan->lasting == LASTING_NONE ? between(500, 3000) : 0;
-        faults->no_direct = maybe(20);
+        apply_speeds(plan, &node->machine.drive.faults);
         node->raft_entries = plan->raft_entries;
         node->direct_bytes = plan->direct_bytes;
         node->journal_depth = 2 * (unsigned)between(0, 4);
@@ -469,6 +485,8 @@ void plan_apply(const struct life_plan *plan, struct life *life)
         node_set(node, "replica.lag.time.max.ms=%d", plan->lag_ms);
         node_set(node, "chronik.replica.replace.ms=%d", plan->replace_ms);
         node_set(node, "chronik.voter.replace.ms=%d", plan->revote_ms);
+        /* The wait must outlast the faults after a rollback, but not the limit for liveness. */
+        node_set(node, "chronik.voter.start.wait.ms=%d", plan->restore_ns > 0 ? 60000 : 10000);
         if (plan->rules_ns > 0) {
             apply_authorizer(node);
         }

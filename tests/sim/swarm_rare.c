@@ -198,6 +198,9 @@ int plan_is_of_kind(const struct life_plan *plan, const char *name)
         { "disasters", plan->outlive_ns + plan->accept_ns + plan->scatter_ns > 0 },
         { "bad-disk", plan->bad_drive >= 0 || plan->restore_ns > 0 },
         { "older-disk", plan->restore_ns > 0 },
+        { "combined",
+          (plan->restore_ns > 0 || plan_harms_bad_drive(plan)) &&
+              plan->power_ns + plan->pause_ns + plan->partition_ns + plan->firewall_ns > 0 },
         { "full-disk", plan->full_ns > 0 || plan->uneven },
         { "deletions", plan->delete_ns + plan->rest_ns > 0 },
         { "unclean", plan->lossy },

@@ -223,6 +223,18 @@ bool watch_can_do_without(const struct watch *watch, const struct node *node)
     return true;
 }
 
+bool watch_has_recovered(const struct watch *watch, const struct node *node)
+{
+    for (size_t i = 0; i < watch->n_partitions; i++) {
+        const struct watched *w = watch->partitions[i];
+        if (watch_key(watch, w) != NULL && w->has_replica[node->id - 1] &&
+            (w->replicas[node->id - 1].rotten || !image_has(w->isr, w->n_isr, node->id))) {
+            return false;
+        }
+    }
+    return node_serves(node);
+}
+
 void watch_retention(struct watch *watch)
 {
     watch->only_retention = true;

@@ -44,7 +44,11 @@ bool watch_all_in_sync(const struct watch *watch);
 /* Is some other node in sync in each partition that this one has, and is it in no in-sync set? */
 bool watch_can_do_without(const struct watch *watch, const struct node *node);
 
-/* Is some partition on this node alone, as far as any running node knows? */
+/* Returns true if the node serves, and its replicas of the history's topics are in the ISR and have
+ * no flipped bit. */
+bool watch_has_recovered(const struct watch *watch, const struct node *node);
+
+/* Returns true if no other replica of some partition is in sync or eligible, or no node serves. */
 bool watch_is_last_copy(const struct watch *watch, const struct node *node);
 
 /* The id of a topic, as far as any running node knows; zero: there is none. */

@@ -368,9 +368,8 @@ bool watch_is_last_copy(const struct watch *watch, const struct node *node)
         const struct image_topic *topic = image_topic_at(image, t);
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             const struct image_partition *p = &topic->partitions[i];
-            unsigned n = p->n_isr > 0 ? p->n_isr : p->n_elr;
             const int32_t *ids = p->n_isr > 0 ? p->isr : p->elr;
-            if (n == 1 && ids[0] == node->id) {
+            if (p->n_isr + p->n_elr == 1 && ids[0] == node->id) {
                 return true;
             }
         }

@@ -145,6 +145,7 @@ void strike_drive_loss(struct life *life)
         node_kill(node);
         drive_clear(&node->machine.drive, drive_dir(mount), "");
         nemesis_note_loss(life, node, 1u << mount);
+        overlaps_count(life, node, DISK_LOST);
         nemesis_go_down(life, node);
     }
 }

@@ -77,10 +77,10 @@ void nemesis_go_down(const struct life *life, struct node *node)
     }
 }
 
-/* While one drive loses what it had, the others must keep it. */
+/* A node whose drive loses data gets more than its share of the other faults. */
 struct node *nemesis_node(struct life *life)
 {
-    if (life->plan.rot_ns > 0 || life->plan.loss_ns > 0 || life->plan.replace_disk_ns > 0) {
+    if (plan_harms_bad_drive(&life->plan) && chance(30)) {
         return &life->nodes[life->plan.bad_drive];
     }
     return &life->nodes[prng_below(&world->prng, life->plan.n_nodes)];

@@ -42,6 +42,7 @@ void strike_rot(struct life *life)
         drive_rot(file, at, (unsigned)between(0, 7));
         machine->drive.harmed = true;
         watch_rot(life->watch, node, dir);
+        overlaps_count(life, node, DISK_DAMAGED);
     }
 }
 
@@ -198,13 +199,13 @@ static void put_back(struct disk_image *backup)
         note("%s gets an older copy of its directory", node->machine.name);
         drive_copy_put_back(&backup->copy, &node->machine.drive);
         nemesis_note_loss(backup->life, node, 1u << drive_mount_of(backup->copy.items[0].path));
+        overlaps_count(backup->life, node, DISK_ROLLED_BACK);
     }
     node->away = false;
     node_start(node);
     event_init(&backup->event, end_rollback);
-    /* The absent node outlasts an election's grace period, but not a starting voter's wait. */
-    bool has_raft = backup->copy.spared[0] == '\0';
-    event_in(&backup->event, (has_raft ? between(0, 3000) : between(5000, 12000)) * NS_PER_MS);
+    /* The absent node mostly outlasts an election's grace period. */
+    event_in(&backup->event, (chance(30) ? between(0, 3000) : between(5000, 12000)) * NS_PER_MS);
 }
 
 static void wait_for_successors(struct event *event)
@@ -217,36 +218,21 @@ static void wait_for_successors(struct event *event)
     }
 }
 
-/* Returns true if none of the node's replicas can commit a record alone, or is the only replica
- * that may lead: setting min.insync.replicas empties the eligible set. */
-static bool commits_need_others(const struct node *node)
-{
-    if (!node_serves(node)) {
-        return false;
-    }
-    list_each (it, &node->broker->replicas.partitions) {
-        const struct partition *p = container_of(it, struct partition, link);
-        const struct image_partition *state = partition_metadata(p);
-        if (topic_config_need(&p->topic->config, p->status.n_replicas, p->status.n_adding) < 2 ||
-            (state != NULL && state->leader == node->id && state->n_isr + state->n_elr < 2)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void roll_back(struct event *event)
 {
     struct disk_image *backup = container_of(event, struct disk_image, event);
     struct node *other = nemesis_node(backup->life);
-    bool is_redundant = commits_need_others(backup->node);
     if (backup->life->healed) {
         end_rollback(event);
         return;
     }
+    if (backup->life->plan.power_ns > 0 && chance(60)) {
+        node_cut_power(backup->node); /* no token then proves the rollback */
+        machine_power_on(&backup->node->machine);
+    }
     node_kill(backup->node);
     backup->node->away = true;
-    if (!is_redundant) {
+    if (!plan_has_second_copy(&backup->life->plan)) {
         keep_down(backup, NULL);
         event_init(event, wait_for_successors);
         event_in(event, 2 * NS_PER_S);
@@ -315,6 +301,7 @@ void strike_loss(struct life *life)
     note("%s loses its logs", node->machine.name);
     drive_clear(drive, "/data", "raft");
     nemesis_note_loss(life, node, 1);
+    overlaps_count(life, node, DISK_LOST);
     nemesis_go_down(life, node);
 }
 
@@ -362,6 +349,7 @@ static void find_old_disk(struct event *event)
     } else {
         note("%s has its old disk again", node->machine.name);
         nemesis_note_loss(kept->life, node, 1);
+        overlaps_count(kept->life, node, DISK_ROLLED_BACK);
         give_back(kept);
     }
 }
@@ -380,6 +368,7 @@ void strike_replace(struct life *life)
     struct kept_disk *old = take_disk(life, node);
     note("%s gets an empty disk", node->machine.name);
     nemesis_note_loss(life, node, 1);
+    overlaps_count(life, node, DISK_LOST);
     nemesis_go_down(life, node);
     event_init(&old->event, find_old_disk);
     event_in(&old->event, between(500, 6000) * NS_PER_MS);

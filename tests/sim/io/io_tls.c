@@ -166,7 +166,7 @@ void shake_go_on(struct stream *stream)
     if (len > 0 && side->in.data[side->in_at] != RECORD_OF_HANDSHAKE && stream->may_be_plain) {
         stream->secure = false;
         stream_opened(stream);
-    } else if (len >= SHAKE_BYTES && once_in(FAILS_ONCE_IN)) {
+    } else if (len >= SHAKE_BYTES && !world->is_scripted && once_in(FAILS_ONCE_IN)) {
         shake_fail(stream, "it speaks in another way");
     } else if (len >= SHAKE_BYTES) {
         memcpy(stream->heard, side->in.data + side->in_at, SHAKE_BYTES);

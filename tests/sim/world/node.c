@@ -90,8 +90,6 @@ void node_init(struct node *node, char cluster, int32_t id, const char *peers, u
         add_argument(node, mem_strdup("--peers"));
         add_argument(node, mem_strdup(peers));
     }
-    /* The wait for a lost voter has to end within a life's limit for liveness. */
-    node_set(node, "chronik.voter.start.wait.ms=10000");
 }
 
 void node_set_drives(struct node *node, unsigned n)

@@ -47,6 +47,8 @@ struct world {
     bool verbose; /* lines go to stderr as well */
     bool detail;  /* and so do those of detail() */
 
+    bool is_scripted; /* no handshake fails by chance */
+
     bool excused[EXEMPT_COUNT];
     bool failed; /* the life is over: something that must hold does not */
     char why[512];

@@ -311,6 +311,25 @@ static void long_lists_and_deletes_take_several_turns(void **state)
     buf_release(&numbers);
 }
 
+/* A list in several parts could mix the states before and after a write. The readers together use
+ * up the budget of a turn. */
+static void a_thousand_versions_are_listed_from_one_state(void **state)
+{
+    struct registry_fixture *fx = *state;
+    struct registry_exchange *lists[8];
+    for (int i = 1; i <= 1000; i++) {
+        registry_inherit(
+            fx, arena_printf(&fx->base.arena, KEY("a", "%d") VALUE("%d", "int"), i, i).data);
+    }
+    for (size_t i = 0; i < countof(lists); i++) {
+        lists[i] = registry_send(fx, "GET /subjects/a/versions");
+    }
+    for (size_t i = 0; i < countof(lists); i++) {
+        expect_response(lists[i], "[1,2,*,999,1000]");
+        assert_int_equal(lists[i]->n_parts, 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -331,6 +350,7 @@ int main(void)
         registry_test(redpandas_records_count_only_at_their_offset),
         registry_test(uncommitted_write_delays_no_other_subject),
         registry_test(comparison_is_repeated_after_another_writer),
+        registry_test(a_thousand_versions_are_listed_from_one_state),
         registry_test(long_lists_and_deletes_take_several_turns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

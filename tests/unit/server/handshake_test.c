@@ -113,6 +113,59 @@ static void an_old_release_is_told_again_in_other_words(void **state)
     end(&test);
 }
 
+static void breaker_received(struct stream *stream, struct bytes data)
+{
+    (void)data;
+    stream_close(stream);
+}
+
+static void breaker_closed(struct stream *stream, int error)
+{
+    (void)error;
+    ++*(unsigned *)stream_owner(stream);
+}
+
+/* Closes each connection after its first bytes, and counts it. */
+static void breaker_accepts(void *arg, struct stream *stream)
+{
+    static const struct stream_handler BREAKER = { .data = breaker_received,
+                                                   .closed = breaker_closed };
+    stream_start(stream, &BREAKER, arg);
+}
+
+/* A new node guesses from a broken TLS handshake that its peer has an old release, and then learns
+ * that the cluster requires TLS. Only a peer that has stated an old level gets a long backoff. */
+static void broken_handshakes_do_not_make_a_peer_old(void **state)
+{
+    struct test test;
+    struct listener *listener;
+    unsigned n_calls = 0;
+    (void)state;
+    begin(&test, NULL);
+    assert_int_equal(listener_open(test.loop, "127.0.0.1", 0, breaker_accepts, &n_calls, &listener),
+                     0);
+    struct side *side = &test.sides[0];
+    const struct peer_address third = { .node_id = 3,
+                                        .host = "127.0.0.1",
+                                        .port = listener_port(listener) };
+    peers_put(side->peers, &third);
+    peers_want(side->peers, third.node_id, PEER_META, true);
+    while (peers_find(side->peers, third.node_id)->level != 0) {
+        run_ms(&test, 1);
+    }
+
+    side->writes_at = LEVEL_MAX;
+    for (unsigned i = 0; i < 3; i++) {
+        uint64_t since_ns = loop_now_ns(test.loop);
+        for (unsigned before = n_calls; n_calls == before;) {
+            run_ms(&test, 100);
+        }
+        assert_true(loop_now_ns(test.loop) - since_ns < 30 * NS_PER_S);
+    }
+    listener_close(listener);
+    end(&test);
+}
+
 /* ---- secrets ----------------------------------------------------------------------------------*/
 
 /* As nodes are restarted, one after the other: with the new secret and the one before, then without
@@ -304,6 +357,7 @@ int main(void)
         cmocka_unit_test(a_release_that_cannot_read_the_cluster_is_refused),
         cmocka_unit_test(older_nodes_are_not_troubled_by_an_upgrade),
         cmocka_unit_test(plain_links_end_when_the_level_is_raised),
+        cmocka_unit_test(broken_handshakes_do_not_make_a_peer_old),
         cmocka_unit_test(an_old_release_is_told_again_in_other_words),
     };
     const struct CMUnitTest of_the_first_release[] = {

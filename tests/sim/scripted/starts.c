@@ -1,0 +1,99 @@
+/* Scripted lives in which something happens at one step of a node's start. */
+#include "scripted.h"
+
+#include "../faults/nemesis.h"
+
+#include "broker/internal.h"
+#include "meta/node/internal.h"
+#include "storage/ballast.h"
+
+/* The node loses its metadata, and starts again up to the report of its logs. */
+static void start_until_report(struct life *life, struct node *node)
+{
+    step_write(life, -1);
+    step_stop(node);
+    drive_clear(&node->machine.drive, "/data/raft", "");
+    watch_forget_metadata(life->watch);
+    node->lost_metadata = true;
+    node_start(node);
+    AWAIT(node->broker != NULL && node->broker->step == STARTUP_REPORT);
+}
+
+static void report_on_full_disk(struct life *life)
+{
+    struct node *node = &life->nodes[0];
+    start_until_report(life, node);
+    step_fill_disk(node, 0);
+    step_sleep(2500);
+    EXPECT(node->broker != NULL && node->broker->directories.report_lacks_space);
+    node->machine.drive.taken = 0;
+    AWAIT(node_serves(node));
+}
+
+/* The interrupted start has stamped the directory, so only the missing report shows that its logs
+ * are from another history. Their truncations have to keep the records (rule 14). */
+static void restart_during_adoption(struct life *life)
+{
+    struct node *node = &life->nodes[0];
+    start_until_report(life, node);
+    node_kill(node);
+    node_start(node);
+    AWAIT(node_serves(node));
+    EXPECT(node->broker->replicas.returned);
+
+    step_stop(node);
+    node_start(node);
+    AWAIT(node_serves(node));
+    EXPECT(!node->broker->replicas.returned);
+}
+
+/* Each directory takes half of the space that it has measured for its ballast. The script takes the
+ * other half, as a directory does that has measured at the same moment. */
+static void ballasts_on_one_disk(struct life *life)
+{
+    struct node *node = &life->nodes[0];
+    struct drive *drive = &node->machine.drive;
+    step_stop(node);
+    EXPECT(drive_remove(drive, "/disk1/" BALLAST_FILE, false) == 0);
+    drive->mounts[1].hangs_until_ns = world->now_ns + NS_PER_S;
+    node_start(node);
+    step_sleep(900);
+    step_fill_disk(node, 2 * LIFE_RESERVE_BYTES);
+    AWAIT(drive_find(drive, "/disk1/" BALLAST_FILE) != NULL);
+    step_fill_disk(node, drive_room(drive) / 2);
+    AWAIT(node_serves(node));
+    EXPECT(node->broker->stores.n == 2 && !drive->was_full);
+}
+
+/* A peer with old metadata rejects a node whose registration the controller has just accepted. The
+ * node's requests after the rejoin must not pass for repetitions of its earlier requests. */
+static void rejoin_after_registration(struct life *life)
+{
+    step_sleep(1000);
+    struct node *controller = node_in_control(life);
+    EXPECT(controller != NULL);
+    struct node *node = &life->nodes[(unsigned)controller->id % life->plan.n_nodes];
+    node_kill(node);
+    drive_clear(&node->machine.drive, "/disk1", "");
+    nemesis_note_loss(life, node, 1u << 1);
+    node->accepts_loss = true; /* the consent takes a second request */
+    node_start(node);
+    AWAIT(node->broker->meta != NULL && meta_registration_is_accepted(node->broker->meta));
+
+    struct machine *was = machine_enter(&node->machine);
+    rejoin_start(node->broker, "a peer knows this node with another directory");
+    machine_leave(was);
+    EXPECT(node->broker->membership.rejoins);
+    AWAIT(node_serves(node));
+    EXPECT(report_unknown_stores(node->broker) == 0);
+    AWAIT(watch_has_leaders(life->watch));
+}
+
+const struct scenario START_SCENARIOS[] = {
+    { "report_on_full_disk", .run = report_on_full_disk },
+    { "restart_during_adoption", .run = restart_during_adoption },
+    { "ballasts_on_one_disk", .n_drives = 2, .run = ballasts_on_one_disk },
+    { "rejoin_after_registration", .n_nodes = 3, .n_drives = 2, .n_partitions = 6, .replication = 1,
+      .run = rejoin_after_registration },
+    { NULL },
+};
