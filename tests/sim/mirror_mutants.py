@@ -107,7 +107,7 @@ MUTANTS = {
         MIRRORED,
         "        log_producers(p->log); /*",
         "        /*",
-        LIVES,
+        "replica-follow_test", "truncating_a_mirrors_reset_brings_the_producers_back",
     ),
     "mirror-local-retention-runs (R7)": (
         "src/replica/partition.c",
@@ -125,13 +125,13 @@ MUTANTS = {
         MIRRORED,
         "n_open > 0 && open[0].first < mirrored_compacted_end(p)",
         "false",
-        LIVES,
+        "replica-follow_test", "only_the_first_leader_after_a_cut_discards_its_log",
     ),
     "mirror-a-new-leader-forgets-the-cut (R7)": (
         MIRRORED,
         "m->cut < 0 ||",
         "m->cut < 0 || p->leader_epoch > m->cut_epoch ||",
-        LIVES,
+        "replica-follow_test", "only_the_first_leader_after_a_cut_discards_its_log",
     ),
     "mirror-a-hole-never-makes-stale (R8)": (
         INTAKE,
@@ -143,7 +143,7 @@ MUTANTS = {
         CONNECTION,
         "!text_is(response->cluster_id, client->guard.cluster_id)",
         "false",
-        LIVES,
+        "client-guard_test", "another_cluster_gets_no_request",
     ),
     "mirror-the-fence-is-copied (access)": (
         "src/mirror/discovery_rules.c",
@@ -156,13 +156,13 @@ MUTANTS = {
         CONNECTION,
         "return guard->allows == NULL ||",
         "return guard->allows == NULL || ((struct connection *)owner)->node->known.id >= 0 ||",
-        LIVES,
+        "client-guard_test", "resolved_and_advertised_addresses_are_checked",
     ),
     "mirror-compacts-by-an-uncommitted-marker (R7)": (
         "src/storage/store.c",
         "log->recovered_end = log->end;",
         "",
-        "storage-clean_test",
+        "storage-clean_test", "an_uncommitted_marker_decides_nothing_after_a_restart",
     ),
     "mirror-ends-below-an-eligible-log (R6)": (
         "src/mirror/copy/copier.c",

@@ -8,38 +8,38 @@ MUTANTS = {
         "src/coord/registry/rest.c",
         "    if (rest->needs_end <= rest->registry->committed_end ||",
         "    if (rest->needs_end <= rest->catalog->end ||",
-        LIVES,
+        "coord-registry_log_test", "nothing_uncommitted_is_shown", "hangs",
     ),
     "registry-counts-only-ids-in-use (G2)": (
         CATALOG,
         "    return highest < INT32_MAX ? highest + 1 : -1;",
         "    return highest + (highest == 0 || catalog_by_id(catalog, context, highest) != NULL);",
-        LIVES,
+        "coord-registry_log_test", "id_is_not_reused_after_compaction",
     ),
     "registry-erases-one-spelling (G4)": (
         CATALOG,
         "        if (bytes_equal(spelling->bytes, record->key)) {",
         "        if (own == NULL) {",
-        LIVES,
+        "coord-registry_log_test", "hard_delete_covers_every_spelling",
     ),
     "registry-skips-a-delete-without-its-registration (G4)": (
         CATALOG,
         "    if (entry != NULL) {\n        catalog_insert",
         "    if (entry != NULL && (old != NULL || !entry->has_deleted_flag ||\n"
         "                          record->parsed != NULL)) {\n        catalog_insert",
-        LIVES,
+        "coord-registry_log_test", "refused_writes_leave_reads_working",
     ),
     "registry-compares-only-before-another-writer (G1)": (
         "src/coord/registry/register.c",
         "    if (c->catalog_changes != rest->catalog->n_changes) {",
         "    if (c->catalog_changes > rest->catalog->n_changes) {",
-        LIVES,
+        "coord-registry_log_test", "comparison_is_repeated_after_another_writer",
     ),
     "registry-lets-another-writer-take-an-id (G1)": (
         CATALOG,
         'is_same ? NULL : "the schema registry has another schema with this id"',
         'is_same || entry->id > 0 ? NULL : ""',
-        LIVES,
+        "coord-registry_log_test", "other_writers_cannot_change_an_id",
     ),
     "registry-reports-a-repeated-delete-as-missing (retries)": (
         "src/coord/registry/client.c",
@@ -51,7 +51,7 @@ MUTANTS = {
         "src/coord/registry/reads.c",
         "        if (contract_equal(&found->contract, &holder->contract) &&",
         "        if (!catalog_is_deleted(rest->catalog, holder) &&",
-        LIVES,
+        "coord-registry_api_test", "deletes_are_soft_then_permanent",
     ),
     "registry-verdict-never-expires (validation)": (
         "src/api/produce/schema_ids.c",
@@ -63,6 +63,6 @@ MUTANTS = {
         "src/api/auth/password.c",
         "bytes_of(plain->credential.stored_key, sizeof plain->credential.stored_key),",
         "bytes_of(attempt->client.user.data, attempt->client.user.len),",
-        "api-login_test",
+        "api-login_test", "a_remembered_password_ends_with_its_change",
     ),
 }

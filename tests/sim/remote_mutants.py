@@ -10,11 +10,13 @@ MUTANTS = {
         "src/storage/truncate/retention.c",
         "min_i64(limits->below, log->high_watermark)",
         "limits->below",
+        "storage-retain_test", "nothing_above_the_high_watermark_goes",
     ),
     "retention-deletes-too-early (days)": (
         "src/storage/truncate/retention.c",
         "age_ms > limits->ms,",
         "age_ms > limits->ms / 2,",
+        "storage-retain_test", "old_segments_go",
     ),
     "a-key-is-used-twice (T1)": (
         "src/replica/remote/leader/upload.c",
@@ -50,19 +52,19 @@ MUTANTS = {
         "src/meta/image/image_remote.c",
         "range->version += 2;",
         "range->version += 0;",
-        "meta-remote_test",
+        "meta-remote_test", "turning_tiering_on_voids_a_proposal_to_turn_it_off",
     ),
     "a-former-leader-changes-the-range (T4)": (
         "src/meta/image/image_remote.c",
         "from->leader_epoch != p->leader_epoch || ",
         "",
-        "meta-remote_test",
+        "meta-remote_test", "a_range_moves_forwards_by_its_leader_only",
     ),
     "a-range-changes-from-any-version (T4)": (
         "src/meta/image/image_remote.c",
         "after.version != (before != NULL ? before->version : 0) + 1",
         "false",
-        "meta-remote_test",
+        "meta-remote_test", "a_range_moves_forwards_by_its_leader_only",
     ),
     "a-range-names-a-manifest-that-was-not-written (T4)": (
         "src/replica/remote/leader/commit.c",
@@ -104,7 +106,7 @@ MUTANTS = {
         "src/replica/remote/local/restart.c",
         "    return !rp->restart.is_wanted;",
         "    return true;",
-        LIVES,
+        SYSTEM, "an_unclean_election_loses_nothing_that_was_copied",
     ),
     "a-pending-upload-is-garbage (T8)": (
         "src/replica/remote/leader/audit.c",
@@ -128,7 +130,7 @@ MUTANTS = {
         "src/replica/remote/access/owner.c",
         "if (owner_is_known(owner) && owner->read_ns >= since_ns)",
         "if (owner->was_read && owner->read_ns >= since_ns)",
-        COPIES, "a_running_cluster_notices_that_it_was_taken_over",
+        "replica-owner_test", "an_old_read_of_the_owner_permits_no_deletion",
     ),
     "a-log-that-cannot-be-compared-is-accepted (T12)": (
         "src/replica/follow/feed_compare.c",
@@ -146,12 +148,12 @@ MUTANTS = {
         "src/storage/remote/remote_segment.c",
         "row.len > batches.len || crc32c(0, batches.data, row.len) != row.crc",
         "row.len > batches.len",
-        LIVES,
+        "storage-remote_test", "every_flipped_bit_of_a_segment_is_noticed",
     ),
     "aborted-transactions-of-the-bucket-are-left-out (T11)": (
         "src/replica/remote/read/read.c",
         "if (txn.first < to && txn.last >= from) {",
         "if (txn.first < to && txn.last < from) {",
-        LIVES,
+        SYSTEM, "a_waiting_fetch_shows_no_aborted_record_after_a_move_between_directories",
     ),
 }

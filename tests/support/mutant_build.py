@@ -4,10 +4,12 @@ The source tree and the build's own programs stay unchanged, so an interrupted r
 planted bug behind."""
 import dataclasses
 import json
+import math
 import os
 import pathlib
 import re
 import shlex
+import tempfile
 
 from mutant import ROOT, run
 
@@ -21,7 +23,7 @@ class Undecided(Exception):
 def output_of(command, directory):
     done = run(command, cwd=directory)
     if done.returncode != 0:
-        raise Undecided(f"{command[0]} failed:\n{done.stdout[-3000:]}")
+        raise Undecided(f"a step of the build failed:\n{done.stdout[-3000:]}")
     return done.stdout
 
 
@@ -31,6 +33,7 @@ class Test:
     name: str
     command: list
     labels: list
+    silence_s: float = math.inf  # the test has failed if it prints nothing for so long
 
 
 class Build:
@@ -51,7 +54,9 @@ class Build:
         self.current = set()
 
     def ninja(self, *arguments):
-        return output_of(["ninja", f"-j{len(os.sched_getaffinity(0))}", *arguments], self.directory)
+        """The lock lets several runs share a build."""
+        return output_of(["flock", ".", "ninja", f"-j{len(os.sched_getaffinity(0))}", *arguments],
+                         self.directory)
 
     def read_tests(self):
         # CTest's own list omits the commands of programs that are not linked yet.
@@ -59,7 +64,10 @@ class Build:
         for path in self.directory.rglob("CTestTestfile.cmake"):
             commands.update(re.findall(r"^add_test\(\[=\[(.*?)\]=\] (.*)\)$", path.read_text(),
                                        re.M))
-        listed = output_of(["ctest", "--show-only=json-v1"], self.directory)
+        # In the build directory itself, CTest would overwrite the log of a run in progress.
+        with tempfile.TemporaryDirectory() as folder:
+            pathlib.Path(folder, "CTestTestfile.cmake").write_text(f'subdirs("{self.directory}")')
+            listed = output_of(["ctest", "--show-only=json-v1"], folder)
         for test in json.loads(listed)["tests"]:
             labels = [p["value"] for p in test["properties"] if p["name"] == "LABELS"]
             words = shlex.split(commands[test["name"]])
@@ -93,7 +101,9 @@ class Variant:
     def __init__(self, build, directory, path=None, old=None, new=None):
         self.build = build
         self.directory = directory
-        self.sources = {DAEMON_FIXTURE: DAEMON_FIXTURE}  # it contains the path of chronikd
+        # The files that are compiled anew, with the compiler's last arguments.
+        # The daemon's own objects have only code for LTO, and the fixture has the daemon's path.
+        self.sources = {file: [file] for file in [*ROOT.glob("src/chronikd/*.c"), DAEMON_FIXTURE]}
         directory.mkdir()
         if path is None:
             return
@@ -101,10 +111,11 @@ class Variant:
         (directory / path).parent.mkdir(parents=True)
         (directory / path).write_text(text.replace(old, new))
         if path.endswith(".c"):
-            self.sources[ROOT / path] = directory / path
-        else:  # an inline function in include/: its callers are compiled
+            self.sources[ROOT / path] = [directory / path]
+        else:  # The inline function's callers are compiled. The copy's guard hides the original.
+            flags = ["-include", directory / path, "-iquote", (ROOT / path).parent]
             function = re.findall(r"^static inline .*?(\w+\()", text[:text.index(old)], re.M)[-1]
-            self.sources.update({source: source for source in (ROOT / "src").rglob("*.c")
+            self.sources.update({source: [*flags, source] for source in (ROOT / "src").rglob("*.c")
                                  if function in source.read_text()})
 
     def compile(self, source):
@@ -115,9 +126,8 @@ class Variant:
             more = ["-O0", "-g0", "-w", "-fno-lto", "-iquote", source.parent]
             if source == DAEMON_FIXTURE:
                 more += ["-UCHRONIKD_PATH", f'-DCHRONIKD_PATH="{self.program("chronikd")}"']
-            words.insert(words.index(f"-I{ROOT}/include"), f"-I{self.directory}/include")
             output_of([*words[:words.index("-MD")], *more, "-o", output, "-c",
-                       self.sources[source]], self.build.directory)
+                       *self.sources[source]], self.build.directory)
         return output
 
     def program(self, name):

@@ -1,29 +1,33 @@
 """Decides whether a test of continuous integration fails with a mutant and passes without it."""
 import contextlib
+import math
 import os
 import re
 import signal
 import subprocess
 import tempfile
 import threading
+import time
 
 from mutant import ROOT
-from mutant_build import Undecided
+from mutant_build import Undecided, output_of
 
-SILENCE_MAX_S = 180  # a test that prints nothing for so long hangs
 FAILED_LIFE = re.compile(r"^FAILED seed (\d+): .*", re.M)
 
 
 def execute(command, environment, directory, log, silence_s):
     """Runs a command until it ends, hangs or reports a failed life. Returns its code and output."""
     lines = []
+    heard = time.monotonic()
 
     def kill():
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
 
     def read():
+        nonlocal heard
         for line in process.stdout:
+            heard = time.monotonic()
             lines.append(line)
             if FAILED_LIFE.match(line):
                 kill()
@@ -34,15 +38,13 @@ def execute(command, environment, directory, log, silence_s):
     reader = threading.Thread(target=read, daemon=True)
     reader.start()
     try:
-        n_seen = -1
-        while process.poll() is None and n_seen < len(lines):
-            n_seen = len(lines)
+        while process.poll() is None and time.monotonic() - heard < silence_s:
             with contextlib.suppress(subprocess.TimeoutExpired):
-                process.wait(silence_s)
+                process.wait(1)
     finally:
         kill()  # also the brokers that an aborted test leaves behind
     code = process.wait()
-    reader.join(SILENCE_MAX_S)
+    reader.join(30)  # a process outside the group may hold the pipe
     output = "".join(lines)
     print("$", *command, f"\n{output}exit code {code}\n", file=log, flush=True)
     return code, output
@@ -59,7 +61,9 @@ class Judge:
         self.original = original
         self.max_lives = max_lives
         self.jobs = jobs
-        self.tests = [t for t in original.build.tests if {"release", "sanitized"} & set(t.labels)]
+        excluded = output_of(["scripts/selection", "list", original.build.directory, "optional",
+                              "install"], ROOT).split()
+        self.tests = [test for test in original.build.tests if test.name not in excluded]
         self.passed = set()
 
     def find(self, name=None, case=None):
@@ -84,11 +88,11 @@ class Judge:
             else:
                 command = [variant.program(program), *arguments]
             environment = {"CHRONIK_TEST_CASE": case or "", "CMOCKA_TEST_ABORT": "1",
-                           "CHRONIK_SHARE": "1" if "release" in test.labels else "2",
+                           "CHRONIK_SHARE": "2" if test.labels == ["sanitized"] else "1",
                            "TMPDIR": work}
             # The simulator ends a life that hangs.
             code, output = execute(command, environment, work, log,
-                                   None if program == "sim" else SILENCE_MAX_S)
+                                   math.inf if program == "sim" else test.silence_s)
         if code == 77 or (case and code == 0 and f"SKIPPED: {case}:" in output):
             raise Undecided(f"{test.name} is skipped on this machine")
         return code != 0, output

@@ -633,13 +633,14 @@ static void a_fetch_that_waits_obeys_the_newest_rules(void **state)
 {
     struct client admin, guest;
     struct fetch_request_partition partition = fetch_request_partition_default;
-    struct fetch_request_topic topic = { .name = text_of("mine"),
+    struct fetch_request_topic topic = { .name = text_of("awaited"),
                                          .partitions = &partition,
                                          .n_partitions = 1 };
     struct fetch_request in = fetch_request_default;
     log_in(&admin, *state, "admin");
     log_in(&guest, *state, "guest");
-    add_rule(&admin, "User:guest", ACL_ALLOW, text_of("read topic"), "mine");
+    make_topic(&admin, "awaited", 1, NULL);
+    add_rule(&admin, "User:guest", ACL_ALLOW, text_of("read topic"), "awaited");
     partition.partition_max_bytes = in.max_bytes = 1 << 20;
     in.topics = &topic;
     in.n_topics = 1;
@@ -648,7 +649,7 @@ static void a_fetch_that_waits_obeys_the_newest_rules(void **state)
     in.session_epoch = -1;
     int32_t sent = client_send(&guest, &wire_fetch, 12, &in);
     assert_int_equal(delete_rules(&admin, "User:guest", ACL_ALLOW), 1);
-    assert_int_equal(produce_some(&admin, "mine", 0, 1), 0);
+    assert_int_equal(produce_some(&admin, "awaited", 0, 1), 0);
     const struct fetch_response *out = client_receive(&guest, &wire_fetch, 12, sent);
     assert_error(out->topics[0].partitions[0].error, T);
     assert_int_equal(out->topics[0].partitions[0].records.view.len, 0);

@@ -2,6 +2,8 @@
  * partition 0 of the topic "t", which node 1 leads. */
 #include "../replica/replica_fixture.h"
 
+#include "../meta/image_case.h"
+
 #include "coord/share_partition/manager.h"
 #include "coord/share_state/share_coordinator.h"
 #include "meta/image/internal.h"
@@ -642,6 +644,35 @@ static void no_delay_is_stored_below_its_level(void **state)
     assert_true(fixture.stored.clock_ms == 0 && fixture.stored.batches[0].due_ms == 0);
 }
 
+static void a_refused_dead_letter_is_sent_again(void **state)
+{
+    (void)state;
+    struct replica_fixture *fx = &fixture.fx;
+    struct replicas *replicas = &fx->nodes[1].replicas;
+    const struct text name = text_of("dlq.t");
+    assert_int_equal(apply_topic(fx->image, name.data, 2, 1, (int32_t[]){ 1 }, 1).error,
+                     KAFKA_NONE);
+    struct command_set_features_feature feature = { text_of(SHARE_FEATURE), SHARE_VERSION_DLQ };
+    const struct command_set_features upgrade = { .features = &feature, .n_features = 1 };
+    assert_int_equal(apply_one(fx->image, COMMAND_SET_FEATURES, &upgrade).error, KAFKA_NONE);
+    configure("errors.deadletterqueue.topic.name", name.data);
+    replicas_topic_changed(replicas, image_topic(fx->image, name));
+    put(1, 1, 32);
+    struct topic_replicas *queue = replicas_topic(replicas, name);
+    struct log *letters = topic_partition(queue, 0)->log;
+    queue->config.dlq_enabled = true;
+    log_freeze(letters, true);
+    assert_int_equal(fetch(1, 1000), 1);
+    assert_int_equal(acknowledge(0, 0, SHARE_ACK_REJECT), KAFKA_NONE);
+    run_ms(fx, 5000);
+    assert_int_equal(fixture.stored.start_offset, 0);
+    log_freeze(letters, false);
+    while (fixture.stored.start_offset == 0) {
+        run_ms(fx, 100);
+    }
+    assert_int_equal(log_end(letters), 1);
+}
+
 static void an_excerpt_has_only_the_retried_records_of_an_intact_batch(void **state)
 {
     static const struct run RUNS[] = { { .first = 90, .last = 100 },
@@ -718,6 +749,7 @@ int main(void)
         FIXTURE_TEST(a_new_leader_does_not_isolate_records_that_failed_individually),
         FIXTURE_TEST(a_partition_that_is_full_of_retries_says_so),
         FIXTURE_TEST(no_delay_is_stored_below_its_level),
+        FIXTURE_TEST(a_refused_dead_letter_is_sent_again),
         FIXTURE_TEST(an_excerpt_has_only_the_retried_records_of_an_intact_batch),
         FIXTURE_TEST(session_epochs_and_lock_owners_wrap_to_one),
     };

@@ -222,6 +222,25 @@ static void a_member_that_lists_its_tasks_is_told_those_that_are_assigned(void *
     fixture_close(&fx);
 }
 
+/* The threads of a process share one state directory for each task. */
+static void an_active_task_is_no_standby_in_the_same_process(void **state)
+{
+    struct group_fixture fx;
+    (void)state;
+    open_group(&fx, 2, NULL);
+    struct member *members[] = { member_new(&fx, 0, NULL), member_new(&fx, 1, NULL),
+                                 member_new(&fx, 2, NULL) };
+    members[1]->in.process_id = members[0]->in.process_id;
+    settle(members, countof(members));
+    const struct streams_member *owner = streams_member(group_of(&fx), text_of("m0"));
+    assert_true(owner->position.assigned.n > 0);
+    struct task standby = owner->position.assigned.at[0];
+    standby.role = TASK_STANDBY;
+    assert_false(streams_task_is_free(streams_member(group_of(&fx), text_of("m1")), &standby));
+    assert_true(streams_task_is_free(streams_member(group_of(&fx), text_of("m2")), &standby));
+    fixture_close(&fx);
+}
+
 static bool has_one_member(void *fx)
 {
     return group_of(fx)->core.members.n == 1;
@@ -471,6 +490,7 @@ int main(void)
         cmocka_unit_test(members_that_join_at_once_get_one_target),
         cmocka_unit_test(parked_heartbeats_carry_a_rebalance_and_wait_for_its_commit),
         cmocka_unit_test(a_member_that_lists_its_tasks_is_told_those_that_are_assigned),
+        cmocka_unit_test(an_active_task_is_no_standby_in_the_same_process),
         cmocka_unit_test(a_member_that_keeps_its_tasks_too_long_is_fenced),
         cmocka_unit_test(silent_members_expire_and_then_their_group),
         cmocka_unit_test(a_static_member_comes_back_to_its_tasks),

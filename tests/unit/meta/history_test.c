@@ -89,6 +89,23 @@ static void voters_that_live_apply_nothing_and_begin_anew(void **state)
     assert_true(has_topic(k, 2, "common"));
 }
 
+static void a_heartbeat_of_a_later_lineage_ends_a_voter(void **state)
+{
+    struct cluster *k = *state;
+    form(k);
+    unsigned leader = leader_of(k);
+    struct meta *meta = k->nodes[(leader + 1) % NODES].c.meta;
+    const struct meta_members members = {
+        .n = 1,
+        .of = { { .id = raft_id_of(IDS[leader], RAFT_FIRST_REPLICA), .role = RAFT_MEMBER_VOTER } }
+    };
+    uint64_t term = meta->role.term;
+    meta_heartbeat_received(meta, meta_peer(meta, IDS[leader]), term + (UINT64_C(1) << 32), 0,
+                            &members, (struct history_digest){ 0 });
+    assert_true(meta->voters.superseded);
+    assert_int_equal(meta->role.term, term);
+}
+
 struct fed {
     unsigned n;
     uint8_t kind;
@@ -202,6 +219,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_CLUSTER(voters_that_live_apply_nothing_and_begin_anew),
+        WITH_CLUSTER(a_heartbeat_of_a_later_lineage_ends_a_voter),
         WITH_CLUSTER(an_observer_of_another_lineage_is_not_fed),
         WITH_CLUSTER(a_replica_with_entries_takes_no_older_state),
         WITH_CLUSTER(an_unknown_node_without_a_controller_restarts),

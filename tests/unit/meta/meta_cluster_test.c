@@ -177,6 +177,25 @@ static void requests_wait_while_a_vote_is_written(void **state)
     assert_equal_images(k);
 }
 
+/* Retrying the duty within the turn would keep the loop from ever completing the write. */
+static void duties_wait_while_a_vote_is_written(void **state)
+{
+    struct cluster *k = *state;
+    form(k);
+    unsigned leader = leader_of(k), dead = (leader + 1) % NODES;
+    struct meta *meta = k->nodes[leader].c.meta;
+    meta->replica.node->vote_ticket = UINT64_MAX;
+    close_node(k, dead);
+    say_ended(k, dead);
+    run_for(k, 20);
+    assert_false(image_broker(meta_image(meta), IDS[dead])->fenced);
+    meta->replica.node->vote_ticket = 0;
+    ask_to_create(k, leader, "later");
+    assert_true(run_until(k, all_answered));
+    forget_answers();
+    assert_true(image_broker(meta_image(meta), IDS[dead])->fenced);
+}
+
 /* Another one may lead by now, and the topic may be gone. */
 static void a_controller_that_is_cut_off_refuses_nothing(void **state)
 {
@@ -629,6 +648,7 @@ int main(void)
         CLUSTER(requests_are_answered_on_every_node_when_applied_there),
         CLUSTER(topics_survive_changes_of_the_controller),
         CLUSTER(requests_wait_while_a_vote_is_written),
+        CLUSTER(duties_wait_while_a_vote_is_written),
         CLUSTER(a_controller_that_is_cut_off_refuses_nothing),
         CLUSTER(a_node_that_was_away_catches_up_from_a_snapshot),
         CLUSTER(restarted_nodes_have_what_they_had),

@@ -136,6 +136,22 @@ static void a_move_ends_when_all_new_replicas_are_in_sync(void **state)
     end(&t);
 }
 
+/* Without the departing replica, the partition would refuse writes with acks=all. */
+static void a_move_waits_until_enough_remaining_replicas_are_in_sync(void **state)
+{
+    (void)state;
+    struct decide_case t;
+    begin(&t, 4, NULL);
+    apply_topic(t.image, "t", 1, 1, (int32_t[]){ 1, 2, 3 }, 3);
+    sync(&t, (int32_t[]){ 1 }, 1);
+    assert_int_equal(move_to(&t, (int32_t[]){ 4, 2, 3 }, 3, false), KAFKA_NONE);
+    sync(&t, (int32_t[]){ 1, 4 }, 2);
+    assert_moves(&t, "4 2 3 1", "1 4", "4", "1");
+    sync(&t, (int32_t[]){ 1, 4, 2 }, 3);
+    assert_moves(&t, "4 2 3", "4 2", "", "");
+    end(&t);
+}
+
 static void a_leader_that_is_to_go_hands_over_at_the_end(void **state)
 {
     (void)state;
@@ -280,6 +296,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_move_ends_when_all_new_replicas_are_in_sync),
+        cmocka_unit_test(a_move_waits_until_enough_remaining_replicas_are_in_sync),
         cmocka_unit_test(a_leader_that_is_to_go_hands_over_at_the_end),
         cmocka_unit_test(replicas_are_taken_away_and_reordered_at_once),
         cmocka_unit_test(a_leader_goes_when_it_knows_its_successor),

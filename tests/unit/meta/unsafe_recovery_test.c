@@ -25,9 +25,14 @@ static void put_cluster(struct buf *entry)
     const struct command_settle_directory settles = { .broker = NODE,
                                                       .epoch = 2,
                                                       .directory = DIRECTORY };
-    struct command_create_partitions_partition partition = {
-        .leader = -1, .leader_epoch = 5, .replicas = &broker, .n_replicas = 1, .n_directories = -1
-    };
+    const struct command_set_broker_state serves = { .id = NODE, .epoch = 2 };
+    struct command_create_partitions_partition partition = { .leader = NODE,
+                                                             .leader_epoch = 5,
+                                                             .replicas = &broker,
+                                                             .n_replicas = 1,
+                                                             .isr = &broker,
+                                                             .n_isr = 1,
+                                                             .n_directories = -1 };
     struct command_create_partitions_made made = { .name = text_of("topic") };
     const struct command_create_partitions creates = {
         .topic_id = { { 1 } }, .made = &made, .partitions = &partition, .n_partitions = 1
@@ -37,6 +42,7 @@ static void put_cluster(struct buf *entry)
     decision_init(&d, &arena, &id, 1);
     decision_add(&d, COMMAND_REGISTER_BROKER, -1, &registers);
     decision_add(&d, COMMAND_SETTLE_DIRECTORY, -1, &settles);
+    decision_add(&d, COMMAND_SET_BROKER_STATE, -1, &serves);
     decision_add(&d, COMMAND_CREATE_PARTITIONS, -1, &creates);
     decision_add(&d, COMMAND_ALLOCATE_PRODUCER_IDS, -1, &allocates);
     decision_encode(&d, 0, entry);

@@ -8,6 +8,7 @@
 #include "storage/internal.h"
 
 #include <chronik/meta/mirror.h>
+#include <chronik/replica/mirrored.h>
 
 static struct replica_fixture fx;
 
@@ -466,6 +467,34 @@ static void only_the_first_leader_after_a_cut_discards_its_log(void **state)
     assert_int_equal(end_after_election(), 1);
 }
 
+/* A log that ends with a reset has no table of producers after a restart. */
+static void truncating_a_mirrors_reset_brings_the_producers_back(void **state)
+{
+    (void)state;
+    begin_at_cut(3);
+    struct batch_builder b;
+    batch_builder_init(&b);
+    struct log_append reset = { .batches = batch_build_reset(&b, 1, 0),
+                                .mode = APPEND_ASSIGN,
+                                .leader_epoch = RESET_EPOCH_MIN,
+                                .log_append_ms = -1 };
+    struct log *log = partition_at(&fx, 2)->log;
+    assert_int_equal(log_append(log, &reset), 0);
+    batch_builder_release(&b);
+    while (log->store->checkpoints.saved_lsn < log->segments[log->n_segments - 1]->lsn) {
+        run_ms(&fx, 10);
+    }
+    node_restart(&fx, 2);
+    struct partition *p = partition_at(&fx, 2);
+    assert_null(p->log->producers);
+    assert_int_equal(mirrored_truncate(p, 1, NULL, NULL), 0);
+    while (log_is_truncating(p->log)) {
+        run_ms(&fx, 1);
+    }
+    assert_int_equal(producers_count(log_producers(p->log)), 1);
+    end();
+}
+
 static void committed_records_that_the_leader_lacks_are_kept(void **state)
 {
     (void)state;
@@ -789,6 +818,7 @@ int main(void)
         cmocka_unit_test(a_table_has_nothing_that_was_never_committed),
         cmocka_unit_test(a_follower_with_older_settings_keeps_its_committed_records),
         cmocka_unit_test(only_the_first_leader_after_a_cut_discards_its_log),
+        cmocka_unit_test(truncating_a_mirrors_reset_brings_the_producers_back),
         cmocka_unit_test(committed_records_that_the_leader_lacks_are_kept),
         cmocka_unit_test(an_unclean_election_truncates_committed_records),
         cmocka_unit_test(records_below_an_unclean_leaders_start_are_kept),

@@ -169,6 +169,23 @@ static void a_follower_joins_when_it_has_what_is_committed(void **state)
     end();
 }
 
+static void a_follower_must_catch_up_after_an_unclean_election_too(void **state)
+{
+    (void)state;
+    begin(1, false);
+    change(&fx, -1, "");
+    change_uncleanly(&fx, 1);
+    tell(&fx, 1);
+    run_durable(&fx, 1);
+    assert_true(p->recovering && p->role == PARTITION_LEADER);
+    begins(2, 4);
+    says(2, 9, 9);
+    assert_int_equal(fx.nodes[1].meta.n_asked, 0);
+    says(2, 10, 10);
+    assert_int_equal(proposal(0)->partition.n_isr, 2);
+    end();
+}
+
 static void delete_below(int64_t offset)
 {
     assert_int_equal(partition_delete_records(p, offset), 0);
@@ -540,6 +557,7 @@ int main(void)
         cmocka_unit_test(min_isr_is_never_more_than_there_are_replicas),
         cmocka_unit_test(replicas_that_are_being_added_are_not_waited_for),
         cmocka_unit_test(a_follower_joins_when_it_has_what_is_committed),
+        cmocka_unit_test(a_follower_must_catch_up_after_an_unclean_election_too),
         cmocka_unit_test(a_follower_joins_when_it_has_deleted_as_much),
         cmocka_unit_test(nothing_is_deleted_for_good_while_the_set_is_too_small),
         cmocka_unit_test(a_proposed_member_counts_until_the_answer_is_known),

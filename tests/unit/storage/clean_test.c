@@ -427,6 +427,29 @@ static void only_what_is_committed_and_old_enough_is_compacted(void **state)
     fixture_close(fx);
 }
 
+/* After a crash, the journal would be replayed into the compacted files (rule 18). */
+static void segments_wait_for_a_checkpoint_before_they_are_compacted(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.write_age_ns = NS_PER_MS;
+    fx->config.checkpoint_idle_ns = 3600 * NS_PER_S;
+    fixture_open(fx);
+    fill(fx, UPDATES);
+    while (!fx->log->segments[0]->closed) {
+        fixture_run_ms(fx, 1);
+    }
+    assert_true(fx->log->segments[0]->lsn > fx->store->checkpoints.saved_lsn);
+    fixture_compact(fx);
+    assert_false(cleaner_works_on(fx->log));
+    fixture_close(fx);
+
+    fixture_open(fx);
+    log_configure(fx->log, &SMALL);
+    compact_all(fx);
+    expect_last(fx, true);
+    fixture_close(fx);
+}
+
 struct copy {
     struct discard discard;
     struct fixture *fx;
@@ -531,6 +554,7 @@ int main(void)
         BOTH_BACKENDS(a_log_that_was_moved_away_leaves_the_store_usable),
         BOTH_BACKENDS(an_offset_that_has_rotted_is_damage),
         BOTH_BACKENDS(only_what_is_committed_and_old_enough_is_compacted),
+        BOTH_BACKENDS(segments_wait_for_a_checkpoint_before_they_are_compacted),
         BOTH_BACKENDS(a_log_is_not_compacted_while_it_is_copied),
         BOTH_BACKENDS(an_uncommitted_marker_decides_nothing_after_a_restart),
     };

@@ -112,6 +112,24 @@ static void a_slow_disk_is_spared_the_second_copy_sooner(void **state)
     fixture_close(fx);
 }
 
+/* A short write on a slow disk waits for the clients of the last sync batch, which have left. */
+static void a_lingering_write_begins_without_further_appends(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.direct_writes = true;
+    begin_log(fx);
+    fx->store->config.sync_batch_bytes = MIB(1);
+    fx->store->governor.disk.is_slow = true;
+    fx->store->direct.in_flight = MIB(64);
+    assert_int_equal(fixture_append(fx, fx->log, 1, RECORDS, LEN), 0);
+    fx->store->writer.batch.ended_ns = loop_now_ns(fx->loop) + 500 * NS_PER_MS;
+    fixture_run_ms(fx, 600);
+    assert_false(timer_is_set(&fx->store->writer.linger));
+    fixture_run_durable(fx, fx->log);
+    assert_true(fx->store->stats.direct_bytes > 0);
+    fixture_close(fx);
+}
+
 static void beside_small_ones_large_appends_wait_until_they_are_due(void **state)
 {
     struct fixture *fx = *state;
@@ -355,6 +373,23 @@ static void where_a_segment_ends_large_appends_let_small_ones_go_first(void **st
     fixture_close(fx);
 }
 
+/* The roll would put the segment's unrecorded direct appends into the journal. */
+static void an_append_that_would_roll_waits_for_the_direct_writes(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.direct_writes = true;
+    begin_log(fx);
+    log_configure(fx->log, &LOG_CONFIG_DEFAULT);
+    fx->store->governor.small.last_ns = UINT64_MAX / 2; /* however slow this machine is */
+    assert_int_equal(fixture_append(fx, fx->log, 1, RECORDS, LEN), 0);
+    uint64_t room = fx->log->config.segment_bytes - log_last_segment(fx->log)->bytes;
+    assert_false(direct_must_yield(fx->log, room, false));
+    assert_true(direct_must_yield(fx->log, room + 1, false));
+    fixture_run_durable(fx, fx->log);
+    assert_false(direct_must_yield(fx->log, room + 1, false));
+    fixture_close(fx);
+}
+
 /* As it is in a large cluster, whose image takes a while. */
 static void large_appends_do_not_wait_long_for_a_checkpoint(void **state)
 {
@@ -507,6 +542,21 @@ static void a_file_that_is_cut_already_leaves_no_gap(void **state)
     fixture_close(fx);
 }
 
+/* The journal still describes them, but its later truncation explains their absence (P5). */
+static void direct_appends_that_were_cut_from_the_file_are_no_damage(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.direct_writes = true;
+    fx->config.tail_bytes = MIB(1);
+    begin_log(fx);
+    cut_and_crash(fx, false);
+    leave_two_batches(fx);
+    fixture_open(fx);
+    assert_null(log_damage(fx->log));
+    fixture_expect(fx, fx->log, 0, 0, 1 + RECORDS);
+    fixture_close(fx);
+}
+
 static uint16_t newest_version(const struct fixture *fx)
 {
     struct list *last = list_last(&fx->store->journal->used);
@@ -542,6 +592,7 @@ int main(void)
         BOTH_BACKENDS(large_batches_are_written_once),
         BOTH_BACKENDS(smaller_batches_are_written_once_when_many_are_under_way),
         BOTH_BACKENDS(a_slow_disk_is_spared_the_second_copy_sooner),
+        BOTH_BACKENDS(a_lingering_write_begins_without_further_appends),
         BOTH_BACKENDS(beside_small_ones_large_appends_wait_until_they_are_due),
         BOTH_BACKENDS(ordinary_batches_do_not_count_against_the_bulk_rate),
         BOTH_BACKENDS(small_appends_pass_what_the_journal_would_carry),
@@ -552,11 +603,13 @@ int main(void)
         BOTH_BACKENDS(large_appends_wait_for_a_checkpoint_and_small_ones_do_not),
         BOTH_BACKENDS(a_checkpoint_journals_a_few_direct_appends),
         BOTH_BACKENDS(where_a_segment_ends_large_appends_let_small_ones_go_first),
+        BOTH_BACKENDS(an_append_that_would_roll_waits_for_the_direct_writes),
         BOTH_BACKENDS(a_follower_waits_where_a_segment_begins),
         BOTH_BACKENDS(large_appends_do_not_wait_long_for_a_checkpoint),
         BOTH_BACKENDS(one_checkpoint_is_enough_for_a_new_segment),
         BOTH_BACKENDS(a_truncation_among_direct_appends_leaves_no_gap),
         BOTH_BACKENDS(a_file_that_is_cut_already_leaves_no_gap),
+        BOTH_BACKENDS(direct_appends_that_were_cut_from_the_file_are_no_damage),
         BOTH_BACKENDS(nothing_is_direct_before_it_is_allowed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* The creation and the syncs of directories: dir_make() and dir_sync() are replaced. */
+/* The creation, the syncs and the removal of directories, whose functions are replaced. */
 #include "store_fixture.h"
 
 #include "storage/internal.h"
@@ -10,11 +10,14 @@
 static atomic_bool holds_creation;
 static atomic_uint n_creations;
 static const char *unsyncable;
+static atomic_bool skips_removals;
 
 int __real_dir_make(const char *path);
 int __wrap_dir_make(const char *path);
 int __real_dir_sync(const char *path);
 int __wrap_dir_sync(const char *path);
+int __real_dir_remove_all(const char *path);
+int __wrap_dir_remove_all(const char *path);
 
 int __wrap_dir_make(const char *path)
 {
@@ -29,6 +32,11 @@ int __wrap_dir_make(const char *path)
 int __wrap_dir_sync(const char *path)
 {
     return unsyncable != NULL && strcmp(path, unsyncable) == 0 ? -EIO : __real_dir_sync(path);
+}
+
+int __wrap_dir_remove_all(const char *path)
+{
+    return skips_removals ? 0 : __real_dir_remove_all(path);
 }
 
 static bool restart_is_held(struct fixture *fx)
@@ -131,12 +139,56 @@ static void a_start_changes_no_log_before_the_checkpoints_name_is_synced(void **
     free(replayed);
 }
 
+/* A killed process may have left its last group in the page cache only (rule 20). */
+static void a_start_fails_if_the_replayed_journal_cannot_be_synced(void **state)
+{
+    struct fixture *fx = *state;
+    char *journal = mem_sprintf("%s/journal", fx->dir);
+    fixture_open(fx);
+    assert_int_equal(fixture_append(fx, fx->log, 0, 5, 20), 0);
+    fixture_run_durable(fx, fx->log);
+    fixture_crash(fx);
+    unsyncable = journal;
+    int error = fixture_just_open(fx);
+    unsyncable = NULL;
+    assert_int_equal(error, -EIO);
+    assert_non_null(strstr(fx->message, "cannot be synced"));
+
+    fixture_open(fx);
+    fixture_expect(fx, fx->log, 0, 0, 5);
+    fixture_close(fx);
+    free(journal);
+}
+
+/* A crash may interrupt the removal, and a journal that lacks chunks is damaged (rule 22). */
+static void a_stop_renames_the_journal_before_it_removes_a_chunk(void **state)
+{
+    struct fixture *fx = *state;
+    char *journal = mem_sprintf("%s/journal", fx->dir);
+    fixture_open(fx);
+    assert_int_equal(fixture_append(fx, fx->log, 0, 5, 20), 0);
+    fixture_run_durable(fx, fx->log);
+    assert_true(file_exists(journal));
+    skips_removals = true;
+    fixture_close(fx);
+    skips_removals = false;
+    assert_false(file_exists(journal));
+
+    fixture_open(fx);
+    assert_true(store_recovery(fx->store)->clean);
+    fixture_expect(fx, fx->log, 0, 0, 5);
+    fixture_close(fx);
+    free(journal);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         BOTH_BACKENDS(a_write_waits_for_the_restart_that_creates_its_directory),
         BOTH_BACKENDS(a_deletion_waits_for_the_restart_that_creates_its_directory),
         BOTH_BACKENDS(a_start_changes_no_log_before_the_checkpoints_name_is_synced),
+        BOTH_BACKENDS(a_start_fails_if_the_replayed_journal_cannot_be_synced),
+        BOTH_BACKENDS(a_stop_renames_the_journal_before_it_removes_a_chunk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

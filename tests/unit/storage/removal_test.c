@@ -1,6 +1,8 @@
 /* Moving a log's start, deleting a log and creating it again: which files go, and when. */
 #include "truncate_fixture.h"
 
+#include "storage/log_dir.h"
+
 static unsigned files_in(const struct fixture *fx, const char *name)
 {
     char *path = mem_sprintf("%s/%s", fx->dir, name);
@@ -257,6 +259,24 @@ static void a_new_topic_does_not_take_the_directory_of_an_old_one(void **state)
     keep_what_is_in_the_way(*state, &(struct uuid){ { 77 } });
 }
 
+/* Recovery and restarts make directories in this way, and may find the log's own one. */
+static void a_directory_with_another_topic_id_is_set_aside(void **state)
+{
+    struct fixture *fx = *state;
+    char *path = mem_sprintf("%s/t-0", fx->dir), *stray = mem_sprintf("%s-stray", path);
+    struct uuid successor = { { 2 } }, found;
+    assert_int_equal(log_dir_make(path, &fx->topic, stray), 0);
+    assert_int_equal(log_dir_make(path, &fx->topic, stray), 0);
+    assert_false(file_exists(stray));
+    assert_int_equal(log_dir_make(path, &successor, stray), 0);
+    assert_int_equal(log_dir_id(path, &found), 0);
+    assert_true(uuid_equal(&found, &successor));
+    assert_int_equal(log_dir_id(stray, &found), 0);
+    assert_true(uuid_equal(&found, &fx->topic));
+    free(path);
+    free(stray);
+}
+
 /* A full disk lets a directory be made, and not what belongs in it. */
 static void a_directory_that_was_only_begun_is_used(void **state)
 {
@@ -323,6 +343,7 @@ int main(void)
         BOTH_BACKENDS(a_topic_may_be_made_again_under_its_name),
         BOTH_BACKENDS(another_programs_directory_is_kept),
         BOTH_BACKENDS(a_new_topic_does_not_take_the_directory_of_an_old_one),
+        BOTH_BACKENDS(a_directory_with_another_topic_id_is_set_aside),
         BOTH_BACKENDS(a_directory_that_was_only_begun_is_used),
         BOTH_BACKENDS(a_store_that_closes_takes_no_changes),
     };

@@ -3,6 +3,7 @@
 #include "store_fixture.h"
 
 #include "storage/internal.h"
+#include "storage/journal/internal.h"
 
 #include <chronik/storage/stores.h>
 
@@ -63,6 +64,28 @@ static void records_survive_a_crash(void **state)
     fixture_close(fx);
     fixture_open(fx);
     fixture_expect(fx, fx->log, 0, 0, 1030);
+    fixture_close(fx);
+}
+
+/* Appends go on while a checkpoint is saved, and their chunks must outlast it (rule 21). */
+static void chunks_after_the_checkpoint_are_not_released(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.journal_chunk_bytes = KIB(256);
+    fx->config.checkpoint_idle_ns = 3600 * NS_PER_S;
+    fixture_open(fx);
+    for (uint64_t id = 0; id < 100; id += 10) {
+        assert_int_equal(fixture_append(fx, fx->log, id, 10, 10000), 0);
+        fixture_run_durable(fx, fx->log);
+    }
+    struct journal *journal = fx->store->journal;
+    uint64_t used_bytes = journal->used_bytes;
+    assert_ptr_not_equal(list_first(&journal->used), list_last(&journal->used));
+    journal_release(journal, fx->store->checkpoints.saved_lsn);
+    assert_int_equal(journal->used_bytes, used_bytes);
+    fixture_crash(fx);
+    fixture_open(fx);
+    fixture_expect(fx, fx->log, 0, 0, 100);
     fixture_close(fx);
 }
 
@@ -197,6 +220,7 @@ int main(void)
         BOTH_BACKENDS(an_append_becomes_durable_and_is_read_back),
         BOTH_BACKENDS(records_survive_a_clean_stop),
         BOTH_BACKENDS(records_survive_a_crash),
+        BOTH_BACKENDS(chunks_after_the_checkpoint_are_not_released),
         BOTH_BACKENDS(a_set_of_stores_finds_and_sums_the_logs_of_all),
         BOTH_BACKENDS(a_clean_stop_that_was_cut_short_is_clean),
         BOTH_BACKENDS(spare_buffers_stay_within_their_share),
