@@ -102,9 +102,11 @@ target_link_libraries(sim PRIVATE sim_life sim_world)
 add_executable(scripted
   scripted/main.c
   scripted/mirrors.c
+  scripted/registry.c
   scripted/replicas.c
   scripted/starts.c
-  scripted/steps.c)
+  scripted/steps.c
+  scripted/tiering.c)
 target_link_libraries(scripted PRIVATE sim_life sim_world)
 add_executable(power power.c)
 target_link_libraries(power PRIVATE sim_world)

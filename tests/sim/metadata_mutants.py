@@ -276,4 +276,28 @@ MUTANTS = {
         "    if (true) {\n        meta_after_raft",
         "meta-meta_cluster_test", "duties_wait_while_a_vote_is_written", "hangs",
     ),
+    "a-broken-handshake-makes-a-peer-old (liveness)": (
+        "src/server/peers/dialer.c",
+        "dial->peer->has_told_level && level",
+        "level >= 0 && level",
+        "server-handshake_test", "broken_handshakes_do_not_make_a_peer_old",
+    ),
+    "a-report-exits-on-a-full-disk (23)": (
+        "src/broker/lifecycle/report.c",
+        "if (file_error_is_full(error)) {",
+        "if (false) {",
+        "scripted", "report_on_full_disk",
+    ),
+    "an-interrupted-adoption-is-forgotten (14)": (
+        "src/broker/lifecycle/startup.c",
+        "bool returned = (unknown & 1) != 0 &&",
+        "bool returned = false &&",
+        "scripted", "restart_during_adoption",
+    ),
+    "a-rejoin-keeps-its-incarnation (4)": (
+        "src/broker/membership/rejoin.c",
+        "broker->incarnation = uuid_from_random(random);",
+        "",
+        "scripted", "rejoin_after_registration",
+    ),
 }

@@ -39,7 +39,7 @@ MUTANTS = {
         COPIER,
         "p->high_watermark < end ||",
         "(c->sealed_end >= 0 && p->high_watermark < end) ||",
-        LIVES,
+        "scripted", "failover_on_slow_disks",
     ),
     "mirror-the-epoch-of-the-source-is-kept (R4)": (
         MIRRORED,
@@ -95,7 +95,7 @@ MUTANTS = {
         COPIER,
         "p->high_watermark < end ||",
         "(c->sealed_end < 0 && p->high_watermark < end) ||",
-        LIVES,
+        "scripted", "failover_on_slow_disks",
     ),
     "mirror-the-mirrored-end-includes-the-markers (R6)": (
         "src/meta/controller/controller_mirror_partitions.c",
@@ -168,6 +168,6 @@ MUTANTS = {
         "src/mirror/copy/copier.c",
         "isr_has_converged(p) && ",
         "",
-        LIVES,
+        "scripted", "failover_to_longer_log",
     ),
 }

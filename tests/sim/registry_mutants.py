@@ -45,7 +45,7 @@ MUTANTS = {
         "src/coord/registry/client.c",
         "query->rest->is_retry = true;",
         "query->rest->is_retry = false;",
-        LIVES,
+        "scripted", "leader_dies_during_a_subject_deletion",
     ),
     "registry-hides-a-soft-deleted-id (G3)": (
         "src/coord/registry/reads.c",
@@ -64,5 +64,11 @@ MUTANTS = {
         "bytes_of(plain->credential.stored_key, sizeof plain->credential.stored_key),",
         "bytes_of(attempt->client.user.data, attempt->client.user.len),",
         "api-login_test", "a_remembered_password_ends_with_its_change",
+    ),
+    "versions-are-listed-in-small-parts (registry)": (
+        "src/coord/registry/lists.c",
+        ".part_min = VERSIONS_PART_MIN,",
+        "",
+        "coord-registry_log_test", "a_thousand_versions_are_listed_from_one_state",
     ),
 }

@@ -46,7 +46,7 @@ MUTANTS = {
         "src/replica/remote/leader/commit.c",
         "isr->followers[i].in_isr && isr->followers[i].recalled == rp->range.version;",
         "true;",
-        LIVES,
+        "scripted", "tiering_ends_without_a_follower",
     ),
     "tiering-ends-after-it-was-turned-on-again (T3)": (
         "src/meta/image/image_remote.c",
@@ -88,7 +88,7 @@ MUTANTS = {
         "src/replica/remote/local/restart.c",
         "    buf_put(&restart->producers, producers.data, producers.len);",
         "    (void)producers;",
-        LIVES,
+        "scripted", "follower_skips_a_producer",
     ),
     "a-replica-skips-beyond-the-range (T6)": (
         "src/replica/remote/local/restart.c",
@@ -142,7 +142,7 @@ MUTANTS = {
         "src/replica/partition.c",
         "remote_wake(p->remote); /* before any request",
         "/* before any request",
-        LIVES,
+        "scripted", "elected_after_a_missed_deletion",
     ),
     "a-download-is-not-verified (T11)": (
         "src/storage/remote/remote_segment.c",
@@ -154,6 +154,12 @@ MUTANTS = {
         "src/replica/remote/read/read.c",
         "if (txn.first < to && txn.last >= from) {",
         "if (txn.first < to && txn.last < from) {",
-        SYSTEM, "a_waiting_fetch_shows_no_aborted_record_after_a_move_between_directories",
+        SYSTEM, "an_aborted_record_is_not_read_from_the_bucket",
+    ),
+    "a-diverged-replica-waits-for-the-bucket (T6)": (
+        "src/replica/remote/local/restart.c",
+        "is_verifying = !restart_may_have_diverged(p) && ",
+        "is_verifying = ",
+        "scripted", "late_tiered_replica",
     ),
 }

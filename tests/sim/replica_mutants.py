@@ -208,4 +208,10 @@ MUTANTS = {
         "",
         "raft-election_test", "a_candidate_yields_once_to_a_better_rival",
     ),
+    "uncommitted-batches-cannot-be-repaired (18)": (
+        "src/api/handlers/32122_repair_partition.c",
+        "in->gives_up && other >= 0",
+        "in->gives_up && (other >= 0 || p->high_watermark < log_end(p->log))",
+        "scripted", "damaged_uncommitted_batch",
+    ),
 }

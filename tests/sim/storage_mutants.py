@@ -279,7 +279,7 @@ MUTANTS = {
         "src/storage/truncate/log_ops.c",
         "        last->lsn = last->begun_lsn = op->lsn;",
         "        last->lsn = op->lsn;",
-        "power",
+        "storage-direct_write_test", "no_append_is_direct_until_a_checkpoint_covers_the_truncation",
     ),
     "aborted-ones-behind-a-full-table-count (tables)": (
         "src/storage/compaction/cleaner.c",
@@ -400,5 +400,23 @@ MUTANTS = {
         "store->checkpoints.base.name.slot = r->head.base.slot;",
         "",
         "many_logs",
+    ),
+    "a-stray-copy-waits-for-an-idle-store (25)": (
+        "src/storage/truncate/discard.c",
+        "store_changed(store); /* an idle store would have none */",
+        "(void)store;",
+        "scripted", "stray_on_full_disk",
+    ),
+    "ballasts-fill-a-shared-disk (23)": (
+        "src/storage/recovery/recover_space.c",
+        "store->config.has_siblings && left",
+        "false && left",
+        "scripted", "ballasts_on_one_disk",
+    ),
+    "a-damaged-window-is-ignored (11)": (
+        "src/storage/recovery/recover_producers.c",
+        "(!whole && log",
+        "(false && log",
+        "scripted", "damaged_producer_window",
     ),
 }

@@ -2,6 +2,7 @@
 #include "scripted.h"
 
 #include <chronik/meta/mirror.h>
+#include <errno.h>
 
 static void order_answered(void *arg, const void *response)
 {
@@ -84,7 +85,60 @@ static void failover_to_longer_log(struct life *life)
     EXPECT(partition_metadata(p)->mirror->mirrored_end == end);
 }
 
+/* Appends one record to the source, in a transaction that never ends. Returns false while the
+ * journal has no room. */
+static bool source_opens_transaction(struct node *source)
+{
+    struct partition *p = replica_on(source, "m");
+    struct machine *was = machine_enter(&source->machine);
+    struct batch_builder b;
+    batch_builder_init(&b);
+    b.attributes = BATCH_TRANSACTIONAL;
+    b.producer_id = b.producer_epoch = b.base_sequence = 0;
+    batch_builder_add(&b, loop_wall_ms(source->broker->loop), bytes_of("k", 1), bytes_of("v", 1),
+                      bytes_of(NULL, 0), 0);
+    struct log_append append = { .batches = batch_builder_finish(&b),
+                                 .mode = APPEND_ASSIGN,
+                                 .leader_epoch = p->leader_epoch,
+                                 .log_append_ms = -1 };
+    int error = log_append(p->log, &append);
+    check(error == 0 || error == -EAGAIN);
+    partition_appended(p);
+    batch_builder_release(&b);
+    machine_leave(was);
+    return error == 0;
+}
+
+/* The leader's disk delays the last copy (R3), and a follower's disk delays the marker of the seal
+ * (R6). Each stage of the failover waits until its records are committed. */
+static void failover_on_slow_disks(struct life *life)
+{
+    struct life *source = step_mirror(life);
+    step_write(source, -1);
+    int64_t end = watch_committed_end(source->watch, "m", 0);
+    AWAIT(watch_committed_end(life->watch, "m", 0) == end);
+    struct node *leader = node_in_role(life, "m", PARTITION_LEADER);
+    struct node *follower = node_in_role(life, "m", PARTITION_FOLLOWER);
+    const struct partition *p = replica_on(leader, "m"), *copy = replica_on(follower, "m");
+
+    while (!source_opens_transaction(life->rival)) {
+        step_sleep(10);
+    }
+    step_hang_disk(leader, p, 500);
+    AWAIT(log_durable_end(copy->log) > end);
+    step_hang_disk(follower, copy, 1000);
+    node_kill(life->rival);
+    step_order(life, leader,
+               (struct alter_mirrors_request){ .action = MIRROR_FAILOVER, .force = true });
+    EXPECT(p->high_watermark == end);
+    AWAIT(partition_metadata(p)->mirror->stage == MIRROR_STAGE_SEALING);
+    EXPECT(p->high_watermark == end + 1);
+    AWAIT(partition_metadata(p)->mirror->stage == MIRROR_STAGE_STOPPED);
+    EXPECT(p->high_watermark == end + 2);
+}
+
 const struct scenario MIRROR_SCENARIOS[] = {
+    { "failover_on_slow_disks", .n_nodes = 3, .n_drives = 2, .run = failover_on_slow_disks },
     { "failover_to_longer_log", .n_nodes = 3, .replication = 2, .run = failover_to_longer_log },
     { NULL },
 };

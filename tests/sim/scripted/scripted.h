@@ -8,7 +8,8 @@
 #include "../life.h"
 
 /* Each list ends with an entry without a name. */
-extern const struct scenario START_SCENARIOS[], REPLICA_SCENARIOS[], MIRROR_SCENARIOS[];
+extern const struct scenario START_SCENARIOS[], REPLICA_SCENARIOS[], MIRROR_SCENARIOS[],
+    TIERING_SCENARIOS[], REGISTRY_SCENARIOS[];
 
 #define EXPECT_AS(condition, text)                                                                 \
     ((condition) && !world->failed ? (void)0 : step_fail(__FILE__, __LINE__, text))
@@ -36,6 +37,10 @@ void step_stop(struct node *node);
 
 /* Another program leaves only that much space on the node's drive. */
 void step_fill_disk(struct node *node, uint64_t room_bytes);
+
+/* Holds all requests to the replica's disk, which must not be the disk of the node's metadata.
+ * After a session's time the node would take the directory offline. */
+void step_hang_disk(struct node *node, const struct partition *p, uint64_t ms);
 
 /* Returns the node's replica of partition 0; NULL if the node does not serve, or has no log. */
 struct partition *replica_on(const struct node *node, const char *topic);

@@ -43,6 +43,16 @@ void step_fill_disk(struct node *node, uint64_t room_bytes)
     drive->taken = drive->capacity - drive->used - room_bytes;
 }
 
+void step_hang_disk(struct node *node, const struct partition *p, uint64_t ms)
+{
+    unsigned mount = 0;
+    while (strcmp(drive_dir(mount), store_path(log_store(p->log))) != 0) {
+        mount++;
+    }
+    EXPECT(mount > 0);
+    node->machine.drive.mounts[mount].hangs_until_ns = world->now_ns + ms * NS_PER_MS;
+}
+
 struct partition *replica_on(const struct node *node, const char *topic)
 {
     const struct image_topic *found =

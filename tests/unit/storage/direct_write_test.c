@@ -547,13 +547,34 @@ static void direct_appends_that_were_cut_from_the_file_are_no_damage(void **stat
 {
     struct fixture *fx = *state;
     fx->config.direct_writes = true;
-    fx->config.tail_bytes = MIB(1);
     begin_log(fx);
-    cut_and_crash(fx, false);
+    append_rounds(fx, 1);
+    assert_int_equal(log_truncate(fx->log, 1 + RECORDS, fixture_done, fx), 0);
+    fixture_run_done(fx);
+    fixture_crash(fx);
     leave_two_batches(fx);
     fixture_open(fx);
     assert_null(log_damage(fx->log));
     fixture_expect(fx, fx->log, 0, 0, 1 + RECORDS);
+    fixture_close(fx);
+}
+
+/* A replay of the truncation would remove such an append from the file (P4). */
+static void no_append_is_direct_until_a_checkpoint_covers_the_truncation(void **state)
+{
+    struct fixture *fx = *state;
+    fx->config.direct_writes = true;
+    begin_log(fx);
+    fx->store->checkpoints.next_ns = loop_now_ns(fx->loop) + 3600 * NS_PER_S;
+    append_rounds(fx, 1);
+    assert_int_equal(log_truncate(fx->log, 1 + RECORDS, fixture_done, fx), 0);
+    fixture_run_done(fx);
+    uint64_t direct_bytes = fx->store->stats.direct_bytes;
+    append_rounds(fx, 1 + RECORDS);
+    assert_int_equal(fx->store->stats.direct_bytes, direct_bytes);
+    fixture_crash(fx);
+    fixture_open(fx);
+    fixture_expect(fx, fx->log, 0, 0, 1 + (1 + ROUNDS) * RECORDS);
     fixture_close(fx);
 }
 
@@ -610,6 +631,7 @@ int main(void)
         BOTH_BACKENDS(a_truncation_among_direct_appends_leaves_no_gap),
         BOTH_BACKENDS(a_file_that_is_cut_already_leaves_no_gap),
         BOTH_BACKENDS(direct_appends_that_were_cut_from_the_file_are_no_damage),
+        BOTH_BACKENDS(no_append_is_direct_until_a_checkpoint_covers_the_truncation),
         BOTH_BACKENDS(nothing_is_direct_before_it_is_allowed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
