@@ -578,11 +578,21 @@ static struct text many_name(struct client *client, int32_t i)
     return arena_printf(&client->arena, "topic-%d", (int)i);
 }
 
+/* Unlike elapsed time, CPU time does not depend on the machine's other load. */
+static int64_t daemon_cpu_ms(const struct daemon *daemon)
+{
+    clockid_t clock_id;
+    struct timespec used;
+    assert_int_equal(clock_getcpuclockid(daemon->pid, &clock_id), 0);
+    assert_int_equal(clock_gettime(clock_id, &used), 0);
+    return (int64_t)used.tv_sec * 1000 + used.tv_nsec / 1000000;
+}
+
 /* As tools do that mirror settings, or slow down replicas that move. Nobody else is served while
  * the change is applied. */
 static void many_topics_change_in_one_request(void **state)
 {
-    enum { TOPICS = 1500, SOON_S = 10 };
+    enum { TOPICS = 1500, CPU_MAX_MS = 10000 };
     struct create_topics_request_topic *topics = mem_zalloc_array(TOPICS, sizeof *topics);
     struct incremental_alter_configs_request_resource *resources =
         mem_zalloc_array(TOPICS, sizeof *resources);
@@ -607,10 +617,12 @@ static void many_topics_change_in_one_request(void **state)
     create.topics = topics;
     create.n_topics = TOPICS;
     assert_int_equal(CALL(&client, create_topics, 4, &create)->n_topics, TOPICS);
-    time_t begin = time(NULL);
+    int64_t begin_ms = daemon_cpu_ms(&daemon);
     struct incremental_alter_configs_response *out =
         CALL(&client, incremental_alter_configs, 1, &in);
-    assert_true(time(NULL) - begin < SOON_S);
+    int64_t used_ms = daemon_cpu_ms(&daemon) - begin_ms;
+    print_message("the change took %d ms of CPU time\n", (int)used_ms);
+    assert_true(used_ms < CPU_MAX_MS);
     assert_error(out->responses[TOPICS - 1].error, KAFKA_NONE);
     assert_setting(&client, TOPIC, "topic-0", "retention.ms", "600000", 1);
     client_close(&client);
