@@ -1,6 +1,5 @@
 """The planted bugs of the schema registry, in the form of those in tests/sim/mutants."""
 
-LIVES = "sim/registry"
 CATALOG = "src/coord/registry/catalog.c"
 
 MUTANTS = {
@@ -57,7 +56,7 @@ MUTANTS = {
         "src/api/produce/schema_ids.c",
         "    VERDICT_VALID_S = 60,",
         "    VERDICT_VALID_S = 1 << 30,",
-        LIVES,
+        "scripted", "record_of_a_deleted_schema",
     ),
     "registry-password-outlives-its-change (logins)": (
         "src/api/auth/password.c",

@@ -3,6 +3,8 @@
 
 #include <chronik/coord/registry_client.h>
 
+static const char SCHEMA[] = "{\"schema\":\"\\\"int\\\"\"}";
+
 struct rest_call {
     struct registry_query query;
     struct registry_rest_request request;
@@ -35,18 +37,22 @@ static struct rest_call *step_call(struct node *node, const char *method, const 
     return call;
 }
 
+static void step_rest(struct node *node, const char *method, const char *target, const char *body)
+{
+    const struct rest_call *call = step_call(node, method, target, body);
+    AWAIT(call->status != 0);
+    EXPECT(call->status == 200);
+}
+
 /* The leader dies after it has replicated a deletion, and before it has answered. Its successor
  * must not report the subject as missing. */
 static void leader_dies_during_a_subject_deletion(struct life *life)
 {
-    const struct rest_call *call =
-        step_call(&life->nodes[0], "POST", "/subjects/a/versions", "{\"schema\":\"\\\"int\\\"\"}");
-    AWAIT(call->status != 0);
-    EXPECT(call->status == 200);
+    step_rest(&life->nodes[0], "POST", "/subjects/a/versions", SCHEMA);
     struct node *leader = node_in_role(life, "_schemas", PARTITION_LEADER);
     int64_t end = log_end(replica_on(leader, "_schemas")->log);
 
-    call =
+    const struct rest_call *call =
         step_call(node_in_role(life, "_schemas", PARTITION_FOLLOWER), "DELETE", "/subjects/a", "");
     for (unsigned i = 0; i < life->plan.n_nodes; i++) {
         AWAIT(log_end(replica_on(&life->nodes[i], "_schemas")->log) > end);
@@ -58,7 +64,53 @@ static void leader_dies_during_a_subject_deletion(struct life *life)
     node_start(leader);
 }
 
+static void record_answered(void *arg, const void *response)
+{
+    const struct produce_response *in = response;
+    *(int32_t *)arg = in != NULL ? in->topics[0].partitions[0].error : KAFKA_REQUEST_TIMED_OUT;
+}
+
+/* Sends a record with the schema id 1 to the topic v, and returns the error. */
+static int32_t step_send_record(struct life *life)
+{
+    static const uint8_t VALUE[] = { 0, 0, 0, 0, 1, 0 };
+    struct produce_request_partition partition = produce_request_partition_default;
+    struct produce_request_topic topic = { .name = text_of("v"),
+                                           .partitions = &partition,
+                                           .n_partitions = 1 };
+    const struct produce_request request = {
+        .acks = -1, .timeout_ms = 10000, .topics = &topic, .n_topics = 1
+    };
+    struct batch_builder b;
+    batch_builder_init(&b);
+    batch_builder_add(&b, loop_wall_ms(life->nodes[0].broker->loop), bytes_of(NULL, 0),
+                      bytes_of(VALUE, sizeof VALUE), bytes_of(NULL, 0), 0);
+    partition.records = (struct records){ .view = batch_builder_finish(&b) };
+    int32_t *error = mem_alloc(sizeof *error);
+    *error = INT32_MAX;
+    client_ask(&life->client, 0, &wire_produce, 9, &request, 20 * NS_PER_S, record_answered, error);
+    batch_builder_release(&b);
+    AWAIT(*error != INT32_MAX);
+    return *error;
+}
+
+/* A node caches the registry's verdict for a minute, and then refuses the id. */
+static void record_of_a_deleted_schema(struct life *life)
+{
+    struct node *node = &life->nodes[0];
+    const struct topic_maker *maker =
+        topic_maker_new(&life->client, "v", 1, 1, "confluent.value.schema.validation=true");
+    AWAIT(topic_maker_is_done(maker));
+    step_rest(node, "POST", "/subjects/v-value/versions", SCHEMA);
+    EXPECT(step_send_record(life) == KAFKA_NONE);
+    step_rest(node, "DELETE", "/subjects/v-value", "");
+    step_rest(node, "DELETE", "/subjects/v-value?permanent=true", "");
+    step_sleep(65000);
+    EXPECT(step_send_record(life) == KAFKA_INVALID_RECORD);
+}
+
 const struct scenario REGISTRY_SCENARIOS[] = {
+    { "record_of_a_deleted_schema", .run = record_of_a_deleted_schema },
     { "leader_dies_during_a_subject_deletion", .n_nodes = 3,
       .run = leader_dies_during_a_subject_deletion },
     { NULL },
