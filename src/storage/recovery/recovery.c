@@ -129,6 +129,20 @@ int recovery_keep(struct recovery *r, struct segment *segment, struct file *file
     return 0;
 }
 
+/* Returns true if the directory of that name belongs to a log of another topic id. */
+static bool recovery_has_namesake(const struct recovery *r, const char *topic, int32_t partition,
+                                  const struct uuid *topic_id)
+{
+    map_each (node, &r->store->logs) {
+        const struct log *log = container_of(node, struct log, node);
+        if (log->partition == partition && log->has_dir && strcmp(log->topic, topic) == 0 &&
+            !uuid_equal(&log->topic_id, topic_id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int recovery_is_foreign(struct recovery *r, const char *topic, int32_t partition,
                         const struct uuid *topic_id, bool *ret_foreign)
 {
@@ -143,7 +157,8 @@ int recovery_is_foreign(struct recovery *r, const char *topic, int32_t partition
     int error = log_dir_id(path, &id);
     if (error == 0) {
         *ret_foreign = !uuid_equal(&id, topic_id);
-    } else if (error == -ENOENT) {
+    } else if (error == -ENOENT) { /* the id was never written, or is damaged */
+        *ret_foreign = file_exists(path) && recovery_has_namesake(r, topic, partition, topic_id);
         error = 0;
     } else {
         recovery_fail(r, error, "the topic id of %s cannot be read", path);

@@ -65,6 +65,28 @@ static void ballasts_on_one_disk(struct life *life)
     EXPECT(node->broker->stores.n == 2 && !drive->was_full);
 }
 
+/* The journal creates a log whose name an earlier log still has, as after a topic was re-created.
+ * A damaged topic id must not make the earlier log's directory pass for a leftover. */
+static void damaged_id_beside_a_namesake(struct life *life)
+{
+    static const struct uuid NEW_ID = { { 1, 2, 3 } };
+    struct node *node = &life->nodes[0];
+    struct drive *drive = &node->machine.drive;
+    step_write(life, -1);
+    step_sleep(10000);
+    struct machine *was = machine_enter(&node->machine);
+    log_begin_epoch(store_create(node->broker->store, &NEW_ID, text_of("t0"), 0,
+                                 &replica_on(node, "t0")->topic->config.log),
+                    0);
+    machine_leave(was);
+    step_sleep(80);
+    node_kill(node);
+    drive_rot(drive_find(drive, "/data/t0-0/partition.metadata"), 0, 0);
+    node_start(node);
+    AWAIT(node_serves(node));
+    EXPECT(drive_find(drive, "/data/t0-0/00000000000000000000.log") != NULL);
+}
+
 /* A peer with old metadata rejects a node whose registration the controller has just accepted. The
  * node's requests after the rejoin must not pass for repetitions of its earlier requests. */
 static void rejoin_after_registration(struct life *life)
@@ -93,6 +115,7 @@ const struct scenario START_SCENARIOS[] = {
     { "report_on_full_disk", .run = report_on_full_disk },
     { "restart_during_adoption", .run = restart_during_adoption },
     { "ballasts_on_one_disk", .n_drives = 2, .run = ballasts_on_one_disk },
+    { "damaged_id_beside_a_namesake", .run = damaged_id_beside_a_namesake },
     { "rejoin_after_registration", .n_nodes = 3, .n_drives = 2, .n_partitions = 6, .replication = 1,
       .run = rejoin_after_registration },
     { NULL },
