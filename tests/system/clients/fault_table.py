@@ -12,6 +12,9 @@ import kafka_jars
 
 KAFKA_RESULTS = pathlib.Path(__file__).with_name("faults_kafka_%s.json" % kafka_jars.VERSION)
 SYMPTOMS = ("lost", "duplicated", "reordered", "failed")  # the most serious one first
+# Kafka harms correct clients in these situations, so its outcome is no excuse for chronikd.
+STRICT_SITUATIONS = ("outage", "refused first batch")
+FAULTY_CLIENTS = ("sarama 1.45 ", "sarama 1.38 ", "kafkajs ", "@platformatic/kafka ")
 
 
 def symptoms(sent, delivered, logs):
@@ -78,6 +81,13 @@ def worse_than_kafka(results):
     return ["%s, %s: %s (Kafka: %s)" % (key, name, text_of(cell), text_of(theirs))
             for key, cells in results.items() for name, cell in cells.items()
             if not (theirs := kafka.get(key, {}).get(name)) or is_worse(cell, theirs)]
+
+
+def broken_promises(results):
+    """Describes each cell of chronikd that must be ok, whatever Kafka does, and is not."""
+    return ["%s, %s: %s (must be ok)" % (key, name, text_of(cell))
+            for key, cells in results.items() if not key.startswith(FAULTY_CLIENTS)
+            for name, cell in cells.items() if name in STRICT_SITUATIONS and text_of(cell) != "ok"]
 
 
 def table(results, clients, checks):
