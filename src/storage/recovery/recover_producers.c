@@ -53,9 +53,7 @@ static bool load_snapshot(const struct recovery *r, struct log *log)
         producers_free(all);
         return true; /* log_restart() had no room for a snapshot, and the image has them all */
     }
-    /* Without its window, a snapshot has only the last batch of each producer. A rebuild finds the
-     * earlier batches (rule 11), and loses nothing if the segments reach back to the snapshot. */
-    if (error != 0 || (!whole && log->snapshot >= log_first_base(log))) {
+    if (error != 0) {
         producers_free(all);
         log_set_producers(log, NULL);
         return false;
@@ -65,6 +63,11 @@ static bool load_snapshot(const struct recovery *r, struct log *log)
         producers_take(all, log->producers);
     }
     log_set_producers(log, all);
+    /* Without its window, a snapshot has only the last batch of each producer. A rebuild may find
+     * the earlier batches (rule 11), and replaces the state only if it succeeds. */
+    if (!whole && log->snapshot >= log_first_base(log)) {
+        (void)producers_from_files(r, log);
+    }
     return true;
 }
 
